@@ -21,7 +21,7 @@ export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwar
 RESULTS     ?= $(CURDIR)/.tools/results
 GOTESTSUM   := $(GO) tool -modfile=internal/tools/gotestsum/go.mod gotestsum
 TOOLEXEC    := -toolexec 'nice env GOGC=400 GOMAXPROCS=1'
-PART         = $(GOTESTSUM) --format pkgname --format-hide-empty-pkg --jsonfile $(RESULTS)/$@.json --raw-command -- \
+PART         = $(GOTESTSUM) --format $(or $(FORMAT),pkgname) --format-hide-empty-pkg --jsonfile $(RESULTS)/$@.json --raw-command -- \
 		$(GO) test $(if $(IN),-C $(IN)) -json -vet=off -count=1 $(TOOLEXEC)
 RACE         = $(PART) -race -shuffle=on -p 2 -parallel 3 -timeout 20m
 
@@ -119,9 +119,9 @@ FAULT_PARTS := faults-kea-files faults-kea-pair faults-path-60s faults-path-15s 
 faults: DEBIAN += buildah
 faults: export LEASEHOLD_WHOLE = 1
 faults: packages ## make test at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile, an hour of faults with real servers
-	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-long faults-elections faults-archive faults-history)
+	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-long faults-elections faults-archive faults-maintenance faults-history)
 
-.PHONY: faults-kea-files faults-kea-pair faults-long faults-elections faults-archive faults-history
+.PHONY: faults-kea-files faults-kea-pair faults-long faults-elections faults-archive faults-maintenance faults-history
 faults-path-%: test-tools
 	LEASEHOLD_OUTAGE=$* CGO_ENABLED=0 $(PART) -timeout 10m -run '^TestInterruptedPath$$' ./protocol/bulk
 	$(PASSED)
@@ -147,8 +147,14 @@ faults-archive: test-tools
 	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 10m -run '^TestWhoHadItWithRealServers$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
+faults-maintenance: test-tools
+	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 20m -run '^TestMaintenanceOfAnUpgradedPair$$' ./cmd/leasehold/systemtest
+	$(PASSED)
+
+# It prints a wrong answer when it happens, and goes on.
+faults-history: FORMAT = standard-verbose
 faults-history: test-tools
-	LEASEHOLD_LONG=1 LEASEHOLD_SOAK=1h CGO_ENABLED=0 $(PART) -timeout 75m -run '^TestRandomHistoryWithRealServers$$' ./cmd/leasehold/systemtest
+	LEASEHOLD_LONG=1 LEASEHOLD_SOAK=1h CGO_ENABLED=0 $(PART) -timeout 80m -run '^TestRandomHistoryWithRealServers$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 # No part of make test: Debian replaces these packages, so the result can change without a commit.

@@ -29,7 +29,7 @@ func askAtTheAck(t *testing.T, kind string, leases int) {
 	server := s.servers[0]
 	asked, client := l.follower(), uint32(0)
 	var addresses []netip.Addr
-	// lease gets new leases and asks for each. It returns how many queries got DHCPLEASEACTIVE in time; the book judges all other answers.
+	// lease gets new leases and asks for each. It returns how many queries got DHCPLEASEACTIVE in time; the book counts each "no".
 	lease := func(n int, patience time.Duration) (active int) {
 		for range n {
 			client++
@@ -44,11 +44,14 @@ func askAtTheAck(t *testing.T, kind string, leases int) {
 		return active
 	}
 	answersAll := func(part string) {
-		l.awaitAnswer(asked, s.free, answerUnassigned)
+		l.awaitAnswer(asked, s, s.free, answerUnassigned)
 		for _, address := range addresses {
-			l.awaitAnswer(asked, address, answerActive)
+			l.awaitAnswer(asked, s, address, answerActive)
 		}
 		t.Logf("until the end of the part %q: %d leases, %v", part, client, l.asker.counts())
+		if _, denials := l.book.countLeases(s); denials > 0 {
+			t.Fatalf(`%d queries for a lease in use got a "no"`, denials)
+		}
 		addresses = nil
 	}
 

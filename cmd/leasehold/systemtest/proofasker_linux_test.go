@@ -2,7 +2,6 @@ package systemtest
 
 import (
 	"encoding/binary"
-	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -28,7 +27,7 @@ const (
 	answerActive     answer4 = "DHCPLEASEACTIVE"
 )
 
-// proofAsker sends each query once, and waits for none. The book judges every "no", however late it comes.
+// proofAsker sends each query once, and waits for none. The judge sees every answer, however late it comes.
 type proofAsker struct {
 	socket relaySocket
 	giaddr netip.Addr
@@ -73,16 +72,14 @@ func newProofAsker(t testing.TB, h *netlab.Host, book *leaseBook) *proofAsker {
 			if !ok {
 				continue
 			}
-			if answer != answerActive {
-				book.denied(fmt.Sprintf("%s from %s (by address: %t)", answer, q.node, q.address.IsValid()), q.address, q.client, q.sent)
-			}
+			book.noteAnswer(q, answer)
 			q.answer <- answer
 		}
 	})
 	return a
 }
 
-// growReadBuffer makes room for all answers that one look sets free. An answer that the kernel drops would escape the book.
+// growReadBuffer makes room for all answers that one look sets free. An answer that the kernel drops would escape the judge.
 func growReadBuffer(t testing.TB, conn *net.UDPConn) {
 	const octets = 8 << 20
 	errtest.Must(t, conn.SetReadBuffer(octets))

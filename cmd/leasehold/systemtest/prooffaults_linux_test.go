@@ -2,73 +2,61 @@ package systemtest
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/protocol/udp"
 )
 
-// note puts a fault into the log, with the time that the book's reports use.
+// note records a fault that is about to begin at a site or one of its hosts. One at any other place concerns all sites.
 func (h *proofHistory) note(fault, where string) {
 	h.t.Helper()
 	h.faults[fault]++
-	h.t.Logf("%s %s: %s", time.Now().Format(eventTime), where, fault)
-}
-
-// chapter lets faults overlap. It spares some sites: one absent agent silences all queries by MAC address, and would hide the others' faults.
-func (h *proofHistory) chapter() {
-	sites := slices.Clone(h.sites)
-	h.random.Shuffle(len(sites), func(i, j int) { sites[i], sites[j] = sites[j], sites[i] })
-	sites = sites[:1+h.random.IntN(len(sites))]
-	for range 5 {
-		for _, s := range sites {
-			h.disturb(s)
+	line := stampEvent("== %s: %s", where, fault)
+	h.t.Log(line)
+	sites := h.sites
+	for _, s := range h.sites {
+		if s.name == where || slices.ContainsFunc(s.servers, func(v *proofServer) bool { return v.host.Name == where }) {
+			sites = []*proofSite{s}
 		}
-		if h.random.IntN(4) == 0 {
-			h.killLeader()
-		}
-		longest := time.Second
-		if h.random.IntN(4) == 0 { // leases run out in the cluster, while their clients renew them
-			longest = historyLifetime
-		}
-		historyPause(h.t.Context(), time.Duration(h.random.Int64N(int64(longest))))
+	}
+	for _, s := range sites {
+		h.judge.noteFault(s, line)
+		h.setCalm(s, false)
 	}
 }
 
-func (h *proofHistory) disturb(s *proofSite) {
-	v := s.servers[h.random.IntN(len(s.servers))]
-	h.disturbed[s] = true
-	if len(s.servers) == 2 && h.random.IntN(3) == 0 {
-		if h.cut.Store(!h.cut.Load()); h.cut.Load() {
-			h.note("pair cut", s.name)
-			h.wasCut = true
-			h.Lab.CutBoth(s.servers[0].host, s.servers[1].host)
-		} else {
-			h.note("pair mended", s.name)
-			h.Lab.Heal()
-		}
-	}
-	switch choice, away := h.random.IntN(10), v.frozen || !v.agent.Running(); {
-	case choice == 0:
-		h.loseFile(s, v)
-	case choice == 1:
-		h.note("server restarted", v.host.Name)
-		v.server.Stop(time.Minute)
-		v.start(h.t)
-	case choice < 5:
-	case away:
-		h.bringAgentBack(v)
-	case choice < 7:
-		h.note("agent frozen", v.host.Name)
-		v.agent.Freeze()
-		v.frozen = true
-	case choice < 9:
-		h.note("agent killed", v.host.Name)
-		v.agent.Kill()
-	default:
-		h.note("agent stopped", v.host.Name)
-		v.agent.Stop(time.Minute)
-	}
+func (h *proofHistory) cutPair(s *proofSite) {
+	h.note("pair cut", s.name)
+	h.Lab.CutBoth(s.servers[0].host, s.servers[1].host)
+	h.cut[s] = true
+}
+
+func (h *proofHistory) mendPair(s *proofSite) {
+	h.note("pair mended", s.name)
+	h.Lab.Mend(s.servers[0].host, s.servers[1].host)
+	delete(h.cut, s)
+}
+
+func (h *proofHistory) stopAgent(v *proofServer) {
+	h.note("agent stopped", v.host.Name)
+	v.agent.Thaw()
+	v.agent.Stop(proofPatience)
+	v.frozen = false
+}
+
+func (h *proofHistory) killAgent(v *proofServer) {
+	h.note("agent killed", v.host.Name)
+	v.agent.Kill()
+}
+
+func (h *proofHistory) freezeAgent(v *proofServer) {
+	h.note("agent frozen", v.host.Name)
+	v.agent.Freeze()
+	v.frozen = true
 }
 
 func (h *proofHistory) bringAgentBack(v *proofServer) {
@@ -83,25 +71,71 @@ func (h *proofHistory) bringAgentBack(v *proofServer) {
 	}
 }
 
+func (h *proofHistory) restartServer(v *proofServer) {
+	h.note("server restarted", v.host.Name)
+	v.stop()
+	v.start(h.t)
+}
+
 // loseFile restarts a server without its leases. Its clients go on using them.
-func (h *proofHistory) loseFile(s *proofSite, v *proofServer) {
+func (h *proofHistory) loseFile(v *proofServer) {
 	h.note("file lost", v.host.Name)
 	v.server.KillGroup()
-	v.removeLeases(h.t)
-	h.lost[s] = time.Now()
-	if !s.free.IsValid() {
-		// DHCPv4 has silence for a renewal that nobody knows any more. DHCPv6 has none: the lease lasts as long as the cluster knows.
-		h.book.each(s, func(u *tenure) {
-			if u.told.Before(u.until) {
-				u.until = u.told
-			}
-		})
-	}
-	if len(s.servers) == 2 && h.wasCut && (v.frozen || !v.agent.Running()) {
-		// The partner gives back all leases but those of the cut, so nothing shows the loss: see Limits in docs/ipv4.md.
-		h.book.each(s, func(u *tenure) { u.until = h.lost[s] })
-	}
+	h.judge.removeLeases(v)
 	v.start(h.t)
+}
+
+// deleteLease is an operator's command to one Kea, which does not tell its partner.
+func (h *proofHistory) deleteLease(v *proofServer, address netip.Addr) error {
+	h.note("lease deleted", v.host.Name)
+	h.judge.noteEvent(v.site, address, "an operator deletes it at %s", v.host.Name)
+	command, arguments := "lease4-del", fmt.Sprintf(`"ip-address": "%v"`, address)
+	if v.site.ipv6 {
+		command, arguments = "lease6-del", arguments+`, "type": "IA_PD"`
+	}
+	_, err := v.callKea(command, arguments)
+	return err
+}
+
+func (h *proofHistory) wipeLeases(v *proofServer) error {
+	h.note("leases wiped", v.host.Name)
+	command := "lease4-wipe"
+	if v.site.ipv6 {
+		command = "lease6-wipe"
+	}
+	_, err := v.callKea(command, `"subnet-id": 1`)
+	return err
+}
+
+// beginMaintenance and endMaintenance take the steps of docs/operations.md.
+func (h *proofHistory) beginMaintenance(v *proofServer) {
+	h.note("maintenance begun", v.host.Name)
+	v.stop()
+	h.stopAgent(v)
+	h.judge.setCounting(v, false)
+	h.commandOnce("maintenance", v.site.name, v.name)
+	v.inMaintenance = true
+}
+
+func (h *proofHistory) endMaintenance(v *proofServer) {
+	h.note("maintenance ended", v.host.Name)
+	v.startAgent(h.t)
+	v.start(h.t)
+	h.awaitCounting(v)
+	v.inMaintenance = false
+}
+
+// commandOnce runs a command of `leasehold sources`, as an operator does: again only if it has failed, as in an election.
+func (h *proofHistory) commandOnce(args ...string) {
+	var err error
+	for range 3 {
+		h.AwaitReady(h.t)
+		if _, err = h.runSources(args...); err == nil {
+			return
+		}
+		h.t.Log(stampEvent("%v", err))
+	}
+	errtest.Must(h.t, err)
 }
 
 // killLeader keeps a majority: the node that was killed before comes back first.
@@ -121,54 +155,75 @@ func (h *proofHistory) startNodes() {
 	h.AwaitReady(h.t)
 }
 
-// heal ends all faults, and waits until every node answers for a free address of every site.
+// heal ends all faults, and waits until all pairs work and every node answers for a free address of every site.
 func (h *proofHistory) heal() {
-	h.Lab.Heal()
-	h.cut.Store(false)
-	h.wasCut = false
+	h.startNodes()
 	for _, s := range h.sites {
+		if h.cut[s] {
+			h.mendPair(s)
+		}
 		for _, v := range s.servers {
+			if v.inMaintenance {
+				h.endMaintenance(v)
+			} else if !v.server.Running() {
+				h.t.Logf("%s has crashed: %v\n%s", v.host.Name, v.server.Err(), v.readServerLog())
+				h.restartServer(v)
+			}
 			h.bringAgentBack(v)
 		}
 	}
-	h.startNodes()
 	for _, s := range h.sites {
-		if h.disturbed[s] && s.lifetime > historyLifetime {
-			h.cure(s, h.lost[s])
-		}
-		for _, n := range h.Nodes {
-			if s.free.IsValid() {
-				h.awaitAnswer(n, s.free, answerUnassigned)
-			}
-		}
+		h.awaitContact(s)
+		h.awaitProof(s)
 	}
-	clear(h.lost)
-	clear(h.disturbed)
-	h.note("healed", "all")
-	historyPause(h.t.Context(), time.Second) // queries by MAC address get a "no" only in such times
 }
 
-// cure ends the doubt after a loss, which for long leases would outlast the test. The operator's command says that no client uses a lost lease,
-// so those clients are switched off first. There can be doubt without a loss, too: dnsmasq records no release, so a client that leaves while
-// the agent is away looks like a lost lease.
-func (h *proofHistory) cure(s *proofSite, lost time.Time) {
-	historyPause(h.t.Context(), 2*time.Second) // the agent that is back gets its chance to say a wrong "no"
-	if lost.IsZero() && answerWithin(h.asker.byAddress(h.Nodes[0], s.free), time.Second) == answerUnassigned {
+// awaitContact waits until a pair works. Servers can hang, or wait for minutes before they connect again; an operator then restarts them.
+func (h *proofHistory) awaitContact(s *proofSite) {
+	begin, long := time.Now(), 25*time.Second
+	h.await(s, "the pair works", func() (netip.Addr, bool) {
+		if time.Since(begin) > long {
+			long *= 3
+			for _, v := range s.servers {
+				h.restartServer(v)
+			}
+		}
+		return s.free, s.pair == "" || !slices.ContainsFunc(s.servers, func(v *proofServer) bool {
+			if s.program == "dhcpd" {
+				return h.judge.readFailoverState(v) != "normal"
+			}
+			state, _ := v.callKea("ha-heartbeat", "") // empty after an error
+			return state != s.pair
+		})
+	})
+}
+
+// awaitProof waits until the cluster has all that the servers of a site have written so far.
+func (h *proofHistory) awaitProof(s *proofSite) {
+	if begin := time.Now(); s.ipv6 {
+		h.await(s, "the agents have looked", func() (netip.Addr, bool) { return s.link, h.showSource(s).CompleteMS > begin.UnixMilli() })
 		return
 	}
-	h.book.each(s, func(u *tenure) {
-		if u.requested.Before(lost) {
-			u.until = lost
+	if s.lifetime > time.Minute {
+		h.cure(s)
+	}
+	for _, n := range h.Nodes {
+		h.awaitAnswer(n, s, s.free, answerUnassigned)
+	}
+}
+
+// cure ends the doubt after a loss, which lasts for a lease time. It runs the command once, if the cluster proposes it.
+func (h *proofHistory) cure(s *proofSite) {
+	proposed := false
+	h.await(s, "the cluster answers, or proposes a cure", func() (netip.Addr, bool) {
+		if answerWithin(h.asker.byAddress(h.Nodes[0], s.free), udp.DefaultHold) == answerUnassigned {
+			return s.free, true
 		}
+		proposed = strings.Contains(h.showSource(s).Doubt, "--missing")
+		return s.free, proposed
 	})
-	h.note("missing leases forgotten", s.name)
-	var last string
-	clitest.Until(h.t, clitest.Deadline(h.t, time.Minute), "the cure ends the doubt of "+s.name, func() bool {
-		out, err := h.relay.TryRun(clitest.Binary(h.t), "sources", "forget", s.name, "--missing", h.clusterFlag())
-		if said := fmt.Sprint(out, err); err != nil && said != last {
-			h.t.Log(said)
-			last = said
-		}
-		return answerWithin(h.asker.byAddress(h.Nodes[0], s.free), time.Second) == answerUnassigned
-	})
+	if proposed {
+		h.note("missing leases forgotten", s.name)
+		h.commandOnce("forget", s.name, "--missing")
+	}
 }

@@ -2,19 +2,17 @@ package systemtest
 
 import (
 	"context"
-	"encoding/binary"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
-	"github.com/leasehold/leasehold/protocol/requestor"
+	"github.com/leasehold/leasehold/protocol/udp"
 )
 
 const (
@@ -22,69 +20,64 @@ const (
 	historyLifetime = 8 * time.Second
 )
 
-// proofHistory is a run of TestRandomHistoryWithRealServers.
+// proofHistory is a lab that suffers faults.
 type proofHistory struct {
 	*proofLab
-	random    *rand.Rand
-	faults    map[string]int
-	cut       atomic.Bool
-	wasCut    bool                     // since the last healing
-	lost      map[*proofSite]time.Time // when a site has last lost a file, since the last healing
-	disturbed map[*proofSite]bool      // since the last healing
+	random  *rand.Rand
+	faults  map[string]int
+	cut     map[*proofSite]bool
+	routers map[*proofSite]*proofRouter
 
-	mu         sync.Mutex
-	subscribed map[netip.Addr]uint32 // the subscriber's table: the client of each prefix
-	ends       int
+	mu             sync.Mutex
+	calm           map[*proofSite]time.Time // since when a site is without a fault
+	free, answered map[*proofSite]int       // queries for free addresses in such times
 }
 
-// TestRandomHistoryWithRealServers lets clients come, renew and go at real servers, while agents stop and freeze, a pair is cut, lease files are
-// lost and leaders are killed. No query gets a "no" for a lease in use, and a subscriber gets no end for one. After each chapter of faults, free
-// addresses are answered again. LEASEHOLD_SOAK says for how long. A seed repeats the choices, but not the timing of the processes.
+func newProofHistory(l *proofLab) *proofHistory {
+	return &proofHistory{proofLab: l, random: randtest.New(l.t), faults: map[string]int{}, cut: map[*proofSite]bool{}, routers: map[*proofSite]*proofRouter{},
+		calm: map[*proofSite]time.Time{}, free: map[*proofSite]int{}, answered: map[*proofSite]int{}}
+}
+
+// TestRandomHistoryWithRealServers lets clients come, renew and go at every kind of site, while all faults of disturb overlap and leaders are
+// killed. proofJudge sees every answer. Silence is no way to pass: sites without a fault must answer for free addresses.
+//
+// LEASEHOLD_SOAK says for how long. It goes on after a wrong answer: search its log for WRONG, SILENT and SLOW. A seed repeats the choices, but
+// not the timing of the processes.
 func TestRandomHistoryWithRealServers(t *testing.T) {
-	slowtest.Skip(t)
-	t.Parallel()
-	h := &proofHistory{proofLab: newProofLab(t), random: randtest.New(t), faults: map[string]int{}, lost: map[*proofSite]time.Time{},
-		disturbed: map[*proofSite]bool{}, subscribed: map[netip.Addr]uint32{}}
-	for _, kind := range []string{"kea", "keapair", "dhcpd", "dnsmasq"} {
-		h.site(kind, 2*historyClients, historyLifetime)
+	slowtest.SkipUnlessLong(t, "it needs minutes to find anything; TestFixedHistories has its plain cases")
+	h := newProofHistory(newProofLab(t))
+	for _, kind := range siteKinds() {
+		h.site(kind.name, 3*historyClients, historyLifetime)
 	}
-	h.site("kea6", 256, historyLifetime)
 	h.heal()
-
-	var clients, watchers sync.WaitGroup
-	defer watchers.Wait()
-	defer clients.Wait()
-	watching, stopWatching := context.WithCancel(t.Context())
-	defer stopWatching()
-	living, stopLiving := context.WithCancel(watching)
-	defer stopLiving()
-	fork := func() *rand.Rand { return rand.New(rand.NewPCG(h.random.Uint64(), 0)) }
-	for i, s := range h.sites {
-		random := fork()
-		clients.Go(func() { h.live(living, random, s, uint32(i+1)<<24) })
-	}
-	random := fork()
-	watchers.Go(func() { h.scan(watching, random) })
-	watchers.Go(func() { h.subscribe(watching) })
-
-	// The cluster notices a loss only by the leases that it had (docs/ipv4.md, "Limits"), so the faults begin when it has some.
+	h.startAsking()
+	var stops []func()
 	for _, s := range h.sites {
-		clitest.Until(t, clitest.Deadline(t, time.Minute), "half the clients of "+s.name+" have a lease", func() bool {
-			leases := 0
-			h.book.each(s, func(*tenure) { leases++ })
-			return leases >= historyClients/2
-		})
+		random := h.forkRandom()
+		stops = append(stops, h.startWork(func(ctx context.Context) { h.playClients(ctx, random, s) }))
 	}
-	for begin, span := time.Now(), clustertest.SoakFor(t, time.Minute); time.Since(begin) < span && !t.Failed(); {
-		h.chapter()
+	defer h.judgeFigures()
+	for begin, span := time.Now(), clustertest.SoakFor(t, 3*time.Minute); time.Since(begin) < span; {
+		for _, s := range h.sites {
+			h.setCalm(s, true)
+		}
+		historyPause(t.Context(), 4*time.Second) // queries by MAC address get a "no" only in such times
+		h.playChapter()
 		h.heal()
+		for _, s := range h.sites {
+			h.awaitLeases(s)
+		}
+		t.Log(stampEvent("all is healed"))
 	}
-	stopLiving()
-	clients.Wait()
-	if !t.Failed() {
-		h.awaitAllEnded()
+	for _, stop := range stops {
+		stop()
+	}
+	for _, s := range h.sites {
+		h.awaitEnds(s)
 	}
 }
+
+func (h *proofHistory) forkRandom() *rand.Rand { return rand.New(rand.NewPCG(h.random.Uint64(), 0)) }
 
 // historyPause lets real time pass: servers count lifetimes by the real clock. It returns false when the context has ended.
 func historyPause(ctx context.Context, d time.Duration) bool {
@@ -96,107 +89,210 @@ func historyPause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// live plays the clients of a site. Each has its turn at random, so some renew at the last moment and some leases run out.
-func (h *proofHistory) live(ctx context.Context, random *rand.Rand, s *proofSite, first uint32) {
-	var clients [historyClients]uint32
-	var released [historyClients]time.Time
-	for i := range clients {
-		clients[i] = first + uint32(i)
+// playChapter lets faults overlap. It spares some sites: one absent agent silences all queries by MAC address, and would hide the others' faults.
+func (h *proofHistory) playChapter() {
+	sites, killsLeaders := h.random.Perm(len(h.sites))[:1+h.random.IntN(len(h.sites))], h.random.IntN(3) == 0
+	for range 6 {
+		for _, i := range sites {
+			h.disturb(h.sites[i])
+		}
+		if killsLeaders && h.random.IntN(3) == 0 {
+			h.killLeader()
+		}
+		longest := 2 * time.Second
+		if h.random.IntN(4) == 0 { // leases run out in the cluster, while their clients renew them
+			longest = historyLifetime * 3 / 2
+		}
+		historyPause(h.t.Context(), time.Duration(h.random.Int64N(int64(longest))))
 	}
-	for at := 0; historyPause(ctx, 80*time.Millisecond); {
-		i, answered := random.IntN(len(clients)), true
-		server, address := s.servers[at].host, h.book.held(clients[i])
-		// TCP delivers the lease4-del of a cut pair late, and the partner then deletes a newer lease: see Limits in docs/ipv4.md.
-		switch releases := random.IntN(5) == 0 && (len(s.servers) == 1 || !h.cut.Load()); {
-		case time.Since(released[i]) < time.Second: // nothing answers a DHCPRELEASE, and a Kea with threads could let the next message pass it
-		case !address.IsValid():
-			if !s.free.IsValid() { // a subscriber cannot tell a late end of a client's former lease from an end of its new one
-				clients[i] += historyClients
-			}
-			if address, answered = h.book.acquire(s, server, clients[i]); address.Is4() {
-				n := h.Nodes[i%len(h.Nodes)]
-				h.asker.byAddress(n, address)
-				h.asker.byMAC(n, clients[i])
-			}
-		case releases:
-			h.book.release(s, server, clients[i], address)
-			released[i] = time.Now()
+}
+
+func (h *proofHistory) disturb(s *proofSite) {
+	switch {
+	case s.pair == "" || h.random.IntN(4) > 0:
+	case h.cut[s]:
+		h.mendPair(s)
+	default:
+		h.cutPair(s)
+	}
+	v := s.servers[h.random.IntN(len(s.servers))]
+	u, uses := h.book.findTenure(s.nameClient(h.random.IntN(historyClients)))
+	var err error
+	switch choice := h.random.IntN(14); {
+	case v.inMaintenance:
+		h.endMaintenance(v)
+	case choice == 0:
+		h.loseFile(v)
+	case choice == 1:
+		h.restartServer(v)
+	case choice == 2:
+		h.beginMaintenance(v)
+	case choice == 3 && s.program == "kea":
+		err = h.wipeLeases(v)
+	case choice < 6 && s.program == "kea" && uses:
+		err = h.deleteLease(v, u.address)
+	case choice < 8:
+	case v.frozen || !v.agent.Running():
+		h.bringAgentBack(v)
+	case choice < 10:
+		h.freezeAgent(v)
+	case choice < 12:
+		h.killAgent(v)
+	default:
+		h.stopAgent(v)
+	}
+	if err != nil { // the server may lack the lease, or be busy with its partner
+		h.t.Log(err)
+	}
+}
+
+// playClients plays the clients of a site. Each has its turn at random, so some renew at the last moment and some leases run out.
+func (h *proofHistory) playClients(ctx context.Context, random *rand.Rand, s *proofSite) {
+	for historyPause(ctx, 80*time.Millisecond) {
+		client, servers := s.nameClient(random.IntN(historyClients)), slices.Clone(s.servers)
+		if random.IntN(2) == 0 { // both servers of a cut pair get clients
+			slices.Reverse(servers)
+		}
+		u, uses := h.book.findTenure(client)
+		switch choice := random.IntN(10); {
+		case !uses:
+			u.address = h.book.acquire(client, servers...)
+		case choice == 0:
+			h.book.release(u)
+		case choice == 1:
+			h.book.release(u)
+			u.address = h.book.acquire(client, servers...)
+		case choice < 6:
+			h.book.request(stepRenew, client, u.address, u.server)
 		default:
-			answered = h.book.renew(s, server, clients[i], address)
+			h.book.request(stepRenew, client, u.address, servers...)
 		}
-		if random.IntN(20) == 0 || !answered { // both servers of a cut pair get clients
-			at = (at + 1) % len(s.servers)
-		}
-	}
-}
-
-// scan asks all nodes for all addresses and clients of DHCPv4, at random.
-func (h *proofHistory) scan(ctx context.Context, random *rand.Rand) {
-	for historyPause(ctx, 20*time.Millisecond) {
-		for i, s := range h.sites {
-			if n := h.Nodes[random.IntN(len(h.Nodes))]; s.free.IsValid() {
-				h.asker.byAddress(n, s.pool[random.IntN(len(s.pool))])
-				h.asker.byMAC(n, uint32(i+1)<<24+random.Uint32N(historyClients))
-			}
+		if h.judge.readFiles(s); u.address.Is4() {
+			n := h.Nodes[random.IntN(len(h.Nodes))]
+			h.asker.byAddress(n, u.address)
+			h.asker.byMAC(n, client)
 		}
 	}
 }
 
-// subscribe follows the delegated prefixes as a router does, and lets the book judge each end.
-func (h *proofHistory) subscribe(ctx context.Context) {
-	config := nsRequestor(h.relay)
-	config.MaxBackoff = time.Second
-	servers := []string{h.Nodes[0].Leasequery, h.Nodes[1].Leasequery, h.Nodes[2].Leasequery}
-	err := requestor.Watch(ctx, servers, config, requestor.ActiveQuery{}, func(e *requestor.Event) error {
-		if e.Kind != requestor.EventChange {
-			return nil
-		}
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		client := binary.BigEndian.Uint32(e.Client.DUID[len(e.Client.DUID)-4:])
-		for _, p := range e.Client.Prefixes {
-			address := p.Prefix.Addr()
-			if p.Valid > 0 {
-				h.subscribed[address] = client
-				// The age is in whole seconds, and the message has been on its way.
-				h.book.tell(client, surelyUntil(time.Now().Add(-time.Duration(e.Client.LastTransaction+2)*time.Second), historyLifetime))
-				continue
-			}
-			if h.ends++; h.book.held(client) == address {
-				h.book.denied("an end from "+e.Server, address, client, time.Now())
-			}
-			if h.subscribed[address] == client {
-				delete(h.subscribed, address)
-			}
-		}
-		return nil
-	})
-	if ctx.Err() == nil {
-		h.t.Errorf("the subscription ended: %v", err)
-	}
-}
-
-// awaitAllEnded waits, after the last client has gone, until no lease is left in doubt or overdue. It also requires that the history had content.
-func (h *proofHistory) awaitAllEnded() {
+// startAsking gives each site of DHCPv6 a router, and scans each of DHCPv4.
+func (h *proofHistory) startAsking() {
 	for _, s := range h.sites {
-		want := []answer4{answerUnassigned}
-		if s.lifetime > historyLifetime {
-			want = append(want, answerActive)
-		}
-		for i, address := range s.pool {
-			h.awaitAnswer(h.Nodes[i%len(h.Nodes)], address, want...)
+		if random := h.forkRandom(); s.ipv6 {
+			h.routers[s] = h.startRouter(s)
+		} else {
+			h.startWork(func(ctx context.Context) { h.scanSite(ctx, random, s) })
 		}
 	}
-	ends := 0
-	clitest.Until(h.t, clitest.Deadline(h.t, time.Minute), "the subscriber has an end for every prefix", func() bool {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		ends = h.ends
-		return len(h.subscribed) == 0
+}
+
+// scanSite asks all nodes for all addresses and clients, at random.
+func (h *proofHistory) scanSite(ctx context.Context, random *rand.Rand, s *proofSite) {
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	for historyPause(ctx, 100*time.Millisecond) {
+		n, leases := h.Nodes[random.IntN(len(h.Nodes))], h.judge.listLeases(s)
+		h.asker.byMAC(n, s.nameClient(random.IntN(historyClients)))
+		for range 4 {
+			address, sent := s.pool[random.IntN(len(s.pool))], time.Now()
+			if answer := h.asker.byAddress(n, address); leases[address] == nil {
+				waiting.Go(func() {
+					if historyPause(ctx, 2*udp.DefaultHold) { // also if the answer comes at once: a fault that begins must void both outcomes alike
+						h.countFree(s, address, sent, len(answer) > 0)
+					}
+				})
+			}
+		}
+	}
+}
+
+func (h *proofHistory) setCalm(s *proofSite, calm bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !calm {
+		delete(h.calm, s)
+	} else if h.calm[s].IsZero() {
+		h.calm[s] = time.Now()
+	}
+}
+
+// countFree counts a query for a free address, if its site has had no fault since before it was sent.
+func (h *proofHistory) countFree(s *proofSite, address netip.Addr, sent time.Time, answered bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if since, ok := h.calm[s]; !ok || since.After(sent) {
+		return
+	}
+	if h.free[s]++; answered {
+		h.answered[s]++
+	} else if silent := h.free[s] - h.answered[s]; silent >= 8 && silent&(silent-1) == 0 { // ever fewer examples
+		h.t.Log(stampEvent("SILENT: %s, %d of %d times; now for %v, asked at %s:\n%s", s.name, silent, h.free[s], address, sent.Format(eventTime),
+			h.judge.tellStory(s, address)))
+	}
+}
+
+// awaitLeases waits until the cluster tells each lease that a server has and its client uses. An address that two servers have for different
+// clients has no right answer.
+func (h *proofHistory) awaitLeases(s *proofSite) {
+	arrived := map[netip.Addr]bool{}
+	h.await(s, "every lease has arrived", func() (netip.Addr, bool) {
+		leases := h.judge.listLeases(s)
+		told := func(address netip.Addr, _ uint32) bool {
+			return answerWithin(h.asker.byAddress(h.Nodes[0], address), udp.DefaultHold) == answerActive
+		}
+		if r := h.routers[s]; s.ipv6 {
+			listed, routes := r.fetchPrefixes(h.t.Context()), r.copyRoutes()
+			told = func(address netip.Addr, client uint32) bool {
+				return listed[address] == client && routes[address].client == client
+			}
+		}
+		for address, claims := range leases {
+			if u, uses := h.book.findTenure(claims[0].client); uses && u.address == address && claims[len(claims)-1].client == u.client && !arrived[address] {
+				if arrived[address] = told(address, u.client); !arrived[address] {
+					return address, false
+				}
+			}
+		}
+		return netip.Addr{}, true
 	})
-	counts := h.asker.counts()
-	h.t.Logf("faults %v; leases %v; answers %v; %d ends of prefixes", h.faults, h.book.grants, counts, ends)
-	if len(h.book.grants) < len(h.sites) || min(counts[answerActive], counts[answerUnassigned], counts[answerUnknown], ends) == 0 {
-		h.t.Error("a site gave no lease, or a kind of answer never came")
+}
+
+// awaitEnds waits, after the last client has gone, until no lease is left in force, in doubt or overdue.
+func (h *proofHistory) awaitEnds(s *proofSite) {
+	leases := h.judge.listLeases(s)
+	for i, address := range s.pool {
+		if s.lifetime == historyLifetime || leases[address] == nil { // those of dnsmasq last for minutes
+			h.awaitAnswer(h.Nodes[i%len(h.Nodes)], s, address, answerUnassigned)
+		}
+	}
+	if s.ipv6 {
+		h.await(s, "the router has an end for every prefix", func() (netip.Addr, bool) {
+			for address := range h.routers[s].copyRoutes() {
+				return address, false
+			}
+			return netip.Addr{}, true
+		})
+	}
+}
+
+// judgeFigures logs the figures of a run, and requires that it had content and answers.
+func (h *proofHistory) judgeFigures() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	counts, free, answered := h.asker.counts(), 0, 0
+	h.t.Logf("faults: %v\nanswers: %v", h.faults, counts)
+	for _, s := range h.sites {
+		grants, denials := h.book.countLeases(s)
+		h.t.Logf(`%s: %d leases, %d wrong answers, %d times "no" for a lease in use; without a fault %d of %d queries for free addresses answered`,
+			s.name, grants, h.judge.countWrong(s), denials, h.answered[s], h.free[s])
+		if free, answered = free+h.free[s], answered+h.answered[s]; grants == 0 {
+			h.t.Errorf("%s gave no lease", s.name)
+		}
+	}
+	if min(counts[answerActive], counts[answerUnassigned], counts[answerUnknown], free) == 0 {
+		h.t.Error("a kind of answer never came")
+	}
+	if h.t.Logf("sites without a fault answered %.2f %% of %d queries for free addresses", 100*float64(answered)/float64(free), free); answered*100 < free*99 {
+		h.t.Error("they must answer at least 99 %")
 	}
 }

@@ -29,11 +29,12 @@ const (
 type dhcpGrant struct {
 	address  netip.Addr // in DHCPv6, the first of a delegated prefix
 	lifetime time.Duration
+	server   *proofServer
 }
 
-// dhcpRelay sends the messages of clients to a server, one at a time. The result is false if no answer came.
+// dhcpRelay sends the messages of clients to servers, one at a time. It returns the first answer, or false.
 type dhcpRelay interface {
-	send(to *netlab.Host, step dhcpStep, client uint32, address netip.Addr) (dhcpGrant, bool)
+	send(step dhcpStep, client uint32, address netip.Addr, to ...*proofServer) (dhcpGrant, bool)
 }
 
 func proofMAC(client uint32) net.HardwareAddr {
@@ -53,18 +54,30 @@ func newRelaySocket(t testing.TB, h *netlab.Host, at netip.AddrPort) relaySocket
 	return relaySocket{conn}
 }
 
-// exchange sends a packet once. Unless isAnswer is nil, it waits briefly for the answer: servers are down now and then.
-func (s relaySocket) exchange(packet []byte, to netip.AddrPort, isAnswer func([]byte) bool) bool {
-	if _, err := s.WriteTo(packet, net.UDPAddrFromAddrPort(to)); err != nil || isAnswer == nil {
-		return false
+// exchange sends a packet once to each server. Unless isAnswer is nil, it waits briefly, because servers are down now and then. It returns
+// the server that has answered, or nil.
+func (s relaySocket) exchange(packet []byte, to []*proofServer, isAnswer func([]byte) bool) *proofServer {
+	servers := map[string]*proofServer{}
+	for _, v := range to {
+		at := netip.AddrPortFrom(v.host.Addr4, 67)
+		if v.site.ipv6 {
+			at = netip.AddrPortFrom(v.host.Addr, 547)
+		}
+		servers[at.String()] = v
+		_, _ = s.WriteTo(packet, net.UDPAddrFromAddrPort(at)) // then no answer comes
 	}
-	err := s.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
-	for in, n := make([]byte, 1500), 0; err == nil; {
-		if n, _, err = s.ReadFrom(in); err == nil && isAnswer(in[:n]) {
-			return true
+	if isAnswer == nil || s.SetReadDeadline(time.Now().Add(300*time.Millisecond)) != nil {
+		return nil
+	}
+	for in := make([]byte, 1500); ; {
+		n, from, err := s.ReadFrom(in)
+		if err != nil {
+			return nil
+		}
+		if isAnswer(in[:n]) {
+			return servers[from.String()]
 		}
 	}
-	return false
 }
 
 type relay4 struct {
@@ -77,7 +90,7 @@ func newRelay4(t testing.TB, h *netlab.Host, giaddr netip.Addr) *relay4 {
 	return &relay4{relaySocket: newRelaySocket(t, h, netip.AddrPortFrom(giaddr, 67)), giaddr: giaddr}
 }
 
-func (r *relay4) send(to *netlab.Host, step dhcpStep, client uint32, address netip.Addr) (g dhcpGrant, answered bool) {
+func (r *relay4) send(step dhcpStep, client uint32, address netip.Addr, to ...*proofServer) (g dhcpGrant, answered bool) {
 	r.xid++
 	m := &dhcpv4.DHCPv4{OpCode: dhcpv4.OpcodeBootRequest, HWType: iana.HWTypeEthernet, HopCount: 1, ClientHWAddr: proofMAC(client),
 		GatewayIPAddr: r.giaddr.AsSlice(), Options: dhcpv4.Options{}}
@@ -90,7 +103,7 @@ func (r *relay4) send(to *netlab.Host, step dhcpStep, client uint32, address net
 		m.ClientIPAddr = address.AsSlice()
 	}
 	if step == stepRequest || step == stepRelease {
-		m.UpdateOption(dhcpv4.OptServerIdentifier(to.Addr4.AsSlice()))
+		m.UpdateOption(dhcpv4.OptServerIdentifier(to[0].host.Addr4.AsSlice()))
 	}
 	isAnswer := func(packet []byte) bool {
 		in, err := dhcpv4.FromBytes(packet)
@@ -98,32 +111,30 @@ func (r *relay4) send(to *netlab.Host, step dhcpStep, client uint32, address net
 			return false
 		}
 		if in.MessageType() != dhcpv4.MessageTypeNak {
-			g = dhcpGrant{netip.AddrFrom4([4]byte(in.YourIPAddr.To4())), in.IPAddressLeaseTime(0)}
+			g.address, g.lifetime = netip.AddrFrom4([4]byte(in.YourIPAddr.To4())), in.IPAddressLeaseTime(0)
 		}
 		return true
 	}
 	if step == stepRelease {
 		isAnswer = nil
 	}
-	answered = r.exchange(m.ToBytes(), netip.AddrPortFrom(to.Addr4, 67), isAnswer)
-	return g, answered
+	g.server = r.exchange(m.ToBytes(), to, isAnswer)
+	return g, g.server != nil
 }
 
-// relay6Link is the subnet of the DHCPv6 clients.
-const relay6Link = "2001:db8:1000::"
-
-// relay6 asks one server for delegated prefixes.
+// relay6 asks for delegated prefixes.
 type relay6 struct {
 	relaySocket
-	xid    uint32
-	server dhcpv6.DUID
+	link  netip.Addr
+	xid   uint32
+	duids map[*proofServer]dhcpv6.DUID
 }
 
-func newRelay6(t testing.TB, h *netlab.Host) *relay6 {
-	return &relay6{relaySocket: newRelaySocket(t, h, netip.AddrPortFrom(h.Addr, 547))}
+func newRelay6(t testing.TB, h *netlab.Host, link netip.Addr) *relay6 {
+	return &relay6{relaySocket: newRelaySocket(t, h, netip.AddrPortFrom(h.Addr, 547)), link: link, duids: map[*proofServer]dhcpv6.DUID{}}
 }
 
-func (r *relay6) send(to *netlab.Host, step dhcpStep, client uint32, address netip.Addr) (g dhcpGrant, answered bool) {
+func (r *relay6) send(step dhcpStep, client uint32, address netip.Addr, to ...*proofServer) (g dhcpGrant, answered bool) {
 	r.xid++
 	m := &dhcpv6.Message{TransactionID: dhcpv6.TransactionID{byte(r.xid >> 16), byte(r.xid >> 8), byte(r.xid)},
 		MessageType: []dhcpv6.MessageType{dhcpv6.MessageTypeSolicit, dhcpv6.MessageTypeRequest, dhcpv6.MessageTypeRebind, dhcpv6.MessageTypeRelease}[step]}
@@ -134,11 +145,12 @@ func (r *relay6) send(to *netlab.Host, step dhcpStep, client uint32, address net
 	m.AddOption(dhcpv6.OptClientID(proofDUID(client)))
 	m.AddOption(pd)
 	if step == stepRequest || step == stepRelease {
-		m.AddOption(dhcpv6.OptServerID(r.server))
+		m.AddOption(dhcpv6.OptServerID(r.duids[to[0]]))
 	}
-	out := &dhcpv6.RelayMessage{MessageType: dhcpv6.MessageTypeRelayForward, LinkAddr: net.ParseIP(relay6Link + "1"), PeerAddr: net.ParseIP("fe80::1")}
+	out := &dhcpv6.RelayMessage{MessageType: dhcpv6.MessageTypeRelayForward, LinkAddr: r.link.AsSlice(), PeerAddr: net.ParseIP("fe80::1")}
 	out.AddOption(dhcpv6.OptRelayMessage(m))
-	answered = r.exchange(out.ToBytes(), netip.AddrPortFrom(to.Addr, 547), func(packet []byte) bool {
+	var duid dhcpv6.DUID
+	g.server = r.exchange(out.ToBytes(), to, func(packet []byte) bool {
 		relayed, err := dhcpv6.FromBytes(packet)
 		if err != nil {
 			return false
@@ -147,15 +159,16 @@ func (r *relay6) send(to *netlab.Host, step dhcpStep, client uint32, address net
 		if err != nil || in.TransactionID != m.TransactionID {
 			return false
 		}
-		r.server = in.Options.ServerID()
+		duid = in.Options.ServerID()
 		if pd := in.Options.OneIAPD(); pd != nil {
 			for _, p := range pd.Options.Prefixes() {
 				if p.ValidLifetime > 0 {
-					g = dhcpGrant{netip.AddrFrom16([16]byte(p.Prefix.IP)), p.ValidLifetime}
+					g.address, g.lifetime = netip.AddrFrom16([16]byte(p.Prefix.IP)), p.ValidLifetime
 				}
 			}
 		}
 		return true
 	})
-	return g, answered
+	r.duids[g.server] = duid
+	return g, g.server != nil
 }

@@ -1,61 +1,79 @@
 package systemtest
 
 import (
+	"context"
+	"encoding/json"
 	"fmt"
-	"math/bits"
 	"net/netip"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/udp"
 )
+
+// proofPatience only ends a test that hangs. Silence is right for as long as other work keeps the machine too busy.
+const proofPatience = 5 * time.Minute
 
 // proofLab is a cluster of three nodes with real DHCP servers and their agents. The test is the relay of all clients, and asks the nodes.
 type proofLab struct {
 	*nsCluster
 	t     testing.TB
 	relay *netlab.Host
+	judge *proofJudge
 	book  *leaseBook
 	asker *proofAsker
 	sites []*proofSite
 }
 
+type siteKind struct {
+	name, program string
+	pair          string // its mode
+	ipv6          bool
+}
+
+func siteKinds() []siteKind {
+	return []siteKind{{"kea", "kea", "", false}, {"keapair", "kea", "hot-standby", false}, {"keabalance", "kea", "load-balancing", false},
+		{"dhcpd", "dhcpd", "", false}, {"dhcpdpair", "dhcpd", "failover", false}, {"dnsmasq", "dnsmasq", "", false},
+		{"kea6", "kea", "", true}, {"kea6pair", "kea", "hot-standby", true}}
+}
+
 // proofSite is a source: one DHCP server or a pair, and the subnet of their clients.
 type proofSite struct {
-	name     string
+	siteKind
+	number   byte
 	servers  []*proofServer
 	relay    dhcpRelay
 	lifetime time.Duration
-	prefixes int          // how many a DHCPv6 server delegates
-	pool     []netip.Addr // empty for DHCPv6
-	free     netip.Addr   // in the pool of a second subnet, which has no clients; invalid for DHCPv6
+
+	pool []netip.Addr // DHCPv4
+	free netip.Addr   // DHCPv4: in the pool of a second subnet, which has no clients
+
+	link     netip.Addr // DHCPv6: the clients' subnet
+	prefixes int        // DHCPv6: how many there are to delegate
 }
 
-// proofServer is a DHCP server and its agent.
-type proofServer struct {
-	host          *netlab.Host
-	dir, leases   string
-	command, env  []string
-	started       string // what the server logs when it serves
-	feed          []string
-	server, agent *netlab.Process
-	frozen        bool
-	earlier       string // the end of what earlier agents logged
-}
+// nameClient returns the number of a site's client among those of all sites.
+func (s *proofSite) nameClient(i int) uint32 { return uint32(s.number)<<24 + uint32(i) }
 
-func newProofLab(t testing.TB) *proofLab {
-	c := startNSCluster(t, 3, "leasequery.listen_ipv4=0.0.0.0:67", "udp.rate=100000", "udp.burst=100000",
+func newProofLab(t testing.TB) *proofLab { return newProofLabOf(t, clitest.Binary(t)) }
+
+// newProofLabOf runs nodes and agents with a program.
+func newProofLabOf(t testing.TB, binary string) *proofLab {
+	c := newNSCluster(t, 3, "leasequery.listen_ipv4=0.0.0.0:67", "udp.rate=100000", "udp.burst=100000", "drain={delay: 0s, timeout: 1s}",
 		`requestors=[{name: lab, prefixes: ["2001:db8:547::/64", "192.0.2.0/24"]}]`)
-	l := &proofLab{nsCluster: c, t: t, relay: c.Lab.Host("relay"), book: newLeaseBook(t)}
+	for _, n := range c.Nodes {
+		n.Binary = binary
+		n.Start()
+	}
+	c.AwaitReady(t)
+	l := &proofLab{nsCluster: c, t: t, relay: c.Lab.Host("relay"), judge: newProofJudge(t)}
+	l.book = newLeaseBook(l.judge)
 	l.asker = newProofAsker(t, l.relay, l.book)
 	return l
 }
@@ -64,19 +82,20 @@ func (l *proofLab) clusterFlag() string {
 	return "--cluster=" + l.Nodes[0].GRPC + "," + l.Nodes[1].GRPC + "," + l.Nodes[2].GRPC
 }
 
-// site starts servers and their agents. The kind is also the source's name: kea, keapair, kea6, dhcpd or dnsmasq.
-func (l *proofLab) site(kind string, addresses int, lifetime time.Duration) *proofSite {
-	s := &proofSite{name: kind, lifetime: lifetime, servers: []*proofServer{l.newServer(kind + "a")}}
-	if kind == "keapair" {
-		s.servers = append(s.servers, l.newServer(kind+"b"))
+// site starts the servers of one of siteKinds, and their agents. The kind's name is also that of the source.
+func (l *proofLab) site(name string, addresses int, lifetime time.Duration) *proofSite {
+	kinds := siteKinds()
+	s := &proofSite{siteKind: kinds[slices.IndexFunc(kinds, func(k siteKind) bool { return k.name == name })], number: byte(len(l.sites) + 1), lifetime: lifetime}
+	if l.addServer(s, name+"a"); s.pair != "" {
+		l.addServer(s, name+"b")
 	}
 	l.sites = append(l.sites, s)
-	if kind == "kea6" {
-		s.relay, s.prefixes = newRelay6(l.t, l.relay), addresses
+	if s.ipv6 {
+		s.link, s.prefixes = netip.MustParseAddr(fmt.Sprintf("2001:db8:100%x::", s.number)), addresses
+		s.relay = newRelay6(l.t, l.Lab.Host(name+"r"), s.link.Next())
 	} else {
-		second := byte(64 + len(l.sites))
-		giaddr := netip.AddrFrom4([4]byte{100, second, 0, 1})
-		s.free = netip.AddrFrom4([4]byte{100, second, 128, 10})
+		giaddr := netip.AddrFrom4([4]byte{100, 64 + s.number, 0, 1})
+		s.free = netip.AddrFrom4([4]byte{100, 64 + s.number, 128, 10})
 		for a := giaddr.Next(); len(s.pool) < addresses; a = a.Next() {
 			s.pool = append(s.pool, a)
 		}
@@ -87,7 +106,7 @@ func (l *proofLab) site(kind string, addresses int, lifetime time.Duration) *pro
 		s.relay = newRelay4(l.t, l.relay, giaddr)
 	}
 	for _, v := range s.servers {
-		switch kind {
+		switch s.program {
 		case "dhcpd":
 			v.configureDHCPD(l.t, s)
 		case "dnsmasq":
@@ -95,164 +114,102 @@ func (l *proofLab) site(kind string, addresses int, lifetime time.Duration) *pro
 		default:
 			v.configureKea(l.t, s)
 		}
-		v.feed = append(v.feed, "--leases", v.leases, "--source", kind, "--instance", v.host.Name, l.clusterFlag())
+		v.feed = append(v.feed, "--leases", v.leases, "--source", name, l.clusterFlag())
 		v.start(l.t)
 		v.startAgent(l.t)
+	}
+	for _, v := range s.servers {
+		l.awaitCounting(v)
 	}
 	return s
 }
 
-func (l *proofLab) newServer(name string) *proofServer {
-	dir, err := os.MkdirTemp("", "dhcp") // short, for Kea's socket
-	errtest.Must(l.t, err)
-	errtest.Must(l.t, os.Chmod(dir, 0o750))
-	v := &proofServer{host: l.Lab.Host(name), dir: dir, leases: filepath.Join(dir, "leases")}
-	l.t.Cleanup(func() {
-		if v.agent != nil {
-			v.agent.Kill()
-			v.server.KillGroup()
-			if l.t.Failed() {
-				l.t.Logf("%s wrote:\n%s\nits agents wrote:\n%s", name, endOf(v.server.Output(), 1500), endOf(v.earlier+v.agent.Output(), 5000))
-			}
-		}
-		errtest.Must(l.t, os.RemoveAll(dir))
-	})
-	return v
-}
-
-func endOf(text string, octets int) string { return text[max(0, len(text)-octets):] }
-
-// subnets returns the first addresses of the clients' subnet and of the free one. Both have 17 bits.
-func (s *proofSite) subnets() (used, free netip.Addr) {
-	return netip.PrefixFrom(s.pool[0], 17).Masked().Addr(), netip.PrefixFrom(s.free, 17).Masked().Addr()
-}
-
-func (v *proofServer) writeConfig(t testing.TB, format string, args ...any) string {
-	path := filepath.Join(v.dir, "conf")
-	errtest.Must(t, os.WriteFile(path, fmt.Appendf(nil, format, args...), 0o600))
-	return path
-}
-
-func (v *proofServer) configureKea(t testing.TB, s *proofSite) {
-	kea, family := leasetest.FindKea(t), 6
-	own := fmt.Sprintf(`"interfaces-config": {"interfaces": ["eth0/%v"], "service-sockets-max-retries": 1000, "service-sockets-retry-wait-time": 100},
-		"server-id": {"type": "LL", "persist": false}, "preferred-lifetime": %.0f,
-		"subnet6": [{"id": 1, "subnet": "%v/64", "pd-pools": [{"prefix": "2001:db8:4000::", "prefix-len": %d, "delegated-len": 56}]}]`,
-		v.host.Addr, s.lifetime.Seconds(), relay6Link, 56-bits.Len(uint(s.prefixes-1)))
-	if s.free.IsValid() {
-		used, free := s.subnets()
-		family, own = 4, fmt.Sprintf(`"interfaces-config": {"interfaces": ["eth0/%v"], "dhcp-socket-type": "udp",
-			"service-sockets-max-retries": 1000, "service-sockets-retry-wait-time": 100}, "authoritative": true,
-			"subnet4": [{"id": 1, "subnet": "%v/17", "pools": [{"pool": "%v - %v"}]}, {"id": 2, "subnet": "%v/17", "pools": [{"pool": "%v/32"}]}]`,
-			v.host.Addr4, used, s.pool[0], s.pool[len(s.pool)-1], free, s.free)
-	}
-	hooks := fmt.Sprintf(`{"library": %q}`, kea.Hook("lease_cmds"))
-	if len(s.servers) == 2 {
-		own += `, "multi-threading": {"enable-multi-threading": true, "thread-pool-size": 2}`
-		hooks += fmt.Sprintf(`, {"library": %q, "parameters": {"high-availability": [{"this-server-name": %q, "mode": "hot-standby",
-			"heartbeat-delay": 1000, "max-response-delay": 2500, "max-unacked-clients": 0, "sync-timeout": 3000,
-			"multi-threading": {"enable-multi-threading": true, "http-dedicated-listener": true, "http-listener-threads": 2, "http-client-threads": 2},
-			"peers": [{"name": %q, "url": "http://%v:8001/", "role": "primary"}, {"name": %q, "url": "http://%v:8001/", "role": "standby"}]}]}}`,
-			kea.Hook("ha"), v.host.Name, s.servers[0].host.Name, s.servers[0].host.Addr4, s.servers[1].host.Name, s.servers[1].host.Addr4)
-	}
-	config := v.writeConfig(t, `{"Dhcp%d": {%s, "hooks-libraries": [%s], "store-extended-info": true, "valid-lifetime": %.0f,
-		"control-socket": {"socket-type": "unix", "socket-name": "%s/socket"}, "lease-database": {"type": "memfile", "name": %q, "lfc-interval": 20},
-		"loggers": [{"name": "kea-dhcp%[1]d", "severity": "WARN", "output_options": [{"output": "stdout"}]},
-			{"name": "kea-dhcp%[1]d.dhcp%[1]d", "severity": "INFO", "output_options": [{"output": "stdout"}]}]}}`,
-		family, own, hooks, s.lifetime.Seconds(), v.dir, v.leases)
-	v.command = []string{needs(t, kea.Program(fmt.Sprint("kea-dhcp", family)), fmt.Sprintf("kea-dhcp%d-server", family)), "-c", config}
-	v.env, v.started = kea.Environment(v.dir), fmt.Sprintf("DHCP%d_STARTED", family)
-	v.feed = []string{"feed", "kea", "--kea-config", config}
-	if len(s.servers) == 2 {
-		v.feed = append(v.feed, "--control", "unix:"+v.dir+"/socket")
-	}
-}
-
-func (v *proofServer) configureDHCPD(t testing.TB, s *proofSite) {
-	used, free := s.subnets()
-	config := v.writeConfig(t, `authoritative; ping-check false; dhcp-cache-threshold 0; min-lease-time 1; default-lease-time %.0f; max-lease-time %.0[1]f;
-subnet 192.0.2.0 netmask 255.255.255.0 { }
-subnet %v netmask 255.255.128.0 { range %v %v; }
-subnet %v netmask 255.255.128.0 { range %v; }
-`, s.lifetime.Seconds(), used, s.pool[0], s.pool[len(s.pool)-1], free, s.free)
-	v.command = []string{needs(t, "dhcpd", "isc-dhcp-server"), "-4", "-f", "-d", "--no-pid", "-cf", config, "-lf", v.leases, netlab.Interface}
-	v.started, v.feed = "Server starting service", []string{"feed", "isc-dhcp", "--dhcpd-config", config}
-}
-
-func (v *proofServer) configureDnsmasq(t testing.TB, s *proofSite) {
-	s.lifetime = max(s.lifetime, 2*time.Minute) // dnsmasq gives no shorter lease
-	config := v.writeConfig(t, "port=0\nno-ping\nquiet-dhcp\ndhcp-authoritative\ndhcp-lease-max=100000\ndhcp-leasefile=%s\n"+
-		"dhcp-range=%v,%v,255.255.128.0,%.0f\ndhcp-range=%v,%[5]v,255.255.128.0,%.0[4]f\n", v.leases, s.pool[0], s.pool[len(s.pool)-1], s.lifetime.Seconds(), s.free)
-	v.command = []string{needs(t, "dnsmasq", "dnsmasq-base"), "--no-daemon", "--conf-file=" + config}
-	v.started, v.feed = "IP range", []string{"feed", "dnsmasq", "--ipv4", "--dnsmasq-config", config, "--state", filepath.Join(v.dir, "state")}
-}
-
-// start starts the DHCP server, and waits until it serves.
-func (v *proofServer) start(t testing.TB) {
-	if _, err := os.Stat(v.leases); err != nil && v.feed[1] == "isc-dhcp" { // dhcpd does not start without the file
-		errtest.Must(t, os.WriteFile(v.leases, nil, 0o600))
-	}
-	cmd := exec.Command(v.command[0], v.command[1:]...)
-	cmd.Env = append(os.Environ(), v.env...)
-	v.server = v.host.StartCmd(cmd)
-	clitest.Until(t, clitest.Deadline(t, time.Minute), v.host.Name+" serves", func() bool {
-		if !v.server.Running() {
-			t.Fatalf("%s: %v\n%s", v.host.Name, v.server.Err(), v.server.Output())
-		}
-		return strings.Contains(v.server.Output(), v.started)
-	})
-}
-
-// removeLeases removes the lease file, and the older ones beside it.
-func (v *proofServer) removeLeases(t testing.TB) {
-	files, err := filepath.Glob(v.leases + "*")
-	errtest.Must(t, err)
-	for _, f := range files {
-		errtest.Must(t, os.RemoveAll(f))
-	}
-}
-
-// rowsOf returns the last lines of the lease file that have the address. They show whether the server or the cluster has lost a lease.
-func (v *proofServer) rowsOf(address netip.Addr) (rows []string) {
-	text, _ := os.ReadFile(v.leases) // it may be lost
-	for row := range strings.Lines(string(text)) {
-		if strings.HasPrefix(row, address.String()+",") {
-			rows = append(rows, v.host.Name+" has "+strings.TrimSpace(row))
-		}
-	}
-	return rows[max(0, len(rows)-5):]
-}
-
-func (v *proofServer) startAgent(t testing.TB) {
-	if v.agent != nil {
-		v.earlier = endOf(v.earlier+v.agent.Output(), 5000)
-	}
-	v.agent, v.frozen = v.host.Start(clitest.Binary(t), v.feed...), false
+// startWork runs work until stop is called or the test ends.
+func (l *proofLab) startWork(work func(context.Context)) (stop func()) {
+	var worker sync.WaitGroup
+	ctx, cancel := context.WithCancel(l.t.Context())
+	worker.Go(func() { work(ctx) })
+	stop = func() { cancel(); worker.Wait() }
+	l.t.Cleanup(stop)
+	return stop
 }
 
 func (l *proofLab) follower() *nsNode {
 	return l.Nodes[(slices.Index(l.Nodes, l.Leader(l.t))+1)%len(l.Nodes)]
 }
 
-// newLease returns at the instant of a client's DHCPACK from the first server of a site.
+// await waits for a condition at a site. If that takes long it logs why, with the story of the address that the condition has named last.
+func (l *proofLab) await(s *proofSite, what string, condition func() (netip.Addr, bool)) {
+	l.t.Helper()
+	begin, long := time.Now(), 40*time.Second
+	clitest.Until(l.t, clitest.Deadline(l.t, proofPatience), s.name+": "+what, func() bool {
+		address, met := condition()
+		if !met && time.Since(begin) > long {
+			long *= 6
+			out, err := l.runSources()
+			l.t.Log(stampEvent("SLOW: %s: waiting until %s (%v); leasehold sources: %v\n%s%s", s.name, what, address, err, out, l.judge.tellStory(s, address)))
+			for _, v := range s.servers {
+				l.t.Logf("%s logged:\n%s", v.host.Name, v.readServerLog())
+			}
+		}
+		return met
+	})
+}
+
+func (l *proofLab) runSources(args ...string) (string, error) {
+	return l.relay.TryRun(clitest.Binary(l.t), slices.Concat([]string{"sources", l.clusterFlag(), "--timeout=1m"}, args)...)
+}
+
+// shownSource is a source in `leasehold sources --json`.
+type shownSource struct {
+	Name, Doubt, Incomplete string
+	CompleteMS              int64 `json:"complete_ms"`
+	Agents                  []shownAgent
+}
+
+type shownAgent struct {
+	Instance    string
+	Connected   bool
+	ResyncAgeMS *int64 `json:"resync_age_ms"`
+}
+
+// showSource returns an empty source while the cluster does not answer.
+func (l *proofLab) showSource(s *proofSite) shownSource {
+	var shown struct{ Sources []shownSource }
+	if out, err := l.runSources("--json"); err == nil {
+		errtest.Must(l.t, json.NewDecoder(strings.NewReader(out)).Decode(&shown))
+	}
+	for _, source := range shown.Sources {
+		if source.Name == s.name {
+			return source
+		}
+	}
+	return shownSource{}
+}
+
+// awaitCounting waits until a new agent has sent its server's leases. From then on the promise covers that server.
+func (l *proofLab) awaitCounting(v *proofServer) {
+	l.await(v.site, "the cluster knows "+v.host.Name, func() (netip.Addr, bool) {
+		return v.site.free, slices.ContainsFunc(l.showSource(v.site).Agents, func(a shownAgent) bool {
+			return (a.Instance == v.name || a.Instance == v.host.Name) && a.Connected && a.ResyncAgeMS != nil
+		})
+	})
+	l.judge.setCounting(v, true)
+}
+
+// newLease returns at the instant of a client's DHCPACK.
 func (l *proofLab) newLease(s *proofSite, client uint32) (address netip.Addr) {
-	clitest.Until(l.t, clitest.Deadline(l.t, time.Minute), "a client gets a lease", func() bool {
-		address, _ = l.book.acquire(s, s.servers[0].host, client)
-		return address.IsValid()
+	l.await(s, "a client gets a lease", func() (netip.Addr, bool) {
+		address = l.book.acquire(client, s.servers...)
+		return address, address.IsValid()
 	})
 	return address
 }
 
-// awaitAnswer asks a node until it gives one of these answers for an address. If that takes long, it logs the cluster's reason.
-func (l *proofLab) awaitAnswer(n *nsNode, address netip.Addr, want ...answer4) {
+// awaitAnswer asks a node until it gives an answer for an address.
+func (l *proofLab) awaitAnswer(n *nsNode, s *proofSite, address netip.Addr, want answer4) {
 	l.t.Helper()
-	told := time.Now()
-	clitest.Until(l.t, clitest.Deadline(l.t, time.Minute), fmt.Sprintf("%s answers %v for %v", n.Name, want, address), func() bool {
-		if time.Since(told) > 15*time.Second {
-			out, err := l.relay.TryRun(clitest.Binary(l.t), "sources", l.clusterFlag())
-			told = time.Now()
-			l.t.Logf("%s still no answer for %v; leasehold sources: %v\n%s", told.Format(eventTime), address, err, out)
-		}
-		return slices.Contains(want, answerWithin(l.asker.byAddress(n, address), udp.DefaultHold))
+	l.await(s, fmt.Sprintf("%s answers %s", n.Name, want), func() (netip.Addr, bool) {
+		return address, answerWithin(l.asker.byAddress(n, address), udp.DefaultHold) == want
 	})
 }

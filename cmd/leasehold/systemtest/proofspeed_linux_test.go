@@ -21,7 +21,7 @@ func BenchmarkFreeAddress(b *testing.B) {
 	}
 	free := slices.DeleteFunc(slices.Clone(s.pool), func(a netip.Addr) bool { return slices.Contains(used, a) })
 	follower := l.follower()
-	l.awaitAnswer(follower, free[0], answerUnassigned)
+	l.awaitAnswer(follower, s, free[0], answerUnassigned)
 	for _, pace := range []struct {
 		name string
 		gap  time.Duration

@@ -13,7 +13,6 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/randtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
@@ -41,7 +40,7 @@ func TestWhoHadItWithRealServers(t *testing.T) {
 
 func runWhoHad(t *testing.T, faults bool) {
 	t.Parallel()
-	w := &whoHad{proofHistory: &proofHistory{proofLab: newProofLab(t), random: randtest.New(t), faults: map[string]int{}},
+	w := &whoHad{proofHistory: newProofHistory(newProofLab(t)),
 		file: filepath.Join(t.TempDir(), "history.db"), backup: filepath.Join(t.TempDir(), "backup")}
 	for _, kind := range []string{"kea", "keapair", "dhcpd", "kea6"} {
 		w.site(kind, whoHadPool, whoHadLifetime)
@@ -108,18 +107,8 @@ func (w *whoHad) killArchive() {
 // stopAgents spares one site.
 func (w *whoHad) stopAgents() {
 	for how, i := range w.random.Perm(len(w.sites))[:3] {
-		switch v := w.sites[i].servers[w.random.IntN(len(w.sites[i].servers))]; how {
-		case 0:
-			w.note("agent stopped", v.host.Name)
-			v.agent.Stop(time.Minute)
-		case 1:
-			w.note("agent killed", v.host.Name)
-			v.agent.Kill()
-		default:
-			w.note("agent frozen", v.host.Name)
-			v.agent.Freeze()
-			v.frozen = true
-		}
+		servers := w.sites[i].servers
+		[]func(*proofServer){w.stopAgent, w.killAgent, w.freezeAgent}[how](servers[w.random.IntN(len(servers))])
 	}
 }
 

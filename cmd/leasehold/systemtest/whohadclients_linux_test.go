@@ -29,7 +29,7 @@ func (r clientRecord) play(ctx context.Context, random *rand.Rand, s *proofSite,
 	insist := func(step dhcpStep, client uint32, address netip.Addr) (g dhcpGrant) {
 		for answered := false; !answered && ctx.Err() == nil; {
 			sent := time.Now()
-			g, answered = s.relay.send(s.servers[0].host, step, client, address)
+			g, answered = s.relay.send(step, client, address, s.servers[0])
 			g.lifetime -= time.Since(sent) // it counts from the request (RFC 2131 4.4.1)
 		}
 		return g
@@ -44,13 +44,13 @@ func (r clientRecord) play(ctx context.Context, random *rand.Rand, s *proofSite,
 			if h != nil && random.IntN(4) == 0 {
 				client = h.client
 			}
-			if offer, _ := s.relay.send(s.servers[0].host, stepDiscover, client, netip.Addr{}); offer.address.IsValid() {
+			if offer, _ := s.relay.send(stepDiscover, client, netip.Addr{}, s.servers[0]); offer.address.IsValid() {
 				clients[i] = r.begin(client, insist(stepRequest, client, offer.address))
 			}
 		case time.Until(h.until) < 2*time.Second: // the server, which rounds down, may have ended it
 		case random.IntN(6) == 0:
 			h.until, h.released = time.Now(), true
-			s.relay.send(s.servers[0].host, stepRelease, h.client, h.address)
+			s.relay.send(stepRelease, h.client, h.address, s.servers[0])
 		default:
 			if g := insist(stepRenew, h.client, h.address); g.address == h.address {
 				h.until = time.Now().Add(g.lifetime)

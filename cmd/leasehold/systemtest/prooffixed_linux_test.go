@@ -1,0 +1,195 @@
+package systemtest
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/protocol/udp"
+)
+
+// fixedHistory is a history of one site, whose clients act only when a case says so.
+type fixedHistory struct {
+	*proofHistory
+	s           *proofSite
+	first, last *proofServer // the same, unless the site is a pair
+	clients     int
+}
+
+// TestFixedHistories brings the faults of TestRandomHistoryWithRealServers to each of its sites, one by one, before the same judge. No lease runs
+// out or is renewed, so the machine's speed decides nothing, and nothing mends a lease that the cluster has dropped.
+func TestFixedHistories(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	for _, kind := range siteKinds() {
+		t.Run(kind.name, func(t *testing.T) {
+			t.Parallel()
+			f := &fixedHistory{proofHistory: newProofHistory(newProofLab(t))}
+			f.s = f.site(kind.name, 64, time.Hour)
+			f.first, f.last = f.s.servers[0], f.s.servers[len(f.s.servers)-1]
+			f.heal()
+			f.startAsking()
+			cases := []func(){f.releaseAndReturn, f.leaseWithoutAgent}
+			if kind.program == "kea" {
+				cases = append(cases, f.deleteAtOneServer)
+			}
+			if kind.program == "kea" && kind.pair != "" {
+				cases = append(cases, f.deleteWithoutPartnersAgent)
+			}
+			if kind.pair != "" {
+				cases = append(cases, f.maintainServer, f.releaseDuringCut)
+			}
+			for _, play := range cases {
+				play()
+				f.heal()
+				f.requireLeases()
+			}
+			f.killLeader()
+			f.loseFile(f.last) // last, and without healing: dhcpd now waits for a lease time before it works in its pair
+			f.startNodes()
+			f.leaseAt(f.first)
+			f.requireLeases()
+		})
+	}
+}
+
+// leaseAt gets a lease from a server, and asks for it at once. It tries new clients, because a server that balances load serves only some.
+func (f *fixedHistory) leaseAt(v *proofServer) (u tenure) {
+	f.await(f.s, v.host.Name+" gives a lease", func() (address netip.Addr, uses bool) {
+		f.clients++
+		address = f.book.acquire(f.s.nameClient(f.clients), v)
+		u, uses = f.book.findTenure(f.s.nameClient(f.clients))
+		return address, uses
+	})
+	f.askForLeases()
+	return u
+}
+
+// leaseAtAll gets a lease that every server has written, and the cluster has read.
+func (f *fixedHistory) leaseAtAll() tenure {
+	for range 5 {
+		u := f.leaseAt(f.first)
+		has := func() (netip.Addr, bool) {
+			return u.address, len(f.judge.listLeases(f.s)[u.address]) == len(f.s.servers)
+		}
+		if f.s.program == "dhcpd" { // it tells its partner later
+			f.await(f.s, "every server has the lease", has)
+		}
+		if _, ok := has(); ok {
+			f.requireLeases()
+			return u
+		}
+		f.awaitContact(f.s) // on a slow machine a Kea may take its partner for dead
+	}
+	f.t.Fatal("no lease is in the files of all servers")
+	return tenure{}
+}
+
+// askForLeases asks for each lease of the servers, and stops the test after a wrong answer.
+func (f *fixedHistory) askForLeases() {
+	var answers []<-chan answer4
+	for address, claims := range f.judge.listLeases(f.s) {
+		if address.Is4() {
+			answers = append(answers, f.asker.byAddress(f.Nodes[0], address), f.asker.byMAC(f.Nodes[1], claims[0].client))
+		}
+	}
+	dropped := time.Now().Add(udp.DefaultHold)
+	for _, answer := range answers {
+		answerWithin(answer, time.Until(dropped))
+	}
+	if f.s.ipv6 {
+		f.routers[f.s].fetchPrefixes(f.t.Context())
+	}
+	if f.t.Failed() {
+		f.t.FailNow()
+	}
+}
+
+func (f *fixedHistory) requireLeases() {
+	f.awaitProof(f.s)
+	f.askForLeases()
+	f.awaitLeases(f.s)
+}
+
+func (f *fixedHistory) awaitEnd(u tenure) {
+	if !f.s.ipv6 {
+		f.awaitAnswer(f.Nodes[0], f.s, u.address, answerUnassigned)
+		return
+	}
+	f.await(f.s, "the route has ended", func() (netip.Addr, bool) { return u.address, f.routers[f.s].copyRoutes()[u.address].client != u.client })
+}
+
+func (f *fixedHistory) releaseAndReturn() {
+	returns, leaves := f.leaseAt(f.first), f.leaseAtAll()
+	f.book.release(returns)
+	f.newLease(f.s, returns.client)
+	f.askForLeases()
+	f.book.release(leaves)
+	f.awaitEnd(leaves)
+}
+
+// leaseWithoutAgent: the partner's agent must not answer for the absent one, though the pair works.
+func (f *fixedHistory) leaseWithoutAgent() {
+	f.stopAgent(f.first)
+	f.leaseAt(f.first)
+	if !f.s.ipv6 {
+		if got := answerWithin(f.asker.byAddress(f.Nodes[0], f.s.free), udp.DefaultHold); got != answerNone {
+			f.t.Fatalf("%s for a free address, though nobody has looked at %s", got, f.first.host.Name)
+		}
+	}
+}
+
+// deleteAtOneServer: a lease stays until the last server has deleted it, in either order.
+func (f *fixedHistory) deleteAtOneServer() {
+	servers := slices.Clone(f.s.servers)
+	for range servers {
+		u := f.leaseAtAll()
+		for _, v := range servers {
+			errtest.Must(f.t, f.deleteLease(v, u.address))
+			f.requireLeases()
+		}
+		f.awaitEnd(u)
+		slices.Reverse(servers)
+	}
+	errtest.Must(f.t, f.wipeLeases(f.last))
+	f.requireLeases()
+	f.leaseAtAll()
+}
+
+// deleteWithoutPartnersAgent: the partner may have a copy that nobody has reported.
+func (f *fixedHistory) deleteWithoutPartnersAgent() {
+	f.stopAgent(f.last)
+	u := f.leaseAt(f.first)
+	f.awaitLeases(f.s)
+	if f.s.ipv6 {
+		f.await(f.s, "the cluster misses the agent", func() (netip.Addr, bool) { return u.address, f.showSource(f.s).Incomplete != "" })
+	}
+	errtest.Must(f.t, f.deleteLease(f.first, u.address))
+	f.leaseAt(f.first) // it reaches the cluster after the deletion
+	if f.s.ipv6 {      // DHCPv4 may be silent
+		f.awaitLeases(f.s)
+	}
+}
+
+// maintainServer: the partner's agent answers alone, and only until the server is back.
+func (f *fixedHistory) maintainServer() {
+	f.beginMaintenance(f.first)
+	f.leaseAt(f.last)
+	f.requireLeases()
+	f.heal()
+	f.leaseWithoutAgent()
+}
+
+func (f *fixedHistory) releaseDuringCut() {
+	u := f.leaseAtAll()
+	f.freezeAgent(f.first)
+	f.cutPair(f.s)
+	f.book.release(u)
+	f.leaseAt(f.first)
+	f.leaseAt(f.last)
+	f.bringAgentBack(f.first)
+	f.requireLeases()
+}

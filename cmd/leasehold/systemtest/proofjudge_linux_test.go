@@ -1,0 +1,285 @@
+package systemtest
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const eventTime = "15:04:05.000"
+
+// claim is a time in which a server surely has a lease without interruption. It begins when the test has read it, so a slow machine only
+// makes it shorter.
+type claim struct {
+	server      *proofServer
+	client      uint32
+	taken       time.Time // since when the server has a lease of the address, for any client
+	from, until time.Time
+	deleted     bool      // it has ended before its time
+	known       time.Time // DHCPv6: since when the cluster surely knows of it
+}
+
+// addressRecord is what the judge knows of an address or prefix.
+type addressRecord struct {
+	site     *proofSite
+	claims   []*claim // the newest
+	released map[uint32]time.Time
+	answer   answer4 // the last
+	story    []string
+}
+
+// proofJudge holds the cluster to its promise (docs/ipv4.md), by the servers' own files.
+type proofJudge struct {
+	t testing.TB
+
+	mu        sync.Mutex
+	addresses map[netip.Addr]*addressRecord
+	counts    map[*proofServer]time.Time // since when; a server in maintenance is not in it
+	faults    map[*proofSite][]string    // the newest
+	wrong     map[string]int             // by site
+	reported  map[*proofSite]time.Time
+}
+
+func newProofJudge(t testing.TB) *proofJudge {
+	return &proofJudge{t: t, addresses: map[netip.Addr]*addressRecord{}, counts: map[*proofServer]time.Time{}, faults: map[*proofSite][]string{},
+		wrong: map[string]int{}, reported: map[*proofSite]time.Time{}}
+}
+
+func appendNewest[T any](list []T, item T) []T { return append(list[max(0, len(list)-60):], item) }
+
+func stampEvent(format string, args ...any) string {
+	return time.Now().Format(eventTime) + " " + fmt.Sprintf(format, args...)
+}
+
+func (j *proofJudge) recordLocked(s *proofSite, address netip.Addr) *addressRecord {
+	if j.addresses[address] == nil {
+		j.addresses[address] = &addressRecord{site: s, released: map[uint32]time.Time{}}
+	}
+	return j.addresses[address]
+}
+
+// noteEvent adds a line to the story of an address.
+func (j *proofJudge) noteEvent(s *proofSite, address netip.Addr, format string, args ...any) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	r := j.recordLocked(s, address)
+	r.story = appendNewest(r.story, stampEvent(format, args...))
+}
+
+func (j *proofJudge) noteRelease(s *proofSite, address netip.Addr, client uint32) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.recordLocked(s, address).released[client] = time.Now()
+}
+
+func (j *proofJudge) noteFault(s *proofSite, line string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.faults[s] = appendNewest(j.faults[s], line)
+}
+
+func (j *proofJudge) setCounting(v *proofServer, counts bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.counts[v] = time.Now(); !counts {
+		delete(j.counts, v)
+	}
+}
+
+func (j *proofJudge) readFiles(s *proofSite) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.readFilesLocked(s)
+}
+
+func (j *proofJudge) readFilesLocked(s *proofSite) {
+	for _, v := range s.servers {
+		rows, err := v.file.readRows()
+		if err != nil {
+			j.t.Errorf("read the leases of %s: %v", v.host.Name, err)
+		}
+		for _, row := range rows {
+			r := j.recordLocked(s, row.address)
+			r.applyRow(v, row)
+			meaning := "no lease"
+			if !row.expires.IsZero() {
+				meaning = "until " + row.expires.Format(time.TimeOnly)
+			}
+			r.story = appendNewest(r.story, stampEvent("%s wrote (%s) %s", v.host.Name, meaning, row.text))
+		}
+	}
+}
+
+func (r *addressRecord) applyRow(v *proofServer, row fileRow) {
+	now := time.Now()
+	taken := now
+	for _, c := range r.claims {
+		if c.server != v || !c.until.After(now) {
+			continue
+		}
+		if c.client == row.client && row.expires.After(now) {
+			c.until = row.expires
+			return
+		}
+		c.until, c.deleted, taken = now, true, c.taken
+	}
+	if row.expires.After(now) {
+		r.claims = appendNewest(r.claims, &claim{server: v, client: row.client, taken: taken, from: now, until: row.expires})
+	}
+}
+
+// removeLeases removes the files of a server that does not run, and with them its claims.
+func (j *proofJudge) removeLeases(v *proofServer) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.readFilesLocked(v.site)
+	for _, r := range j.addresses {
+		r.applyRow(v, fileRow{})
+	}
+	v.file.close()
+	v.removeLeases(j.t)
+}
+
+func (j *proofJudge) readFailoverState(v *proofServer) string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.readFilesLocked(v.site)
+	return v.file.failover
+}
+
+// listLeases returns the claims that the counting servers of a site have now.
+func (j *proofJudge) listLeases(s *proofSite) map[netip.Addr][]claim {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.readFilesLocked(s)
+	leases, now := map[netip.Addr][]claim{}, time.Now()
+	for address, r := range j.addresses {
+		if r.site != s {
+			continue
+		}
+		for _, c := range r.claims {
+			if c.until.After(now) && j.countedLocked(c, now) {
+				leases[address] = append(leases[address], *c)
+			}
+		}
+	}
+	return leases
+}
+
+// countedLocked reports whether a claim's server has counted from a time until now.
+func (j *proofJudge) countedLocked(c *claim, from time.Time) bool {
+	since, ok := j.counts[c.server]
+	return ok && since.Before(from)
+}
+
+// judgeAnswer judges an answer of DHCPv4 that has just arrived. A "no" is wrong if a counting server had the lease during the whole query.
+func (j *proofJudge) judgeAnswer(q proofQuery, answer answer4) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	judge := func(address netip.Addr, key string, had func(*claim) bool) {
+		if c := j.findWitnessLocked(j.addresses[address], func(c *claim) bool { return had(c) && j.countedLocked(c, q.sent) }); c != nil {
+			j.reportLocked(address, c, fmt.Sprintf("%s from %s, asked by %s at %s", answer, q.node, key, q.sent.Format(eventTime)))
+		}
+	}
+	r := j.addresses[q.address]
+	if r != nil && r.answer != answer {
+		r.answer, r.story = answer, appendNewest(r.story, stampEvent("%s answers %s", q.node, answer))
+	}
+	switch {
+	case answer == answerActive:
+	case r != nil:
+		judge(q.address, "address", func(c *claim) bool { return c.taken.Before(q.sent) })
+	case !q.address.IsValid():
+		for address := range j.addresses {
+			judge(address, "MAC address", func(c *claim) bool { return c.client == q.client && c.from.Before(q.sent) })
+		}
+	}
+}
+
+// findWitnessLocked returns a claim that fits, and that the server's file still has.
+func (j *proofJudge) findWitnessLocked(r *addressRecord, fits func(*claim) bool) *claim {
+	holds := func(c *claim) bool { return fits(c) && c.until.After(time.Now()) }
+	if r == nil || !slices.ContainsFunc(r.claims, holds) {
+		return nil
+	}
+	j.readFilesLocked(r.site)
+	if i := slices.IndexFunc(r.claims, holds); i >= 0 {
+		return r.claims[i]
+	}
+	return nil
+}
+
+// judgeEnd judges that the cluster no longer has a prefix which it had from a client's transaction at a time. DHCPv6 has no silence, and news
+// may come late. So that is wrong if a server still has the lease, and nothing since that transaction was a true end: a release, another
+// client's lease, or an end of the lease before this server got it. A deletion of the only copy that the cluster knows of ends the lease
+// until the partner's is reported; that is logged.
+func (j *proofJudge) judgeEnd(what string, address netip.Addr, client uint32, transaction time.Time) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	r := j.addresses[address]
+	c := j.findWitnessLocked(r, func(c *claim) bool {
+		return c.client == client && j.countedLocked(c, transaction) && r.released[client].Before(transaction) &&
+			!slices.ContainsFunc(r.claims, func(other *claim) bool {
+				return other.until.After(transaction) && (other.client != client || !other.until.After(c.from))
+			})
+	})
+	switch {
+	case c == nil:
+	case slices.ContainsFunc(r.claims, func(other *claim) bool {
+		return other.deleted && other.until.After(transaction) && (c.known.IsZero() || other.until.Before(c.known))
+	}):
+		j.t.Log(stampEvent("LIMIT: %s: %v was deleted before the cluster surely knew the copy of %s", what, address, c.server.host.Name))
+	default:
+		j.reportLocked(address, c, what)
+	}
+}
+
+// noteComplete notes that the agents of a site have sent all that their servers had at a time.
+func (j *proofJudge) noteComplete(s *proofSite, complete time.Time) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.readFilesLocked(s)
+	for _, r := range j.addresses {
+		for _, c := range r.claims {
+			if r.site == s && c.known.IsZero() && c.from.Before(complete) && j.countedLocked(c, complete) {
+				c.known = time.Now()
+			}
+		}
+	}
+}
+
+// reportLocked fails the test. One fault gives many wrong answers, so a site gets one report a minute.
+func (j *proofJudge) reportLocked(address netip.Addr, c *claim, what string) {
+	s := c.server.site
+	if j.wrong[s.name]++; time.Since(j.reported[s]) > time.Minute {
+		j.reported[s] = time.Now()
+		j.t.Error(stampEvent("WRONG: %s, but %s has %v for client %08x from %s until %s:\n%s", what, c.server.host.Name, address, c.client,
+			c.from.Format(eventTime), c.until.Format(eventTime), j.tellStoryLocked(s, address)))
+	}
+}
+
+// tellStory returns what clients, servers and nodes have said of an address, with the faults of that time and the ends of the agents' logs.
+func (j *proofJudge) tellStory(s *proofSite, address netip.Addr) string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.tellStoryLocked(s, address)
+}
+
+func (j *proofJudge) tellStoryLocked(s *proofSite, address netip.Addr) string {
+	lines := slices.Concat(j.recordLocked(s, address).story, j.faults[s])
+	slices.SortStableFunc(lines, func(a, b string) int { return strings.Compare(a[:len(eventTime)], b[:len(eventTime)]) })
+	for _, v := range s.servers {
+		lines = append(lines, "the agent of "+v.host.Name+" logged:", v.readAgentLog())
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (j *proofJudge) countWrong(s *proofSite) int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.wrong[s.name]
+}
