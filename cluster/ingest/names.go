@@ -33,19 +33,26 @@ func (l *localSession) chooseName(hello *ingestv1.Hello) {
 // awaitsName reports whether the agent needs a new epoch to get the name of its server.
 func (l *localSession) awaitsName() bool { return l.server.name != "" && l.server.host == "" }
 
-// replacedAgent returns the name of a host whose agent is absent, although all servers of this session's pair have an agent. That remains
-// when a pod is upgraded. connected has the names of the source's sessions.
-func (l *localSession) replacedAgent(known []proof.Agent, connected []string) (name string) {
-	present := 0
+// replacedAgent returns the name of a host whose agent is absent, although all servers of the source's pairs have an agent; "" if there is none.
+// Such a name remains when a pod is upgraded. known are the agents in the store, and sessions those that are connected.
+func replacedAgent(known []proof.Agent, sessions []*localSession) string {
+	servers, present, named := 0, 0, 0
+	var absent []proof.Agent
 	for _, a := range known {
-		if slices.Contains(connected, a.Agent) {
+		switch i := slices.IndexFunc(sessions, func(l *localSession) bool { return l.agent() == a.Agent }); {
+		case i < 0:
+			absent = append(absent, a)
+		case a.Host != "":
+			servers, present, named = max(servers, sessions[i].server.servers, 2), present+1, named+1
+		default:
 			present++
-		} else if a.Host == "" {
-			name = a.Agent
 		}
 	}
-	if l.server.host == "" || present < max(l.server.servers, 2) {
-		return ""
+	for _, a := range absent {
+		// An agent without a server's name may be a second one at the same server. Then the absent one must have left when a new one came.
+		if a.Host == "" && named > 0 && (named >= servers || present >= servers && a.MayBeRenamed) {
+			return a.Agent
+		}
 	}
-	return name
+	return ""
 }

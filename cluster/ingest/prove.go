@@ -203,12 +203,12 @@ func (s *Service) requestResyncs(sessions []*localSession) {
 func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 	v := s.optional.viewer.View()
 	defer v.Release()
-	numbers, connected := map[string]uint16{}, map[string][]string{}
+	numbers, connected := map[string]uint16{}, map[string][]*localSession{}
 	for _, x := range v.Sources() {
 		numbers[x.Name] = x.Number
 	}
 	for _, l := range sessions {
-		connected[l.session.Source] = append(connected[l.session.Source], l.agent())
+		connected[l.session.Source] = append(connected[l.session.Source], l)
 	}
 	type name struct {
 		source uint16
@@ -224,7 +224,7 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 		r.Runs = ingestv1.OfAgent(l.session.Epoch)
 		if s.level() >= fsm.PairLevel {
 			status, _ := v.Completeness(l.session.Source)
-			r.Replaces = l.replacedAgent(status.Agents, connected[l.session.Source])
+			r.Replaces = replacedAgent(status.Agents, connected[l.session.Source])
 		} else if r.Database = 0; r.Partner == proof.Updated {
 			r.Partner = proof.Shared
 		}

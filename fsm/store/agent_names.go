@@ -54,14 +54,13 @@ func (c *completeness) mayReplace(agent, old string) {
 	}
 }
 
-// replaceAgents stops waiting for the old names of an agent whose server works alone, or whose pair has all its agents. A name counts
-// as old if a new agent may have taken its place, and it has given no proof since.
-// That is not so if the two have different subnets or pools.
+// replaceAgents stops waiting for the old names of an agent. In a pair the leader names them. If the server works alone, a name counts as old if
+// a new agent has repeated its leases, or it had none, and it has given no proof since. Neither holds if the two have different subnets or pools.
 func (s *Store) replaceAgents(src *source, r *proof.Record) {
 	alone := func(p proof.Partner) bool { return p == proof.None || p == proof.Assumed }
 	for _, old := range src.proof.agents {
-		switch needless := r.Sole && alone(r.Partner) && alone(old.Partner) || r.Replaces != "" && r.Replaces == old.Agent; {
-		case !old.renamed || old.Agent == r.Agent || !needless:
+		switch needless := old.renamed && r.Sole && alone(r.Partner) && alone(old.Partner) || r.Replaces != "" && r.Replaces == old.Agent; {
+		case old.Agent == r.Agent || !needless:
 		case s.links.AgentsApart(src.name, old.Agent, r.Agent, retireLimit):
 			src.proof.edit(old.Agent).renamed = false
 		default:

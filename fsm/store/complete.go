@@ -57,7 +57,8 @@ func (a *agent) readsDataOf(b *agent) bool {
 
 // coveredBy reports whether the look of another agent, with these values, also counts for this agent's server.
 func (a *agent) coveredBy(p proof.Partner, database uint64) bool {
-	return a.coverable() && p.Covers() && (database == 0 || database == a.Database)
+	unnamed := database == 0 || a.Database == 0 && a.Partner.Covers() // agents of 0.4.0 and older do not say, and are believed
+	return a.coverable() && p.Covers() && (unnamed || database == a.Database)
 }
 
 // coverable reports whether a partner's proof may count for this agent's server. It does not if that server works alone. Nor if it was apart
@@ -289,7 +290,7 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 		OverdueElsewhere: src.overdueElsewhere, Contested: v.contests.count(src.number, v.clock)}
 	for i := range c.agents {
 		a := &c.agents[i]
-		status.Agents = append(status.Agents, proof.Agent{Record: a.Record, Host: a.host, Maintenance: a.maintenance, Stale: v.countStale(src, a),
+		status.Agents = append(status.Agents, proof.Agent{Record: a.Record, Host: a.host, MayBeRenamed: a.renamed, Maintenance: a.maintenance, Stale: v.countStale(src, a),
 			Untracked: src.family == binding.IPv4 && a.untracked.until > v.clock, NeedsResync: a.needsResync && a.Complete > a.untracked.since})
 		if c.awaited(a) && !v.covered(src, a) {
 			status.Waits = append(status.Waits, a.Agent)

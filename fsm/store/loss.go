@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // A look finds only what the server has. If a DHCPv4 server lost data while no agent read it, clients may use leases that neither the server
@@ -111,7 +112,8 @@ func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd, judged b
 // agent is not enough: it may have been frozen, or between two lists. But one without a Memory cannot tell a loss from releases.
 func (s *Store) wasWatched(src *source, st *statement, since binding.Time) bool {
 	for _, a := range src.proof.agents {
-		if a.Agent != st.Agent && a.informed() && a.Complete.Add(VouchFor) > st.began || a.Agent == st.Agent && a.returning() {
+		partner := a.informed() || s.pairs && a.Partner == proof.Apart && !a.inMaintenance() // a server that restarts is apart until it has synchronized
+		if a.Agent != st.Agent && partner && a.Complete.Add(VouchFor) > st.began || a.Agent == st.Agent && a.returning() {
 			return true
 		}
 	}

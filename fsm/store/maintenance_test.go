@@ -56,7 +56,7 @@ func TestAgentsGetTheNamesOfTheirServers(t *testing.T) {
 	lease := host4(pairAddress, 1, newProving().now)
 	s, _, _ := newPair(pairPool(), lease)
 	for i, step := range []struct{ agent, host, replaces, want string }{
-		{"one", "a", "b", "b one "},     // on the same host; b is only away
+		{"one", "a", "", "b one "},      // on the same host
 		{"two", "pod", "b", "one two "}, // on a new host
 		{"two", "pod2", "", "one two "},
 		{"a", "", "", "a two "}, // the pair is dissolved
@@ -77,4 +77,13 @@ func TestAgentsGetTheNamesOfTheirServers(t *testing.T) {
 		}
 	}
 	s.wantFree(t, "at the end", true, proof.Apart, "a", "two")
+}
+
+func TestAServerThatReturnsEmptyBesideItsPartnerLeavesNoDoubt(t *testing.T) {
+	s, _, _ := newPair(pairPool(), host4("192.0.2.11", 1, newProving().now))
+	s.now += 60_000
+	s.looked("x", "a", proof.Apart)
+	s.state("x", run("b", 3), pairPool())
+	s.wantLeases(t, "b has not synchronized yet", 1)
+	s.wantFree(t, "b has not synchronized yet", true, proof.Apart, "a", "b")
 }

@@ -120,11 +120,12 @@ type Record struct {
 // Agent is the state of an agent that the cluster knows.
 type Agent struct {
 	Record
-	Host        string       // the name of its host, if the agent has the name of its server
-	Maintenance binding.Time // since when its server does not count, because an operator has said so; 0: it counts
-	Untracked   bool         // whether the cluster does not know which ended IPv4 leases its server still has
-	NeedsResync bool         // whether the leader should ask it for a resync
-	Stale       int          // IPv4 leases that have ended, and that its server still has
+	Host         string       // the name of its host, if the agent has the name of its server
+	MayBeRenamed bool         // whether it has given no proof since an agent came that may have taken its place
+	Maintenance  binding.Time // since when its server does not count, because an operator has said so; 0: it counts
+	Untracked    bool         // whether the cluster does not know which ended IPv4 leases its server still has
+	NeedsResync  bool         // whether the leader should ask it for a resync
+	Stale        int          // IPv4 leases that have ended, and that its server still has
 }
 
 // Status is how complete the cluster's leases of one source are.

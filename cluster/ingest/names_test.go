@@ -1,0 +1,31 @@
+package ingest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+func TestAHostIsReplacedOnlyWhenAllServersHaveAnAgent(t *testing.T) {
+	// Capitals are names of servers, and H is a hub of two. + is connected; ? has given no proof since a new agent came.
+	for agents, want := range map[string]string{
+		"A+ b?": "", "A+ B": "", "a+ b+ c?": "", "A+ a+ b": "", "A+ H+ b?": "", "A+ B+ C": "",
+		"A+ a? b+": "a", "A+ B+ b": "b", "A+ B+ H+ h": "h",
+	} {
+		var known []proof.Agent
+		var sessions []*localSession
+		for word := range strings.FieldsSeq(agents) {
+			a := proof.Agent{Record: proof.Record{Agent: word[:1]}, MayBeRenamed: word[1:] == "?"}
+			if a.Agent < "a" {
+				a.Host = "pod"
+			}
+			if known = append(known, a); word[1:] == "+" {
+				sessions = append(sessions, &localSession{hello: a.Agent, server: serverName{servers: 2 + strings.Count(word, "H")}})
+			}
+		}
+		if got := replacedAgent(known, sessions); got != want {
+			t.Errorf("%s: replaces %q, want %q", agents, got, want)
+		}
+	}
+}
