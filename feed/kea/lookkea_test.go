@@ -139,11 +139,11 @@ func TestWaitingKeaIsProvedAndNamed(t *testing.T) {
 				}
 			}
 			k.start()
-			k.addMany(0, 10)
+			k.addMany(0, 4) // the fifth is declined
 			expectName("before Run", "", want)
 			s := follow4(t, c, sink)
 			waittest.Until(t, "a proof", func() bool { return !s.Look(t.Context(), lookAll).Began.IsZero() })
-			if seen, state := sink.Seen(), s.Condition().PairState; seen.Resyncs == 0 || len(seen.Leases) != 10 || state != "waiting" {
+			if seen, state := sink.Seen(), s.Condition().PairState; seen.Resyncs == 0 || len(seen.Leases) != 4 || state != "waiting" {
 				t.Errorf("%d resyncs and %d leases in the state %s", seen.Resyncs, len(seen.Leases), state)
 			}
 			k.stop()
