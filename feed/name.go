@@ -33,10 +33,10 @@ var errRenamed = errors.New("the DHCP server's name or its partners have changed
 
 // nameServer returns the name for the Hello.
 func (a *Agent) nameServer(ctx context.Context) ServerName {
-	if a.hasInstance {
-		return ServerName{}
-	}
 	n := NameServer(ctx, a.source)
+	if a.hasInstance && n.Name != "" { // a name that the operator has chosen is as lasting as the server's
+		n.Name = a.config.Instance
+	}
 	n.Name = clip(n.Name, maxSourceName)
 	return n
 }

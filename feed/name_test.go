@@ -32,7 +32,7 @@ func TestHelloNamesTheServer(t *testing.T) {
 	}{
 		{"", ServerName{"a", 2}, []string{hostname() + " a 2"}},
 		{"", ServerName{}, []string{hostname() + "  0", hostname() + " a 2"}},
-		{"mine", ServerName{}, []string{"mine  0"}},
+		{"mine", ServerName{"a", 2}, []string{"mine mine 2"}},
 	} {
 		c, source := &cluster{}, &lateName{list: list{n: 10}, name: tc.first, greeted: make(chan struct{}, 2)}
 		var hellos []string

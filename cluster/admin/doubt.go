@@ -102,7 +102,7 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 		}
 		switch {
 		case len(status.Agents) > 1:
-			why += ". If its server is down, run: " + shell.Command("leasehold sources maintenance %s %s", x.Name, a.Agent)
+			why += ". If its server is gone for good or has a new name, retire it. If it is down, run: " + shell.Command("leasehold sources maintenance %s %s", x.Name, a.Agent)
 		case !reports(p, a.Agent):
 			why += ". If its server is gone for good, run: " + shell.Command("leasehold sources retire %s", x.Name)
 		}

@@ -106,7 +106,9 @@ func addServers(p *adminv1.Source, known []proof.Agent, now binding.Time) {
 		if !found {
 			p.Agents = slices.Insert(p.Agents, i, &adminv1.Agent{Instance: a.Agent, ReportAgeMs: uint64(max(now-cmp.Or(a.Complete, a.Maintenance), 0))})
 		}
-		p.Agents[i].MaintenanceMs, p.Agents[i].Host = int64(a.Maintenance), a.Host
+		if p.Agents[i].MaintenanceMs = int64(a.Maintenance); a.Host != a.Agent {
+			p.Agents[i].Host = a.Host
+		}
 	}
 }
 

@@ -25,9 +25,23 @@ func (l *localSession) chooseName(hello *ingestv1.Hello) {
 	v := s.optional.viewer.View()
 	defer v.Release()
 	l.server = serverName{name: clip(hello.GetServer(), maxInstance), servers: int(hello.GetServers())}
+	if status, _ := v.Completeness(l.session.Source); l.nameIsTaken(status.Agents) {
+		l.server.name = l.hello
+	}
 	if former := v.AgentOfSession(l.session.Source, l.session.Epoch); s.level() >= fsm.PairLevel && (former == "" || former == l.server.name) {
 		l.server.host, l.hello, l.instance = l.hello, l.server.name, &l.server.name
 	}
+}
+
+// nameIsTaken reports whether the agent has worked under the name of its host, and one on another host has the name of its server. Two pairs of one
+// source may both have a server1.
+func (l *localSession) nameIsTaken(known []proof.Agent) bool {
+	takes := func(name, host string) bool { return name == l.server.name && host != "" && host != l.hello }
+	connected := func(other *localSession) bool {
+		return other.session.Source == l.session.Source && takes(other.server.name, other.server.host)
+	}
+	return slices.ContainsFunc(known, func(a proof.Agent) bool { return a.Agent == l.hello && a.Complete > 0 && a.Partner != proof.None }) &&
+		(slices.ContainsFunc(known, func(a proof.Agent) bool { return takes(a.Agent, a.Host) }) || slices.ContainsFunc(l.service.local.provers(), connected))
 }
 
 // awaitsName reports whether the agent needs a new epoch to get the name of its server.
@@ -36,21 +50,18 @@ func (l *localSession) awaitsName() bool { return l.server.name != "" && l.serve
 // replacedAgent returns the name of a host whose agent is absent, although all servers of the source's pairs have an agent; "" if there is none.
 // Such a name remains when a pod is upgraded. known are the agents in the store, and sessions those that are connected.
 func replacedAgent(known []proof.Agent, sessions []*localSession) string {
-	servers, present, named := 0, 0, 0
+	servers, present := 0, 0
 	var absent []proof.Agent
 	for _, a := range known {
 		switch i := slices.IndexFunc(sessions, func(l *localSession) bool { return l.agent() == a.Agent }); {
 		case i < 0:
 			absent = append(absent, a)
-		case a.Host != "":
-			servers, present, named = max(servers, sessions[i].server.servers, 2), present+1, named+1
-		default:
-			present++
+		case a.Complete > 0: // it has sent all its leases
+			servers, present = max(servers, sessions[i].server.servers), present+1
 		}
 	}
 	for _, a := range absent {
-		// An agent without a server's name may be a second one at the same server. Then the absent one must have left when a new one came.
-		if a.Host == "" && named > 0 && (named >= servers || present >= servers && a.MayBeRenamed) {
+		if a.Host == "" && a.MayBeRenamed && servers > 1 && present >= servers {
 			return a.Agent
 		}
 	}

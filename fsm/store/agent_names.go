@@ -16,17 +16,24 @@ func (s *Store) greetAgent(src *source, name, host string) {
 		gainsName, losesName := host != "" && a.host == "" && a.Agent == host, host == "" && a.host != "" && a.host == name
 		return a.Agent == name || !gainsName && !losesName
 	})
-	switch {
-	case len(former) == 1:
-		s.renameAgent(src, former[0], name)
-	case host != "" && c.agent(name) == nil: // its host may be new as well
-		for _, old := range c.agents {
-			c.edit(old.Agent).renamed = old.host == ""
+	if known := c.agent(name); host != "" && (known == nil || known.host == "") {
+		newHost := known == nil && (len(former) != 1 || former[0].Complete == 0)
+		for _, old := range c.agents { // a host without leases may be long gone: up to format level 10 its partner's proof hid that
+			if old.host == "" && (newHost || !src.hasLeasesOf(old.Agent)) {
+				c.edit(old.Agent).renamed = true
+			}
 		}
+	}
+	if len(former) == 1 {
+		s.renameAgent(src, former[0], name)
 	}
 	s.endMaintenance(src, name)
 	a := c.edit(name)
 	a.host, a.needsResync, a.renamed = host, false, false
+}
+
+func (src *source) hasLeasesOf(agent string) bool {
+	return slices.ContainsFunc(src.statements, func(x statement) bool { return x.Agent == agent && src.stated[x.gen] > 0 })
 }
 
 // renameAgent gives the state and the claims of an agent to its new name. The resync that follows replaces its links.
@@ -59,8 +66,8 @@ func (c *completeness) mayReplace(agent, old string) {
 func (s *Store) replaceAgents(src *source, r *proof.Record) {
 	alone := func(p proof.Partner) bool { return p == proof.None || p == proof.Assumed }
 	for _, old := range src.proof.agents {
-		switch needless := old.renamed && r.Sole && alone(r.Partner) && alone(old.Partner) || r.Replaces != "" && r.Replaces == old.Agent; {
-		case old.Agent == r.Agent || !needless:
+		switch needless := r.Sole && alone(r.Partner) && alone(old.Partner) || r.Replaces != "" && r.Replaces == old.Agent; {
+		case !old.renamed || old.Agent == r.Agent || !needless:
 		case s.links.AgentsApart(src.name, old.Agent, r.Agent, retireLimit):
 			src.proof.edit(old.Agent).renamed = false
 		default:

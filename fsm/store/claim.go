@@ -35,7 +35,7 @@ func (e *entry) reporters(yield func(second) bool) {
 // data as the agent except, which may be nil.
 func (s *Store) claimant(x *second, e *entry, except *agent) *agent {
 	a := s.runningAgent(x.source, x.gen)
-	if a == nil || a.inMaintenance() || a.readsDataOf(except) || x.expiry() <= s.clock || s.hasDropped(x, e) || s.clientHasLeft(x, e) {
+	if a == nil || a.inMaintenance() || a.readsDataOf(except) || x.expiry() <= s.clock || s.hasDropped(x, e) {
 		return nil
 	}
 	return a
@@ -59,7 +59,7 @@ func (s *Store) withdrawClaim(m move, old, by *entry) bool {
 	}
 	heir := s.unheardPartner(old, deleter)
 	for x := range old.reporters {
-		if s.claimant(&x, old, deleter) != nil {
+		if s.claimant(&x, old, deleter) != nil && !s.clientHasLeft(&x, old) {
 			heir = x
 			break
 		}
@@ -78,17 +78,17 @@ func (s *Store) withdrawClaim(m move, old, by *entry) bool {
 	return true
 }
 
-// unheardPartner returns the partner of the deleter's server as a reporter of the IPv6 lease e, if its agent is away. That server has probably
+// unheardPartner returns a partner of the deleter's server as a reporter of the IPv6 lease e, if its agent is away. That server has probably
 // got the lease. DHCPv4 needs no such guess: it is silent until the agent is back.
 func (s *Store) unheardPartner(e *entry, deleter *agent) (x second) {
 	src := s.sourceAt(e.source)
-	if e.ipv4() || e.replaced || len(src.proof.agents) != 2 || src.proof.agent(deleter.Agent) != deleter || deleter.Partner == proof.None {
+	if e.ipv4() || e.replaced || src.proof.agent(deleter.Agent) != deleter || deleter.Partner == proof.None {
 		return x
 	}
 	for i := range src.statements {
 		y := e.reporter()
 		y.gen = src.statements[i].gen
-		if a := s.claimant(&y, e, deleter); a != nil && a.Complete < s.clock-markAfter {
+		if a := s.claimant(&y, e, deleter); a != nil && a.Partner != proof.None && a.Complete < s.clock-markAfter {
 			x = y
 		}
 	}
@@ -147,18 +147,34 @@ type untracked struct {
 	until binding.Time // when the last of them expires
 }
 
-// dropClaims stops tracking the claims of the server of x, because there is no room for that contest.
+// dropClaims makes room for the contest x. It stops tracking the claims of the server with the most contests, so that only that one is in doubt.
 func (s *Store) dropClaims(x contest) {
-	src := s.sourceAt(x.source)
-	a := src.proof.edit(x.agent)
-	a.untracked = untracked{s.clock + 1, max(a.untracked.until, x.until)}
-	s.contests.removeIf(func(y contest) bool {
-		its := y.stale && y.source == x.source && y.agent == x.agent
-		if its {
-			a.untracked.until, a.needsResync = max(a.untracked.until, y.until), true
+	type server struct {
+		source uint16
+		agent  string
+	}
+	most, counts := server{x.source, x.agent}, map[server]int{}
+	for _, y := range s.contests.list {
+		its := server{y.source, y.agent}
+		if counts[its]++; counts[its] > counts[most] && y.agent != "" && s.sourceAt(y.source).proof.agent(y.agent) != nil {
+			most = its
 		}
-		return its
-	})
+	}
+	a := s.sourceAt(most.source).proof.edit(most.agent)
+	conflicts := 0
+	drop := func(y contest) bool {
+		if (server{y.source, y.agent}) != most {
+			return false
+		}
+		if a.untracked = (untracked{s.clock + 1, max(a.untracked.until, y.until)}); !y.stale {
+			conflicts++
+		}
+		return true
+	}
+	if s.contests.removeIf(drop); !drop(x) {
+		s.addContest(x)
+	}
+	a.needsResync = a.needsResync || conflicts < counts[most]/4 // a resync brings conflicts of two clients back, and the list would be full again
 }
 
 // settleClaims removes the contests that the resync st, which has just ended, did not repeat.

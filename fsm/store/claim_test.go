@@ -144,11 +144,18 @@ func TestMoreReleasesThanContestsLeaveDoubtUntilAResync(t *testing.T) {
 	s, a, b := newPair(pairPool())
 	for n := range maxContests + 10 {
 		lease := host4(netip.AddrFrom4([4]byte{192, 0, byte(10 + n>>8), byte(n)}).String(), byte(n), s.now)
-		s.apply("x", b.Epoch, lease)
-		s.apply("x", a.Epoch, lease, s.endOf(lease, binding.Released))
+		slow, fast := b, a
+		if n == maxContests {
+			slow, fast = a, b
+		}
+		s.apply("x", slow.Epoch, lease)
+		s.apply("x", fast.Epoch, lease, s.endOf(lease, binding.Released))
 	}
 	if s.lookAfter(1000, "a", "b"); !s.status("x").Agents[1].NeedsResync {
 		t.Error("b is not asked for a resync")
+	}
+	if s.status("x").Agents[0].Untracked {
+		t.Error("a has lost its claims, although b has filled the list")
 	}
 	s.wantFree(t, "before the resync", false, proof.Updated, "a", "b")
 	s.state("x", b, pairPool())

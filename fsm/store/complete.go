@@ -204,8 +204,9 @@ func (s *Store) record(src *source, r proof.Record) {
 	if s.pairs {
 		partnerIsBack = s.noteContact(src, &r)
 	}
+	returns := s.pairs && c.agent(r.Agent) == nil && r.Runs && src.hasResyncOf(r.Agent) // it was taken for replaced, so its claims are gone
 	a := c.edit(r.Agent)
-	r.Replaces = ""
+	a.needsResync, r.Replaces = a.needsResync || returns, ""
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.clock))
 	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
 	c.pushed, c.partnerGone = false, c.partnerGone && !partnerIsBack

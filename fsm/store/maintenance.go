@@ -20,12 +20,20 @@ func (s *Store) beginMaintenance(src *source, name string) {
 	switch c := &src.proof; {
 	case name == "":
 		c.partnerGone = true
-	case c.agent(name) != nil:
+	case c.agent(name) == nil:
+	case !c.agent(name).linked && !src.hasResyncOf(name): // only a resync names the sender of leases, so this agent counts again by its next proof
+		c.partnerGone = true
+		c.remove(name)
+	default:
 		a := c.edit(name)
 		a.maintenance, a.needsResync = s.clock, false
 		s.contests.removeIf(func(x contest) bool { return x.stale && x.source == src.number && x.agent == name })
 	}
 	src.advance()
+}
+
+func (src *source) hasResyncOf(agent string) bool {
+	return slices.ContainsFunc(src.statements, func(x statement) bool { return x.Agent == agent })
 }
 
 // endMaintenance makes the server of an agent count again, if it is in maintenance. It may still have leases that have ended meanwhile.

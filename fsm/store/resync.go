@@ -248,7 +248,7 @@ func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st
 		}
 		src.proof.expect(&st)
 		for _, old := range src.proof.agents {
-			if !slices.ContainsFunc(src.statements, func(x statement) bool { return x.Agent == old.Agent && src.stated[x.gen] > 0 }) {
+			if !src.hasLeasesOf(old.Agent) {
 				src.proof.mayReplace(st.Agent, old.Agent)
 			}
 		}

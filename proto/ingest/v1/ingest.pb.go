@@ -302,8 +302,8 @@ type Hello struct {
 	// reports whether it is up to date.
 	Looks bool `protobuf:"varint,6,opt,name=looks,proto3" json:"looks,omitempty"`
 	// The DHCP server's own name in its pair; at most 255 octets. From format level 11 on, the cluster calls the agent by this name,
-	// and at the begin of a resync takes over what it knew under instance. Empty if the server has no partner that serves, if the
-	// operator has chosen instance, or if the feeder makes no resyncs. If the name changes, the feeder begins a new epoch.
+	// and at the begin of a resync takes over what it knew under instance. Empty if the server has no partner that serves, or if the
+	// feeder makes no resyncs. Equal to instance if the operator has chosen that. If the name changes, the feeder begins a new epoch.
 	Server string `protobuf:"bytes,7,opt,name=server,proto3" json:"server,omitempty"`
 	// With server: how many servers serve in its pairs, itself included. That is 2, or for a hub 1 more than it has branches.
 	Servers       uint32 `protobuf:"varint,8,opt,name=servers,proto3" json:"servers,omitempty"`
