@@ -104,7 +104,7 @@ func TestVigil(t *testing.T) {
 
 // TestVigilOfAServerThatIsBehind: it has begun again and waits for what its partner gave meanwhile.
 func TestVigilOfAServerThatIsBehind(t *testing.T) {
-	const synced = "Kea may have got leases from its HA partner"
+	const synced = control.Synced
 	kea := &statusKea{}
 	server := httptest.NewServer(kea)
 	defer server.Close()

@@ -137,6 +137,10 @@ func (w *fileReader) look(ctx context.Context) (again, soon bool) {
 		return false, true
 	}
 	w.vigil.Away = false
+	if news == control.Synced && w.compare != nil { // the file has these leases as lines, and would prove nothing during a resync of its own
+		w.compare()
+		news = ""
+	}
 	if news != "" && w.evidence != nil {
 		w.evidence.loaded()
 	}

@@ -11,6 +11,9 @@ type Monitor struct {
 	Last    Health
 }
 
+// Synced is the news that only Kea's HA state has changed.
+const Synced = "Kea may have got leases from its HA partner"
+
 // NewMonitor watches the Kea of a Control.
 func NewMonitor(control *Control) *Monitor { return &Monitor{control: control} }
 
@@ -30,7 +33,7 @@ func (v *Monitor) Check(ctx context.Context) (news string, err error) {
 	case h.Process && len(h.Pairs) < len(v.Last.Pairs): // a reload has stopped the HA hook, and failed before it started it again
 		news = "Kea no longer reports its HA state"
 	case h.syncs != v.Last.syncs: // Kea pushes none of these
-		news = "Kea may have got leases from its HA partner"
+		news = Synced
 	}
 	v.seen, v.Last = true, h
 	return news, nil
