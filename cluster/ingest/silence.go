@@ -92,12 +92,14 @@ func (r *reports) troubles(key reporter) []trouble {
 		return nil
 	}
 	var agents []Report
+	paired := true // ISC dhcpd reports no state of its pair
 	for k, x := range r.newest {
 		if k.source == key.source {
 			agents = append(agents, x.Report)
+			paired = paired && (x.session == nil || x.session.server.servers > 1)
 		}
 	}
-	return troubles(key.source, key.instance, agents, comparisons, r.now())
+	return slices.DeleteFunc(troubles(key.source, key.instance, agents, comparisons, r.now()), func(t trouble) bool { return paired && t.reason == SharedName })
 }
 
 // look updates the troubles of an agent that feeds this cluster, and logs each that begins or ends. The lock is held.

@@ -122,12 +122,6 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: Leases have run out, and the cluster keeps them because no agent has shown that they were not renewed."
           description: "Routers keep their routes until the grace time ends, and then remove them. A prefix that another customer has got meanwhile keeps its old route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-overdue."
-      - alert: LeaseholdPartnerUnwatched
-        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"partner-unwatched\"})"
-        for: 300s
-        annotations:
-          summary: "{{ $labels.subject }}: One server of a pair runs, and the cluster waits for no agent there: it has never had one, or was declared to be down."
-          description: "A new DHCPv4 lease of that server may be called free for some seconds. A lease that the other server deletes ends, although it may be in use. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#partner-unwatched."
       - alert: LeaseholdSourceUnstored
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unstored\"})"
         for: 300s
@@ -176,6 +170,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: Two sources gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone."
           description: "A prefix may be routed to the wrong customer. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#sources-disagree."
+      - alert: LeaseholdPartnerUnwatched
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"partner-unwatched\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: One server of a pair runs, and the cluster waits for no agent there: it has never had one, or was declared to be down."
+          description: "A new DHCPv4 lease of that server may be called free for some seconds. A lease that the other server deletes ends, although it may be in use. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#partner-unwatched."
       - alert: LeaseholdLeasesNoRelayData
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-no-relay-data\"})"
         for: 3600s

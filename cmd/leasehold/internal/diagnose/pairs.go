@@ -1,0 +1,46 @@
+package diagnose
+
+import (
+	"strings"
+	"time"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+func pairRules() []Rule {
+	return []Rule{{
+		ID: "partner-unwatched", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: partnerUnwatched, HiddenBy: []string{NoQuorum, SourceUnfed},
+		Means:  "One server of a pair runs, and the cluster waits for no agent there: it has never had one, or was declared to be down.",
+		Effect: "A new DHCPv4 lease of that server may be called free for some seconds. A lease that the other server deletes ends, although it may be in use.",
+		Cure:   "Run an agent at each server of the pair, with the same source name.",
+	}, {
+		ID: "server-in-maintenance", About: Source, Severity: Note, Find: serverInMaintenance,
+		Means:  "An operator has said that a DHCP server is down, with `leasehold sources maintenance`.",
+		Effect: "The cluster does not wait for its agent. If the server gives leases nevertheless, relays may miss them.",
+		Cure:   "When the server returns, start its agent first. If it is gone for good, run `leasehold sources retire SOURCE SERVER`.",
+	}}
+}
+
+func partnerUnwatched(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		if s.GetUnwatched() != "" {
+			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent looks at one server of the pair " + s.GetName(), Evidence: s.GetUnwatched()})
+		}
+	}
+	return out
+}
+
+func serverInMaintenance(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		var down []string
+		for _, a := range s.GetAgents() {
+			if since := a.GetMaintenanceMs(); since != 0 {
+				down = append(down, a.GetInstance()+" since "+time.UnixMilli(since).UTC().Format(time.RFC3339))
+			}
+		}
+		if len(down) > 0 {
+			out = append(out, &Finding{Subject: s.GetName(), Title: "A server of " + s.GetName() + " is in maintenance", Evidence: strings.Join(down, ", ")})
+		}
+	}
+	return out
+}
