@@ -20,7 +20,8 @@ const maxLag = 256
 
 // Join admits a new node as a non-voter, or updates the address of an existing member. This node must be the leader. If r.Voter is true, the
 // node is promoted to voter once it has caught up. If r.Voter is false and the node is a voter, it becomes a non-voter. If a new node has
-// the address of an existing member, Join assumes that the member's disk was wiped, and removes the member first.
+// the address of an existing member, Join assumes that the member's disk was wiped, and removes the member first. In a cluster of
+// three or five voters, the new node then gets that vote at once.
 //
 // Errors: ErrNotLeader, ErrInvalid, ErrWrongCluster, ErrRemoved, ErrLastVoter, ErrQuorum, ErrTooOld, ErrUnknown.
 func (n *Node) Join(ctx context.Context, r JoinRequest) (clusterID string, err error) {
@@ -124,10 +125,16 @@ func (n *Node) place(ctx context.Context, r JoinRequest, servers []raft.Server, 
 			return err
 		}
 	}
+	voters, err := n.voters()
+	if err != nil {
+		return err
+	}
+	// With an even number of voters, one more does not enlarge the majority. So it costs nothing if that one has yet to catch up.
+	inheritsVote := !member && r.Voter && len(voters)%2 == 0 && slices.ContainsFunc(there, func(s raft.Server) bool { return s.Suffrage == raft.Voter })
 	if err := n.ask(ctx, func(rf *raft.Raft) raft.Future {
 		id, addr := raft.ServerID(r.ID), r.place().address()
-		if member && known.Suffrage == raft.Voter {
-			return rf.AddVoter(id, addr, 0, n.cfg.RaftStallTimeout) // keeps the vote, changes the address
+		if member && known.Suffrage == raft.Voter || inheritsVote {
+			return rf.AddVoter(id, addr, 0, n.cfg.RaftStallTimeout)
 		}
 		return rf.AddNonvoter(id, addr, 0, n.cfg.RaftStallTimeout)
 	}); err != nil {

@@ -32,14 +32,14 @@ func (n *Node) planned(msg string, args []any) bool {
 	default:
 		return false
 	}
-	if n.stopping.Load() {
+	if n.stopping.Load() || n.DiskStalled() != nil {
 		return true
 	}
 	for _, a := range args {
 		planned := false
 		switch a := a.(type) {
 		case error:
-			planned = errors.Is(a, transport.ErrReplaced) || errors.Is(a, transport.ErrRestoring) || errors.Is(a, transport.ErrDeposed) ||
+			planned = errors.Is(a, transport.ErrHeld) || errors.Is(a, transport.ErrReplaced) || errors.Is(a, transport.ErrRestoring) || errors.Is(a, transport.ErrDeposed) ||
 				(msg == "failed to decode incoming command" || msg == "failed to flush response") && hungUp(a)
 		case raft.Server:
 			planned = n.leaves(a.Address)

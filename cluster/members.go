@@ -90,11 +90,11 @@ func (n *Node) Members() []Member {
 	if err != nil {
 		return nil
 	}
-	_, leader := n.raft.Load().LeaderWithID()
+	leader, _ := n.Leader()
 	peers := n.peers()
 	out := make([]Member, len(servers))
 	for i, s := range servers {
-		out[i] = n.member(s, leader, peers)
+		out[i] = n.member(s, raft.ServerID(leader.ID), peers)
 	}
 	sortMembers(out)
 	return out
@@ -160,7 +160,7 @@ func (n *Node) Leader() (Member, bool) {
 		return Member{}, false
 	}
 	addr, id := r.LeaderWithID()
-	if id == "" {
+	if id == "" || n.DiskStalled() != nil {
 		return Member{}, false
 	}
 	return n.member(raft.Server{ID: id, Address: addr, Suffrage: raft.Voter}, id, n.peers()), true
@@ -190,7 +190,8 @@ func (n *Node) ServeTerm(clusterID string) (TermReport, error) {
 	return TermReport{NodeID: n.ID(), Term: r.CurrentTerm(), Wall: n.deps.Wall(), Clock: n.carriedTime()}, nil
 }
 
-// State returns the node's role: "leader", "follower", "candidate", "non-voter", "removed", "starting" or "stopped".
+// State returns the node's role: "leader", "follower", "candidate", "non-voter", "removed", "starting" or "stopped"; "stalled" for a leader
+// whose disk has stalled.
 func (n *Node) State() string {
 	r := n.raft.Load()
 	if r == nil {
@@ -206,6 +207,8 @@ func (n *Node) State() string {
 		return "starting"
 	case s.Suffrage != raft.Voter:
 		return "non-voter"
+	case state == raft.Leader && n.DiskStalled() != nil:
+		return "stalled"
 	default:
 		return strings.ToLower(state.String())
 	}

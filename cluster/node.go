@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/watch"
+	"github.com/leasehold/leasehold/internal/dnscache"
 )
 
 // Deps holds the dependencies of a node. Logger, Clock and Listener are required.
@@ -30,6 +31,7 @@ type Deps struct {
 	TLS       *mtls.Credentials // credentials for Raft connections; nil: clear text
 	Peers     Peers             // calls other nodes; may be nil only in a cluster of one node
 	Discovery Discovery         // finds other nodes; Node.Run starts it; may be nil only in a cluster of one node
+	Names     *dnscache.Cache   // resolves the members' host names; Node.Run refreshes it, and Peers should share it; nil: a new one
 	Wall      func() time.Time  // reads the wall clock; nil: time.Now
 	// Feeds reports whether an agent of the source is connected, and whether the source's agents have sent all changes that they know of. It
 	// is called only on the leader. If it is nil, the leader never waits for agents.
@@ -122,6 +124,9 @@ func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 	}
 	if deps.Wall == nil {
 		deps.Wall = time.Now
+	}
+	if deps.Names == nil {
+		deps.Names = new(dnscache.Cache)
 	}
 	if cfg.RaftAddress == "" {
 		cfg.RaftAddress = deps.Listener.Addr().String()
@@ -225,7 +230,7 @@ func (n *Node) Describe(ctx context.Context, stateHash bool) (Description, error
 		NodeID: n.ID(), Name: n.cfg.Name, ClusterID: n.ClusterID(), State: n.State(), AppliedIndex: n.sm.Applied(), Fresh: -1,
 		Reasons: n.Reasons(), Version: n.cfg.Version, BootstrapExpect: n.cfg.BootstrapExpect,
 		RaftAddress: n.cfg.RaftAddress, GRPCAddress: n.cfg.GRPCAddress, HasState: n.hasState.Load(),
-		Level: n.sm.Level(), MaxLevel: n.sm.MaxLevel(), WallOffset: n.WallOffset(), TLSMode: mtls.Off,
+		Level: n.sm.Level(), MaxLevel: n.sm.MaxLevel(), WallOffset: n.WallOffset(), TLSMode: mtls.Off, Term: n.Term(), AwaitsVote: n.AwaitsVote(),
 	}
 	if n.deps.TLS != nil {
 		d.TLSMode, d.TLSNotAfter = n.deps.TLS.Mode(), n.deps.TLS.NotAfter()

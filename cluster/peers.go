@@ -96,6 +96,8 @@ type Description struct {
 	TLSNotAfter     time.Time                 // earliest expiry of the certificates and authorities for the cluster's ports; zero if there are none
 	Policy          string                    // hash of the node's policy for requestors; empty if the node runs an older version
 	Documents       [fsm.DocumentKinds]uint64 // for each kind of fsm.Document (such as the policy), the version that is active on the node
+	Term            uint64                    // the node's Raft term; 0 if the node runs an older version
+	AwaitsVote      bool                      // see Node.AwaitsVote
 }
 
 // JoinRequest asks the leader to admit a node, or to update a member's addresses, name or voter status.

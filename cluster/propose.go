@@ -145,6 +145,8 @@ func (n *Node) leads(term uint64) error {
 		return fmt.Errorf("%w: the node is stopping", ErrNotLeader)
 	case n.divergence() != nil:
 		return fmt.Errorf("%w: %w", ErrNotLeader, n.divergence())
+	case n.DiskStalled() != nil:
+		return fmt.Errorf("%w: its disk has stalled", ErrNotLeader)
 	case n.handingOver.Load():
 		return fmt.Errorf("%w: the node is handing over leadership", ErrNotLeader)
 	case r.State() != raft.Leader:

@@ -12,12 +12,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/notready"
 )
 
 // askAgain is the pause before a member that did not answer is asked again.
 const askAgain = 100 * time.Millisecond
 
-// checkQuorumWithout returns an error if removing a voter would stop the cluster permanently: a majority of the remaining voters must answer.
+// checkQuorumWithout returns an error if removing a voter would stop the cluster permanently: a majority of the remaining voters must answer, and
+// be able to vote.
 // Raft itself would switch to the smaller membership first, and then wait forever for its majority.
 func (n *Node) checkQuorumWithout(ctx context.Context, id string, servers []raft.Server) error {
 	if s, ok := find(servers, id); !ok || s.Suffrage != raft.Voter {
@@ -41,13 +43,13 @@ func (n *Node) checkQuorumWithout(ctx context.Context, id string, servers []raft
 		names[i] = m.Name
 	}
 	slices.Sort(names)
-	return fmt.Errorf("%w: %s would remain, and only %d answer, which is no majority: start or remove %s first", ErrQuorum,
+	return fmt.Errorf("%w: %s would remain, and only %d answer and are ready, which is no majority: start or remove %s first", ErrQuorum,
 		binding.FormatCount(len(left), "voter", "voters"), len(left)-len(silent), strings.Join(names, ", "))
 }
 
 func isMajority(some, all int) bool { return some > all/2 }
 
-// unresponsive returns the voters that have not answered by the time a majority has, or after indexTimeout. Until then it retries silent
+// unresponsive returns the voters that have not answered, or cannot vote, by the time a majority has, or after indexTimeout. Until then it retries silent
 // voters, because a node that has just restarted is not reachable at once.
 func (n *Node) unresponsive(ctx context.Context, voters []Member) []Member {
 	ctx, cancel := context.WithTimeout(ctx, indexTimeout)
@@ -56,7 +58,7 @@ func (n *Node) unresponsive(ctx context.Context, voters []Member) []Member {
 	for {
 		answered := map[string]bool{}
 		for d := range n.describeAll(ctx, left) {
-			answered[d.Member.ID] = true
+			answered[d.Member.ID] = notready.CanVote(d.Reasons)
 		}
 		left = slices.DeleteFunc(left, func(m Member) bool { return answered[m.ID] })
 		if isMajority(len(voters)-len(left), len(voters)) || !pause(ctx, askAgain) {

@@ -29,6 +29,9 @@ func (n *Node) Reasons() []string {
 	if n.draining.Load() {
 		out = append(out, notready.Draining.Reason("the node is stopping"))
 	}
+	if err := n.DiskStalled(); err != nil {
+		return append(out, notready.Disk.Reason(err.Error())) // all further reasons would follow from this one
+	}
 	r := n.raft.Load()
 	if r == nil {
 		return append(out, notready.Restoring.Reason("the newest snapshot is being read"))
@@ -73,6 +76,12 @@ func (n *Node) Reasons() []string {
 	return append(out, notready.Stale.Reason(fmt.Sprintf("the node was last known to be up to date %v ago", age.Round(time.Millisecond))))
 }
 
+// AwaitsVote reports whether the node wants a vote, and has none yet. It may be ready for relays, but cannot make up for another node.
+func (n *Node) AwaitsVote() bool {
+	s, member := n.server(n.ID())
+	return !n.cfg.NonVoter && (!member || s.Suffrage != raft.Voter)
+}
+
 // ReadinessChanged returns a channel that is closed when a kind of reason (such as "stale") appears in the result of Reasons or disappears
 // from it. To miss no change, get the channel first, then call Reasons, then wait on the channel. ReadinessChanged may be called before,
 // during and after Run.
@@ -87,6 +96,9 @@ func (n *Node) watchReadiness(ctx context.Context) {
 		changed := n.changed.wait()
 		reasons := n.Reasons()
 		if kinds := kindsOf(reasons); first || !slices.Equal(kinds, last) {
+			if slices.Contains(kinds, notready.Disk) != slices.Contains(last, notready.Disk) {
+				n.changed.notify() // IsLeader and Leader read that state
+			}
 			last = kinds
 			n.readiness.notify()
 			n.logReadiness(reasons)

@@ -17,10 +17,8 @@ import (
 // leadershipQueue is the buffer size for Raft's leadership notifications: Raft's main loop blocks when the buffer is full.
 const leadershipQueue = 64
 
-const (
-	keptSnapshots = 2 // this many times Config.SnapshotBytes of log are kept for a follower that catches up
-	diskPatience  = 2 // how many election timeouts a leader's disk may stall before another leader is elected
-)
+// keptSnapshots is how many times Config.SnapshotBytes of log are kept for a follower that catches up.
+const keptSnapshots = 2
 
 // Run opens the log, restores the newest snapshot, and takes part in the cluster until ctx ends or a fatal error occurs. Then it hands over
 // leadership, waits for pending requests, and closes everything. Run returns nil if it stopped because ctx ended. Otherwise it returns the
@@ -53,8 +51,9 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	if n.deps.TLS != nil {
 		layer.Secure(n.deps.TLS)
 	}
+	layer.UseNames(n.deps.Names)
 	tr := transport.New(layer, n.raftLogger())
-	tr.Hold(func() bool { return st.Stalled() > diskPatience*n.cfg.ElectionTimeout })
+	tr.Hold(func() bool { return n.DiskStalled() != nil })
 	tr.KnowTerm(n.Term)
 	tr.KnowLog(func(index, leads uint64) (uint64, bool) {
 		term, ok := st.Term(index)
@@ -109,7 +108,7 @@ func (n *Node) serve(ctx context.Context, r *raft.Raft, notify <-chan bool) erro
 	for _, loop := range []func(context.Context){
 		func(ctx context.Context) { n.followLeadership(ctx, notify) },
 		func(ctx context.Context) { n.watchLeader(ctx, r, time.After(n.firstElection())) },
-		n.reads.run, n.proofs.run, n.prove, n.probeLeaders, n.maintainMembership, n.snapshotByBytes, n.discover, n.enforceDocuments,
+		n.reads.run, n.proofs.run, n.prove, n.probeLeaders, n.maintainMembership, n.snapshotByBytes, n.discover, n.enforceDocuments, n.followNames,
 	} {
 		running.Go(func() { loop(loops) })
 	}

@@ -104,7 +104,7 @@ func (n *Node) transferTarget(ctx context.Context, to string) (Member, error) {
 func unfit(d Description) string {
 	for _, r := range d.Reasons {
 		switch notready.KindOf(r) {
-		case notready.Diverged, notready.Draining, notready.Restoring, notready.Stopping:
+		case notready.Diverged, notready.Disk, notready.Draining, notready.Restoring, notready.Stopping:
 			return r
 		}
 	}

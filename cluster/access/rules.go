@@ -99,6 +99,7 @@ func routeRules() map[string]rule {
 	return map[string]rule{
 		"/livez":        {public: true},
 		"/readyz":       {public: true},
+		"/readyz/voter": {public: true},
 		"/readyz/watch": {public: true},
 		"/metrics":      {does: "read the metrics", roles: []mtls.Role{mtls.Operator, mtls.Reader, mtls.Support}},
 		"/debug/pprof/": {does: "read profiles of the process", roles: []mtls.Role{mtls.Operator}},

@@ -37,12 +37,18 @@ func (s *Service) Status(ctx context.Context, r *adminv1.StatusRequest) (*adminv
 	defer cancel()
 	out.Nodes = s.describeAll(ctx, members, r.GetStateHash())
 	out.Founding = s.founding(ctx)
+	stalled := false
 	for i, m := range members {
 		if m.ID == s.node.ID() {
-			out.StateHash = out.Nodes[i].GetStateHash()
+			out.StateHash, stalled = out.Nodes[i].GetStateHash(), notready.Has(out.Nodes[i].GetReasons(), notready.Disk)
 		}
 		if m.Leader {
 			out.Leader = cmp.Or(out.Nodes[i].GetName(), m.ID)
+		}
+	}
+	for _, n := range out.Nodes { // of two leaders, that of the higher term leads. A node that hears none says so, and callers ask the next
+		if n.GetState() == "leader" && n.GetTerm() >= out.Term && (out.Leader != "" || stalled) {
+			out.Leader, out.Term = n.GetName(), n.GetTerm()
 		}
 	}
 	out.OtherClusters = s.otherClusters()
@@ -101,7 +107,7 @@ func (s *Service) describe(ctx context.Context, m cluster.Member, hash bool) *ad
 	n.Version, n.StateHash, n.Reasons = d.Version, d.StateHash, d.Reasons
 	n.FormatLevel, n.MaxFormatLevel = d.Level, d.MaxLevel
 	n.TlsMode = string(d.TLSMode)
-	n.Policy = d.Policy
+	n.Policy, n.Term, n.AwaitsVote = d.Policy, d.Term, d.AwaitsVote
 	if !d.TLSNotAfter.IsZero() {
 		n.TlsNotAfter = d.TLSNotAfter.Unix()
 	}

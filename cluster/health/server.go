@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/internal/connlimit"
+	"github.com/leasehold/leasehold/internal/notready"
 )
 
 // Limits of the HTTP server.
@@ -75,6 +76,18 @@ func (s *Server) ServeProfiles() {
 	s.mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 }
 
+// ServeVoter enables /readyz/voter, which is /readyz for a disruption budget: it also fails while awaitsVote returns true. It must be called
+// before Run.
+func (s *Server) ServeVoter(awaitsVote func() bool) {
+	s.mux.HandleFunc("GET /readyz/voter", func(w http.ResponseWriter, _ *http.Request) {
+		why := s.reasons()
+		if len(why) == 0 && awaitsVote() {
+			why = []string{notready.NoVote.Reason("the node answers relays, but has no vote yet")}
+		}
+		s.answerReadiness(w, why)
+	})
+}
+
 // Describe adds these headers to the answers of /readyz and /readyz/watch. It must be called before Run.
 func (s *Server) Describe(h http.Header) { s.header = h }
 
@@ -129,9 +142,11 @@ func markBusy(limiter *connlimit.Limiter, next http.Handler) http.Handler {
 func (s *Server) livez(w http.ResponseWriter, _ *http.Request) { answer(w, http.StatusOK, "alive\n") }
 
 // readyz answers whether relays may query this node, and if not, why.
-func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) { s.answerReadiness(w, s.reasons()) }
+
+func (s *Server) answerReadiness(w http.ResponseWriter, why []string) {
 	maps.Copy(w.Header(), s.header)
-	why, code := s.reasons(), http.StatusOK
+	code := http.StatusOK
 	if len(why) > 0 {
 		code = http.StatusServiceUnavailable
 	}

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/resolver"
+
+	"github.com/leasehold/leasehold/internal/dnscache"
 )
 
 // Timeouts by which a client detects a node that has failed silently. A dead host is detected after pingTimeout, whether the client is sending
@@ -41,17 +43,19 @@ func Dialer() net.Dialer {
 
 // Vigilant returns the dial options that every gRPC client of a node needs, besides credentials. With these options the client detects a
 // failed node within seconds. The client also resolves the node's host name again for each new connection, in case the node's address has
-// changed.
+// changed. While DNS fails, it uses the last address.
 func Vigilant() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithResolvers(byName{resolver.Get("passthrough")}),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: connectTimeout}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: pingTimeout}),
-		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			d := Dialer()
-			return d.DialContext(ctx, "tcp", addr)
-		}),
+		WithNames(new(dnscache.Cache)),
 	}
+}
+
+// WithNames is an option after those of Vigilant, for clients that share what they know of host names.
+func WithNames(names *dnscache.Cache) grpc.DialOption {
+	return grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return names.Dial(ctx, Dialer(), addr) })
 }
 
 // byName is a resolver that passes host names to the dialer, which resolves them for each new connection. It replaces gRPC's DNS resolver,

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/dnscache"
 )
 
 // Dial connects to a server, given as id@host:port, and sends the preamble, which names the cluster and the target server. The time
@@ -17,6 +19,9 @@ import (
 func (l *Layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	return l.connect(context.Background(), to, timeout, magicRaft)
 }
+
+// UseNames makes the layer resolve host names through a cache. Call it before the first Dial.
+func (l *Layer) UseNames(names *dnscache.Cache) { l.names = names }
 
 // connect is like Dial, but starts the preamble with the given magic, and also gives up when ctx ends.
 func (l *Layer) connect(ctx context.Context, to raft.ServerAddress, timeout time.Duration, magic string) (net.Conn, error) {
@@ -36,7 +41,7 @@ func (l *Layer) connect(ctx context.Context, to raft.ServerAddress, timeout time
 
 func (l *Layer) dial(ctx context.Context, id, addr, magic string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: keepAlive(), Control: controlUserTimeout}
-	socket, err := d.DialContext(ctx, "tcp", addr)
+	socket, err := cmp.Or(l.names, new(dnscache.Cache)).Dial(ctx, d, addr)
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/dnscache"
 )
 
 // MaxConns is the maximum number of incoming connections that a Layer keeps open. A cluster of n nodes needs about 7(n-1).
@@ -36,8 +37,9 @@ type Layer struct {
 	id       string
 	logger   *slog.Logger
 	tls      *mtls.Credentials // nil: clear text
-	stall    time.Duration     // how long a message may make no progress
-	patience time.Duration     // timeout for the answer to a read index request
+	names    *dnscache.Cache
+	stall    time.Duration // how long a message may make no progress
+	patience time.Duration // timeout for the answer to a read index request
 
 	answerIndex atomic.Pointer[func(context.Context, IndexRequest) (IndexAnswer, error)]
 	status      atomic.Pointer[func() Status]

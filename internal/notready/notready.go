@@ -13,6 +13,8 @@ type Kind string
 // The kinds of reasons.
 const (
 	Diverged  Kind = "diverged"  // the node's state may differ from the cluster's, so the node has taken itself out of service
+	Disk      Kind = "disk"      // the disk with the node's log has stalled
+	NoVote    Kind = "no vote"   // only in /readyz/voter: the node wants a vote, and has none yet
 	Draining  Kind = "draining"  // the node is shutting down gracefully
 	Restoring Kind = "restoring" // the node is reading its newest snapshot
 	Stopping  Kind = "stopping"  // Raft or the HTTP server has shut down
@@ -64,4 +66,9 @@ func ParseLine(line string) (reasons []string, ok bool) {
 		return strings.Split(rest, separator), true
 	}
 	return nil, line == ready
+}
+
+// CanVote reports whether a voter with these reasons can be counted on for a majority. Waiting for agents holds up only relays.
+func CanVote(reasons []string) bool {
+	return !slices.ContainsFunc(reasons, func(r string) bool { return KindOf(r) != Waiting })
 }

@@ -459,6 +459,8 @@ type NodeStatus struct {
 	// Hash of the node's policy for requestors; empty if unknown. Nodes with the same hash give a requestor the same rights, so the
 	// requestor can use any of them.
 	Policy        string `protobuf:"bytes,19,opt,name=policy,proto3" json:"policy,omitempty"`
+	Term          uint64 `protobuf:"varint,20,opt,name=term,proto3" json:"term,omitempty"`                               // the node's Raft term; 0 if unknown
+	AwaitsVote    bool   `protobuf:"varint,21,opt,name=awaits_vote,json=awaitsVote,proto3" json:"awaits_vote,omitempty"` // whether the node wants a vote, and has none yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -624,6 +626,20 @@ func (x *NodeStatus) GetPolicy() string {
 		return x.Policy
 	}
 	return ""
+}
+
+func (x *NodeStatus) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *NodeStatus) GetAwaitsVote() bool {
+	if x != nil {
+		return x.AwaitsVote
+	}
+	return false
 }
 
 type MembersRequest struct {
@@ -2993,7 +3009,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\fOtherCluster\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x120\n" +
-	"\x05nodes\x18\x02 \x03(\v2\x1a.leasehold.admin.v1.MemberR\x05nodes\"\xb1\x04\n" +
+	"\x05nodes\x18\x02 \x03(\v2\x1a.leasehold.admin.v1.MemberR\x05nodes\"\xe6\x04\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -3016,7 +3032,10 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x0ewall_offset_ms\x18\x10 \x01(\x12R\fwallOffsetMs\x12\x19\n" +
 	"\btls_mode\x18\x11 \x01(\tR\atlsMode\x12\"\n" +
 	"\rtls_not_after\x18\x12 \x01(\x12R\vtlsNotAfter\x12\x16\n" +
-	"\x06policy\x18\x13 \x01(\tR\x06policy\"\x10\n" +
+	"\x06policy\x18\x13 \x01(\tR\x06policy\x12\x12\n" +
+	"\x04term\x18\x14 \x01(\x04R\x04term\x12\x1f\n" +
+	"\vawaits_vote\x18\x15 \x01(\bR\n" +
+	"awaitsVote\"\x10\n" +
 	"\x0eMembersRequest\"G\n" +
 	"\x0fMembersResponse\x124\n" +
 	"\amembers\x18\x01 \x03(\v2\x1a.leasehold.admin.v1.MemberR\amembers\"\xb8\x01\n" +

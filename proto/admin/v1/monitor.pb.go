@@ -632,13 +632,14 @@ type NodeFacts struct {
 	LoweredLimits string                 `protobuf:"bytes,12,opt,name=lowered_limits,json=loweredLimits,proto3" json:"lowered_limits,omitempty"` // connection limits that the node has reduced because it may not open enough files, as text
 	// The node's settings that affect relays, such as bulk.max_connections, as text. If nodes differ in these settings, a relay
 	// notices the difference when it switches to another node.
-	Limits        string       `protobuf:"bytes,13,opt,name=limits,proto3" json:"limits,omitempty"`
-	Answers       uint64       `protobuf:"varint,14,opt,name=answers,proto3" json:"answers,omitempty"`   // number of queries from allowed requestors that were answered completely, since the node started
-	Failures      uint64       `protobuf:"varint,15,opt,name=failures,proto3" json:"failures,omitempty"` // number of queries that were refused or whose answer was aborted, since the node started
-	Changes       uint64       `protobuf:"varint,16,opt,name=changes,proto3" json:"changes,omitempty"`   // lease changes since the node started
-	Revoked       bool         `protobuf:"varint,17,opt,name=revoked,proto3" json:"revoked,omitempty"`   // whether the node's own list revokes its certificate; a node that is alone still works
-	Archives      []*Archive   `protobuf:"bytes,21,rep,name=archives,proto3" json:"archives,omitempty"`  // the newest reports of archives that the node knows
-	Backup        *BackupFacts `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`      // status of the backups; absent if backups are not set up on the node's machine
+	Limits        string            `protobuf:"bytes,13,opt,name=limits,proto3" json:"limits,omitempty"`
+	Answers       uint64            `protobuf:"varint,14,opt,name=answers,proto3" json:"answers,omitempty"`                                                                                // number of queries from allowed requestors that were answered completely, since the node started
+	Failures      uint64            `protobuf:"varint,15,opt,name=failures,proto3" json:"failures,omitempty"`                                                                              // number of queries that were refused or whose answer was aborted, since the node started
+	Changes       uint64            `protobuf:"varint,16,opt,name=changes,proto3" json:"changes,omitempty"`                                                                                // lease changes since the node started
+	Revoked       bool              `protobuf:"varint,17,opt,name=revoked,proto3" json:"revoked,omitempty"`                                                                                // whether the node's own list revokes its certificate; a node that is alone still works
+	Archives      []*Archive        `protobuf:"bytes,21,rep,name=archives,proto3" json:"archives,omitempty"`                                                                               // the newest reports of archives that the node knows
+	Backup        *BackupFacts      `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`                                                                                   // status of the backups; absent if backups are not set up on the node's machine
+	Unresolved    map[string]string `protobuf:"bytes,22,rep,name=unresolved,proto3" json:"unresolved,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by member: why the node cannot resolve a host name in its addresses
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -802,6 +803,13 @@ func (x *NodeFacts) GetArchives() []*Archive {
 func (x *NodeFacts) GetBackup() *BackupFacts {
 	if x != nil {
 		return x.Backup
+	}
+	return nil
+}
+
+func (x *NodeFacts) GetUnresolved() map[string]string {
+	if x != nil {
+		return x.Unresolved
 	}
 	return nil
 }
@@ -1007,7 +1015,7 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bsilenced\x18\v \x01(\tR\bsilenced\x12\x1c\n" +
 	"\tcustomers\x18\f \x01(\x04R\tcustomers\x12\x12\n" +
 	"\x04size\x18\r \x01(\tR\x04size\"\x11\n" +
-	"\x0fGetFactsRequest\"\xb5\x05\n" +
+	"\x0fGetFactsRequest\"\xc3\x06\n" +
 	"\tNodeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tuptime_ms\x18\x02 \x01(\x04R\buptimeMs\x12 \n" +
@@ -1029,7 +1037,13 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\achanges\x18\x10 \x01(\x04R\achanges\x12\x18\n" +
 	"\arevoked\x18\x11 \x01(\bR\arevoked\x127\n" +
 	"\barchives\x18\x15 \x03(\v2\x1b.leasehold.admin.v1.ArchiveR\barchives\x127\n" +
-	"\x06backup\x18\x14 \x01(\v2\x1f.leasehold.admin.v1.BackupFactsR\x06backupB\f\n" +
+	"\x06backup\x18\x14 \x01(\v2\x1f.leasehold.admin.v1.BackupFactsR\x06backup\x12M\n" +
+	"\n" +
+	"unresolved\x18\x16 \x03(\v2-.leasehold.admin.v1.NodeFacts.UnresolvedEntryR\n" +
+	"unresolved\x1a=\n" +
+	"\x0fUnresolvedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\f\n" +
 	"\n" +
 	"_disk_free\"}\n" +
 	"\vBackupFacts\x12\x1a\n" +
@@ -1061,7 +1075,7 @@ func file_admin_v1_monitor_proto_rawDescGZIP() []byte {
 	return file_admin_v1_monitor_proto_rawDescData
 }
 
-var file_admin_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_admin_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_admin_v1_monitor_proto_goTypes = []any{
 	(*GetOverviewRequest)(nil), // 0: leasehold.admin.v1.GetOverviewRequest
 	(*Overview)(nil),           // 1: leasehold.admin.v1.Overview
@@ -1073,35 +1087,37 @@ var file_admin_v1_monitor_proto_goTypes = []any{
 	(*NodeFacts)(nil),          // 7: leasehold.admin.v1.NodeFacts
 	(*BackupFacts)(nil),        // 8: leasehold.admin.v1.BackupFacts
 	(*SourceActivity)(nil),     // 9: leasehold.admin.v1.SourceActivity
-	(*StatusResponse)(nil),     // 10: leasehold.admin.v1.StatusResponse
-	(*SourcesResponse)(nil),    // 11: leasehold.admin.v1.SourcesResponse
-	(*RelayReport)(nil),        // 12: leasehold.admin.v1.RelayReport
-	(*Archive)(nil),            // 13: leasehold.admin.v1.Archive
-	(*CertificateEnd)(nil),     // 14: leasehold.admin.v1.CertificateEnd
+	nil,                        // 10: leasehold.admin.v1.NodeFacts.UnresolvedEntry
+	(*StatusResponse)(nil),     // 11: leasehold.admin.v1.StatusResponse
+	(*SourcesResponse)(nil),    // 12: leasehold.admin.v1.SourcesResponse
+	(*RelayReport)(nil),        // 13: leasehold.admin.v1.RelayReport
+	(*Archive)(nil),            // 14: leasehold.admin.v1.Archive
+	(*CertificateEnd)(nil),     // 15: leasehold.admin.v1.CertificateEnd
 }
 var file_admin_v1_monitor_proto_depIdxs = []int32{
-	10, // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
+	11, // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
 	7,  // 1: leasehold.admin.v1.Overview.facts:type_name -> leasehold.admin.v1.NodeFacts
-	11, // 2: leasehold.admin.v1.Overview.sources:type_name -> leasehold.admin.v1.SourcesResponse
+	12, // 2: leasehold.admin.v1.Overview.sources:type_name -> leasehold.admin.v1.SourcesResponse
 	9,  // 3: leasehold.admin.v1.Overview.activity:type_name -> leasehold.admin.v1.SourceActivity
 	5,  // 4: leasehold.admin.v1.Overview.findings:type_name -> leasehold.admin.v1.Finding
 	2,  // 5: leasehold.admin.v1.Overview.history:type_name -> leasehold.admin.v1.History
-	12, // 6: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
-	13, // 7: leasehold.admin.v1.Overview.archives:type_name -> leasehold.admin.v1.Archive
+	13, // 6: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
+	14, // 7: leasehold.admin.v1.Overview.archives:type_name -> leasehold.admin.v1.Archive
 	3,  // 8: leasehold.admin.v1.History.samples:type_name -> leasehold.admin.v1.Sample
 	4,  // 9: leasehold.admin.v1.History.events:type_name -> leasehold.admin.v1.Event
-	14, // 10: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
-	13, // 11: leasehold.admin.v1.NodeFacts.archives:type_name -> leasehold.admin.v1.Archive
+	15, // 10: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
+	14, // 11: leasehold.admin.v1.NodeFacts.archives:type_name -> leasehold.admin.v1.Archive
 	8,  // 12: leasehold.admin.v1.NodeFacts.backup:type_name -> leasehold.admin.v1.BackupFacts
-	0,  // 13: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
-	6,  // 14: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
-	1,  // 15: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
-	7,  // 16: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
-	15, // [15:17] is the sub-list for method output_type
-	13, // [13:15] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	10, // 13: leasehold.admin.v1.NodeFacts.unresolved:type_name -> leasehold.admin.v1.NodeFacts.UnresolvedEntry
+	0,  // 14: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
+	6,  // 15: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
+	1,  // 16: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
+	7,  // 17: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
+	16, // [16:18] is the sub-list for method output_type
+	14, // [14:16] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_monitor_proto_init() }
@@ -1120,7 +1136,7 @@ func file_admin_v1_monitor_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_monitor_proto_rawDesc), len(file_admin_v1_monitor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

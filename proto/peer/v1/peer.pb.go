@@ -337,8 +337,10 @@ type DescribeResponse struct {
 	// The earliest expiry time among the certificates and CAs that the node uses on the cluster ports, in seconds since 1970. 0 if
 	// the node has no certificates.
 	TlsNotAfter   int64    `protobuf:"zigzag64,24,opt,name=tls_not_after,json=tlsNotAfter,proto3" json:"tls_not_after,omitempty"`
-	Policy        string   `protobuf:"bytes,25,opt,name=policy,proto3" json:"policy,omitempty"`               // hash of the node's policy for requestors; empty if the node runs an older version without this field
-	Documents     []uint64 `protobuf:"varint,26,rep,packed,name=documents,proto3" json:"documents,omitempty"` // two version numbers: of the policy that the node uses, then of its revocation list
+	Policy        string   `protobuf:"bytes,25,opt,name=policy,proto3" json:"policy,omitempty"`                            // hash of the node's policy for requestors; empty if the node runs an older version without this field
+	Documents     []uint64 `protobuf:"varint,26,rep,packed,name=documents,proto3" json:"documents,omitempty"`              // two version numbers: of the policy that the node uses, then of its revocation list
+	Term          uint64   `protobuf:"varint,27,opt,name=term,proto3" json:"term,omitempty"`                               // the node's Raft term; 0 if the node runs an older version without this field
+	AwaitsVote    bool     `protobuf:"varint,28,opt,name=awaits_vote,json=awaitsVote,proto3" json:"awaits_vote,omitempty"` // whether the node wants a vote, and has none yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -555,6 +557,20 @@ func (x *DescribeResponse) GetDocuments() []uint64 {
 	return nil
 }
 
+func (x *DescribeResponse) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *DescribeResponse) GetAwaitsVote() bool {
+	if x != nil {
+		return x.AwaitsVote
+	}
+	return false
+}
+
 var File_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_peer_v1_peer_proto_rawDesc = "" +
@@ -580,7 +596,7 @@ const file_peer_v1_peer_proto_rawDesc = "" +
 	"\bclock_ms\x18\x04 \x01(\x12R\aclockMs\"0\n" +
 	"\x0fDescribeRequest\x12\x1d\n" +
 	"\n" +
-	"state_hash\x18\x01 \x01(\bR\tstateHash\"\xb5\x06\n" +
+	"state_hash\x18\x01 \x01(\bR\tstateHash\"\xea\x06\n" +
 	"\x10DescribeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
@@ -610,7 +626,10 @@ const file_peer_v1_peer_proto_rawDesc = "" +
 	"\btls_mode\x18\x17 \x01(\tR\atlsMode\x12\"\n" +
 	"\rtls_not_after\x18\x18 \x01(\x12R\vtlsNotAfter\x12\x16\n" +
 	"\x06policy\x18\x19 \x01(\tR\x06policy\x12\x1c\n" +
-	"\tdocuments\x18\x1a \x03(\x04R\tdocuments2\xfc\x01\n" +
+	"\tdocuments\x18\x1a \x03(\x04R\tdocuments\x12\x12\n" +
+	"\x04term\x18\x1b \x01(\x04R\x04term\x12\x1f\n" +
+	"\vawaits_vote\x18\x1c \x01(\bR\n" +
+	"awaitsVote2\xfc\x01\n" +
 	"\x04Peer\x12V\n" +
 	"\tReadIndex\x12#.leasehold.peer.v1.ReadIndexRequest\x1a$.leasehold.peer.v1.ReadIndexResponse\x12G\n" +
 	"\x04Term\x12\x1e.leasehold.peer.v1.TermRequest\x1a\x1f.leasehold.peer.v1.TermResponse\x12S\n" +
