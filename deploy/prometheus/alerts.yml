@@ -14,6 +14,18 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: The node is in no cluster yet, and waits for others."
           description: "This node answers no relay. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#not-founded."
+      - alert: LeaseholdNoRedundancy
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"no-redundancy\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: The cluster has two voters, or a node that it needs has no vote yet. A note in the first minute of that node."
+          description: "None now. If a voter stops, all answers stop. If its disk is lost too, the cluster must be recovered. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-redundancy."
+      - alert: LeaseholdDns
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"dns\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: DNS does not give a node the address of another member."
+          description: "None while no address changes: nodes, agents and routers use the last one. An agent or a router that starts now finds no node by name. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#dns."
       - alert: LeaseholdLeaderUnstable
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leader-unstable\"})"
         for: 300s
@@ -200,6 +212,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: The other nodes refuse a member, because its certificate is revoked."
           description: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-revoked."
+      - alert: LeaseholdDiskStalled
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"disk-stalled\"})"
+        for: 30s
+        annotations:
+          summary: "{{ $labels.subject }}: No write to a node's log has ended for twice raft.election_timeout, as when its file system is frozen or its storage is cut off."
+          description: "The node is not ready and does not lead. Its relays and agents use the other nodes. If a majority of the voters fails, all answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#disk-stalled."
       - alert: LeaseholdNodeDown
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-down\"})"
         for: 120s

@@ -247,6 +247,13 @@ func TestStalledDisk(t *testing.T) {
 		clitest.Until(t, clitest.Deadline(t, time.Minute), "another leads", func() bool { next = leads(t, c, n); return next != nil && next != n })
 		t.Logf("%s leads %v after the disk of %s stood still", next.Name, time.Since(began).Round(time.Millisecond), n.Name)
 		f.progress(t, "feeding goes on without the old leader's disk", 1000)
+		clitest.Until(t, clitest.Deadline(t, time.Minute), "the old leader names its disk, and another leader", func() bool {
+			_, out, _ := clitest.Run(t, "status", "--cluster", n.GRPC)
+			return strings.Contains(out, "The disk of "+n.Name+" has stalled") && strings.Contains(out, "leader node") && !strings.Contains(out, "leader "+n.Name)
+		})
+		if status, _, said := clitest.Run(t, "sources", "--cluster", n.GRPC); status == 0 || !strings.Contains(said, "no write to the disk") {
+			t.Errorf("the old leader answers a call with status %d: %s", status, said)
+		}
 		thaw()
 	}
 	close(f.stop)

@@ -17,12 +17,14 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/health"
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/connlimit"
+	"github.com/leasehold/leasehold/internal/dnscache"
 )
 
 // feederPause is how long an agent rests that the cluster refuses (too many sources, a name that it does not take).
@@ -43,6 +45,7 @@ type FeederProcess struct {
 	metrics     *feed.Metrics
 	credentials *mtls.Credentials // what nodes are shown; nil: they are spoken to in clear text
 	listener    net.Listener      // nil where HTTP is off
+	names       dnscache.Cache
 	health      *health.Server
 	Supervisor  daemon.SystemdNotifier
 	Running     *running
@@ -134,6 +137,7 @@ func (f *FeederProcess) Run(ctx context.Context, hangup <-chan os.Signal) (err e
 	for i := range f.Sources {
 		running.Go(func() { f.feed(agents, i) })
 	}
+	running.Go(func() { f.names.Run(agents, func() []string { return f.cfg.Cluster }, f.Log) })
 	running.Go(func() { f.WatchReadiness(agents) })
 	running.Go(func() { f.again(agents, hangup) })
 	f.Supervisor.Started()
@@ -188,7 +192,7 @@ func (f *FeederProcess) feed(ctx context.Context, i int) {
 	log := f.Log.With("source", s.Name)
 	for logged := (time.Time{}); ; {
 		c := FeedConfig(s.Name, f.cfg.Cluster, 0, f.Log, nil) // the agent names its source itself
-		c.Instance, c.Metrics, c.DialOptions, c.Advice = f.cfg.Instance, f.metrics, Dial(f.credentials), f.Advice
+		c.Instance, c.Metrics, c.DialOptions, c.Advice = f.cfg.Instance, f.metrics, append(Dial(f.credentials), rpc.WithNames(&f.names)), f.Advice
 		if own := f.credentials; own != nil {
 			c.Certificate = func() (time.Time, time.Duration) { return own.NotAfter(), certificate.Lifetime(own.Certificate()) }
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/events"
+	"github.com/leasehold/leasehold/internal/dnscache"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -43,7 +44,7 @@ type archiver struct {
 
 // Command returns the command `leasehold archive`.
 func Command() *cobra.Command {
-	a := &archiver{call: cli.AdminCall{Timeout: reportEvery}}
+	a := &archiver{call: cli.AdminCall{Timeout: reportEvery, Names: new(dnscache.Cache)}}
 	var keep string
 	c := &cobra.Command{
 		Use:   "archive --file FILE --keep DURATION",
@@ -118,6 +119,7 @@ func (a *archiver) run(ctx context.Context) error {
 	var reporting sync.WaitGroup
 	defer reporting.Wait()
 	defer cancel()
+	reporting.Go(func() { a.call.Names.Run(ctx, func() []string { return a.call.Cluster }, a.log) })
 	reporting.Go(func() {
 		call, flag := a.call, *a.call.Flag // a call may change its flag
 		call.Flag = &flag

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,6 +23,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/dnscache"
 	"github.com/leasehold/leasehold/internal/notfresh"
 	"github.com/leasehold/leasehold/internal/safejson"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -34,6 +36,7 @@ type AdminCall struct {
 	JSON    bool
 	Timeout time.Duration
 	As      *mtls.Credentials // the caller's certificate; if nil, the one from Flag is used, or none if Flag is nil too
+	Names   *dnscache.Cache   // for a program that keeps running; nil: each call needs DNS
 }
 
 // Flags adds --cluster, --json and --timeout to a command.
@@ -142,7 +145,7 @@ func (a *AdminCall) Ask(ctx context.Context, f func(context.Context, grpc.Client
 			return err
 		}
 	}
-	nodes, err := dial(a.Cluster, as, a.Flag != nil && a.Flag.Local)
+	nodes, err := dial(a.Cluster, as, cmp.Or(a.Names, new(dnscache.Cache)), a.Flag != nil && a.Flag.Local)
 	defer nodes.close()
 	if err != nil {
 		return err
@@ -159,6 +162,7 @@ func (a *AdminCall) Ask(ctx context.Context, f func(context.Context, grpc.Client
 		if err == nil || errors.Is(err, ErrInterrupted) {
 			return err
 		}
+		repeatable := !MayHaveRun(err)
 		if _, called := status.FromError(err); called {
 			err = CallError{Err: err, asked: addr}
 		}
@@ -170,6 +174,9 @@ func (a *AdminCall) Ask(ctx context.Context, f func(context.Context, grpc.Client
 				return fmt.Errorf("%w%s", err, a.Flag.withoutCertificate())
 			}
 			return err
+		}
+		if repeatable && nodes.redial(addr, reached) {
+			continue
 		}
 		silent, leaderless = silent && !reached, leaderless || withoutLeader(err) != ""
 		if reached || !a.Flag.spare(addr) {

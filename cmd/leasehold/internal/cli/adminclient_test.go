@@ -59,3 +59,18 @@ func TestNodeWithoutLeaderIsExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestASingleAddressIsTriedAgainUnlessTheCallMayHaveRun(t *testing.T) {
+	for message, want := range map[string]int{grpcNotConnected + grpcDialFailed + "refused": 3, "error reading from server: EOF": 1} {
+		conns, call := map[grpc.ClientConnInterface]bool{}, AdminCall{Cluster: []string{"[::1]:1"}, Flag: &NodesFlag{}}
+		err := call.Ask(t.Context(), func(_ context.Context, conn grpc.ClientConnInterface) error {
+			if conns[conn] = true; len(conns) < 3 {
+				return status.Error(codes.Unavailable, message)
+			}
+			return nil
+		})
+		if len(conns) != want || (err == nil) != (want == 3) {
+			t.Errorf("%s: %d connections, want %d; the error is %v", message, len(conns), want, err)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cluster/rpc"
+	"github.com/leasehold/leasehold/internal/dnscache"
 )
 
 const (
@@ -18,12 +19,19 @@ const (
 	// headStart is how long a command waits for the connection to a node before it asks the next nodes first. It takes
 	// seconds to find out whether a machine is off or only far away.
 	headStart = 500 * time.Millisecond
+	// maxRedials is how often a single address is tried again. With one of three nodes down, one command in 100,000 then fails.
+	maxRedials = 10
+	// redialFor is for how long. It leaves room for one connection that times out.
+	redialFor = 5 * time.Second
 )
 
 // candidates are the nodes that a command can still ask.
 type candidates struct {
 	waiting []candidate
 	all     []*grpc.ClientConn
+	options []grpc.DialOption
+	began   time.Time
+	redials int // how often the only address may still be tried again
 }
 
 type candidate struct {
@@ -34,17 +42,39 @@ type candidate struct {
 
 // dial prepares connections to the nodes, but sends nothing yet. If inOrder is set, a slow node keeps its place. Close the candidates, even
 // after an error.
-func dial(cluster []string, as *mtls.Credentials, inOrder bool) (c candidates, err error) {
+func dial(cluster []string, as *mtls.Credentials, names *dnscache.Cache, inOrder bool) (c candidates, err error) {
+	c.options = append(rpc.Vigilant(), rpc.WithNames(names), grpc.WithTransportCredentials(Transport(as)),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
+	if c.began = time.Now(); len(cluster) == 1 && !inOrder {
+		c.redials = maxRedials
+	}
 	for _, addr := range cluster {
-		conn, err := grpc.NewClient(addr, append(rpc.Vigilant(), grpc.WithTransportCredentials(Transport(as)),
-			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))...)
-		if err != nil {
-			return c, fmt.Errorf("dial %q: %w", addr, err)
+		if err := c.add(addr, inOrder); err != nil {
+			return c, err
 		}
-		c.all = append(c.all, conn)
-		c.waiting = append(c.waiting, candidate{addr: addr, conn: conn, late: inOrder})
 	}
 	return c, nil
+}
+
+func (c *candidates) add(addr string, late bool) error {
+	conn, err := grpc.NewClient(addr, c.options...)
+	if err != nil {
+		return fmt.Errorf("dial %q: %w", addr, err)
+	}
+	c.all = append(c.all, conn)
+	c.waiting = append(c.waiting, candidate{addr: addr, conn: conn, late: late})
+	return nil
+}
+
+// redial adds a new connection to the command's only address, and reports whether it did. Behind a load balancer that may lead to another node.
+// reached is true if the last node has answered that it cannot help; then most likely none can.
+func (c *candidates) redial(addr string, reached bool) bool {
+	within := redialFor
+	if reached {
+		within = headStart
+	}
+	c.redials--
+	return c.redials >= 0 && time.Since(c.began) < within && c.add(addr, true) == nil
 }
 
 // next returns the node that the command asks next, in the given order. A node that neither connects nor refuses within headStart is asked

@@ -25,6 +25,16 @@ func clusterRules() []Rule {
 		Effect: "This node answers no relay.",
 		Cure:   "Start all nodes, and open the ports 5470 to 5472 between them.",
 	}, {
+		ID: "no-redundancy", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: noRedundancy,
+		Means:  "The cluster has two voters, or a node that it needs has no vote yet. A note in the first minute of that node.",
+		Effect: "None now. If a voter stops, all answers stop. If its disk is lost too, the cluster must be recovered.",
+		Cure:   "Stop no node now. A new node gets its vote 10 s after it has caught up. If there are only two nodes, add a third.", Commands: []string{"leasehold status"},
+	}, {
+		ID: "dns", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: unresolvedNames,
+		Means:  "DNS does not give a node the address of another member.",
+		Effect: "None while no address changes: nodes, agents and routers use the last one. An agent or a router that starts now finds no node by name.",
+		Cure:   "Repair DNS, or write the nodes' names into /etc/hosts.",
+	}, {
 		ID: "leader-unstable", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: leaderUnstable, HiddenBy: []string{NoQuorum},
 		Means:  "A node has lost its leader, or as leader its majority, four times in 15 minutes. Planned restarts do not count.",
 		Effect: "Each election holds up answers for up to two seconds.",
@@ -62,7 +72,7 @@ func noQuorum(o *adminv1.Overview) []*Finding {
 		if voters++; n.GetState() == unreachable {
 			silent = append(silent, n.GetName())
 		} else { // an election takes a few seconds, in which nodes stay ready
-			stuck = stuck && hasReason(n, notready.Isolated, notready.NoLeader) && !starting(o, n)
+			stuck = stuck && hasReason(n, notready.Isolated, notready.NoLeader, notready.Disk) && !starting(o, n)
 		}
 	}
 	if voters == 0 || !stuck && 2*len(silent) < voters {
@@ -76,7 +86,7 @@ func noQuorum(o *adminv1.Overview) []*Finding {
 		return []*Finding{{Title: "The cluster has no leader", Evidence: evidence + ". Certificates of nodes are revoked",
 			Cure: "Give the revoked nodes new certificates, and start the other voters. See A key is lost in docs/security.md."}}
 	}
-	if 2*len(silent) < voters {
+	if 2*len(silent) < voters && len(unresolvedNames(o))+len(diskStalled(o)) == 0 {
 		evidence += ". That is a majority, so their Raft ports are probably closed to each other"
 	}
 	return []*Finding{{Title: "The cluster has no leader", Evidence: evidence}}
@@ -106,6 +116,24 @@ func notFounded(o *adminv1.Overview) []*Finding {
 		causes = append(causes, "A node that is missing here does not run, or its gossip port is not open to all nodes (5472, TCP and UDP).")
 	}
 	return []*Finding{{Title: "The node is in no cluster yet", Cure: strings.Join(causes, " ")}}
+}
+
+func unresolvedNames(o *adminv1.Overview) []*Finding {
+	var evidence []string
+	for _, f := range o.GetFacts() {
+		for _, n := range o.GetStatus().GetNodes() {
+			// Kubernetes has no name for a pod that is down.
+			expected := n.GetState() == unreachable && o.GetStatus().GetLeader() != "" || hasReason(n, notready.Draining)
+			if why, failed := f.GetUnresolved()[n.GetName()]; failed && !expected {
+				evidence = append(evidence, f.GetName()+": "+why)
+				break
+			}
+		}
+	}
+	if len(evidence) == 0 {
+		return nil
+	}
+	return []*Finding{{Title: "DNS does not resolve the names of nodes", Evidence: strings.Join(evidence, "; ")}}
 }
 
 // manyLosses is how often a node may lose its leader in 15 minutes before that is a finding.

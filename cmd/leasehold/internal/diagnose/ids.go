@@ -7,6 +7,7 @@ const (
 	NodeRevoked       = "node-revoked"
 	PeerBlocked       = "peer-blocked"
 	Disk              = "disk"
+	DiskStalled       = "disk-stalled"
 	SourceUnfed       = "source-unfed"
 	SourceUnreadable  = "source-unreadable"
 	SourceInDoubt     = "source-in-doubt"

@@ -21,7 +21,12 @@ func nodeRules() []Rule {
 		Cure:     "Make a new certificate and copy it to the node, or stop the node and remove it. See A key is lost in docs/security.md.",
 		Commands: []string{"leasehold tls revoked", "leasehold tls node NAME --renew"},
 	}, {
-		ID: NodeDown, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeDown, HiddenBy: []string{NoQuorum, NodeRevoked},
+		ID: DiskStalled, About: Node, Severity: Warning, Alert: 30 * time.Second, Find: diskStalled,
+		Means:  "No write to a node's log has ended for twice raft.election_timeout, as when its file system is frozen or its storage is cut off.",
+		Effect: "The node is not ready and does not lead. Its relays and agents use the other nodes. If a majority of the voters fails, all answers stop.",
+		Cure:   "Look at the disk of the node's data directory, and for a backup that freezes it. The node goes on by itself when the disk does.", Commands: []string{"journalctl -k"},
+	}, {
+		ID: NodeDown, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeDown, HiddenBy: []string{NoQuorum, NodeRevoked, DiskStalled},
 		Means:  "A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready.",
 		Effect: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop.",
 		Cure:   "Look at the node's own machine. See A node is not ready in docs/operations.md.", Commands: []string{"systemctl status leasehold", "leasehold doctor"},
@@ -68,6 +73,15 @@ func nodeRevoked(o *adminv1.Overview) (out []*Finding) {
 	for _, n := range o.GetStatus().GetNodes() {
 		if hasReason(n, notready.Revoked) || slices.ContainsFunc(o.GetFacts(), func(f *adminv1.NodeFacts) bool { return f.GetName() == n.GetName() && f.GetRevoked() }) {
 			out = append(out, &Finding{Subject: n.GetName(), Title: "The certificate of " + n.GetName() + " is revoked"})
+		}
+	}
+	return out
+}
+
+func diskStalled(o *adminv1.Overview) (out []*Finding) {
+	for _, n := range o.GetStatus().GetNodes() {
+		if hasReason(n, notready.Disk) {
+			out = append(out, &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " has stalled", Evidence: notready.Join(n.GetReasons())})
 		}
 	}
 	return out

@@ -58,7 +58,7 @@ func Command() *cobra.Command {
 	}
 	call.Flags(c)
 	call.Flag.Agent = true
-	c.Flags().BoolVar(&strict, "strict", false, "exit with status 1 for warnings too, and while a node restarts")
+	c.Flags().BoolVar(&strict, "strict", false, "exit with status 1 for warnings too, while a node restarts, and while the cluster would not survive the loss of one")
 	c.Flags().DurationVar(&wait, "wait", 0, "check again for this long, until the exit status would be 0; for upgrades, with --strict")
 	return c
 }
@@ -125,8 +125,9 @@ func (e *examination) status(strict bool) int {
 		return f.GetId() != diagnose.ClusterUnreachable && (f.GetSeverity() == diagnose.Critical || strict && f.GetSeverity() == diagnose.Warning)
 	})
 	restarting := slices.ContainsFunc(e.overview.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool { return !n.GetReady() })
+	fragile := diagnose.WantsRedundancy(e.overview.GetStatus()) && diagnose.CheckRedundancy(e.overview.GetStatus()) != nil
 	switch {
-	case bad || strict && restarting:
+	case bad || strict && (restarting || fragile):
 		return statusFound
 	case e.overview == nil && !e.routerOnly:
 		return statusUnchecked

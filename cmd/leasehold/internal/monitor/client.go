@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -42,7 +43,10 @@ func ask(ctx context.Context, call *cli.AdminCall, r *adminv1.GetOverviewRequest
 		if best == nil || o.GetStatus().GetLeader() != "" || answering(o) > answering(best) {
 			best = o
 		}
-		if o.GetStatus().GetLeader() == "" {
+		stalled := slices.ContainsFunc(o.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool {
+			return n.GetName() == o.GetNode() && notready.Has(n.GetReasons(), notready.Disk)
+		})
+		if o.GetStatus().GetLeader() == "" || stalled {
 			return cli.ErrAskBetter
 		}
 		return nil

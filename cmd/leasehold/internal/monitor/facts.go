@@ -65,6 +65,9 @@ func (m *Monitor) facts() *adminv1.NodeFacts {
 	f := m.deps.Own()
 	m.own.complete(f, ready, time.Now())
 	f.Name, f.UptimeMs = m.deps.Node.Name(), uint64(time.Since(m.started).Milliseconds())
+	if m.deps.Node.DiskStalled() != nil { // reading may hang, too
+		return f
+	}
 	f.DiskFree, f.SnapshotSize = Disk(m.deps.Config().DataDir)
 	f.Backup = backup.Facts(m.deps.Config().DataDir, time.Now())
 	return f

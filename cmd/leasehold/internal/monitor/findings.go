@@ -93,9 +93,19 @@ func findingDesc() *prometheus.Desc {
 		[]string{"id", "subject", "severity"}, nil)
 }
 
+func redundancyDesc() *prometheus.Desc {
+	return prometheus.NewDesc("leasehold_survives_node_loss", "1 if the cluster keeps its quorum when any one node fails or stops, as this node saw it in the last 10 s.", nil, nil)
+}
+
+func unreadyDesc() *prometheus.Desc {
+	return prometheus.NewDesc("leasehold_members_not_ready", "Members that are not ready or do not answer, as this node saw it in the last 10 s.", nil, nil)
+}
+
 // Describe implements prometheus.Collector.
 func (*Monitor) Describe(out chan<- *prometheus.Desc) {
 	out <- findingDesc()
+	out <- redundancyDesc()
+	out <- unreadyDesc()
 	for _, desc := range poolDescs() {
 		out <- desc
 	}
@@ -104,6 +114,17 @@ func (*Monitor) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m *Monitor) Collect(out chan<- prometheus.Metric) {
 	collectPools(out, m.newest.Load().overview.GetRelays().GetCounts().GetLinkPools())
+	status, survives, unready := m.newest.Load().overview.GetStatus(), 0.0, 0.0
+	if diagnose.CheckRedundancy(status) == nil {
+		survives = 1
+	}
+	for _, n := range status.GetNodes() {
+		if !n.GetReady() {
+			unready++
+		}
+	}
+	out <- prometheus.MustNewConstMetric(redundancyDesc(), prometheus.GaugeValue, survives)
+	out <- prometheus.MustNewConstMetric(unreadyDesc(), prometheus.GaugeValue, unready)
 	desc := findingDesc()
 	for _, f := range exported(m.newest.Load().overview.GetFindings()) {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, 1, f.GetId(), keyOf(f).subject, f.GetSeverity())

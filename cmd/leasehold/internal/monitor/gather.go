@@ -31,8 +31,10 @@ func (m *Monitor) gather(ctx context.Context) *adminv1.Overview {
 	defer cancel()
 	var all sync.WaitGroup
 	all.Go(func() { o.Status, _ = m.deps.Admin.Status(asking, &adminv1.StatusRequest{}) }) // it names the members that fail
-	all.Go(func() { o.Sources = m.deps.Admin.KnownSources(asking) })
-	all.Go(func() { o.Relays = m.deps.Relays(asking) })
+	if m.deps.Node.DiskStalled() == nil {                                                  // otherwise this node's state is old, and would blame agents that work
+		all.Go(func() { o.Sources = m.deps.Admin.KnownSources(asking) })
+		all.Go(func() { o.Relays = m.deps.Relays(asking) })
+	}
 	for i, member := range members {
 		all.Go(func() { o.Facts[i] = m.factsOf(asking, member) })
 	}

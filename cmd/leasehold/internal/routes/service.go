@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/internal/dnscache"
 	"github.com/leasehold/leasehold/protocol/requestor"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
@@ -37,6 +38,7 @@ type service struct {
 	out     *output
 	metrics *metrics
 	dryRun  bool
+	names   dnscache.Cache
 
 	// Of the goroutine that asks.
 	servers []string // the one that works comes first
@@ -97,7 +99,7 @@ func newService(cfg config.Routes, k router, log *slog.Logger, out *output) (*se
 
 // lookup resolves the name of a server, and keeps routes away from its addresses.
 func (s *service) lookup(ctx context.Context, host string) ([]netip.Addr, error) {
-	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	addresses, err := s.names.Lookup(ctx, host)
 	for _, a := range addresses {
 		s.with(func(t *table.Table) { t.AddServer(a) })
 	}
@@ -133,6 +135,8 @@ func (s *service) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	var watchErr error
+	servers := slices.Clone(s.servers) // follow reorders them
+	running.Go(func() { s.names.Run(ctx, func() []string { return servers }, s.log) })
 	running.Go(func() { s.follow(ctx) })
 	running.Go(func() { s.keepState(ctx) })
 	running.Go(func() {

@@ -29,6 +29,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/connlimit"
+	"github.com/leasehold/leasehold/internal/dnscache"
 	"github.com/leasehold/leasehold/internal/leaseevent"
 	"github.com/leasehold/leasehold/internal/proof"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -50,6 +51,7 @@ type Process struct {
 	listeners listeners
 	budget    budget
 	pool      *rpc.Pool
+	names     dnscache.Cache
 	gossip    *membership.Gossip // nil on a node alone
 	node      *cluster.Node
 	machine   *fsm.FSM
@@ -103,7 +105,7 @@ func assemble(ctx context.Context, cfg config.Config, version string, log *slog.
 	if err := n.secure(registry); err != nil {
 		return nil, err
 	}
-	n.pool = rpc.NewPoolWith(n.security.credentials, n.security.guard.DialOptions()...)
+	n.pool = rpc.NewPoolWith(n.security.credentials, append(n.security.guard.DialOptions(), rpc.WithNames(&n.names))...)
 	n.peers = rpc.NewPeers(n.pool)
 	n.now.Store(&cfg)
 	if n.listeners, err = listen(ctx, cfg, log); err != nil {
@@ -141,6 +143,7 @@ func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (
 	c.RaftAddress = cmp.Or(n.cfg.Raft.Advertise, n.listeners.raft.Addr().String())
 	c.GRPCAddress = cmp.Or(n.cfg.GRPC.Advertise, n.listeners.grpc.Addr().String())
 	deps := cluster.Deps{Logger: n.log.With("part", "cluster"), Clock: clock, Listener: n.listeners.raft, TLS: n.security.credentials, Peers: n.peers,
+		Names:  &n.names,
 		Policy: func() string { return *n.rules.digest.Load() },
 		Feeds:  func(source string) (connected, current bool) { return n.ingest.Feeds(source) }} // n.ingest is set before the node runs
 	if usesGossip(&n.cfg) {
@@ -186,7 +189,7 @@ func (n *Process) halt(err error) {
 
 // assembleServices builds the servers of the node's process.
 func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Registry, requestors *leasequery.Policy) {
-	n.rpc = rpc.NewServerWith(n.log.With("part", "grpc"), rpc.NewMetrics(registry), n.security.credentials, n.security.guard)
+	n.rpc = rpc.NewServerWith(n.log.With("part", "grpc"), rpc.NewMetrics(registry), n.security.credentials, diskGuard{n.security.guard, n.node})
 	n.ingest = ingest.New(n.node, machine, n.pool, n.log.With("part", "ingest"), ingest.NewMetrics(registry))
 	ingestv1.RegisterIngestServer(n.rpc, n.ingest)
 	ingestv1.RegisterProofsServer(n.rpc, n.ingest)
@@ -221,6 +224,7 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.RegisterGossipMetric(registry)
 	n.RegisterDrainMetric(registry)
 	n.health = health.New(n.node.Reasons, n.node.ReadinessChanged, registry, n.log.With("part", "http"))
+	n.health.ServeVoter(n.node.AwaitsVote)
 	n.health.Describe(n.readyHeader())
 	if n.cfg.HTTP.Pprof {
 		n.health.ServeProfiles()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"crypto/x509"
 	"fmt"
 	"log/slog"
@@ -44,6 +45,12 @@ func (n *Process) facts() *adminv1.NodeFacts {
 	}
 	f.Changes, f.Archives = n.machine.Changed(), n.events.Archives.Merge()
 	f.Answers, f.Failures = n.queries.Totals()
+	f.Unresolved = map[string]string{}
+	for _, m := range n.node.Members() {
+		if err := cmp.Or(n.names.Failure(m.RaftAddress), n.names.Failure(m.GRPCAddress)); err != nil && m.ID != n.node.ID() {
+			f.Unresolved[m.Name] = err.Error()
+		}
+	}
 	if why := n.reloadError.Load(); why != nil {
 		f.ReloadError = *why
 	}

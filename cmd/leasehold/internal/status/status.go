@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -97,7 +98,8 @@ type statusObject struct {
 	Nodes      []nodeObject  `json:"nodes"`
 	Others     []otherObject `json:"other_clusters,omitempty"`
 
-	Founding *foundingObject `json:"founding,omitempty"` // only before there is a cluster
+	SurvivesNodeLoss bool            `json:"survives_node_loss"` // whether the next node may be stopped
+	Founding         *foundingObject `json:"founding,omitempty"` // only before there is a cluster
 }
 
 type foundingObject struct {
@@ -130,7 +132,7 @@ type nodeObject struct {
 func statusJSON(r *adminv1.StatusResponse) statusObject {
 	o := statusObject{ClusterID: r.GetClusterId(), Leader: r.GetLeader(), Term: r.GetTerm(), ServerDUID: fmt.Sprintf("%x", r.GetServerDuid()),
 		ClockMS: r.GetClockMs(), SinceMS: r.GetHistorySinceMs(), Nodes: nodesJSON(r.GetNodes())}
-	o.Others = otherClusters(r.GetOtherClusters())
+	o.Others, o.SurvivesNodeLoss = otherClusters(r.GetOtherClusters()), diagnose.CheckRedundancy(r) == nil
 	if f := r.GetFounding(); f != nil {
 		o.Founding = &foundingObject{Expected: f.GetExpected(), Nodes: nodesJSON(f.GetNodes())}
 	}
@@ -182,6 +184,11 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse) error {
 	}
 	if err := cli.PrintTable(w, head, rows); err != nil {
 		return err
+	}
+	if err := diagnose.CheckRedundancy(r); err != nil {
+		cli.Fprintf(w, "\nthe cluster does not survive the loss of one more node: %v\n", err)
+	} else {
+		fmt.Fprint(w, "\nthe cluster survives the loss of any one node\n")
 	}
 	printFirstEnd(w, r.GetNodes())
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
+	"github.com/leasehold/leasehold/internal/dnscache"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -36,6 +37,7 @@ type view struct {
 type cluster struct {
 	cfg    Config
 	wanted chan struct{}
+	names  dnscache.Cache
 	relays shared[relayList]
 	links  shared[[]*adminv1.LinkCount]
 
@@ -51,7 +53,7 @@ func newCluster(cfg Config) *cluster {
 // call prepares a call to the nodes.
 func (c *cluster) call() (_ *cli.AdminCall, err error) {
 	c.mu.Lock()
-	call := &cli.AdminCall{Cluster: c.nodes, Timeout: callTimeout}
+	call := &cli.AdminCall{Cluster: c.nodes, Timeout: callTimeout, Names: &c.names}
 	c.mu.Unlock()
 	if c.cfg.Credentials != nil {
 		call.As, err = c.cfg.Credentials()

@@ -1,0 +1,63 @@
+package diagnose
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/notready"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// CheckRedundancy returns nil if the cluster survives the loss of any one node, so that the next node may be stopped. Otherwise it says why not.
+func CheckRedundancy(status *adminv1.StatusResponse) error {
+	voters, able := 0, 0
+	var causes []string
+	for _, n := range status.GetNodes() {
+		if n.GetVoter() {
+			voters++
+		}
+		switch {
+		case n.GetAwaitsVote():
+			causes = append(causes, n.GetName()+" has no vote yet")
+		case !n.GetVoter():
+		case n.GetState() == unreachable:
+			causes = append(causes, n.GetName()+" does not answer")
+		case !notready.CanVote(n.GetReasons()):
+			causes = append(causes, n.GetName()+" is not ready")
+		default:
+			able++
+		}
+	}
+	switch {
+	case status.GetLeader() == "":
+		return errors.New("it has no leader")
+	case able-1 > voters/2:
+		return nil
+	case len(causes) == 0:
+		return fmt.Errorf("it has only %s", binding.FormatCount(voters, "voter", "voters"))
+	}
+	return errors.New(strings.Join(causes, ", "))
+}
+
+// WantsRedundancy reports whether more than one node has or wants a vote. A cluster with one voter is meant to be so.
+func WantsRedundancy(status *adminv1.StatusResponse) bool {
+	return len(slices.DeleteFunc(slices.Clone(status.GetNodes()), func(n *adminv1.NodeStatus) bool { return !n.GetVoter() && !n.GetAwaitsVote() })) > 1
+}
+
+func noRedundancy(o *adminv1.Overview) []*Finding {
+	status := o.GetStatus()
+	err := CheckRedundancy(status)
+	// An election, a restart and a node that is down have their own findings, or need none.
+	if err == nil || !WantsRedundancy(status) || status.GetLeader() == "" ||
+		slices.ContainsFunc(status.GetNodes(), func(n *adminv1.NodeStatus) bool { return n.GetVoter() && !n.GetReady() }) {
+		return nil
+	}
+	f := &Finding{Title: "The cluster does not survive the loss of one node", Evidence: err.Error()}
+	if slices.ContainsFunc(status.GetNodes(), func(n *adminv1.NodeStatus) bool { return n.GetAwaitsVote() && starting(o, n) }) {
+		f.Severity = Note
+	}
+	return []*Finding{f}
+}
