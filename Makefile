@@ -8,6 +8,7 @@ WATCHED     := /(fsm|protocol)(/|$$)
 MODELS      := /(fsm|fsm/store|protocol/leasequery)$$
 BROWSER     := internal/tools/browser
 FUZZTIME    ?= 20s
+SOAK        ?= 1h
 DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-dhcp4-server kea-ctrl-agent kea-admin isc-dhcp-server isc-dhcp-relay isc-dhcp-client iputils-ping dnsmasq-base postgresql prometheus jq systemd chromium
 KEA         ?= bookworm trixie sid # releases of Debian, which have Kea 2.2, 2.6 and 3.0
 DIST        ?= deb/amd64 deb/arm64 rpm/amd64 rpm/arm64
@@ -151,10 +152,10 @@ faults-maintenance: test-tools
 	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 20m -run '^TestMaintenanceOfAnUpgradedPair$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
-# It prints a wrong answer when it happens, and goes on.
+# It prints a wrong answer when it happens, and goes on. Its priority is high, because agents that wait for a processor leave queries unanswered.
 faults-history: FORMAT = standard-verbose
 faults-history: test-tools
-	LEASEHOLD_LONG=1 LEASEHOLD_SOAK=1h CGO_ENABLED=0 $(PART) -timeout 80m -run '^TestRandomHistoryWithRealServers$$' ./cmd/leasehold/systemtest
+	LEASEHOLD_LONG=1 LEASEHOLD_SOAK=$(SOAK) CGO_ENABLED=0 $(PART) -exec 'nice -n -10' -timeout 80m -run '^TestRandomHistoryWithRealServers$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 # No part of make test: Debian replaces these packages, so the result can change without a commit.

@@ -204,7 +204,7 @@ func (h *proofHistory) awaitProof(s *proofSite) {
 		h.await(s, "the agents have looked", func() (netip.Addr, bool) { return s.link, h.showSource(s).CompleteMS > begin.UnixMilli() })
 		return
 	}
-	if s.lifetime > time.Minute {
+	if s.lifetime > time.Minute || s.pair == "failover" { // dhcpd may pass on an offer as a lease of two minutes
 		h.cure(s)
 	}
 	for _, n := range h.Nodes {

@@ -56,7 +56,7 @@ func newRelaySocket(t testing.TB, h *netlab.Host, at netip.AddrPort) relaySocket
 
 // exchange sends a packet once to each server. Unless isAnswer is nil, it waits briefly, because servers are down now and then. It returns
 // the server that has answered, or nil.
-func (s relaySocket) exchange(packet []byte, to []*proofServer, isAnswer func([]byte) bool) *proofServer {
+func (s relaySocket) exchange(step dhcpStep, packet []byte, to []*proofServer, isAnswer func([]byte) bool) *proofServer {
 	servers := map[string]*proofServer{}
 	for _, v := range to {
 		at := netip.AddrPortFrom(v.host.Addr4, 67)
@@ -66,7 +66,11 @@ func (s relaySocket) exchange(packet []byte, to []*proofServer, isAnswer func([]
 		servers[at.String()] = v
 		_, _ = s.WriteTo(packet, net.UDPAddrFromAddrPort(at)) // then no answer comes
 	}
-	if isAnswer == nil || s.SetReadDeadline(time.Now().Add(300*time.Millisecond)) != nil {
+	patience := 300 * time.Millisecond
+	if step == stepRequest && to[0].site.lifetime >= time.Hour { // else a slow machine would fill the pool with leases that no client has got
+		patience = 3 * time.Second
+	}
+	if isAnswer == nil || s.SetReadDeadline(time.Now().Add(patience)) != nil {
 		return nil
 	}
 	for in := make([]byte, 1500); ; {
@@ -118,7 +122,7 @@ func (r *relay4) send(step dhcpStep, client uint32, address netip.Addr, to ...*p
 	if step == stepRelease {
 		isAnswer = nil
 	}
-	g.server = r.exchange(m.ToBytes(), to, isAnswer)
+	g.server = r.exchange(step, m.ToBytes(), to, isAnswer)
 	return g, g.server != nil
 }
 
@@ -150,7 +154,7 @@ func (r *relay6) send(step dhcpStep, client uint32, address netip.Addr, to ...*p
 	out := &dhcpv6.RelayMessage{MessageType: dhcpv6.MessageTypeRelayForward, LinkAddr: r.link.AsSlice(), PeerAddr: net.ParseIP("fe80::1")}
 	out.AddOption(dhcpv6.OptRelayMessage(m))
 	var duid dhcpv6.DUID
-	g.server = r.exchange(out.ToBytes(), to, func(packet []byte) bool {
+	g.server = r.exchange(step, out.ToBytes(), to, func(packet []byte) bool {
 		relayed, err := dhcpv6.FromBytes(packet)
 		if err != nil {
 			return false

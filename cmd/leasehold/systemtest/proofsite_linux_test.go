@@ -162,9 +162,9 @@ func (l *proofLab) runSources(args ...string) (string, error) {
 
 // shownSource is a source in `leasehold sources --json`.
 type shownSource struct {
-	Name, Doubt, Incomplete string
-	CompleteMS              int64 `json:"complete_ms"`
-	Agents                  []shownAgent
+	Name, Doubt string
+	CompleteMS  int64 `json:"complete_ms"`
+	Agents      []shownAgent
 }
 
 type shownAgent struct {
