@@ -41,7 +41,7 @@ func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceStat
 			if p.Incomplete, since = incomplete(&x, &status, p, now); since != 0 {
 				p.OverdueElsewhere = status.OverdueElsewhere
 			}
-			p.Unwatched = unwatched(status.Agents)
+			p.Unwatched, p.Stale = unwatched(status.Agents), staleLeases(status.Agents)
 		} else if p.Ipv4 {
 			p.Incomplete, since = unvouched(&x, now)
 		}
@@ -121,34 +121,46 @@ func partlyIncomplete(status *proof.Status) string {
 		if len(a.LeftOut) == 0 || a.Maintenance != 0 {
 			continue
 		}
-		var some []string
-		for _, p := range a.LeftOut[:min(len(a.LeftOut), 3)] {
-			some = append(some, p.String())
-		}
-		if more := len(a.LeftOut) - len(some); more > 0 {
-			some = append(some, fmt.Sprintf("and %d more", more))
-		}
-		return fmt.Sprintf("agent %s could not send leases in %s: its log says why", a.Agent, strings.Join(some, ", "))
+		return fmt.Sprintf("agent %s could not send leases in %s: its log says why", a.Agent, listFirst(a.LeftOut, 3))
 	}
 	if status.Contested > 0 {
 		return fmt.Sprintf("another server has given the addresses of %s to other clients: see leasehold bindings --conflicts",
 			binding.FormatCount(uint64(status.Contested), "lease", "leases"))
 	}
-	for i, a := range status.Agents {
-		switch {
-		case a.Maintenance != 0:
-		case a.Untracked:
+	for _, a := range status.Agents {
+		if a.Untracked && a.Maintenance == 0 {
 			return fmt.Sprintf("the server of agent %s may still have leases that have ended at another server: its next resync shows that", a.Agent)
-		case a.Stale > 0:
-			where := ""
-			if len(status.Agents) > 1 {
-				where = " at " + listAgents(slices.Delete(slices.Clone(status.Agents), i, i+1))
-			}
-			return fmt.Sprintf("the server of agent %s still has %s that ended%s: their addresses get no answer until they run out, or you delete them there",
-				a.Agent, binding.FormatCount(uint64(a.Stale), "lease", "leases"), where)
 		}
 	}
 	return ""
+}
+
+// staleLeases returns which ended leases a server still has, or "".
+func staleLeases(agents []proof.Agent) string {
+	var texts []string
+	for i, a := range agents {
+		if len(a.Stale) == 0 {
+			continue
+		}
+		where := ""
+		if len(agents) > 1 {
+			where = " at " + listAgents(slices.Delete(slices.Clone(agents), i, i+1))
+		}
+		texts = append(texts, fmt.Sprintf("%s still has %s that ended%s: %s", a.Agent, binding.FormatCount(len(a.Stale), "lease", "leases"), where, listFirst(a.Stale, 10)))
+	}
+	return strings.Join(texts, "; ")
+}
+
+// listFirst lists at most n of the values, and counts the others.
+func listFirst[T fmt.Stringer](values []T, n int) string {
+	var some []string
+	for _, v := range values[:min(len(values), n)] {
+		some = append(some, v.String())
+	}
+	if more := len(values) - len(some); more > 0 {
+		some = append(some, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(some, ", ")
 }
 
 // reports reports whether an agent is connected, and has lately sent a report.

@@ -110,8 +110,8 @@ func TestAReleaseEndsALeaseAtOnceAndFreesItAtTheLastServer(t *testing.T) {
 	s.apply("x", a.Epoch, s.endOf(lease, binding.Released))
 	s.wantLeases(t, "released at a", 0)
 	s.wantFree(t, "released at a", false, proof.Updated, "a", "b")
-	early := s.status("x").Agents[1].Stale
-	if s.lookAfter(onTheWay, "a", "b"); early != 0 || s.status("x").Agents[1].Stale != 1 {
+	early := len(s.status("x").Agents[1].Stale)
+	if s.lookAfter(onTheWay, "a", "b"); early != 0 || len(s.status("x").Agents[1].Stale) != 1 {
 		t.Errorf("b has %d stale leases at once, and later %+v", early, s.status("x"))
 	}
 	s.apply("x", b.Epoch, s.endOf(lease, binding.Deleted))

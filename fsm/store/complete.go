@@ -291,7 +291,7 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 		OverdueElsewhere: src.overdueElsewhere, Contested: v.contests.count(src.number, v.clock)}
 	for i := range c.agents {
 		a := &c.agents[i]
-		status.Agents = append(status.Agents, proof.Agent{Record: a.Record, Host: a.host, MayBeRenamed: a.renamed, Maintenance: a.maintenance, Stale: v.countStale(src, a),
+		status.Agents = append(status.Agents, proof.Agent{Record: a.Record, Host: a.host, MayBeRenamed: a.renamed, Maintenance: a.maintenance, Stale: v.staleAddresses(src, a),
 			Untracked: src.family == binding.IPv4 && a.untracked.until > v.clock, NeedsResync: a.needsResync && a.Complete > a.untracked.since})
 		if c.awaited(a) && !v.covered(src, a) {
 			status.Waits = append(status.Waits, a.Agent)

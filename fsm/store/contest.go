@@ -132,17 +132,17 @@ func (c *contests) count(source uint16, now binding.Time) (n int) {
 	return n
 }
 
-// countStale returns how many ended leases the server of an agent still has, although its partner's updates have had time to arrive.
-func (v *View) countStale(src *source, a *agent) (n int) {
+// staleAddresses returns the ended leases that the server of an agent still has, although its partner's updates have had time to arrive.
+func (v *View) staleAddresses(src *source, a *agent) (stale []netip.Addr) {
 	for _, x := range v.contests.list {
 		if !x.stale || x.source != src.number || x.agent != a.Agent || x.until <= v.clock || x.noted+onTheWay > a.Complete {
 			continue
 		}
 		if _, leased := v.findLive(binding.Key{Prefix: netip.PrefixFrom(netip.AddrFrom4(x.address), ipv4Bits)}); !leased {
-			n++
+			stale = append(stale, netip.AddrFrom4(x.address))
 		}
 	}
-	return n
+	return stale
 }
 
 // ofAddress returns the source that has a contested lease of the address, or 0.
@@ -163,6 +163,9 @@ func (c *contests) matching(matches func(duid []byte, e *binding.Entry) bool, no
 	e := new(binding.Entry)
 	for i := range c.list {
 		x := &c.list[i]
+		if e.State = binding.Active; x.stale {
+			e.State = binding.Released
+		}
 		if e.Prefix, e.Options = netip.PrefixFrom(netip.AddrFrom4(x.address), ipv4Bits), x.options; x.until > now && matches(x.duid, e) {
 			return x.source
 		}

@@ -93,7 +93,8 @@ type Judge interface {
 	// JudgeAddress returns the status of an address that has no lease in force. holder is the number of the source whose lease of the address
 	// has run out and not ended yet, or 0.
 	JudgeAddress(s *Set, a netip.Addr, holder uint16, now binding.Time) (binding.Vacancy, Doubt)
-	// JudgeClients returns whether the view has all leases with a key that is no address. matches reports whether a lease has that key.
+	// JudgeClients returns whether the view has all leases with a key that is no address. matches reports whether a lease has that key. It
+	// also gets leases that have ended, and that only some server still has; their State is not Active.
 	JudgeClients(s *Set, k Key, matches func(duid []byte, e *binding.Entry) bool, now binding.Time) Doubt
 	// AppendAllPools appends the pools of all sources, as binding.View4.AppendPools does.
 	AppendAllPools(dst []binding.Pool) []binding.Pool
@@ -125,7 +126,7 @@ type Agent struct {
 	Maintenance  binding.Time // since when its server does not count, because an operator has said so; 0: it counts
 	Untracked    bool         // whether the cluster does not know which ended IPv4 leases its server still has
 	NeedsResync  bool         // whether the leader should ask it for a resync
-	Stale        int          // IPv4 leases that have ended, and that its server still has
+	Stale        []netip.Addr // IPv4 leases that have ended, and that its server still has
 }
 
 // Status is how complete the cluster's leases of one source are.

@@ -2076,6 +2076,7 @@ type Source struct {
 	Overlaps         []*PoolOverlap `protobuf:"bytes,17,rep,name=overlaps,proto3" json:"overlaps,omitempty"`                                          // IPv4 only: other sources that have addresses of this source's pools in a pool
 	OverdueElsewhere uint64         `protobuf:"varint,18,opt,name=overdue_elsewhere,json=overdueElsewhere,proto3" json:"overdue_elsewhere,omitempty"` // overdue leases of other sources that wait for this source, because it has them too
 	Unwatched        string         `protobuf:"bytes,19,opt,name=unwatched,proto3" json:"unwatched,omitempty"`                                        // which server of a pair may give leases that nothing waits for, as text for operators; may be empty
+	Stale            string         `protobuf:"bytes,20,opt,name=stale,proto3" json:"stale,omitempty"`                                                // IPv4 only: which ended leases a server still has, as text for operators; may be empty
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2239,6 +2240,13 @@ func (x *Source) GetOverdueElsewhere() uint64 {
 func (x *Source) GetUnwatched() string {
 	if x != nil {
 		return x.Unwatched
+	}
+	return ""
+}
+
+func (x *Source) GetStale() string {
+	if x != nil {
+		return x.Stale
 	}
 	return ""
 }
@@ -3148,7 +3156,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"leading_ms\x18\x03 \x01(\x04R\tleadingMs\x12\x1e\n" +
 	"\bgrace_ms\x18\x04 \x01(\x04H\x00R\agraceMs\x88\x01\x01B\v\n" +
-	"\t_grace_ms\"\x83\x05\n" +
+	"\t_grace_ms\"\x99\x05\n" +
 	"\x06Source\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bbindings\x18\x02 \x01(\x04R\bbindings\x12\x14\n" +
@@ -3173,7 +3181,8 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"proofLimit\x12;\n" +
 	"\boverlaps\x18\x11 \x03(\v2\x1f.leasehold.admin.v1.PoolOverlapR\boverlaps\x12+\n" +
 	"\x11overdue_elsewhere\x18\x12 \x01(\x04R\x10overdueElsewhere\x12\x1c\n" +
-	"\tunwatched\x18\x13 \x01(\tR\tunwatched\"9\n" +
+	"\tunwatched\x18\x13 \x01(\tR\tunwatched\x12\x14\n" +
+	"\x05stale\x18\x14 \x01(\tR\x05stale\"9\n" +
 	"\vPoolOverlap\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xb3\x05\n" +

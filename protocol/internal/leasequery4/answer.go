@@ -106,7 +106,11 @@ func (a *Answer) lastDoubt() Refusal {
 	case a.doubt.Reason != "":
 		return a.doubt
 	case a.judge != nil:
-		return refusalOf(a.judge.JudgeClients(a.proof, a.query.key(), a.query.matches, a.began))
+		// Behind a large relay, some release has always yet to reach the other server. That forbids only the answer "no lease".
+		lacks := func(duid []byte, e *binding.Entry) bool {
+			return (e.State == binding.Active || a.leases == 0) && a.query.matches(duid, e)
+		}
+		return refusalOf(a.judge.JudgeClients(a.proof, a.query.key(), lacks, a.began))
 	case !a.view.Stated4():
 		return inDoubt(doubtUnstated)
 	}

@@ -36,7 +36,7 @@ func (w *world) AwaitProof(ctx context.Context, _ []proof.Key, _ time.Duration) 
 	for len(a.granted) > 0 {
 		w.Apply(store.Batch{Index: w.next(), Clock: w.Now(), Source: "kea", Epoch: ingestv1.AgentEpoch(0), Changes: []binding.Change{<-a.granted}})
 	}
-	return &proof.Set{Looks: map[string][]proof.Look{"kea": {{Fresh: true}}}}, nil
+	return &proof.Set{Looks: map[string][]proof.Look{"kea": {{Fresh: true}, {Agent: "a", Fresh: true}, {Agent: "b", Fresh: true}}}}, nil
 }
 
 func newAgent(t *testing.T) *agent {
@@ -97,6 +97,20 @@ func TestRFC6926SuccessNeedsALook(t *testing.T) {
 	n.lists(forAll, "active 198.51.100.10", "done 2")
 	a.away.Store(false)
 	n.lists(forAll, "active 198.51.100.10", "unassigned 198.51.100.8", "unassigned 198.51.100.9", "unassigned 198.51.100.11", "done")
+}
+
+func TestAReleaseThatOneServerMissedSpoilsNoBulkAnswer(t *testing.T) {
+	w, lease := newAgent(t).w, newcomer("10", 2, nil)
+	w.SetLevel(11)
+	release := binding.Change{Event: binding.End, Reason: binding.Released, Binding: lease.Binding}
+	for i, changes := range [][]binding.Change{{lease}, {lease, release}} {
+		epoch := ingestv1.AgentEpoch(uint64(i+1) << 16)
+		w.BeginStatement(w.next(), w.Now(), "kea", store.Statement{Epoch: epoch, Agent: "ab"[i : i+1], IPv4: true})
+		w.Apply(store.Batch{Index: w.next(), Clock: w.Now(), Source: "kea", Epoch: epoch, Changes: changes})
+	}
+	n := serve(w, anybody)
+	n.lists(byMAC(2), "done 2")
+	n.lists(forAll, "active 198.51.100.9", "unassigned 198.51.100.8", "unassigned 198.51.100.11", "done")
 }
 
 func TestLeasesOfAVPN(t *testing.T) {

@@ -14,6 +14,11 @@ func pairRules() []Rule {
 		Effect: "A new DHCPv4 lease of that server may be called free for some seconds. A lease that the other server deletes ends, although it may be in use.",
 		Cure:   "Run an agent at each server of the pair, with the same source name.",
 	}, {
+		ID: "leases-stale", About: Source, Severity: Note, Find: leasesStale,
+		Means:  "A DHCPv4 server still has leases that have ended at another server, as after releases while it was down.",
+		Effect: "Queries for these addresses and their clients get no answer. Bulk answers leave them out.",
+		Cure:   "Wait until these leases run out, or delete them at that server (Kea: lease4-del).",
+	}, {
 		ID: "server-in-maintenance", About: Source, Severity: Note, Find: serverInMaintenance,
 		Means:  "An operator has said that a DHCP server is down, with `leasehold sources maintenance`.",
 		Effect: "The cluster does not wait for its agent. If the server gives leases nevertheless, relays may miss them.",
@@ -25,6 +30,15 @@ func partnerUnwatched(o *adminv1.Overview) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
 		if s.GetUnwatched() != "" {
 			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent looks at one server of the pair " + s.GetName(), Evidence: s.GetUnwatched()})
+		}
+	}
+	return out
+}
+
+func leasesStale(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		if s.GetStale() != "" {
+			out = append(out, &Finding{Subject: s.GetName(), Title: "Some addresses of " + s.GetName() + " get no answer", Evidence: s.GetStale()})
 		}
 	}
 	return out

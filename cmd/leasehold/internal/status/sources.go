@@ -67,7 +67,7 @@ func SourcesCommand() *cobra.Command {
 	return c
 }
 
-// printWarnings writes a line for each source with overdue leases, or with a server that nobody looks at.
+// printWarnings writes a line for each source with overdue or stale leases, or with a server that nobody looks at.
 func printWarnings(w io.Writer, r *adminv1.SourcesResponse) {
 	for _, s := range r.GetSources() {
 		if s.GetOverdue() > 0 && s.GetIncomplete() != "" {
@@ -76,6 +76,9 @@ func printWarnings(w io.Writer, r *adminv1.SourcesResponse) {
 		}
 		if n := s.GetOverdueElsewhere(); n > 0 {
 			cli.Fprintf(w, "\n%s keeps %s of other sources overdue: %s\n", s.GetName(), binding.FormatCount(n, "lease", "leases"), s.GetIncomplete())
+		}
+		if s.GetStale() != "" {
+			cli.Fprintf(w, "\nSome addresses of %s get no answer: %s\n", s.GetName(), s.GetStale())
 		}
 		if s.GetUnwatched() != "" {
 			cli.Fprintf(w, "\nWarning for %s: %s\n", s.GetName(), s.GetUnwatched())
@@ -100,6 +103,7 @@ type sourceObject struct {
 	OverdueUntilMS   int64  `json:"overdue_until_ms,omitempty"`
 	OverdueElsewhere uint64 `json:"overdue_elsewhere,omitempty"`
 	Unwatched        string `json:"unwatched,omitempty"`
+	Stale            string `json:"stale,omitempty"`
 
 	Agents []agentObject `json:"agents"`
 }
@@ -115,7 +119,7 @@ func sourcesJSON(r *adminv1.SourcesResponse) sourcesObject {
 	for _, s := range r.GetSources() {
 		out = append(out, sourceObject{Name: s.GetName(), Bindings: s.GetBindings(), Epoch: fmt.Sprintf("%016x", s.GetEpoch()),
 			Sequence: s.GetSequence(), LastBatchMS: s.GetLastBatchMs(), LastResyncMS: s.GetLastResyncMs(), Resyncing: s.GetResyncing(),
-			IPv4: s.GetIpv4(), Doubt: s.GetDoubt(), Agents: agentsJSON(s), OverdueElsewhere: s.GetOverdueElsewhere(), Unwatched: s.GetUnwatched(),
+			IPv4: s.GetIpv4(), Doubt: s.GetDoubt(), Agents: agentsJSON(s), OverdueElsewhere: s.GetOverdueElsewhere(), Unwatched: s.GetUnwatched(), Stale: s.GetStale(),
 			CompleteMS: s.GetCompleteMs(), Incomplete: s.GetIncomplete(), Overdue: s.GetOverdue(), OverdueUntilMS: s.GetOverdueUntilMs()})
 	}
 	return sourcesObject{Sources: out, AgentsMissing: r.GetAgentsMissing(), LeadingMS: r.GetLeadingMs()}
