@@ -35,7 +35,10 @@ func (e *entry) reporters(yield func(second) bool) {
 // data as the agent except, which may be nil.
 func (s *Store) claimant(x *second, e *entry, except *agent) *agent {
 	a := s.runningAgent(x.source, x.gen)
-	if a == nil || a.inMaintenance() || a.readsDataOf(except) || x.expiry() <= s.clock || s.hasDropped(x, e) {
+	if a == nil || a.inMaintenance() || a.readsDataOf(except) || s.hasDropped(x, e) {
+		return nil
+	}
+	if x.expiry() <= s.clock && (e.ipv4() || x.expiry() <= a.Complete) { // otherwise it may have renewed the lease, and DHCPv6 cannot be silent
 		return nil
 	}
 	return a
@@ -57,23 +60,30 @@ func (s *Store) withdrawClaim(m move, old, by *entry) bool {
 	if deleter == nil {
 		return false
 	}
-	heir := s.unheardPartner(old, deleter)
+	heir, hadClaim := second{}, false
 	for x := range old.reporters {
-		if s.claimant(&x, old, deleter) != nil && !s.clientHasLeft(&x, old) {
+		if heir.source == 0 && s.claimant(&x, old, deleter) != nil && !s.clientHasLeft(&x, old) {
 			heir = x
-			break
 		}
+		hadClaim = hadClaim || deleter.readsDataOf(s.runningAgent(x.source, x.gen))
 	}
+	if heir.source == 0 {
+		heir = s.unheardPartner(old, deleter)
+	}
+	// A deletion is dated shortly after the last transaction that its server knew. If that is a renewal which the store lacks, the deletion must
+	// not count as a sign that the lease ends at its stored expiry.
+	replaced := old.ipv4() || by.lt <= old.lt+ageSlack+halfSecond
 	switch heir.source {
-	case 0:
-		return false
+	case 0: // a resync repeats a deletion, and the server that got the lease then may be down now
+		owner := s.runningAgent(old.source, old.gen)
+		return !hadClaim && owner != nil && owner.inMaintenance()
 	case old.source: // no change for relays: the client uses the lifetime of its newest transaction
 		s.edit(m, func(e *entry) {
-			e.gen, e.replaced = heir.gen, true
+			e.gen, e.replaced = heir.gen, replaced
 			e.second = s.reportersBesides(&old.second, e, by)
 		})
 	default:
-		s.changeOwner(m, *old, &heir, true)
+		s.changeOwner(m, *old, &heir, replaced)
 	}
 	return true
 }
@@ -96,7 +106,8 @@ func (s *Store) unheardPartner(e *entry, deleter *agent) (x second) {
 }
 
 // outlivesEnd reports whether the reported lease e takes effect although the end k is newer. It does if another server has only deleted its
-// own copy, at a time when this server counted. It also does if contests become scarce: a stale lease costs less than doubt about all.
+// own copy. In DHCPv4 that must have been while this server counted: otherwise it was most likely a release, and a contest is enough.
+// It also does if contests become scarce: a stale lease costs less than doubt about all.
 func (s *Store) outlivesEnd(k *known, duid []byte, e *entry) bool {
 	end, a := &k.entry, s.runningAgent(e.source, e.gen)
 	switch {
@@ -104,7 +115,7 @@ func (s *Store) outlivesEnd(k *known, duid []byte, e *entry) bool {
 		return false
 	case e.ipv4() && len(s.contests.list) >= maxContests/2:
 		return true
-	case end.state != binding.Deleted || !bytes.Equal(k.duid, duid) || markTime(end.mark) <= a.returned:
+	case end.state != binding.Deleted || !bytes.Equal(k.duid, duid) || e.ipv4() && markTime(end.mark) <= a.returned:
 		return false
 	}
 	return slices.ContainsFunc(s.sourceAt(end.source).statements, func(x statement) bool {

@@ -140,6 +140,18 @@ func TestADeletionWhileThePartnersAgentIsAway(t *testing.T) {
 	s.wantLeases(t, "b has the address", 1)
 }
 
+func TestADeletionLeavesAnOverduePrefixThatThePartnerMayHaveRenewed(t *testing.T) {
+	now := newProving().now
+	s, a, _ := newPair(grant6(1, now), grant6(2, now))
+	s.lookAfter(25_000)
+	s.apply("x", a.Epoch, s.endOf(grant6(1, now+10_000), binding.Deleted), s.endOf(grant6(2, now), binding.Deleted))
+	s.wantLeases(t, "a has deleted both", 2)
+	s.lookAfter(1000, "a")
+	if _, ok := s.active(1); !ok || s.Len() != 1 {
+		t.Errorf("%d leases; the renewed one is among them: %v", s.Len(), ok)
+	}
+}
+
 func TestMoreReleasesThanContestsLeaveDoubtUntilAResync(t *testing.T) {
 	s, a, b := newPair(pairPool())
 	for n := range maxContests + 10 {

@@ -112,7 +112,7 @@ func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd, judged b
 // agent is not enough: it may have been frozen, or between two lists. But one without a Memory cannot tell a loss from releases.
 func (s *Store) wasWatched(src *source, st *statement, since binding.Time) bool {
 	for _, a := range src.proof.agents {
-		partner := a.informed() || s.pairs && a.Partner == proof.Apart && !a.inMaintenance() // a server that restarts is apart until it has synchronized
+		partner := !a.inMaintenance() && (a.informed() || s.pairs && a.Partner == proof.Apart) // a server that restarts is apart until it has synchronized
 		if a.Agent != st.Agent && partner && (a.Complete.Add(VouchFor) > st.began || s.pairs && a.Polls) || a.Agent == st.Agent && a.returning() {
 			return true
 		}

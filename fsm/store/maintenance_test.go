@@ -87,3 +87,17 @@ func TestAServerThatReturnsEmptyBesideItsPartnerLeavesNoDoubt(t *testing.T) {
 	s.wantLeases(t, "b has not synchronized yet", 1)
 	s.wantFree(t, "b has not synchronized yet", true, proof.Apart, "a", "b")
 }
+
+func TestAPrefixThatOnlyAServerInMaintenanceHasIsNotLost(t *testing.T) {
+	now := newProving().now
+	early, late := grant6(1, now), grant6(2, now)
+	s, a, _ := newPair(early, late)
+	s.lookAfter(6000, "a", "b")
+	s.apply("x", a.Epoch, s.endOf(early, binding.Deleted))
+	s.Forget(s.index+1, s.now, "x", Forget{Agent: "b", Maintenance: true})
+	s.state6("x", a, s.endOf(early, binding.Deleted), s.endOf(late, binding.Deleted))
+	s.wantLeases(t, "a has deleted one before b went down, and one after", 1)
+	s.now += 1000
+	s.state6("x", run("b", 3), early, late)
+	s.wantLeases(t, "b is back with both", 2)
+}

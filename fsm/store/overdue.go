@@ -68,11 +68,12 @@ func (s *Store) provenByPartner(src *source, e *entry, t binding.Time) bool {
 	}
 	proves := func(a agent) bool { return a.Partner == proof.Updated && a.Complete >= t }
 	for x := range e.reporters {
-		if a := s.runningAgent(x.source, x.gen); x.source == src.number && a != nil && proves(*a) {
+		if a := s.runningAgent(x.source, x.gen); x.source == src.number && a != nil && proves(*a) && !s.hasDropped(&x, e) {
 			return true
 		}
 	}
-	return e.replaced && len(c.agents) == 2 && slices.ContainsFunc(c.agents, proves) // it had the lease, and has deleted it
+	// It had the lease, and has deleted it. An agent that polls may have missed a renewal before that.
+	return e.replaced && len(c.agents) == 2 && slices.ContainsFunc(c.agents, func(a agent) bool { return proves(a) && !a.Polls })
 }
 
 // keepsLostUntil returns when a missing lease runs out if its client renewed it just before the server lost its data. It returns 0 for any

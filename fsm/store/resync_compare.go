@@ -38,11 +38,16 @@ type comparison struct {
 // onTheWay is how long a lease may take from the server that gave it to its partner, in milliseconds.
 const onTheWay = 5_000
 
-func (c *comparison) add(e packed) {
+func (c *comparison) add(src *source, r record, e packed) {
 	if markTime(e.mark()) >= c.before {
 		return
 	}
-	x := &c.by[e.gen()]
+	x, reporters := &c.by[e.gen()], r.second(e)
+	for y := range reporters.all { // it is missing at this server, whichever has sent it last
+		if y.source == src.number && src.lacks(y.gen) && src.of(y.gen).Agent == c.agent {
+			x = &c.by[y.gen]
+		}
+	}
 	x.bindings++
 	at, ends := binding.Expiry(e.valid(), e.lt())
 	if !ends {

@@ -25,7 +25,7 @@ func (s *Store) sweep(src *source, limit int, c *Counts) int {
 				s.noteKept(src, e)
 				s.reportMissing(src, r, e)
 				for _, c := range src.compared {
-					c.add(e)
+					c.add(src, r, e)
 				}
 			}
 		}
