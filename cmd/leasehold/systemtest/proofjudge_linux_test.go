@@ -40,13 +40,14 @@ type proofJudge struct {
 	addresses map[netip.Addr]*addressRecord
 	counts    map[*proofServer]time.Time // since when; a server in maintenance is not in it
 	faults    map[*proofSite][]string    // the newest
+	cuts      map[*proofSite]time.Time   // the begin of the last
 	wrong     map[string]int             // by site
 	reported  map[*proofSite]time.Time
 }
 
 func newProofJudge(t testing.TB) *proofJudge {
 	return &proofJudge{t: t, addresses: map[netip.Addr]*addressRecord{}, counts: map[*proofServer]time.Time{}, faults: map[*proofSite][]string{},
-		wrong: map[string]int{}, reported: map[*proofSite]time.Time{}}
+		cuts: map[*proofSite]time.Time{}, wrong: map[string]int{}, reported: map[*proofSite]time.Time{}}
 }
 
 func appendNewest[T any](list []T, item T) []T { return append(list[max(0, len(list)-60):], item) }
@@ -215,8 +216,7 @@ func (j *proofJudge) findWitnessLocked(r *addressRecord, fits func(*claim) bool)
 
 // judgeEnd judges that the cluster no longer has a prefix which it had from a client's transaction at a time. DHCPv6 has no silence, and news
 // may come late. So that is wrong if a server still has the lease, and nothing since that transaction was a true end: a release, another
-// client's lease, or an end of the lease before this server got it. A deletion of the only copy that the cluster knows of ends the lease
-// until the partner's is reported; that is logged.
+// client's lease, or an end of the lease before this server got it.
 func (j *proofJudge) judgeEnd(what string, address netip.Addr, client uint32, transaction time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -227,15 +227,34 @@ func (j *proofJudge) judgeEnd(what string, address netip.Addr, client uint32, tr
 				return other.until.After(transaction) && (other.client != client || !other.until.After(c.from))
 			})
 	})
-	switch {
-	case c == nil:
-	case slices.ContainsFunc(r.claims, func(other *claim) bool {
-		return other.deleted && other.until.After(transaction) && (c.known.IsZero() || other.until.Before(c.known))
-	}):
-		j.t.Log(stampEvent("LIMIT: %s: %v was deleted before the cluster surely knew the copy of %s", what, address, c.server.host.Name))
-	default:
-		j.reportLocked(address, c, what)
+	if c == nil {
+		return
 	}
+	for _, other := range r.claims {
+		if limit := j.nameLimitLocked(c, other); limit != "" && other.until.After(transaction) {
+			j.t.Log(stampEvent("LIMIT: %s, though %s has %v: %s", what, c.server.host.Name, address, limit))
+			return
+		}
+	}
+	j.reportLocked(address, c, what)
+}
+
+// nameLimitLocked says why the end of a partner's claim may end a prefix until the claim c is reported, or returns "".
+func (j *proofJudge) nameLimitLocked(c, partner *claim) string {
+	const unnoticed = 6 * time.Second // Kea's max-response-delay and heartbeat-delay, and the age of the state that its agent has
+	switch {
+	case partner.deleted && (c.known.IsZero() || partner.until.Before(c.known)):
+		return "the partner deleted it before the cluster surely knew this copy"
+	case !partner.deleted && partner.until.Before(time.Now()) && partner.until.Sub(j.cuts[c.server.site]).Abs() < unnoticed:
+		return "it ran out at the partner, which had not yet noticed a cut"
+	}
+	return ""
+}
+
+func (j *proofJudge) noteCut(s *proofSite) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.cuts[s] = time.Now()
 }
 
 // noteComplete notes that the agents of a site have sent all that their servers had at a time.
