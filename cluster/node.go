@@ -74,6 +74,7 @@ type Node struct {
 	founders     atomic.Pointer[string] // digest of the founders that this node sees
 	unclear      atomic.Pointer[string] // why it is not clear which cluster to join: see meant
 	admission    sync.Mutex             // one change of membership at a time
+	announcing   sync.Mutex             // one announcement at a time, or an older one could replace that of a stop
 	voteRequests sync.Map               // by node id: whether the node asked this leader for a vote
 
 	// Leading: lead.go, propose.go.
@@ -218,6 +219,8 @@ func (n *Node) announce() error {
 	if n.deps.Discovery == nil {
 		return nil
 	}
+	n.announcing.Lock()
+	defer n.announcing.Unlock()
 	if err := n.deps.Discovery.Announce(n.self()); err != nil {
 		return fmt.Errorf("announce node: %w", err)
 	}
