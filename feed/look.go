@@ -35,6 +35,8 @@ type Proof struct {
 	Partner ingestv1.Partner
 	// ByUpdates means, with PARTNER_SHARED, that the server has its partner's leases only by the updates of a working pair, which may come late.
 	ByUpdates bool
+	// Contact is, with ByUpdates, when the server last heard all its partners in a working pair; zero if that is not known.
+	Contact time.Time
 	// Database identifies, with PARTNER_SHARED, the database that was read; 0: none. A proof counts for another agent only if both have the same.
 	Database uint64
 	// LeftOut has the addresses and prefixes of the server's leases that could not be read. The zero prefix stands for a lease whose address
@@ -101,6 +103,9 @@ func (s *session) look(ctx context.Context, request *ingestv1.Look) *ingestv1.Lo
 	out := &ingestv1.Looked{Checked: p.Checked, Partner: p.Partner, ByUpdates: p.ByUpdates, Database: p.Database}
 	if !p.Began.IsZero() {
 		out.AgeMs = new(milliseconds(asked.Sub(p.Began) + time.Millisecond - 1)) // rounded up: 0 means that the look began after the request
+	}
+	if !p.Contact.IsZero() {
+		out.ContactAgeMs = new(milliseconds(asked.Sub(p.Contact)))
 	}
 	for _, prefix := range proof.Summarize(slices.Concat(p.LeftOut, refused, a.leftOut.Prefixes(a.now())), a.family.ipv4()) {
 		out.LeftOut = append(out.LeftOut, prefix.String())

@@ -26,7 +26,7 @@ const PairLevel = pairLevel
 //	complete  varint: cluster time
 //	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole, 16 runs; from level 11 on: 32 the partner is Updated, 64 more
 //	left out  how many as a varint, then the prefixes
-//	more      only with that flag: the database in 8 octets, and the replaced agent like the agent
+//	more      only with that flag: the database and the time of contact in 8 octets each, and the replaced agent like the agent
 const (
 	recordPartner = 3
 	recordPolls   = 4
@@ -48,7 +48,7 @@ func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []b
 		if r.Partner == proof.Updated {
 			flags = recordUpdated
 		}
-		if r.Database != 0 || r.Replaces != "" {
+		if r.Database != 0 || r.Contact != 0 || r.Replaces != "" {
 			flags |= recordMore
 		}
 		if r.Polls {
@@ -66,7 +66,7 @@ func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []b
 			dst = appendPrefix(dst, p)
 		}
 		if flags&recordMore != 0 {
-			dst = appendText(binary.BigEndian.AppendUint64(dst, r.Database), r.Replaces)
+			dst = appendText(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, r.Database), uint64(r.Contact)), r.Replaces)
 		}
 	}
 	return dst, records
@@ -104,7 +104,7 @@ func (c *cursor) record(level uint32) proof.Record {
 		r.Partner = proof.Updated
 	}
 	if flags&recordMore != 0 {
-		r.Database, r.Replaces = c.uint64("database"), string(c.octets(MaxSource, "replaced agent"))
+		r.Database, r.Contact, r.Replaces = c.uint64("database"), binding.Time(c.uint64("contact")), string(c.octets(MaxSource, "replaced agent"))
 	}
 	return r
 }

@@ -84,7 +84,7 @@ func TestGoldenOfLevel11(t *testing.T) {
 		apply(t, f, b.changes(Session{"kea4", epoch, 2}, lease4(9, 1000, b.clock, b.clock)))
 	}
 	source := uint16(len(f.store.Load().Sources()))
-	complete, _ := AppendComplete(nil, 100, []proof.Record{{Source: source, Agent: "one", Complete: b.clock, Partner: proof.Updated, Runs: true, Replaces: "d"},
+	complete, _ := AppendComplete(nil, 100, []proof.Record{{Source: source, Agent: "one", Complete: b.clock, Partner: proof.Updated, Runs: true, Replaces: "d", Contact: b.clock - 9},
 		{Source: source, Agent: "c", Complete: b.clock, Partner: proof.Shared, Runs: true, Database: 7}})
 	for _, e := range []struct {
 		name string

@@ -108,6 +108,9 @@ func (l *localSession) takeLooked(in *ingestv1.Looked) error {
 	if age := in.GetAgeMs(); in.AgeMs != nil && age < uint64(r.clock) {
 		k.newest = proof.Record{Complete: max(k.newest.Complete, r.clock-binding.Time(age)), Partner: look.Partner, Polls: age > 0, LeftOut: look.LeftOut,
 			Database: look.Database}
+		if heard := max(age, in.GetContactAgeMs()); in.ContactAgeMs != nil && look.Partner == proof.Updated && heard < uint64(r.clock) {
+			k.newest.Contact = r.clock - binding.Time(heard)
+		}
 	}
 	r.looked = &ingestv1.Looked{AgeMs: in.AgeMs, Checked: keysToWire(look.Checked), Partner: in.GetPartner(), ByUpdates: in.GetByUpdates(), Database: look.Database}
 	for _, p := range look.LeftOut {

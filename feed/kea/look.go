@@ -146,7 +146,7 @@ func (l *oneLook) describePartner(p *feed.Proof) {
 	case !l.paired():
 		p.Partner = ingestv1.Partner_PARTNER_NONE
 	case l.sharedByHA() && !l.listedApart:
-		p.Partner, p.ByUpdates = ingestv1.Partner_PARTNER_SHARED, true
+		p.Partner, p.ByUpdates, p.Contact = ingestv1.Partner_PARTNER_SHARED, true, l.status.Contact
 	default:
 		p.Partner = ingestv1.Partner_PARTNER_APART
 	}

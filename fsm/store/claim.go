@@ -67,42 +67,59 @@ func (s *Store) withdrawClaim(m move, old, by *entry) bool {
 		}
 		hadClaim = hadClaim || deleter.readsDataOf(s.runningAgent(x.source, x.gen))
 	}
+	looksSoon := false
 	if heir.source == 0 {
-		heir = s.unheardPartner(old, deleter)
+		heir, looksSoon = s.presumePartner(old, deleter)
 	}
-	// A deletion is dated shortly after the last transaction that its server knew. If that is a renewal which the store lacks, the deletion must
-	// not count as a sign that the lease ends at its stored expiry.
-	replaced := old.ipv4() || by.lt <= old.lt+ageSlack+halfSecond
 	switch heir.source {
 	case 0: // a resync repeats a deletion, and the server that got the lease then may be down now
 		owner := s.runningAgent(old.source, old.gen)
 		return !hadClaim && owner != nil && owner.inMaintenance()
 	case old.source: // no change for relays: the client uses the lifetime of its newest transaction
 		s.edit(m, func(e *entry) {
-			e.gen, e.replaced = heir.gen, replaced
+			e.gen, e.replaced = heir.gen, true
 			e.second = s.reportersBesides(&old.second, e, by)
+			if looksSoon && s.clock < e.expiry() {
+				e.overdue, e.until = true, s.clock
+			}
 		})
 	default:
-		s.changeOwner(m, *old, &heir, replaced)
+		s.changeOwner(m, *old, &heir, true)
 	}
 	return true
 }
 
-// unheardPartner returns a partner of the deleter's server as a reporter of the IPv6 lease e, if its agent is away. That server has probably
-// got the lease. DHCPv4 needs no such guess: it is silent until the agent is back.
-func (s *Store) unheardPartner(e *entry, deleter *agent) (x second) {
+// presumePartner returns a partner of the deleter's server that may have the IPv6 lease e, although its agent has not reported that. looksSoon
+// is true if that agent is about to show it. DHCPv4 needs no such guess: it is silent until all agents have looked.
+func (s *Store) presumePartner(e *entry, deleter *agent) (x second, looksSoon bool) {
 	src := s.sourceAt(e.source)
-	if e.ipv4() || e.replaced || src.proof.agent(deleter.Agent) != deleter || deleter.Partner == proof.None {
-		return x
+	if e.ipv4() || src.proof.agent(deleter.Agent) != deleter || deleter.Partner == proof.None {
+		return x, false
 	}
 	for i := range src.statements {
 		y := e.reporter()
 		y.gen = src.statements[i].gen
-		if a := s.claimant(&y, e, deleter); a != nil && a.Partner != proof.None && a.Complete < s.clock-markAfter {
-			x = y
+		a := s.claimant(&y, e, deleter)
+		if a == nil || a.Partner == proof.None {
+			continue
+		}
+		away := a.Complete < s.clock-markAfter
+		// If the partner has deleted the lease before, that was a release, unless it has synchronized while its agent was away.
+		if (!e.replaced || away && !a.Polls && len(src.proof.agents) == 2) && (away || x.source == 0 || looksSoon) {
+			x, looksSoon = y, !away
 		}
 	}
-	return x
+	return x, looksSoon
+}
+
+// settlePresumed ends a presumed lease if its agent has looked without finding it, and reports whether it did. If the agent has gone away
+// instead, its next resync decides.
+func (s *Store) settlePresumed(m move, e entry) bool {
+	if a := s.runningAgent(e.source, e.gen); a != nil && a.Complete < e.until && s.grace > 0 {
+		s.edit(m, (*entry).unmark)
+		return false
+	}
+	return s.finishAt(m, binding.Deleted)
 }
 
 // outlivesEnd reports whether the reported lease e takes effect although the end k is newer. It does if another server has only deleted its

@@ -22,8 +22,11 @@ func newPair(changes ...binding.Change) (s *store4, a, b Statement) {
 	return s, a, b
 }
 
-// lookAfter lets time pass. Then these agents of x look at servers that get their partner's updates.
+// lookAfter lets time pass. Each second, and at the end, these agents of x look at servers that get their partner's updates.
 func (s *store4) lookAfter(ms binding.Time, agents ...string) {
+	for ; ms > 1000 && len(agents) > 0; ms -= 1000 {
+		s.lookAfter(1000, agents...)
+	}
 	s.now += ms
 	for _, a := range agents {
 		s.looked("x", a, proof.Updated)
@@ -147,8 +150,31 @@ func TestADeletionLeavesAnOverduePrefixThatThePartnerMayHaveRenewed(t *testing.T
 	s.apply("x", a.Epoch, s.endOf(grant6(1, now+10_000), binding.Deleted), s.endOf(grant6(2, now), binding.Deleted))
 	s.wantLeases(t, "a has deleted both", 2)
 	s.lookAfter(1000, "a")
-	if _, ok := s.active(1); !ok || s.Len() != 1 {
-		t.Errorf("%d leases; the renewed one is among them: %v", s.Len(), ok)
+	s.wantLeases(t, "the line may have been cut while both agents were away", 2)
+	s.lookAfter(1000, "a", "b")
+	s.wantLeases(t, "b has renewed neither", 0)
+}
+
+func TestADeletedPrefixWaitsForThePartnersNextLook(t *testing.T) {
+	for then, want := range map[string]uint64{"finds nothing": 0, "reports it": 1, "reports an older one": 1, "goes away": 1} {
+		s, a, b := newPair()
+		s.now += 100
+		lease := grant6(1, s.now)
+		s.apply("x", a.Epoch, lease, s.endOf(lease, binding.Deleted))
+		s.lookAfter(100, "a")
+		s.wantLeases(t, "b has not looked yet", 1)
+		switch then {
+		case "reports it":
+			s.apply("x", b.Epoch, lease)
+		case "reports an older one":
+			s.apply("x", b.Epoch, grant6(1, s.now-5000))
+		case "goes away":
+			s.lookAfter(3000, "a")
+			s.wantLeases(t, then, want)
+			continue
+		}
+		s.lookAfter(800, "a", "b")
+		s.wantLeases(t, then, want)
 	}
 }
 

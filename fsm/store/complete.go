@@ -203,10 +203,11 @@ func (s *Store) record(src *source, r proof.Record) {
 	partnerIsBack := r.Partner == proof.Shared
 	if s.pairs {
 		partnerIsBack = s.noteContact(src, &r)
+		s.noteCut(src, &r)
 	}
 	returns := s.pairs && c.agent(r.Agent) == nil && r.Runs && src.hasResyncOf(r.Agent) // it was taken for replaced, so its claims are gone
 	a := c.edit(r.Agent)
-	a.needsResync, r.Replaces = a.needsResync || returns, ""
+	a.needsResync, r.Replaces, r.Contact = a.needsResync || returns, "", min(r.Contact, s.clock)
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.clock))
 	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
 	c.pushed, c.partnerGone = false, c.partnerGone && !partnerIsBack

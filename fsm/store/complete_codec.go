@@ -31,7 +31,7 @@ import (
 // From format level 11 on there follow:
 //
 //	patrol            next 8, then its position as that of a sweep
-//	agents            each of each source: host as text, database 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync
+//	agents            each of each source: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync
 //	contests          each: flags 1: 1 stale
 
 func appendText(b, text []byte) []byte {
@@ -75,7 +75,7 @@ func (st *state) appendPairs(b []byte) []byte {
 	for i := range st.resyncs {
 		for _, a := range st.resyncs[i].proof.agents {
 			b = binary.LittleEndian.AppendUint64(appendText(b, []byte(a.host)), a.Database)
-			b = appendTime(appendTime(b, a.maintenance), a.returned)
+			b = appendTime(appendTime(appendTime(b, a.Contact), a.maintenance), a.returned)
 			b = append(appendTime(appendTime(b, a.untracked.since), a.untracked.until), flagsOf(a.needsResync))
 		}
 	}
@@ -91,7 +91,7 @@ func (s *Store) parsePairs(r *statementReader) {
 		for i := range src.proof.agents {
 			a := &src.proof.agents[i]
 			a.host, a.Database = string(r.text()), binary.LittleEndian.Uint64(r.take(8))
-			a.maintenance, a.returned, a.untracked = r.time(), r.time(), untracked{r.time(), r.time()}
+			a.Contact, a.maintenance, a.returned, a.untracked = r.time(), r.time(), r.time(), untracked{r.time(), r.time()}
 			r.flags(&a.needsResync)
 		}
 	}

@@ -86,8 +86,14 @@ func (e *entry) moved() bool { return e.state == binding.Moved }
 
 func (e *entry) hasSecond() bool { return e.second.source != 0 && !e.ended() }
 
-// extended reports whether the lease was marked as overdue ahead of its expiry, and is due then: see patrol.go.
-func (e *entry) extended() bool { return e.overdue && e.until == e.expiry() }
+// extended reports whether the lease was marked as overdue ahead of its expiry: by the patrol, or because it is presumed.
+func (e *entry) extended() bool { return e.overdue && e.until <= e.expiry() }
+
+// presumed reports whether the lease was deleted at the time until, and waits for the next look at its owner: see presumePartner.
+func (e *entry) presumed() bool { return e.overdue && e.until < e.expiry() }
+
+// unmark takes back that an active lease is overdue, extended or presumed.
+func (e *entry) unmark() { e.overdue, e.until = false, 0 }
 
 func (e *entry) delegated() bool { return e.kind == binding.PD }
 
@@ -122,7 +128,10 @@ func dueOf(s binding.State, valid uint32, lt binding.Time, mark uint64, until, h
 		}
 		return max(markTime(mark)+history, until)
 	}
-	return max(expiryOf(valid, lt), until)
+	if until != 0 {
+		return until
+	}
+	return expiryOf(valid, lt)
 }
 
 // order is the place of an entry among those of its client: kind, address, length, live before ended, oldest end first.

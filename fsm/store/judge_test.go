@@ -24,7 +24,8 @@ func run(agent string, n uint64) Statement {
 
 // looked records a look of an agent that began now.
 func (s *store4) looked(source, agent string, partner proof.Partner, leftOut ...netip.Prefix) {
-	s.Complete(s.index+1, s.now, []proof.Record{{Source: s.byName[source].number, Agent: agent, Complete: s.now, Partner: partner, LeftOut: leftOut}})
+	s.Complete(s.index+1, s.now, []proof.Record{{Source: s.byName[source].number, Agent: agent, Complete: s.now, Partner: partner, LeftOut: leftOut,
+		Contact: map[proof.Partner]binding.Time{proof.Updated: s.now}[partner]}})
 }
 
 // restart replaces the store by one that was restored from its snapshot.

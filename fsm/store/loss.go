@@ -94,12 +94,13 @@ func (s *Store) judgeLoss(src *source, st *statement, end StatementEnd, judged b
 		}
 	}
 	young := end.Dated && s.clock.Add(-time.Duration(end.DataAge)*time.Second) > since // the server has no data from the time of the last look
+	paired := s.pairs && slices.ContainsFunc(src.proof.agents, func(a agent) bool { return a.Agent != st.Agent && a.Partner != proof.None && !a.inMaintenance() })
 	switch {
 	case src.family != binding.IPv4:
 		if missing && (back || young && !repeated || !end.Dated && src.stated[st.gen] == 0) {
 			src.proof.lostAt = s.clock
 		}
-	case s.pairs && len(src.proof.agents) > 1 && !missing && !back: // in a pair, the partner may have been the last to send all that is old
+	case paired && !missing && !back: // all that is old may have come from the partner, like the very first leases of a pair
 	case back, young && !t.recalled && (missing || !repeated), (missing || empty) && !repeated && !end.Dated:
 		t.lostUntil = until
 	case missing:

@@ -59,14 +59,14 @@ func (s *Store) mayHaveRenewed(src *source, e *entry, t binding.Time) bool {
 	return src.waitsUntil() < t && !s.provenByPartner(src, e, t) || src.leavesOut(a.prefix())
 }
 
-// provenByPartner reports whether a server that gets its partners' updates was looked at after the time t, and has the IPv6 lease e. A server
+// provenByPartner reports whether a server had its partners' updates up to the time t, and has the IPv6 lease e. A server
 // that does not have the lease may not have its subnet either, like another branch of the same hub.
 func (s *Store) provenByPartner(src *source, e *entry, t binding.Time) bool {
 	c := &src.proof
 	if e.ipv4() || slices.ContainsFunc(c.agents, func(a agent) bool { return c.awaited(&a) && a.Complete < t && !a.coverable() }) {
 		return false
 	}
-	proves := func(a agent) bool { return a.Partner == proof.Updated && a.Complete >= t }
+	proves := func(a agent) bool { return a.Contact >= t }
 	for x := range e.reporters {
 		if a := s.runningAgent(x.source, x.gen); x.source == src.number && a != nil && proves(*a) && !s.hasDropped(&x, e) {
 			return true
@@ -74,6 +74,22 @@ func (s *Store) provenByPartner(src *source, e *entry, t binding.Time) bool {
 	}
 	// It had the lease, and has deleted it. An agent that polls may have missed a renewal before that.
 	return e.replaced && len(c.agents) == 2 && slices.ContainsFunc(c.agents, func(a agent) bool { return proves(a) && !a.Polls })
+}
+
+// noteCut marks the absent agents of an IPv6 pair as apart, unless the record shows that the pair has gone on working. After a cut line, a Kea
+// may never get the renewals of that time.
+func (s *Store) noteCut(src *source, r *proof.Record) {
+	c := &src.proof
+	own := c.agent(r.Agent)
+	if src.family != binding.IPv6 || own == nil || own.inMaintenance() ||
+		r.Partner == proof.Updated && (r.Polls || r.Complete <= own.Complete.Add(VouchFor)) {
+		return
+	}
+	for _, a := range c.agents {
+		if a.Agent != r.Agent && a.Partner == proof.Updated && c.awaited(&a) && a.Complete < s.clock-markAfter {
+			c.edit(a.Agent).Partner = proof.Apart
+		}
+	}
 }
 
 // keepsLostUntil returns when a missing lease runs out if its client renewed it just before the server lost its data. It returns 0 for any
@@ -102,11 +118,6 @@ func (s *Store) horizon() binding.Time {
 		if until := src.waitsUntil(); s.grace > 0 && until > s.clock-markAfter {
 			t = min(t, until)
 		}
-		for i := range src.proof.agents { // see provenByPartner
-			if a := &src.proof.agents[i]; s.grace > 0 && a.Partner == proof.Updated && a.Complete > s.clock-markAfter {
-				t = min(t, a.Complete)
-			}
-		}
 	}
 	return t
 }
@@ -116,6 +127,9 @@ func (s *Store) expire(m move) bool {
 	old, ok := s.entryAt(m)
 	if !ok || old.ended() {
 		return false
+	}
+	if old.presumed() {
+		return s.settlePresumed(m, old)
 	}
 	if !s.isOverdue(&old) || s.isSuperseded(m.place, m.duid, &old) {
 		s.finish(m.place, m.duid, &old, binding.Expired)

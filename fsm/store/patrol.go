@@ -65,7 +65,7 @@ func (s *Store) patrolLeases(limit int, c *Counts) {
 			switch e := r.unpack(p); {
 			case e.overdue && !e.extended() && (!s.isOverdue(&e) || s.isSuperseded(lh, r.duid(), &e)):
 				ended = append(ended, move{lh, bytes.Clone(r.duid()), e.order()})
-			case s.clock < e.expiry() && e.extended() != (s.grace > 0 && s.lacksProof(&e, s.clock-markAfter)):
+			case s.clock < e.expiry() && !e.presumed() && e.extended() != (s.grace > 0 && s.lacksProof(&e, s.clock-markAfter)):
 				toggled = append(toggled, move{lh, bytes.Clone(r.duid()), e.order()})
 			}
 		}
@@ -89,7 +89,7 @@ func (s *Store) toggleExtension(m move) {
 	switch old, ok := s.entryAt(m); {
 	case !ok:
 	case old.extended():
-		s.edit(m, func(e *entry) { e.overdue, e.until = false, 0 })
+		s.edit(m, (*entry).unmark)
 	default:
 		e := old
 		e.overdue, e.until, e.mark = true, old.expiry(), s.nextMark(m.place)

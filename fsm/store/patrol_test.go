@@ -19,7 +19,8 @@ func TestALeaseIsExtendedBeforeItRunsOut(t *testing.T) {
 			t.Errorf("%s: valid for %d s, changed: %v, %d overdue; want %d and %v", when, got, e.Change > first.Change, s.status("x").Overdue, valid, changed)
 		}
 	}
-	s.lookAfter(10_000)
+	s.lookAfter(7000, "a")
+	s.lookAfter(3000)
 	expect("no proof, and half of the lifetime is left", 10, false)
 	s.lookAfter(4000, "a")
 	expect("the partner proves it", 6, false)
@@ -41,8 +42,29 @@ func TestAPartnerProvesOnlyTheLeasesThatItHas(t *testing.T) {
 	if _, ok := s.active(2); !ok || s.Len() != 1 {
 		t.Fatalf("only branch a looks: %d leases, that of b: %v", s.Len(), ok)
 	}
-	s.lookAfter(1000, "hub")
-	s.wantLeases(t, "the hub looks", 0)
+	s.lookAfter(1000, "b", "hub")
+	s.wantLeases(t, "all look", 0)
+}
+
+func TestAPartnerProvesOnlyWhileThePairIsKnownToWork(t *testing.T) {
+	for last, want := range map[string]uint64{"contact": 0, "deleted": 0, "old contact": 1, "cut before": 1} {
+		lease := grant6(1, newProving().now)
+		s, a, _ := newPair(lease)
+		s.lookAfter(19_000, "a")
+		r := proof.Record{Source: 1, Agent: "a", Complete: s.now + 2000, Partner: proof.Updated, Contact: s.now + 2000}
+		switch last {
+		case "deleted":
+			s.apply("x", a.Epoch, s.endOf(lease, binding.Deleted))
+		case "old contact":
+			r.Contact = s.now
+		case "cut before":
+			s.looked("x", "a", proof.Apart)
+		}
+		s.now += 2000
+		s.Complete(s.index+1, s.now, []proof.Record{r})
+		s.settle()
+		s.wantLeases(t, last, want)
+	}
 }
 
 func TestAnOverdueLeaseGivesWayToANewerOne(t *testing.T) {

@@ -158,7 +158,7 @@ func (c *Cursor) unpack(r record, out *binding.Client) (matched bool) {
 		e.LastTransaction, e.Change, e.Changed, e.Source = p.lt(), p.mark(), markTime(p.mark()), p.source()
 		e.Chain = chain
 		if c.st.waiting != nil && e.State == binding.Active {
-			e.GraceUntil, e.Extended = c.st.graceUntil(p, e), p.overdue() && !p.ipv4()
+			e.GraceUntil, e.Extended = c.st.graceUntil(p, e), p.overdue() && !p.ipv4() && p.until() >= p.expiry()
 		}
 		if n := p[4]; n != 0 {
 			e.Options = r.text(n)

@@ -51,7 +51,8 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 	}
 	sameChain := bytes.Equal(old.chain, e.chain)
 	sameTexts := sameChain && bytes.Equal(old.name, e.name) && bytes.Equal(old.options, e.options)
-	if sameTexts && old.source == e.source && old.stamp == e.stamp && old.preferred == e.preferred && old.valid == e.valid && !s.runsLonger(&old, e) {
+	if sameTexts && old.source == e.source && old.stamp == e.stamp && old.preferred == e.preferred && old.valid == e.valid &&
+		!s.runsLonger(&old, e) && !old.presumed() {
 		if old.gen != e.gen || old.replaced {
 			s.clients.own(p)
 			src.restate(packed(p.record()[off:]))

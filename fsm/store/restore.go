@@ -286,7 +286,7 @@ func (r record) validateEntry(off, sources int, chain *uint8) (int, error) {
 	}
 	prefix := netip.PrefixFrom(netip.AddrFrom16(p.octets()), int(p.bits()))
 	switch {
-	case p.overdue() && p.until() < p.expiry() || p.hasSecond() && p.state() != binding.Active ||
+	case p.overdue() && p.until() <= 0 || p.hasSecond() && p.state() != binding.Active ||
 		p.kind() > binding.PD || p.kind() != binding.PD && p.bits() != 128 && !p.ipv4() || prefix != prefix.Masked():
 		return 0, fmt.Errorf("%w: kind %d of %v", ErrSnapshot, p[0], prefix)
 	case p.source() == 0 || int(p.source()) > sources:

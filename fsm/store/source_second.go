@@ -174,6 +174,9 @@ func (s *Store) reportersBesides(known *second, owner, other *entry) second {
 // noteLoser updates the second reporter of the active lease k after the report e has lost against it. If e is the same lease, its reporter
 // becomes the second reporter. If e is an end or another lease, its reporter stops being the second reporter.
 func (s *Store) noteLoser(k *known, e *entry, sameLease bool) {
+	if sameLease && k.entry.presumed() { // a server has it
+		s.edit(move{k.place, k.duid, k.entry.order()}, (*entry).unmark)
+	}
 	x := k.entry.second
 	switch {
 	case sameLease:
@@ -241,7 +244,7 @@ func (s *Store) changeOwner(m move, old entry, x *second, replaced bool) {
 	e := old
 	e.source, e.gen, e.name, e.replaced = x.source, x.gen, x.name, replaced
 	e.second = s.reportersBesides(&old.second, &e, &old)
-	e.overdue, e.until = false, 0         // Maintain decides again, for the new owner
+	e.unmark()                            // Maintain decides again, for the new owner
 	if x.expiry() < e.expiry()-ageSlack { // it knows only an earlier transaction
 		e.valid = uint32(max(x.expiry()-e.lt, 1000) / 1000)
 		e.preferred = min(e.preferred, e.valid)

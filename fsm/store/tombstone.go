@@ -29,7 +29,6 @@ func (s *Store) end(src *source, c *binding.Change) outcome {
 		return ignored
 	}
 	at := clamp48(b.LastTransaction)
-	reported.lt = at
 	expiry := s.silent && c.Reason == binding.Expired
 	// A server that has got the lease by withdrawClaim may know only an older transaction.
 	inherited := s.pairs && k.entry.replaced && !expiry && k.entry.source == src.number && k.entry.gen == src.speaks

@@ -114,8 +114,9 @@ type Record struct {
 	LeftOut  []netip.Prefix
 
 	// From format level 11 on:
-	Database uint64 // with Shared: identifies the database that the agent reads; 0 if there is none, or the agent does not say
-	Replaces string // an agent that is absent although all servers of this agent's pair have one that is connected
+	Database uint64       // with Shared: identifies the database that the agent reads; 0 if there is none, or the agent does not say
+	Contact  binding.Time // up to when the agent has sent all that its server's partners had granted in its subnets; 0: never
+	Replaces string       // an agent that is absent although all servers of this agent's pair have one that is connected
 }
 
 // Agent is the state of an agent that the cluster knows.

@@ -32,7 +32,6 @@ func (h *proofHistory) note(fault, where string) {
 func (h *proofHistory) cutPair(s *proofSite) {
 	h.note("pair cut", s.name)
 	h.Lab.CutBoth(s.servers[0].host, s.servers[1].host)
-	h.judge.noteCut(s)
 	h.cut[s] = true
 }
 

@@ -41,7 +41,7 @@ func newProofHistory(l *proofLab) *proofHistory {
 // TestRandomHistoryWithRealServers lets clients come, renew and go at every kind of site, while all faults of disturb overlap and leaders are
 // killed. proofJudge sees every answer. Silence is no way to pass: sites without a fault must answer for free addresses.
 //
-// LEASEHOLD_SOAK says for how long. It goes on after a wrong answer: search its log for WRONG, LIMIT, SILENT and SLOW. A seed repeats the choices, but
+// LEASEHOLD_SOAK says for how long. It goes on after a wrong answer: search its log for WRONG, SILENT and SLOW. A seed repeats the choices, but
 // not the timing of the processes.
 func TestRandomHistoryWithRealServers(t *testing.T) {
 	slowtest.SkipUnlessLong(t, "it needs minutes to find anything; TestFixedHistories has its plain cases")

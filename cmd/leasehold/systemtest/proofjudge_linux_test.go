@@ -19,8 +19,6 @@ type claim struct {
 	client      uint32
 	taken       time.Time // since when the server has a lease of the address, for any client
 	from, until time.Time
-	deleted     bool      // it has ended before its time
-	known       time.Time // DHCPv6: since when the cluster surely knows of it
 }
 
 // addressRecord is what the judge knows of an address or prefix.
@@ -40,14 +38,13 @@ type proofJudge struct {
 	addresses map[netip.Addr]*addressRecord
 	counts    map[*proofServer]time.Time // since when; a server in maintenance is not in it
 	faults    map[*proofSite][]string    // the newest
-	cuts      map[*proofSite]time.Time   // the begin of the last
 	wrong     map[string]int             // by site
 	reported  map[*proofSite]time.Time
 }
 
 func newProofJudge(t testing.TB) *proofJudge {
 	return &proofJudge{t: t, addresses: map[netip.Addr]*addressRecord{}, counts: map[*proofServer]time.Time{}, faults: map[*proofSite][]string{},
-		cuts: map[*proofSite]time.Time{}, wrong: map[string]int{}, reported: map[*proofSite]time.Time{}}
+		wrong: map[string]int{}, reported: map[*proofSite]time.Time{}}
 }
 
 func appendNewest[T any](list []T, item T) []T { return append(list[max(0, len(list)-60):], item) }
@@ -126,7 +123,7 @@ func (r *addressRecord) applyRow(v *proofServer, row fileRow) {
 			c.until = row.expires
 			return
 		}
-		c.until, c.deleted, taken = now, true, c.taken
+		c.until, taken = now, c.taken
 	}
 	if row.expires.After(now) {
 		r.claims = appendNewest(r.claims, &claim{server: v, client: row.client, taken: taken, from: now, until: row.expires})
@@ -227,47 +224,8 @@ func (j *proofJudge) judgeEnd(what string, address netip.Addr, client uint32, tr
 				return other.until.After(transaction) && (other.client != client || !other.until.After(c.from))
 			})
 	})
-	if c == nil {
-		return
-	}
-	for _, other := range r.claims {
-		if limit := j.nameLimitLocked(c, other); limit != "" && other.until.After(transaction) {
-			j.t.Log(stampEvent("LIMIT: %s, though %s has %v: %s", what, c.server.host.Name, address, limit))
-			return
-		}
-	}
-	j.reportLocked(address, c, what)
-}
-
-// nameLimitLocked says why the end of a partner's claim may end a prefix until the claim c is reported, or returns "".
-func (j *proofJudge) nameLimitLocked(c, partner *claim) string {
-	const unnoticed = 6 * time.Second // Kea's max-response-delay and heartbeat-delay, and the age of the state that its agent has
-	switch {
-	case partner.deleted && (c.known.IsZero() || partner.until.Before(c.known)):
-		return "the partner deleted it before the cluster surely knew this copy"
-	case !partner.deleted && partner.until.Before(time.Now()) && partner.until.Sub(j.cuts[c.server.site]).Abs() < unnoticed:
-		return "it ran out at the partner, which had not yet noticed a cut"
-	}
-	return ""
-}
-
-func (j *proofJudge) noteCut(s *proofSite) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.cuts[s] = time.Now()
-}
-
-// noteComplete notes that the agents of a site have sent all that their servers had at a time.
-func (j *proofJudge) noteComplete(s *proofSite, complete time.Time) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.readFilesLocked(s)
-	for _, r := range j.addresses {
-		for _, c := range r.claims {
-			if r.site == s && c.known.IsZero() && c.from.Before(complete) && j.countedLocked(c, complete) {
-				c.known = time.Now()
-			}
-		}
+	if c != nil {
+		j.reportLocked(address, c, what)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -100,7 +99,6 @@ func (r *proofRouter) countLosses(client uint32) int {
 
 // fetchPrefixes returns the client of each prefix by a bulk query, or nil if no node has answered.
 func (r *proofRouter) fetchPrefixes(ctx context.Context) map[netip.Addr]uint32 {
-	r.judge.noteComplete(r.site, r.fetchComplete(ctx))
 	known, listed := r.copyRoutes(), map[netip.Addr]uint32{}
 	if requestor.QueryAny(ctx, r.listNodes(), nsRequestor(r.relay), r.query, func(c *requestor.Client) error {
 		for _, p := range c.Prefixes {
@@ -116,19 +114,4 @@ func (r *proofRouter) fetchPrefixes(ctx context.Context) map[netip.Addr]uint32 {
 		}
 	}
 	return listed
-}
-
-// fetchComplete returns up to which time the cluster has all leases of the site, or zero if no node has answered.
-func (r *proofRouter) fetchComplete(ctx context.Context) time.Time {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the judge must not miss a whole lease file meanwhile
-	defer cancel()
-	for _, n := range r.Nodes {
-		answer, _ := n.Admin(r.t).Sources(ctx, &adminv1.SourcesRequest{}) // after an error it has no sources
-		for _, source := range answer.GetSources() {
-			if source.GetName() == r.site.name {
-				return time.UnixMilli(source.GetCompleteMs())
-			}
-		}
-	}
-	return time.Time{}
 }

@@ -208,7 +208,10 @@ type Looked struct {
 	ByUpdates bool `protobuf:"varint,5,opt,name=by_updates,json=byUpdates,proto3" json:"by_updates,omitempty"`
 	// With PARTNER_SHARED and without by_updates: identifies the database that was read; 0 if there is none, or it is not known. A look
 	// counts for another feeder only if both have the same number.
-	Database      uint64 `protobuf:"fixed64,6,opt,name=database,proto3" json:"database,omitempty"`
+	Database uint64 `protobuf:"fixed64,6,opt,name=database,proto3" json:"database,omitempty"`
+	// With by_updates: the server last heard all its partners, in a working pair, this many milliseconds before the Look arrived. The look
+	// counts for a partner only up to then, because a cut line is noticed late. Absent: it does not count for a partner.
+	ContactAgeMs  *uint64 `protobuf:"varint,7,opt,name=contact_age_ms,json=contactAgeMs,proto3,oneof" json:"contact_age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +284,13 @@ func (x *Looked) GetByUpdates() bool {
 func (x *Looked) GetDatabase() uint64 {
 	if x != nil {
 		return x.Database
+	}
+	return 0
+}
+
+func (x *Looked) GetContactAgeMs() uint64 {
+	if x != nil && x.ContactAgeMs != nil {
+		return *x.ContactAgeMs
 	}
 	return 0
 }
@@ -462,7 +472,7 @@ const file_ingest_v1_look_proto_rawDesc = "" +
 	"\taddresses\x18\x01 \x03(\fR\taddresses\x12-\n" +
 	"\x12hardware_addresses\x18\x02 \x03(\fR\x11hardwareAddresses\x12\x1d\n" +
 	"\n" +
-	"client_ids\x18\x03 \x03(\fR\tclientIds\"\xf2\x01\n" +
+	"client_ids\x18\x03 \x03(\fR\tclientIds\"\xb0\x02\n" +
 	"\x06Looked\x12\x1a\n" +
 	"\x06age_ms\x18\x01 \x01(\x04H\x00R\x05ageMs\x88\x01\x01\x123\n" +
 	"\achecked\x18\x02 \x01(\v2\x19.leasehold.ingest.v1.KeysR\achecked\x126\n" +
@@ -470,8 +480,10 @@ const file_ingest_v1_look_proto_rawDesc = "" +
 	"\bleft_out\x18\x04 \x03(\tR\aleftOut\x12\x1d\n" +
 	"\n" +
 	"by_updates\x18\x05 \x01(\bR\tbyUpdates\x12\x1a\n" +
-	"\bdatabase\x18\x06 \x01(\x06R\bdatabaseB\t\n" +
-	"\a_age_ms\"V\n" +
+	"\bdatabase\x18\x06 \x01(\x06R\bdatabase\x12)\n" +
+	"\x0econtact_age_ms\x18\a \x01(\x04H\x01R\fcontactAgeMs\x88\x01\x01B\t\n" +
+	"\a_age_msB\x11\n" +
+	"\x0f_contact_age_ms\"V\n" +
 	"\fProveRequest\x12-\n" +
 	"\x04look\x18\x01 \x01(\v2\x19.leasehold.ingest.v1.LookR\x04look\x12\x17\n" +
 	"\await_ms\x18\x02 \x01(\rR\x06waitMs\"^\n" +

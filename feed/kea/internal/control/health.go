@@ -19,6 +19,7 @@ type Health struct {
 	reloads  uint64           // how often the Control has seen it read its configuration
 	syncs    uint64           // how often the Control has seen it catch up with its HA partner
 	Pairs    []HARelationship // of the HA hook; none without it
+	Contact  time.Time        // it has heard each partner, in the same state as its own, at this time or later; zero: it has not
 	Leases   string           // the lease file that it writes; empty: it does not say (before 3.0), or has none
 }
 
@@ -146,6 +147,7 @@ func (c *Control) status(ctx context.Context) (Health, error) {
 				Local  struct{ State string }
 				Remote struct {
 					Interrupted bool   `json:"communication-interrupted"` // since max-response-delay, 60 s by default
+					Age         int64  `json:"age"`                       // seconds since the partner's last state came
 					LastState   string `json:"last-state"`                // "unavailable" since the first heartbeat without answer
 				}
 			} `json:"ha-servers"`
@@ -161,7 +163,13 @@ func (c *Control) status(ctx context.Context) (Health, error) {
 		h.Started, h.Reloaded = TimeRangeOf(r.asked, r.received, up), TimeRangeOf(r.asked, r.received, loaded)
 		h.reloads = c.reloads.note(h.Pid, r.asked, r.received, loaded)
 	}
+	h.Contact = r.asked
 	for _, p := range content.HA {
+		if heard := TimeRangeOf(r.asked, r.received, min(p.Servers.Remote.Age, maxSeconds)).earliest; p.Servers.Remote.LastState != p.Servers.Local.State {
+			h.Contact = time.Time{}
+		} else if heard.Before(h.Contact) {
+			h.Contact = heard
+		}
 		h.Pairs = append(h.Pairs, HARelationship{p.Servers.Local.State, p.Servers.Remote.Interrupted || p.Servers.Remote.LastState == "unavailable"})
 	}
 	return h, nil
