@@ -308,3 +308,13 @@ func TestNoAddressIsFreeWhileAServerHasIt(t *testing.T) {
 		}
 	})
 }
+
+func TestAComparisonGoesByTheServersOwnReports(t *testing.T) {
+	now := newProving().now
+	s, _, _ := newPair(grant6(1, now), grant6(2, now))
+	s.lookAfter(2*onTheWay, "a", "b")
+	s.state6("x", run("a", 3), grant6(1, now-2000))
+	if c := s.Comparisons("x")[0]; c.Missing != 1 || len(c.Others) != 0 {
+		t.Errorf("a has lost one lease, and has an older version of the other: %+v", c)
+	}
+}

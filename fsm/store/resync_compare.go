@@ -43,8 +43,8 @@ func (c *comparison) add(src *source, r record, e packed) {
 		return
 	}
 	x, reporters := &c.by[e.gen()], r.second(e)
-	for y := range reporters.all { // it is missing at this server, whichever has sent it last
-		if y.source == src.number && src.lacks(y.gen) && src.of(y.gen).Agent == c.agent {
+	for y := range reporters.all { // this server's own report counts, whichever has sent the lease last
+		if of := src.of(y.gen); y.source == src.number && of != nil && of.Agent == c.agent {
 			x = &c.by[y.gen]
 		}
 	}

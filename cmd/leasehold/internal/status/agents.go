@@ -45,6 +45,10 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 		missing = missing || len(s.GetAgents()) == 0
 		for _, a := range s.GetAgents() {
 			state := agentState(a)
+			if a.GetMaintenanceMs() != 0 && !a.GetConnected() { // the leader has no report of it
+				rows = append(rows, []string{s.GetName(), a.GetInstance(), state, "-", "-", "-", "-", "-", "-", "-"})
+				continue
+			}
 			if awaited(a, r.GetLeadingMs()) {
 				missing, state = true, "not back yet"
 			}
@@ -75,7 +79,7 @@ const agentsReturn = 15_000
 // awaited reports whether an agent may still reconnect to the new leader, which has led for leading milliseconds. Such an agent may be
 // working normally.
 func awaited(a *adminv1.Agent, leading uint64) bool {
-	return !a.GetConnected() && a.GetMaintenanceMs() == 0 && leading > 0 && leading < agentsReturn && a.GetReportAgeMs() >= leading
+	return !a.GetConnected() && leading > 0 && leading < agentsReturn && a.GetReportAgeMs() >= leading
 }
 
 // agentSilent is how old a report may be of an agent that works, in milliseconds: several times what lies between two.
