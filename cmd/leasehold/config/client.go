@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -51,10 +52,23 @@ func (c *checker) nodes(list []string) {
 	}
 }
 
+// readWithSets reads a configuration file, and overrides its keys as Overlay does.
+func readWithSets(file string, sets []string) ([]byte, error) {
+	data, err := read(file)
+	if err != nil || len(sets) == 0 {
+		return data, err
+	}
+	data, err = Overlay(data, sets)
+	if wrong, ok := errors.AsType[*Error](err); ok {
+		wrong.File = file
+	}
+	return data, err
+}
+
 // RequiresTLS reports whether a node's configuration file sets cluster.tls.mode to required. It ignores errors in other keys, and returns false
 // if the file cannot be read.
-func RequiresTLS(file string) bool {
-	data, err := read(file)
+func RequiresTLS(file string, sets ...string) bool {
+	data, err := readWithSets(file, sets)
 	if err != nil {
 		return false
 	}
@@ -66,9 +80,9 @@ func RequiresTLS(file string) bool {
 
 // NodeIdentity returns the paths of the certificate files from a node's configuration file. It returns the zero value if the node does not
 // require TLS, or if the user may not read the private key.
-func NodeIdentity(file string) Identity {
-	data, err := read(file)
-	if err != nil || !RequiresTLS(file) {
+func NodeIdentity(file string, sets ...string) Identity {
+	data, err := readWithSets(file, sets)
+	if err != nil || !RequiresTLS(file, sets...) {
 		return Identity{}
 	}
 	var c struct{ Cluster struct{ TLS Identity } }
@@ -94,8 +108,8 @@ type Local struct{ GRPC, Leasequery, LeasequeryIPv4, HTTP string }
 
 // LocalNode finds out, from a node's configuration file, how programs on the same machine reach that node. An invalid grpc.listen is an error.
 // If another listener's setting is invalid, the address of that listener is empty.
-func LocalNode(file string) (at Local, err error) {
-	data, err := read(file)
+func LocalNode(file string, sets ...string) (at Local, err error) {
+	data, err := readWithSets(file, sets)
 	if err != nil {
 		return at, err
 	}

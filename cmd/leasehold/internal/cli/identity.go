@@ -63,7 +63,7 @@ func (f *NodesFlag) findIdentity(flags *pflag.FlagSet) error {
 		return err // an empty name of a certificate asks for clear text
 	}
 	if f.own {
-		f.Identity, f.identityFrom = config.NodeIdentity(NodeFile()), "cluster.tls of "+NodeFile()
+		f.Identity, f.identityFrom = config.NodeIdentity(NodeFile(), FindNodeSets()...), "cluster.tls of "+NodeFile()
 		f.asNode = f.Identity != (config.Identity{})
 	} else if f.agents != (config.Identity{}) {
 		f.Identity, f.identityFrom = f.agents, "tls of "+AgentFile()
@@ -142,7 +142,7 @@ func (f *NodesFlag) Credentials(log *slog.Logger) (*mtls.Credentials, error) {
 // withoutCertificate says what may help on the machine of a node that takes TLS alone, where a command has no certificate.
 func (f *NodesFlag) withoutCertificate() string {
 	file := NodeFile()
-	if f == nil || f.Identity != (config.Identity{}) && !f.asNode || !config.RequiresTLS(file) {
+	if f == nil || f.Identity != (config.Identity{}) && !f.asNode || !config.RequiresTLS(file, FindNodeSets()...) {
 		return ""
 	}
 	has := "no certificate"

@@ -16,7 +16,7 @@ const DefaultServer = "[::1]:547"
 // OwnNode returns the addresses of this machine's node, from its configuration file. If this user cannot read the file, they are empty; but
 // if the environment names the file (NodeFileVariable), that is an error, because the user wants this node and no other.
 func OwnNode() (config.Local, error) {
-	at, err := config.LocalNode(NodeFile())
+	at, err := config.LocalNode(NodeFile(), FindNodeSets()...)
 	if err != nil && os.Getenv(NodeFileVariable) != "" {
 		return at, fmt.Errorf("%s: %w", NodeFileVariable, err)
 	}

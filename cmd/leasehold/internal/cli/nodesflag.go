@@ -31,6 +31,7 @@ const WhichNodes = `A command finds the nodes of its cluster by the first of the
   /etc/leasehold/feed.yaml      for "leasehold status" alone: the nodes of this machine's agent, with its certificate
   127.0.0.1:5470                and, for the other nodes of "leasehold dev", ports 5475 and 5476
 But query and watch ask as relays do: the node of this machine, or the servers that --server names.
+While a node or an agent runs, its --set count as part of its file: on Linux, for root and for its own user.
 
 If the cluster uses TLS, a command needs a certificate, from the first of these that is set:
   --cluster-cert, --cluster-key, --cluster-ca
@@ -183,7 +184,7 @@ func clientFile() string {
 // FromNode takes the node of this machine: by its configuration, or where it listens without one.
 func (f *NodesFlag) FromNode() {
 	file := NodeFile()
-	own, err := config.LocalNode(file)
+	own, err := config.LocalNode(file, FindNodeSets()...)
 	*f.Nodes = slices.Clone(localcluster.UsualGRPC)
 	if f.Local {
 		*f.Nodes = (*f.Nodes)[:1]
@@ -208,7 +209,7 @@ func (f *NodesFlag) FromNode() {
 
 // fromAgent takes the nodes and the certificate from the configuration of this machine's agent. It returns false if there is none.
 func (f *NodesFlag) fromAgent() bool {
-	agent, _, err := config.LoadFeeder(AgentFile(), nil)
+	agent, _, err := config.LoadFeeder(AgentFile(), FindSets("feed", AgentFile()))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return false

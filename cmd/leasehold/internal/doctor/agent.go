@@ -11,7 +11,7 @@ import (
 
 // agent checks this machine's agent, if it has one.
 func (e *examination) agent(ctx context.Context, file string) {
-	cfg, warnings, err := agent.CheckConfig(ctx, file, nil)
+	cfg, warnings, err := agent.CheckConfig(ctx, file, cli.FindSets("feed", file))
 	if !e.file(file, warnings, err) {
 		return
 	}

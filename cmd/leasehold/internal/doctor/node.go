@@ -24,11 +24,12 @@ const patience = 2 * time.Second
 
 // node checks this machine's node, if it has one.
 func (e *examination) node(ctx context.Context, file string) {
-	cfg, warnings, err := config.Load(file, nil)
+	sets := cli.FindSets("server", file)
+	cfg, warnings, err := config.Load(file, sets)
 	if !e.file(file, append(warnings, cfg.Certificates(time.Now())...), err) {
 		return
 	}
-	own, err := config.LocalNode(file)
+	own, err := config.LocalNode(file, sets...)
 	if err != nil {
 		e.skip(file, "whether this machine's node runs", err.Error())
 		return

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -24,7 +25,7 @@ func (e *examination) router(ctx context.Context, file string) bool {
 		return false // also if the folder is closed, as that of a node is: a router's is not
 	}
 	checked := len(e.checked)
-	cfg, warnings, err := config.LoadRoutes(file, nil)
+	cfg, warnings, err := config.LoadRoutes(file, cli.FindSets("routes", file))
 	if !e.file(file, warnings, err) {
 		return len(e.checked) > checked
 	}

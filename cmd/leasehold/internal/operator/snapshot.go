@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -122,7 +124,11 @@ func openInput(cmd *cobra.Command, name string) (io.ReadCloser, error) {
 	if info, err := f.Stat(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	} else if info.IsDir() {
-		return nil, errors.Join(fmt.Errorf("%s is a directory", name), f.Close())
+		var list string
+		if backups, _ := fs.Glob(os.DirFS(name), "leasehold-*Z"); len(backups) > 0 { // the image has no ls
+			list = "; name one of its backups:\n" + strings.Join(backups, "\n")
+		}
+		return nil, errors.Join(fmt.Errorf("%s is a directory%s", name, list), f.Close())
 	}
 	return f, nil
 }

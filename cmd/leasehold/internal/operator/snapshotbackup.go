@@ -39,7 +39,7 @@ func snapshotBackupCommand() *cobra.Command {
 				return cli.WithUsage(cmd, errors.New("--keep must be at least 1, and --every must not be negative"))
 			}
 			if b.every > 0 {
-				cfg, _, err := config.Load(cli.NodeFile(), nil)
+				cfg, _, err := config.Load(cli.NodeFile(), cli.FindNodeSets())
 				if err != nil {
 					return fmt.Errorf("--every needs the configuration of this machine's node: %w", err)
 				}

@@ -28,14 +28,20 @@ func ConfigCommand() *cobra.Command {
 			if err := cmd.Context().Err(); err != nil {
 				return err
 			}
+			findSets := func(command string) []string {
+				if len(sets) > 0 {
+					return sets
+				}
+				return cli.FindSets(command, args[0])
+			}
 			var warnings []config.Problem
 			if feeder {
-				_, warnings, err = agent.CheckConfig(cmd.Context(), args[0], sets)
+				_, warnings, err = agent.CheckConfig(cmd.Context(), args[0], findSets("feed"))
 			} else if routes {
-				_, warnings, err = config.LoadRoutes(args[0], sets)
+				_, warnings, err = config.LoadRoutes(args[0], findSets("routes"))
 			} else {
 				var c config.Config
-				c, warnings, err = config.Load(args[0], sets)
+				c, warnings, err = config.Load(args[0], findSets("server"))
 				warnings = append(warnings, c.Certificates(time.Now())...)
 				warnings = append(warnings, c.KeaConflicts("/")...)
 			}
@@ -49,7 +55,7 @@ func ConfigCommand() *cobra.Command {
 			return err
 		},
 	}
-	check.Flags().StringArrayVar(&sets, "set", nil, "override a key of the file: key=value")
+	check.Flags().StringArrayVar(&sets, "set", nil, "override a key of the file: key=value (default: those of the process that runs with FILE)")
 	check.Flags().BoolVar(&feeder, "feed", false, "the file is that of an agent, for leasehold feed")
 	check.Flags().BoolVar(&routes, "routes", false, "the file is that of a router, for leasehold routes")
 	check.MarkFlagsMutuallyExclusive("feed", "routes")
