@@ -100,15 +100,15 @@ func (*ipv4) parse(frame []byte) (message, error) {
 func (*ipv4) describe(m message) querylog.Query { return leasequery4.Describe(m.ipv4()) }
 
 func (f *ipv4) begin(c *conn, m message) (answer, error) {
-	a, err := leasequery4.Begin(c.ctx, f.engine, leasequery4.Request{Message: m.ipv4(), Server: addressOf(c.socket.LocalAddr()).Addr(), Requestor: c.entry})
+	a, err := leasequery4.Begin(c.ctx, f.engine, leasequery4.Request{Message: m.ipv4(), Server: f.engine.ServerIDIPv4(addressOf(c.socket.LocalAddr()).Addr()), Requestor: c.entry})
 	if err != nil {
 		return nil, err
 	}
 	return counted{a, f.metrics}, nil
 }
 
-func (*ipv4) refuse(dst []byte, socket net.Conn, m message, s dhcpv6.Status, text string) ([]byte, error) {
-	return leasequery4.Refuse(dst, leasequery4.Request{Message: m.ipv4(), Server: addressOf(socket.LocalAddr()).Addr()}, s, text), nil
+func (f *ipv4) refuse(dst []byte, socket net.Conn, m message, s dhcpv6.Status, text string) ([]byte, error) {
+	return leasequery4.Refuse(dst, leasequery4.Request{Message: m.ipv4(), Server: f.engine.ServerIDIPv4(addressOf(socket.LocalAddr()).Addr())}, s, text), nil
 }
 
 // counted is an answer of DHCPv4 that goes into the metrics when it is closed.

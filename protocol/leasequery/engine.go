@@ -2,9 +2,11 @@ package leasequery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"hash/maphash"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -22,6 +24,7 @@ type Config struct {
 	RelayDataPlace  RelayDataPlace      // where relay data is placed in a UDP answer; the default is RelayDataInClientData
 	ActiveSensitive []dhcpv6.OptionCode // options that are hidden from subscriptions, in addition to Sensitive (RFC 7653 9.3)
 	MaxStaleness    time.Duration       // subscriptions end if the node's last proof of being up to date is older than this; 0 means 10 s
+	ServerIDIPv4    netip.Addr          // option 54 of DHCPv4 answers; the zero Addr means the address at which the query arrived
 }
 
 // Engine answers leasequeries from the replicated state. It is safe for concurrent use.
@@ -48,6 +51,11 @@ func New(config Config, state State) *Engine {
 
 // State returns the state that the engine answers from.
 func (e *Engine) State() State { return e.state }
+
+// ServerIDIPv4 returns option 54 for the answer to a DHCPv4 query that arrived at the address local.
+func (e *Engine) ServerIDIPv4(local netip.Addr) netip.Addr {
+	return cmp.Or(e.config.ServerIDIPv4, local)
+}
 
 // Begin starts the answer to a LEASEQUERY. The caller must close the Answer. The error wraps ErrDiscard if the message gets no answer; any
 // other error comes from ctx. If the node cannot prove that it is up to date, a query over TCP gets the status QueryTerminated

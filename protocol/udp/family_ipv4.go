@@ -20,6 +20,7 @@ const draftAdvice = "it uses a draft of DHCPv4 leasequery; on an ARRIS CMTS set:
 // ipv4 is the family of RFC 4388.
 type ipv4 struct {
 	*answerer
+	engine   *leasequery.Engine
 	batch    *leasequery4.Batch
 	answered dhcpv4.Message // the answerer's
 	checked  dhcpv4.Message // the reader's
@@ -103,7 +104,7 @@ func (a *ipv4) answerQuery(q *query) bool {
 	m, begin := &a.answered, len(a.octets)
 	_ = m.Parse(q.octets) // check has read it before
 	var r leasequery4.Result
-	a.octets, r = a.batch.Answer(a.octets, leasequery4.Request{Message: m, Server: q.local, Requestor: q.requestor})
+	a.octets, r = a.batch.Answer(a.octets, leasequery4.Request{Message: m, Server: a.engine.ServerIDIPv4(q.local), Requestor: q.requestor})
 	if r.Unproven {
 		return false
 	}

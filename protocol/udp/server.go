@@ -56,7 +56,9 @@ func NewIPv4(config Config, engine *leasequery.Engine, policy *leasequery.Policy
 	s.metrics, s.byGiaddr = s.metrics.withIPv4(), newLimiter(time.Now())
 	s.drafts = leasequery.NewWarning(s.log, "cannot answer a requestor: "+draftAdvice, "requestor")
 	s.giaddrs = leasequery.NewWarning(s.log, "refused a query whose giaddr is this machine's, or not in its sender's relay or stanza; if the address is the same relay's, add it to that relay or stanza", "giaddr")
-	s.newFamily = func(a *answerer) family { return &ipv4{answerer: a, batch: leasequery4.NewBatch(engine)} }
+	s.newFamily = func(a *answerer) family {
+		return &ipv4{answerer: a, engine: engine, batch: leasequery4.NewBatch(engine)}
+	}
 	return s
 }
 

@@ -12,11 +12,14 @@ import (
 func (c *checker) ipv4(cfg *Config) {
 	const key = "leasequery.listen_ipv4"
 	c.optionsIPv4("sensitive_options_ipv4", cfg.SensitiveIPv4)
+	if a := cfg.Leasequery.ServerIDIPv4; a.IsValid() && (!isMachineIPv4(a) || a.IsUnspecified()) {
+		c.errorf("leasequery.server_id_ipv4", "%v is not an IPv4 address of a machine: want the address that relays ask, such as 192.0.2.67", a)
+	}
 	at := cfg.Leasequery.ListenIPv4
 	if !at.IsValid() {
 		return
 	}
-	if a := at.Addr(); !a.Is4() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}) {
+	if a := at.Addr(); !isMachineIPv4(a) {
 		c.errorf(key, `%v is not an IPv4 address of a machine: want ADDRESS:PORT, such as "192.0.2.67:67" or "0.0.0.0:67"`, a)
 	}
 	if cfg.TLS.Mode == TLSRequired {
@@ -27,6 +30,10 @@ func (c *checker) ipv4(cfg *Config) {
 			c.errorf(fmt.Sprintf("requestors[%d].restricted", i), "%s", NoIPv4)
 		}
 	}
+}
+
+func isMachineIPv4(a netip.Addr) bool {
+	return a.Is4() && !a.IsMulticast() && a != netip.AddrFrom4([4]byte{255, 255, 255, 255})
 }
 
 // NoIPv4 is the error message for a requestor whose restriction can match no IPv4 lease. See Requestor.SeesNoIPv4.

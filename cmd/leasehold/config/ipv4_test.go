@@ -24,6 +24,11 @@ func TestKeysOfIPv4(t *testing.T) {
 		"leasequery: {listen_ipv4: '[::]:67'}\n":                                             "not an IPv4 address",
 		"leasequery: {listen_ipv4: '224.0.0.1:67'}\n":                                        "not an IPv4 address",
 		"leasequery: {listen_ipv4: '192.0.2.67'}\n":                                          "ADDRESS:PORT",
+		"leasequery: {server_id_ipv4: '192.0.2.67'}\n":                                       "",
+		"leasequery: {server_id_ipv4: ''}\n":                                                 "",
+		"leasequery: {server_id_ipv4: '0.0.0.0'}\n":                                          "not an IPv4 address",
+		"leasequery: {server_id_ipv4: '2001:db8::1'}\n":                                      "not an IPv4 address",
+		"leasequery: {server_id_ipv4: '192.0.2.67:67'}\n":                                    "server_id_ipv4",
 	} {
 		if _, _, err := Parse("node.yaml", []byte(minimal+text), nil); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: error %v, want %q", text, err, want)

@@ -91,6 +91,9 @@ leasequery:
   # Where relays ask for IPv4 leases, over UDP (RFC 4388) and TCP (RFC 6926), such as "192.0.2.67:67"; empty: nowhere. The node never shares
   # the port with a DHCP server. The limits and times of bulk and udp count here too, separately from IPv6; udp.enabled and tls do not.
   listen_ipv4: ""
+  # The server identifier (option 54) of DHCPv4 answers; empty: the address at which the query arrived. Behind NAT or a service of
+  # Kubernetes, set it to the address that relays ask.
+  server_id_ipv4: ""
 
 # Bulk leasequery over TCP (RFC 5460).
 bulk:

@@ -262,3 +262,12 @@ func TestRFC4388PortIsNeverShared(t *testing.T) {
 		errtest.Must(t, dhcpd.Close())
 	}
 }
+
+func TestServerIDCanBeSet(t *testing.T) {
+	id := netip.MustParseAddr("192.0.2.67")
+	n := serveWith(leasequery.Config{ServerIDIPv4: id}, town(t), anybody)
+	if got := n.decode(n.ask(byMAC(2))).ServerIdentifier(); got.String() != id.String() {
+		t.Errorf("option 54 has %v, want %v", got, id)
+	}
+	n.bulkExactly(byMAC(9), message{kind: 15, options: opt(54, id.AsSlice())})
+}

@@ -143,8 +143,12 @@ func policyOf(t testing.TB, stanza leasequery.Requestor) *leasequery.Policy {
 }
 
 func serve(w *world, stanza leasequery.Requestor) *node {
+	return serveWith(leasequery.Config{}, w, stanza)
+}
+
+func serveWith(config leasequery.Config, w *world, stanza leasequery.Requestor) *node {
 	t := w.t
-	n := &node{t: t, engine: leasequery.New(leasequery.Config{}, w), relay: listen(t, "127.0.0.1:0"), registry: prometheus.NewRegistry(), queries: querylog.New()}
+	n := &node{t: t, engine: leasequery.New(config, w), relay: listen(t, "127.0.0.1:0"), registry: prometheus.NewRegistry(), queries: querylog.New()}
 	socket, err := udp.ListenIPv4(t.Context(), netip.MustParseAddrPort("127.0.0.67:0"))
 	errtest.Must(t, err)
 	listener, err := net.Listen("tcp4", "127.0.0.67:0")

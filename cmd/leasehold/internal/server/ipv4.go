@@ -36,7 +36,7 @@ func (l *listeners) listenIPv4(ctx context.Context, at netip.AddrPort, log *slog
 			"%s. ISC dhcpd and dhcrelay take the port of all addresses: "+
 			"beside them the node needs another machine or network namespace", err, at.Port(), config.BesideKea)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("leasequery.listen_ipv4: %w: ports below 1024 need root or CAP_NET_BIND_SERVICE, which the unit leasehold.service gives", err)
+		return fmt.Errorf("leasequery.listen_ipv4: %w: %s", err, lowPorts)
 	}
 	return fmt.Errorf("leasequery.listen_ipv4: %w", err)
 }

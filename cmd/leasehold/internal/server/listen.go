@@ -136,10 +136,14 @@ func listenHint(name string, err error) string {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return ": another process uses the port (perhaps this node runs already): end it, or change " + name + ".listen"
 	case errors.Is(err, syscall.EACCES):
-		return ": ports below 1024 need root or CAP_NET_BIND_SERVICE, which the unit leasehold.service gives; or change " + name + ".listen"
+		return ": " + lowPorts + "; or change " + name + ".listen"
 	}
 	return ""
 }
+
+// lowPorts is the advice for a port that the node may not open. In a container only root gets a capability.
+const lowPorts = "ports below 1024 need root or CAP_NET_BIND_SERVICE, which the unit leasehold.service gives; " +
+	"in a container, lower the sysctl net.ipv4.ip_unprivileged_port_start to this port instead"
 
 func (l *listeners) close() {
 	for _, x := range []net.Listener{l.raft, l.grpc, l.http, l.leasequery, l.tcp4} {

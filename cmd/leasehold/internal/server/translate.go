@@ -79,6 +79,7 @@ func bulkTLS(cfg config.TLS, credentials *starttls.Credentials) bulk.TLS {
 func EngineConfig(cfg config.Config, m *leasequery.Metrics, log *slog.Logger) leasequery.Config {
 	return leasequery.Config{
 		MaxStaleness: max(cfg.Read.MaxStaleness, 2*(cfg.Raft.HeartbeatTimeout+cfg.Raft.ElectionTimeout)),
+		ServerIDIPv4: cfg.Leasequery.ServerIDIPv4,
 		Metrics:      m, Logger: log,
 	}
 }

@@ -84,6 +84,7 @@ func TestNothingIsLostInTranslation(t *testing.T) {
 	everyField(t, reflect.ValueOf(&cfg.Active).Elem())
 	everyField(t, reflect.ValueOf(&cfg.TLS).Elem())
 	everyField(t, reflect.ValueOf(&cfg.Read).Elem())
+	cfg.Leasequery.ServerIDIPv4 = netip.MustParseAddr("192.0.2.67")
 	requireEveryField(t, server.EngineConfig(cfg, nil, nil), "Metrics", "Logger", "RelayData", "RelayDataPlace", "Sensitive", "ActiveSensitive")
 	var stanza config.Requestor
 	everyField(t, reflect.ValueOf(&stanza).Elem())
