@@ -30,7 +30,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/udp"
 )
 
-// TestPolicyPage: what docs/policy.md shows can be used, and no field of a stanza is left out there.
+// TestPolicyPage: what docs/policy.md shows can be used, and no field of a stanza is left out of its details.
 func TestPolicyPage(t *testing.T) {
 	blocks := clitest.CodeBlocks(t, "policy.md", "yaml")
 	if len(blocks) != 1 {
@@ -41,21 +41,21 @@ func TestPolicyPage(t *testing.T) {
 	if p, err := config.LoadPolicy(file); err != nil || len(p.Requestors) < 3 {
 		t.Errorf("%d stanzas, %v", len(p.Requestors), err)
 	}
-	text, err := os.ReadFile("../../docs/policy.md")
+	text, err := os.ReadFile("../../docs/details/policy.md")
 	errtest.Must(t, err)
 	typ := reflect.TypeFor[config.Requestor]()
 	for i := range typ.NumField() {
 		if key := typ.Field(i).Tag.Get("yaml"); !strings.Contains(string(text), "`"+key+"`") {
-			t.Errorf("docs/policy.md says nothing of %s", key)
+			t.Errorf("docs/details/policy.md says nothing of %s", key)
 		}
 	}
 }
 
-// TestConfigurationByHand: the node that docs/install.md writes by hand has nothing wrong with it.
+// TestConfigurationByHand: the node that docs/details/install.md writes by hand has nothing wrong with it.
 func TestConfigurationByHand(t *testing.T) {
-	blocks := clitest.CodeBlocks(t, "install.md", "yaml")
+	blocks := clitest.CodeBlocks(t, "details/install.md", "yaml")
 	if len(blocks) != 1 {
-		t.Fatalf("docs/install.md has %d pieces of configuration, want 1", len(blocks))
+		t.Fatalf("docs/details/install.md has %d pieces of configuration, want 1", len(blocks))
 	}
 	if _, warnings, err := config.Parse("node1.yaml", []byte(blocks[0]), nil); err != nil || len(warnings) > 0 {
 		t.Errorf("%v, warnings %v", err, warnings)
@@ -133,6 +133,11 @@ func TestPagesNameRealMetrics(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(pages) < 4 {
 		t.Fatalf("%d pages, %v", len(pages), err)
+	}
+	for _, folder := range []string{"details", "internals"} { // not the reference, which names every metric
+		more, err := filepath.Glob("../../docs/" + folder + "/*.md")
+		errtest.Must(t, err)
+		pages = append(pages, more...)
 	}
 	named := map[string]int{}
 	for _, page := range append(pages, "../../README.md", "../../CHANGELOG.md") {

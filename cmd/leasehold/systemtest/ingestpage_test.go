@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,7 +52,8 @@ func TestIngestPageWorks(t *testing.T) {
 		t.Skip("grpcurl is not installed; make faults builds it")
 	}
 	c := startCluster(t, 3)
-	blocks := clitest.CodeBlocks(t, "ingest.md", "sh")
+	blocks := slices.Concat(clitest.CodeBlocks(t, "ingest.md", "sh"), clitest.CodeBlocks(t, "details/recipes.md", "sh"),
+		clitest.CodeBlocks(t, "details/ingest-api.md", "sh"))
 	if len(blocks) != 3 {
 		t.Fatalf("%d blocks of commands", len(blocks))
 	}
@@ -88,8 +90,8 @@ func TestFeederExample(t *testing.T) {
 	t.Parallel()
 	source, err := os.ReadFile("../../../deploy/examples/feeder/main.go")
 	errtest.Must(t, err)
-	if blocks := clitest.CodeBlocks(t, "ingest.md", "go"); len(blocks) != 1 || !strings.Contains(string(source), blocks[0]) {
-		t.Error("what docs/ingest.md shows is not in deploy/examples/feeder/main.go")
+	if blocks := clitest.CodeBlocks(t, "details/ingest-api.md", "go"); len(blocks) != 1 || !strings.Contains(string(source), blocks[0]) {
+		t.Error("what docs/details/ingest-api.md shows is not in deploy/examples/feeder/main.go")
 	}
 	binary := filepath.Join(t.TempDir(), "feeder")
 	goCommand(t, "../../../deploy/examples/feeder", nil, "build", "-o", binary, ".")

@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
-// windowsLeases is what the command of docs/ingest.md exports, by Microsoft's documentation of the classes DhcpServerv6Lease and
+// windowsLeases is what the command of docs/details/recipes.md exports, by Microsoft's documentation of the classes DhcpServerv6Lease and
 // DhcpServerv6Scope. Its lease ends in an hour, the second has ended, and the third is a reservation that nobody uses.
 const windowsLeases = `"IPAddress","ClientDuid","Iaid","AddressType","Valid","Preferred","Expires"` + "\r\n" +
 	`"2001:db8:1020::10","00-01-00-01-15-F9-7F-AB-F0-DE-F1-7A-00-5E","234890455","IANA","7200","3600","%d"` + "\r\n" +
@@ -41,13 +41,13 @@ const routerOSBindings = `Flags: X - disabled, D - dynamic
      server=local-dhcp life-time=3d status=waiting last-seen=1w
 `
 
-// TestIngestRecipes runs the recipes of docs/ingest.md for other servers as they stand there, behind the point where those servers are needed.
+// TestIngestRecipes runs the recipes of docs/details/recipes.md for other servers as they stand there, behind the point where those servers are needed.
 func TestIngestRecipes(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")
 	}
-	scripts, commands := clitest.CodeBlocks(t, "ingest.md", "python"), clitest.CodeBlocks(t, "ingest.md", "bash")
+	scripts, commands := clitest.CodeBlocks(t, "details/recipes.md", "python"), clitest.CodeBlocks(t, "details/recipes.md", "bash")
 	if len(scripts) != 2 || len(commands) != 2 {
 		t.Fatalf("%d scripts, %d commands", len(scripts), len(commands))
 	}

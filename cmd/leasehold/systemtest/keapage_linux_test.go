@@ -70,20 +70,19 @@ func newKeaPage(t *testing.T, ctx context.Context, h *netlab.Host) *keaPage {
 	if _, err := exec.LookPath("kea-dhcp6"); err != nil {
 		t.Skip("needs Kea (Debian package kea-dhcp6-server)")
 	}
-	text, err := os.ReadFile("../../../docs/kea.md")
-	errtest.Must(t, err)
+	text := clitest.ReadPages(t, "kea.md", "kea-database.md")
 	p := &keaPage{t: t, ctx: ctx, host: h, dir: t.TempDir(), blocks: map[string][]string{}}
-	for _, m := range regexp.MustCompile("(?ms)^```(json|yaml|sh)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
+	for _, m := range regexp.MustCompile("(?ms)^```(json|yaml|sh)\n(.*?)^```$").FindAllStringSubmatch(text, -1) {
 		p.blocks[m[1]] = append(p.blocks[m[1]], m[2])
 	}
 	if len(p.blocks["json"]) != 4 || len(p.blocks["yaml"]) != 2 || len(p.blocks["sh"]) != 3 { // the last JSON is for Kea 3
-		t.Fatalf("docs/kea.md has other blocks than this test knows: %v", p.blocks)
+		t.Fatalf("docs/kea.md and kea-database.md have other blocks than this test knows: %v", p.blocks)
 	}
-	line := regexp.MustCompile("(?m)^\\| 2\\.2, .*`(\"control-socket\": .*,)` \\|$").FindSubmatch(text) // for the Kea that Debian has
+	line := regexp.MustCompile("(?m)^\\| 2\\.2, .*`(\"control-socket\": .*,)` \\|$").FindStringSubmatch(text) // for the Kea that Debian has
 	if line == nil {
 		t.Fatal("docs/kea.md has no control socket for Kea 2.2")
 	}
-	p.blocks["json"][0] = string(line[1]) + "\n" + p.blocks["json"][0]
+	p.blocks["json"][0] = line[1] + "\n" + p.blocks["json"][0]
 	unit, err := filepath.Abs("../../../deploy/systemd/leasehold-feed.service")
 	errtest.Must(t, err)
 	p.write("bin/systemctl", fmt.Sprintf(keaPageSystemctl, p.dir, unit))

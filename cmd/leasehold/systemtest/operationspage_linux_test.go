@@ -53,14 +53,12 @@ func newOperationsPage(t *testing.T) *operationsPage {
 	return p
 }
 
-// run runs commands of the pages on a machine, where C stands for what docs/operations.md says.
+// run runs commands of the pages on a machine.
 func (p *operationsPage) run(m *netlab.Machine, commands ...string) (out string) {
 	p.t.Helper()
-	_, c, _ := strings.Cut(p.operations, "First type `C=")
-	c, _, _ = strings.Cut(c, "`")
 	for _, command := range commands {
 		var err error
-		if out, err = m.Try(fmt.Sprintf("C=%q\n%s", c, command)); err != nil {
+		if out, err = m.Try(command); err != nil {
 			log, _ := m.Try("journalctl --no-pager --lines 20 --unit leasehold")
 			p.t.Fatalf("%s: %s\n%v: %s\n%s", m.Name, command, err, out, log)
 		}
@@ -142,7 +140,7 @@ func TestOperationsPage(t *testing.T) {
 			}
 		}
 	}
-	p.run(first, `echo '{"address":"2001:db8::1","duid":"00:03:00:01:02:00:00:00:00:01","iaid":1,"valid":7200}' | leasehold feed push --source ipam $C`)
+	p.run(first, `echo '{"address":"2001:db8::1","duid":"00:03:00:01:02:00:00:00:00:01","iaid":1,"valid":7200}' | leasehold feed push --source ipam`)
 	for _, m := range others {
 		p.run(m, "systemctl kill --signal KILL leasehold; systemctl stop leasehold")
 	}

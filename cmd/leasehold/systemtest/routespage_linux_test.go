@@ -295,7 +295,7 @@ func (p *routesPage) startUnit(name, flags string) {
 // block is the page's first block of a language that has a text in it.
 func (p *routesPage) block(language, text string) string {
 	p.t.Helper()
-	for _, b := range clitest.CodeBlocks(p.t, "routes.md", language) {
+	for _, b := range append(clitest.CodeBlocks(p.t, "routes.md", language), clitest.CodeBlocks(p.t, "details/routes.md", language)...) {
 		if strings.Contains(b, text) {
 			return b
 		}

@@ -49,7 +49,7 @@ func TestSecurityPage(t *testing.T) {
 	p.step(1) // required
 	p.requireRoles()
 
-	replace := "Replace certificates, authority and gossip keys"
+	replace := "Replace certificates, CA and gossip keys"
 	p.onDesk(p.block(replace, "sh", 1))
 	p.everywhere("cluster-ca.pem", p.read("cluster-tls/cluster-ca.pem"))
 	renew := p.block(replace, "sh", 0)
@@ -75,16 +75,15 @@ func TestSecurityPage(t *testing.T) {
 	p.finish()
 }
 
-// TestSecurityPageFromNothing: an operator makes a new cluster with TLS, by the first section of the page.
+// TestSecurityPageFromNothing: an operator makes a new cluster with TLS, by docs/details/certificates.md.
 func TestSecurityPageFromNothing(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../../docs/security.md")
-	errtest.Must(t, err)
+	text := clitest.ReadPages(t, "security.md", "details/certificates.md")
 	files := t.TempDir()
 	errtest.Must(t, os.CopyFS(filepath.Join(files, "etc/systemd/system"), os.DirFS("../../../deploy/systemd")))
 	errtest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
 	copyProgram(t, clitest.Binary(t), filepath.Join(files, "usr/bin/leasehold-new"))
-	p := &securityPage{t: t, text: string(text), desk: t.TempDir(), nodes: netlab.New(t).Machines(files, "node1", "node2", "node3")}
+	p := &securityPage{t: t, text: text, desk: t.TempDir(), nodes: netlab.New(t).Machines(files, "node1", "node2", "node3")}
 	p.onDesk(p.block("A new cluster", "sh", 0))
 	yaml := strings.Replace(operationsPageYAML, "cluster: {", "cluster: { name: isp,", 1)
 	for _, m := range p.nodes {
@@ -98,15 +97,14 @@ func TestSecurityPageFromNothing(t *testing.T) {
 }
 
 func newSecurityPage(t *testing.T) *securityPage {
-	text, err := os.ReadFile("../../../docs/security.md")
-	errtest.Must(t, err)
+	text := clitest.ReadPages(t, "security.md", "details/certificates.md")
 	files := t.TempDir()
 	errtest.Must(t, os.CopyFS(filepath.Join(files, "etc/systemd/system"), os.DirFS("../../../deploy/systemd")))
 	errtest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
 	copyProgram(t, clitest.Binary(t), filepath.Join(files, "usr/bin/leasehold-new"))
 	copyProgram(t, formerBinary(t, firstRelease), filepath.Join(files, "usr/bin/leasehold"))
 	lab := netlab.New(t)
-	p := &securityPage{t: t, text: string(text), desk: t.TempDir(), nodes: lab.Machines(files, "node1", "node2", "node3")}
+	p := &securityPage{t: t, text: text, desk: t.TempDir(), nodes: lab.Machines(files, "node1", "node2", "node3")}
 	yaml := strings.Replace(operationsPageYAML, "cluster: {", "cluster: { name: isp,", 1) // as the page calls it
 	var nodes []*nsNode
 	for _, m := range p.nodes {
@@ -138,7 +136,7 @@ func (p *securityPage) block(title, language string, nth int) string {
 	section, _, _ = strings.Cut(section, "\n## ")
 	blocks := regexp.MustCompile("(?s)\n *```"+language+"\n(.*?)\n *```").FindAllStringSubmatch(section, -1)
 	if !found || nth >= len(blocks) {
-		p.t.Fatalf("docs/security.md has no block %d of %s in %q", nth, language, title)
+		p.t.Fatalf("docs/security.md and details/certificates.md have no block %d of %s in %q", nth, language, title)
 	}
 	return blocks[nth][1] + "\n"
 }

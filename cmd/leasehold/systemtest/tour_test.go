@@ -35,7 +35,8 @@ func tourScript(t *testing.T, dir string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../../docs/tour.md")
 	errtest.Must(t, err)
-	parts := strings.Split(string(text), "```\n")
+	_, tour, _ := strings.Cut(string(text), "\n## Every way to ask")
+	parts := strings.Split(tour, "```\n")
 	if len(parts) != 11 {
 		t.Fatalf("docs/tour.md has %d pieces of text and commands, want 11", len(parts))
 	}

@@ -30,10 +30,8 @@ func Repository(t testing.TB) string {
 // commands in them.
 func CodeBlocks(t testing.TB, page, language string) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(Repository(t), "docs", page))
-	errtest.Must(t, err)
 	var out []string
-	rest := string(text)
+	rest := ReadPages(t, page)
 	for {
 		_, after, found := strings.Cut(rest, "\n```"+language+"\n")
 		if !found {
@@ -45,4 +43,16 @@ func CodeBlocks(t testing.TB, page, language string) []string {
 		}
 		out, rest = append(out, block+"\n"), next
 	}
+}
+
+// ReadPages returns the text of pages below docs, one after the other.
+func ReadPages(t testing.TB, pages ...string) string {
+	t.Helper()
+	var all strings.Builder
+	for _, page := range pages {
+		text, err := os.ReadFile(filepath.Join(Repository(t), "docs", page))
+		errtest.Must(t, err)
+		all.Write(text)
+	}
+	return all.String()
 }
