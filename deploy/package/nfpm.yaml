@@ -44,6 +44,7 @@ contents:
   - { src: "${STAGE}/licences", dst: /usr/share/licenses/leasehold/LICENSE, expand: true, file_info: *file, packager: rpm }
   - { src: "${STAGE}/changelog.gz", dst: /usr/share/doc/leasehold/changelog.gz, expand: true, file_info: *file, packager: deb }
   - { src: "${STAGE}/NEWS.gz", dst: /usr/share/doc/leasehold/NEWS.gz, expand: true, file_info: *file, packager: deb }
+  - { src: "${STAGE}/manual", dst: /usr/share/doc/leasehold, type: tree, expand: true }
   # Or rpm leaves these folders behind.
   - { dst: /usr/share/leasehold, type: dir }
   - { dst: /usr/share/licenses/leasehold, type: dir, packager: rpm }
