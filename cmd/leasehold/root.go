@@ -18,7 +18,8 @@ func newRoot(version string) *cobra.Command {
 		Use:   "leasehold",
 		Short: "Highly available DHCPv6 and DHCPv4 leasequery",
 		Long: "Leasehold keeps the leases of your DHCPv6 and DHCPv4 servers in a replicated cluster, and answers the leasequeries of\n" +
-			"relays from any node that is alive: RFC 5007, 5460 and 7653 for DHCPv6, and RFC 4388, 6148 and 6926 for DHCPv4.",
+			"relays from any node that is alive: RFC 5007, 5460 and 7653 for DHCPv6, and RFC 4388, 6148 and 6926 for DHCPv4.\n\n" +
+			"The manual begins at docs/README.md. The package has it in /usr/share/doc/leasehold.",
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		Version:           version,

@@ -25,7 +25,7 @@ func Command() *cobra.Command {
 	var sets []string
 	c := &cobra.Command{
 		Use:   "feed --config FILE",
-		Short: "Feed a cluster with the leases of DHCP servers",
+		Short: "Run the agent, which sends the leases of DHCP servers to a cluster",
 		Long: "Feed a cluster with the leases of DHCP servers. This agent runs beside the servers or on another machine, and connects to\n" +
 			"any node. Its configuration file names the servers; `leasehold config reference --feed` prints every key. For a single\n" +
 			"server use the command of its kind, without a file.\n\n" +

@@ -19,7 +19,7 @@ func feedKeaCommand() *cobra.Command {
 		Use:   "kea [--leases FILE] [--control unix:PATH|URL] [--push HOST:PORT] --source NAME",
 		Short: "Feed the leases of ISC Kea, 2.2 to 3.3",
 		Long: "Feed the leases of ISC Kea in one or more of three ways: follow its lease file (--leases); ask its command API, with the\n" +
-			"hook lease_cmds (--control); be a backup peer of its HA hook (--push). docs/kea.md says what each knows and needs.\n" +
+			"hook lease_cmds (--control); be a backup peer of its HA hook (--push). See docs/kea.md and docs/kea-database.md.\n" +
 			"Passwords and certificates need a configuration file: leasehold feed --config.\n\n" +
 			"One agent feeds either the DHCPv6 or the DHCPv4 server, each under a source name of its own. It finds out which it is.\n\n" +
 			"With --once the command reads the lease files once and ends. Leases that are no longer in the files are removed. A line\n" +

@@ -31,7 +31,7 @@ func Command() *cobra.Command {
 	var wait time.Duration
 	c := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find out what is wrong, and what to do",
+		Short: "Troubleshoot: find out what is wrong, and what to do",
 		Long: "Report what is wrong with the cluster, its sources and its relays: what it means for customers, and what to type. It needs no\n" +
 			"quorum. On the machine of a node or an agent it also checks that machine, even if nothing runs.\n\n" +
 			"On a router with /etc/leasehold/routes.yaml it asks the servers as `leasehold routes` does, and checks the routes and the kernel's\n" +

@@ -24,7 +24,7 @@ func Command() *cobra.Command {
 	var p printer
 	c := &cobra.Command{
 		Use:   "history ADDRESS|MAC|DUID|LINE [--at TIME]",
-		Short: "Show who had an address at an earlier time",
+		Short: "Show who had an address at an earlier time, as for an abuse report",
 		Long: "Show who had an address, also one inside a prefix, or what a client or a line has had. LINE is a whole interface-id, circuit-id,\n" +
 			"remote-id or subscriber-id. This reads the file of `leasehold archive`, and needs no cluster.\n\n" +
 			"A time needs a zone: RFC 3339, the Date of a mail, the form of Apache's log, or seconds since 1970.\n" +

@@ -14,9 +14,9 @@ import (
 func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "policy",
-		Short: "Show or change who may ask, and what they see",
+		Short: "Show or change the access rules: who may ask, and what they see",
 		Long: "The cluster has one policy, which says who may ask and what they see. Every node obeys it, in addition to the stanzas in\n" +
-			"its own file. To add one relay, `leasehold relays add` is enough. docs/policy.md lists all that a policy can say.",
+			"its own file. To add one relay, `leasehold relays add` is enough. docs/details/policy.md lists all that a policy can say.",
 	}
 	c.AddCommand(getCommand(), applyCommand(), historyCommand(), rollbackCommand(), importCommand())
 	return c
@@ -95,7 +95,7 @@ func importCommand() *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{
 		Use:   "import",
-		Short: "Move the stanzas of the nodes' files into the cluster's policy",
+		Short: "Move the access rules (stanzas) of the nodes' files into the cluster's policy",
 		Long: "Copy requestors, relay_data and sensitive_options from the files of all nodes into the cluster's policy. All nodes must run.\n" +
 			"Then delete these keys from the files: as long as a file has a stanza, it counts on that node.",
 		Args: cobra.NoArgs,

@@ -62,7 +62,7 @@ func rollbackCommand() *cobra.Command {
 	var dryRun, force bool
 	c := &cobra.Command{
 		Use:   "rollback [VERSION]",
-		Short: "Go back to a former version of the policy",
+		Short: "Roll back to a former version of the policy",
 		Long: "Store a former version of the policy as the newest one. Without VERSION, this takes back the last change, also if that was a\n" +
 			"rollback. `leasehold policy history` lists the versions. The command is refused if it would shut out requestors that are in use.",
 		Args: cobra.MaximumNArgs(1),

@@ -52,7 +52,7 @@ func QueryCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "query [address|client-id|relay-id|link-address|remote-id|mac] VALUE",
 		Aliases: []string{"lease"}, // else cobra proposes "leave", one letter away, which removes a node for good
-		Short:   "Ask for leases, as a relay does (RFC 5460, RFC 5007; for IPv4 RFC 4388, RFC 6926)",
+		Short:   "Send a leasequery or bulk leasequery, as a relay does (RFC 5007, 5460; IPv4: 4388, 6926)",
 		Long: "Ask for leases by bulk leasequery over TCP. The servers are tried in turn: when a connection fails, ends before\n" +
 			"LEASEQUERY-DONE or brings QueryTerminated, the next server is asked, from the start. When a server is silent for\n" +
 			"--patience, the next one is asked at the same time, and the first complete answer counts. A name stands for all of its\n" +

@@ -34,7 +34,7 @@ func WatchCommand() *cobra.Command {
 	var f WatchFlags
 	c := &cobra.Command{
 		Use:   "watch [[address|client-id|relay-id|link-address|remote-id] VALUE]",
-		Short: "Follow the leases as they change (RFC 7653)",
+		Short: "Follow the leases as they change, by active leasequery (RFC 7653)",
 		Long: "Subscribe by active leasequery over TCP, and print each change as it comes: a client with its bindings. A binding with\n" +
 			"lifetimes of 0 has ended. The type and value choose the clients, as in leasehold query; without them the subscription is\n" +
 			"to everything. If you give only a value, it decides the type, as in leasehold query.\n\n" +

@@ -37,7 +37,7 @@ func Command() *cobra.Command {
 	var f readyFlags
 	c := &cobra.Command{
 		Use:   "ready",
-		Short: "Report whether relays should use this machine's node",
+		Short: "Health check: report whether relays should use this machine's node",
 		Long: "Ask the node on this machine whether relays should use it. Exit status: 0 it is ready, 1 it is not, or does not answer;\n" +
 			"standard error says why. On a terminal the command prints \"ready\" if it is.\n\n" +
 			"With --follow the command keeps running, as the agent that moves virtual addresses and routes. It reports each change of\n" +

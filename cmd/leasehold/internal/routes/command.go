@@ -35,7 +35,7 @@ func Command() *cobra.Command {
 	var f flags
 	c := &cobra.Command{
 		Use:   "routes",
-		Short: "Keep the routes to delegated prefixes on a Linux router with a DHCPv6 relay",
+		Short: "Keep the routes for prefix delegation (DHCPv6-PD) on a Linux router with a relay",
 		Long: "Ask a leasequery server for the prefixes that are delegated on this router's links, and install a route for each, with protocol 139.\n" +
 			"Then follow the changes, and put back routes that the kernel or another program removes. Any server with bulk leasequery will do.\n" +
 			"Only one command at a time changes a routing table; --dry-run may run beside it.\n" +

@@ -24,7 +24,7 @@ import (
 func DeployCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "deploy",
-		Short: "Write the configuration of keepalived or bird for every node",
+		Short: "Write the configuration for a virtual IP (keepalived) or anycast (bird)",
 		Long: "Write the complete configuration of keepalived (virtual addresses on one network) or bird (anycast by BGP) for every node\n" +
 			"of a cluster, with the unit of the agent that tells them whether the node is ready. Copy the files to the nodes.",
 	}

@@ -22,7 +22,7 @@ import (
 func TLSCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "tls",
-		Short: "Make and revoke certificates of nodes, feeders, operators and requestors",
+		Short: "Make, renew and revoke certificates of nodes, agents, operators and relays",
 		Long: "Make certificate authorities, and certificates that they sign. There are two kinds, for different connections.\n\n" +
 			"Between nodes, feeders and operators (cluster.tls): cluster-ca makes the authority; node, feeder, operator, reader and support\n" +
 			"make certificates, which say what their holders may do; gossip-key makes the key by which nodes find each other.\n\n" +
@@ -70,7 +70,7 @@ func tlsCACommand() *cobra.Command {
 	var name string
 	c := &cobra.Command{
 		Use:   "ca",
-		Short: "Make an authority: ca.pem and ca.key, and their folder",
+		Short: "Make a certificate authority (CA) for relays: ca.pem and ca.key, and their folder",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			valid, err := o.valid()

@@ -31,7 +31,7 @@ func tlsClusterCACommand() *cobra.Command {
 	var renew, retire bool
 	c := &cobra.Command{
 		Use:   "cluster-ca",
-		Short: "Make the authority of a cluster: cluster-ca.pem and cluster-ca.key, and their folder",
+		Short: "Make the CA of a cluster: cluster-ca.pem and cluster-ca.key, and their folder",
 		Long: "Make the authority that signs the certificates of a cluster's nodes, feeders, operators and readers. They are valid only\n" +
 			"for the cluster of that name.\n\n" +
 			"To replace the authority while the cluster runs, make a new one with --renew: cluster-ca.pem then has both. When every\n" +

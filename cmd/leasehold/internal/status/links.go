@@ -24,7 +24,7 @@ func LinksCommand() *cobra.Command {
 	var call cli.AdminCall
 	c := &cobra.Command{
 		Use:   "links",
-		Short: "List the links that clients are on",
+		Short: "List the links (subnets) that clients are on, and how full their pools are",
 		Long: "List the links that clients are on: their prefixes, the link-addresses of their relays, and who defines them, as\n" +
 			"source/link. \"(made up)\" is a link that no configuration defines: it follows from a lease. CLIENTS counts the clients with\n" +
 			"a lease there. If there are IPv4 links, POOLS has the addresses for which a node says \"unassigned\" when they have no lease.\n" +

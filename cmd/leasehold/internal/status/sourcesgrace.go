@@ -23,7 +23,7 @@ func graceCommand() *cobra.Command {
 	var call cli.AdminCall
 	c := &cobra.Command{
 		Use:   "grace [DURATION]",
-		Short: "Show or set how long leases are kept while their agent is away",
+		Short: "Show or set how long leases are kept while their agent is down",
 		Long: "While the agent of a source is away, the cluster does not learn which leases were renewed. A lease that runs out meanwhile is\n" +
 			"overdue: DHCPv6 answers have it as if it had just been renewed, so routers keep its route. The grace time says for how long.\n\n" +
 			"DURATION is a time such as 72h or 30m. The default is 24h. With 0, leases end by the clock. The time holds for the whole cluster,\n" +

@@ -35,7 +35,7 @@ func Command() *cobra.Command {
 	var f flags
 	c := &cobra.Command{
 		Use:   "ui",
-		Short: "Open a web page that shows the cluster, its relays and its clients",
+		Short: "Open the web UI: the cluster, its relays and its clients",
 		Long: "Serve a web page with the cluster's findings, what each relay got, and a search for clients. It asks the nodes as other commands\n" +
 			"do, so it needs no quorum. It changes nothing.\n\n" +
 			"At a desk it listens on loopback, and prints and opens an address that works in one browser. For a team, use --socket behind a\n" +
