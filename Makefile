@@ -12,6 +12,7 @@ SOAK        ?= 1h
 DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-dhcp4-server kea-ctrl-agent kea-admin isc-dhcp-server isc-dhcp-relay isc-dhcp-client iputils-ping dnsmasq-base postgresql prometheus jq systemd chromium
 KEA         ?= bookworm trixie sid # releases of Debian, which have Kea 2.2, 2.6 and 3.0
 DIST        ?= deb/amd64 deb/arm64 rpm/amd64 rpm/arm64
+IMAGE       ?= leasehold
 PROGRAMS    := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 freebsd/arm64
 
 # The same for the program and the tests, so that they share what is compiled. Neither keeps the debugger's data, so none is made.
@@ -38,7 +39,7 @@ define parts
 endef
 PASSED       = @touch $(RESULTS)/$@.passed
 
-.PHONY: help build run screenshot demo quick test test-install race bench faults interop fuzz verify lint proto tidy clean packages dist release
+.PHONY: help build run screenshot demo quick test test-install race bench faults interop kubernetes image fuzz verify lint proto tidy clean packages dist release
 
 help: ## list what can be made
 	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
@@ -137,7 +138,7 @@ faults-kea-pair: test-tools
 
 faults-long: test-tools
 	GOGC=400 CGO_ENABLED=0 $(GO) build -modfile=internal/tools/grpcurl/go.mod -o .tools/ github.com/fullstorydev/grpcurl/cmd/grpcurl
-	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestKubernetes|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestNoFindingInARollingRestart|TestUnstableLeaderIsFoundAndLogged|TestClosedPortIsFound|TestSilentSourceIsFound|TestBenchTellsWhatNodesDid)$$' ./cmd/leasehold/systemtest ./feed/feedtest
+	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestNoFindingInARollingRestart|TestUnstableLeaderIsFoundAndLogged|TestClosedPortIsFound|TestSilentSourceIsFound|TestBenchTellsWhatNodesDid)$$' ./cmd/leasehold/systemtest ./feed/feedtest
 	$(PASSED)
 
 faults-elections: test-tools
@@ -166,6 +167,11 @@ interop: packages ## the tests with real servers against each Kea in KEA, also w
 		bin=$$(internal/tools/kea/unpack $$suite .tools/kea/$$suite); echo "== Kea $$($$bin/kea-dhcp6 -v), of $$suite"; \
 		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -parallel 3 -timeout 30m ./feed/feedtest ./feed/kea; done
 	LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -parallel 2 -timeout 20m -run '^TestRoutesPage$$' -v ./cmd/leasehold/systemtest
+
+# No part of .ci/run: Debian does not have the servers of Kubernetes. internal/tools/kubernetes/lab says where to get them.
+kubernetes: DEBIAN = buildah containerd runc containernetworking-plugins iproute2 iptables conntrack gcc libc6-dev openssl curl jq kea-dhcp4-server prometheus
+kubernetes: packages ## deploy/kubernetes on a real Kubernetes whose machines are replaced; needs root on Debian
+	LEASEHOLD_KUBERNETES=1 CGO_ENABLED=0 $(GO) test -vet=off -count=1 -timeout 60m -run '^TestKubernetes' -v ./cmd/leasehold/systemtest
 
 fuzz: ## each fuzz target for FUZZTIME
 	@set -e; grep -rlE '^func Fuzz' --include='*_test.go' . | while read -r f; do \
@@ -207,6 +213,9 @@ packages: ## Debian packages that tests use: installed as root, else named
 dist: ## dist/: .deb and .rpm packages of Leasehold, for amd64 and arm64
 	rm -f dist/leasehold[-_]* # and nothing else: people may keep a cluster's files there
 	deploy/package/build dist $(DIST)
+
+image: ## the container image IMAGE, for ARCH (this machine's), by BUILDER (docker)
+	deploy/container/build $(IMAGE) $(ARCH)
 
 release: ## dist/ with all that a release has: packages, programs for Linux, macOS and FreeBSD, checksums, licences
 	$(MAKE) dist DIST="$(DIST) $(PROGRAMS)"

@@ -28,10 +28,20 @@ var updateReference = flag.Bool("update-reference", false, "write the pages of d
 
 const howToUpdate = "go test -run TestReferenceIsCurrent ./cmd/leasehold -args -update-reference"
 
+// ruleHeader makes the alert rules an object of the Prometheus Operator.
+const ruleHeader = `apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: leasehold
+  labels: {app.kubernetes.io/name: leasehold}
+spec:`
+
 // TestReferenceIsCurrent: the pages of docs/reference, and the alert rules, are what the program gives today.
 func TestReferenceIsCurrent(t *testing.T) {
 	const generated = "Generated, do not edit: " + howToUpdate
 	files := map[string]string{"deploy/prometheus/alerts.yml": "# " + generated + "\n" + diagnose.AlertRules()}
+	files["deploy/kubernetes/components/monitoring/alerts.yaml"] = "# " + generated + "\n" + ruleHeader +
+		strings.ReplaceAll("\n"+strings.TrimSpace(diagnose.AlertRules()), "\n", "\n  ") + "\n"
 	for name, page := range map[string]string{"commands.md": commandsPage(t), "configuration.md": configurationPage(t), "metrics.md": metricsPage(t), "findings.md": diagnose.Reference()} {
 		files["docs/reference/"+name] = page + "\n<!-- " + generated + " -->\n"
 	}

@@ -7,11 +7,14 @@ metadata:
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local # nodes see the relays' own addresses, by which they know who may ask
-  ipFamilyPolicy: PreferDualStack # over UDP relays ask by IPv6 only
+  ipFamilyPolicy: PreferDualStack # DHCPv6 over UDP needs IPv6, and DHCPv4 needs IPv4
   selector: {app.kubernetes.io/name: leasehold}
   ports:
     - {name: leasequery, port: 547, protocol: TCP, targetPort: leasequery}
     - {name: leasequery-udp, port: 547, protocol: UDP, targetPort: leasequery-udp}
+    # For components/dhcpv4. They are here from the start, because kubectl apply adds only one of two ports with the same number.
+    - {name: dhcpv4, port: 67, protocol: TCP}
+    - {name: dhcpv4-udp, port: 67, protocol: UDP}
 ---
 # Where agents and operators connect, also before nodes are ready: after an outage these wait for what the agents tell.
 apiVersion: v1

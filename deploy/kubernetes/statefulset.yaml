@@ -29,8 +29,8 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-        sysctls: # port 547 without root and capabilities, for IPv6 too
-          - {name: net.ipv4.ip_unprivileged_port_start, value: "547"}
+        sysctls: # ports 67 and 547 without root and capabilities, for IPv6 too
+          - {name: net.ipv4.ip_unprivileged_port_start, value: "67"}
       containers:
         - name: leasehold
           image: leasehold
@@ -46,13 +46,11 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-            # For `kubectl exec leasehold-0 -- leasehold status`: the file does not say which certificate is this node's.
-            - {name: LEASEHOLD_CLUSTER_CERT, value: /etc/leasehold/$(POD_NAME).pem}
-            - {name: LEASEHOLD_CLUSTER_KEY, value: /etc/leasehold/$(POD_NAME).key}
-            - {name: LEASEHOLD_CLUSTER_CA, value: /etc/leasehold/cluster-ca.pem}
           ports:
             - {name: leasequery, containerPort: 547, protocol: TCP}
             - {name: leasequery-udp, containerPort: 547, protocol: UDP}
+            - {name: dhcpv4, containerPort: 67, protocol: TCP}
+            - {name: dhcpv4-udp, containerPort: 67, protocol: UDP}
             - {name: grpc, containerPort: 5470, protocol: TCP}
             - {name: raft, containerPort: 5471, protocol: TCP}
             - {name: gossip, containerPort: 5472, protocol: TCP}
@@ -65,8 +63,8 @@ spec:
           livenessProbe:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5
-          readinessProbe: # whether relays are sent here
-            httpGet: {path: /readyz, port: http}
+          readinessProbe: # ready, and it has its vote: only then may the next pod go
+            httpGet: {path: /readyz/voter, port: http}
             periodSeconds: 2
             failureThreshold: 1
           resources:
@@ -92,7 +90,7 @@ spec:
         resources:
           requests: {storage: 10Gi}
 ---
-# Whoever empties machines takes one node at a time, and waits until it is ready elsewhere.
+# Whoever empties machines takes one node at a time, and waits until it is ready and votes again.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

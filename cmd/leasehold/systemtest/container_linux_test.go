@@ -33,6 +33,7 @@ func buildImage(t *testing.T) image {
 	program, dir := clitest.Binary(t), t.TempDir()
 	errtest.Must(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
 	copyProgram(t, program, filepath.Join(dir, "bin/leasehold"))
+	errtest.Must(t, os.WriteFile(filepath.Join(dir, "LICENSE"), []byte(textOf(t, clitest.Repository(t), "LICENSE")), 0o644))
 	store := t.TempDir()
 	buildah := func(args ...string) []byte {
 		t.Helper()
@@ -75,7 +76,6 @@ exec setpriv --no-new-privs env -i "$@"
 // container is what a runtime is told of a container.
 type container struct {
 	image               image
-	user                string   // USER:GROUP in figures; empty: the image's
 	args                []string // empty: the image's
 	configuration, data string   // folders
 	hosts               string   // a file
@@ -85,10 +85,7 @@ type container struct {
 func (c *container) start(t *testing.T, h *netlab.Host) *netlab.Process {
 	t.Helper()
 	here := t.TempDir()
-	user, args := c.user, c.args
-	if user == "" {
-		user = c.image.Config.User
-	}
+	user, args := c.image.Config.User, c.args
 	if len(args) == 0 {
 		args = c.image.Config.Cmd
 	}

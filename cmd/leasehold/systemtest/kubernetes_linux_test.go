@@ -1,303 +1,146 @@
 package systemtest
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"go.yaml.in/yaml/v4"
-
-	"github.com/leasehold/leasehold/cluster/clustertest/hosted"
-	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
-// object is as much of what Kubernetes is sent as it takes to run the pods of a StatefulSet.
-type object struct {
-	Kind     string
-	Metadata struct{ Name string }
-	Spec     struct {
-		Replicas    int
-		ServiceName string
-		Ports       []struct{ Port int }
-		Unready     bool `json:"publishNotReadyAddresses"`
-		Template    struct {
-			Spec struct {
-				SecurityContext struct {
-					RunAsUser, RunAsGroup, FSGroup int
-					Sysctls                        []struct{ Name, Value string }
-				}
-				Containers []struct {
-					Image string
-					Args  []string
-					Env   []struct {
-						Name      string
-						ValueFrom struct{ FieldRef struct{ FieldPath string } }
-					}
-				}
-				Volumes []struct {
-					Projected struct {
-						Sources []struct{ ConfigMap, Secret struct{ Name string } }
-					}
-				}
-			}
-		}
-	}
-}
-
-// kustomization is all that deploy/kubernetes uses of `kubectl apply -k`.
-type kustomization struct {
-	Version   string   `yaml:"apiVersion"`
-	Kind      string   `yaml:"kind"`
-	Resources []string `yaml:"resources"`
-	Images    []struct {
-		Name    string `yaml:"name"`
-		NewName string `yaml:"newName"`
-		NewTag  string `yaml:"newTag"`
-	} `yaml:"images"`
-	ConfigMaps []generator `yaml:"configMapGenerator"`
-	Secrets    []generator `yaml:"secretGenerator"`
-}
-
-// generator makes a ConfigMap or a Secret of files.
-type generator struct {
-	Name    string   `yaml:"name"`
-	Files   []string `yaml:"files"`
-	Options struct {
-		KeepName bool `yaml:"disableNameSuffixHash"`
-	} `yaml:"options"`
-}
-
-// kubernetes runs the pods of deploy/kubernetes as Kubernetes would, each on a host of a lab.
-type kubernetes struct {
-	t       *testing.T
-	dir     string // as the folder of the repository, with deploy/kubernetes and bin
-	set     object
-	files   string // what pods have in /etc/leasehold
-	hosts   string // a file, in the place of DNS
-	image   image
-	lab     *netlab.Lab
-	started int // hosts of pods
-	pods    []*hosted.Node
-}
-
-// TestKubernetes does what docs/containers.md says, word for word. Kubernetes' types take each object, and the nodes their configuration. Then
-// the pods run, find each other, and are moved to new addresses: one alone, and all at once. What relays are answered stays.
+// TestKubernetes follows docs/containers.md on a real Kubernetes. While Kea grants leases and a relay asks for them, all machines are replaced
+// in several orders. Then all volumes of the nodes are lost, and a backup of the CronJob is restored.
 func TestKubernetes(t *testing.T) {
-	slowtest.SkipUnlessLong(t, "the API of Kubernetes takes a minute to compile")
-	t.Parallel()
-	k := &kubernetes{t: t, dir: t.TempDir(), files: t.TempDir()}
-	k.hosts = filepath.Join(k.dir, "hosts")
-	k.apply()
-	k.checkConfiguration()
-	k.lab = netlab.New(t)
-	k.image = buildImage(t)
-	k.pods = make([]*hosted.Node, k.set.Spec.Replicas)
-	k.move(0, 1, 2)
-	for _, p := range k.pods {
-		requireConfined(t, p.Process, "65532")
+	if os.Getenv("LEASEHOLD_KUBERNETES") == "" {
+		t.Skip("needs the servers of Kubernetes: make kubernetes")
 	}
-	const identity = " --cluster-cert $0.pem --cluster-key $0.key --cluster-ca cluster-ca.pem --cluster "
-	desk := filepath.Join(k.dir, "deploy/kubernetes/cluster-tls")
-	agent, relay := k.lab.Host("agent"), k.lab.Host("relay")
-	agent.Run("bash", "-euc", `cd "$1"; PATH=$2:$PATH; leasehold tls feeder kea-a; leasehold tls operator alice
-echo '{"address":"2001:db8:1000::1","duid":"00:03:00:01:02:00:00:00:00:01","iaid":1,"valid":7200}' |
-	leasehold feed push --source kea-a`+identity+k.pods[1].GRPC, "kea-a", desk, filepath.Join(k.dir, "bin"))
-	k.requireAnswers(relay)
-	k.move(2)
-	k.requireAnswers(relay)
-	k.move(0, 1, 2)
-	k.requireAnswers(relay)
-	status := agent.Run("bash", "-euc", `cd "$1"; "$2/leasehold" status`+identity+k.pods[0].GRPC, "alice", desk, filepath.Join(k.dir, "bin"))
-	if strings.Count(status, "required") != 3 || strings.Count(status, "follower") != 2 {
-		t.Errorf("status:\n%s", status)
-	}
-}
-
-// apply runs the commands of the page, with a kubectl that only says what it is to send.
-func (k *kubernetes) apply() {
-	t := k.t
-	t.Helper()
-	root, bin := clitest.Repository(t), filepath.Join(k.dir, "bin")
-	errtest.Must(t, os.CopyFS(filepath.Join(k.dir, "deploy/kubernetes"), os.DirFS(filepath.Join(root, "deploy/kubernetes"))))
-	errtest.Must(t, os.Mkdir(bin, 0o755))
-	errtest.Must(t, os.Symlink(clitest.Binary(t), filepath.Join(bin, "leasehold")))
-	kubectl := "#!/bin/sh\n[ \"$1 $2\" = 'apply -k' ] && exec cp \"$3/kustomization.yaml\" applied.yaml\n"
-	errtest.Must(t, os.WriteFile(filepath.Join(bin, "kubectl"), []byte(kubectl), 0o755))
-	blocks := clitest.CodeBlocks(t, "containers.md", "sh")
-	if len(blocks) != 2 {
-		t.Fatalf("docs/containers.md has %d blocks of commands, want 2", len(blocks))
-	}
-	k.allow()
-	cmd := exec.Command("bash", "-euc", blocks[1])
-	cmd.Dir, cmd.Env = k.dir, append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	text, err := os.ReadFile(filepath.Join(k.dir, "applied.yaml"))
-	errtest.Must(t, err)
-	var what kustomization
-	errtest.Must(t, yaml.Load(text, &what, yaml.WithKnownFields()))
-	args := []string{"run", "-gcflags=k8s.io/...=-N -l", "."} // it runs once: compiling it quickly counts for more
-	for _, file := range what.Resources {
-		args = append(args, filepath.Join(k.dir, "deploy/kubernetes", file))
-	}
-	var objects []object
-	errtest.Must(t, json.Unmarshal([]byte(goCommand(t, filepath.Join(root, "internal/tools/manifests"), nil, args...)), &objects))
-	k.take(what, objects)
-}
-
-// allow lets relays of the lab ask.
-func (k *kubernetes) allow() {
-	file := filepath.Join(k.dir, "deploy/kubernetes/leasehold.yaml")
-	text, err := os.ReadFile(file)
-	errtest.Must(k.t, err)
-	text, err = config.Overlay(text, []string{`requestors=[{name: lab, prefixes: ["2001:db8:547::/64"]}]`})
-	errtest.Must(k.t, err)
-	errtest.Must(k.t, os.WriteFile(file, text, 0o644))
-}
-
-// take finds the StatefulSet, and lays the files of its volume out as its pods see them.
-func (k *kubernetes) take(what kustomization, objects []object) {
-	for _, o := range objects {
-		if o.Kind == "StatefulSet" {
-			k.set = o
+	k := startKubernetes(t)
+	k.install()
+	relay := startKubernetesRelay(k)
+	relay.awaitNewLease("installed")
+	k.requireLeases(relay)
+	for _, order := range []string{"2 1 0", "0 1 2", "1 0 2", "leader second"} {
+		if order == "leader second" { // then the election needs a node whose new address DNS may not give yet
+			order = k.run(`kubectl exec leasehold-0 -- leasehold status --json |
+				jq -r '.nodes[] | select(.state == "leader").name[-1:] | tonumber | "\((. + 1) % 3) \(.) \((. + 2) % 3)"'`)
 		}
-		for _, p := range o.Spec.Ports {
-			if p.Port == 5470 && !o.Spec.Unready {
-				k.t.Errorf("agents cannot connect through service %s while the nodes wait for them", o.Metadata.Name)
-			}
+		before, begin := k.readIDs(), time.Now()
+		for pod := range strings.FieldsSeq(order) {
+			k.run(drainMachine+"\nkubectl delete pvc data-$1; kubectl uncordon $machine", "leasehold-"+pod)
+		}
+		k.run("kubectl rollout status statefulset/leasehold")
+		relay.awaitNewLease(fmt.Sprintf("replaced %s in %v", order, time.Since(begin).Round(time.Second)))
+		k.requireLeases(relay)
+		if after := k.readIDs(); len(after) != 4 || after[0] != before[0] || slices.ContainsFunc(after[1:], func(id string) bool { return slices.Contains(before, id) }) {
+			t.Fatalf("want the same cluster with three new nodes: had %v, have %v", before, after)
 		}
 	}
-	pod := k.set.Spec.Template.Spec
-	if len(pod.Containers) != 1 || len(pod.Volumes) != 1 || k.set.Spec.Replicas != 3 || len(what.Images) != 1 || what.Images[0].Name != pod.Containers[0].Image {
-		k.t.Fatalf("not the StatefulSet that this test knows: %+v", k.set)
-	}
-	files := map[string][]string{}
-	for _, g := range what.ConfigMaps {
-		files["ConfigMap/"+g.Name] = g.Files
-	}
-	for _, g := range what.Secrets {
-		files["Secret/"+g.Name] = g.Files
-	}
-	for _, source := range pod.Volumes[0].Projected.Sources {
-		for _, file := range slices.Concat(files["ConfigMap/"+source.ConfigMap.Name], files["Secret/"+source.Secret.Name]) {
-			b, err := os.ReadFile(filepath.Join(k.dir, "deploy/kubernetes", file))
-			errtest.Must(k.t, err)
-			errtest.Must(k.t, os.WriteFile(filepath.Join(k.files, filepath.Base(file)), b, 0o440))
-		}
-	}
+	k.restoreBackup()
+	relay.awaitNewLease("restored")
+	relay.stop()
+	k.requireLeases(relay)
+	k.checkOtherPods()
+	k.checkMetrics()
 }
 
-// checkConfiguration looks at what each node is told, as `leasehold config check` does.
-func (k *kubernetes) checkConfiguration() {
-	file := filepath.Join(k.files, "leasehold.yaml")
-	text, err := os.ReadFile(file)
-	errtest.Must(k.t, err)
-	for i := range k.set.Spec.Replicas {
-		var sets []string
-		for _, arg := range k.arguments(i, "192.0.2.1") {
-			if set, ok := strings.CutPrefix(arg, "--set="); ok {
-				sets = append(sets, set)
-			}
-		}
-		if c, warnings, err := config.Parse(file, text, sets); err != nil || len(warnings) > 0 || c.Name != k.name(i) {
-			k.t.Errorf("the configuration of %s: %v, warnings %v", k.name(i), err, warnings)
-		}
-	}
+// drainMachine empties the machine of the pod $1. It takes the first moment that the budget allows; kubectl drain alone tries only each 5 s.
+const drainMachine = `
+machine=$(kubectl get pod $1 -o 'jsonpath={.spec.nodeName}')
+kubectl cordon $machine
+until kubectl create --raw /api/v1/namespaces/default/pods/$1/eviction -f - 2>/dev/null \
+	<<<'{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "'$1'"}}'; do sleep 0.2; done
+kubectl drain $machine`
+
+const keaInPod = `{"Dhcp4": {"interfaces-config": {"interfaces": ["eth0"], "dhcp-socket-type": "udp"}, "valid-lifetime": 7200, "store-extended-info": true,
+	"lease-database": {"type": "memfile", "name": "/var/lib/kea/kea-leases4.csv", "lfc-interval": 0},
+	"subnet4": [{"id": 1, "subnet": "100.64.0.0/16", "relay": {"ip-addresses": ["192.0.2.254"]}, "pools": [{"pool": "100.64.128.0/17"}]}]}}`
+
+// pushedOnce is a lease that no agent sends again, so only the cluster or a backup can have kept it.
+const pushedOnce = "2001:db8:1000::1"
+
+func (k *kubernetes) install() {
+	k.run(k.findBlock("tls cluster-ca"))
+	k.run(k.findBlock("tls feeder"))
+	k.run(`sed -i 's/^# leasequery/leasequery/; s|prefixes: \[|&192.0.2.254/32, |' leasehold.yaml
+		kubectl create configmap kea --from-literal "kea-dhcp4.conf=$1"`, keaInPod)
+	k.addComponents("dhcpv4|kea-agent|backup")
+	k.run(`leasehold tls feeder once --dir cluster-tls; cd cluster-tls
+		leasehold feed push --source once --cluster 198.51.100.2 --cluster-cert once.pem --cluster-key once.key --cluster-ca cluster-ca.pem <<<$1`,
+		`{"address":"`+pushedOnce+`","duid":"00:03:00:01:02:00:00:00:00:01","iaid":1,"valid":7200}`)
+	k.await("kubectl exec kea-0 -c leasehold-feed -- leasehold doctor")
 }
 
-func (k *kubernetes) name(i int) string { return fmt.Sprintf("%s-%d", k.set.Metadata.Name, i) }
-
-var variable = regexp.MustCompile(`\$\((\w+)\)`)
-
-// arguments are those of a pod's program, with the variables in them.
-func (k *kubernetes) arguments(i int, address string) []string {
-	c := k.set.Spec.Template.Spec.Containers[0]
-	fields := map[string]string{"metadata.name": k.name(i), "metadata.namespace": "default", "status.podIP": address}
-	values := map[string]string{}
-	for _, v := range c.Env {
-		values[v.Name] = fields[v.ValueFrom.FieldRef.FieldPath]
-	}
-	var out []string
-	for _, arg := range c.Args {
-		out = append(out, variable.ReplaceAllStringFunc(arg, func(s string) string { return values[s[2:len(s)-1]] }))
-	}
-	return out
+func (k *kubernetes) addComponents(names string) {
+	k.run(`sed -Ei "/$1/s/# - /- /" kustomization.yaml; kubectl apply -k .; kubectl get statefulset,deployment -o name | xargs -n 1 kubectl rollout status`, names)
 }
 
-// move ends pods, starts them at new addresses, and waits until all are ready.
-func (k *kubernetes) move(pods ...int) {
+// readIDs returns the id of the cluster, and then those of its nodes.
+func (k *kubernetes) readIDs() []string {
+	return strings.Fields(k.run("kubectl exec leasehold-0 -- leasehold status --json | jq -r '.cluster_id, .nodes[].id'"))
+}
+
+// requireLeases wants every lease from the service and from each node, and nothing critical from doctor in its pod.
+func (k *kubernetes) requireLeases(relay *kubernetesRelay) {
 	k.t.Helper()
-	for _, i := range pods {
-		if p := k.pods[i]; p != nil {
-			p.Kill()
-		}
-		k.started++
-		h := k.lab.Host(fmt.Sprintf("pod%d", k.started))
-		k.pods[i] = &hosted.Node{Name: k.name(i), Host: h, GRPC: h.AddrPort(5470), HTTP: h.AddrPort(5473), Leasequery: h.AddrPort(547)}
-	}
-	k.tellNames()
-	for _, i := range pods {
-		k.start(i)
-	}
-	hosted.AwaitReady(clitest.Deadline(k.t, time.Minute), k.t, k.pods)
-}
-
-// tellNames gives each pod its name, and the headless service the addresses of all.
-func (k *kubernetes) tellNames() {
-	text := "127.0.0.1 localhost\n::1 localhost\n"
-	for _, p := range k.pods {
-		text += fmt.Sprintf("%s %s.%s.default.svc %[3]s\n", p.Host.Addr, p.Name, k.set.Spec.ServiceName)
-	}
-	errtest.Must(k.t, os.WriteFile(k.hosts, []byte(text), 0o644))
-}
-
-// start starts a pod as its security context says, with the volume that it had before.
-func (k *kubernetes) start(i int) {
-	p, as := k.pods[i], k.set.Spec.Template.Spec.SecurityContext
-	for _, s := range as.Sysctls {
-		p.Host.Sysctl(strings.ReplaceAll(s.Name, ".", "/"), s.Value)
-	}
-	data := filepath.Join(k.dir, p.Name)
-	if err := os.Mkdir(data, 0o755); err == nil { // a new volume, as a file system begins
-		errtest.Must(k.t, os.Mkdir(filepath.Join(data, "lost+found"), 0o700))
-		k.own(data, as.FSGroup, os.ModeSetgid|0o775)
-	}
-	files, err := filepath.Glob(k.files + "/*")
-	errtest.Must(k.t, err)
-	for _, file := range files {
-		k.own(file, as.FSGroup, 0o440)
-	}
-	c := container{image: k.image, user: fmt.Sprintf("%d:%d", as.RunAsUser, as.RunAsGroup), args: k.arguments(i, p.Host.Addr.String()),
-		configuration: k.files, data: data, hosts: k.hosts}
-	p.Process = c.start(k.t, p.Host)
-}
-
-func (k *kubernetes) own(path string, group int, mode os.FileMode) {
-	errtest.Must(k.t, os.Chown(path, 0, group))
-	errtest.Must(k.t, os.Chmod(path, mode))
-}
-
-// requireAnswers has a relay ask each pod for the lease, over TCP and UDP.
-func (k *kubernetes) requireAnswers(relay *netlab.Host) {
-	k.t.Helper()
-	for _, p := range k.pods {
-		for _, over := range []string{"--udp", "--udp=false"} {
-			out, err := relay.TryRun(clitest.Binary(k.t), "query", "2001:db8:1000::1", "--server", p.Leasequery, over)
-			if err != nil || !strings.Contains(out, "2001:db8:1000::1") {
-				k.t.Errorf("%s, %s: %v\n%s", p.Name, over, err, out)
+	granted := relay.listGranted()
+	k.await("leasehold query $1 --server 2001:db8:547::1; leasehold query $1 --udp --server 2001:db8:547::1", pushedOnce)
+	k.await("leasehold query 100.64.255.250 --server 198.51.100.1 2>&1 | grep UNASSIGNED || ((PIPESTATUS[1] == 0))")
+	for server := range strings.FieldsSeq("198.51.100.1 " + k.run("kubectl get pods -l app.kubernetes.io/name=leasehold -o 'jsonpath={..podIP}'")) {
+		active := strings.Fields(k.run(`leasehold query all -4 --json --server $1 | jq -r 'select(.state == "active").address'`, server))
+		for _, a := range granted {
+			if !slices.Contains(active, a.String()) {
+				k.t.Fatalf("%s does not have the lease of %v", server, a)
 			}
 		}
 	}
+	k.t.Log(k.run("for i in 0 1 2; do kubectl exec leasehold-$i -- leasehold doctor; done"))
+}
+
+func (k *kubernetes) restoreBackup() {
+	before := k.readIDs()[0]
+	saved := k.run("kubectl create job now --from cronjob/leasehold-backup; kubectl wait job/now --for condition=complete --timeout 5m; kubectl logs job/now")
+	name := regexp.MustCompile(`leasehold-\w+-\w+Z`).FindString(saved)
+	listed, _ := k.try("kubectl scale statefulset leasehold --replicas=0; ./offline leasehold-0 snapshot restore /backups") // the list is in an error
+	if name == "" || !strings.Contains(listed, name) {
+		k.t.Errorf("the job says:\n%s\nand the list of backups is:\n%s", saved, listed)
+	}
+	k.t.Log(k.run("BACKUP=$1\n"+k.findBlock("snapshot restore"), name))
+	k.run("kubectl rollout status statefulset/leasehold")
+	if k.readIDs()[0] == before {
+		k.t.Error("the old cluster is still there")
+	}
+}
+
+// checkOtherPods tries the archive, the web page, and the command that the image recommends when it has no configuration.
+func (k *kubernetes) checkOtherPods() {
+	k.run(`sed -i s/DURATION/1d/ components/archive/statefulset.yaml; cd cluster-tls; openssl rand -hex 16 >token
+		openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=page -addext subjectAltName=DNS:page -keyout page.key -out page.pem
+		kubectl run dev --image registry.example.net/leasehold:v1.2.3 -- dev`)
+	k.addComponents("archive|ui")
+	k.await("kubectl exec leasehold-archive-0 -- leasehold history $1", pushedOnce)
+	k.await(`at=$(kubectl get endpointslices -l kubernetes.io/service-name=leasehold-ui -o 'jsonpath={..addresses[0]}')
+		curl -fsSL --cacert cluster-tls/page.pem --resolve page:8547:$at --user alice:$(<cluster-tls/token) https://page:8547 | grep leasehold-2`)
+	k.await("kubectl exec dev -- leasehold status")
+	k.run("kubectl delete pod dev")
+}
+
+// checkMetrics runs Prometheus with the jobs of the page. The dashboard must count a pod that is Pending, which is no target.
+func (k *kubernetes) checkMetrics() {
+	jobs := strings.ReplaceAll(clitest.CodeBlocks(k.t, "containers.md", "yaml")[0], "role: pod", "role: pod, kubeconfig_file: "+k.dir+"/kubeconfig")
+	k.run(`cd cluster-tls; echo "$1" >prometheus.yml
+		prometheus --config.file prometheus.yml --storage.tsdb.path data --web.listen-address 127.0.0.1:9090 &>prometheus.log &`, "global: {scrape_interval: 3s}\n"+jobs)
+	const gives = `promtool query instant http://127.0.0.1:9090 "$1" | grep "=> $2 "`
+	queries := dashboardQueries(k.t)
+	unready := queries[slices.IndexFunc(queries, func(q string) bool { return strings.Contains(q, "members_not_ready") })]
+	unready = strings.ReplaceAll(unready, "$cluster", "default")
+	k.await(gives, `sum(up{job="leasehold", cluster="default"})`, "3")
+	k.await(gives, `leasehold_feed_ready{job="leasehold-feed", cluster="default", instance="kea-0"}`, "1")
+	k.await(gives, unready, "0")
+	k.run(drainMachine, "leasehold-1")
+	k.await(gives, `count(up{job="leasehold"})`, "2")
+	k.await(gives, unready, "1")
 }

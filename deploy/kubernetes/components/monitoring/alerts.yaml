@@ -1,0 +1,301 @@
+# Generated, do not edit: go test -run TestReferenceIsCurrent ./cmd/leasehold -args -update-reference
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: leasehold
+  labels: {app.kubernetes.io/name: leasehold}
+spec:
+  groups:
+    - name: leasehold
+      rules:
+        - alert: LeaseholdNoQuorum
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"no-quorum\"}) unless on (cluster) (leasehold_leader == 1)"
+          for: 30s
+          annotations:
+            summary: "{{ $labels.subject }}: No node that answers knows a leader."
+            description: "Relays get no answers, and no lease changes. A relay that restarts now cannot restore its routes. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-quorum."
+        - alert: LeaseholdNotFounded
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"not-founded\"}) unless on (cluster) (leasehold_leader == 1)"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: The node is in no cluster yet, and waits for others."
+            description: "This node answers no relay. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#not-founded."
+        - alert: LeaseholdNoRedundancy
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"no-redundancy\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: The cluster has two voters, or a node that it needs has no vote yet. A note in the first minute of that node."
+            description: "None now. If a voter stops, all answers stop. If its disk is lost too, the cluster must be recovered. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-redundancy."
+        - alert: LeaseholdDns
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"dns\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: DNS does not give a node the address of another member."
+            description: "None while no address changes: nodes, agents and routers use the last one. An agent or a router that starts now finds no node by name. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#dns."
+        - alert: LeaseholdLeaderUnstable
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leader-unstable\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: A node has lost its leader, or as leader its majority, four times in 15 minutes. Planned restarts do not count."
+            description: "Each election holds up answers for up to two seconds. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leader-unstable."
+        - alert: LeaseholdNodesDiffer
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"nodes-differ\"})"
+          for: 1800s
+          annotations:
+            summary: "{{ $labels.subject }}: Nodes run different versions, or their files make them answer relays differently. Different versions are a note for an hour after a node has started."
+            description: "A relay that moves to another node may be refused there, or see other things. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#nodes-differ."
+        - alert: LeaseholdOtherCluster
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"other-cluster\"})"
+          for: 1800s
+          annotations:
+            summary: "{{ $labels.subject }}: Nodes of another cluster are in this cluster's gossip."
+            description: "None now. A new node may not know which cluster to join. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#other-cluster."
+        - alert: LeaseholdNobodyAllowed
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"nobody-allowed\"})"
+          for: 60s
+          annotations:
+            summary: "{{ $labels.subject }}: The cluster has leases, and its policy has neither a relay nor a stanza."
+            description: "Every query is refused. After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#nobody-allowed."
+        - alert: LeaseholdRelayRefused
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-refused\"})"
+          for: 60s
+          annotations:
+            summary: "{{ $labels.subject }}: A relay that the policy has got an error status, or its TLS handshake failed, and it has had no answer since."
+            description: "After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-refused."
+        - alert: LeaseholdRelayLimit
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-limit\"})"
+          for: 60s
+          annotations:
+            summary: "{{ $labels.subject }}: A relay's connection or subscription was refused at a limit, and no node has accepted it for 10 s."
+            description: "After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-limit."
+        - alert: LeaseholdRelayCutOff
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-cut-off\"})"
+          for: 120s
+          annotations:
+            summary: "{{ $labels.subject }}: An answer by relay-id or link-address ended early, and no node has completed one for 10 s."
+            description: "The relay has no route for the customers that were not sent. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-cut-off."
+        - alert: LeaseholdRelayEmpty
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-empty\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: A relay asks by a relay-id that no lease has, or only for links that are not known. It is a note if no lease can be the relay's."
+            description: "After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-empty."
+        - alert: LeaseholdRelayIncomplete
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-incomplete\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: The cluster has leases of a relay that it does not get: its stanza hides them, its queries do not select them, or its answer lacked them."
+            description: "After a restart the relay has no route for these customers until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-incomplete."
+        - alert: LeaseholdRelayIdShared
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-id-shared\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: Two relays ask by one relay-id, as after a configuration was copied. It is a note if some relay asks for every lease."
+            description: "After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-id-shared."
+        - alert: LeaseholdRelayCertificate
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-certificate\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: The certificate of a relay's last handshake ends within two days, or within 30 days and in the last quarter of its lifetime."
+            description: "When it has ended, the relay is refused. After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-certificate."
+        - alert: LeaseholdRelayNoRoute
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-no-route\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: A node has lost its route to a relay that has asked it, and that has leases."
+            description: "After a restart the relay does not learn its leases, so its customers have no route until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-no-route."
+        - alert: LeaseholdRelayGone
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-gone\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: A relay's subscription ended 30 s ago or more, and it has none at any node."
+            description: "The relay does not learn of changes. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-gone."
+        - alert: LeaseholdRelayBehind
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-behind\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: Changes have waited a minute for a subscriber, or it got DataMissing and sent no bulk query within a minute."
+            description: "The relay has routes that are out of date. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-behind."
+        - alert: LeaseholdSourceUnfed
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unfed\"})"
+          for: 120s
+          annotations:
+            summary: "{{ $labels.subject }}: A source has leases, and none of its agents is connected."
+            description: "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unfed."
+        - alert: LeaseholdSourceUnreadable
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unreadable\"})"
+          for: 120s
+          annotations:
+            summary: "{{ $labels.subject }}: An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks."
+            description: "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unreadable."
+        - alert: LeaseholdSourceInDoubt
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-in-doubt\"})"
+          for: 120s
+          annotations:
+            summary: "{{ $labels.subject }}: A DHCPv4 server may have leases that the cluster does not have: no agent looks at it, leases were left out, or it has lost data that no agent had read."
+            description: "Queries for its addresses get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-in-doubt."
+        - alert: LeaseholdLeasesOverdue
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-overdue\"})"
+          for: 120s
+          annotations:
+            summary: "{{ $labels.subject }}: Leases have run out, and the cluster keeps them because no agent has shown that they were not renewed."
+            description: "Routers keep their routes until the grace time ends, and then remove them. A prefix that another customer has got meanwhile keeps its old route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-overdue."
+        - alert: LeaseholdSourceUnstored
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unstored\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: A setting lets a DHCP server give a client more time than it stores, such as `cache-threshold` in Kea 3."
+            description: "The cluster may end a lease that is in use, and relays remove its route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unstored."
+        - alert: LeaseholdPoolsOverlap
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pools-overlap\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: Two sources have the same IPv4 addresses in their pools. A cluster has one address space."
+            description: "If both give one address to different clients, queries get the newer lease, or no answer. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pools-overlap."
+        - alert: LeaseholdSourceSlow
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-slow\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: A DHCPv4 query that finds no lease waits 0.4 s for the agents to look at their servers. It may have to wait for two looks, and an agent's last ones each took more than half of that."
+            description: "Queries for free addresses of its server, and for unknown clients, may get no answer. Leases in force are answered. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-slow."
+        - alert: LeaseholdSourceSilent
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-silent\"})"
+          for: 0s
+          annotations:
+            summary: "{{ $labels.subject }}: A source has sent no change for ten times its usual pause, or none since its agent started, and for at least findings.source_silence."
+            description: "If the DHCP server has stopped or hears no clients, they get no leases. If it works, relays miss them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-silent."
+        - alert: LeaseholdSourceLagging
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-lagging\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: An agent's changes have waited for more than a minute, or changes or records were refused in the last ten minutes."
+            description: "Relays miss these leases. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-lagging."
+        - alert: LeaseholdSourceNoRelayData
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-no-relay-data\"})"
+          for: 3600s
+          annotations:
+            summary: "{{ $labels.subject }}: Kea does not record through which relay a client came."
+            description: "Queries by relay-id and remote-id find none of its leases, and relays do not learn a client's port. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-no-relay-data."
+        - alert: LeaseholdSourceLostLeases
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-lost-leases\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: A DHCP server no longer lists leases that it had, and did not report their end."
+            description: "The cluster keeps them, so relays are served. But the server may give the same prefixes to other clients. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-lost-leases."
+        - alert: LeaseholdSourcesDisagree
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"sources-disagree\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: Two sources gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone."
+            description: "A prefix may be routed to the wrong customer. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#sources-disagree."
+        - alert: LeaseholdPartnerUnwatched
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"partner-unwatched\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: One server of a pair runs, and the cluster waits for no agent there: it has never had one, or was declared to be down."
+            description: "A new DHCPv4 lease of that server may be called free for some seconds. A lease that the other server deletes ends, although it may be in use. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#partner-unwatched."
+        - alert: LeaseholdLeasesNoRelayData
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-no-relay-data\"})"
+          for: 3600s
+          annotations:
+            summary: "{{ $labels.subject }}: Ten or more leases on links with a relay have no relay data. Fewer, and those on other links, are a note: their clients may need no relay."
+            description: "Queries by relay-id and remote-id do not find these leases: after a restart of their relay, these customers have no route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-no-relay-data."
+        - alert: LeaseholdLeasesFalling
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-falling\"})"
+          for: 0s
+          annotations:
+            summary: "{{ $labels.subject }}: A source or a relay-id has lost a fifth of its leases, and at least 100, in ten minutes. It is critical if nothing feeds the source, or its server cannot be read."
+            description: "These customers are offline, or relays no longer learn their routes. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-falling."
+        - alert: LeaseholdPoolFull
+          expr: "max by (cluster, subject, severity) (max_over_time(leasehold_finding{id=\"pool-full\"}[5m]))"
+          for: 1800s
+          annotations:
+            summary: "{{ $labels.subject }}: 90 % of a link's IPv4 addresses, IPv6 addresses or prefixes are leased, in all its pools together. It is critical when none is left."
+            description: "When none is left, new customers on this link get no lease. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pool-full."
+        - alert: LeaseholdNodeRevoked
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-revoked\"})"
+          for: 120s
+          annotations:
+            summary: "{{ $labels.subject }}: The other nodes refuse a member, because its certificate is revoked."
+            description: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-revoked."
+        - alert: LeaseholdDiskStalled
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"disk-stalled\"})"
+          for: 30s
+          annotations:
+            summary: "{{ $labels.subject }}: No write to a node's log has ended for twice raft.election_timeout, as when its file system is frozen or its storage is cut off."
+            description: "The node is not ready and does not lead. Its relays and agents use the other nodes. If a majority of the voters fails, all answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#disk-stalled."
+        - alert: LeaseholdNodeDown
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-down\"})"
+          for: 120s
+          annotations:
+            summary: "{{ $labels.subject }}: A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready."
+            description: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-down."
+        - alert: LeaseholdPeerBlocked
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"peer-blocked\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: A node runs, but another node does not reach one of its ports."
+            description: "None now. After a change of leader, agents or relays at one of these nodes may get no answers. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#peer-blocked."
+        - alert: LeaseholdDisk
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"disk\"})"
+          for: 600s
+          annotations:
+            summary: "{{ $labels.subject }}: The disk has no room for two more snapshots, or more than one write in twenty took over 100 ms."
+            description: "A node whose disk is full stops. A slow disk delays new leases, and can cause elections. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#disk."
+        - alert: LeaseholdClock
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"clock\"})"
+          for: 900s
+          annotations:
+            summary: "{{ $labels.subject }}: The clock of a node, an agent or a DHCP server is more than a minute off."
+            description: "None now: leases run by cluster time. Times in logs mislead, and certificates may be refused. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#clock."
+        - alert: LeaseholdCertificate
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"certificate\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: A certificate of a node or an agent, or their authority, ends within 30 days and in the last quarter of its lifetime. Critical within 7 days."
+            description: "When it has ended, new connections with it are refused: leases stop coming, or relays get no answers. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#certificate."
+        - alert: LeaseholdNodeConfig
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-config\"})"
+          for: 1800s
+          annotations:
+            summary: "{{ $labels.subject }}: A node has refused its file at a reload, or has lowered a limit because it may not open enough files."
+            description: "The node does not do what its file says. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-config."
+        - alert: LeaseholdBackupOld
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"backup-old\"})"
+          for: 3600s
+          annotations:
+            summary: "{{ $labels.subject }}: Backups are set up on a node, and its newest verified one is two periods old, or none has worked yet."
+            description: "None now. If all nodes are lost, the leases, the policy and the revocations can only be restored as they were then. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#backup-old."
+        - alert: LeaseholdArchiveBehind
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"archive-behind\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: An archive that has run cannot write, or is more than a minute behind or away."
+            description: "For this time, `leasehold history` may not be able to say who had an address. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#archive-behind."
+        - alert: LeaseholdArchiveWithoutProof
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"archive-without-proof\"})"
+          for: 900s
+          annotations:
+            summary: "{{ $labels.subject }}: An archive runs, but a source has not been proved complete for a minute."
+            description: "For this time, `leasehold history` answers \"not recorded\" for the source's addresses, and for all free ones. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#archive-without-proof."
+        - alert: LeaseholdNodeUnscraped
+          expr: "up{job=\"leasehold\"} == 0"
+          for: 120s
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }}: Prometheus cannot read this node's metrics."
+            description: "The node may be down. Run `leasehold doctor` there."
+        - alert: LeaseholdAgentUnscraped
+          expr: "up{job=\"leasehold-feed\"} == 0"
+          for: 120s
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }}: Prometheus cannot read this agent's metrics."
+            description: "The agent may be down. Run `leasehold doctor` there."
+        - alert: LeaseholdClusterAbsent
+          expr: "max by (cluster) (up{job=\"leasehold\"}) == 0 or absent(up{job=\"leasehold\"})"
+          for: 60s
+          labels: {severity: critical}
+          annotations:
+            summary: "Prometheus can read no node of the cluster."
+            description: "If no node runs, relays get no answers. No other alert of Leasehold can fire now."
