@@ -17,7 +17,7 @@ jobs:
     name: verify and quick tests, without root
     runs-on: ubuntu-24.04
     container: golang:1.26-bookworm # its protoc has generated the code in proto/
-    timeout-minutes: 20
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
         with:
@@ -31,7 +31,7 @@ jobs:
     container:
       image: golang:1.26-bookworm # the tests use Debian's Kea, keepalived and bird
       options: --privileged --init # for network namespaces
-    timeout-minutes: 40
+    timeout-minutes: 120 # nothing is cached, and on two cores make test alone takes half an hour
     steps:
       - uses: actions/checkout@v4
         with:
