@@ -82,13 +82,14 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 	for _, args := range []string{
 		"status", "members", "sources", "links", "bindings", "bindings --conflicts", "leave", "remove node", "transfer-leadership",
 		"join --id id --name name --raft raft --grpc grpc", "sources forget name --all", "sources grace 1h",
+		"sources maintenance name server", "sources retire name",
 	} {
 		printed, said, err := inProcess(t, append(strings.Fields(args), "--json", "--cluster", address)...)
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", args, err, said)
 		}
 		command, _, _ := strings.Cut(args, " --id")
-		command = strings.TrimSuffix(strings.TrimSuffix(command, " name --all"), " 1h")
+		command, _, _ = strings.Cut(strings.TrimSuffix(command, " 1h"), " name")
 		out = append(out, fieldLines(t, "leasehold "+strings.TrimSuffix(command, " node"), []byte(printed))...)
 	}
 	for _, line := range commandLines(root) {
