@@ -107,7 +107,7 @@ func (h *proofHistory) wipeLeases(v *proofServer) error {
 	return err
 }
 
-// beginMaintenance and endMaintenance take the steps of docs/operations.md.
+// beginMaintenance and endMaintenance take the steps of docs/maintenance.md.
 func (h *proofHistory) beginMaintenance(v *proofServer) {
 	h.note("maintenance begun", v.host.Name)
 	v.stop()
