@@ -117,6 +117,9 @@ func (f *follower) partner() (ingestv1.Partner, error) {
 			result = apart // for a moment, until the partner has caught up
 		case state.my != "partner-down":
 			return apart, fmt.Errorf("dhcpd is in the state %.40s in the failover pair %.60s: %w", state.my, name, errCutOff)
+		case strings.HasPrefix(state.partner, "recover"): // dhcpd then enters partner-down without an operator, and the partner runs
+			return apart, fmt.Errorf("dhcpd's partner is in the state %.40s in the failover pair %.60s, so this agent alone cannot tell which addresses are free",
+				state.partner, name)
 		case conf == nil: // only the configuration shows that an operator has set the state
 			result = apart
 		case conf.failover.guesses:

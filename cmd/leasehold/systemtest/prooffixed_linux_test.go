@@ -27,11 +27,7 @@ func TestFixedHistories(t *testing.T) {
 	for _, kind := range siteKinds() {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
-			f := &fixedHistory{proofHistory: newProofHistory(newProofLab(t))}
-			f.s = f.site(kind.name, 64, time.Hour)
-			f.first, f.last = f.s.servers[0], f.s.servers[len(f.s.servers)-1]
-			f.heal()
-			f.startAsking()
+			f := startFixedHistory(t, kind.name)
 			cases := []func(){f.releaseAndReturn, f.leaseWithoutAgent}
 			if kind.program == "kea" {
 				cases = append(cases, f.deleteAtOneServer)
@@ -54,6 +50,37 @@ func TestFixedHistories(t *testing.T) {
 			f.requireLeases()
 		})
 	}
+}
+
+// TestRecoveringPartnerCounts: dhcpd enters the state partner-down without an operator when its partner returns without leases. That partner
+// fetches the leases, and keeps one whose release it misses.
+func TestRecoveringPartnerCounts(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	f := startFixedHistory(t, "dhcpdpair")
+	f.leaseAtAll()
+	f.freezeAgent(f.last)
+	u := f.leaseAt(f.first)
+	f.loseFile(f.last)
+	f.await(f.s, "the partner has fetched the lease", func() (netip.Addr, bool) { return u.address, len(f.judge.listLeases(f.s)[u.address]) == 2 })
+	f.cutPair(f.s)
+	f.book.release(u)
+	f.await(f.s, "only the partner has the lease", func() (netip.Addr, bool) { return u.address, len(f.judge.listLeases(f.s)[u.address]) == 1 })
+	f.leaseAt(f.first)
+	if got := answerWithin(f.asker.byAddress(f.Nodes[0], f.s.free), udp.DefaultHold); got != answerNone {
+		t.Fatalf("%s for a free address, though nobody has looked at %s", got, f.last.host.Name)
+	}
+	f.bringAgentBack(f.last)
+	f.requireLeases()
+}
+
+func startFixedHistory(t *testing.T, site string) *fixedHistory {
+	f := &fixedHistory{proofHistory: newProofHistory(newProofLab(t))}
+	f.s = f.site(site, 64, time.Hour)
+	f.first, f.last = f.s.servers[0], f.s.servers[len(f.s.servers)-1]
+	f.heal()
+	f.startAsking()
+	return f
 }
 
 // leaseAt gets a lease from a server, and asks for it at once. It tries new clients, because a server that balances load serves only some.
