@@ -144,6 +144,9 @@ func (s *site) run(t *testing.T, stateFile string, during func(after func(d time
 	service, err := newService(cfg, s, log, newOutput(log))
 	errtest.Must(t, err)
 	service.client.Dial = s.dial
+	service.names.Resolve = func(context.Context, string) ([]netip.Addr, error) { // the system's resolver cannot run in a bubble
+		return []netip.Addr{netip.MustParseAddr("2001:db8:ff::1")}, nil
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- service.Run(ctx) }()
