@@ -40,6 +40,8 @@ type arbiter struct {
 	statement uint64    // the full statement that is open, or was last
 	hold      time.Time // what was touched since is not forgotten: a full statement is open; zero: none is
 	loaded    time.Time // when Kea had surely loaded its leases: it may have lost what came before; zero: not known
+
+	released map[netip.Addr]int64 // the last transactions of leases whose release was pushed, until the lease file shows their end
 }
 
 // addressState is what is known of an address.
@@ -64,7 +66,7 @@ type touch struct {
 }
 
 func newArbiter(followed, asking bool) *arbiter {
-	return &arbiter{followed: followed, asking: asking, known: map[netip.Addr]*addressState{}}
+	return &arbiter{followed: followed, asking: asking, known: map[netip.Addr]*addressState{}, released: map[netip.Addr]int64{}}
 }
 
 // decision is what becomes of a row.
@@ -78,6 +80,12 @@ type decision struct {
 // push rules on a row that Kea pushed; late is whether it came so long after its transaction that it may be over.
 func (c *arbiter) push(r *record.Row, arrived time.Time, conn uint64, late bool) decision {
 	s := c.known[r.Prefix.Addr()]
+	if c.followed && r.State == record.StateReleased && (s == nil || s.live || !s.told) {
+		if len(c.released) == recentMost { // the lease file is not read
+			clear(c.released)
+		}
+		c.released[r.Prefix.Addr()] = r.Transaction()
+	}
 	v := decision{take: true}
 	switch {
 	case late && c.followed: // the lease file already had this change, and those after it
@@ -125,6 +133,7 @@ func (c *arbiter) decideKnown(s *addressState, r *record.Row, arrived time.Time,
 // event rules on a line of Kea's lease file that has just been read.
 func (c *arbiter) event(r *record.Row) decision {
 	c.heard = true
+	c.markRelease(r)
 	s := c.known[r.Prefix.Addr()]
 	if s != nil && s.ahead && r.Transaction() < s.cltt && (!c.updated || len(s.seen) == 0) {
 		return decision{}
@@ -134,6 +143,19 @@ func (c *arbiter) event(r *record.Row) decision {
 		s.seen = append(s.seen, s.content)
 	}
 	return decision{take: true}
+}
+
+// markRelease gives a line that deletes a lease the state of a release, if Kea has pushed that. Kea before 3.0 writes both alike, but only a
+// release also ends the lease of an HA partner.
+func (c *arbiter) markRelease(r *record.Row) {
+	at, pushed := c.released[r.Prefix.Addr()]
+	if !pushed || r.Transaction() < at || r.Transaction() == at && r.Leased() {
+		return
+	}
+	delete(c.released, r.Prefix.Addr())
+	if r.Transaction() == at && r.State == record.StateDefault {
+		r.State = record.StateReleased
+	}
 }
 
 // look rules on a row that was seen when the lease file was surveyed (file) or Kea was asked for a page.

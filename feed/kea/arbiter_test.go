@@ -113,6 +113,36 @@ func TestRulings(t *testing.T) {
 	}
 }
 
+// Kea before 3.0 writes a release like a deletion. Its push may come before the line, and even before the line of the grant.
+func TestAPushedReleaseMarksItsLine(t *testing.T) {
+	deleted := func(cltt int64) record.Row {
+		r := leaseRow('a', cltt)
+		r.Valid, r.Expire = 0, cltt
+		return r
+	}
+	for name, tc := range map[string]struct {
+		lines []record.Row
+		want  uint8 // the state of the last line
+	}{
+		"the deletion":                {[]record.Row{deleted(someCLTT)}, record.StateReleased},
+		"the grant, and the deletion": {[]record.Row{leaseRow('a', someCLTT), deleted(someCLTT)}, record.StateReleased},
+		"an older lease is deleted":   {[]record.Row{deleted(someCLTT - 1)}, record.StateDefault},
+		"a newer lease is deleted":    {[]record.Row{deleted(someCLTT + 1)}, record.StateDefault},
+		"a second deletion":           {[]record.Row{deleted(someCLTT), leaseRow('a', someCLTT), deleted(someCLTT)}, record.StateDefault},
+	} {
+		c, pushed := newArbiter(true, true), releasedRow('a', someCLTT)
+		c.heard = true
+		c.advance(time.Unix(someCLTT+100, 0))
+		c.push(&pushed, c.now, 1, false)
+		for i := range tc.lines {
+			c.event(&tc.lines[i])
+		}
+		if got := tc.lines[len(tc.lines)-1].State; got != tc.want {
+			t.Errorf("%s: state %d, want %d", name, got, tc.want)
+		}
+	}
+}
+
 func TestAnswerOfKeaCountsUnlessSomethingCameMeanwhile(t *testing.T) {
 	began := time.Unix(someCLTT, 0)
 	for name, tc := range map[string]struct {
