@@ -23,6 +23,8 @@ type Entry struct {
 	GraceUntil Time
 	// Extended is set if the lease is overdue or about to be, and subscribers were given a new lifetime for it: see Lifetimes.
 	Extended bool
+	// OtherExpiry is when an active IPv4 lease runs out at another server, if that has an older version which lasts longer; otherwise 0.
+	OtherExpiry Time
 }
 
 // Client holds the bindings of one client on one link. A leasequery answer groups bindings in the same way (RFC 5460 5.2.1). A cursor

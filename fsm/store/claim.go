@@ -169,6 +169,17 @@ func (s *Store) keepClaims(duid []byte, e, by *entry) {
 	}
 }
 
+// otherExpiry returns binding.Entry.OtherExpiry. Readers need it from the lease's expiry until the next tick calls keepClaims.
+func (r record) otherExpiry(p packed) (t binding.Time) {
+	others := r.second(p)
+	for x := range others.all {
+		if x.expiry()-expiryRounding > p.expiry() {
+			t = max(t, x.expiry())
+		}
+	}
+	return t
+}
+
 // untracked says that the store does not have all claims of a server. Its looks prove no negative answer meanwhile.
 type untracked struct {
 	since binding.Time // a resync that begins at this time or later brings them back

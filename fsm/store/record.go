@@ -152,6 +152,9 @@ func (c *Cursor) unpack(r record, out *binding.Client) (matched bool) {
 		e.Kind, e.State, e.IAID, e.Preferred, e.Valid = p.kind(), p.state(), p.iaid(), p.preferred(), p.valid()
 		if p.ipv4() {
 			e.Prefix, e.Preferred = netip.PrefixFrom(netip.AddrFrom4([4]byte(p[entryHead:])), ipv4Bits), e.Valid
+			if p.hasSecond() && c.st.pairs {
+				e.OtherExpiry = r.otherExpiry(p)
+			}
 		} else {
 			e.Prefix = netip.PrefixFrom(netip.AddrFrom16(p.octets()), int(p.bits()))
 		}

@@ -45,10 +45,11 @@ type Answer struct {
 	pools  []binding.Pool // that are left
 	free   netip.Addr     // the last address of pools[0] that was looked at
 
-	status Refusal // of DHCPLEASEQUERYDONE
-	doubt  Refusal // why the answer cannot end with success, although it goes on
-	leases uint64
-	ended  bool
+	status  Refusal // of DHCPLEASEQUERYDONE
+	doubt   Refusal // why the answer cannot end with success, although it goes on
+	claimed bool    // whether a lease was left out that has run out, and that another server still has
+	leases  uint64
+	ended   bool
 }
 
 // Begin takes a DHCPBULKLEASEQUERY and returns its answer, which the caller must close. The error is the context's.
@@ -105,6 +106,8 @@ func (a *Answer) lastDoubt() Refusal {
 	switch {
 	case a.doubt.Reason != "":
 		return a.doubt
+	case a.claimed && a.leases == 0:
+		return inDoubt(doubtSource)
 	case a.judge != nil:
 		// Behind a large relay, some release has always yet to reach the other server. That forbids only the answer "no lease".
 		lacks := func(duid []byte, e *binding.Entry) bool {
@@ -222,6 +225,7 @@ func (a *Answer) nextLease() *binding.Entry {
 			if matches && inForce(e, a.began) && a.span.has(e) && a.sight.sees(c.Link, e) {
 				return e
 			}
+			a.claimed = a.claimed || matches && a.began < e.OtherExpiry && !inForce(e, a.began)
 		}
 		switch {
 		case a.walk.next():

@@ -41,7 +41,7 @@ func (a *Answer) appendFree(dst []byte, address netip.Addr) []byte {
 		for i := range c.Entries {
 			switch e := &c.Entries[i]; {
 			case e.Prefix.Addr() != address:
-			case inForce(e, a.began):
+			case inForce(e, a.began), a.began < e.OtherExpiry:
 				return dst
 			case e.Change >= change && e.State != binding.Moved:
 				f.state, f.since, f.last = stateAfter(e), e.Changed, e.LastTransaction

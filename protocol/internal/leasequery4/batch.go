@@ -116,7 +116,7 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, Result) {
 // decide returns the type of the answer (RFC 4388 6.4), or why there is none. It returns neither if the agents must be asked first.
 func (b *Batch) decide() (dhcpv4.MessageType, Refusal) {
 	q := &b.query
-	hidden, holder := b.search()
+	hidden, claimed, holder := b.search()
 	switch {
 	case len(b.addresses) > 0 && q.ambiguous(b.judge, &b.newest.lease):
 		return 0, inDoubt(doubtVPN)
@@ -124,6 +124,8 @@ func (b *Batch) decide() (dhcpv4.MessageType, Refusal) {
 		return dhcpv4.MessageLeaseActive, Refusal{}
 	case b.judge == nil:
 		return b.decideVouched(hidden)
+	case claimed:
+		return 0, inDoubt(doubtSource)
 	case q.widen():
 		return b.decide()
 	case b.evidence.set == nil:
@@ -175,8 +177,8 @@ func (b *Batch) decideVouched(hidden bool) (dhcpv4.MessageType, Refusal) {
 }
 
 // search finds the leases in force that match the query and that the requestor may see. hidden says that there are others. holder is the
-// source of a matching lease that has run out and not ended yet, or 0.
-func (b *Batch) search() (hidden bool, holder uint16) {
+// source of a matching lease that has run out and not ended yet, or 0. claimed says that another server still has such a lease.
+func (b *Batch) search() (hidden, claimed bool, holder uint16) {
 	b.addresses, b.times = b.addresses[:0], b.times[:0]
 	c := &b.walk.client
 	for b.walk.begin(b.view, b.query.selection); b.walk.next(); {
@@ -184,7 +186,7 @@ func (b *Batch) search() (hidden bool, holder uint16) {
 			switch e := &c.Entries[i]; {
 			case e.State != binding.Active || !b.query.matches(c.DUID, e):
 			case !inForce(e, b.now):
-				holder = e.Source
+				claimed, holder = claimed || b.now < e.OtherExpiry, e.Source
 			case b.sight.sees(c.Link, e):
 				b.add(c.DUID, e)
 			default:
@@ -192,7 +194,7 @@ func (b *Batch) search() (hidden bool, holder uint16) {
 			}
 		}
 	}
-	return hidden, holder
+	return hidden, claimed, holder
 }
 
 // maxAssociated is more addresses than a datagram has room for.

@@ -113,6 +113,24 @@ func TestAReleaseThatOneServerMissedSpoilsNoBulkAnswer(t *testing.T) {
 	n.lists(forAll, "active 198.51.100.9", "unassigned 198.51.100.8", "unassigned 198.51.100.11", "done")
 }
 
+func TestNoLeaseEndsWhileAnotherServerHasALongerVersion(t *testing.T) {
+	w, long := newAgent(t).w, grant("198.51.100.10", 100, binding.Lease4{HardwareAddress: mac(2)})
+	w.SetLevel(11)
+	short := long
+	short.Binding.Valid, short.Binding.LastTransaction = 60, start
+	for i, lease := range []binding.Change{long, short} {
+		epoch := ingestv1.AgentEpoch(uint64(i+1) << 16)
+		w.BeginStatement(w.next(), w.Now(), "kea", store.Statement{Epoch: epoch, Agent: "ab"[i : i+1], IPv4: true})
+		w.Apply(store.Batch{Index: w.next(), Clock: w.Now(), Source: "kea", Epoch: epoch, Changes: []binding.Change{lease}})
+	}
+	w.pass(61 * time.Second) // and no tick has come since
+	n := serve(w, anybody)
+	n.silent(n.relay, byAddress("198.51.100.10").octets(), "in-doubt")
+	n.silent(n.relay, byMAC(2).octets(), "in-doubt")
+	n.lists(byMAC(2), "done 2")
+	n.lists(forAll, "active 198.51.100.9", "unassigned 198.51.100.8", "unassigned 198.51.100.11", "done")
+}
+
 func TestLeasesOfAVPN(t *testing.T) {
 	a, vpn := newAgent(t), opt(151, []byte("\x00blue"))
 	n := serve(a.w, anybody)
