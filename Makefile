@@ -115,7 +115,7 @@ test-browser: test-tools
 	$(PASSED)
 
 bench: build ## the benchmark, beside its references in the same run; it fails if a ratio got worse than the committed one
-	./bin/leasehold bench --out bench/latest.json --baseline cmd/leasehold/internal/bench/baseline.json
+	./bin/leasehold bench --out bench/latest.json --baseline cmd/leasehold/internal/dev/bench/baseline.json
 
 FAULT_PARTS := faults-kea-files faults-kea-pair faults-path-60s faults-path-15s faults-path-5s
 faults: DEBIAN += buildah

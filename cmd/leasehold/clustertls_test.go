@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/certfolder"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 

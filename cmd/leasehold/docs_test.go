@@ -15,11 +15,11 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/internal/connlimit"
@@ -72,7 +72,7 @@ type describedMetrics struct {
 // routerMetrics are those of leasehold routes.
 func routerMetrics() *describedMetrics {
 	d := &describedMetrics{names: map[string]bool{}, histograms: map[string]bool{}}
-	routes.DescribeMetrics(d)
+	router.DescribeMetrics(d)
 	return d
 }
 
@@ -86,11 +86,11 @@ func allMetrics() (ofNode, ofAgent *describedMetrics) {
 	rpc.NewMetrics(ofNode)
 	mtls.NewMetrics(ofNode)
 	ingest.NewMetrics(ofNode)
-	server.RegisterNodeMetrics(ofNode, nil, nil)
-	server.NewRaftMetrics(ofNode)
+	node.RegisterNodeMetrics(ofNode, nil, nil)
+	node.NewRaftMetrics(ofNode)
 	ofNode.MustRegister(&monitor.Monitor{})
-	(&server.Process{}).RegisterGossipMetric(ofNode)
-	(&server.Process{}).RegisterDrainMetric(ofNode)
+	(&node.Process{}).RegisterGossipMetric(ofNode)
+	(&node.Process{}).RegisterDrainMetric(ofNode)
 	feed.NewMetrics(ofAgent)
 	kea.NewMetrics(ofAgent)
 	for _, of := range []*describedMetrics{ofNode, ofAgent} {

@@ -5,21 +5,21 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/doctor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/history"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/operator"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/query"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/ready"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/status"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/doctor"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/events"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/history"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/ready"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/relays"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/bench"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/relays"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/status"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ui"
 )
 
@@ -37,10 +37,10 @@ func addGrouped(root *cobra.Command, version string) {
 			status.Command(), doctor.Command(), ui.Command(), relays.Command(), search.Command(), query.QueryCommand(), query.WatchCommand(), status.BindingsCommand(), status.SourcesCommand(), status.LinksCommand(), operator.MembersCommand(), ready.Command(),
 		}},
 		{"run", "Run nodes, and feed them:", []*cobra.Command{
-			server.ServerCommand(version), agent.Command(), setup.InitCommand(), setup.ConfigCommand(), setup.TLSCommand(), setup.DeployCommand(),
+			node.ServerCommand(version), agent.Command(), setup.InitCommand(), setup.ConfigCommand(), setup.TLSCommand(), setup.DeployCommand(),
 		}},
 		{"history", "Who had an address:", []*cobra.Command{history.Command(), archive.Command(), events.Command()}},
-		{"router", "On a Linux router with a relay:", []*cobra.Command{routes.Command()}},
+		{"router", "On a Linux router with a relay:", []*cobra.Command{router.Command()}},
 		{"try", "Try it on this machine:", []*cobra.Command{dev.DemoCommand(), dev.Command(), bench.Command()}},
 		{"change", "Change a cluster, save it, rescue it:", []*cobra.Command{
 			policy.Command(), operator.TransferCommand(), operator.JoinCommand(), operator.LeaveCommand(), operator.RemoveCommand(), operator.SnapshotCommand(), operator.RecoverCommand(),

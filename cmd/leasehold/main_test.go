@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 )
 
 func TestMain(m *testing.M) { clitest.Main(m) }

@@ -23,7 +23,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/health"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/query"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 

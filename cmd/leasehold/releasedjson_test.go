@@ -20,18 +20,18 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/history"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/operator"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/bench"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/events"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/history"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/operator"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/policy"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/relays"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/revoke"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/relays"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/revoke"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/certfolder"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/revocation"
@@ -71,7 +71,7 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold relays", filled[relays.Object]()),
 		fieldsOf(t, "leasehold relays add", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold relays remove", filled[policy.ChangeObject]()),
-		fieldsOf(t, "leasehold routes", filled[routes.Event]()),
+		fieldsOf(t, "leasehold routes", filled[router.Event]()),
 		fieldsOf(t, "leasehold find", filled[search.Client]()),
 		fieldsOf(t, "leasehold feed push --ack", filled[agent.AckLine]()),
 		fieldsOf(t, "cluster.json", filled[localcluster.Cluster]()),

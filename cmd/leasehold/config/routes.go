@@ -7,7 +7,7 @@ import (
 	"path"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/routes/table"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 	"github.com/leasehold/leasehold/internal/typed"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )

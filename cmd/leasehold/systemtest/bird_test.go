@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 

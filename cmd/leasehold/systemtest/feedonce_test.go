@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 )
 
 // TestFeedOnceGivesUp: a command that a timer runs ends, with a status that tells, and says of each node why it did not take the leases.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 )
 
 // TestKubernetes follows docs/containers.md on a real Kubernetes. While Kea grants leases and a relay asks for them, all machines are replaced

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/localcluster"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/server"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
 	"github.com/leasehold/leasehold/internal/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -99,8 +99,8 @@ func TestReadinessOfNodes(t *testing.T) {
 	if err := askOnce(ctx, first); err != nil {
 		t.Errorf("ask a node that drains: %v", err)
 	}
-	if _, metrics := httpGet(ctx, first, "/metrics"); !strings.Contains(metrics, "\n"+server.MetricDrain+" ") || strings.Contains(metrics, "\n"+server.MetricDrain+" 0\n") {
-		t.Errorf("%s does not say that the node drains", server.MetricDrain)
+	if _, metrics := httpGet(ctx, first, "/metrics"); !strings.Contains(metrics, "\n"+node.MetricDrain+" ") || strings.Contains(metrics, "\n"+node.MetricDrain+" 0\n") {
+		t.Errorf("%s does not say that the node drains", node.MetricDrain)
 	}
 	signalNode(t, first, syscall.SIGTERM) // ten minutes are not waited for
 	awaitEnd(t, ctx, first)

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/history"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )

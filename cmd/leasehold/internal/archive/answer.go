@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gaissmai/bart"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
 	"github.com/leasehold/leasehold/internal/typed"
 )
 

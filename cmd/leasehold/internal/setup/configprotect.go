@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/etcfolder"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/etcfolder"
 )
 
 // The users and the groups that the package creates (deploy/package/sysusers.conf).

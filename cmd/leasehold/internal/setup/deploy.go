@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/deployment"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/deployment"
 	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"

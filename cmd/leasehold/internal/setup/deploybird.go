@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/deployment"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/deployment"
 	"github.com/leasehold/leasehold/internal/typed"
 )
 

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clusterfiles"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/clusterfiles"
 )
 
 // InitCommand returns the command `leasehold init`.

@@ -3,8 +3,8 @@ package setup
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/query"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/query"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 )
 
 func TestMain(m *testing.M) { clitest.Main(m) }

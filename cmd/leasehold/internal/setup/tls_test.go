@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/certfolder"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/certfolder"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/errtest"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
 	"github.com/leasehold/leasehold/internal/dnscache"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
 )
 
 // customer is a client, with the leases of its device in both families.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
 )
 
 func TestADeviceHasOneRow(t *testing.T) {

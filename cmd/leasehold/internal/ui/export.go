@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
 )
 
 // refuseExport returns the page that stands for a file which would lack leases; nil if the file has all.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/history"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/history"
 )
 
 // askArchive asks about one time, or with the zero time about all. Call it only after a node has answered the same search: the node checks

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/relays"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/relays"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 

@@ -1,0 +1,165 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router"
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// The exit statuses besides 0.
+const (
+	statusFound     = 1
+	statusUnchecked = 2
+)
+
+// Command returns the command `leasehold doctor`.
+func Command() *cobra.Command {
+	var call cli.AdminCall
+	var strict bool
+	var wait time.Duration
+	c := &cobra.Command{
+		Use:   "doctor",
+		Short: "Troubleshoot: find out what is wrong, and what to do",
+		Long: "Report what is wrong with the cluster, its sources and its relays: what it means for customers, and what to type. It needs no\n" +
+			"quorum. On the machine of a node or an agent it also checks that machine, even if nothing runs.\n\n" +
+			"On a router with /etc/leasehold/routes.yaml it asks the servers as `leasehold routes` does, and checks the routes and the kernel's\n" +
+			"settings. There it asks a cluster only if one is named.\n\n" +
+			"Exit status: 0 if nothing is critical, 1 if something is, 2 if it could not ask the cluster.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			until := time.Now().Add(wait)
+			for {
+				last := !time.Now().Before(until)
+				e := examine(cmd.Context(), &call, last)
+				if code := e.status(strict); code == 0 || last || cmd.Context().Err() != nil {
+					if err := e.print(cmd.OutOrStdout(), call.JSON); err != nil || code == 0 {
+						return err
+					}
+					return cli.ExitStatus{Code: code}
+				}
+				select {
+				case <-time.After(time.Second):
+				case <-cmd.Context().Done():
+				}
+			}
+		},
+	}
+	call.Flags(c)
+	call.Flag.Agent = true
+	c.Flags().BoolVar(&strict, "strict", false, "exit with status 1 for warnings too, while a node restarts, and while the cluster would not survive the loss of one")
+	c.Flags().DurationVar(&wait, "wait", 0, "check again for this long, until the exit status would be 0; for upgrades, with --strict")
+	return c
+}
+
+// examination is what one run of all checks has found.
+type examination struct {
+	last       bool              // no further run follows: nobody waits for a node that is starting
+	overview   *adminv1.Overview // nil: no node answered
+	routerOnly bool              // this machine was checked as a router, and has no cluster to ask
+	findings   []*diagnose.Finding
+	checked    []string // what was checked, for people
+}
+
+func (e *examination) add(id string, f *diagnose.Finding) {
+	e.findings = append(e.findings, diagnose.New(id, f))
+}
+
+func (e *examination) skip(subject, what, why string) {
+	e.add(diagnose.NotChecked, &diagnose.Finding{Subject: subject, Title: "Not checked: " + what, Evidence: why})
+}
+
+func examine(ctx context.Context, call *cli.AdminCall, last bool) *examination {
+	e := examination{last: last}
+	router := e.router(ctx, router.ConfigFile())
+	example := router && isExample(cli.NodeFile()) // it comes with the package, and a router does not need it
+	e.routerOnly = router && (call.Flag.Unnamed() != "" || example && call.Flag.OwnNode())
+	var err error
+	if !e.routerOnly {
+		e.overview, err = monitor.Ask(ctx, call, 0)
+	}
+	if !example {
+		e.node(ctx, cli.NodeFile())
+	}
+	e.agent(ctx, cli.AgentFile())
+	if err != nil {
+		e.add(diagnose.ClusterUnreachable, &diagnose.Finding{Title: "No node of the cluster answers", Evidence: err.Error()})
+	} else if !e.routerOnly {
+		e.cluster()
+	}
+	diagnose.Sort(e.findings)
+	return &e
+}
+
+// cluster adds the findings of the cluster, and what they leave out.
+func (e *examination) cluster() {
+	o := e.overview
+	e.findings = append(e.findings, o.GetFindings()...)
+	e.checked = append(e.checked, binding.FormatCount(len(o.GetStatus().GetNodes()), "node", "nodes"))
+	if o.GetNode() == "" {
+		e.skip(diagnose.Cluster, "relays, disks and certificates", "the node runs an older version, or this machine has only an agent's certificate")
+		return
+	}
+	e.checked = append(e.checked, binding.FormatCount(len(o.GetSources().GetSources()), "source", "sources"), "the relays")
+	if why := o.GetSources().GetAgentsMissing(); why != "" {
+		e.skip(diagnose.Cluster, "the agents", why)
+	}
+	if len(o.GetStopping()) > 0 {
+		e.skip(diagnose.Cluster, strings.Join(o.GetStopping(), ", "), "stopped in order less than a minute ago, as for a restart")
+	}
+}
+
+func (e *examination) status(strict bool) int {
+	bad := slices.ContainsFunc(e.findings, func(f *diagnose.Finding) bool {
+		return f.GetId() != diagnose.ClusterUnreachable && (f.GetSeverity() == diagnose.Critical || strict && f.GetSeverity() == diagnose.Warning)
+	})
+	restarting := slices.ContainsFunc(e.overview.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool { return !n.GetReady() })
+	fragile := diagnose.WantsRedundancy(e.overview.GetStatus()) && diagnose.CheckRedundancy(e.overview.GetStatus()) != nil
+	switch {
+	case bad || strict && (restarting || fragile):
+		return statusFound
+	case e.overview == nil && !e.routerOnly:
+		return statusUnchecked
+	}
+	return 0
+}
+
+func (e *examination) print(w io.Writer, asJSON bool) error {
+	if asJSON {
+		for _, f := range diagnose.Objects(e.findings) {
+			if err := cli.PrintJSON(w, f); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	count := map[string]int{}
+	for _, f := range e.findings {
+		count[f.GetSeverity()]++
+	}
+	verdict := "Nothing is wrong."
+	if count[diagnose.Critical]+count[diagnose.Warning] > 0 {
+		verdict = fmt.Sprintf("%d critical, %s.", count[diagnose.Critical], binding.FormatCount(count[diagnose.Warning], "warning", "warnings"))
+	} else if slices.ContainsFunc(e.findings, diagnose.MayConcernCustomers) {
+		verdict = "No fault is proven, but read the notes: they may concern customers."
+	} else if slices.ContainsFunc(e.findings, func(f *diagnose.Finding) bool { return f.GetId() == diagnose.RelayQuiet }) {
+		verdict = "No fault is seen."
+	}
+	if len(e.checked) > 0 {
+		verdict += " Checked: " + strings.Join(e.checked, ", ") + "."
+	}
+	_, err := fmt.Fprintln(w, verdict)
+	diagnose.Print(w, e.findings)
+	return err
+}

@@ -1,0 +1,142 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// patience is how long a program may take to answer, or a disk to write.
+const patience = 2 * time.Second
+
+// node checks this machine's node, if it has one.
+func (e *examination) node(ctx context.Context, file string) {
+	sets := cli.FindSets("server", file)
+	cfg, warnings, err := config.Load(file, sets)
+	if !e.file(file, append(warnings, cfg.Certificates(time.Now())...), err) {
+		return
+	}
+	own, err := config.LocalNode(file, sets...)
+	if err != nil {
+		e.skip(file, "whether this machine's node runs", err.Error())
+		return
+	}
+	if err := errors.Join(cli.Refusal(ctx, own.HTTP), cli.Refusal(ctx, own.GRPC)); err != nil {
+		e.notRunning("node", "leasehold", err)
+		if e.last { // a node that starts meanwhile would find its port taken
+			e.ports(&cfg)
+		}
+	} else if cli.CheckReady(ctx, own.HTTP, patience) == nil {
+		return // the cluster's findings have the rest, and other nodes would log our connections
+	}
+	e.disk(&cfg)
+	e.peers(ctx, &cfg)
+}
+
+// ports tries the addresses of a node that does not run.
+func (e *examination) ports(cfg *config.Config) {
+	type port struct{ key, network, address string }
+	relays := cfg.Leasequery.Listen.String()
+	ports := []port{{"raft", "tcp", cfg.Raft.Listen}, {"grpc", "tcp", cfg.GRPC.Listen}, {"http", "tcp", cfg.HTTP.Listen}, {"leasequery", "tcp", relays}}
+	if len(cfg.Cluster.Join) > 0 {
+		ports = append(ports, port{"gossip", "tcp", cfg.Gossip.Listen}, port{"gossip", "udp", cfg.Gossip.Listen})
+	}
+	if cfg.UDP.Enabled {
+		ports = append(ports, port{"leasequery", "udp", relays})
+	}
+	for _, p := range ports {
+		var socket io.Closer
+		var err error
+		if p.network == "tcp" {
+			socket, err = net.Listen(p.network, p.address)
+		} else {
+			socket, err = net.ListenPacket(p.network, p.address)
+		}
+		switch key := p.key + ".listen"; {
+		case err == nil:
+			_ = socket.Close() // it was never used
+		case errors.Is(err, fs.ErrPermission):
+			e.skip(key, "whether "+key+" is free", err.Error())
+		case p.key != "leasequery" || !errors.Is(err, syscall.EADDRNOTAVAIL): // a virtual address comes later
+			e.add(diagnose.PortTaken, &diagnose.Finding{Subject: key, Title: "The node cannot listen at " + key, Evidence: err.Error()})
+		}
+	}
+}
+
+// disk checks the room in the data directory, and one write to it.
+func (e *examination) disk(cfg *config.Config) {
+	facts := &adminv1.NodeFacts{Name: cfg.Name}
+	facts.DiskFree, facts.SnapshotSize = monitor.Disk(cfg.DataDir)
+	if !slices.ContainsFunc(e.overview.GetFacts(), func(f *adminv1.NodeFacts) bool { return f.GetName() == cfg.Name }) {
+		for _, f := range diagnose.Find(&adminv1.Overview{Facts: []*adminv1.NodeFacts{facts}}) {
+			if f.GetId() == diagnose.Disk {
+				e.findings = append(e.findings, f)
+			}
+		}
+	}
+	switch took, err := writeOnce(cfg.DataDir); {
+	case errors.Is(err, fs.ErrNotExist): // the node makes it
+	case errors.Is(err, fs.ErrPermission):
+		e.skip(cfg.DataDir, "a write to the data directory", err.Error())
+	case err != nil:
+		e.add(diagnose.Disk, &diagnose.Finding{Subject: cfg.Name, Severity: diagnose.Critical, Title: "The data directory cannot be written", Evidence: err.Error()})
+	case took > patience:
+		e.add(diagnose.Disk, &diagnose.Finding{Subject: cfg.Name, Title: "The disk of " + cfg.Name + " is slow", Evidence: fmt.Sprintf("one write took %v", took.Round(time.Millisecond))})
+	}
+}
+
+func writeOnce(dir string) (time.Duration, error) {
+	f, err := os.CreateTemp(dir, "doctor")
+	if err != nil {
+		return 0, err
+	}
+	removed := os.Remove(f.Name()) // at once, so that nothing stays if the command is killed
+	begin := time.Now()
+	_, err = f.Write(make([]byte, 4096))
+	err = errors.Join(removed, err, f.Sync(), f.Close())
+	return time.Since(begin), err
+}
+
+// peers connects to the ports of the other nodes, for a node that is not ready.
+func (e *examination) peers(ctx context.Context, cfg *config.Config) {
+	addresses := slices.Clone(cfg.Cluster.Join)
+	for _, n := range e.overview.GetStatus().GetNodes() {
+		if n.GetName() != cfg.Name {
+			addresses = append(addresses, n.GetGrpcAddress(), n.GetRaftAddress())
+		}
+	}
+	errs := make([]chan error, len(addresses))
+	for i, address := range addresses {
+		errs[i] = make(chan error, 1)
+		go func() {
+			conn, err := (&net.Dialer{Timeout: patience}).DialContext(ctx, "tcp", address)
+			if err == nil {
+				err = conn.Close()
+			}
+			errs[i] <- err
+		}()
+	}
+	var failed []error
+	for i, address := range addresses {
+		if err := <-errs[i]; err != nil && address != cfg.Gossip.Listen && address != cfg.Gossip.Advertise {
+			failed = append(failed, err)
+		}
+	}
+	if len(failed) > 0 {
+		e.add(diagnose.PeerBlocked, &diagnose.Finding{Subject: cfg.Name, Title: "This machine does not reach all ports of the other nodes", Evidence: errors.Join(failed...).Error(),
+			Effect: "This node cannot be ready without a majority of the voters.", Cure: "Start these nodes, or open the ports 5470 to 5472 between all nodes."})
+	}
+}

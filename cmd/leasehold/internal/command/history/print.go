@@ -1,0 +1,80 @@
+package history
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
+)
+
+// printer prints answers as text, JSON or CSV.
+type printer struct {
+	json, csv bool
+	w         *bufio.Writer
+	table     *cli.CSV
+	begun     bool
+}
+
+func (p *printer) begin(w io.Writer) {
+	p.w = bufio.NewWriter(w)
+	p.table = cli.NewCSV(p.w)
+}
+
+func (p *printer) flush() error { return cmp.Or(p.table.Flush(), p.w.Flush()) }
+
+func (p *printer) print(o *Object) error {
+	defer func() { p.begun = true }()
+	at := ""
+	if o.At != 0 {
+		at = archive.FormatTime(o.At)
+	}
+	switch {
+	case p.json:
+		return cli.PrintJSON(p.w, o)
+	case p.csv:
+		return p.printRows(o, at)
+	case p.begun:
+		fmt.Fprintln(p.w)
+	}
+	cli.Fprintf(p.w, "%s: %s\n\n", strings.TrimSuffix(o.Asked+" at "+at, " at "), o.Summary())
+	for _, h := range slices.Concat(o.Holders, o.Near) {
+		cli.Fprintf(p.w, "%s from %s to %s (%s)\n", h.Address+h.Prefix, archive.FormatTime(h.From), archive.FormatTime(h.Until), cmp.Or(h.Reason, "not ended"))
+		for _, f := range h.Fields() {
+			if f[1] != "" {
+				cli.Fprintf(p.w, "  %-14s %s\n", f[0], f[1])
+			}
+		}
+		fmt.Fprintln(p.w)
+	}
+	for _, remark := range o.Remarks() {
+		cli.Fprintf(p.w, "%s\n", remark)
+	}
+	return nil
+}
+
+// printRows prints a row for each holder, or one without a holder.
+func (p *printer) printRows(o *Object, at string) (err error) {
+	write := func(l events.Lease, part int, last string, row ...string) {
+		for _, f := range l.Fields() {
+			row = append(row, f[part])
+		}
+		err = cmp.Or(err, p.table.Write(append(row, last)...))
+	}
+	if !p.begun {
+		write(events.Lease{}, 0, "remarks", "asked", "at", "verdict", "uncertain", "lease", "from", "until", "end")
+	}
+	remarks, uncertain, holders := strings.Join(o.Remarks(), " "), cli.YesNo(o.Uncertain), slices.Concat(o.Holders, o.Near)
+	if len(holders) == 0 {
+		write(events.Lease{}, 1, remarks, o.Asked, at, o.Verdict, uncertain, "", "", "", "")
+	}
+	for _, h := range holders {
+		write(h.Lease, 1, remarks, o.Asked, at, o.Verdict, uncertain, h.Address+h.Prefix, archive.FormatTime(h.From), archive.FormatTime(h.Until), cmp.Or(h.Reason, "not ended"))
+	}
+	return err
+}

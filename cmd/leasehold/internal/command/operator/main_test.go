@@ -1,0 +1,9 @@
+package operator
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
+)
+
+func TestMain(m *testing.M) { clitest.Main(m) }

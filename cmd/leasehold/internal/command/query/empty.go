@@ -1,0 +1,100 @@
+package query
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// explainTimeout is all that an empty answer waits for its cause. Where nothing listens, the wait ends at once.
+const explainTimeout = 300 * time.Millisecond
+
+// answeredBy keeps the DUID of the server that answered last.
+type answeredBy struct{ duid atomic.Pointer[[]byte] }
+
+func (a *answeredBy) note(duid []byte) error {
+	duid = slices.Clone(duid)
+	a.duid.Store(&duid)
+	return nil
+}
+
+// whyEmpty says why a query has found nothing, to stand behind "nothing found". It asks the nodes that other commands would ask, and
+// believes them only if their cluster has given the answer.
+func (f *QueryFlags) whyEmpty(cmd *cobra.Command, q requestor.Query, server *answeredBy) string {
+	if !f.knowsNodes(cmd) {
+		return unrelayed(q.Type)
+	}
+	counts, duid := countLeases(cmd.Context(), q.RelayID), server.duid.Load()
+	if counts.GetCounts() == nil || duid == nil || !bytes.Equal(counts.GetServerDuid(), *duid) {
+		return unrelayed(q.Type)
+	}
+	return cause(q, counts.GetCounts())
+}
+
+// knowsNodes reports whether there is a reason to think that other commands would find the cluster that was asked.
+func (f *QueryFlags) knowsNodes(cmd *cobra.Command) bool {
+	if !cmd.Flags().Changed("server") || slices.Contains(localcluster.UsualLeasequery, f.servers[0]) {
+		return true
+	}
+	named := cli.NodesFlag{Nodes: new([]string)}
+	_, noNode := os.Stat(cli.NodeFile())
+	return noNode == nil || named.FromUser() == nil && named.From != ""
+}
+
+// countLeases returns nil if no node answers in time, or this user may not ask.
+func countLeases(ctx context.Context, relayID []byte) (counts *adminv1.CountLeasesResponse) {
+	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
+	defer cancel()
+	var call cli.AdminCall
+	var withoutFlags cobra.Command
+	call.Flags(&withoutFlags)
+	if cli.FindNodes(&withoutFlags, nil) != nil {
+		return nil
+	}
+	_ = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) { // the answer stands without its cause
+		counts, err = adminv1.NewRelaysClient(conn).CountLeases(ctx, &adminv1.CountLeasesRequest{RelayId: relayID})
+		return err
+	})
+	return counts
+}
+
+// cause is whyEmpty for a cluster whose counts are known.
+func cause(q requestor.Query, c *adminv1.LeaseCounts) (text string) {
+	has := slices.ContainsFunc(c.GetRelayIds(), func(id *adminv1.RelayIDCount) bool { return bytes.Equal(id.GetRelayId(), q.RelayID) })
+	switch {
+	case c.GetLeases() == 0 && c.GetIpv4() != nil:
+		return ": the cluster has only IPv4 leases. To ask for them, add -4"
+	case c.GetLeases() == 0:
+		return ": the cluster has no leases. `leasehold sources` shows what feeds it"
+	case q.Type == dhcpv6.QueryByRelayID && has && q.LinkAddress.IsValid():
+		return ": leases have this relay-id, but they are on other links, or the policy hides them from this machine"
+	case q.Type == dhcpv6.QueryByRelayID && has:
+		return ": leases have this relay-id, but the policy hides them from this machine, or they have just ended"
+	case q.Type == dhcpv6.QueryByRelayID:
+		text = ": " + strings.TrimSpace(cli.Lines(diagnose.NoSuchRelayID(c)))
+	case q.Type != dhcpv6.QueryByRemoteID:
+		return ""
+	case c.GetWithoutRelayData() == 0:
+		return ": all leases have relay data, and none that this machine may see has this remote-id"
+	default:
+		text = ": " + diagnose.WithoutRelayData(c)
+	}
+	if c.GetWithoutRelayData() > 0 {
+		text += "\n" + diagnose.StoreRelayData
+	}
+	return text
+}

@@ -1,0 +1,290 @@
+package query
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/querylog"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// Exit codes of the query command.
+const (
+	ExitNothing = 3 // the answer was complete and empty
+	ExitRefused = 4 // every server answered with an error status
+)
+
+// QueryFlags holds the flags of the query command.
+type QueryFlags struct {
+	servers     []string
+	found       bool   // findServer has looked for them
+	given       string // the value as the user typed it
+	Link        string
+	relayData   bool
+	json        bool
+	stream      bool
+	requestorID string
+	options     []uint
+	timeout     time.Duration
+	patience    time.Duration
+	rounds      int
+	receive     int
+	udp, tcp    bool
+	ipv4        bool
+	sourcePort  int
+	tls         cli.TLSFlags
+}
+
+// QueryCommand is `leasehold query`.
+func QueryCommand() *cobra.Command {
+	var f QueryFlags
+	c := &cobra.Command{
+		Use:     "query [address|client-id|relay-id|link-address|remote-id|mac] VALUE",
+		Aliases: []string{"lease"}, // else cobra proposes "leave", one letter away, which removes a node for good
+		Short:   "Send a leasequery or bulk leasequery, as a relay does (RFC 5007, 5460; IPv4: 4388, 6926)",
+		Long: "Ask for leases by bulk leasequery over TCP. The servers are tried in turn: when a connection fails, ends before\n" +
+			"LEASEQUERY-DONE or brings QueryTerminated, the next server is asked, from the start. When a server is silent for\n" +
+			"--patience, the next one is asked at the same time, and the first complete answer counts. A name stands for all of its\n" +
+			"addresses. After the last server comes a pause, then the first again. The answer is printed when it is complete. Standard\n" +
+			"error shows earlier failures, and what was left out because a server sent it wrong.\n\n" +
+			"With --udp a query by address or by client-id is sent over UDP (RFC 5007). Without an answer it is sent again after 1, 2,\n" +
+			"4 and 8 seconds, each time to one more server. If a client is on several links, each link is asked for. ISC dhcpd and some\n" +
+			"other servers answer only to UDP port 546, where DHCPv6 clients listen. So the query is sent from that port, which needs\n" +
+			"root or CAP_NET_BIND_SERVICE. If the port is not available, the query is sent from any free port, and those servers seem\n" +
+			"to be silent.\n\n" +
+			"If you give no type, the value decides: an address, a DUID in hex, a prefix, or ENTERPRISE:HEX of a remote-id. A DUID may\n" +
+			"be a client's or a relay's, and a prefix a client's or a link's: then both are tried in turn, and standard error shows it.\n\n" +
+			"An IPv4 address, the type mac, and -4 ask for IPv4 leases, by DHCPv4 leasequery at port 67. Queries by address, mac, client-id\n" +
+			"and remote-id go over UDP (RFC 4388, RFC 6148), and give one lease. With --tcp, and by relay-id, all matching leases come\n" +
+			"(RFC 6926). `leasehold query all` also lists the free addresses of the pools. An id is tried as hex, and then as text;\n" +
+			"text:ID is only text. ISC dhcpd answers only to port 67, so to ask it this command needs that port: as root, on a\n" +
+			"machine without a DHCP server or relay.\n\n" +
+			"Without --server the node of this machine is asked, or the cluster of `leasehold dev`. The examples find leases in\n" +
+			"`leasehold dev --sample`.\n\n" +
+			"Exit status: 0 something found, 3 nothing found, 4 every server answered with an error status, 1 anything else.",
+		Example: "  leasehold query 2001:db8:1000::1001\n" +
+			"  leasehold query client-id 00:03:00:01:02:1a:2b:07:25:01 --udp\n" +
+			"  leasehold query relay-id 0003000100005e005307 --relay-data --json\n" +
+			"  leasehold query link-address 2001:db8:1003::1\n" +
+			"  leasehold query remote-id 32473:6c696e652d3730303032\n" +
+			"  leasehold query address 2001:db8:1000::1001 --server 2001:db8::1,2001:db8::2\n" +
+			"  leasehold query 198.51.100.7 --server 192.0.2.67\n" +
+			"  leasehold query mac 02:00:5e:00:53:01 --server 192.0.2.67\n" +
+			"  leasehold query all -4 --json --server 192.0.2.67",
+		Args:      arguments(1),
+		ValidArgs: slices.Concat(queryTypes, []string{"mac", "all"}),
+		RunE:      func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
+	}
+	fl := c.Flags()
+	fl.StringSliceVar(&f.servers, "server", []string{cli.DefaultServer}, "servers, host or host:port (547 without one; for IPv4 67), tried in turn; without any, a cluster of leasehold dev is found too")
+	fl.StringVar(&f.Link, "link", "", "only clients on the link of this address or prefix")
+	fl.BoolVar(&f.udp, "udp", false, "ask over UDP (RFC 5007): by address and by client-id only")
+	fl.BoolVar(&f.tcp, "tcp", false, "ask over TCP, which IPv4 does not by default (RFC 6926)")
+	fl.BoolVarP(&f.ipv4, "ipv4", "4", false, "ask for IPv4 leases, by DHCPv4 leasequery")
+	fl.IntVar(&f.sourcePort, "source-port", requestor.ClientPort, "with --udp: the port to ask from, if it is available; 0, and for IPv4 the default: any free one")
+	fl.BoolVar(&f.relayData, "relay-data", false, "ask for the relays that forwarded each client's message")
+	fl.BoolVar(&f.json, "json", false, "print one JSON object a line for each client")
+	fl.BoolVar(&f.stream, "stream", false, "print clients as they come, and a status line on standard error at the end")
+	fl.StringVar(&f.requestorID, "requestor-id", "", "the DUID to ask as, in hex (default: made up for this query)")
+	fl.UintSliceVar(&f.options, "option", nil, "codes of client options to ask for, such as 39 for the host name")
+	fl.DurationVar(&f.timeout, "data-timeout", requestor.DefaultDataTimeout, "BULK_LQ_DATA_TIMEOUT: how long a server may be silent")
+	fl.DurationVar(&f.patience, "patience", requestor.DefaultPatience, "how long a server may be silent before the next one is asked, too")
+	fl.IntVar(&f.rounds, "rounds", requestor.DefaultRounds, "how many times to go through the servers")
+	f.tls.Add(c)
+	fl.IntVar(&f.receive, "receive-buffer", 0, "octets of socket receive buffer; 0 leaves it to the system")
+	return c
+}
+
+func (f *QueryFlags) ask(cmd *cobra.Command, kind, value string) error {
+	q, err := f.query(kind, value)
+	if err != nil {
+		return err
+	}
+	if q.Type == dhcpv6.QueryByLinkAddress {
+		TellOneLink(cmd, value)
+	}
+	if f.udp {
+		if err := f.checkUDP(cmd, kind, q); err != nil {
+			return err
+		}
+	} else if cmd.Flags().Changed("source-port") {
+		return errors.New("--source-port goes with --udp")
+	}
+	id, err := f.duid()
+	if err != nil {
+		return err
+	}
+	if f.patience <= 0 || f.rounds <= 0 || f.timeout <= 0 {
+		return fmt.Errorf("--patience %v, --rounds %d, --data-timeout %v: want more than 0", f.patience, f.rounds, f.timeout)
+	}
+	secure, err := f.tls.Client()
+	if err != nil {
+		return err
+	}
+	cfg := requestor.Config{TLS: secure, ClientID: id, DataTimeout: f.timeout, Patience: f.patience, Rounds: f.rounds, Stream: f.stream, ReceiveBuffer: f.receive,
+		SourcePort: f.sourcePort}
+	if err := f.findServer(cmd, overUDP(q.Type) && !f.tls.Use); err != nil {
+		return err
+	}
+	cfg.Report = cli.NewAttemptTeller(cmd.ErrOrStderr()).Report
+	left := leftOut{told: cmd.ErrOrStderr()}
+	var server answeredBy
+	cfg.Tolerant, cfg.Discarded, cfg.Server = true, left.message, server.note
+	out := newOutput(cmd.OutOrStdout(), f.stream)
+	p := clientPrinter{w: out, json: f.json, left: &left}
+	if q.Type == dhcpv6.QueryByAddress {
+		p.asked, _ = typed.Prefix(f.given) // an address is none
+	}
+	err = f.exchange(cmd.Context(), cfg, q, p.print)
+	left.end()
+	if flushErr := out.Flush(); err == nil {
+		err = flushErr
+	}
+	var attempts *requestor.AttemptsError
+	switch {
+	case errors.As(err, &attempts) && attempts.Refused(): // each was reported when it failed
+		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + strangers(attempts) + unready(attempts) + unknown(attempts, q)}
+	case attempts != nil:
+		hints := cli.MeantPorts(f.servers) + cmp.Or(cli.WrongPort(f.servers), elsewhere(attempts)) + unready(attempts)
+		if f.udp {
+			hints += silentOverUDP(attempts)
+		} else if !f.tls.Use {
+			hints += onlyUDP(attempts, q.Type)
+		}
+		if len(attempts.Attempts) == 1 {
+			return cli.ExitStatus{Code: 1, Message: "no complete answer" + hints}
+		}
+		return cli.ExitStatus{Code: 1, Message: fmt.Sprintf("no complete answer after %d attempts%s", len(attempts.Attempts), hints)}
+	case err != nil && f.stream && p.clients > 0:
+		return fmt.Errorf("incomplete after %s: %w", binding.FormatCount(p.clients, "client", "clients"), err)
+	case err != nil:
+		return err
+	case f.stream:
+		fmt.Fprintf(cmd.ErrOrStderr(), "complete: %s\n", binding.FormatCount(p.clients, "client", "clients"))
+	}
+	if p.clients == 0 && left.clients > 0 {
+		return cli.ExitStatus{Code: 1, Message: "nothing found that can be read"}
+	}
+	if p.clients == 0 {
+		return cli.ExitStatus{Code: ExitNothing, Message: "nothing found" + f.whyEmpty(cmd, q, &server)}
+	}
+	if p.part != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: %s\n", p.part)
+	}
+	return nil
+}
+
+// query makes the query that the arguments of `leasehold query` mean.
+func (f *QueryFlags) query(kind, value string) (q requestor.Query, err error) {
+	if q, err = f.everything(); err != nil {
+		return q, err
+	}
+	if f.Link != "" {
+		if q.LinkAddress, err = ParsePlace(f.Link); err != nil {
+			return q, fmt.Errorf("--link: %w", err)
+		}
+	}
+	switch kind {
+	case "address":
+		q.Type = dhcpv6.QueryByAddress
+		q.Address, err = ParsePlace(value)
+	case "client-id":
+		q.Type = dhcpv6.QueryByClientID
+		q.ClientID, err = typed.ID(value)
+	case "relay-id":
+		q.Type = dhcpv6.QueryByRelayID
+		q.RelayID, err = typed.ID(value)
+	case "link-address":
+		if f.Link != "" {
+			return q, errors.New("link-address takes no --link")
+		}
+		q.Type = dhcpv6.QueryByLinkAddress
+		q.LinkAddress, err = ParsePlace(value)
+	case "remote-id":
+		q.Type = dhcpv6.QueryByRemoteID
+		var b []byte
+		if b, err = typed.RemoteID(value); err == nil {
+			q.RemoteID, err = dhcpv6.ParseRemoteID(b)
+		}
+	default:
+		return q, fmt.Errorf("query type %q: want address, client-id, relay-id, link-address or remote-id", kind)
+	}
+	if err != nil {
+		return q, fmt.Errorf("%s: %w%s", kind, err, otherType(kind, value))
+	}
+	return q, nil
+}
+
+// everything is what `leasehold query` asks for of each client, without a type.
+func (f *QueryFlags) everything() (q requestor.Query, err error) {
+	q.RelayData = f.relayData
+	for _, o := range f.options {
+		if o == 0 || o > 65535 {
+			return q, fmt.Errorf("--option %d: want 1 to 65535", o)
+		}
+		q.Options = append(q.Options, dhcpv6.OptionCode(o))
+	}
+	return q, nil
+}
+
+// duid is the DUID with which `leasehold query` asks: unless one was given, one by which nodes know that a person tries something.
+func (f *QueryFlags) duid() ([]byte, error) {
+	if f.requestorID != "" {
+		b, err := typed.ID(f.requestorID)
+		if err != nil {
+			return nil, fmt.Errorf("--requestor-id: %w", err)
+		}
+		return b, nil
+	}
+	return querylog.TrialDUID(), nil
+}
+
+// findServer finds the server for `leasehold query` without --server: this machine's node, or else the cluster of `leasehold dev`. With
+// --udp it may also be another DHCP server, whose absence a TCP connection does not show. udpMayDo says that the command could use --udp
+// for this query; then the error proposes it.
+func (f *QueryFlags) findServer(cmd *cobra.Command, udpMayDo bool) error {
+	if f.found || cmd.Flags().Changed("server") {
+		return nil
+	}
+	f.found = true
+	own, err := cli.OwnNode()
+	if err != nil {
+		return err
+	}
+	f.servers[0] = cmp.Or(own.Leasequery, f.servers[0])
+	refused := cli.Refusal(cmd.Context(), f.servers[0])
+	if refused == nil {
+		return nil
+	}
+	var dev []string
+	for _, at := range localcluster.UsualLeasequery {
+		if cli.Refusal(cmd.Context(), at) == nil {
+			dev = append(dev, at)
+		}
+	}
+	if len(dev) > 0 {
+		f.servers = dev
+		fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: asking %s, the cluster of leasehold dev\n", dev[0])
+		return nil
+	}
+	if f.udp {
+		return nil
+	}
+	dhcpd := ""
+	if udpMayDo {
+		dhcpd = " To ask ISC dhcpd on this machine: --udp."
+	}
+	return fmt.Errorf("no node answers on this machine: %s: %s\nTo ask another: --server %s.%s To try a cluster on this machine: leasehold dev",
+		f.servers[0], cli.WithoutAddress(f.servers[0], refused.Error()), cmp.Or(strings.Join(cli.UsualHosts(), ","), "HOST"), dhcpd)
+}

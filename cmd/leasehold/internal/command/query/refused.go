@@ -1,0 +1,155 @@
+package query
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
+	"github.com/leasehold/leasehold/internal/shell"
+	"github.com/leasehold/leasehold/internal/wording"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// unsubscribed returns advice for the user of `leasehold watch` if a node refuses the subscription because of its settings; else it is empty.
+func unsubscribed(err error, tls bool) string {
+	status, ok := errors.AsType[*requestor.StatusError](err)
+	switch {
+	case !ok:
+		return ""
+	case status.Status == dhcpv6.StatusNotSupported && tls:
+		return "; to allow subscriptions, set active.enabled: true in the configuration of each node, and restart it"
+	case status.Status == dhcpv6.StatusNotSupported:
+		return "; to allow subscriptions, set active.enabled: true in the configuration of each node, and active.insecure: true to allow them without TLS; then restart it"
+	case stranger(status):
+		if failed, ok := errors.AsType[*requestor.AttemptsError](err); ok {
+			return strangers(failed)
+		}
+	case status.Status == dhcpv6.StatusNotAllowed && !tls && wording.IsActiveNeedsTLS(status.Text):
+		return "; nodes allow subscriptions without TLS only if active.insecure: true is set in their configuration: set it and restart them, or use --tls"
+	}
+	return ""
+}
+
+// stranger reports whether a node refuses a query because it does not know this machine.
+func stranger(refusal *requestor.StatusError) bool {
+	return refusal.Status == dhcpv6.StatusNotAllowed && wording.IsUnknownRequestor(refusal.Text)
+}
+
+// strangers returns advice for the user of `leasehold query` if a node does not know this machine. A known requestor gets NotAllowed too,
+// for a query type that it may not use: only the text of the status shows the difference.
+func strangers(failed *requestor.AttemptsError) string {
+	for _, a := range failed.Attempts {
+		if status, ok := errors.AsType[*requestor.StatusError](a.Err); ok && stranger(status) {
+			return allow(source(a.Server[strings.LastIndexByte(a.Server, ' ')+1:])) // the name of the server may come before the address
+		}
+	}
+	return ""
+}
+
+// allow returns advice on how to add this machine to the policy; from is its source address. `leasehold init` does not allow a node's own
+// machine, because every user of that machine could then read all leases without a certificate.
+func allow(from netip.Addr) string {
+	who, add := "Nodes do not answer this machine. To allow it", "leasehold relays add NAME ADDRESS"
+	switch {
+	case from.IsLoopback():
+		who, add = "The node does not answer its own machine. To let all users of the nodes' machines ask", shell.Command("leasehold relays add this-machine %s", from.String())
+	case from.IsValid():
+		who = fmt.Sprintf("Nodes do not answer this machine, which asks from %v. To allow it", from)
+		add = shell.Command("leasehold relays add NAME %s", from.String()) + "\nIf there is NAT on the way, the node's log has the address that it saw. If the address changes from day to day, allow its /64."
+	}
+	return fmt.Sprintf("\n%s, an operator runs:\n  %s\n`leasehold bindings` shows operators all leases", who, add)
+}
+
+// source is the address from which this machine asks a server, the zero value if unknown. A UDP socket that is only connected sends nothing.
+func source(server string) netip.Addr {
+	c, err := net.Dial("udp", server)
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer func() { _ = c.Close() }() // nothing was written
+	return c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().WithZone("")
+}
+
+// unready returns advice for the user of `leasehold query` if nodes do not answer because their cluster does not exist yet, or has no
+// majority.
+func unready(failed *requestor.AttemptsError) string {
+	for _, a := range failed.Attempts {
+		status, ok := errors.AsType[*requestor.StatusError](a.Err)
+		if errors.Is(a.Err, requestor.ErrTurnedAway) || ok && status.Status == dhcpv6.StatusQueryTerminated {
+			return "\n`leasehold status` shows whether the nodes form a cluster, and which of them are ready"
+		}
+	}
+	return ""
+}
+
+// unknown returns an explanation for the user of `leasehold query` if all servers have answered NotConfigured; else it is empty.
+func unknown(failed *requestor.AttemptsError, q requestor.Query) string {
+	for _, a := range failed.Attempts {
+		if status, ok := errors.AsType[*requestor.StatusError](a.Err); !ok || status.Status != dhcpv6.StatusNotConfigured {
+			return ""
+		}
+	}
+	switch {
+	case q.LinkAddress.IsValid():
+		return fmt.Sprintf("\nSo no lease was found: the servers know no link with %v. `leasehold links` lists the links", q.LinkAddress)
+	case q.Type == dhcpv6.QueryByAddress:
+		return fmt.Sprintf("\nSo no lease was found: %v is in no delegated prefix, and on no link that the servers know", q.Address)
+	}
+	return ""
+}
+
+// silentOverUDP explains to the user of `leasehold query --udp` why a server may not answer, if the network gave no reason.
+func silentOverUDP(failed *requestor.AttemptsError) string {
+	for _, a := range failed.Attempts {
+		if _, told := errors.AsType[syscall.Errno](a.Err); !told && errors.Is(a.Err, requestor.ErrSilent) {
+			return "\nOver UDP servers do not say why they refuse. A node does not answer addresses that are not in the policy (its log names them),\n" +
+				"and it answers nobody while it is not ready (`leasehold status`). A firewall may also drop the query or the answer. Without --udp, nodes give the reason"
+		}
+	}
+	return ""
+}
+
+// onlyUDP returns advice for the user of `leasehold query` if the server may answer only over UDP. Such a server refuses TCP connections,
+// or closes them without an answer.
+func onlyUDP(failed *requestor.AttemptsError, by dhcpv6.QueryType) string {
+	for _, a := range failed.Attempts {
+		switch {
+		case !errors.Is(a.Err, syscall.ECONNREFUSED) && !errors.Is(a.Err, requestor.ErrTurnedAway):
+		case by == dhcpv6.QueryByAddress:
+			return "\nIf the server is ISC dhcpd, add --udp: it answers only over UDP"
+		default:
+			return "\nIf the server is ISC dhcpd, ask by address, with --udp: it answers nothing else"
+		}
+	}
+	return ""
+}
+
+// elsewhere returns advice about the nodes' usual port if a connection was refused; else it is empty.
+func elsewhere(failed *requestor.AttemptsError) string {
+	for _, a := range failed.Attempts {
+		if !errors.Is(a.Err, syscall.ECONNREFUSED) {
+			continue
+		}
+		const usual = "\nNodes answer leasequeries at leasequery.listen, port 547 unless it was changed"
+		at, err := netip.ParseAddrPort(a.Server[strings.LastIndexByte(a.Server, ' ')+1:]) // the name of the server may come before the address
+		if err == nil && at.Addr().IsLoopback() && !slices.Contains(localcluster.UsualLeasequery, at.String()) {
+			return usual + ". If this is the cluster of leasehold dev: --server " + shell.Word(localcluster.UsualLeasequery[0])
+		}
+		return usual
+	}
+	return ""
+}
+
+// unrelayed returns why a query by relay-id or remote-id may not find all leases. It is empty for other queries.
+func unrelayed(by dhcpv6.QueryType) string {
+	if by != dhcpv6.QueryByRelayID && by != dhcpv6.QueryByRemoteID {
+		return ""
+	}
+	return ". This query finds only leases whose relay the DHCP server has recorded. Kea records it with store-extended-info, from each client's next renewal on"
+}

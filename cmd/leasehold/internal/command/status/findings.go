@@ -1,0 +1,55 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/internal/notready"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// findingsPatience is how long `leasehold status`, which has printed its table, waits for the findings.
+const findingsPatience = 5 * time.Second
+
+// printFindings ends `leasehold status` with the findings, without notes. If no node sends them, they follow from the status alone.
+func printFindings(ctx context.Context, w io.Writer, call *cli.AdminCall, r *adminv1.StatusResponse) {
+	ctx, cancel := context.WithTimeout(ctx, findingsPatience)
+	defer cancel()
+	o, err := monitor.Ask(ctx, call, 0)
+	if err != nil {
+		o = &adminv1.Overview{Findings: diagnose.Find(&adminv1.Overview{Status: r, TimeMs: time.Now().UnixMilli()})}
+	}
+	diagnose.Print(w, slices.DeleteFunc(o.GetFindings(), func(f *diagnose.Finding) bool { return f.GetSeverity() == diagnose.Note }))
+}
+
+// ownRemoved reports whether this machine's node was removed from its cluster. The answer to Status cannot show that: it lists only members.
+func ownRemoved(ctx context.Context) bool {
+	own, err := cli.OwnNode()
+	if err != nil || own.HTTP == "" {
+		return false
+	}
+	answer, ok := errors.AsType[*cli.NotReadyError](cli.CheckReady(ctx, own.HTTP, time.Second))
+	return ok && notready.Has(answer.Reasons, notready.Removed)
+}
+
+// usesTLS reports whether a node accepts TLS on the cluster's own ports.
+func usesTLS(n *adminv1.NodeStatus) bool { return n.GetTlsNotAfter() != 0 }
+
+// printFirstEnd prints, below the table, which node's certificate expires next. A finding says when it is time to renew it.
+func printFirstEnd(w io.Writer, nodes []*adminv1.NodeStatus) {
+	var first *adminv1.NodeStatus
+	for _, n := range nodes {
+		if usesTLS(n) && (first == nil || n.GetTlsNotAfter() < first.GetTlsNotAfter()) {
+			first = n
+		}
+	}
+	if first != nil {
+		cli.Fprintf(w, "\nof the nodes' TLS certificates, that of %s expires first: on %s\n", first.GetName(), time.Unix(first.GetTlsNotAfter(), 0).UTC().Format("2006-01-02 15:04 MST"))
+	}
+}

@@ -1,0 +1,35 @@
+package bench
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/bench/growth"
+)
+
+// Advice returns Markdown tables that follow from costs measured at several sizes: how the costs grow, and which machines nodes need.
+// It is empty if rows has no such costs.
+func Advice(rows []Row) string {
+	if len(growthKeys(rows, "")) == 0 {
+		return ""
+	}
+	tables := []string{growthTable(rows, "bindings"), growthTable(rows, "requestors"), growthTable(rows, "relays"), sizingTable(rows)}
+	return "\n" + strings.Join(tables, "\n")
+}
+
+// sizingTable says which machines operators need, by the benchmark's figures.
+func sizingTable(rows []Row) string {
+	memory, _ := series(rows, "growth.bindings.memory")
+	disk, _ := series(rows, "growth.bindings.disk")
+	if len(memory) == 0 || len(disk) == 0 {
+		return ""
+	}
+	costs := growth.Costs{Memory: growth.Fit(memory), Disk: growth.Fit(disk), Renewal: figure(rows, "renewals").Processor / benchNodes, Message: figure(rows, "bulk.octets").Value}
+	var b strings.Builder
+	b.WriteString("|customers|memory|disk|cores|network|\n|---|---|---|---|---|\n")
+	for _, customers := range []float64{100_000, 1_000_000, 5_000_000, 10_000_000} {
+		m := costs.Size(customers)
+		fmt.Fprintf(&b, "|%s|%g GB|%g GB|%g|%g Mbit/s|\n", size(customers), m.MemoryGB, m.DiskGB, m.Cores, m.NetworkMbit)
+	}
+	return b.String()
+}

@@ -1,0 +1,193 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+const (
+	failoverBindings = 2000            // few: the election is measured, and not the answer
+	failoverRounds   = 5               // for each build and each way to lose the leader
+	failoverLed      = 3 * time.Second // before each round: followers are more patient with a leader that they have just elected
+	failoverPace     = 5 * time.Millisecond
+	failoverQueries  = 800 // over UDP to each follower, one each failoverPace: for longer than an election by Raft's timeouts takes
+)
+
+// failover measures what relays notice when the leader is lost. Without another build the reference is this one without probes.
+func (m *benchRun) failover() error {
+	builds, reference := m.builds()
+	if len(builds) == 1 {
+		builds, reference = append(builds, m.Config), "the same with raft.probe_misses: 0, in turns"
+		builds[1].set = []string{"raft.probe_misses=0"}
+	}
+	var killed, frozen [2]samples
+	var unanswered [2]float64
+	err := alternate(m.ctx, builds, failoverBindings, 2*failoverRounds+turns, func(c *benchRun, which, round int) error {
+		who := []string{"this build", "the reference"}[which]
+		if round >= 2*failoverRounds {
+			n, err := c.killUnderQueries()
+			if err == nil {
+				m.Say("%s: leader killed, %d queries over UDP without an answer", who, n)
+				unanswered[which] += float64(n)
+			}
+			return err
+		}
+		how, lose, times := "killed", (*localcluster.Node).Kill, &killed[which]
+		if round >= failoverRounds {
+			how, lose, times = "frozen", (*localcluster.Node).Freeze, &frozen[which]
+		}
+		took, err := c.answerWithoutLeader(lose, round)
+		if err == nil {
+			m.Say("%s: leader %s, an answer after %s ms", who, how, number(ms(took)))
+			*times = append(*times, ms(took))
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	m.note(medians("failover.killed", "leader killed, until a follower has answered completely", "ms", killed, reference))
+	m.note(medians("failover.frozen", "leader frozen, until a follower has answered completely", "ms", frozen, reference))
+	name := fmt.Sprintf("leader killed %d times, unanswered of %d queries over UDP", turns, turns*(benchNodes-1)*failoverQueries)
+	m.note(row("failover.udp", name, unanswered[0], "queries", unanswered[1], reference))
+	return nil
+}
+
+// roles waits until the measured cluster is whole and has had its leader for a while.
+func (m *benchRun) roles() (leader *localcluster.Node, followers []*localcluster.Node, err error) {
+	i, err := m.settle(failoverLed)
+	if err != nil {
+		return nil, nil, err
+	}
+	nodes := m.cluster.Nodes
+	return nodes[i], []*localcluster.Node{nodes[(i+1)%benchNodes], nodes[(i+2)%benchNodes]}, nil
+}
+
+// bringBack starts a node that was killed, or lets a frozen one go on. What follows is over before the other build has its turn.
+func (m *benchRun) bringBack(n *localcluster.Node) (err error) {
+	if n.Running() {
+		err = n.Signal(syscall.SIGCONT)
+	} else {
+		err = n.Start()
+	}
+	if err == nil {
+		_, err = m.settle(0)
+	}
+	return err
+}
+
+// answerWithoutLeader returns the time from the loss of the leader to a complete bulk answer at a follower. Rounds ask the followers in turn.
+func (m *benchRun) answerWithoutLeader(lose func(*localcluster.Node) error, round int) (time.Duration, error) {
+	leader, followers, err := m.roles()
+	if err != nil {
+		return 0, err
+	}
+	relays, err := m.relayIDs()
+	if err != nil {
+		return 0, err
+	}
+	asked := followers[round%len(followers)]
+	ctx, cancel := context.WithTimeout(m.ctx, time.Minute)
+	defer cancel()
+	begin := time.Now()
+	if err := lose(leader); err != nil {
+		return 0, err
+	}
+	for {
+		clients := 0
+		err := requestor.QueryAny(ctx, []string{asked.LeasequeryTCP}, requestor.Config{ClientID: requestorID(), Rounds: 1},
+			requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: relays[0]}, func(*requestor.Client) error { clients++; return nil })
+		if err == nil && clients > 0 {
+			took := time.Since(begin)
+			return took, m.bringBack(leader)
+		}
+		if over := wait(ctx, failoverPace); over != nil {
+			return 0, fmt.Errorf("ask %s for a relay's clients after the loss of the leader: %w", asked.Name, errors.Join(over, err))
+		}
+	}
+}
+
+// killUnderQueries kills the leader while the followers get queries over UDP, and returns how many of these were not answered.
+func (m *benchRun) killUnderQueries() (unanswered int, err error) {
+	leader, followers, err := m.roles()
+	if err != nil {
+		return 0, err
+	}
+	queries, err := m.udpQueries()
+	if err != nil {
+		return 0, err
+	}
+	asking, ctx := errgroup.WithContext(m.ctx)
+	lost := make([]int, len(followers))
+	for i, n := range followers {
+		asking.Go(func() (err error) {
+			lost[i], err = askOnceEach(ctx, n.LeasequeryUDP, queries[:failoverQueries])
+			return err
+		})
+	}
+	asking.Go(func() error {
+		if err := wait(ctx, 50*failoverPace); err != nil {
+			return err
+		}
+		return leader.Kill()
+	})
+	if err := asking.Wait(); err != nil {
+		return 0, err
+	}
+	return lost[0] + lost[1], m.bringBack(leader)
+}
+
+// askOnceEach sends a query each failoverPace, whatever comes back, and returns how many got no answer with a client.
+func askOnceEach(ctx context.Context, address string, queries [][]byte) (unanswered int, err error) {
+	server, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return 0, err
+	}
+	c, err := newUDPClient(ctx, server)
+	if err != nil {
+		return 0, err
+	}
+	defer c.conn.Close()
+	answered := make(map[dhcpv6.TransactionID]bool)
+	begin := time.Now()
+	for i, query := range queries {
+		c.send(query)
+		if err := errors.Join(c.flush(), c.collect(answered, len(queries), begin.Add(time.Duration(i+1)*failoverPace)), ctx.Err()); err != nil {
+			return 0, err
+		}
+	}
+	err = c.collect(answered, len(queries), time.Now().Add(time.Second)) // udp.hold: no node keeps a query for longer
+	return len(queries) - len(answered), err
+}
+
+// collect notes the answers that have a client, until there are so many or the time has come.
+func (c *udpClient) collect(answered map[dhcpv6.TransactionID]bool, all int, until time.Time) error {
+	for len(answered) < all {
+		n, err := c.read(time.Until(until))
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			break
+		}
+		if err != nil {
+			return fmt.Errorf("read answers over UDP: %w", err)
+		}
+		for i := range n {
+			if m, err := dhcpv6.ParseMessage(c.in.At(i).Octets); err == nil {
+				if _, ok := m.Options.First(dhcpv6.OptionClientData); ok {
+					answered[m.TransactionID] = true
+				}
+			}
+		}
+	}
+	return nil
+}

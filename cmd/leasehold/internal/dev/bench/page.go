@@ -1,0 +1,179 @@
+package bench
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/bench/growth"
+)
+
+// pageTable is where a page has a table that is made from the benchmark's figures.
+var pageTable = regexp.MustCompile(`(?s)(<!-- bench: (\w+) -->\n).*?(<!-- bench end -->)`)
+
+// FillPage writes tables of the benchmark's figures into a Markdown page, each between "<!-- bench: NAME -->" and "<!-- bench end -->". The
+// names are figures, bindings, requestors, relays and sizing. The former name outage gives the measured restart of relays.
+func FillPage(file string, rows []Row) error {
+	page, err := os.ReadFile(file)
+	if err != nil {
+		return fmt.Errorf("fill page: %w", err)
+	}
+	filled, err := fillTables(page, rows)
+	if err != nil {
+		return fmt.Errorf("fill page %s: %w", file, err)
+	}
+	if err := os.WriteFile(file, filled, 0o644); err != nil {
+		return fmt.Errorf("fill page: %w", err)
+	}
+	return nil
+}
+
+func fillTables(page []byte, rows []Row) ([]byte, error) {
+	var wrong error
+	found := 0
+	out := pageTable.ReplaceAllFunc(page, func(b []byte) []byte {
+		found++
+		part := pageTable.FindSubmatch(b)
+		table := ""
+		switch name := string(part[2]); name {
+		case "figures":
+			table = figuresTable(rows, "")
+		case "bindings", "requestors", "relays":
+			table = growthTable(rows, name)
+		case "sizing":
+			table = sizingTable(rows)
+		case "outage":
+			table = figuresTable(rows, "relays.")
+		default:
+			wrong = fmt.Errorf("no table %q", name)
+		}
+		if strings.Count(table, "\n") < 3 {
+			table = unmeasured
+		}
+		return bytes.Join([][]byte{part[1], []byte(table), part[3]}, nil)
+	})
+	if found == 0 {
+		wrong = errors.New("no table begins with <!-- bench: NAME -->")
+	}
+	return out, wrong
+}
+
+// unmeasured replaces a table for which the benchmark has no figures.
+const unmeasured = "Not measured here: `leasehold bench --growth` prints it.\n"
+
+// pageLine is a line in the table of figures.
+type pageLine struct{ key, what, reference string }
+
+func pageLines() []pageLine {
+	return []pageLine{
+		{"ingest", "new bindings into three nodes, acknowledged by a majority", "Raft alone, 200 octets a binding"},
+		{"renewals", "renewals", "Raft alone, the same entries"},
+		{"against.ingest", "new bindings, in a new cluster", "the build of `--against`"},
+		{"against.renewals", "renewals, in a new cluster", "the build of `--against`"},
+		{"addresses", "changes of a client that has had 16,000 addresses", "clients with 16 each"},
+		{"restart", "ready after a planned restart of all nodes, with half of the bindings", "Raft alone has a leader"},
+		{"memory.smallest", "memory of the smallest node", ""},
+		{"memory.largest", "memory of the largest node", ""},
+		{"bulk", "bulk answer, one connection", "prepared frames of the same size"},
+		{"bulk.short", "short bulk answers, one after the other", "prepared answers"},
+		{"tls", "bulk answer inside TLS 1.3", "without TLS"},
+		{"latency.p50", "bulk answer with one lease, p50", "loopback echo"},
+		{"latency.p99", "bulk answer with one lease, p99", "loopback echo"},
+		{"udp", "UDP by address, one node", "UDP echo with the same I/O"},
+		{"udp.p50", "UDP at half that rate, p50", "the echo at that rate"},
+		{"udp.p99", "UDP at half that rate, p99", "the echo at that rate"},
+		{"relays.p50", "900 relays restart at once, p50", "prepared answers"},
+		{"relays.last", "900 relays restart at once, until the last has its answer", "prepared answers"},
+		{"crowd.last", "the last of 900 relays that restart at once, in a cluster of their own", "the build of `--against`"},
+		{"subscriptions.p50", "100 subscribers, 5,000 changes/s, from acknowledgement to socket, p50", "loopback echo"},
+		{"subscriptions.p99", "the same, p99", "loopback echo"},
+		{"subscriptions.max", "the same, slowest", "loopback echo"},
+		{"links.subnets", "2,000 subnets with 200,000 bindings change: processor time of all nodes", "200 subnets"},
+		{"links.subnets-wait", "slowest query while these subnets change", ""},
+		{"links.network", "a shared network with a million bindings gets a subnet: until all have moved", ""},
+		{"links.network-wait", "slowest query while these bindings move", ""},
+		{"together.bulk-renewals", "bulk answer under 14,000 renewals/s", "without renewals"},
+		{"failover.killed", "leader killed, until a follower has answered", "without probes, or the build of `--against`"},
+		{"failover.frozen", "leader frozen, until a follower has answered", "the same"},
+		{"failover.udp", "leader killed: unanswered of 4,800 queries over UDP", "the same"},
+		{"rest.leader", "the leader at rest, with a fifth of the bindings", "the build of `--against`"},
+		{"rest.follower", "a follower at rest", "the build of `--against`"},
+	}
+}
+
+// figuresTable shows the figures whose keys begin with prefix, each beside its reference.
+func figuresTable(rows []Row, prefix string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "|%s bindings|Leasehold|processor time each|reference|\n|---|---|---|---|\n", size(figure(rows, "bindings").Value))
+	for _, l := range pageLines() {
+		r := figure(rows, l.key)
+		if r.Key == "" || !strings.HasPrefix(r.Key, prefix) {
+			continue
+		}
+		processor, reference := "", ""
+		if r.Processor != 0 {
+			processor = number(r.Processor) + " µs"
+		}
+		if r.Reference != 0 {
+			reference = number(r.Reference) + ": " + l.reference
+		}
+		fmt.Fprintf(&b, "|%s|%s %s|%s|%s|\n", l.what, number(r.Value), r.Unit, processor, reference)
+	}
+	return b.String()
+}
+
+// size writes a number of bindings, relays or customers as short as possible without rounding it.
+func size(n float64) string {
+	switch {
+	case n >= 1e6:
+		return fmt.Sprintf("%g million", n/1e6)
+	case n >= 1e4:
+		return fmt.Sprintf("%g,000", n/1e3)
+	}
+	return fmt.Sprintf("%g", n)
+}
+
+// series returns one cost of the benchmark at all sizes at which it was measured.
+func series(rows []Row, key string) (points []growth.Point, first Row) {
+	for _, r := range rows {
+		if r.At != 0 && r.Key == key {
+			if len(points) == 0 {
+				first = r
+			}
+			points = append(points, growth.Point{Size: r.At, Cost: r.Value})
+		}
+	}
+	return points, first
+}
+
+// growthKeys are the keys of the figures that the benchmark measured at several sizes, by what was counted: bindings, requestors or relays; "" for
+// all.
+func growthKeys(rows []Row, of string) (keys []string) {
+	for _, r := range rows {
+		if r.At != 0 && strings.HasPrefix(r.Key, "growth."+of) && !slices.Contains(keys, r.Key) {
+			keys = append(keys, r.Key)
+		}
+	}
+	return keys
+}
+
+// growthTable shows the figures that the benchmark measured at several sizes.
+func growthTable(rows []Row, of string) string {
+	var b strings.Builder
+	for i, key := range growthKeys(rows, of) {
+		points, first := series(rows, key)
+		var sizes, values []string
+		for _, p := range points {
+			sizes, values = append(sizes, size(p.Size)), append(values, number(p.Cost))
+		}
+		if i == 0 {
+			fmt.Fprintf(&b, "|%s|%s|\n|---|%s\n", of, strings.Join(sizes, "|"), strings.Repeat("---|", len(points)))
+		}
+		fmt.Fprintf(&b, "|%s, %s|%s|\n", first.Name, first.Unit, strings.Join(values, "|"))
+	}
+	return b.String()
+}

@@ -1,0 +1,167 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+)
+
+// momentEvery is how often the nodes are looked at. More often would take processor time from what is measured.
+const momentEvery = time.Second
+
+// signs are the work of a node that may hold up its answers, each with a metric that changes when the node does such work.
+func signs() []struct{ work, metric string } {
+	return []struct{ work, metric string }{
+		{"garbage collection", "go_gc_duration_seconds_count"},
+		{"state comparison", "leasehold_checkpoint_index"},
+		{"catch-up", leasequery.MetricCatchUps},
+		{"end of log deletion", "leasehold_raft_compactLogs_count"},
+	}
+}
+
+// moment is what the machine and its nodes have done up to a time.
+type moment struct {
+	at    time.Time
+	host  hostTime
+	nodes []nodeMoment
+}
+
+type nodeMoment struct {
+	name     string
+	metrics  map[string]string // the values of those that signs names
+	snapshot bool              // one is being written
+}
+
+// timeline is moments in their order. It shows what a slow answer may have waited for.
+type timeline []moment
+
+// record runs measure, and looks at the nodes before, meanwhile and after.
+func record(ctx context.Context, nodes []*localcluster.Node, measure func(context.Context) error) (t timeline, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	client := &http.Client{Transport: &http.Transport{DisableCompression: true}}
+	defer client.CloseIdleConnections()
+	look := func() error {
+		now, err := lookAt(ctx, client, nodes)
+		t = append(t, now)
+		return err
+	}
+	if err := look(); err != nil {
+		return nil, err
+	}
+	measured := make(chan error, 1)
+	go func() { measured <- measure(ctx) }()
+	tick := time.NewTicker(momentEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case err := <-measured:
+			if err == nil {
+				err = look()
+			}
+			return t, err
+		case <-tick.C:
+			if err := look(); err != nil {
+				cancel()
+				return nil, errors.Join(err, <-measured)
+			}
+		}
+	}
+}
+
+func lookAt(ctx context.Context, client *http.Client, nodes []*localcluster.Node) (now moment, err error) {
+	now.at = time.Now()
+	if now.host, err = readHostTime(); err != nil {
+		return now, err
+	}
+	var names []string
+	for _, s := range signs() {
+		names = append(names, s.metric)
+	}
+	for _, n := range nodes {
+		metrics, err := readMetrics(ctx, client, n.HTTP, names...)
+		if err != nil {
+			return now, fmt.Errorf("read the metrics of %s: %w", n.Name, err)
+		}
+		snapshots, err := os.ReadDir(filepath.Join(n.DataDir(), "snapshots"))
+		if err != nil {
+			return now, fmt.Errorf("look for snapshots of %s: %w", n.Name, err)
+		}
+		unfinished := slices.ContainsFunc(snapshots, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) == ".tmp" })
+		now.nodes = append(now.nodes, nodeMoment{n.Name, metrics, unfinished})
+	}
+	return now, nil
+}
+
+// readMetrics reads the values of a node's metrics with these names. Those of Raft are missing until they have counted something.
+func readMetrics(ctx context.Context, client *http.Client, address string, names ...string) (map[string]string, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("status %s", response.Status)
+	}
+	var text strings.Builder
+	if _, err := io.Copy(&text, response.Body); err != nil {
+		return nil, err
+	}
+	values := map[string]string{}
+	for _, name := range names {
+		if _, rest, ok := strings.Cut(text.String(), "\n"+name+" "); ok {
+			value, _, _ := strings.Cut(rest, "\n")
+			values[name] = strings.Clone(value) // not the whole page
+		}
+	}
+	return values, nil
+}
+
+// during says what happened from the last moment before a stretch of time to the first moment after it.
+func (t timeline) during(from, to time.Time) string {
+	for len(t) > 2 && t[1].at.Before(from) {
+		t = t[1:]
+	}
+	for len(t) > 2 && t[len(t)-2].at.After(to) {
+		t = t[:len(t)-1]
+	}
+	stolen, disk := t[len(t)-1].host.since(t[0].host)
+	said := []string{fmt.Sprintf("CPU steal %.0f %%, I/O wait %.0f %%", stolen, disk)}
+	say := func(work string, did func(before, after nodeMoment) bool) {
+		if names := t.nodesThat(did); len(names) > 0 {
+			said = append(said, work+" on "+strings.Join(names, " and "))
+		}
+	}
+	say("snapshot", func(before, after nodeMoment) bool { return before.snapshot || after.snapshot })
+	for _, s := range signs() {
+		say(s.work, func(before, after nodeMoment) bool { return before.metrics[s.metric] != after.metrics[s.metric] })
+	}
+	return strings.Join(said, ", ")
+}
+
+// nodesThat names the nodes that did something between any two moments.
+func (t timeline) nodesThat(did func(before, after nodeMoment) bool) (names []string) {
+	for n, node := range t[0].nodes {
+		for i := 1; i < len(t); i++ {
+			if did(t[i-1].nodes[n], t[i].nodes[n]) {
+				names = append(names, node.name)
+				break
+			}
+		}
+	}
+	return names
+}

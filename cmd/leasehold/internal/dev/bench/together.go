@@ -1,0 +1,198 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
+)
+
+// togetherTime is how long each part is measured alone, and again beside others.
+const togetherTime = 4 * time.Second
+
+// load is what clients of the measured cluster got in one stretch of togetherTime.
+type load struct {
+	bulk float64 // messages/s
+	udp  paced   // at a quarter of what a node can answer: more would only show what overload does
+	told window
+	busy float64 // percent of the machine's processors
+}
+
+// everything measures bulk answers under renewals, and then renewals, bulk answers, queries over UDP and subscriptions all at once: each as a
+// share of what it is alone.
+func (m *benchRun) everything() error {
+	if err := m.fill(m.Bindings); err != nil {
+		return err
+	}
+	asker, err := m.newAsker()
+	if err != nil {
+		return err
+	}
+	rate, err := udpFlood(m.ctx, asker.server, asker.queries, asker.size, togetherTime)
+	if err != nil {
+		return err
+	}
+	asker.rate = rate / 4
+	m.Say("alone: UDP up to %s queries/s", number(rate))
+	return m.inTurns(asker.turn)
+}
+
+// turn measures each way of asking alone, and then under renewals.
+func (a *asker) turn() (_ []Row, err error) {
+	quiet := load{}
+	if quiet.udp, err = a.udp(); err != nil {
+		return nil, err
+	}
+	if quiet.told, err = a.subscriptions(); err != nil {
+		return nil, err
+	}
+	if quiet.bulk, err = a.bulk(); err != nil {
+		return nil, err
+	}
+	a.run.Say("alone: bulk answer %s messages/s; subscribers, p99 %s ms; renewals begin", number(quiet.bulk), number(ms(quiet.told.quantile(99))))
+	stop, err := a.run.renew()
+	if err != nil {
+		return nil, err
+	}
+	mixed, err := a.underRenewals()
+	acknowledged, errStop := stop()
+	if err = errors.Join(err, errStop); err != nil {
+		return nil, err
+	}
+	renewed, busy := mixed.bulk, mixed.all
+	const alone, all = "the same alone, in this run", "everything at once: "
+	return []Row{
+		row("together.bulk-renewals", fmt.Sprintf("bulk answer under %d renewals/s, messages", renewalRate), renewed, "messages/s", quiet.bulk, alone),
+		row("together.renewals", all+"renewals, acknowledged", acknowledged, "bindings/s", renewalRate, "what was sent"),
+		row("together.bulk", all+"bulk answer on one connection, messages", busy.bulk, "messages/s", quiet.bulk, alone),
+		row("together.udp", all+"UDP, by address, answered", (1-busy.udp.lost)*a.rate, "queries/s", (1-quiet.udp.lost)*a.rate, alone),
+		row("together.udp-p99", all+"UDP, by address, p99", busy.udp.ms(99), "ms", quiet.udp.ms(99), alone),
+		row("together.subscriptions", all+"subscribers, acknowledgement to socket, p99", ms(busy.told.quantile(99)), "ms", ms(quiet.told.quantile(99)), alone),
+		row("together.udp-p99-no-subscribers", "everything but subscribers: UDP, by address, p99", mixed.noSubscribers.udp.ms(99), "ms", quiet.udp.ms(99), alone),
+		row("together.udp-p99-no-bulk", "everything but bulk answers: UDP, by address, p99", mixed.noBulk.udp.ms(99), "ms", quiet.udp.ms(99), alone),
+		row("together.processors", "everything but bulk answers: nodes and clients take", mixed.noBulk.busy, "% of all cores", 0,
+			"near 100 the machine is overloaded, and the times above are those of queues"),
+	}, nil
+}
+
+// renew has the leases of the measured cluster renewed at renewalRate until stop is called, which tells how many were acknowledged a second.
+func (m *benchRun) renew() (stop func() (perSecond float64, err error), err error) {
+	source, err := m.leases(m.Bindings)
+	if err != nil {
+		return nil, err
+	}
+	agent, err := m.agent("ladder", renewing{source})
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(m.ctx)
+	ended := make(chan error, 1)
+	go func() { ended <- agent.Run(ctx) }()
+	return func() (float64, error) {
+		t := agent.Totals()
+		cancel()
+		if err := <-ended; err != nil && !errors.Is(err, context.Canceled) || m.ctx.Err() != nil {
+			return 0, errors.Join(err, m.ctx.Err())
+		}
+		return float64(t.Leases) / t.Duration.Seconds(), nil
+	}, nil
+}
+
+// asker asks the measured cluster in each of the ways that stand beside each other.
+type asker struct {
+	run     *benchRun
+	relays  [][]byte
+	queries [][]byte
+	server  netip.AddrPort
+	size    int
+	rate    float64 // of queries over UDP
+}
+
+func (m *benchRun) newAsker() (a *asker, err error) {
+	a = &asker{run: m}
+	if a.relays, err = m.relayIDs(); err != nil {
+		return nil, err
+	}
+	if a.queries, err = m.udpQueries(); err != nil {
+		return nil, err
+	}
+	if a.server, err = netip.ParseAddrPort(m.cluster.Nodes[0].LeasequeryUDP); err != nil {
+		return nil, err
+	}
+	a.size, err = udpAnswer(m.ctx, a.server, a.queries[0])
+	return a, err
+}
+
+func (a *asker) bulk() (float64, error) {
+	s, err := streamRelays(a.run.ctx, dialClear, a.run.cluster.Nodes[0].LeasequeryTCP, a.relays, togetherTime)
+	return float64(s.messages) / s.took.Seconds(), err
+}
+
+func (a *asker) udp() (paced, error) {
+	return udpPaced(a.run.ctx, a.server, a.queries, a.rate, togetherTime)
+}
+
+func (a *asker) subscriptions() (window, error) {
+	windows, _, err := a.run.follow(a.run.ctx, 1, int(togetherTime/followPace))
+	if err != nil {
+		return window{}, err
+	}
+	return windows[0], nil
+}
+
+// mixes are what clients got while leases were renewed.
+type mixes struct {
+	bulk                       float64 // messages/s, with no other client
+	all, noBulk, noSubscribers load    // leaving one kind of client out shows whose work delays the others
+}
+
+// underRenewals measures, while renewals go on, first bulk answers and then each mix.
+func (a *asker) underRenewals() (m mixes, err error) {
+	if m.bulk, err = a.bulk(); err != nil {
+		return m, err
+	}
+	if m.noSubscribers, err = a.mix(true, false); err != nil {
+		return m, err
+	}
+	if m.noBulk, err = a.mix(false, true); err != nil {
+		return m, err
+	}
+	m.all, err = a.mix(true, true)
+	return m, err
+}
+
+// mix measures queries over UDP, at the same time as bulk answers, subscriptions or both.
+func (a *asker) mix(bulk, subscriptions bool) (l load, err error) {
+	var errs [4]error
+	var running sync.WaitGroup
+	if bulk {
+		running.Go(func() { l.bulk, errs[0] = a.bulk() })
+	}
+	if subscriptions {
+		running.Go(func() { l.told, errs[1] = a.subscriptions() })
+	}
+	running.Go(func() { l.udp, errs[2] = a.udp() })
+	l.busy, errs[3] = a.busy()
+	running.Wait()
+	return l, errors.Join(errs[:]...)
+}
+
+// busy returns how many percent of the machine's processors the nodes and this process take during togetherTime.
+func (a *asker) busy() (percent float64, err error) {
+	processor, err := newMeter(append([]*localcluster.Node{{PID: os.Getpid()}}, a.run.cluster.Nodes...)...)
+	if err != nil {
+		return 0, err
+	}
+	begin := time.Now()
+	if err := wait(a.run.ctx, togetherTime); err != nil {
+		return 0, err
+	}
+	spent, err := processor.spent()
+	return 100 * spent.Seconds() / time.Since(begin).Seconds() / float64(runtime.NumCPU()), err
+}

@@ -1,0 +1,259 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/admin"
+	"github.com/leasehold/leasehold/cluster/health"
+	"github.com/leasehold/leasehold/cluster/ingest"
+	"github.com/leasehold/leasehold/cluster/membership"
+	"github.com/leasehold/leasehold/cluster/rpc"
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/relays"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/connlimit"
+	"github.com/leasehold/leasehold/internal/dnscache"
+	"github.com/leasehold/leasehold/internal/leaseevent"
+	"github.com/leasehold/leasehold/internal/proof"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
+	"github.com/leasehold/leasehold/protocol/bulk"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/querylog"
+	"github.com/leasehold/leasehold/protocol/starttls"
+	"github.com/leasehold/leasehold/protocol/udp"
+)
+
+// Process is everything that a node's process is made of.
+type Process struct {
+	cfg       config.Config // what it was started with
+	origin    *origin
+	log       *slog.Logger
+	security  security
+	listeners listeners
+	budget    budget
+	pool      *rpc.Pool
+	names     dnscache.Cache
+	gossip    *membership.Gossip // nil on a node alone
+	node      *cluster.Node
+	machine   *fsm.FSM
+	rpc       *rpc.Server
+	ingest    *ingest.Service
+	events    *events.Service
+
+	administration *admin.Service
+	monitor        *monitor.Monitor
+	raftMetrics    *RaftMetrics
+	reloadError    atomic.Pointer[string] // why the newest reload was refused; nil: it was not
+
+	queries  *querylog.Log // what requestors have asked
+	answered *policy.Answered
+	relays   *relays.Service
+
+	bulk   *bulk.Server
+	udp    *udp.Server           // nil where leasequery over UDP is off
+	bulk4  *bulk.Server          // nil where DHCPv4 leasequery is off
+	udp4   *udp.Server           // the same
+	tls    *starttls.Credentials // nil where TLS is off
+	health *health.Server
+
+	now   atomic.Pointer[config.Config] // what it goes by since the newest reload
+	rules rules
+	peers *rpc.Peers
+
+	systemd    daemon.SystemdNotifier
+	drainBegan atomic.Int64   // Unix nanoseconds; 0: no planned stop
+	ending     sync.WaitGroup // of answers of a state that was found to be wrong
+}
+
+// assemble builds a node's process and opens its sockets. It starts nothing.
+func assemble(ctx context.Context, cfg config.Config, version string, log *slog.Logger) (_ *Process, err error) {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	daemon.RegisterLogMetric(registry, log)
+	raftMetrics := NewRaftMetrics(registry)
+	if err := collectRaftMetrics(registry, raftMetrics); err != nil {
+		return nil, err
+	}
+	credentials, err := loadCredentials(cfg.TLS, registry, log)
+	if err != nil {
+		return nil, err
+	}
+	n := &Process{cfg: cfg, log: log, raftMetrics: raftMetrics, tls: credentials, systemd: daemon.SystemdNotifier{Log: log}}
+	requestors, err := n.rules.begin(&cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := n.secure(registry); err != nil {
+		return nil, err
+	}
+	n.pool = rpc.NewPoolWith(n.security.credentials, append(n.security.guard.DialOptions(), rpc.WithNames(&n.names))...)
+	n.peers = rpc.NewPeers(n.pool)
+	n.now.Store(&cfg)
+	if n.listeners, err = listen(ctx, cfg, log); err != nil {
+		return nil, errors.Join(err, n.pool.Close())
+	}
+	n.budget = newBudget(&cfg, daemon.OpenFiles())
+	evicted := connlimit.NewMetrics(registry)
+	n.listeners.http = connlimit.New("http", n.budget.http, log, evicted).Listener(n.listeners.http)
+	n.listeners.grpc = connlimit.New("grpc", n.budget.grpc, log, evicted).Listener(n.listeners.grpc)
+	if len(n.listeners.udp) > 0 {
+		n.listeners.raw6 = OpenRaw(cfg.UDP, log)
+	}
+	defer func() {
+		if err != nil {
+			n.listeners.close()
+			err = errors.Join(err, n.pool.Close())
+		}
+	}()
+	machine, err := n.assembleNode(version, connlimit.New("gossip", n.budget.gossip, log, evicted))
+	if err != nil {
+		return nil, err
+	}
+	n.assembleServices(machine, registry, requestors)
+	return n, nil
+}
+
+// assembleNode builds the state machine and the node around it.
+func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (*fsm.FSM, error) {
+	clock, happened := cluster.NewClock(), leaseevent.New(leaseevent.DefaultSize)
+	machine := fsm.New(fsm.Config{
+		Logger: n.log.With("part", "fsm"), Applied: clock.Applied, Halt: n.halt, Events: happened,
+		Diverged: n.diverged, // Raft runs only after everything is assembled
+	})
+	c := nodeConfig(n.cfg, version)
+	c.RaftAddress = cmp.Or(n.cfg.Raft.Advertise, n.listeners.raft.Addr().String())
+	c.GRPCAddress = cmp.Or(n.cfg.GRPC.Advertise, n.listeners.grpc.Addr().String())
+	deps := cluster.Deps{Logger: n.log.With("part", "cluster"), Clock: clock, Listener: n.listeners.raft, TLS: n.security.credentials, Peers: n.peers,
+		Names:  &n.names,
+		Policy: func() string { return *n.rules.digest.Load() },
+		Feeds:  func(source string) (connected, current bool) { return n.ingest.Feeds(source) }} // n.ingest is set before the node runs
+	if usesGossip(&n.cfg) {
+		encryption, err := encryptionOf(&n.cfg)
+		if err != nil {
+			return nil, err
+		}
+		gossip, err := membership.New(membership.Config{
+			Encryption: encryption, Clear: n.gossipClear, Accepted: gossipLimit.Admit,
+			Cluster: n.cfg.Cluster.Name, Bind: n.cfg.Gossip.Listen, Advertise: n.cfg.Gossip.Advertise, Join: n.cfg.Cluster.Join,
+			PeersFile: filepath.Join(n.cfg.DataDir, cluster.PeersFile), Logger: n.log.With("part", "gossip"),
+		})
+		if err != nil {
+			return nil, err
+		}
+		n.gossip, deps.Discovery = gossip, gossip
+	}
+	node, err := cluster.Open(c, machine, deps)
+	if err != nil {
+		return nil, err
+	}
+	n.node, n.machine = node, machine
+	n.events = &events.Service{Node: node, Machine: machine, Log: happened, Archives: events.OpenArchives(n.cfg.DataDir, n.log.With("part", "events"))}
+	return machine, nil
+}
+
+// diverged takes the node out whose state machine was found to differ. Answers that run do not wait for the node's end.
+func (n *Process) diverged(err error) {
+	n.node.Diverged(err)
+	n.ending.Go(n.endAnswers)
+}
+
+// halt ends the process at an entry of the log that cannot be applied. To skip it would be to diverge: nothing may run after this.
+func (n *Process) halt(err error) {
+	hint := "if the other nodes continue, set cluster.bootstrap_expect: 0 and empty data_dir so that this node joins again"
+	if errors.Is(err, fsm.ErrVersion) {
+		hint = "start the newer version that the other nodes run, and keep data_dir"
+	}
+	n.log.Error("cannot apply an entry of the log; stopping ("+hint+")", "error", err)
+	daemon.FlushLog(n.log)
+	os.Exit(1)
+}
+
+// assembleServices builds the servers of the node's process.
+func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Registry, requestors *leasequery.Policy) {
+	n.rpc = rpc.NewServerWith(n.log.With("part", "grpc"), rpc.NewMetrics(registry), n.security.credentials, diskGuard{n.security.guard, n.node})
+	n.ingest = ingest.New(n.node, machine, n.pool, n.log.With("part", "ingest"), ingest.NewMetrics(registry))
+	ingestv1.RegisterIngestServer(n.rpc, n.ingest)
+	ingestv1.RegisterProofsServer(n.rpc, n.ingest)
+	n.administration = admin.New(n.node, machine, n.ingest, n.peers, n.pool, n.log.With("part", "admin"))
+	adminv1.RegisterAdminServer(n.rpc, n.administration)
+	adminv1.RegisterSourcesServer(n.rpc, n.administration)
+	adminv1.RegisterGraceServer(n.rpc, n.administration)
+	adminv1.RegisterSearchServer(n.rpc, search.NewService(n.node, n.administration, n.rules.store))
+	adminv1.RegisterEventsServer(n.rpc, n.events)
+	n.serveRevocations()
+	peerv1.RegisterPeerServer(n.rpc, rpc.NewPeerService(n.node))
+	engine := leasequery.New(EngineConfig(n.cfg, leasequery.NewMetrics(registry), n.log.With("part", "leasequery")), provingNode{n.node, n.ingest})
+	answering := n.budget.fit(BulkConfig(n.cfg, n.tls), daemon.OpenFiles(), n.log)
+	n.queries = querylog.New()
+	answering.Answering, answering.Queries = n.node.Ready(), n.queries
+	overTCP, overUDP := bulk.NewMetrics(registry), (*udp.Metrics)(nil)
+	if len(n.listeners.udp) > 0 || n.listeners.udp4 != nil {
+		overUDP = udp.NewMetrics(registry)
+	}
+	n.bulk = bulk.New(answering, engine, requestors, n.log.With("part", "bulk"), overTCP)
+	n.assembleUDP(engine, requestors, overUDP)
+	n.assembleIPv4(engine, requestors, overTCP, overUDP)
+	n.relays = relays.NewService(relays.Config{Node: n.node, Dialer: n.pool, Queries: n.queries, Policy: n.rules.inForce})
+	adminv1.RegisterRelaysServer(n.rpc, n.relays)
+	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
+	n.answered = policy.NewAnswered(n.cfg.DataDir, n.queries, n.log.With("part", "policy"))
+	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.rules.store, Connected: n.connections, Level: machine.Level, IPv4: n.bulk4 != nil,
+		Answered: n.answered, Leases: n.relays.Leases, File: func() config.Policy { return n.now.Load().Policy() }}
+	adminv1.RegisterPolicyServer(n.rpc, policies)
+	n.assembleMonitor(policies, registry)
+	RegisterNodeMetrics(registry, n.node, machine)
+	n.RegisterGossipMetric(registry)
+	n.RegisterDrainMetric(registry)
+	n.health = health.New(n.node.Reasons, n.node.ReadinessChanged, registry, n.log.With("part", "http"))
+	n.health.ServeVoter(n.node.AwaitsVote)
+	n.health.Describe(n.readyHeader())
+	if n.cfg.HTTP.Pprof {
+		n.health.ServeProfiles()
+	}
+	if n.security.credentials != nil {
+		n.health.Secure(n.security.credentials, n.guardHTTP)
+	}
+}
+
+// RegisterGossipMetric registers how much gossip was dropped.
+func (n *Process) RegisterGossipMetric(r prometheus.Registerer) {
+	r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "leasehold_gossip_dropped_total", Help: "Gossip messages that could not be read and were dropped.",
+	}, func() float64 {
+		if n.gossip == nil {
+			return 0
+		}
+		return float64(n.gossip.Dropped())
+	}))
+}
+
+// provingNode is the state that a node answers from, together with the way to ask the agents for a look.
+type provingNode struct {
+	*cluster.Node
+	proof.Prover
+}
+
+// PolicyChanged returns when the cluster's policy last changed.
+func (n provingNode) PolicyChanged() binding.Time { return n.Document(fsm.DocumentPolicy).Time }
+
+// The leasequery engine finds the methods for subscriptions, catch-up and proofs by type assertion.
+var _ leasequery.History = provingNode{}

@@ -1,0 +1,87 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"runtime"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
+	"github.com/leasehold/leasehold/internal/connlimit"
+	"github.com/leasehold/leasehold/protocol/bulk"
+)
+
+// Descriptors that a node needs whatever its configuration says.
+const (
+	ownFiles    = 160 // disk, listeners, connections to and from other nodes, and the 32 at Raft's port that have sent nothing yet
+	closingBulk = 48  // connections of relays that are refused or made room, and have not ended yet
+	gossipConns = 32
+	minRelays   = 10 // BULK_LQ_MAX_CONNS of RFC 5460 5.6: a node keeps so many even if nothing is left
+)
+
+// budget divides the files that the process may open among its ports, so that no port can use up those of the others, or of the disk.
+type budget struct {
+	http, grpc, gossip connlimit.Limit
+	reserved           int // for all but relays
+	strangers          int // tls.max_strangers, lowered to what fits; like that key it counts until the next start
+	families           int // each has a TCP server with the limits of bulk
+}
+
+func newBudget(cfg *config.Config, files int) budget {
+	grpc := min(max(files/4, 16), 4096)
+	b := budget{
+		http:     daemon.HTTPLimit(files),
+		grpc:     connlimit.Limit{Total: grpc, PerPeer: grpc / 2},
+		gossip:   connlimit.Limit{Total: gossipConns, PerPeer: gossipConns / 2},
+		families: 1,
+	}
+	b.reserved = ownFiles + closingBulk + b.http.Total + b.grpc.Total + b.gossip.Total
+	if cfg.UDP.Enabled {
+		b.reserved += cmp.Or(cfg.UDP.Sockets, runtime.GOMAXPROCS(0)) + len(cfg.UDP.Multicast)
+	}
+	if cfg.Leasequery.ListenIPv4.IsValid() {
+		b.families, b.reserved = 2, b.reserved+closingBulk+2
+	}
+	if left := files - b.reserved; cfg.TLS.Mode != config.TLSOff {
+		b.strangers = min(cfg.TLS.MaxStrangers, max(left-b.families*cfg.Bulk.MaxConnections, left/4, 1))
+	}
+	return b
+}
+
+// fit lowers the limits for relays to what is left of files, and logs it if it does. Waiting connections get only what the others leave.
+func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
+	strangers := 0
+	if c.TLS.Credentials != nil {
+		strangers = max(c.TLS.MaxStrangers, 0)
+	}
+	subscriptions := 0
+	if c.Active.Enabled {
+		subscriptions = c.Active.MaxSubscriptions
+	}
+	needed := b.reserved + strangers + subscriptions + b.families*(c.MaxConnections+c.MaxWaiting)
+	level := slog.LevelWarn
+	lower := func(key string, limit *int, to int) {
+		if to < *limit {
+			log.Log(context.Background(), level, "lowered "+key+", because the process may not open enough files; raise LimitNOFILE of the unit, or ulimit -n, and restart",
+				"configured", *limit, "lowered_to", to, "open_files", files, "open_files_advised", advisedFiles(needed-b.http.Total-b.grpc.Total))
+			*limit = to
+		}
+	}
+	if strangers > 0 && b.strangers > 0 {
+		lower("tls.max_strangers", &c.TLS.MaxStrangers, b.strangers)
+	}
+	left := files - b.reserved - b.strangers
+	// Subscriptions are never idle, and must leave room for the queries with which relays recover.
+	lower("bulk.max_connections", &c.MaxConnections, max(max(left-subscriptions, left/2)/b.families, minRelays))
+	if left -= b.families * c.MaxConnections; c.Active.Enabled {
+		lower("active.max_subscriptions", &c.Active.MaxSubscriptions, max(left, 1))
+		left -= c.Active.MaxSubscriptions
+	}
+	level = slog.LevelInfo // a relay that cannot wait asks again
+	lower("bulk.max_waiting", &c.MaxWaiting, max(left/b.families, 0))
+	return c
+}
+
+// advisedFiles returns a limit that leaves so many files beside the HTTP and gRPC ports, which take up to 5/16 of it.
+func advisedFiles(others int) int { return others*16/11 + 32 }

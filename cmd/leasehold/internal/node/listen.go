@@ -1,0 +1,163 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+)
+
+// How long, and how often, a node tries an address that is tentative. Duplicate address detection takes up to two seconds by default.
+const (
+	tentativeWait = 5 * time.Second
+	tentativePoll = 100 * time.Millisecond
+)
+
+// listeners are the sockets of a node.
+type listeners struct {
+	raft, grpc, http, leasequery net.Listener
+	udp                          []*net.UDPConn // none where leasequery over UDP is off
+	raw6                         *net.IPConn    // nil where that or udp.raw_fragments is off, or it may not be opened
+	tcp4                         net.Listener   // nil where DHCPv4 leasequery is off
+	udp4                         *net.UDPConn
+}
+
+// listen opens every socket of the node, so that a port that is taken is reported before anything runs.
+func listen(ctx context.Context, cfg config.Config, log *slog.Logger) (l listeners, err error) {
+	defer func() {
+		if err != nil {
+			l.close()
+		}
+	}()
+	if l.raft, err = listenTCP(ctx, "raft", cfg.Raft.Listen); err != nil {
+		return l, err
+	}
+	if l.grpc, err = listenTCP(ctx, "grpc", cfg.GRPC.Listen); err != nil {
+		return l, err
+	}
+	if l.http, err = listenTCP(ctx, "http", cfg.HTTP.Listen); err != nil {
+		return l, err
+	}
+	if usesGossip(&cfg) { // memberlist opens its sockets itself, later
+		trial, err := listenTCP(ctx, "gossip", cfg.Gossip.Listen)
+		if err != nil {
+			return l, err
+		}
+		trial.Close()
+	}
+	if l.leasequery, err = listenForRelays(ctx, cfg.Leasequery.Listen.String(), log); err != nil {
+		return l, err
+	}
+	for _, a := range cfg.Leasequery.AlsoTCP {
+		more, err := net.Listen("tcp", a.String())
+		if err != nil {
+			return l, fmt.Errorf("listen at leasequery.also_tcp: %w", err)
+		}
+		l.leasequery = joinListeners(l.leasequery, more)
+	}
+	if l.udp, err = listenUDP(cfg, l.leasequery.Addr()); err == nil && cfg.Leasequery.ListenIPv4.IsValid() {
+		err = l.listenIPv4(ctx, cfg.Leasequery.ListenIPv4, log)
+	}
+	return l, err
+}
+
+// usesGossip reports whether a node has others to look for.
+func usesGossip(cfg *config.Config) bool {
+	return len(cfg.Cluster.Join) > 0 || cfg.Cluster.BootstrapExpect != 1
+}
+
+// listenFreely also listens at an address that the machine does not have: keepalived gives a virtual one only to a node that is ready.
+func listenFreely(ctx context.Context, network, key, addr string, log *slog.Logger) (net.Listener, error) {
+	l, err := net.Listen(network, addr)
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		if l, err = (&net.ListenConfig{Control: freeBind}).Listen(ctx, network, addr); err == nil {
+			log.Warn("this machine does not have the address of "+key+" now; the node answers there when it comes, as a virtual address does", "address", addr)
+		}
+	}
+	return l, err
+}
+
+func listenForRelays(ctx context.Context, addr string, log *slog.Logger) (net.Listener, error) {
+	l, err := listenFreely(ctx, "tcp", "leasequery.listen", addr, log)
+	if err != nil {
+		return nil, fmt.Errorf("listen for leasequery: %w%s", err, listenHint("leasequery", err))
+	}
+	return l, nil
+}
+
+// listenTCP listens at NAME.listen of the configuration. It waits for an address that is tentative, as after a boot.
+func listenTCP(ctx context.Context, name, addr string) (net.Listener, error) {
+	ctx, cancel := context.WithTimeout(ctx, tentativeWait)
+	defer cancel()
+	for {
+		l, err := net.Listen("tcp", addr)
+		if err == nil {
+			return l, nil
+		}
+		if !isTentative(err) {
+			return nil, fmt.Errorf("listen for %s: %w%s", name, err, listenHint(name, err))
+		}
+		select {
+		case <-time.After(tentativePoll):
+		case <-ctx.Done():
+			return nil, fmt.Errorf("listen for %s: %w: the address is still tentative: the link is down, or another machine has it too (see `ip address`)", name, err)
+		}
+	}
+}
+
+// isTentative reports whether listening failed at an address that an interface has, but may not use yet (RFC 4862 5.4).
+func isTentative(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || !errors.Is(err, syscall.EADDRNOTAVAIL) {
+		return false
+	}
+	at, ok := op.Addr.(*net.TCPAddr)
+	own, _ := net.InterfaceAddrs() // without them the address counts as missing
+	return ok && slices.ContainsFunc(own, func(a net.Addr) bool {
+		prefix, ok := a.(*net.IPNet)
+		return ok && prefix.IP.Equal(at.IP)
+	})
+}
+
+// listenHint returns advice for an operator whose node cannot listen at NAME.listen of its configuration; it may be empty.
+func listenHint(name string, err error) string {
+	switch {
+	case errors.Is(err, syscall.EADDRNOTAVAIL) && (name == "http" || name == "leasequery"):
+		return ": this machine does not have that address; change " + name + ".listen"
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return ": this machine does not have that address; is this the configuration of another machine? Behind NAT set raft.listen, grpc.listen " +
+			"and gossip.listen to the machine's own address, and raft.advertise, grpc.advertise and gossip.advertise to the address that others use"
+	case errors.Is(err, syscall.EADDRINUSE):
+		return ": another process uses the port (perhaps this node runs already): end it, or change " + name + ".listen"
+	case errors.Is(err, syscall.EACCES):
+		return ": " + lowPorts + "; or change " + name + ".listen"
+	}
+	return ""
+}
+
+// lowPorts is the advice for a port that the node may not open. In a container only root gets a capability.
+const lowPorts = "ports below 1024 need root or CAP_NET_BIND_SERVICE, which the unit leasehold.service gives; " +
+	"in a container, lower the sysctl net.ipv4.ip_unprivileged_port_start to this port instead"
+
+func (l *listeners) close() {
+	for _, x := range []net.Listener{l.raft, l.grpc, l.http, l.leasequery, l.tcp4} {
+		if x != nil {
+			x.Close()
+		}
+	}
+	for _, c := range l.udp {
+		c.Close()
+	}
+	if l.udp4 != nil {
+		l.udp4.Close()
+	}
+	if l.raw6 != nil {
+		l.raw6.Close()
+	}
+}

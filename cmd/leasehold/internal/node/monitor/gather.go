@@ -1,0 +1,124 @@
+package monitor
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/connectivity"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/membership"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+const (
+	askTimeout      = 2 * time.Second        // for a member to answer
+	reconnectWait   = 300 * time.Millisecond // for the connection to a member that may just have come back
+	restartGrace    = time.Minute            // for a member that was stopped in order to come back
+	blockedPatience = 20 * time.Second       // for gossip to give up a member that does not answer; after that a port is closed
+)
+
+// gather asks all members at once.
+func (m *Monitor) gather(ctx context.Context) *adminv1.Overview {
+	members, gossip := m.deps.Node.Members(), m.deps.Peers()
+	m.reconnect(ctx, members)
+	o := &adminv1.Overview{Node: m.deps.Node.Name(), ClusterName: m.deps.Config().Cluster.Name, Facts: make([]*adminv1.NodeFacts, len(members))}
+	asking, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	all.Go(func() { o.Status, _ = m.deps.Admin.Status(asking, &adminv1.StatusRequest{}) }) // it names the members that fail
+	if m.deps.Node.DiskStalled() == nil {                                                  // otherwise this node's state is old, and would blame agents that work
+		all.Go(func() { o.Sources = m.deps.Admin.KnownSources(asking) })
+		all.Go(func() { o.Relays = m.deps.Relays(asking) })
+	}
+	for i, member := range members {
+		all.Go(func() { o.Facts[i] = m.factsOf(asking, member) })
+	}
+	all.Wait()
+	o.Facts = slices.DeleteFunc(o.Facts, func(f *adminv1.NodeFacts) bool { return f == nil })
+	for _, f := range o.GetFacts() {
+		o.Archives = m.deps.Archives(f.GetArchives()...)
+	}
+	if diagnose.PoliciesDiffer(o.GetStatus()) {
+		files, _ := m.deps.Policy.Files(ctx, &adminv1.PolicyFilesRequest{}) // the same
+		o.PolicyDifferences = policy.Differences(files.GetFiles())
+	}
+	now := time.Now()
+	o.TimeMs = now.UnixMilli()
+	m.followMembers(o, gossip, now)
+	o.Activity = m.followSources(o.GetSources(), now)
+	return o
+}
+
+// reconnect ends gRPC's pause between attempts for members that gossip hears: a node that has just restarted must not count as down.
+func (m *Monitor) reconnect(ctx context.Context, members []cluster.Member) {
+	ctx, cancel := context.WithTimeout(ctx, reconnectWait)
+	defer cancel()
+	for _, member := range members {
+		if member.ID == m.deps.Node.ID() || member.Gossip != membership.Alive {
+			continue
+		}
+		if conn, err := m.deps.Dialer.Conn(member.GRPCAddress); err == nil && conn.GetState() == connectivity.TransientFailure {
+			conn.ResetConnectBackoff()
+			conn.WaitForStateChange(ctx, connectivity.TransientFailure)
+		}
+	}
+}
+
+// factsOf returns nil for a member that does not answer, or whose version has no facts.
+func (m *Monitor) factsOf(ctx context.Context, member cluster.Member) *adminv1.NodeFacts {
+	if member.ID == m.deps.Node.ID() {
+		return m.facts()
+	}
+	conn, err := m.deps.Dialer.Conn(member.GRPCAddress)
+	if err != nil {
+		return nil
+	}
+	f, _ := adminv1.NewMonitorClient(conn).GetFacts(ctx, &adminv1.GetFactsRequest{})
+	if f.GetName() != member.Name {
+		return nil
+	}
+	return f
+}
+
+// absence is that of a member that does not answer.
+type absence struct {
+	since   time.Time
+	planned bool      // it was stopped in order. Gossip forgets that when it starts again, before it answers
+	heard   time.Time // since when gossip has heard it all the same; zero: it does not
+}
+
+// followMembers notes which members are away, and whether they were stopped in order. before is the gossip when the gathering began: a
+// member may have stopped, or come back, since.
+func (m *Monitor) followMembers(o *adminv1.Overview, before []membership.Peer, now time.Time) {
+	gossip, away := m.deps.Peers(), map[string]*absence{}
+	var blocked []string
+	for _, n := range o.GetStatus().GetNodes() {
+		if n.GetState() != "unreachable" {
+			continue
+		}
+		a := m.absences[n.GetName()]
+		if a == nil {
+			a = &absence{since: now}
+		}
+		away[n.GetName()] = a
+		a.planned = a.planned || slices.ContainsFunc(slices.Concat(before, gossip), func(p membership.Peer) bool { return p.ID == n.GetId() && p.Stopping })
+		if a.planned && now.Sub(a.since) < restartGrace {
+			o.Stopping = append(o.Stopping, n.GetName())
+		}
+		switch heard := slices.ContainsFunc(gossip, func(p membership.Peer) bool { return p.ID == n.GetId() && p.State == membership.Alive }); {
+		case !heard:
+			a.heard = time.Time{}
+		case a.heard.IsZero():
+			a.heard = now
+		case now.Sub(a.heard) >= blockedPatience:
+			blocked = append(blocked, n.GetName())
+		}
+	}
+	m.absences = away
+	m.own.setUnreachable(blocked)
+}

@@ -1,0 +1,101 @@
+package node
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+)
+
+// rules is who may ask the node: the cluster's policy, joined with the node's file.
+type rules struct {
+	store  *policy.Store
+	digest atomic.Pointer[string] // of both
+
+	mu         sync.Mutex         // held while either changes, until the servers have the result
+	cluster    config.Policy      // the version in force
+	merged     config.Policy      // with the file
+	requestors *leasequery.Policy // made from merged
+}
+
+// inForce returns the node's policy, and the requestors that were made from it.
+func (r *rules) inForce() (config.Policy, *leasequery.Policy) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.merged, r.requestors
+}
+
+// join returns the requestors of a version of the cluster's policy and of the node's file, which count from now on. mu is held.
+func (r *rules) join(cluster config.Policy, cfg *config.Config) (*leasequery.Policy, error) {
+	merged := policy.Merge(cluster, cfg.Policy())
+	requestors, err := policy.Requestors(merged, cfg.Active.Sensitive)
+	if err != nil {
+		return nil, err
+	}
+	digest := policy.Digest(merged, cfg.Active.Sensitive)
+	r.cluster, r.merged, r.requestors = cluster, merged, requestors
+	r.digest.Store(&digest)
+	return requestors, nil
+}
+
+// begin returns who may ask before the node has read its log.
+func (r *rules) begin(cfg *config.Config) (_ *leasequery.Policy, err error) {
+	_, noLog := os.Stat(filepath.Join(cfg.DataDir, "snapshots")) // a node makes that folder at its first start
+	if r.store, err = policy.NewStore(cfg.Cluster.FirstPolicy, noLog != nil && cfg.Cluster.BootstrapExpect > 0); err != nil {
+		return nil, err
+	}
+	first, err := r.store.Of(fsm.Document{})
+	if err != nil {
+		return nil, err
+	}
+	return r.join(first, cfg)
+}
+
+// enforcePolicy puts a version of the cluster's policy in force.
+func (n *Process) enforcePolicy(d fsm.Document) error {
+	cluster, err := n.rules.store.Of(d)
+	if err != nil {
+		return err
+	}
+	n.rules.mu.Lock()
+	defer n.rules.mu.Unlock()
+	if err := n.reconfigure(cluster, n.now.Load(), slog.New(slog.DiscardHandler)); err != nil {
+		return fmt.Errorf("apply the cluster's policy: %w", err)
+	}
+	n.log.Info("the cluster's policy is in force", "version", d.Version, "author", d.Author, "relays", len(cluster.Relays), "requestors", len(cluster.Requestors))
+	return nil
+}
+
+// enforceFile puts the stanzas and limits of a configuration in force.
+func (n *Process) enforceFile(cfg *config.Config) error {
+	n.rules.mu.Lock()
+	defer n.rules.mu.Unlock()
+	return n.reconfigure(n.rules.cluster, cfg, n.log)
+}
+
+// reconfigure gives the servers a new policy and configuration, also for open connections. log gets warnings about the
+// configuration. rules.mu is held.
+func (n *Process) reconfigure(cluster config.Policy, cfg *config.Config, log *slog.Logger) error {
+	requestors, err := n.rules.join(cluster, cfg)
+	if err != nil {
+		return err
+	}
+	n.now.Store(cfg)
+	n.bulk.Reconfigure(n.budget.fit(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), log), requestors)
+	if n.udp != nil {
+		n.udp.Reconfigure(udpConfig(*cfg), requestors)
+	}
+	if n.bulk4 != nil {
+		n.bulk4.Reconfigure(n.bulkConfigIPv4(cfg), requestors)
+		n.udp4.Reconfigure(udpConfig(*cfg), requestors)
+	}
+	return nil
+}

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"net"
+	"net/http"
+
+	"github.com/leasehold/leasehold/internal/notready"
+)
+
+// readyHeader is what `leasehold ready` must know of the node, beside its readiness, to lead relays to it.
+func (n *Process) readyHeader() http.Header {
+	h := http.Header{notready.LeaseHeader: {n.cfg.Raft.LeaderLease.String()}}
+	for _, l := range []net.Listener{n.listeners.leasequery, n.listeners.tcp4} {
+		if l != nil {
+			h.Add(notready.ListensHeader, l.Addr().(*net.TCPAddr).IP.String())
+		}
+	}
+	for _, at := range n.cfg.Leasequery.AlsoTCP {
+		if at.Addr().Is6() { // these sockets speak DHCPv6, which is of no use to a relay of DHCPv4
+			h.Add(notready.ListensHeader, at.Addr().String())
+		}
+	}
+	return h
+}

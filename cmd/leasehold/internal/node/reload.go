@@ -1,0 +1,117 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/cluster/audit"
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
+	"github.com/leasehold/leasehold/protocol/starttls"
+)
+
+// Reloads is the annotation of a command that SIGHUP does not end.
+const Reloads = "leasehold_reloads"
+
+// Reloading tells whether the arguments call a command that takes SIGHUP as a wish to read its files again.
+func Reloading(root *cobra.Command, args []string) bool {
+	c, _, err := root.Find(args)
+	return err == nil && c.Annotations[Reloads] != ""
+}
+
+// origin is where a node's configuration came from, and what of it the node can be told anew.
+type origin struct {
+	file  string
+	sets  []string
+	level slog.LevelVar // of the log
+}
+
+// loadCredentials reads the files of the node's TLS; nil where TLS is off.
+func loadCredentials(cfg config.TLS, registry prometheus.Registerer, log *slog.Logger) (*starttls.Credentials, error) {
+	if cfg.Mode == config.TLSOff {
+		return nil, nil
+	}
+	return starttls.Load(cfg.Files(), log.With("part", "tls"), starttls.NewMetrics(registry))
+}
+
+// reloadOnHangup reads the configuration and the files of TLS again at each SIGHUP, until ctx ends.
+func (n *Process) reloadOnHangup(ctx context.Context, hangup <-chan os.Signal) {
+	for {
+		select {
+		case <-hangup:
+			n.reloadTLS()
+			n.reload(ctx, *n.now.Load())
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// reloadTLS reads the files of TLS again. They count by themselves: a new certificate does not wait for a mistake in the configuration.
+func (n *Process) reloadTLS() {
+	n.security.reload(n.log)
+	if n.tls == nil {
+		return
+	}
+	if err := n.tls.Reload(); err != nil {
+		n.log.Error("SIGHUP: cannot load TLS files; using the previous ones", "error", err)
+		return
+	}
+	n.log.Info("SIGHUP: reloaded TLS files")
+}
+
+// reload reads the configuration again and takes over what a running node can, all of it or nothing.
+func (n *Process) reload(ctx context.Context, now config.Config) {
+	next, warnings, err := config.Load(n.origin.file, n.origin.sets)
+	if err == nil {
+		err = n.reloadSecurity(ctx, &now, &next)
+	}
+	if err == nil {
+		err = n.enforceFile(&next)
+	}
+	if err != nil {
+		n.reloadError.Store(new(strings.ToValidUTF8(err.Error(), "?")))
+		n.logMistakes(err)
+		return
+	}
+	n.reloadError.Store(nil)
+	for _, w := range warnings {
+		n.log.Warn("configuration", "file", n.origin.file, "problem", w.String())
+	}
+	n.origin.level.Set(daemon.LevelOf(next.Log))
+	taken := []string{}
+	for _, c := range next.Changes(&now) {
+		if c.Effect == config.AtOnce {
+			taken = append(taken, c.Key)
+		}
+	}
+	n.security.audit.Write(audit.Record{Node: n.cfg.Name, Action: audit.Reload, On: strings.Join(taken, ", ")})
+	for _, c := range next.Changes(&n.cfg) { // what the node was started with, so that this is said until it is true
+		switch c.Effect {
+		case config.AtStart:
+			n.log.Warn("SIGHUP: " + c.Key + " changed; it takes effect at the next start")
+		case config.AtFounding:
+			n.log.Warn("SIGHUP: " + c.Key + " changed; it takes effect only when a cluster is created, and not in this one")
+		}
+	}
+	n.log.Info("SIGHUP: reloaded the configuration", "file", n.origin.file, "changed", taken)
+}
+
+// logMistakes says why the new configuration was not taken, one line for each mistake.
+func (n *Process) logMistakes(err error) {
+	const text = "SIGHUP: the configuration has an error; using the previous one"
+	var mistakes *config.Error
+	if !errors.As(err, &mistakes) {
+		n.log.Error(text, "file", n.origin.file, "error", err)
+		return
+	}
+	for _, p := range mistakes.Problems {
+		n.log.Error(text, "file", mistakes.File, "problem", p.String())
+	}
+}

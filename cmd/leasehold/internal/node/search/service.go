@@ -1,0 +1,266 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// Limits on a search. The times together are less than the usual --timeout of a command.
+const (
+	leaderWait = time.Second     // for a leader to confirm that the node's copy is the newest
+	turnWait   = 3 * time.Second // for other scans to end
+	scanTime   = 5 * time.Second
+
+	maxLeases = 100      // of one client, with its ends; and its conflicts
+	maxAnswer = 3 << 20  // octets; gRPC accepts 4 MiB
+	maxExport = 24 << 20 // octets; Find accepts them
+)
+
+// Service is the gRPC service Search of a node.
+type Service struct {
+	adminv1.UnimplementedSearchServer
+	node     *cluster.Node
+	admin    *admin.Service // has the conflicts
+	policies *policy.Store
+
+	turn               chan struct{} // is full while a scan runs: searches never take more than one processor
+	turnWait, scanTime time.Duration
+	names              atomic.Pointer[versionedNames]
+}
+
+type versionedNames struct {
+	version uint64 // of the policy
+	*RelayNames
+}
+
+// NewService returns the service of a node.
+func NewService(node *cluster.Node, admin *admin.Service, policies *policy.Store) *Service {
+	return &Service{node: node, admin: admin, policies: policies, turn: make(chan struct{}, 1), turnWait: turnWait, scanTime: scanTime}
+}
+
+// Find returns the clients that match a text.
+func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.FindResponse, error) {
+	text, err := Read(r.GetText())
+	if err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	out := &adminv1.FindResponse{Kind: text.Kind(), ReadAs: text.Readings(), Node: s.node.Name()}
+	view, downtime, err := s.view(ctx, out)
+	if err != nil {
+		return nil, err
+	}
+	defer view.Release()
+	found := &hits{view: view, export: r.GetExport()}
+	if !found.lookUp(&text) {
+		if out.CutShort, err = s.scan(ctx, func(ctx context.Context) bool { return found.scan(ctx, &text) }); err != nil {
+			return nil, err
+		}
+	}
+	conflicts, err := s.admin.ListConflicts(ctx, &adminv1.ListConflictsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	found.winners(&text, conflicts.GetConflicts())
+	names, err := s.relayNames()
+	if err != nil {
+		return nil, err
+	}
+	list := found.list()
+	customers := newCustomers(view, list)
+	if customers.worthScan() && out.CutShort == "" {
+		if why, err := s.scan(ctx, customers.scan); why != "" || err != nil { // the clients that were asked for are worth an answer
+			out.CutShort, customers = "the leases of the other address family could not be searched now", newCustomers(view, nil)
+		}
+	}
+	a := answer{view: view, now: s.node.Now().Add(downtime), names: names, export: r.GetExport()}
+	if len(list) <= maxClients || !a.export { // each client is compared with each conflict, and the file has none
+		a.conflicts = conflicts.GetConflicts()
+	}
+	list, relations := customers.join(list)
+	a.fill(out, list)
+	relate(out.Clients, relations)
+	return out, nil
+}
+
+// view returns the node's copy of the leases, and notes in the answer how old it may be. People search most when the cluster has trouble,
+// so an old copy is better than none. The caller must add downtime to the node's cluster time.
+func (s *Service) view(ctx context.Context, out *adminv1.FindResponse) (view *store.View, downtime time.Duration, err error) {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, leaderWait)
+	defer cancel()
+	if v, err := s.node.View(ctx); err == nil {
+		v.Release()
+	} else if errors.Is(err, fsm.ErrDiverged) {
+		return nil, 0, status.Error(codes.Unavailable, "its copy of the leases differs from the cluster's")
+	}
+	age, proven := s.node.Fresh()
+	view = s.node.StaleView()
+	if !proven && view.Clock() == 0 {
+		view.Release()
+		return nil, 0, status.Error(codes.Unavailable, "it has no copy of the leases until the cluster has a leader")
+	}
+	if !proven {
+		// The node has started from a snapshot, and its cluster time continues from there. Only the wall clock shows how long the node was down.
+		now := s.node.Now()
+		downtime = max(binding.FromWall(time.Now()).Sub(now), 0)
+		age = now.Sub(view.Clock()) + downtime
+	}
+	if !proven || age > time.Since(began) {
+		out.Stale, out.AgeMs = true, age.Milliseconds()
+	}
+	return view, downtime, nil
+}
+
+// scan reads all clients when it is this search's turn. cutShort says why it has not come to the end.
+func (s *Service) scan(ctx context.Context, read func(context.Context) (complete bool)) (cutShort string, err error) {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-time.After(s.turnWait):
+		return "", status.Error(codes.Unavailable, "it is busy with other searches: try again")
+	case <-ctx.Done():
+		return "", status.FromContextError(ctx.Err()).Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.scanTime)
+	defer cancel()
+	if !read(ctx) {
+		return fmt.Sprintf("not all leases could be read in %v", s.scanTime), nil
+	}
+	return "", nil
+}
+
+func (s *Service) relayNames() (*RelayNames, error) {
+	p, err := s.policies.Of(s.node.Document(fsm.DocumentPolicy))
+	if err != nil {
+		return nil, err
+	}
+	n := s.names.Load()
+	if n == nil || n.version != p.Version {
+		n = &versionedNames{p.Version, NewRelayNames(p)}
+		s.names.Store(n)
+	}
+	return n.RelayNames, nil
+}
+
+// winners adds the clients to which a matching client has lost a lease. The store may have nothing else of that one.
+func (h *hits) winners(t *Text, conflicts []*adminv1.Conflict) {
+	m := newMatcher(t)
+	for _, c := range conflicts {
+		if m.client(&binding.Client{DUID: c.GetLost().GetDuid()}).whole || t.mac != nil && bytes.Equal(t.mac, c.GetLost().GetHardwareAddress()) {
+			h.holders("conflict", keyOf(c))
+		}
+	}
+}
+
+func keyOf(c *adminv1.Conflict) binding.Key {
+	if p, err := netip.ParsePrefix(c.GetPrefix()); err == nil {
+		return binding.Key{Prefix: p, Delegated: true}
+	}
+	a, _ := netip.ParseAddr(c.GetAddress()) // this node has written it
+	return binding.Key{Prefix: netip.PrefixFrom(a, a.BitLen())}
+}
+
+// answer turns hits into whole clients.
+type answer struct {
+	view      *store.View
+	now       binding.Time
+	names     *RelayNames
+	export    bool
+	conflicts []*adminv1.Conflict
+}
+
+func (a *answer) fill(out *adminv1.FindResponse, list []hit) {
+	out.NowMs = int64(a.now)
+	most, room := limits(a.export)
+	for i, h := range list {
+		c := a.client(h)
+		if room -= proto.Size(c); i == most || room < 0 {
+			out.CutShort = cmp.Or(out.CutShort, fmt.Sprintf("more than %s", binding.FormatCount(i, "client matches", "clients match")))
+			return
+		}
+		out.Clients = append(out.Clients, c)
+	}
+}
+
+func (a *answer) client(h hit) *adminv1.FoundClient {
+	c := h.read(a.view)
+	out := &adminv1.FoundClient{Duid: h.duid, Link: a.view.Representative(h.link).String(), LinkLabels: a.view.Links().Labels(h.link), Matched: h.field,
+		LinkName: a.view.Links().Name(h.link)}
+	is := func(x *adminv1.Claim) bool { return bytes.Equal(x.GetDuid(), h.duid) }
+	if h.family == binding.IPv4 {
+		mac := binding.ReadLease4(netip.Addr{}, h.duid, nil).HardwareAddress
+		out.Duid, is = nil, func(x *adminv1.Claim) bool { return mac != nil && bytes.Equal(x.GetHardwareAddress(), mac) }
+	}
+	entries := slices.Clone(c.Entries)
+	slices.SortStableFunc(entries, func(x, y binding.Entry) int {
+		endX, endY := a.ended(&x), a.ended(&y)
+		return cmp.Or(cmp.Compare(min(endX, 1), min(endY, 1)), cmp.Compare(endY, endX), cmp.Compare(y.LastTransaction, x.LastTransaction))
+	})
+	for i := range entries[:min(len(entries), maxLeases)] {
+		out.Leases = append(out.Leases, a.lease(h.duid, &entries[i]))
+	}
+	out.LeftOut = uint32(len(entries) - len(out.Leases))
+	for _, x := range a.conflicts {
+		if len(out.Conflicts) < maxLeases && (is(x.GetWon()) || is(x.GetLost())) {
+			out.Conflicts = append(out.Conflicts, x)
+		}
+	}
+	return out
+}
+
+// ended returns when a lease has ended; 0 for one in force.
+func (a *answer) ended(e *binding.Entry) binding.Time {
+	switch e.State {
+	case binding.Active: // the cluster ends it a moment after it has run out, and only while it has a leader
+		if at, ok := binding.Expiry(e.Valid, e.LastTransaction); ok && at <= a.now && !e.Overdue(a.now) {
+			return at
+		}
+		return 0
+	case binding.Released, binding.Declined, binding.Deleted:
+		return cmp.Or(e.LastTransaction, e.Changed)
+	}
+	return e.Changed
+}
+
+func (a *answer) lease(duid []byte, e *binding.Entry) *adminv1.FoundLease {
+	b := &adminv1.Binding{
+		Iaid: e.IAID, Preferred: e.Preferred, Valid: e.Valid, LastTransactionMs: int64(e.LastTransaction), State: e.State.String(),
+		Source: a.view.SourceName(e.Source), Temporary: e.Kind == binding.TA, RelayChain: bytes.Clone(e.Chain), Ipv4: admin.Lease4(duid, e),
+	}
+	if e.Kind == binding.PD {
+		b.Prefix = e.Prefix.String()
+	} else {
+		b.Address = e.Prefix.Addr().String()
+	}
+	ended := a.ended(e)
+	if ended == 0 {
+		b.RemainingValid, b.Overdue = binding.Remaining(e.Valid, e.LastTransaction, a.now), e.Overdue(a.now)
+		b.RemainingPreferred = min(binding.Remaining(e.Preferred, e.LastTransaction, a.now), b.RemainingValid)
+	} else if e.State == binding.Active {
+		b.State = binding.Expired.String()
+	}
+	out := &adminv1.FoundLease{Binding: b, EndedMs: int64(ended), RelayNames: a.names.Of(b)}
+	if b.Ipv4 == nil {
+		out.Options = bytes.Clone(e.Options)
+	}
+	return out
+}

@@ -1,0 +1,142 @@
+package node
+
+import (
+	"context"
+	"crypto/x509"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/cluster/access"
+	"github.com/leasehold/leasehold/cluster/audit"
+	"github.com/leasehold/leasehold/cluster/membership"
+	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/revoke"
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/revocation"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// security is who may connect to the cluster's own ports, and what they may do there.
+type security struct {
+	credentials *mtls.Credentials // nil: clear text
+	guard       *access.Guard
+	audit       *audit.Log
+	revoked     *revocation.Store
+	revocations *revoke.Service
+}
+
+// secure loads the certificates of the cluster's own ports and opens the audit log.
+func (n *Process) secure(registry prometheus.Registerer) error {
+	s := &n.security
+	var err error
+	if s.revoked, err = revocation.Open(n.cfg.DataDir, n.endRevoked); err != nil {
+		return err
+	}
+	if n.tls != nil {
+		n.tls.RefuseRevoked(func(c *x509.Certificate) error { return s.revoked.Check(c, revocation.Relay) })
+	}
+	if n.cfg.Cluster.TLS.Mode.TakesTLS() {
+		c := n.cfg.ClusterCredentials()
+		c.Logger, c.Metrics = n.log.With("part", "cluster tls"), mtls.NewMetrics(registry)
+		c.Refused = func(port mtls.Port, peer net.Addr, why error) { s.guard.RefusedConnection(port, peer, why) }
+		if n.tls != nil {
+			c.RelayAuthorities = n.tls.RequestorAuthorities
+		}
+		c.Revoked = func(c *x509.Certificate, role mtls.Role) error { return s.revoked.Check(c, string(role)) }
+		if s.credentials, err = mtls.Load(c); err != nil {
+			return err
+		}
+		if n.tls != nil {
+			n.tls.CheckChangedAuthorities(s.credentials.CheckRelayAuthorities)
+		}
+	}
+	if s.audit, err = audit.Open(n.cfg.Audit.File, n.log); err != nil {
+		return err
+	}
+	s.guard = access.New(access.Config{Credentials: s.credentials, Audit: s.audit, Node: n.cfg.Name, Logger: n.log.With("part", "access")})
+	return nil
+}
+
+// endRevoked ends the connections of revoked certificates, at every port.
+func (n *Process) endRevoked() {
+	if n.security.credentials != nil {
+		n.security.credentials.EndRevoked()
+	}
+	if n.tls != nil {
+		n.tls.EndRevoked()
+	}
+}
+
+// serveRevocations lets operators revoke certificates, and puts the cluster's list in force on this node.
+func (n *Process) serveRevocations() {
+	s := &n.security
+	s.revocations = revoke.NewService(n.node, s.revoked, s.credentials, n.pool, n.machine.Level, n.log.With("part", "revocations"))
+	s.guard.UseRevocations(s.revocations)
+	n.node.EnforceDocument(fsm.DocumentRevocations, s.revocations.Enforce)
+	adminv1.RegisterRevocationsServer(n.rpc, s.revocations)
+}
+
+// guardHTTP lets the guard see who asks over HTTP.
+func (n *Process) guardHTTP(next http.Handler) http.Handler {
+	return n.security.guard.HTTP(next, mtls.FromRequest)
+}
+
+// encryptionOf is how gossip is sealed: its keys follow the steps by which the cluster changes to TLS.
+func encryptionOf(cfg *config.Config) (membership.Encryption, error) {
+	if cfg.Gossip.Keys == "" {
+		return membership.Encryption{}, nil
+	}
+	keys, err := membership.ReadKeys(cfg.Gossip.Keys)
+	if err != nil {
+		return membership.Encryption{}, err
+	}
+	mode := cfg.Cluster.TLS.Mode
+	return membership.Encryption{Keys: keys, Seal: mode != mtls.Accept, TakeClear: mode == mtls.Accept || mode == mtls.Prefer}, nil
+}
+
+// gossipClear counts a node whose gossip is in clear text while the cluster changes to TLS.
+func (n *Process) gossipClear(peer net.Addr) {
+	if n.security.credentials != nil {
+		n.security.credentials.CountClear(mtls.Gossip, peer)
+	}
+}
+
+// keysEvery is how often the file of gossip keys is looked at.
+const keysEvery = 10 * time.Second
+
+// watchGossipKeys takes changed gossip keys, until ctx ends.
+func (n *Process) watchGossipKeys(ctx context.Context) {
+	if n.gossip == nil {
+		return
+	}
+	tick := time.NewTicker(keysEvery)
+	defer tick.Stop()
+	failed := false
+	for {
+		select {
+		case <-tick.C:
+			err := n.setEncryption(n.now.Load())
+			if err != nil && !failed {
+				n.log.Error("cannot use the changed gossip keys; using the previous ones", "error", err)
+			}
+			failed = err != nil
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (n *Process) setEncryption(cfg *config.Config) error {
+	if n.gossip == nil {
+		return nil
+	}
+	e, err := encryptionOf(cfg)
+	if err != nil {
+		return err
+	}
+	return n.gossip.SetEncryption(e)
+}

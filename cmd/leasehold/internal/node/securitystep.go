@@ -1,0 +1,92 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/cluster/rpc"
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+)
+
+// reload reads the certificates of the cluster again and opens the audit log again, which may have been moved away.
+func (s *security) reload(log *slog.Logger) {
+	if s.credentials != nil {
+		if err := s.credentials.Reload(); err != nil {
+			log.Error("SIGHUP: cannot load the TLS files of the cluster; using the previous ones", "error", err)
+		}
+	}
+	if err := s.audit.Reopen(); err != nil {
+		log.Error("SIGHUP: cannot open the audit log again", "error", err)
+	}
+}
+
+// reloadSecurity applies the new TLS mode, roles and gossip keys, or refuses all of them. TLS itself can only be switched on or off when
+// the node starts. For such a change it keeps the present mode until then, and also the present gossip keys, because the mode decides how
+// keys are used: with new keys in the old mode, this node and the others would discard each other's gossip.
+func (n *Process) reloadSecurity(ctx context.Context, now, next *config.Config) error {
+	credentials, from := n.security.credentials, now.Cluster.TLS.Mode
+	if next.Cluster.TLS.Mode != from && (credentials == nil || !next.Cluster.TLS.Mode.TakesTLS()) {
+		n.log.Warn("SIGHUP: cluster.tls.mode changed; switching TLS on or off, and gossip.keys with it, takes effect at the next start")
+		next.Cluster.TLS, next.Gossip.Keys = now.Cluster.TLS, now.Gossip.Keys
+	}
+	to := next.Cluster.TLS.Mode
+	if err := n.checkStep(ctx, from, to); err != nil {
+		return err
+	}
+	if err := n.setEncryption(next); err != nil {
+		return err
+	}
+	if credentials != nil {
+		credentials.Reconfigure(to, next.Grants())
+	}
+	return nil
+}
+
+// memberTimeout is how long a member may take to say in which mode it is.
+const memberTimeout = 2 * time.Second
+
+// errMode says that other nodes are not ready for this node's next mode.
+var errMode = errors.New("not all nodes are ready for this step; put the former mode back into the file, because a restart would use the new one unchecked")
+
+// checkStep asks every member whether it can go along with a mode. The steps are made on all nodes, one after the other: a node that takes two
+// at once would be cut off from those that wait. The way back is always open.
+func (n *Process) checkStep(ctx context.Context, from, to mtls.Mode) error {
+	if to == from || from == mtls.Required || to != mtls.Prefer && to != mtls.Required {
+		return nil
+	}
+	pool := rpc.NewPoolWith(n.security.credentials.Strict(), n.security.guard.DialOptions()...) // an open connection may be in clear text
+	peers, members := rpc.NewPeers(pool), n.node.Members()
+	errs := make([]error, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		if m.ID != n.node.ID() {
+			asking.Go(func() { errs[i] = checkMember(ctx, peers, m, to) })
+		}
+	}
+	asking.Wait()
+	err := errors.Join(errs...)
+	if err != nil {
+		err = fmt.Errorf("cluster.tls.mode %s: %w: %w", to, errMode, err)
+	}
+	return errors.Join(err, pool.Close())
+}
+
+// checkMember returns why a member cannot go along with a mode.
+func checkMember(ctx context.Context, peers *rpc.Peers, m cluster.Member, to mtls.Mode) error {
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	d, err := peers.Describe(ctx, m.GRPCAddress, false)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%s: it does not answer with TLS; is its cluster.tls.mode accept, and does it have the same authorities? %w", m.Name, err)
+	case to == mtls.Required && d.TLSMode == mtls.Accept:
+		return fmt.Errorf("%s: it still connects in clear text; first set its cluster.tls.mode to prefer", m.Name)
+	}
+	return nil
+}

@@ -1,0 +1,24 @@
+package node_test
+
+import (
+	"log/slog"
+	"testing"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
+)
+
+// TestRawFragmentsAreASetting: IPsec policies for UDP do not hold for what leaves by a raw socket, so there is none where that is wanted.
+func TestRawFragmentsAreASetting(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	raw := node.OpenRaw(config.UDP{RawFragments: true}, log)
+	if raw == nil {
+		t.Skip("a raw socket needs CAP_NET_RAW")
+	}
+	if err := raw.Close(); err != nil {
+		t.Error(err)
+	}
+	if raw := node.OpenRaw(config.UDP{RawFragments: false}, log); raw != nil {
+		t.Error("there is a raw socket", raw.Close())
+	}
+}

@@ -1,9 +1,0 @@
-package operator
-
-import (
-	"testing"
-
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clitest"
-)
-
-func TestMain(m *testing.M) { clitest.Main(m) }

@@ -1,0 +1,233 @@
+package router
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+const (
+	patience    = 300 * time.Millisecond // with a silent server, before the next one is asked as well
+	dataTimeout = 30 * time.Second       // of a server that has stopped in its answer; the round is repeated
+	endsKept    = 24 * time.Hour         // the longest that a cluster keeps the ends of leases
+)
+
+// round is the result of one bulk query for each link.
+type round struct {
+	links    []netip.Prefix
+	answered int
+	unknown  []netip.Prefix // the server answered NotConfigured
+	err      error          // of the first link that failed
+	aborted  bool           // no server answers, so the other links were not asked for
+	base     *uint32        // a base time from before the first query; nil: the answers had none
+	took     time.Duration
+}
+
+// ask makes one round, and then removes the leases that have ended. Routes are installed as each answer is complete.
+func (s *service) ask(ctx context.Context, dialTimeout time.Duration) (r round) {
+	began := time.Now()
+	s.with(func(t *table.Table) { r.links = t.BeginRound() })
+	client := s.client
+	client.DialTimeout, client.Keep = dialTimeout, &requestor.Connections{}
+	defer client.Keep.Close()
+	s.askLinks(ctx, client, &r)
+	complete := r.err == nil && r.answered > 0
+	if !r.aborted {
+		s.askMissing(ctx, client, r.links, complete)
+	}
+	if ctx.Err() == nil {
+		s.with(func(t *table.Table) {
+			t.EndRound(complete)
+			t.Expire(began.Add(-rounding))
+		})
+		signal(s.dirty)
+	}
+	slices.SortFunc(r.unknown, netip.Prefix.Compare)
+	r.took = time.Since(began)
+	return r
+}
+
+// askNew asks only for the links that have come since the last round. The subscription goes on.
+func (s *service) askNew(ctx context.Context, keep *requestor.Connections) (r round) {
+	s.asking.Lock()
+	defer s.asking.Unlock()
+	s.with(func(t *table.Table) { r.links = t.TakeNewLinks() })
+	client := s.client
+	client.Keep = keep
+	s.askLinks(ctx, client, &r)
+	s.metrics.links.Add(float64(len(r.links)))
+	s.metrics.unknown.Add(float64(len(r.unknown)))
+	return r
+}
+
+// askLinks asks for each link of a round.
+func (s *service) askLinks(ctx context.Context, client requestor.Config, r *round) {
+	began := time.Now()
+	for _, link := range r.links {
+		s.with(func(t *table.Table) { t.Asking(link) })
+		err := s.askLink(ctx, client, link, nil, func(c *requestor.Client) {
+			if r.base == nil && c.HasBaseTime {
+				r.base = new(c.BaseTime - uint32(time.Since(began)/time.Second) - 1)
+			}
+			s.apply(c, link.Masked())
+		})
+		switch {
+		case err == nil:
+			r.answered++
+			s.with(func(t *table.Table) { t.Answered(link) })
+		case notConfigured(err):
+			r.unknown = append(r.unknown, link.Masked())
+		default:
+			s.metrics.failures.Inc()
+			if errors.Is(err, requestor.ErrTooLarge) {
+				err = fmt.Errorf("%w (see max_answer_mib)", err)
+			}
+			if r.aborted = !ofOneLink(err); r.err == nil {
+				r.err = fmt.Errorf("ask for link %v: %w", link.Masked(), err)
+			}
+		}
+		if r.aborted {
+			return
+		}
+	}
+}
+
+// askMissing looks for the leases that the answers of a round have lacked. A failure only means that less is known about them.
+func (s *service) askMissing(ctx context.Context, client requestor.Config, links []netip.Prefix, complete bool) {
+	var missing map[netip.Prefix]uint32
+	s.with(func(t *table.Table) { missing = t.Missing(complete) })
+	for link, since := range missing { // a server that keeps the ends of leases reports them for a span of time (RFC 7653 9.2)
+		if since == 0 {
+			since = binding.Time(time.Now().Add(-endsKept).UnixMilli()).BaseTime()
+		}
+		since-- // see table.Lease.Transaction: it may be a second late
+		err := s.askLink(ctx, client, link, &since, func(c *requestor.Client) { s.with(func(t *table.Table) { t.ApplyChange(c) }) })
+		if err != nil && !ofOneLink(err) {
+			break
+		}
+	}
+	// A customer who has moved meanwhile to a link that was answered already is in no answer. So look there again before a route is removed.
+	for i := 0; len(missing) > 0 && i < len(links); i++ {
+		if err := s.askLink(ctx, client, links[i], nil, func(c *requestor.Client) { s.apply(c, links[i].Masked()) }); err != nil && !ofOneLink(err) {
+			break
+		}
+	}
+}
+
+// askLink asks for the clients of one link, or for those that have changed since a base time. found gets them only if the answer is complete.
+func (s *service) askLink(ctx context.Context, client requestor.Config, link netip.Prefix, since *uint32, found func(*requestor.Client)) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	failed := map[string]bool{}
+	client.Report = func(a requestor.Attempt) {
+		if notConfigured(a.Err) {
+			cancel(a.Err) // the others are of the same cluster, and one of them may be silent
+		} else {
+			failed[a.Server] = true
+		}
+	}
+	q := requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: link.Addr(), RelayData: true, BaseTime: true, StartTime: since}
+	err := requestor.QueryAny(ctx, s.servers, client, q, func(c *requestor.Client) error {
+		found(c)
+		return nil
+	})
+	for server := range failed { // so that thousands of links do not each wait for it
+		if strings.HasPrefix(server, s.servers[0]) {
+			s.servers = slices.Concat(s.servers[1:], s.servers[:1])
+			break
+		}
+	}
+	if why := context.Cause(ctx); err != nil && notConfigured(why) {
+		return why
+	}
+	return err
+}
+
+// apply gives a client to the table. asked is zero for a change of a subscription.
+func (s *service) apply(c *requestor.Client, asked netip.Prefix) {
+	if c.Flaw != nil {
+		s.metrics.flaws.Inc()
+		s.out.flawed(c)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.table.Apply(c, asked, time.Now()) {
+		signal(s.nowhere)
+	}
+	signal(s.dirty) // the kernel works on the first routes of a large answer while the others are read
+}
+
+// anyStatus reports whether a server has answered with a status that is such.
+func anyStatus(err error, such func(*requestor.StatusError) bool) bool {
+	if all, ok := errors.AsType[*requestor.AttemptsError](err); ok {
+		return slices.ContainsFunc(all.Attempts, func(a requestor.Attempt) bool { return anyStatus(a.Err, such) })
+	}
+	status, ok := errors.AsType[*requestor.StatusError](err)
+	return ok && such(status)
+}
+
+// notConfigured reports whether a server does not know the link (RFC 5007 4.4.1).
+func notConfigured(err error) bool {
+	return anyStatus(err, func(s *requestor.StatusError) bool { return s.Status == dhcpv6.StatusNotConfigured && !s.Partial })
+}
+
+// ofOneLink reports whether a query has failed in such a way that the query for another link may succeed.
+func ofOneLink(err error) bool {
+	return anyStatus(err, func(s *requestor.StatusError) bool { return s.Partial || s.Status != dhcpv6.StatusQueryTerminated }) ||
+		errors.Is(err, requestor.ErrProtocol) || errors.Is(err, requestor.ErrTooLarge) ||
+		errors.Is(err, requestor.ErrIncomplete) && !errors.Is(err, requestor.ErrTurnedAway)
+}
+
+// unconnected reports whether a query has failed without any connection to a server, so that trying again costs the servers nothing.
+func unconnected(err error) bool {
+	all, ok := errors.AsType[*requestor.AttemptsError](err)
+	return ok && !slices.ContainsFunc(all.Attempts, func(a requestor.Attempt) bool {
+		op, ok := errors.AsType[*net.OpError](a.Err)
+		_, unnamed := errors.AsType[*net.DNSError](a.Err)
+		return !unnamed && !errors.Is(a.Err, requestor.ErrSilent) && (!ok || op.Op != "dial")
+	})
+}
+
+// report logs what a round has found, where that is news.
+func (s *service) report(r round) {
+	s.metrics.links.Set(float64(len(r.links)))
+	if !r.aborted {
+		s.metrics.unknown.Set(float64(len(r.unknown)))
+		if len(r.unknown) > 0 && !slices.Equal(r.unknown, s.unknown) {
+			s.log.Info("the server does not know some links, which is right for an uplink; their routes stay",
+				"links", len(r.unknown), "first", r.unknown[:min(len(r.unknown), 5)])
+		}
+		s.unknown = r.unknown
+	}
+	trouble := ""
+	switch {
+	case r.aborted:
+		trouble = "no server answers; routes stay until their leases end"
+	case r.err != nil:
+		trouble = "a link has no complete answer; its routes stay until their leases end"
+	case len(r.links) == 0:
+		trouble = "no interface has a global IPv6 address yet, so there is no link to ask for"
+	default:
+		s.metrics.lastAnswer.SetToCurrentTime()
+	}
+	switch {
+	case trouble == s.trouble:
+	case trouble == "":
+		s.log.Info("the servers have answered", "links", r.answered, "took", r.took.Round(time.Millisecond))
+	case r.err != nil:
+		s.log.Warn(trouble, "error", r.err)
+	default:
+		s.log.Warn(trouble)
+	}
+	s.trouble = trouble
+}

@@ -1,0 +1,204 @@
+package router
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
+)
+
+const (
+	inspectEvery = 10 * time.Second       // next hops are looked at, and refused routes tried again
+	kernelPause  = 250 * time.Millisecond // after an error of the kernel
+	kernelRest   = 10 * time.Millisecond  // between two looks at the kernel's notifications: an interface causes several
+	readyAfter   = 20 * time.Second       // at the latest: a server that hangs must not hold up the router's start
+)
+
+// keepInstalled makes the kernel's routes follow the table until ctx ends.
+func (s *service) keepInstalled(ctx context.Context) error {
+	inspect := time.NewTicker(inspectEvery)
+	defer inspect.Stop()
+	asked, late, stale := s.asked, time.After(readyAfter), s.stale
+	var rested <-chan time.Time
+	routes := false // whether the kernel's routes are to be read
+	for {
+		var err error
+		stands := false
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-s.dirty:
+		case <-s.alive:
+		case <-asked:
+			asked, stands = nil, true
+		case <-late:
+			stands = true
+		case <-stale:
+			began := time.Now()
+			err, routes = s.readKernel(routes), false
+			stale, rested = nil, time.After(max(time.Since(began), kernelRest)) // a link that flaps gets at most half of the time
+		case <-rested:
+			stale = s.stale
+		case <-inspect.C:
+			if routes = routes || len(s.refused) > 0; routes {
+				signal(s.stale)
+			}
+			err = s.inspectNextHops()
+		}
+		if err = cmp.Or(err, s.install()); err != nil {
+			s.kernelFailed(err)
+			stale, rested, routes = nil, time.After(kernelPause), true
+		}
+		s.reportOverdue()
+		if err := s.out.flush(); err != nil {
+			return err
+		}
+		if stands {
+			s.setReady()
+		}
+	}
+}
+
+// reportOverdue logs when the first lease becomes overdue, and when the last one has been renewed or has ended.
+func (s *service) reportOverdue() {
+	var overdue bool
+	s.with(func(t *table.Table) { overdue = t.Overdue() > 0 })
+	switch {
+	case overdue == s.overdue:
+	case overdue:
+		s.log.Warn("leases are overdue: the servers extend them without news from the DHCP server, so their routes stay; see leasehold sources on a node")
+	default:
+		s.log.Info("no lease is overdue any more")
+	}
+	s.overdue = overdue
+}
+
+// kernelFailed handles an error that may pass. The kernel is read again, which also shows which changes were made.
+func (s *service) kernelFailed(err error) {
+	s.failing.Do(func() { s.log.Error("cannot use the kernel's routes; retrying", "error", err) })
+	signal(s.stale)
+}
+
+// readKernel gives the table what has changed in the kernel. It reads all routes if routes is true, or notifications are not enough.
+func (s *service) readKernel(routes bool) error {
+	u, err := s.kernel.Update()
+	if err != nil {
+		return fmt.Errorf("read the interfaces: %w", err)
+	}
+	s.with(func(t *table.Table) {
+		if t.Update(u); t.HasNewLinks() {
+			signal(s.newLinks)
+		}
+	})
+	if !routes && !u.ReadRoutes {
+		return nil
+	}
+	all, err := s.kernel.Routes()
+	if err != nil {
+		return fmt.Errorf("read the routes: %w", err)
+	}
+	s.with(func(t *table.Table) { t.SetRoutes(all) })
+	return nil
+}
+
+// install makes the changes that the table asks for, and reports them.
+func (s *service) install() error {
+	for {
+		var changes []table.Change
+		var problems []table.Problem
+		s.with(func(t *table.Table) { changes, problems = t.Plan() })
+		var failed map[int]error
+		if !s.dryRun && len(changes) > 0 {
+			var err error
+			if failed, err = s.kernel.Apply(changes); err != nil {
+				return fmt.Errorf("change routes: %w", err)
+			}
+		}
+		s.note(changes, failed, problems)
+		if len(failed) == 0 { // after a refusal an old route may have to go
+			return nil
+		}
+	}
+}
+
+// note reports the changes that were made, and gives those that failed back to the table.
+func (s *service) note(changes []table.Change, failed map[int]error, problems []table.Problem) {
+	names, made := map[int]string{}, map[string]int{}
+	s.with(func(t *table.Table) {
+		for i, c := range changes {
+			names[c.Old.Index], names[c.New.Index] = t.InterfaceName(c.Old.Index), t.InterfaceName(c.New.Index)
+			if err := failed[i]; err != nil {
+				t.Refused(c, err)
+			}
+		}
+		for _, p := range problems {
+			names[p.Kept.Index] = t.InterfaceName(p.Kept.Index)
+		}
+		n := t.Counts()
+		s.metrics.installed.Set(float64(n.Installed))
+		s.metrics.unplaced.Set(float64(n.Unplaced))
+		s.metrics.kept.Set(float64(n.Kept))
+		if s.metrics.refused.Set(float64(n.Refused)); n.Refused == 0 {
+			s.refused = map[netip.Prefix]bool{}
+		}
+	})
+	for i, c := range changes {
+		kind, r := eventChange, c.New
+		if c.Old == (table.Route{}) {
+			kind = eventAdd
+		} else if c.New == (table.Route{}) {
+			kind, r = eventRemove, c.Old
+		}
+		if err := failed[i]; err == nil {
+			made[kind]++
+			s.out.write(routeEvent(kind, r, names[r.Index]))
+		} else if !s.refused[r.Prefix] {
+			s.refused[r.Prefix] = true
+			e := routeEvent(eventRefused, r, names[r.Index])
+			e.Reason = err.Error()
+			s.out.write(e)
+		}
+	}
+	for kind, n := range made {
+		s.metrics.changes.WithLabelValues(kind).Add(float64(n))
+	}
+	for _, p := range problems {
+		e := Event{Event: eventUnplaced, Prefix: p.Prefix, Reason: p.Reason}
+		if p.Kept != (table.Route{}) {
+			e.Event, e.Via, e.Interface = eventKept, p.Kept.Via, names[p.Kept.Index]
+		}
+		s.out.write(e)
+	}
+}
+
+// inspectNextHops reports routes whose next hop has stopped answering, or answers again. The routes stay (RFC 8987 S-2). The kernel knows
+// this only of next hops that it has had packets for.
+func (s *service) inspectNextHops() error {
+	failed, err := s.kernel.FailedNeighbours()
+	if err != nil {
+		return fmt.Errorf("read the neighbours: %w", err)
+	}
+	var events []Event
+	s.with(func(t *table.Table) {
+		now := map[table.Route]bool{}
+		for _, r := range t.Through(failed) {
+			if now[r] = true; !s.silent[r] {
+				events = append(events, routeEvent(eventSilent, r, t.InterfaceName(r.Index)))
+			}
+		}
+		for r := range s.silent {
+			if !now[r] && t.Installed(r) {
+				events = append(events, routeEvent(eventAnswers, r, t.InterfaceName(r.Index)))
+			}
+		}
+		s.silent = now
+	})
+	s.metrics.silent.Set(float64(len(s.silent)))
+	for _, e := range events {
+		s.out.write(e)
+	}
+	return nil
+}

@@ -1,0 +1,72 @@
+package router
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
+	"github.com/leasehold/leasehold/internal/connlimit"
+)
+
+// serve runs the service until ctx ends, with its metrics and its messages to systemd.
+func serve(ctx context.Context, s *service) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if s.cfg.HTTP.Listen != "" {
+		running.Go(func() { s.serveMetrics(ctx) })
+	}
+	running.Go(func() { s.notifySystemd(ctx) })
+	return s.Run(ctx)
+}
+
+// serveMetrics serves /metrics until ctx ends. Its address may come long after the start, and routes must not wait for that.
+func (s *service) serveMetrics(ctx context.Context) {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	s.metrics.register(registry)
+	limiter := connlimit.New("http", daemon.HTTPLimit(daemon.OpenFiles()), s.log, connlimit.NewMetrics(registry))
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, WriteTimeout: time.Minute}
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	for logged := false; ; logged = true {
+		l, err := net.Listen("tcp", s.cfg.HTTP.Listen)
+		if err == nil {
+			err = server.Serve(limiter.Listener(l))
+		}
+		if !logged && ctx.Err() == nil {
+			s.log.Warn("cannot serve metrics; retrying", "error", fmt.Errorf("http.listen: %w", err))
+		}
+		if !pause(ctx, time.Second) {
+			return
+		}
+	}
+}
+
+// notifySystemd reports that the first table stands, and from then on that the service is not stuck.
+func (s *service) notifySystemd(ctx context.Context) {
+	systemd := daemon.SystemdNotifier{Log: s.log}
+	select {
+	case <-s.Ready():
+	case <-ctx.Done():
+		return
+	}
+	systemd.Started()
+	for every := systemd.Watchdog(); every > 0 && pause(ctx, every); {
+		select {
+		case s.alive <- struct{}{}:
+			systemd.Alive()
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package router
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
+	"github.com/leasehold/leasehold/internal/atomicfile"
+)
+
+// The state file has JSON lines: a stateHeader, then one table.Lease each. It has leases, not routes, because the indexes of interfaces
+// differ after a restart.
+
+const stateFormat = 1
+
+type stateHeader struct {
+	Format int       `json:"format"`
+	Saved  time.Time `json:"saved"`
+	Leases int       `json:"leases"`
+}
+
+// readState returns the leases of a state file; none if there is no such file. Their times are on the monotonic clock of now.
+func readState(file string, now time.Time) ([]*table.Lease, error) {
+	f, err := os.Open(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	decoder := json.NewDecoder(bufio.NewReader(f))
+	var h stateHeader
+	if err := decoder.Decode(&h); err != nil {
+		return nil, fmt.Errorf("%s: line 1: %w", file, err)
+	}
+	if h.Format != stateFormat {
+		return nil, fmt.Errorf("%s has format %d, and this version reads %d", file, h.Format, stateFormat)
+	}
+	wall := now
+	if wall.Before(h.Saved) { // a router without a battery starts in the past
+		wall = h.Saved
+	}
+	var leases []*table.Lease
+	for range h.Leases {
+		l := &table.Lease{}
+		if err = decoder.Decode(l); err == nil && (!l.Prefix.IsValid() || !l.Link.IsValid()) {
+			err = errors.New("a lease needs a prefix and a link")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: line %d: %w", file, len(leases)+2, err)
+		}
+		if l.Until = now.Add(l.Until.Sub(wall)); l.Address.IsValid() {
+			l.AddressUntil = now.Add(l.AddressUntil.Sub(wall))
+		}
+		leases = append(leases, l)
+	}
+	return leases, nil
+}
+
+// writeState replaces the state file in one step, so that a crash leaves the old one or the new one.
+func writeState(file string, leases []*table.Lease, now time.Time) error {
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	return atomicfile.StreamSynced(file, 0o600, func(w io.Writer) error { return encodeState(w, leases, now) })
+}
+
+func encodeState(to io.Writer, leases []*table.Lease, now time.Time) error {
+	w := bufio.NewWriterSize(to, 64<<10)
+	encoder := json.NewEncoder(w)
+	if err := encoder.Encode(stateHeader{Format: stateFormat, Saved: now.UTC(), Leases: len(leases)}); err != nil {
+		return err
+	}
+	wall := func(t time.Time) time.Time { return now.Add(t.Sub(now)).UTC().Round(time.Second) } // right also if the clock was set since
+	for _, l := range leases {
+		saved := *l
+		if saved.Until = wall(l.Until); l.Address.IsValid() {
+			saved.AddressUntil = wall(l.AddressUntil)
+		}
+		if err := encoder.Encode(&saved); err != nil {
+			return err
+		}
+	}
+	return w.Flush()
+}
+
+// keepState writes the state file when leases have changed, and when ctx ends. A large one is written less often.
+func (s *service) keepState(ctx context.Context) {
+	if s.cfg.StateFile == "" {
+		return
+	}
+	var saved uint64
+	s.with(func(t *table.Table) { saved = t.Version() })
+	failing := false
+	for rest, more := time.Second, true; more; {
+		more, rest = pause(ctx, rest), time.Second
+		var leases []*table.Lease
+		var version uint64
+		s.with(func(t *table.Table) {
+			if version = t.Version(); version != saved {
+				leases = t.Leases()
+			}
+		})
+		if version == saved {
+			continue
+		}
+		err := writeState(s.cfg.StateFile, leases, time.Now())
+		if err == nil {
+			saved = version
+		} else if !failing {
+			s.log.Error("cannot write the state file; after a restart of the router, routes come only when a server has answered", "error", err)
+		}
+		failing, rest = err != nil, min(max(time.Duration(len(leases))*time.Second/5000, time.Second), time.Minute)
+	}
+}

@@ -1,7 +1,0 @@
-// Package routes implements `leasehold routes`, which runs on a Linux router with a DHCPv6 relay. It asks a leasequery server, of
-// any vendor, for the prefixes that are delegated behind the router, and keeps a kernel route for each prefix (RFC 8987 4.3).
-//
-// Package table computes the routes, and package kernel talks to the kernel by netlink. This package connects these two packages: it sends
-// queries (ask.go), schedules the queries and subscribes to the changes between them (follow.go), installs routes (install.go), and keeps the
-// state file (state.go).
-package routes

@@ -1,0 +1,274 @@
+package clusterfiles
+
+import (
+	"crypto/x509"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/certfolder"
+	"github.com/leasehold/leasehold/internal/keyfile"
+	"github.com/leasehold/leasehold/internal/shell"
+)
+
+// Written is what Write has done.
+type Written struct {
+	Dir   string   // the folder of all machines
+	All   *Cluster // with what it had before
+	Begun bool     // the cluster was there before
+
+	GotIPv4 bool // it was there without IPv4
+
+	New       *Cluster // who needs all files
+	Rewritten *Cluster // those of New whose former files somebody has deleted
+	Keys      *Cluster // who needs only certificates and keys
+	Lists     *Cluster // who has other nodes in the configuration than the cluster has now
+
+	Successors []string // the files of the certificates that have replaced others
+	Unchanged  bool     // this run has written nothing, and Keys is who was told
+}
+
+// printer adds a line to what is printed.
+type printer func(format string, args ...any)
+
+// Next says where to copy the files, and which ports must be open, in as few lines as the text of a terminal has room for. found reports whether
+// this computer finds the address of a DNS name.
+func (w *Written) Next(found func(name string) bool) string {
+	var b strings.Builder
+	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	w.byDNS(say, found)
+	w.install(say)
+	w.renewal(say)
+	w.operators(say)
+	w.readers(say)
+	w.lists(say)
+	w.ipv4(say)
+	if len(w.New.Nodes)+len(w.New.Servers)+len(w.New.Readers) > 0 {
+		w.ports(say)
+	}
+	w.warn(say)
+	return b.String()
+}
+
+// machines returns the names of the machines as a list for people, and with their addresses as words for the shell.
+func (c *Cluster) machines() (names, words string) {
+	var list, quoted []string
+	add := func(name, address string) {
+		list = append(list, name)
+		word := shell.Word(name)
+		if name != address {
+			word += "=" + shell.Word(address)
+		}
+		quoted = append(quoted, word)
+	}
+	for _, n := range c.Nodes {
+		add(n.Name, n.Address)
+	}
+	for _, s := range c.Servers {
+		add(s.Name, s.Address)
+	}
+	return strings.Join(list, ", "), strings.Join(quoted, " ")
+}
+
+// install says how new machines get their files.
+func (w *Written) install(say printer) {
+	names, words := w.New.machines()
+	if names == "" {
+		return
+	}
+	if slices.ContainsFunc(w.New.Servers, func(s Server) bool { return s.Kind == Kea }) {
+		say("If you have not done so yet, set store-extended-info, cache-max-age and the hook lease_cmds in Kea's configuration (docs/kea.md).")
+	}
+	if again, _ := w.Rewritten.machines(); again != "" {
+		say("If %s still has a configuration with changes of yours, make these changes in %s first: the copy replaces it.", again, w.Dir)
+	}
+	begin := ""
+	if !w.Begun {
+		begin = "This is a new cluster. "
+	}
+	say("%sThe folder %s has all files of %s. Copy them and the package to the machines:", begin, w.Dir, names)
+	say(`  for m in %s; do scp -r %s/${m%%%%=*}/etc leasehold_*_amd64.deb "root@[${m#*=}]:/"; done`, words, shell.Word(w.Dir))
+	say("Then on each machine:")
+	say("  apt install --reinstall /leasehold_*_amd64.deb    # starts the node, or beside a DHCP server the agent")
+}
+
+// renewal says how machines that have their configuration get certificates and keys.
+func (w *Written) renewal(say printer) {
+	if w.Unchanged {
+		say("Nothing has changed. For a machine that has no files yet, see docs/install.md.")
+	}
+	if names, words := w.Keys.machines(); names != "" {
+		say("Copy only certificates and keys to %s, so that the configuration there stays. They are read within 10 seconds:", names)
+		say(`  for m in %s; do scp -r %s/${m%%%%=*}/%s/*-tls "root@[${m#*=}]:/%s/"; done`, words, shell.Word(w.Dir), shell.Word(etc), shell.Word(etc))
+	}
+	if len(w.Successors) > 0 {
+		say("A former certificate stays valid until it expires. To end it when the new one is in use: leasehold tls revoke --before FILE (%s)", strings.Join(w.Successors, ", "))
+	}
+}
+
+// operators says where operators copy their files.
+func (w *Written) operators(say printer) {
+	operators := slices.Concat(w.New.desks(), w.Keys.desks())
+	if len(operators) == 0 {
+		return
+	}
+	say("On the computer of %s, for `leasehold status` and all other commands:", strings.Join(operators, ", "))
+	replaces := w.replaces()
+	if replaces {
+		say("  ~/.config/leasehold has the files of another cluster. Move it away first to keep them: cp asks before it replaces one.")
+	}
+	for i, o := range operators {
+		from, how := filepath.Join(w.Dir, o, desk), "-r"
+		if replaces || slices.Contains(w.Rewritten.desks(), o) {
+			how = "-ri"
+		}
+		line := shell.Command("  mkdir -p ~/.config && cp "+how+" %s ~/.config", from)
+		if i >= len(w.New.desks()) {
+			line = shell.Command("  cp "+how+" %s/*.pem %s/*.key ~/%s/", from, from, desk)
+		}
+		if len(operators) > 1 {
+			line += "    # " + o
+		}
+		say("%s", line)
+	}
+}
+
+// readers says what Prometheus needs.
+func (w *Written) readers(say printer) {
+	for i, r := range slices.Concat(w.New.Readers, w.Keys.Readers) {
+		job := ""
+		if i < len(w.New.Readers) {
+			job = ", and add the jobs in " + scrapeFile + " to prometheus.yml (docs/monitoring.md)"
+		}
+		say("For Prometheus, copy the files in %s to /etc/prometheus/leasehold, let its user read them%s.", filepath.Join(w.Dir, r), job)
+	}
+	if len(w.New.Readers) == 0 {
+		return
+	}
+	added := w.New.names()
+	running := w.All.only(func(name string) bool { return added[name] == "" })
+	if nodes, _ := (&Cluster{Nodes: running.Nodes}).machines(); nodes != "" {
+		say("On %s, /%s needs the line `http: {listen: %s}`. If you add it, restart the node.", nodes, nodeFile, everywhere("http"))
+	}
+	if agents, _ := (&Cluster{Servers: running.Servers}).machines(); agents != "" {
+		say("On %s, /%s needs the line `http: {listen: %s}`. If you add it, restart leasehold-feed.", agents, agentFile, agentAt("::"))
+	}
+}
+
+// lists gives the line that names the nodes now. People change it themselves, because a copy of the file would undo their other changes.
+func (w *Written) lists(say printer) {
+	var files []string
+	if agents, _ := w.Lists.machines(); agents != "" {
+		files = append(files, fmt.Sprintf("/%s on %s (then restart leasehold-feed)", agentFile, agents))
+	}
+	if len(w.Lists.desks()) > 0 {
+		files = append(files, fmt.Sprintf("~/%s of %s", clientFile, strings.Join(w.Lists.desks(), ", ")))
+	}
+	if len(files) > 0 {
+		say("Agents and commands work as long as they reach one node that they know. So that they know all, change this line in %s:", strings.Join(files, ", and in "))
+		say("  cluster: %s", addresses(w.All.Nodes))
+	}
+	for _, r := range w.Lists.Readers {
+		say("%s has new targets for Prometheus.", filepath.Join(w.Dir, r, scrapeFile))
+	}
+}
+
+// replaces reports whether the user who runs this has files for the commands that are not this cluster's.
+func (w *Written) replaces() bool {
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return false
+	}
+	there := filepath.Join(home, filepath.FromSlash(desk))
+	if _, err := os.Stat(there); err != nil {
+		return false
+	}
+	const ca = certfolder.ClusterCA + certfolder.CertEnding
+	theirs, _ := keyfile.ReadCertificates(filepath.Join(there, ca)) // none: the other cluster has no TLS, or its files have other names
+	ours, _ := keyfile.ReadCertificates(filepath.Join(w.Dir, certificates, ca))
+	return !slices.ContainsFunc(theirs, func(c *x509.Certificate) bool { return slices.ContainsFunc(ours, c.Equal) })
+}
+
+// ports says who must reach which ports of the nodes.
+func (w *Written) ports(say printer) {
+	p := ports()
+	var relays, feeders []string
+	for _, r := range w.All.Relays {
+		relays = append(relays, r.String())
+	}
+	if w.Begun {
+		relays = append(relays, "and those added since")
+	}
+	for _, s := range w.All.Servers {
+		feeders = append(feeders, s.Name)
+	}
+	say("Ports of the nodes that must be open:")
+	leasequery := "TCP 547, UDP 547"
+	if w.All.IPv4 {
+		leasequery = "TCP and UDP 547 and 67"
+	}
+	say("  %-31s for relays (%s)", leasequery, strings.Join(relays, ", "))
+	say("  %-31s for %s", "TCP "+p["grpc"], strings.Join(append(feeders, "operators"), ", "))
+	say("  %-31s for each other", fmt.Sprintf("TCP %s, %s, %s, UDP %s", p["grpc"], p["raft"], p["gossip"], p["gossip"]))
+	if len(w.All.Readers) > 0 {
+		say("  %-31s for %s", "TCP "+p["http"], strings.Join(w.All.Readers, ", "))
+		if len(w.All.Servers) > 0 {
+			say("  %-31s for %s alone: it has no TLS", "TCP "+agentPort()+" of the DHCP servers", strings.Join(w.All.Readers, ", "))
+		}
+	}
+}
+
+// byDNS names the nodes that were given without an address, which may be an oversight, and says how to give one now that the files are there.
+// It warns of names that DNS does not have here; the machines may have another DNS.
+func (w *Written) byDNS(say printer, found func(name string) bool) {
+	var bare, lost []string
+	for _, n := range w.New.Nodes {
+		if n.Name == n.Address {
+			bare = append(bare, n.Name)
+		}
+		if _, err := netip.ParseAddr(n.Address); err != nil && !found(n.Address) {
+			lost = append(lost, n.Address)
+		}
+	}
+	if len(bare) > 0 {
+		how := fmt.Sprintf("delete the new files in %s, and run the same command again with %s=ADDRESS", w.Dir, bare[0])
+		if w.Begun { // it has the keys of machines that run
+			how = fmt.Sprintf("write it into %s, delete %s, and type leasehold init --out %s", filepath.Join(w.Dir, memory), filepath.Join(w.Dir, bare[0]), shell.Word(w.Dir))
+		}
+		say("%s: no address was given, so all machines will look up the name by DNS. To give an address instead, %s.", strings.Join(bare, ", "), how)
+	}
+	if len(lost) > 0 {
+		say("WARNING: this computer does not find %s by DNS. All machines of the cluster must find it.", strings.Join(lost, ", "))
+	}
+}
+
+// warn says what deserves a thought.
+func (w *Written) warn(say printer) {
+	if !w.All.RelaysInPolicy && len(w.New.Nodes) > 0 {
+		say("New nodes get the first day's relays in their files. After `leasehold policy import`, set relays_in_policy: true in %s to end this.", filepath.Join(w.Dir, memory))
+	}
+	if n := len(w.All.voters()); n%2 == 0 && len(w.New.voters()) > 0 {
+		say("%d nodes are no safer than %d: use an odd number.", n, n-1)
+	}
+	for _, n := range w.New.Nodes {
+		if i := slices.IndexFunc(w.All.Servers, func(s Server) bool { return s.Address == n.Address }); i >= 0 {
+			say("%s answers relays over TCP alone, because %s has UDP port 547 of that machine.", n.Name, w.All.Servers[i].Name)
+		}
+	}
+	for _, server := range w.New.Servers {
+		for _, n := range w.All.Nodes {
+			if n.Address == server.Address && !slices.Contains(w.New.Nodes, n) { // whose files were there
+				say("%s and %s have the same address. If that is right, set udp.enabled: false in /etc/leasehold/leasehold.yaml there: %s has UDP port 547.", server.Name, n.Name, server.Name)
+			}
+		}
+	}
+	if first := w.All.voters()[0]; w.Begun && w.All.Founders == 1 && len(w.New.Nodes) < len(w.All.Nodes) && slices.Contains(w.New.Nodes, first) {
+		say("If this cluster has never started, set cluster.bootstrap_expect to 1 in %s.", filepath.Join(w.Dir, first.Name, nodeFile))
+	}
+	if !w.Begun {
+		say("Whoever has %s can pose as a node: do not copy it to the nodes.", filepath.Join(w.Dir, certificates, "cluster-ca.key"))
+	}
+}
