@@ -6,18 +6,18 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/doctor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/find"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/history"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/operator"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/query"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/ready"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/relays"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/status"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/relays"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ui"
@@ -34,7 +34,7 @@ func addGrouped(root *cobra.Command, version string) {
 		commands  []*cobra.Command
 	}{
 		{"look", "Look at a cluster:", []*cobra.Command{
-			status.Command(), doctor.Command(), ui.Command(), relays.Command(), search.Command(), query.QueryCommand(), query.WatchCommand(), status.BindingsCommand(), status.SourcesCommand(), status.LinksCommand(), operator.MembersCommand(), ready.Command(),
+			status.Command(), doctor.Command(), ui.Command(), relays.Command(), find.Command(), query.QueryCommand(), query.WatchCommand(), status.BindingsCommand(), status.SourcesCommand(), status.LinksCommand(), operator.MembersCommand(), ready.Command(),
 		}},
 		{"run", "Run nodes, and feed them:", []*cobra.Command{
 			node.ServerCommand(version), agent.Command(), setup.InitCommand(), setup.ConfigCommand(), setup.TLSCommand(), setup.DeployCommand(),

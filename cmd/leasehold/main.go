@@ -14,7 +14,6 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
 )
 
 // version is stamped by `make build` from git.
@@ -36,7 +35,7 @@ func main() {
 		root.SuggestionsMinimumDistance = 1 // with the default of two changes, any short word would match
 	}
 	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) && !node.Reloading(root, os.Args[1:]) { // nohup ignores it
+	if !signal.Ignored(syscall.SIGHUP) && !daemon.Reloading(root, os.Args[1:]) { // nohup ignores it
 		ending = append(ending, syscall.SIGHUP) // the terminal is gone: stop in order, and leave no node behind
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), ending...)

@@ -20,16 +20,16 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/history"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/events"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/operator"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/relays"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/revoke"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/relays"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/revoke"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/certfolder"
 	"github.com/leasehold/leasehold/fsm"
@@ -66,13 +66,13 @@ func jsonLines(t *testing.T, root *cobra.Command) []string {
 		fieldsOf(t, "leasehold policy history", filled[policy.VersionObject]()),
 		fieldsOf(t, "leasehold policy rollback", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold events", filled[events.Object]()),
-		fieldsOf(t, "leasehold history", filled[history.Object]()),
+		fieldsOf(t, "leasehold history", filled[archive.AnswerObject]()),
 		fieldsOf(t, "leasehold policy import", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold relays", filled[relays.Object]()),
 		fieldsOf(t, "leasehold relays add", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold relays remove", filled[policy.ChangeObject]()),
 		fieldsOf(t, "leasehold routes", filled[router.Event]()),
-		fieldsOf(t, "leasehold find", filled[search.Client]()),
+		fieldsOf(t, "leasehold find", filled[clientinfo.Client]()),
 		fieldsOf(t, "leasehold feed push --ack", filled[agent.AckLine]()),
 		fieldsOf(t, "cluster.json", filled[localcluster.Cluster]()),
 		fieldsOf(t, "bench/latest.json", filled[[]bench.Row]()),

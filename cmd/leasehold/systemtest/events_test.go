@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/events"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/logtest"
 )

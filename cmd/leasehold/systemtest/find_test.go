@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -62,7 +62,7 @@ func TestFind(t *testing.T) {
 		}
 	}
 
-	_, err := search.Find(t.Context(), &cli.AdminCall{Cluster: c.GRPC()}, &adminv1.FindRequest{Text: "02:00:00:00:00:01", Person: "carol"})
+	_, err := nodeclient.Find(t.Context(), &cli.AdminCall{Cluster: c.GRPC()}, &adminv1.FindRequest{Text: "02:00:00:00:00:01", Person: "carol"})
 	errtest.Must(t, err)
 	log, err := os.ReadFile(audit)
 	errtest.Must(t, err)

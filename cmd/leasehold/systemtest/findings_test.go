@@ -21,7 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
@@ -138,7 +138,7 @@ func TestNoFindingInARollingRestart(t *testing.T) {
 		asking.Go(func() {
 			answers := 0
 			for tick := time.Tick(200 * time.Millisecond); ctx.Err() == nil; <-tick {
-				o, err := monitor.Ask(ctx, &cli.AdminCall{Cluster: []string{n.GRPC}, Timeout: time.Minute}, 0)
+				o, err := nodeclient.GetOverview(ctx, &cli.AdminCall{Cluster: []string{n.GRPC}, Timeout: time.Minute}, 0)
 				if err != nil {
 					continue
 				}

@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -106,7 +106,7 @@ func (s relayScene) subscribe(q requestor.Query, each func(*requestor.Event) err
 
 // findings returns the findings about relays and counts as they would be in two minutes if nothing more happened, one a line.
 func (s relayScene) findings() (lines []string, ok bool) {
-	o, err := monitor.Ask(s.Context(), &cli.AdminCall{Cluster: s.c.GRPC(), Timeout: 30 * time.Second}, 0)
+	o, err := nodeclient.GetOverview(s.Context(), &cli.AdminCall{Cluster: s.c.GRPC(), Timeout: 30 * time.Second}, 0)
 	if err != nil || o.GetRelays().GetCounts() == nil {
 		return nil, false
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
@@ -38,7 +38,7 @@ func TestSampleLives(t *testing.T) {
 	shows := func(text string) {
 		t.Helper()
 		clitest.Until(t, clitest.Deadline(t, time.Minute), "all relays are subscribed, and the overview has "+text, func() bool {
-			o, _ := monitor.Ask(t.Context(), &cli.AdminCall{Cluster: cluster.GRPC(), Timeout: 10 * time.Second}, 0)
+			o, _ := nodeclient.GetOverview(t.Context(), &cli.AdminCall{Cluster: cluster.GRPC(), Timeout: 10 * time.Second}, 0)
 			response, err := browser.Get(address + "?format=json")
 			errtest.Must(t, err)
 			defer response.Body.Close()

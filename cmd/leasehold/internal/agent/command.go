@@ -15,7 +15,6 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
 	"github.com/leasehold/leasehold/feed/dnsmasq"
 )
 
@@ -33,7 +32,7 @@ func Command() *cobra.Command {
 			"makes it compare them at once.",
 		Example:     "  leasehold feed --config /etc/leasehold/feed.yaml",
 		Args:        noArguments("the commands are kea, isc-dhcp, dnsmasq, upstream and push, and a configuration file goes after --config"),
-		Annotations: map[string]string{node.Reloads: "SIGHUP"},
+		Annotations: map[string]string{daemon.Reloads: "SIGHUP"},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if file == "" {
 				return cli.WithUsage(cmd, errors.New("use --config, or one of the commands"))

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -33,7 +33,7 @@ type Answer struct {
 
 // Holder is one client that holds one address or prefix on one line.
 type Holder struct {
-	events.Lease
+	clientinfo.EventLease
 	From   int64  `json:"from"`
 	Until  int64  `json:"until"` // if it is open: the end of the file
 	Open   bool   `json:"open"`  // it had not ended by then

@@ -21,7 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
 	"github.com/leasehold/leasehold/internal/dnscache"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -165,7 +165,7 @@ func (a *archiver) follow(ctx context.Context) (err error) {
 	}
 	a.heard = time.Now()
 	writes, warned := false, false
-	return events.Follow(ctx, a.call, &adminv1.FollowRequest{From: w.position, Proofs: true}, func(m *adminv1.FollowResponse) error {
+	return nodeclient.FollowEvents(ctx, a.call, &adminv1.FollowRequest{From: w.position, Proofs: true}, func(m *adminv1.FollowResponse) error {
 		if now, _ := os.Stat(a.path); !os.SameFile(opened, now) {
 			return fmt.Errorf("%s was removed or replaced while the archive ran", a.path)
 		}

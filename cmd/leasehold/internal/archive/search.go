@@ -12,7 +12,7 @@ import (
 
 	"github.com/gaissmai/bart"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
@@ -150,7 +150,7 @@ func prefixOf(name string) netip.Prefix {
 func (s *search) requireVacancy(a netip.Addr, around []row, sources map[string]bool) {
 	watched := false
 	for _, x := range s.known {
-		if x.ipVersion == events.IPVersion(a) {
+		if x.ipVersion == clientinfo.IPVersion(a) {
 			sources[x.name], watched = false, watched || x.from <= s.late && x.until > s.early
 		}
 	}
@@ -277,7 +277,7 @@ func (s *search) judge(sources map[string]bool) {
 	goesOn := map[string]bool{} // by address: whether the next row is of the same lease
 	for _, r := range s.found {
 		sources[r.lease.GetSource()] = true
-		holders = append(holders, Holder{events.LeaseOf(r.lease), r.from / 1000, max(min(r.until, s.written), r.from) / 1000, r.until == never, r.reason})
+		holders = append(holders, Holder{clientinfo.EventLeaseOf(r.lease), r.from / 1000, max(min(r.until, s.written), r.from) / 1000, r.until == never, r.reason})
 		// Reports and servers have whole seconds, so a lease counts in all of its first and its last second.
 		inside = inside || r.from/1000 <= s.until/1000 && s.from/1000 <= r.until/1000
 		address := r.lease.GetAddress()

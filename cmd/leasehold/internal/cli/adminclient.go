@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/dnscache"
 	"github.com/leasehold/leasehold/internal/notfresh"
@@ -79,14 +80,14 @@ func (e CallError) Error() string {
 		return why
 	}
 	if _, dial, ok := strings.Cut(message, grpcDialFailed); ok {
-		why := WithoutAddress(e.asked, strings.TrimSuffix(dial, `"`))
+		why := terminal.WithoutAddress(e.asked, strings.TrimSuffix(dial, `"`))
 		if strings.HasSuffix(why, syscall.ECONNREFUSED.Error()) && !strings.HasSuffix(e.asked, ":"+config.GRPCPort) {
 			why += ": " + isGRPC
 		}
 		return why
 	}
 	if why := withoutGRPC(message); why != "" {
-		return WithoutAddress(e.asked, why)
+		return terminal.WithoutAddress(e.asked, why)
 	}
 	if strings.Contains(message, grpcNoPreface) {
 		return "the port accepts connections, but does not answer in gRPC. Either the node is frozen or overloaded, or the address is wrong: " + isGRPC
@@ -231,7 +232,7 @@ func PrintTable(w io.Writer, header []string, rows [][]string) error {
 	for _, r := range rows {
 		cells := make([]string, len(r))
 		for i, cell := range r {
-			cells[i] = Text(cell)
+			cells[i] = terminal.Text(cell)
 		}
 		fmt.Fprintln(t, strings.Join(cells, "\t"))
 	}
@@ -251,6 +252,6 @@ func (a *AdminCall) Done(cmd *cobra.Command, object any, text string) error {
 	if a.JSON {
 		return PrintJSON(cmd.OutOrStdout(), object)
 	}
-	_, err := fmt.Fprintln(cmd.OutOrStdout(), Text(text))
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), terminal.Text(text))
 	return err
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/internal/wording"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -28,25 +28,15 @@ func NewAttemptTeller(told io.Writer) *attemptTeller {
 
 // Report prints a failed attempt. Use it as requestor.Config.Report.
 func (t *attemptTeller) Report(a requestor.Attempt) {
-	why := WithoutAddress(a.Server, a.Err.Error())
+	why := terminal.WithoutAddress(a.Server, a.Err.Error())
 	switch {
 	case t.last[a.Server] != why:
 		t.last[a.Server] = why
-		Fprintf(t.told, "leasehold: %s: %s\n", a.Server, why)
+		terminal.Fprintf(t.told, "leasehold: %s: %s\n", a.Server, why)
 	case !t.repeat:
 		t.repeat = true
 		fmt.Fprintln(t.told, "leasehold: still no answer; trying again")
 	}
-}
-
-// WithoutAddress removes the address from the start of the error message why, for a line that already begins with the address. address may have
-// a host name before it, as in "node1:547 at 192.0.2.1:547".
-func WithoutAddress(address, why string) string {
-	address = address[strings.LastIndexByte(address, ' ')+1:]
-	for _, again := range []string{wording.ConnectTo, wording.SubscriptionAt, "dial tcp ", wording.HandshakeWithNode} { // "dial tcp" is from package net
-		why = strings.TrimPrefix(why, again+address+": ")
-	}
-	return strings.TrimPrefix(why, "connect: ")
 }
 
 // WrongPort returns a hint if one of the servers has the gRPC port instead of the leasequery port; else it is empty.

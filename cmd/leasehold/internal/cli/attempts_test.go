@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -28,7 +29,7 @@ func TestAttemptsAreToldOnce(t *testing.T) {
 func TestAddressIsNamedOnce(t *testing.T) {
 	const why = "connect to 192.0.2.1:547: dial tcp 192.0.2.1:547: connect: connection refused"
 	for _, address := range []string{"192.0.2.1:547", "node1:547 at 192.0.2.1:547"} {
-		if got := cli.WithoutAddress(address, why); got != "connection refused" {
+		if got := terminal.WithoutAddress(address, why); got != "connection refused" {
 			t.Errorf("%s: %s", address, got)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 )
 
 // CSV writes rows with others' text for a spreadsheet (RFC 4180, with lines that end as on Unix).
@@ -21,7 +23,7 @@ func NewCSV(w io.Writer) *CSV { return &CSV{w: csv.NewWriter(w)} }
 func (c *CSV) Write(row ...string) error {
 	c.cells = c.cells[:0]
 	for _, cell := range row {
-		parts := strings.Split(Text(cell), ";") // in many countries a spreadsheet begins a new cell there
+		parts := strings.Split(terminal.Text(cell), ";") // in many countries a spreadsheet begins a new cell there
 		for i, part := range parts {
 			first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(part, func(r rune) bool { return unicode.IsSpace(r) || r == '"' }))
 			if strings.ContainsRune("=+-@＝＋－＠", first) {

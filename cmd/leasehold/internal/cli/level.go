@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -35,11 +35,8 @@ func (a *AdminCall) AskAtLevel(ctx context.Context, level uint32, f func(context
 	})
 }
 
-// ChangeTimeout is how long a change of the policy or the revocations may take: it waits until a node that is cut off must have noticed.
-const ChangeTimeout = 30 * time.Second
-
 // ChangeFlags is Flags for a command that changes the policy or the revocations.
 func (a *AdminCall) ChangeFlags(c *cobra.Command) {
 	a.Flags(c)
-	a.Timeout, c.Flags().Lookup("timeout").DefValue = ChangeTimeout, ChangeTimeout.String()
+	a.Timeout, c.Flags().Lookup("timeout").DefValue = config.ChangeTimeout, config.ChangeTimeout.String()
 }

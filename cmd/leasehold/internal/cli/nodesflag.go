@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 )
 
 // ClusterVariable is the environment variable that names nodes as --cluster does.
@@ -185,7 +184,7 @@ func clientFile() string {
 func (f *NodesFlag) FromNode() {
 	file := NodeFile()
 	own, err := config.LocalNode(file, FindNodeSets()...)
-	*f.Nodes = slices.Clone(localcluster.UsualGRPC)
+	*f.Nodes = slices.Clone(UsualGRPC)
 	if f.Local {
 		*f.Nodes = (*f.Nodes)[:1]
 	}

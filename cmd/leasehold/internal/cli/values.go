@@ -4,9 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/netip"
-	"time"
 
-	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
@@ -28,12 +26,4 @@ func ParseAddress(s string) (netip.Addr, error) {
 		return a, fmt.Errorf("%q: leave out %q, which means something only on one machine", s, "%"+a.Zone())
 	}
 	return a, nil
-}
-
-// Seconds writes a lifetime as commands print it for people.
-func Seconds(s uint32) string {
-	if s == binding.Infinity {
-		return "infinite"
-	}
-	return (time.Duration(s) * time.Second).String()
 }

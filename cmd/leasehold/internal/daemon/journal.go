@@ -11,7 +11,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/journal"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 )
 
 // toJournal tells whether what is written is read by systemd's journal, which takes a priority in front of each line (sd-daemon(3)).
@@ -74,7 +74,7 @@ func (l journalLog) WithGroup(name string) slog.Handler {
 
 // Complain prints why the program ends, with the priority of an error where the journal reads it.
 func Complain(message string) {
-	text := "leasehold: " + cli.Lines(message)
+	text := "leasehold: " + terminal.Lines(message)
 	if toJournal(os.Stderr) {
 		p := priorityOf(slog.LevelError)
 		text = p + strings.ReplaceAll(text, "\n", "\n"+p)

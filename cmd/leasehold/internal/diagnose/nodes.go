@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/notready"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -97,7 +97,7 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 		case why == "" || hasReason(n, notready.Draining) || slices.Contains(o.GetStopping(), n.GetName()):
 			continue
 		case n.GetState() == unreachable:
-			f.Title, f.Evidence = n.GetName()+" does not answer", n.GetGrpcAddress()+": "+cli.WithoutAddress(n.GetGrpcAddress(), why)
+			f.Title, f.Evidence = n.GetName()+" does not answer", n.GetGrpcAddress()+": "+terminal.WithoutAddress(n.GetGrpcAddress(), why)
 			f.Cure, f.Commands = "Look whether it runs. If it does, the network or a firewall cuts it off. On "+n.GetName()+":", []string{"systemctl status leasehold", "leasehold doctor"}
 		case starting(o, n) && !hasReason(n, notready.Diverged, notready.Removed, notready.Waiting, notready.Isolated):
 			continue

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 )
 
 // Object is a finding as commands print it with --json.
@@ -49,15 +49,15 @@ func Print(w io.Writer, findings []*Finding) {
 		if printed[f.GetId()]++; printed[f.GetId()] > maxPrinted {
 			continue
 		}
-		cli.Fprintf(w, "\n%s: %s [%s]\n", strings.ToUpper(f.GetSeverity()), f.GetTitle(), f.GetId())
+		terminal.Fprintf(w, "\n%s: %s [%s]\n", strings.ToUpper(f.GetSeverity()), f.GetTitle(), f.GetId())
 		for _, part := range [][2]string{{"seen", f.GetEvidence()}, {"effect", strings.TrimSpace(f.GetSize() + " " + f.GetEffect())}, {"do", f.GetCure()}, {"silent", f.GetSilenced()}} {
 			for line := range strings.Lines(part[1]) {
-				cli.Fprintf(w, "  %-7s %s\n", part[0], strings.TrimSuffix(line, "\n"))
+				terminal.Fprintf(w, "  %-7s %s\n", part[0], strings.TrimSuffix(line, "\n"))
 				part[0] = ""
 			}
 		}
 		for _, command := range f.GetCommands() {
-			cli.Fprintf(w, "            %s\n", command)
+			terminal.Fprintf(w, "            %s\n", command)
 		}
 		if more := total[f.GetId()] - maxPrinted; more > 0 && printed[f.GetId()] == maxPrinted {
 			fmt.Fprintf(w, "\n%d more like it: `leasehold doctor --json` lists all\n", more)

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -35,12 +36,12 @@ func (r *rules) inForce() (config.Policy, *leasequery.Policy) {
 
 // join returns the requestors of a version of the cluster's policy and of the node's file, which count from now on. mu is held.
 func (r *rules) join(cluster config.Policy, cfg *config.Config) (*leasequery.Policy, error) {
-	merged := policy.Merge(cluster, cfg.Policy())
-	requestors, err := policy.Requestors(merged, cfg.Active.Sensitive)
+	merged := policydoc.Merge(cluster, cfg.Policy())
+	requestors, err := policydoc.Requestors(merged, cfg.Active.Sensitive)
 	if err != nil {
 		return nil, err
 	}
-	digest := policy.Digest(merged, cfg.Active.Sensitive)
+	digest := policydoc.Digest(merged, cfg.Active.Sensitive)
 	r.cluster, r.merged, r.requestors = cluster, merged, requestors
 	r.digest.Store(&digest)
 	return requestors, nil

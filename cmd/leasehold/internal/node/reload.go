@@ -8,22 +8,12 @@ import (
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cluster/audit"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
-
-// Reloads is the annotation of a command that SIGHUP does not end.
-const Reloads = "leasehold_reloads"
-
-// Reloading tells whether the arguments call a command that takes SIGHUP as a wish to read its files again.
-func Reloading(root *cobra.Command, args []string) bool {
-	c, _, err := root.Find(args)
-	return err == nil && c.Annotations[Reloads] != ""
-}
 
 // origin is where a node's configuration came from, and what of it the node can be told anew.
 type origin struct {

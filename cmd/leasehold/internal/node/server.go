@@ -51,7 +51,7 @@ func ServerCommand(version string) *cobra.Command {
 			return runServer(cmd.Context(), cfg, from, version, log)
 		},
 	}
-	c.Annotations = map[string]string{Reloads: "SIGHUP"}
+	c.Annotations = map[string]string{daemon.Reloads: "SIGHUP"}
 	cli.AddNodeFile(c.Flags(), &file, &sets)
 	return c
 }

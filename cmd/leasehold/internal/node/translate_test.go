@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -89,10 +89,10 @@ func TestNothingIsLostInTranslation(t *testing.T) {
 	var stanza config.Requestor
 	everyField(t, reflect.ValueOf(&stanza).Elem())
 	stanza.Relayed, stanza.Active = config.Allow, config.Refuse
-	requireEveryField(t, policy.Stanza(&stanza))
+	requireEveryField(t, policydoc.Stanza(&stanza))
 	cfg.RelayData, cfg.Sensitive = config.RelayData{Mode: config.Always, Place: config.InMessage}, []uint16{1}
 	cfg.Requestors = []config.Requestor{{Prefixes: stanza.Prefixes}}
-	requestors, err := policy.Requestors(cfg.Policy(), cfg.Active.Sensitive)
+	requestors, err := policydoc.Requestors(cfg.Policy(), cfg.Active.Sensitive)
 	errtest.Must(t, err)
 	r, _ := requestors.Lookup(stanza.Prefixes[0].Addr())
 	if len(r.Sensitive) != 1 || len(r.ActiveSensitive) != 1 || r.RelayData != leasequery.RelayDataAlways || r.RelayDataPlace != leasequery.RelayDataInMessage {

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 )
 
 // ConfigCommand returns the command `leasehold config`.
@@ -46,7 +47,7 @@ func ConfigCommand() *cobra.Command {
 				warnings = append(warnings, c.KeaConflicts("/")...)
 			}
 			for _, w := range warnings {
-				fmt.Fprintf(cmd.ErrOrStderr(), "%s: warning: %s\n", args[0], cli.Lines(w.String()))
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s: warning: %s\n", args[0], terminal.Lines(w.String()))
 			}
 			if err != nil {
 				return err

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/internal/wording"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -24,12 +24,12 @@ func (f *deployFlags) warnIPv4(cmd *cobra.Command) {
 		overview, err := adminv1.NewMonitorClient(conn).GetOverview(ctx, &adminv1.GetOverviewRequest{})
 		for _, n := range overview.GetFacts() {
 			if !strings.Contains(n.GetLimits(), wording.ListensIPv4) {
-				fmt.Fprintf(out, "warning: %s has no leasequery.listen_ipv4, so it gets no IPv4 address\n", cli.Text(n.GetName()))
+				fmt.Fprintf(out, "warning: %s has no leasequery.listen_ipv4, so it gets no IPv4 address\n", terminal.Text(n.GetName()))
 			}
 		}
 		return err
 	})
 	if err != nil {
-		fmt.Fprintf(out, "warning: cannot ask which nodes listen for IPv4: %s\n", cli.Text(err.Error()))
+		fmt.Fprintf(out, "warning: cannot ask which nodes listen for IPv4: %s\n", terminal.Text(err.Error()))
 	}
 }

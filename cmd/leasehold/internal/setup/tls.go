@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/revoke"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/revoke"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/certfolder"
 	"github.com/leasehold/leasehold/internal/safejson"
 	"github.com/leasehold/leasehold/internal/shell"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
 	"github.com/leasehold/leasehold/internal/dnscache"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -96,7 +96,7 @@ func (c *cluster) ask(ctx context.Context) *view {
 	if err == nil {
 		var listing sync.WaitGroup
 		listing.Go(func() { v.relays, _ = c.relays.get(ctx, c, askRelays) }) // then no relay counts as served; the page of relays has the error
-		v.overview, err = monitor.AskWithHistory(ctx, call)
+		v.overview, err = nodeclient.GetOverviewWithHistory(ctx, call)
 		listing.Wait()
 		v.tally = newTally(v.overview, v.relays)
 	}

@@ -6,17 +6,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 )
 
 // customer is a client, with the leases of its device in both families.
 type customer struct {
-	search.Client
+	clientinfo.Client
 	leases []string
 }
 
 // customers joins a DHCPv6 and a DHCPv4 client if only these two have a MAC address, and sorts all by name.
-func customers(clients []search.Client) (out []customer) {
+func customers(clients []clientinfo.Client) (out []customer) {
 	byMAC := map[string][]int{}
 	for i, c := range clients {
 		if len(c.MACs) > 0 {
@@ -49,7 +49,7 @@ func compareNames(a, b string) int {
 	return cmp.Or(strings.Compare(strings.TrimRight(x, digits), strings.TrimRight(y, digits)), len(x)-len(y), strings.Compare(a, b))
 }
 
-func clientsTable(clients []search.Client) *table {
+func clientsTable(clients []clientinfo.Client) *table {
 	t := &table{Title: "Clients", Remark: dim("by name"), Head: []string{"Client", "Leases", "Relay", "Port", "Remote-id", "Matched by"}}
 	for _, c := range customers(clients) {
 		leases := c.leases

@@ -4,12 +4,12 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 )
 
 // refuseExport returns the page that stands for a file which would lack leases; nil if the file has all.
-func refuseExport(clients []search.Client, cutShort string) *page {
-	if slices.ContainsFunc(clients, func(c search.Client) bool { return c.LeftOut > 0 && len(c.Ended) == 0 }) { // ends are left out first
+func refuseExport(clients []clientinfo.Client, cutShort string) *page {
+	if slices.ContainsFunc(clients, func(c clientinfo.Client) bool { return c.LeftOut > 0 && len(c.Ended) == 0 }) { // ends are left out first
 		cutShort = "a client has more leases than a search returns"
 	}
 	if cutShort == "" {
@@ -20,7 +20,7 @@ func refuseExport(clients []search.Client, cutShort string) *page {
 }
 
 // leasesExport has a row for each lease in force of the clients.
-func leasesExport(clients []search.Client) *table {
+func leasesExport(clients []clientinfo.Client) *table {
 	t := &table{Head: []string{"Lease", "Valid seconds", "DUID", "Host name", "Link", "Source", "Relay", "Interface-id", "Remote-id"}}
 	for _, c := range clients {
 		for _, l := range slices.Concat(c.Prefixes, c.Addresses) {

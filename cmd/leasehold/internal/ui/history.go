@@ -9,18 +9,17 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/history"
 )
 
 // askArchive asks about one time, or with the zero time about all. Call it only after a node has answered the same search: the node checks
 // the role, and writes the audit log.
-func (s *Server) askArchive(ctx context.Context, words string, at time.Time) (out history.Object, err error) {
+func (s *Server) askArchive(ctx context.Context, words string, at time.Time) (out archive.AnswerObject, err error) {
 	file, err := archive.Open(s.cfg.History) // each time: the archive may start after the page, or begin a new file
 	if err != nil {
 		return out, err
 	}
 	defer func() { err = cmp.Or(err, file.Close()) }()
-	return history.Ask(ctx, file, words, at, at)
+	return archive.Ask(ctx, file, words, at, at)
 }
 
 // searchAt answers: who had this address then? It shows nothing of the present holder, who could be taken for the answer.
@@ -28,13 +27,13 @@ func (s *Server) searchAt(r *request, words string) *page {
 	if s.cfg.History == "" {
 		return &page{Verdict: newVerdict(unknown, "This page has no archive", "To search at a time, start leasehold ui with --history."), status: http.StatusNotFound}
 	}
-	at, err := history.ParseTime(r.at())
+	at, err := archive.ParseTime(r.at())
 	if err != nil {
 		return &page{Verdict: newVerdict(unknown, "The time cannot be read",
 			"It needs seconds, and Z for UTC or an offset, as in 2026-11-25T14:03:07+01:00. The Date of a mail and the form of Apache's log will do, too."), status: http.StatusBadRequest}
 	}
 	found, err := s.askArchive(r.ctx, words, at)
-	if errors.Is(err, history.ErrNoAddress) {
+	if errors.Is(err, archive.ErrNoAddress) {
 		return &page{Verdict: newVerdict(unknown, "The address cannot be read", err.Error()), status: http.StatusBadRequest}
 	} else if err != nil {
 		return &page{Verdict: newVerdict(unknown, "The archive cannot be read", err.Error()), status: http.StatusServiceUnavailable}
@@ -71,14 +70,14 @@ func (s *Server) addHistory(r *request, p *page, words string) {
 	var shown []archive.Holder
 	for _, question := range questions {
 		found, err := s.askArchive(r.ctx, question, time.Time{})
-		if errors.Is(err, history.ErrNoAddress) {
+		if errors.Is(err, archive.ErrNoAddress) {
 			continue
 		} else if err != nil {
 			p.Tables = append(p.Tables, &table{Title: "History", Empty: text("The archive cannot be read: " + err.Error()).Text})
 			return
 		}
 		news := slices.ContainsFunc(found.Holders, func(h archive.Holder) bool {
-			return !slices.ContainsFunc(shown, func(x archive.Holder) bool { return x.From == h.From && x.Lease == h.Lease })
+			return !slices.ContainsFunc(shown, func(x archive.Holder) bool { return x.From == h.From && x.EventLease == h.EventLease })
 		})
 		if !news && found.OfClient {
 			continue

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/relays"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -59,7 +59,7 @@ func linksTable(links []*adminv1.LinkCount) *table {
 
 // links lists the links, those with the fullest pools first.
 func (s *Server) links(r *request) *page {
-	links, err := s.cluster.links.get(r.ctx, s.cluster, relays.AskLinks)
+	links, err := s.cluster.links.get(r.ctx, s.cluster, nodeclient.CountLinks)
 	if err != nil {
 		return unanswered(err)
 	}

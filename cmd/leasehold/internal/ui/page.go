@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/history"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -42,8 +42,8 @@ type page struct {
 	Path     []card    `json:"path,omitempty"`
 	Split    []*table  `json:"more_tables,omitempty"` // a wide one and a narrow one, side by side
 
-	Clients []search.Client `json:"clients,omitempty"` // as `leasehold find --json` prints them
-	History *history.Object `json:"history,omitempty"` // as `leasehold history --at TIME --json` prints it
+	Clients []clientinfo.Client   `json:"clients,omitempty"` // as `leasehold find --json` prints them
+	History *archive.AnswerObject `json:"history,omitempty"` // as `leasehold history --at TIME --json` prints it
 
 	Actions []cell `json:"-"`
 	Ticket  string `json:"-"` // text to copy
@@ -60,7 +60,7 @@ type verdict struct {
 }
 
 func newVerdict(state, headline, lead string) verdict {
-	return verdict{state, cli.Text(headline), cli.Text(lead)}
+	return verdict{state, terminal.Text(headline), terminal.Text(lead)}
 }
 
 // card is a short list: of sources, nodes or relays, or of what is known of one hop.
@@ -93,19 +93,19 @@ type finding struct {
 
 func lines(text string) (out []string) {
 	for line := range strings.Lines(text) {
-		out = append(out, cli.Text(strings.TrimSuffix(line, "\n")))
+		out = append(out, terminal.Text(strings.TrimSuffix(line, "\n")))
 	}
 	return out
 }
 
 func showFinding(f *diagnose.Finding) finding {
-	out := finding{ID: f.GetId(), State: f.GetSeverity(), Subject: subjectOf(f.GetAbout(), f.GetSubject()), Title: cli.Text(f.GetTitle()), Effect: cli.Text(f.GetEffect()),
-		Size: cli.Text(f.GetSize()), Evidence: lines(f.GetEvidence()), Cure: cli.Text(f.GetCure()), Commands: cli.Lines(strings.Join(f.GetCommands(), "\n"))}
+	out := finding{ID: f.GetId(), State: f.GetSeverity(), Subject: subjectOf(f.GetAbout(), f.GetSubject()), Title: terminal.Text(f.GetTitle()), Effect: terminal.Text(f.GetEffect()),
+		Size: terminal.Text(f.GetSize()), Evidence: lines(f.GetEvidence()), Cure: terminal.Text(f.GetCure()), Commands: terminal.Lines(strings.Join(f.GetCommands(), "\n"))}
 	if f.GetSinceMs() != 0 {
 		out.Remark = "seen since " + clockTime(time.UnixMilli(f.GetSinceMs()))
 	}
 	if f.GetSilenced() != "" {
-		out.Remark += " · silenced: " + cli.Text(f.GetSilenced())
+		out.Remark += " · silenced: " + terminal.Text(f.GetSilenced())
 	}
 	return out
 }
@@ -182,7 +182,7 @@ type tab struct {
 func (s *Server) frame(r *request, p *page) {
 	o := r.view.overview
 	p.Time = r.view.at.UTC().Truncate(time.Second)
-	p.Frame = frame{Cluster: cli.Text(o.GetClusterName()), Query: r.query.Get("q"), Clock: p.Time.Format("15:04:05 MST"), JSON: r.href("format", "json"),
+	p.Frame = frame{Cluster: terminal.Text(o.GetClusterName()), Query: r.query.Get("q"), Clock: p.Time.Format("15:04:05 MST"), JSON: r.href("format", "json"),
 		Self: r.href("page", r.query.Get("page")), At: r.at(), Archive: s.cfg.History != ""}
 	for _, t := range [][]string{{"Overview", ""}, {"Relays", "relays", diagnose.Relay}, {"Links", "links", diagnose.Pool}, {"Sources", "sources", diagnose.Source},
 		{"Nodes", "nodes", diagnose.Node, diagnose.Cluster}} {
@@ -196,11 +196,11 @@ func (s *Server) frame(r *request, p *page) {
 		p.Frame.Cluster = ""
 	}
 	nodes := o.GetStatus().GetNodes()
-	parts := []string{fmt.Sprintf("%d of %d nodes answered", countFunc(nodes, answers), len(nodes)), "as " + cli.Text(cmp.Or(o.GetNode(), "one of them")) + " sees it"}
+	parts := []string{fmt.Sprintf("%d of %d nodes answered", countFunc(nodes, answers), len(nodes)), "as " + terminal.Text(cmp.Or(o.GetNode(), "one of them")) + " sees it"}
 	if o == nil {
 		parts = []string{"No node answered"}
 	}
-	if who := strings.Trim(cli.Text(r.person)+", "+r.view.role, ", "); who != "" {
+	if who := strings.Trim(terminal.Text(r.person)+", "+r.view.role, ", "); who != "" {
 		parts = append(parts, "you are "+who)
 	}
 	p.Frame.Footer = strings.Join(append(parts, "this page changes nothing"), " · ")

@@ -12,7 +12,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/relays"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -84,7 +85,7 @@ func relayState(o *adminv1.Overview, r *adminv1.Relay, steps []diagnose.Step) (s
 }
 
 func askRelays(ctx context.Context, call *cli.AdminCall) (l relayList, err error) {
-	if l.report, l.relays, err = relays.Ask(ctx, call, &adminv1.ListRelaysRequest{Brief: true, RecentCounts: true}); err != nil {
+	if l.report, l.relays, err = nodeclient.ListRelays(ctx, call, &adminv1.ListRelaysRequest{Brief: true, RecentCounts: true}); err != nil {
 		return relayList{}, err
 	}
 	l.relays = slices.DeleteFunc(l.relays, func(x *adminv1.Relay) bool { return x.GetTrial() && !x.GetConfigured() && !x.GetStranger() })
@@ -152,7 +153,7 @@ func silentNodes(report *adminv1.RelayReport) string {
 	var names []string
 	for _, n := range report.GetNodes() {
 		if n.GetError() != "" {
-			names = append(names, cli.Text(n.GetName()))
+			names = append(names, terminal.Text(n.GetName()))
 		}
 	}
 	if len(names) == 0 {
@@ -180,13 +181,13 @@ func (s *Server) findRelay(ctx context.Context, name string) (*adminv1.RelayRepo
 	if err != nil || name == "" {
 		return nil, nil, err
 	}
-	return relays.Ask(ctx, call, &adminv1.ListRelaysRequest{Name: name, RecentCounts: true})
+	return nodeclient.ListRelays(ctx, call, &adminv1.ListRelaysRequest{Name: name, RecentCounts: true})
 }
 
 func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page {
 	o, p := r.view.overview, &page{}
 	for _, q := range x.GetQueries() {
-		relays.HideCustomer(q) // only a search shows one, because that is in the audit log
+		diagnose.HideCustomer(q) // only a search shows one, because that is in the audit log
 	}
 	steps := diagnose.Steps(report, x, o.GetFindings())
 	is, how := relayState(o, x, steps)

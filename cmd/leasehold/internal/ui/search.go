@@ -12,8 +12,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/searchtext"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -22,7 +24,7 @@ import (
 // search answers: what does this customer have? One hit opens the client, and the name of a relay that relay.
 func (s *Server) search(r *request) *page {
 	words := cmp.Or(r.query.Get("duid"), r.query.Get("q"))
-	if _, err := search.Read(words); err != nil {
+	if _, err := searchtext.Read(words); err != nil {
 		return &page{Verdict: newVerdict(unknown, "Search for a client or a relay", "Type an address, a prefix, a MAC address, a DUID, the name of a relay, or part of a host name or of a line. Now "+err.Error()+"."), Still: true}
 	}
 	name := typed.Trim(words)
@@ -40,7 +42,7 @@ func (s *Server) search(r *request) *page {
 	call, err := s.cluster.call()
 	var answer *adminv1.FindResponse
 	if err == nil {
-		answer, err = search.Find(r.ctx, call, &adminv1.FindRequest{Text: words, Person: r.person, Export: r.format() == "csv"})
+		answer, err = nodeclient.Find(r.ctx, call, &adminv1.FindRequest{Text: words, Person: r.person, Export: r.format() == "csv"})
 	}
 	var p *page
 	switch {
@@ -93,9 +95,9 @@ func relaysLike(all []*adminv1.Relay, words string) []*adminv1.Relay {
 }
 
 func results(r *request, answer *adminv1.FindResponse) *page {
-	p := &page{Clients: search.Present(answer)}
+	p := &page{Clients: clientinfo.Present(answer)}
 	if duid, on := r.query.Get("duid"), r.query.Get("link"); on != "" { // a client has a page for each link
-		p.Clients = slices.DeleteFunc(p.Clients, func(c search.Client) bool { return c.ID() != duid || c.Link != on })
+		p.Clients = slices.DeleteFunc(p.Clients, func(c clientinfo.Client) bool { return c.ID() != duid || c.Link != on })
 	}
 	if refusal := refuseExport(p.Clients, answer.GetCutShort()); refusal != nil && r.format() == "csv" {
 		return refusal
@@ -126,7 +128,7 @@ func results(r *request, answer *adminv1.FindResponse) *page {
 }
 
 // oneCustomer reports whether all clients but the first belong to the first, whose page then shows them.
-func oneCustomer(clients []search.Client) bool {
+func oneCustomer(clients []clientinfo.Client) bool {
 	return len(clients[0].Related) == len(clients)-1
 }
 
@@ -134,7 +136,7 @@ func clientLink(name, id, on string) cell {
 	return link(name, "client?"+url.Values{"duid": {id}, "link": {on}}.Encode())
 }
 
-func nameOf(c search.Client) string {
+func nameOf(c clientinfo.Client) string {
 	if c.HostName == "" && len(c.MACs) > 0 {
 		return c.MACs[0].Address
 	}
@@ -148,7 +150,7 @@ func searchFor(s string) cell {
 	return ident(s).to("search?q=" + url.QueryEscape(s))
 }
 
-func relayOf(path search.Path) cell {
+func relayOf(path clientinfo.Path) cell {
 	name, address := path.Relay()
 	if name == "" {
 		return ident(address)
@@ -157,7 +159,7 @@ func relayOf(path search.Path) cell {
 }
 
 // client shows one client.
-func (p *page) client(r *request, c search.Client) {
+func (p *page) client(r *request, c clientinfo.Client) {
 	leases := &table{Title: "Leases", Remark: link("on link "+cmp.Or(c.LinkName, strings.Join(c.LinkLabels, ", "), c.Link), "links?filter="+url.QueryEscape(c.Link)),
 		Head: []string{"Address or prefix", "Kind", "Valid for", "Renewed", "IAID", "Source"}, Empty: "None is in force."}
 	var sources []string
@@ -204,7 +206,7 @@ func (p *page) client(r *request, c search.Client) {
 }
 
 // held counts a client's leases, and those of the same customer in the other family.
-func held(c search.Client) string {
+func held(c clientinfo.Client) string {
 	own, other, n := "IPv6", "IPv4", 0
 	if c.IPv4 != nil {
 		own, other = other, own
@@ -227,7 +229,7 @@ func lifetime(d time.Duration) string {
 }
 
 // pathCards go from a client through its relays to its DHCP server.
-func pathCards(c search.Client, sources []string) []card {
+func pathCards(c clientinfo.Client, sources []string) []card {
 	add := func(to *card, label string, value cell) {
 		if value.Text != "" {
 			to.Rows = append(to.Rows, []cell{dim(label), value})

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/internal/safejson"
 	"github.com/leasehold/leasehold/internal/typed"
 )
@@ -179,7 +179,7 @@ func (s *Server) write(w http.ResponseWriter, r *request, p *page) error {
 		w.Header().Set("Content-Type", "application/json")
 		err = safejson.NewEncoder(&body).Encode(p)
 	case kind == "csv" && list != nil:
-		s.cfg.Log.Info("export", "page", r.path, "rows", len(list.Rows), "for", cli.Text(r.person))
+		s.cfg.Log.Info("export", "page", r.path, "rows", len(list.Rows), "for", terminal.Text(r.person))
 		w.Header().Set("Content-Type", "text/csv; charset=utf-8")
 		w.Header().Set("Content-Disposition", `attachment; filename="leasehold-`+r.path+`.csv"`)
 		err = list.writeCSV(&body)

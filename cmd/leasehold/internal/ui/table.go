@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 )
 
 // cell is a piece of text on a page, with how it is shown. Make one with the functions below, which make others' text safe to show.
@@ -24,16 +25,16 @@ type cell struct {
 	value   any    // for JSON and CSV, if that is not the text
 }
 
-func text(s string) cell       { return cell{Text: cli.Text(s)} }
-func dim(s string) cell        { return cell{Text: cli.Text(s), Class: "dim"} }
-func ident(s string) cell      { return cell{Text: cli.Text(s), Class: "id"} }
+func text(s string) cell       { return cell{Text: terminal.Text(s)} }
+func dim(s string) cell        { return cell{Text: terminal.Text(s), Class: "dim"} }
+func ident(s string) cell      { return cell{Text: terminal.Text(s), Class: "id"} }
 func link(s, href string) cell { return text(s).to(href) }
 
 // partMark stands between the parts of a stacked text.
 const partMark = " · "
 
 func stacked(parts ...string) cell {
-	return cell{Text: cli.Text(strings.Join(parts, partMark)), Stacked: true}
+	return cell{Text: terminal.Text(strings.Join(parts, partMark)), Stacked: true}
 }
 
 func count(n uint64) cell { return cell{Text: number(n), Class: "number", value: n} }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -87,7 +87,7 @@ func examine(ctx context.Context, call *cli.AdminCall, last bool) *examination {
 	e.routerOnly = router && (call.Flag.Unnamed() != "" || example && call.Flag.OwnNode())
 	var err error
 	if !e.routerOnly {
-		e.overview, err = monitor.Ask(ctx, call, 0)
+		e.overview, err = nodeclient.GetOverview(ctx, call, 0)
 	}
 	if !example {
 		e.node(ctx, cli.NodeFile())

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diskspace"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -79,7 +79,7 @@ func (e *examination) ports(cfg *config.Config) {
 // disk checks the room in the data directory, and one write to it.
 func (e *examination) disk(cfg *config.Config) {
 	facts := &adminv1.NodeFacts{Name: cfg.Name}
-	facts.DiskFree, facts.SnapshotSize = monitor.Disk(cfg.DataDir)
+	facts.DiskFree, facts.SnapshotSize = diskspace.Measure(cfg.DataDir)
 	if !slices.ContainsFunc(e.overview.GetFacts(), func(f *adminv1.NodeFacts) bool { return f.GetName() == cfg.Name }) {
 		for _, f := range diagnose.Find(&adminv1.Overview{Facts: []*adminv1.NodeFacts{facts}}) {
 			if f.GetId() == diagnose.Disk {

@@ -38,7 +38,7 @@ func Command() *cobra.Command {
 			var first, last time.Time
 			read := func(flag, text string, into *time.Time) {
 				if cmd.Flags().Changed(flag) && err == nil {
-					*into, err = ParseTime(text)
+					*into, err = archive.ParseTime(text)
 				}
 			}
 			read("at", at, &first)
@@ -75,7 +75,7 @@ func Command() *cobra.Command {
 }
 
 func answerOne(ctx context.Context, file *archive.File, text string, from, until time.Time, p *printer) error {
-	o, err := Ask(ctx, file, text, from, until)
+	o, err := archive.Ask(ctx, file, text, from, until)
 	if err != nil {
 		return err
 	}

@@ -1,3 +1,2 @@
-// Package history implements the command `leasehold history`: it reads questions as reports write them, and prints the answers of package
-// archive.
+// Package history implements `leasehold history`: it reads questions from flags or from a file, and prints the answers of package archive.
 package history

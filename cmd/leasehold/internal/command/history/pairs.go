@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/typed"
@@ -25,8 +25,8 @@ func parsePair(line string) (netip.Prefix, time.Time, error) {
 	first, last := strings.IndexAny(line, separators), strings.LastIndexAny(line, separators)
 	if first >= 0 {
 		for _, pair := range [][2]string{{line[:first], line[first:]}, {line[last+1:], line[:last]}} {
-			if a, err := parseAddress(pair[0]); err == nil {
-				t, err := ParseTime(strings.Trim(pair[1], separators))
+			if a, err := archive.ParseAddress(pair[0]); err == nil {
+				t, err := archive.ParseTime(strings.Trim(pair[1], separators))
 				return a, t, err
 			}
 		}
@@ -53,13 +53,13 @@ func answerPairs(cmd *cobra.Command, file *archive.File, path string, p *printer
 			continue
 		}
 		a, t, err := parsePair(line)
-		var o Object
+		var o archive.AnswerObject
 		if err == nil {
-			o, err = Ask(cmd.Context(), file, a.String(), t, t)
+			o, err = archive.Ask(cmd.Context(), file, a.String(), t, t)
 		}
 		if err != nil {
 			bad++
-			cli.Fprintf(cmd.ErrOrStderr(), "leasehold: %s: line %d: %v\n", path, number, err)
+			terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: %s: line %d: %v\n", path, number, err)
 		} else if err := p.print(&o); err != nil {
 			return err
 		}

@@ -10,7 +10,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 )
 
 // printer prints answers as text, JSON or CSV.
@@ -28,7 +29,7 @@ func (p *printer) begin(w io.Writer) {
 
 func (p *printer) flush() error { return cmp.Or(p.table.Flush(), p.w.Flush()) }
 
-func (p *printer) print(o *Object) error {
+func (p *printer) print(o *archive.AnswerObject) error {
 	defer func() { p.begun = true }()
 	at := ""
 	if o.At != 0 {
@@ -42,39 +43,39 @@ func (p *printer) print(o *Object) error {
 	case p.begun:
 		fmt.Fprintln(p.w)
 	}
-	cli.Fprintf(p.w, "%s: %s\n\n", strings.TrimSuffix(o.Asked+" at "+at, " at "), o.Summary())
+	terminal.Fprintf(p.w, "%s: %s\n\n", strings.TrimSuffix(o.Asked+" at "+at, " at "), o.Summary())
 	for _, h := range slices.Concat(o.Holders, o.Near) {
-		cli.Fprintf(p.w, "%s from %s to %s (%s)\n", h.Address+h.Prefix, archive.FormatTime(h.From), archive.FormatTime(h.Until), cmp.Or(h.Reason, "not ended"))
+		terminal.Fprintf(p.w, "%s from %s to %s (%s)\n", h.Address+h.Prefix, archive.FormatTime(h.From), archive.FormatTime(h.Until), cmp.Or(h.Reason, "not ended"))
 		for _, f := range h.Fields() {
 			if f[1] != "" {
-				cli.Fprintf(p.w, "  %-14s %s\n", f[0], f[1])
+				terminal.Fprintf(p.w, "  %-14s %s\n", f[0], f[1])
 			}
 		}
 		fmt.Fprintln(p.w)
 	}
 	for _, remark := range o.Remarks() {
-		cli.Fprintf(p.w, "%s\n", remark)
+		terminal.Fprintf(p.w, "%s\n", remark)
 	}
 	return nil
 }
 
 // printRows prints a row for each holder, or one without a holder.
-func (p *printer) printRows(o *Object, at string) (err error) {
-	write := func(l events.Lease, part int, last string, row ...string) {
+func (p *printer) printRows(o *archive.AnswerObject, at string) (err error) {
+	write := func(l clientinfo.EventLease, part int, last string, row ...string) {
 		for _, f := range l.Fields() {
 			row = append(row, f[part])
 		}
 		err = cmp.Or(err, p.table.Write(append(row, last)...))
 	}
 	if !p.begun {
-		write(events.Lease{}, 0, "remarks", "asked", "at", "verdict", "uncertain", "lease", "from", "until", "end")
+		write(clientinfo.EventLease{}, 0, "remarks", "asked", "at", "verdict", "uncertain", "lease", "from", "until", "end")
 	}
 	remarks, uncertain, holders := strings.Join(o.Remarks(), " "), cli.YesNo(o.Uncertain), slices.Concat(o.Holders, o.Near)
 	if len(holders) == 0 {
-		write(events.Lease{}, 1, remarks, o.Asked, at, o.Verdict, uncertain, "", "", "", "")
+		write(clientinfo.EventLease{}, 1, remarks, o.Asked, at, o.Verdict, uncertain, "", "", "", "")
 	}
 	for _, h := range holders {
-		write(h.Lease, 1, remarks, o.Asked, at, o.Verdict, uncertain, h.Address+h.Prefix, archive.FormatTime(h.From), archive.FormatTime(h.Until), cmp.Or(h.Reason, "not ended"))
+		write(h.EventLease, 1, remarks, o.Asked, at, o.Verdict, uncertain, h.Address+h.Prefix, archive.FormatTime(h.From), archive.FormatTime(h.Until), cmp.Or(h.Reason, "not ended"))
 	}
 	return err
 }

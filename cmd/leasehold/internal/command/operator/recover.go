@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/revocation"
 )
@@ -147,15 +148,15 @@ func recoverError(err error, dir string, log *slog.Logger) error {
 }
 
 func printInspection(w io.Writer, i cluster.Inspection) error {
-	cli.Fprintf(w, "node %s of cluster %s\n", i.NodeID, cmp.Or(i.ClusterID, "none"))
-	cli.Fprintf(w, "newest entry %d of term %d, newest snapshot %d, newest term seen %d\n", i.LastIndex, i.LastTerm, i.SnapshotIndex, i.Term)
+	terminal.Fprintf(w, "node %s of cluster %s\n", i.NodeID, cmp.Or(i.ClusterID, "none"))
+	terminal.Fprintf(w, "newest entry %d of term %d, newest snapshot %d, newest term seen %d\n", i.LastIndex, i.LastTerm, i.SnapshotIndex, i.Term)
 	if i.BrokenOff {
 		fmt.Fprintln(w, "a recovery was begun here and not ended: run leasehold recover again")
 	}
 	if i.Diverged {
 		fmt.Fprintln(w, "THIS NODE HAS DIVERGED: its state is wrong, and nothing can be recovered from it")
 	}
-	cli.Fprintf(w, "membership of entry %d:\n\n", i.MembersIndex)
+	terminal.Fprintf(w, "membership of entry %d:\n\n", i.MembersIndex)
 	return printMembership(w, i.Members)
 }
 
@@ -168,9 +169,9 @@ func printMembership(w io.Writer, members []cluster.Member) error {
 }
 
 func printRecovered(w io.Writer, r cluster.Recovered) error {
-	cli.Fprintf(w, "node %s is now %s; everything up to entry %d counts as committed\n", r.OldID, r.NewID, r.LastIndex)
-	cli.Fprintf(w, "copy of what was before: %s\n", r.Backup)
-	cli.Fprintf(w, "history begins at %s; feeders and subscribers are told, and read or send everything again\n", formatClock(r.HistorySince))
+	terminal.Fprintf(w, "node %s is now %s; everything up to entry %d counts as committed\n", r.OldID, r.NewID, r.LastIndex)
+	terminal.Fprintf(w, "copy of what was before: %s\n", r.Backup)
+	terminal.Fprintf(w, "history begins at %s; feeders and subscribers are told, and read or send everything again\n", formatClock(r.HistorySince))
 	printKeptRules(w, r.Documents)
 	fmt.Fprintln(w, "start this node, then the others, each with an empty data directory. The cluster from now on:")
 	fmt.Fprintln(w)

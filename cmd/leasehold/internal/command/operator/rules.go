@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/revocation"
 )
@@ -17,9 +17,9 @@ import (
 func printKeptRules(w io.Writer, documents [fsm.DocumentKinds]fsm.Document) {
 	for kind, name := range [fsm.DocumentKinds]string{fsm.DocumentPolicy: "policy", fsm.DocumentRevocations: "list of revoked certificates"} {
 		if d := documents[kind]; d.Version == 0 {
-			cli.Fprintf(w, "%s: none\n", name)
+			terminal.Fprintf(w, "%s: none\n", name)
 		} else {
-			cli.Fprintf(w, "%s: version %d, changed by %s at %s\n", name, d.Version, d.Author, formatClock(d.Time))
+			terminal.Fprintf(w, "%s: version %d, changed by %s at %s\n", name, d.Version, d.Author, formatClock(d.Time))
 		}
 	}
 	fmt.Fprintln(w, "later revocations and changes of the policy are missing: see `leasehold tls revoked` and `leasehold policy get`, and repeat them")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -150,7 +151,7 @@ func SnapshotJSON(file string, i fsm.SnapshotInfo) snapshotObject {
 }
 
 func printSnapshot(w io.Writer, what string, i fsm.SnapshotInfo) error {
-	_, err := cli.Fprintf(w, "%s: cluster %s, entry %d of term %d, of %s, format level %d, %d octets\n", what, cmp.Or(i.ClusterID, "none"), i.Index, i.Term,
+	_, err := terminal.Fprintf(w, "%s: cluster %s, entry %d of term %d, of %s, format level %d, %d octets\n", what, cmp.Or(i.ClusterID, "none"), i.Index, i.Term,
 		formatClock(i.Clock), i.Level, i.Size)
 	return err
 }
@@ -175,8 +176,8 @@ func RestoredJSON(r cluster.Restored) restoredObject {
 }
 
 func printRestored(w io.Writer, r cluster.Restored) error {
-	cli.Fprintf(w, "restored %s of cluster %s, entry %d, of %s\n", binding.FormatCount(r.Bindings, "binding", "bindings"), r.SavedCluster, r.Index, formatClock(r.Saved))
-	cli.Fprintf(w, "node %s creates cluster %s; its history begins at %s\n", r.NodeID, r.ClusterID, formatClock(r.HistorySince))
+	terminal.Fprintf(w, "restored %s of cluster %s, entry %d, of %s\n", binding.FormatCount(r.Bindings, "binding", "bindings"), r.SavedCluster, r.Index, formatClock(r.Saved))
+	terminal.Fprintf(w, "node %s creates cluster %s; its history begins at %s\n", r.NodeID, r.ClusterID, formatClock(r.HistorySince))
 	printKeptRules(w, r.Documents)
 	fmt.Fprintln(w, "start this node, then the others, each with an empty data directory. The cluster from now on:")
 	fmt.Fprintln(w)

@@ -11,7 +11,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/backup"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diskspace"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -55,7 +56,7 @@ func snapshotBackupCommand() *cobra.Command {
 			if b.call.JSON {
 				return cli.PrintJSON(cmd.OutOrStdout(), SnapshotJSON(file, info))
 			}
-			return printSnapshot(cmd.OutOrStdout(), "saved and verified "+cli.Text(file), info)
+			return printSnapshot(cmd.OutOrStdout(), "saved and verified "+terminal.Text(file), info)
 		},
 	}
 	b.call.Flags(c)
@@ -86,8 +87,8 @@ func (b *backupRun) checkRoom(folder string) error {
 	if b.dataDir == "" {
 		return nil
 	}
-	free, _ := monitor.Disk(folder)
-	if _, size := monitor.Disk(b.dataDir); free != nil && *free < 3*size {
+	free, _ := diskspace.Measure(folder)
+	if _, size := diskspace.Measure(b.dataDir); free != nil && *free < 3*size {
 		return fmt.Errorf("%s has %d MB free, less than three snapshots of %d MB: make room there", folder, *free/1e6, size/1e6)
 	}
 	return nil

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -47,7 +47,7 @@ func (f *QueryFlags) whyEmpty(cmd *cobra.Command, q requestor.Query, server *ans
 
 // knowsNodes reports whether there is a reason to think that other commands would find the cluster that was asked.
 func (f *QueryFlags) knowsNodes(cmd *cobra.Command) bool {
-	if !cmd.Flags().Changed("server") || slices.Contains(localcluster.UsualLeasequery, f.servers[0]) {
+	if !cmd.Flags().Changed("server") || slices.Contains(cli.UsualLeasequery, f.servers[0]) {
 		return true
 	}
 	named := cli.NodesFlag{Nodes: new([]string)}
@@ -85,7 +85,7 @@ func cause(q requestor.Query, c *adminv1.LeaseCounts) (text string) {
 	case q.Type == dhcpv6.QueryByRelayID && has:
 		return ": leases have this relay-id, but the policy hides them from this machine, or they have just ended"
 	case q.Type == dhcpv6.QueryByRelayID:
-		text = ": " + strings.TrimSpace(cli.Lines(diagnose.NoSuchRelayID(c)))
+		text = ": " + strings.TrimSpace(terminal.Lines(diagnose.NoSuchRelayID(c)))
 	case q.Type != dhcpv6.QueryByRemoteID:
 		return ""
 	case c.GetWithoutRelayData() == 0:

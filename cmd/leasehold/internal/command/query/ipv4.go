@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/requestor4"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
@@ -128,7 +127,7 @@ func (f *QueryFlags) findServerIPv4(cmd *cobra.Command) error {
 	if f.servers = []string{own.LeasequeryIPv4}; err != nil || own.LeasequeryIPv4 != "" {
 		return err
 	}
-	f.servers = slices.DeleteFunc(slices.Clone(localcluster.UsualLeasequeryIPv4), func(at string) bool { return cli.Refusal(cmd.Context(), at) != nil })
+	f.servers = slices.DeleteFunc(slices.Clone(cli.UsualLeasequeryIPv4), func(at string) bool { return cli.Refusal(cmd.Context(), at) != nil })
 	if len(f.servers) == 0 {
 		return errors.New("no node on this machine answers DHCPv4 leasequery: a node needs leasequery.listen_ipv4 for that\n" +
 			"To ask another server: --server HOST. To try a cluster on this machine: leasehold dev --sample")

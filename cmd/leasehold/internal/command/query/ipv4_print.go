@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
 	"github.com/leasehold/leasehold/internal/safejson"
@@ -86,7 +86,7 @@ func readLease(m *dhcpv4.Message, options []uint) leaseIPv4 {
 func (l *leaseIPv4) appendText(b []byte) []byte {
 	b = fmt.Appendf(b, "address %v  %s", l.Address, l.State)
 	if l.Valid != nil {
-		b = fmt.Appendf(b, "  valid %s", cli.Seconds(*l.Valid))
+		b = fmt.Appendf(b, "  valid %s", terminal.Seconds(*l.Valid))
 	}
 	if l.LastTransaction != nil {
 		b = fmt.Appendf(b, "  last heard of %v ago", time.Duration(*l.LastTransaction)*time.Second)

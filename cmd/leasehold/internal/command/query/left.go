@@ -4,7 +4,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -47,7 +47,7 @@ func (l *leftOut) tell(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.count++; l.count <= maxLeftOut {
-		cli.Fprintf(l.told, "leasehold: "+format+"\n", args...)
+		terminal.Fprintf(l.told, "leasehold: "+format+"\n", args...)
 	}
 }
 
@@ -56,6 +56,6 @@ func (l *leftOut) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if more := l.count - maxLeftOut; more > 0 {
-		cli.Fprintf(l.told, "leasehold: %s left out\n", binding.FormatCount(more, "more message or client was", "more messages or clients were"))
+		terminal.Fprintf(l.told, "leasehold: %s left out\n", binding.FormatCount(more, "more message or client was", "more messages or clients were"))
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -65,10 +65,10 @@ func partOf(asked netip.Prefix, c *requestor.Client) string {
 func appendClient(b []byte, c *requestor.Client) []byte {
 	b = fmt.Appendf(b, "client %s  last heard of %v ago\n", binding.FormatDUID(c.DUID), time.Duration(c.LastTransaction)*time.Second)
 	for _, a := range c.Addresses {
-		b = fmt.Appendf(b, "  address %-39v  preferred %s  valid %s\n", a.Address, cli.Seconds(a.Preferred), cli.Seconds(a.Valid))
+		b = fmt.Appendf(b, "  address %-39v  preferred %s  valid %s\n", a.Address, terminal.Seconds(a.Preferred), terminal.Seconds(a.Valid))
 	}
 	for _, p := range c.Prefixes {
-		b = fmt.Appendf(b, "  prefix  %-39v  preferred %s  valid %s\n", p.Prefix, cli.Seconds(p.Preferred), cli.Seconds(p.Valid))
+		b = fmt.Appendf(b, "  prefix  %-39v  preferred %s  valid %s\n", p.Prefix, terminal.Seconds(p.Preferred), terminal.Seconds(p.Valid))
 	}
 	return appendDetails(b, c)
 }

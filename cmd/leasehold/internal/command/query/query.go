@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/typed"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -268,7 +268,7 @@ func (f *QueryFlags) findServer(cmd *cobra.Command, udpMayDo bool) error {
 		return nil
 	}
 	var dev []string
-	for _, at := range localcluster.UsualLeasequery {
+	for _, at := range cli.UsualLeasequery {
 		if cli.Refusal(cmd.Context(), at) == nil {
 			dev = append(dev, at)
 		}
@@ -286,5 +286,5 @@ func (f *QueryFlags) findServer(cmd *cobra.Command, udpMayDo bool) error {
 		dhcpd = " To ask ISC dhcpd on this machine: --udp."
 	}
 	return fmt.Errorf("no node answers on this machine: %s: %s\nTo ask another: --server %s.%s To try a cluster on this machine: leasehold dev",
-		f.servers[0], cli.WithoutAddress(f.servers[0], refused.Error()), cmp.Or(strings.Join(cli.UsualHosts(), ","), "HOST"), dhcpd)
+		f.servers[0], terminal.WithoutAddress(f.servers[0], refused.Error()), cmp.Or(strings.Join(cli.UsualHosts(), ","), "HOST"), dhcpd)
 }

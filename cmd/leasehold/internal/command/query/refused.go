@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -138,8 +138,8 @@ func elsewhere(failed *requestor.AttemptsError) string {
 		}
 		const usual = "\nNodes answer leasequeries at leasequery.listen, port 547 unless it was changed"
 		at, err := netip.ParseAddrPort(a.Server[strings.LastIndexByte(a.Server, ' ')+1:]) // the name of the server may come before the address
-		if err == nil && at.Addr().IsLoopback() && !slices.Contains(localcluster.UsualLeasequery, at.String()) {
-			return usual + ". If this is the cluster of leasehold dev: --server " + shell.Word(localcluster.UsualLeasequery[0])
+		if err == nil && at.Addr().IsLoopback() && !slices.Contains(cli.UsualLeasequery, at.String()) {
+			return usual + ". If this is the cluster of leasehold dev: --server " + shell.Word(cli.UsualLeasequery[0])
 		}
 		return usual
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/safejson"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -124,12 +125,12 @@ func (f *WatchFlags) run(cmd *cobra.Command, args []string) error {
 		if where := elsewhere(&requestor.AttemptsError{Attempts: []requestor.Attempt{a}}); where != "" && !refused {
 			hint, refused = cmp.Or(hint, where), true
 		}
-		cli.Fprintf(told, "leasehold: %s: %s%s\n", a.Server, cli.WithoutAddress(a.Server, a.Err.Error()), hint)
+		terminal.Fprintf(told, "leasehold: %s: %s%s\n", a.Server, terminal.WithoutAddress(a.Server, a.Err.Error()), hint)
 		hint = "" // once is enough
 	}
 	err = requestor.Watch(cmd.Context(), f.servers, cfg, q, p.print)
 	if p.resumable {
-		cli.Fprintf(told, "leasehold: to miss no change next time, go on with --since %d\n", p.resume)
+		terminal.Fprintf(told, "leasehold: to miss no change next time, go on with --since %d\n", p.resume)
 	}
 	var attempts *requestor.AttemptsError
 	switch {
@@ -206,7 +207,7 @@ type eventPrinter struct {
 
 func (p *eventPrinter) print(e *requestor.Event) error {
 	if e.Kind == requestor.EventSubscribed {
-		cli.Fprintf(p.told, "leasehold: following %s\n", e.Server)
+		terminal.Fprintf(p.told, "leasehold: following %s\n", e.Server)
 	} else if e.Client != nil && p.left.client(e.Client) {
 		// The others go on.
 	} else if err := p.write(e); err != nil {
@@ -261,5 +262,5 @@ func appendLifetimes(b []byte, preferred, valid uint32) []byte {
 	if valid == 0 {
 		return append(b, "ended\n"...)
 	}
-	return fmt.Appendf(b, "preferred %s  valid %s\n", cli.Seconds(preferred), cli.Seconds(valid))
+	return fmt.Appendf(b, "preferred %s  valid %s\n", terminal.Seconds(preferred), terminal.Seconds(valid))
 }

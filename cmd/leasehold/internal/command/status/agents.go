@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -64,10 +65,10 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 		}
 	}
 	if led := r.GetLeadingMs(); missing && led > 0 && led < agentsReturn {
-		cli.Fprintf(w, "\nThe cluster has had its leader for only %s: agents that are missing here may still reconnect\n", formatDuration(led))
+		terminal.Fprintf(w, "\nThe cluster has had its leader for only %s: agents that are missing here may still reconnect\n", formatDuration(led))
 	}
 	if why := r.GetAgentsMissing(); why != "" {
-		cli.Fprintf(w, "\nWhat agents report is not known: %s\n", why)
+		terminal.Fprintf(w, "\nWhat agents report is not known: %s\n", why)
 	}
 	return nil
 }

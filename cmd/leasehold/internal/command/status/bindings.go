@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/query"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -87,7 +88,7 @@ func BindingsCommand() *cobra.Command {
 				}
 				if err == nil && listed == 0 {
 					if strings.Contains(f.address, "/") {
-						cli.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), shell.Word(f.address))
+						terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), shell.Word(f.address))
 					}
 					noteUnknownSource(ctx, admin, f.source, cmd.ErrOrStderr())
 				}
@@ -251,5 +252,5 @@ func noteUnknownSource(ctx context.Context, admin adminv1.AdminClient, name stri
 	if len(names) > 0 {
 		there = "there are " + strings.Join(names, ", ")
 	}
-	cli.Fprintf(to, "leasehold: no source is called %q; %s\n", name, there)
+	terminal.Fprintf(to, "leasehold: no source is called %q; %s\n", name, there)
 }

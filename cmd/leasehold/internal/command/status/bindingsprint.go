@@ -16,7 +16,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/safejson"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -28,7 +29,7 @@ type bindingPrinter struct {
 
 	w     *bufio.Writer
 	csv   *cli.CSV // nil until the header is written
-	names *search.RelayNames
+	names *clientinfo.RelayNames
 }
 
 // policyWait is how long a list waits for the names of relays. Only a leader has the policy, and a list needs none.
@@ -36,7 +37,7 @@ const policyWait = time.Second
 
 // begin prepares for the list of one node.
 func (p *bindingPrinter) begin(ctx context.Context, conn grpc.ClientConnInterface, out io.Writer) {
-	p.w, p.names = bufio.NewWriterSize(out, 1<<16), &search.RelayNames{}
+	p.w, p.names = bufio.NewWriterSize(out, 1<<16), &clientinfo.RelayNames{}
 	if p.json {
 		return
 	}
@@ -44,7 +45,7 @@ func (p *bindingPrinter) begin(ctx context.Context, conn grpc.ClientConnInterfac
 	defer cancel()
 	var policy config.Policy
 	if r, err := adminv1.NewPolicyClient(conn).Get(ctx, &adminv1.GetPolicyRequest{}); err == nil && json.Unmarshal(r.GetPolicy(), &policy) == nil {
-		p.names = search.NewRelayNames(policy) // otherwise relays have only their addresses
+		p.names = clientinfo.NewRelayNames(policy) // otherwise relays have only their addresses
 	}
 }
 
@@ -72,13 +73,13 @@ func (p *bindingPrinter) print(list []*adminv1.Binding) (err error) {
 }
 
 func (p *bindingPrinter) printOne(b *adminv1.Binding) error {
-	path := search.PathOf(b, p.names.Of(b))
+	path := clientinfo.PathOf(b, p.names.Of(b))
 	name, address := path.Relay()
 	port, remoteID := path.Line()
 	duid, since := binding.FormatDUID(b.GetDuid()), time.UnixMilli(b.GetLastTransactionMs()).UTC().Format(time.RFC3339)
 	client := fmt.Sprintf("client %s  iaid %d", duid, b.GetIaid())
 	if l := b.GetIpv4(); l != nil {
-		duid = search.NameOf(l) // the columns stay as they are
+		duid = clientinfo.NameOf(l) // the columns stay as they are
 		client = "client " + duid
 	}
 	if p.asCSV {
@@ -91,8 +92,8 @@ func (p *bindingPrinter) printOne(b *adminv1.Binding) error {
 			relay.WriteString("  " + part[0] + " " + part[1])
 		}
 	}
-	_, err := cli.Fprintf(p.w, "%-40s %s  link %s  valid %s of %s  since %s  %s%s\n", cmp.Or(b.GetAddress(), b.GetPrefix()), client,
-		b.GetLink(), cli.Lifetime(b.GetRemainingValid(), b.GetOverdue()), cli.Seconds(b.GetValid()), since, b.GetSource(), relay.String())
+	_, err := terminal.Fprintf(p.w, "%-40s %s  link %s  valid %s of %s  since %s  %s%s\n", cmp.Or(b.GetAddress(), b.GetPrefix()), client,
+		b.GetLink(), terminal.Lifetime(b.GetRemainingValid(), b.GetOverdue()), terminal.Seconds(b.GetValid()), since, b.GetSource(), relay.String())
 	return err
 }
 
@@ -120,8 +121,8 @@ type bindingObject struct {
 	Source          string `json:"source"`
 	Temporary       bool   `json:"temporary,omitempty"`
 
-	Sender netip.Addr     `json:"sender,omitzero"`
-	Relays []search.Level `json:"relays,omitempty"`
+	Sender netip.Addr         `json:"sender,omitzero"`
+	Relays []clientinfo.Level `json:"relays,omitempty"`
 }
 
 func bindingJSON(b *adminv1.Binding) bindingObject {
@@ -130,7 +131,7 @@ func bindingJSON(b *adminv1.Binding) bindingObject {
 		Preferred: b.GetPreferred(), Valid: b.GetValid(), LastTransaction: binding.Time(b.GetLastTransactionMs()).Seconds(), State: b.GetState(),
 		Source: b.GetSource(), Temporary: b.GetTemporary(),
 	}
-	if r := search.RelayDataOf(b.GetRelayChain()); r != nil {
+	if r := clientinfo.RelayDataOf(b.GetRelayChain()); r != nil {
 		o.Sender, o.Relays = r.Peer, r.Levels
 	}
 	return o

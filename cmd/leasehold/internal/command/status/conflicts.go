@@ -13,7 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/safejson"
 	"github.com/leasehold/leasehold/internal/typed"
@@ -86,12 +87,12 @@ func (f *bindingFilter) printConflicts(out io.Writer, r *adminv1.ListConflictsRe
 // noteConflicts prints which conflicts may be missing from the output of `leasehold bindings --conflicts`.
 func noteConflicts(w io.Writer, r *adminv1.ListConflictsResponse) error {
 	if since := r.GetSinceMs(); since > 0 {
-		if _, err := cli.Fprintf(w, "Conflicts from before %s, when this node started or took a snapshot, appear after each source has sent all leases again.\n", atMS(since)); err != nil {
+		if _, err := terminal.Fprintf(w, "Conflicts from before %s, when this node started or took a snapshot, appear after each source has sent all leases again.\n", atMS(since)); err != nil {
 			return err
 		}
 	}
 	if n := r.GetDropped(); n > 0 {
-		if _, err := cli.Fprintf(w, "Only the newest conflicts are shown: the node has forgotten %s.\n", binding.FormatCount(n, "older one", "older ones")); err != nil {
+		if _, err := terminal.Fprintf(w, "Only the newest conflicts are shown: the node has forgotten %s.\n", binding.FormatCount(n, "older one", "older ones")); err != nil {
 			return err
 		}
 	}
@@ -147,7 +148,7 @@ func printConflict(w io.Writer, c *adminv1.Conflict) error {
 	if what == "" {
 		what = c.GetPrefix()
 	}
-	if _, err := cli.Fprintf(w, "%s  %s\n", what, map[string]string{"client": "two clients", "lifetime": "two lifetimes", "ended": "in force and ended"}[c.GetKind()]); err != nil {
+	if _, err := terminal.Fprintf(w, "%s  %s\n", what, map[string]string{"client": "two clients", "lifetime": "two lifetimes", "ended": "in force and ended"}[c.GetKind()]); err != nil {
 		return err
 	}
 	for _, side := range []struct {
@@ -156,8 +157,8 @@ func printConflict(w io.Writer, c *adminv1.Conflict) error {
 		more  string
 	}{{"lost", c.GetLost(), fmt.Sprintf("seen from %s to %s: %s", atMS(c.GetFirstMs()), atMS(c.GetLastMs()), why)}, {"won ", c.GetWon(), ""}} {
 		x := side.claim
-		if _, err := cli.Fprintf(w, "  %s  %s  client %s  iaid %d  valid %s since %s  %s  %s\n", side.word, x.GetSource(), search.ClaimantOf(x),
-			x.GetIaid(), cli.Seconds(x.GetValid()), atMS(x.GetLastTransactionMs()), x.GetState(), side.more); err != nil {
+		if _, err := terminal.Fprintf(w, "  %s  %s  client %s  iaid %d  valid %s since %s  %s  %s\n", side.word, x.GetSource(), clientinfo.ClaimantOf(x),
+			x.GetIaid(), terminal.Seconds(x.GetValid()), atMS(x.GetLastTransactionMs()), x.GetState(), side.more); err != nil {
 			return err
 		}
 	}

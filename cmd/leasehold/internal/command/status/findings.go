@@ -9,7 +9,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/internal/notready"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -21,7 +22,7 @@ const findingsPatience = 5 * time.Second
 func printFindings(ctx context.Context, w io.Writer, call *cli.AdminCall, r *adminv1.StatusResponse) {
 	ctx, cancel := context.WithTimeout(ctx, findingsPatience)
 	defer cancel()
-	o, err := monitor.Ask(ctx, call, 0)
+	o, err := nodeclient.GetOverview(ctx, call, 0)
 	if err != nil {
 		o = &adminv1.Overview{Findings: diagnose.Find(&adminv1.Overview{Status: r, TimeMs: time.Now().UnixMilli()})}
 	}
@@ -50,6 +51,6 @@ func printFirstEnd(w io.Writer, nodes []*adminv1.NodeStatus) {
 		}
 	}
 	if first != nil {
-		cli.Fprintf(w, "\nof the nodes' TLS certificates, that of %s expires first: on %s\n", first.GetName(), time.Unix(first.GetTlsNotAfter(), 0).UTC().Format("2006-01-02 15:04 MST"))
+		terminal.Fprintf(w, "\nof the nodes' TLS certificates, that of %s expires first: on %s\n", first.GetName(), time.Unix(first.GetTlsNotAfter(), 0).UTC().Format("2006-01-02 15:04 MST"))
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -38,7 +39,7 @@ func LinksCommand() *cobra.Command {
 				}
 				counts, err := adminv1.NewRelaysClient(conn).CountLinks(ctx, &adminv1.CountLinksRequest{})
 				if err != nil && status.Code(err) != codes.Unimplemented { // an older node does not count
-					fmt.Fprintln(cmd.ErrOrStderr(), "names and the use of pools are left out:", cli.Text(status.Convert(err).Message()))
+					fmt.Fprintln(cmd.ErrOrStderr(), "names and the use of pools are left out:", terminal.Text(status.Convert(err).Message()))
 				}
 				links := linkObjects(r.GetLinks(), counts.GetLinks())
 				if call.JSON {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -70,17 +71,17 @@ func SourcesCommand() *cobra.Command {
 func printWarnings(w io.Writer, r *adminv1.SourcesResponse) {
 	for _, s := range r.GetSources() {
 		if s.GetOverdue() > 0 && s.GetIncomplete() != "" {
-			cli.Fprintf(w, "\n%s has %s, kept at least until %s: %s\n", s.GetName(), binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases"),
+			terminal.Fprintf(w, "\n%s has %s, kept at least until %s: %s\n", s.GetName(), binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases"),
 				formatTime(s.GetOverdueUntilMs()), s.GetIncomplete())
 		}
 		if n := s.GetOverdueElsewhere(); n > 0 {
-			cli.Fprintf(w, "\n%s keeps %s of other sources overdue: %s\n", s.GetName(), binding.FormatCount(n, "lease", "leases"), s.GetIncomplete())
+			terminal.Fprintf(w, "\n%s keeps %s of other sources overdue: %s\n", s.GetName(), binding.FormatCount(n, "lease", "leases"), s.GetIncomplete())
 		}
 		if s.GetStale() != "" {
-			cli.Fprintf(w, "\nSome addresses of %s get no answer: %s\n", s.GetName(), s.GetStale())
+			terminal.Fprintf(w, "\nSome addresses of %s get no answer: %s\n", s.GetName(), s.GetStale())
 		}
 		if s.GetUnwatched() != "" {
-			cli.Fprintf(w, "\nWarning for %s: %s\n", s.GetName(), s.GetUnwatched())
+			terminal.Fprintf(w, "\nWarning for %s: %s\n", s.GetName(), s.GetUnwatched())
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -82,7 +83,7 @@ func stopCounting(cmd *cobra.Command, call *cli.AdminCall, args []string, absenc
 		if call.JSON {
 			return cli.PrintJSON(cmd.OutOrStdout(), serverObject{r.Source, r.Instance})
 		}
-		cli.Fprintf(cmd.OutOrStdout(), "%s %s\n", who, result)
+		terminal.Fprintf(cmd.OutOrStdout(), "%s %s\n", who, result)
 		return nil
 	})
 }

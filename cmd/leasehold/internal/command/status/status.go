@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -161,7 +162,7 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse) error {
 	if leader == "" {
 		leader = "none"
 	}
-	cli.Fprintf(w, "cluster %s  leader %s  term %d  server DUID %s\n\n", orDash(r.GetClusterId()), leader, r.GetTerm(), orDash(fmt.Sprintf("%x", r.GetServerDuid())))
+	terminal.Fprintf(w, "cluster %s  leader %s  term %d  server DUID %s\n\n", orDash(r.GetClusterId()), leader, r.GetTerm(), orDash(fmt.Sprintf("%x", r.GetServerDuid())))
 	head := []string{"NODE", "STATE", "VOTER", "APPLIED", "FRESH", "BINDINGS", "VERSION", "READY"}
 	secure := slices.ContainsFunc(r.GetNodes(), usesTLS)
 	if secure {
@@ -186,7 +187,7 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse) error {
 		return err
 	}
 	if err := diagnose.CheckRedundancy(r); err != nil {
-		cli.Fprintf(w, "\nthe cluster does not survive the loss of one more node: %v\n", err)
+		terminal.Fprintf(w, "\nthe cluster does not survive the loss of one more node: %v\n", err)
 	} else {
 		fmt.Fprint(w, "\nthe cluster survives the loss of any one node\n")
 	}
@@ -208,9 +209,9 @@ func printFounding(w io.Writer, f *adminv1.Founding) error {
 	case f.GetExpected() == 0:
 		fmt.Fprint(w, "no cluster yet: the node waits to join one\n\n")
 	case founders == int(f.GetExpected()):
-		cli.Fprintf(w, "no cluster yet: all %d nodes are there, and begin it now\n\n", founders)
+		terminal.Fprintf(w, "no cluster yet: all %d nodes are there, and begin it now\n\n", founders)
 	default:
-		cli.Fprintf(w, "no cluster yet: it begins when exactly %d nodes are there (cluster.bootstrap_expect); now there are %d\n\n", f.GetExpected(), founders)
+		terminal.Fprintf(w, "no cluster yet: it begins when exactly %d nodes are there (cluster.bootstrap_expect); now there are %d\n\n", f.GetExpected(), founders)
 	}
 	return cli.PrintTable(w, []string{"NODE", "STATE", "GRPC", "VERSION", "READY"}, rows)
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -49,7 +49,7 @@ func (m *benchRun) find() error {
 // search returns how many milliseconds the first node takes to find a text.
 func (m *benchRun) search(ctx context.Context, text string) (float64, error) {
 	begin := time.Now()
-	r, err := search.Find(ctx, &cli.AdminCall{Cluster: m.cluster.GRPC()[:1], Timeout: time.Minute}, &adminv1.FindRequest{Text: text})
+	r, err := nodeclient.Find(ctx, &cli.AdminCall{Cluster: m.cluster.GRPC()[:1], Timeout: time.Minute}, &adminv1.FindRequest{Text: text})
 	if err == nil && (len(r.GetClients()) == 0 || r.GetCutShort() != "") {
 		err = fmt.Errorf("find %s: %d clients; cut short: %q", text, len(r.GetClients()), r.GetCutShort())
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/policy"
 )
 
 // policyRelays is how many relays the measured policy has.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/ui"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"

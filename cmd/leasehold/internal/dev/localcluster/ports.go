@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 )
 
 // ports are the loopback addresses of one node, and what keeps others away from them.
@@ -22,18 +24,6 @@ const (
 	firstPort = 10240
 	lastPort  = 32767
 )
-
-// Where commands ask that are told no node and no server, by default or because this is where a cluster to try is: its first nodes, so that
-// commands go on working when one of them ends.
-var (
-	UsualGRPC       = []string{"127.0.0.1:5470", "127.0.0.1:5475", "127.0.0.1:5476"}
-	UsualLeasequery = []string{"[::1]:1547", "[::1]:1548", "[::1]:1549"} // only root may listen on 547
-
-	UsualLeasequeryIPv4 = []string{"127.0.0.1:1067", "127.0.0.1:1068", "127.0.0.1:1069"} // of DHCPv4
-)
-
-// UsualHTTP is where commands ask whether the node of this machine is ready.
-const UsualHTTP = "127.0.0.1:5473"
 
 // freePorts finds loopback addresses for nodes on this machine that nobody uses, and holds them where the kernel can do
 // that. Whoever gets them releases them.
@@ -90,13 +80,13 @@ func (p *ports) take(a netip.AddrPort) error {
 // preferUsual gives the first nodes on this machine the usual ports, each if it is free. If somebody else has that of the first node, the
 // others do not get theirs: commands would ask two clusters.
 func preferUsual(at []ports) {
-	at[0].prefer(&at[0].http, UsualHTTP)
-	for i := range min(len(at), len(UsualGRPC)) {
-		if i == 0 || at[0].grpc == UsualGRPC[0] {
-			at[i].prefer(&at[i].grpc, UsualGRPC[i])
+	at[0].prefer(&at[0].http, cli.UsualHTTP)
+	for i := range min(len(at), len(cli.UsualGRPC)) {
+		if i == 0 || at[0].grpc == cli.UsualGRPC[0] {
+			at[i].prefer(&at[i].grpc, cli.UsualGRPC[i])
 		}
-		if i == 0 || at[0].leasequery == UsualLeasequery[0] {
-			at[i].prefer(&at[i].leasequery, UsualLeasequery[i])
+		if i == 0 || at[0].leasequery == cli.UsualLeasequery[0] {
+			at[i].prefer(&at[i].leasequery, cli.UsualLeasequery[i])
 		}
 	}
 }
@@ -104,8 +94,8 @@ func preferUsual(at []ports) {
 // findIPv4 finds the port at which node i answers DHCPv4 leasequery: if it may, the usual one, by the rule of preferUsual.
 func findIPv4(at []ports, i int, usual bool) (err error) {
 	p := &at[i]
-	if usual && i < len(UsualLeasequeryIPv4) && (i == 0 || at[0].dhcpv4 == UsualLeasequeryIPv4[0]) {
-		p.prefer(&p.dhcpv4, UsualLeasequeryIPv4[i])
+	if usual && i < len(cli.UsualLeasequeryIPv4) && (i == 0 || at[0].dhcpv4 == cli.UsualLeasequeryIPv4[0]) {
+		p.prefer(&p.dhcpv4, cli.UsualLeasequeryIPv4[i])
 	}
 	if p.dhcpv4 == "" {
 		p.dhcpv4, err = p.find(netip.AddrFrom4([4]byte{127, 0, 0, 1}))

@@ -15,8 +15,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/policy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"

@@ -1,2 +1,2 @@
-// Package events implements the gRPC service Events, its client, and the command `leasehold events`. Package leaseevent has the events.
+// Package events is the gRPC service Events, which streams the changes of leases. Package leaseevent has the events.
 package events

@@ -2,15 +2,12 @@ package monitor
 
 import (
 	"context"
-	"io/fs"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/backup"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diskspace"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -68,25 +65,7 @@ func (m *Monitor) facts() *adminv1.NodeFacts {
 	if m.deps.Node.DiskStalled() != nil { // reading may hang, too
 		return f
 	}
-	f.DiskFree, f.SnapshotSize = Disk(m.deps.Config().DataDir)
+	f.DiskFree, f.SnapshotSize = diskspace.Measure(m.deps.Config().DataDir)
 	f.Backup = backup.Facts(m.deps.Config().DataDir, time.Now())
 	return f
-}
-
-// Disk returns how many octets are free in a data directory, nil if that is not known, and how many its largest snapshot has.
-func Disk(dataDir string) (free *uint64, snapshot uint64) {
-	var s unix.Statfs_t
-	if unix.Statfs(dataDir, &s) == nil {
-		free = new(uint64(max(s.Bavail, 0)) * uint64(s.Bsize))
-	}
-	_ = filepath.WalkDir(filepath.Join(dataDir, "snapshots"), func(_ string, d fs.DirEntry, err error) error { // files come and go meanwhile
-		if err != nil {
-			return nil
-		}
-		if info, err := d.Info(); err == nil {
-			snapshot = max(snapshot, uint64(info.Size()))
-		}
-		return nil
-	})
-	return free, snapshot
 }

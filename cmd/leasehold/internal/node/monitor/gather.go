@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -45,7 +45,7 @@ func (m *Monitor) gather(ctx context.Context) *adminv1.Overview {
 	}
 	if diagnose.PoliciesDiffer(o.GetStatus()) {
 		files, _ := m.deps.Policy.Files(ctx, &adminv1.PolicyFilesRequest{}) // the same
-		o.PolicyDifferences = policy.Differences(files.GetFiles())
+		o.PolicyDifferences = policydoc.Differences(files.GetFiles())
 	}
 	now := time.Now()
 	o.TimeMs = now.UnixMilli()

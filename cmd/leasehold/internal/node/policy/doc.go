@@ -1,6 +1,3 @@
-// Package policy manages the cluster's policy: which requestors may send queries, and which data they get. It contains the policy's storage
-// format, the code that merges the policy with a node's configuration file, the gRPC service that changes the policy, and the commands
-// `leasehold policy`, `relays add` and `relays remove`.
-//
-// Package config validates a policy, package cluster replicates it as opaque data, and package leasequery applies it to queries.
+// Package policy is the gRPC service Policy. It keeps a node's copy of the cluster's policy and its former versions, and reports what a
+// change would do to the requestors in use. Package cluster replicates the policy as opaque data.
 package policy

@@ -9,21 +9,19 @@ import (
 	"github.com/gaissmai/bart"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// maxNotes is how many lines of one kind a change reports.
-const maxNotes = 20
-
 // effects adds to out which requestors in use a new policy shuts out, and notes: on what others no longer see, and on where its changes do not
 // have their full effect.
-func effects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes []change, files []*adminv1.PolicyFile, u *usage) error {
-	before, err := Requestors(old, nil)
+func effects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes []policydoc.Change, files []*adminv1.PolicyFile, u *usage) error {
+	before, err := policydoc.Requestors(old, nil)
 	if err != nil {
 		return err
 	}
-	alone, err := Requestors(next, nil)
+	alone, err := policydoc.Requestors(next, nil)
 	if err != nil {
 		return err
 	}
@@ -34,11 +32,11 @@ func effects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes
 			notes = append(notes, fmt.Sprintf("%s does not answer. It obeys before it is ready again; its file and its requestors were not compared", f.GetNode()))
 			continue
 		}
-		file, err := fromJSON(f.GetPolicy())
+		file, err := policydoc.FromJSON(f.GetPolicy())
 		was, there := before, alone
 		if stanzas := (config.Policy{Requestors: file.Requestors}); len(file.Requestors) > 0 {
-			if was, err = Requestors(Merge(old, stanzas), nil); err == nil {
-				there, err = Requestors(Merge(next, stanzas), nil)
+			if was, err = policydoc.Requestors(policydoc.Merge(old, stanzas), nil); err == nil {
+				there, err = policydoc.Requestors(policydoc.Merge(next, stanzas), nil)
 			}
 		} else if len(next.Relays)+len(next.Requestors) == 0 && len(old.Relays)+len(old.Requestors) > 0 {
 			out.NobodyLeft = true
@@ -57,7 +55,7 @@ func effects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes
 		notes = append(notes, fmt.Sprintf("the file of %s %s", strings.Join(nodes, ", "), note))
 	}
 	list := func(lines []string) []string {
-		return first(slices.Compact(slices.Sorted(slices.Values(lines))), maxNotes)
+		return policydoc.Shorten(slices.Compact(slices.Sorted(slices.Values(lines))), policydoc.MaxNotes)
 	}
 	out.ShutOut, out.Notes = list(u.shutOut), append(list(u.notes), list(notes)...)
 	return nil
@@ -73,7 +71,7 @@ func unrestricted(old, next config.Policy) (relays []string) {
 	}
 	for _, r := range next.Requestors {
 		if r.Restricted == nil && restricted[fmt.Sprint(r.Prefixes, r.Names)] {
-			relays = append(relays, StanzaName(r))
+			relays = append(relays, policydoc.StanzaName(r))
 		}
 	}
 	var limited, covered bart.Lite
@@ -94,17 +92,17 @@ func unrestricted(old, next config.Policy) (relays []string) {
 			relays = append(relays, r.Name)
 		}
 	}
-	return first(relays, maxNotes)
+	return policydoc.Shorten(relays, policydoc.MaxNotes)
 }
 
 // stillCovered notes removed relays that a stanza of the cluster's policy still allows.
-func stillCovered(next config.Policy, changes []change, alone *leasequery.Policy) (notes []string) {
+func stillCovered(next config.Policy, changes []policydoc.Change, alone *leasequery.Policy) (notes []string) {
 	for _, c := range changes {
-		if c.added || c.relay == "" || len(notes) > maxNotes {
+		if c.Added || c.Relay == "" || len(notes) > policydoc.MaxNotes {
 			continue
 		}
-		for _, p := range c.prefixes {
-			if r, ok := alone.Lookup(p.Addr()); ok && !slices.ContainsFunc(next.Relays, func(o config.Relay) bool { return o.Name == c.relay }) {
+		for _, p := range c.Prefixes {
+			if r, ok := alone.Lookup(p.Addr()); ok && !slices.ContainsFunc(next.Relays, func(o config.Relay) bool { return o.Name == c.Relay }) {
 				notes = append(notes, fmt.Sprintf("%s may still ask: %s in the policy covers it", config.FormatPrefix(p), nameOf(r)))
 			}
 		}
@@ -114,7 +112,7 @@ func stillCovered(next config.Policy, changes []change, alone *leasequery.Policy
 
 // defeated returns a note for each change that a node's file overrides. alone is the new policy by itself; there is the new policy together with
 // the stanzas of the file.
-func defeated(next config.Policy, changes []change, file config.Policy, alone, there *leasequery.Policy) (notes []string) {
+func defeated(next config.Policy, changes []policydoc.Change, file config.Policy, alone, there *leasequery.Policy) (notes []string) {
 	compare := func(who string, want, got *leasequery.Requestor) {
 		switch {
 		case got == nil || want != nil && sameEffect(want, got):
@@ -126,18 +124,18 @@ func defeated(next config.Policy, changes []change, file config.Policy, alone, t
 	}
 	sensitive := map[string][]uint16{"sensitive_options": file.Sensitive, "sensitive_options_ipv4": file.SensitiveIPv4}
 	for _, c := range changes {
-		if c.what == "relay_data" && Merge(next, file).RelayData != next.RelayData {
+		if c.What == "relay_data" && policydoc.Merge(next, file).RelayData != next.RelayData {
 			notes = append(notes, "sets relay_data, which counts there")
 		}
-		if !c.added && slices.ContainsFunc(sensitive[c.what], func(code uint16) bool { return fmt.Sprint(code) == c.value }) {
-			notes = append(notes, "still has "+c.value+" in "+c.what)
+		if !c.Added && slices.ContainsFunc(sensitive[c.What], func(code uint16) bool { return fmt.Sprint(code) == c.Value }) {
+			notes = append(notes, "still has "+c.Value+" in "+c.What)
 		}
-		for _, p := range c.prefixes {
+		for _, p := range c.Prefixes {
 			want, _ := alone.Lookup(p.Addr())
 			got, _ := there.Lookup(p.Addr())
 			compare(config.FormatPrefix(p), want, got)
 		}
-		for _, name := range c.names {
+		for _, name := range c.Names {
 			want, _ := alone.LookupNames([]string{name})
 			got, _ := there.LookupNames([]string{name})
 			compare(name, want, got)
@@ -155,5 +153,5 @@ func sameEffect(want, got *leasequery.Requestor) bool {
 }
 
 func nameOf(r *leasequery.Requestor) string {
-	return StanzaName(config.Requestor{Name: r.Name, Prefixes: r.Prefixes, Names: r.Names})
+	return policydoc.StanzaName(config.Requestor{Name: r.Name, Prefixes: r.Prefixes, Names: r.Names})
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -51,7 +52,7 @@ func versions(d fsm.Document) []fsm.Document {
 
 // encodeAfter returns the data of the document that replaces old: a policy, and as many former versions as fit.
 func encodeAfter(old fsm.Document, p config.Policy) ([]byte, error) {
-	data, err := encode(p)
+	data, err := policydoc.Encode(p)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +64,7 @@ func encodeAfter(old fsm.Document, p config.Policy) ([]byte, error) {
 		}
 		former = append(former, formerVersion(d))
 	}
-	history, err := compress(former)
+	history, err := policydoc.Compress(former)
 	return append(data, history...), err
 }
 
@@ -78,7 +79,7 @@ func (s *Store) history(all []fsm.Document) (out []*adminv1.PolicyVersion) {
 			continue
 		}
 		if newer != nil {
-			out[i-1].Summary = summary(diff(p, *newer))
+			out[i-1].Summary = policydoc.Summarize(policydoc.Diff(p, *newer))
 		}
 		newer = &p
 	}

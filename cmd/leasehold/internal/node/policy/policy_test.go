@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
@@ -31,7 +32,7 @@ func load(t *testing.T, text string) config.Policy {
 
 func fileOf(t *testing.T, node, text string, connected ...*adminv1.ConnectedRequestor) *adminv1.PolicyFile {
 	t.Helper()
-	return &adminv1.PolicyFile{Node: node, Policy: []byte(compact(load(t, text))), Connected: connected}
+	return &adminv1.PolicyFile{Node: node, Policy: []byte(policydoc.Compact(load(t, text))), Connected: connected}
 }
 
 // stored is a policy with every field, as clusters have stored it. Later versions must read it.
@@ -42,20 +43,20 @@ const stored = `{"version":3,"relay_data":{"mode":"always"},"sensitive_options":
 	`"relays":[{"name":"1e3","addresses":["::","2001:db8:7::/48"],"relay_id":"00010002"},{"name":"Köln: #1, <a>","addresses":["192.0.2.1"],"relay_id":"0e10"}]}`
 
 func TestPolicySurvivesEachOfItsForms(t *testing.T) {
-	p, err := fromJSON([]byte(stored))
+	p, err := policydoc.FromJSON([]byte(stored))
 	errtest.Must(t, err)
-	data, err := encode(p)
+	data, err := policydoc.Encode(p)
 	errtest.Must(t, err)
-	if p, err = decode(fsm.Document{Version: 3, Data: data}); err != nil {
+	if p, err = policydoc.Decode(fsm.Document{Version: 3, Data: data}); err != nil {
 		t.Fatal(err)
 	}
-	text, err := toYAML(p)
+	text, err := policydoc.ToYAML(p)
 	errtest.Must(t, err)
-	if got := compact(load(t, string(text))); got != stored {
+	if got := policydoc.Compact(load(t, string(text))); got != stored {
 		t.Errorf("have\n%s\nwant\n%s\nfrom\n%s", got, stored, text)
 	}
 	for n := range len(data) / 2 {
-		if _, err := decode(fsm.Document{Data: data[:n]}); err == nil {
+		if _, err := policydoc.Decode(fsm.Document{Data: data[:n]}); err == nil {
 			t.Errorf("a document of %d of %d octets is read", n, len(data))
 		}
 	}
@@ -71,7 +72,7 @@ requestors:
 - {name: both, prefixes: ["2001:db8:4::/48", "2001:db8:5::/48"], names: [A.example]}
 - {name: longer, prefixes: ["2001:db8:3:1::/64"]}`)
 	file := load(t, `{sensitive_options: [39], requestors: [{name: file, prefixes: ["2001:db8:3::/48", "2001:db8:4::/48"], names: [a.example]}]}`)
-	p, err := Requestors(Merge(cluster, file), nil)
+	p, err := policydoc.Requestors(policydoc.Merge(cluster, file), nil)
 	errtest.Must(t, err)
 	for address, want := range map[string]string{"1::1": "free", "1::2": "", "2::1": "partner", "3::1": "file", "3:1::1": "longer", "4::1": "file", "5::1": "both"} {
 		r, ok := p.Lookup(netip.MustParseAddr("2001:db8:" + address))
@@ -88,7 +89,7 @@ func TestEffectsOfAChange(t *testing.T) {
 	old := load(t, `{sensitive_options: [79], relays: [{name: a, addresses: ["::a"]}, {name: b, addresses: ["::b"]}, {name: c, addresses: ["::c"]}], requestors: [{name: p, prefixes: ["::d/128"]}]}`)
 	next := load(t, `{relay_data: on-request, requestors: [{name: p, prefixes: ["::c/127"], active: refuse}]}`)
 	out := &adminv1.ChangePolicyResponse{}
-	err := effects(out, old, next, diff(old, next), []*adminv1.PolicyFile{
+	err := effects(out, old, next, policydoc.Diff(old, next), []*adminv1.PolicyFile{
 		fileOf(t, "node1", "{}", &adminv1.ConnectedRequestor{Address: "::a"}, &adminv1.ConnectedRequestor{Address: "::c"}, &adminv1.ConnectedRequestor{Address: "::d", Subscribed: true}),
 		fileOf(t, "node2", `{relay_data: always, sensitive_options: [79], requestors: [{name: old, prefixes: ["::a/128", "::d/128"]}]}`, &adminv1.ConnectedRequestor{Address: "::a"}),
 		{Node: "node3", Error: "refused"},
@@ -121,15 +122,15 @@ func TestRemovedRestrictionIsNoticed(t *testing.T) {
 func TestImportJoinsFilesThatAgree(t *testing.T) {
 	const a, b = `{name: a, prefixes: ["::a/128"]}`, `{name: b, prefixes: ["::b/128"]}`
 	one, two := fileOf(t, "node1", "requestors: ["+a+"]"), fileOf(t, "node2", "requestors: ["+a+", "+b+"]")
-	all, err := joinFiles([]*adminv1.PolicyFile{one, two, one})
-	if err != nil || len(diff(all, load(t, "requestors: ["+a+", "+b+"]"))) > 0 {
-		t.Errorf("%s, %v; want each stanza once", compact(all), err)
+	all, err := policydoc.JoinFiles([]*adminv1.PolicyFile{one, two, one})
+	if err != nil || len(policydoc.Diff(all, load(t, "requestors: ["+a+", "+b+"]"))) > 0 {
+		t.Errorf("%s, %v; want each stanza once", policydoc.Compact(all), err)
 	}
 	for want, other := range map[string]*adminv1.PolicyFile{
 		"only in the file of node3: requestor a": fileOf(t, "node3", `requestors: [{name: a, prefixes: ["::a/128"], restricted: {}}]`),
 		"cannot read the stanzas of node3":       {Node: "node3", Error: "refused"},
 	} {
-		if _, err := joinFiles([]*adminv1.PolicyFile{one, other}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := policydoc.JoinFiles([]*adminv1.PolicyFile{one, other}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -139,7 +140,7 @@ func TestDocumentKeepsTheLastVersions(t *testing.T) {
 	policy := func(version uint64) config.Policy {
 		return config.Policy{Version: version, Sensitive: []uint16{uint16(version)}}
 	}
-	data, err := encode(policy(1)) // as released
+	data, err := policydoc.Encode(policy(1)) // as released
 	errtest.Must(t, err)
 	d := fsm.Document{Version: 1, Author: "1", Time: 1, Data: data}
 	for v := uint64(2); v < 2*maxFormer; v++ {
@@ -153,8 +154,8 @@ func TestDocumentKeepsTheLastVersions(t *testing.T) {
 		all[0] = d // releases read the whole document with decode
 		for i, kept := range all {
 			want := v - uint64(i)
-			if p, err := decode(kept); err != nil || compact(p) != compact(policy(want)) || kept.Author != fmt.Sprint(want) || kept.Time != binding.Time(want) {
-				t.Fatalf("in version %d: %s by %s, %v; want version %d", v, compact(p), kept.Author, err, want)
+			if p, err := policydoc.Decode(kept); err != nil || policydoc.Compact(p) != policydoc.Compact(policy(want)) || kept.Author != fmt.Sprint(want) || kept.Time != binding.Time(want) {
+				t.Fatalf("in version %d: %s by %s, %v; want version %d", v, policydoc.Compact(p), kept.Author, err, want)
 			}
 		}
 	}
@@ -172,7 +173,7 @@ func TestRequestorsInUseAreProtected(t *testing.T) {
 		cmts + "\nrequestors: [{prefixes: [192.0.2.0/24], restricted: {}}]":         1,
 	} {
 		next, out := load(t, text), &adminv1.ChangePolicyResponse{}
-		errtest.Must(t, effects(out, old, next, diff(old, next), []*adminv1.PolicyFile{file}, &usage{}))
+		errtest.Must(t, effects(out, old, next, policydoc.Diff(old, next), []*adminv1.PolicyFile{file}, &usage{}))
 		if len(out.GetShutOut()) != shutOut {
 			t.Errorf("%s shuts out %q, want %d", text, out.GetShutOut(), shutOut)
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/access"
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/fsm"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/bulk"
@@ -79,7 +79,7 @@ func (s *Service) Preview(ctx context.Context, r *adminv1.ChangePolicyRequest) (
 
 // Change replaces the policy, and returns when every ready node obeys.
 func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*adminv1.ChangePolicyResponse, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ChangeTimeout) // the audit log needs the outcome, also if the caller has gone
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), config.ChangeTimeout) // the audit log needs the outcome, also if the caller has gone
 	defer cancel()
 	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (out *adminv1.ChangePolicyResponse, err error) {
 		files := s.files(ctx)
@@ -91,7 +91,7 @@ func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*
 			if out, next, err = s.plan(ctx, old, r, files); err != nil || len(out.GetChanges()) == 0 {
 				return nil, err
 			}
-			if why := needsForce(out); why != "" && !r.GetForce() {
+			if why := policydoc.ExplainRefusal(out); why != "" && !r.GetForce() {
 				return nil, status.Error(codes.FailedPrecondition, why)
 			}
 			return encodeAfter(old, next)
@@ -107,23 +107,9 @@ func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*
 	})
 }
 
-// needsForce says why a change is refused unless it is forced; empty if it is not.
-func needsForce(r *adminv1.ChangePolicyResponse) string {
-	switch {
-	case len(r.GetShutOut()) > 0:
-		return "nothing was changed: this would shut out requestors that are in use: " + strings.Join(r.GetShutOut(), ", ") + ". If you want that, use --force"
-	case r.GetNobodyLeft():
-		return "nothing was changed: no relay could ask any more (" + r.GetSummary() + "). Is the file cut short? If you want that, use --force"
-	case len(r.GetUnrestricted()) > 0:
-		return "nothing was changed: these would lose their restriction, and could ask for everything: " + strings.Join(r.GetUnrestricted(), ", ") +
-			". If you want that, use --force"
-	}
-	return ""
-}
-
 // plan checks a new policy, and compares it with the one in a document and with the members' files.
 func (s *Service) plan(ctx context.Context, d fsm.Document, r *adminv1.ChangePolicyRequest, files []*adminv1.PolicyFile) (*adminv1.ChangePolicyResponse, config.Policy, error) {
-	next, err := fromJSON(r.GetPolicy())
+	next, err := policydoc.FromJSON(r.GetPolicy())
 	if err == nil {
 		err = next.Check()
 	}
@@ -138,18 +124,18 @@ func (s *Service) plan(ctx context.Context, d fsm.Document, r *adminv1.ChangePol
 	if err != nil && !r.GetAnyVersion() { // with force it can be replaced
 		return nil, next, err
 	}
-	out, changes := &adminv1.ChangePolicyResponse{Version: d.Version, Summary: "no change"}, diff(old, next)
+	out, changes := &adminv1.ChangePolicyResponse{Version: d.Version, Summary: "no change"}, policydoc.Diff(old, next)
 	switch {
 	case len(changes) == 0: // also for a call that is repeated because its outcome was not known
 		return out, next, nil
 	case next.Version != d.Version && !r.GetAnyVersion():
 		return nil, next, status.Errorf(codes.Aborted, "nothing was changed: this policy was made from version %d, but the cluster has version %d%s. "+
-			"Make your change in what `leasehold policy get` prints now, or use --force to replace it", next.Version, d.Version, lastChange(d.Author, int64(d.Time)))
+			"Make your change in what `leasehold policy get` prints now, or use --force to replace it", next.Version, d.Version, policydoc.DescribeLastChange(d.Author, int64(d.Time)))
 	}
 	for _, c := range changes {
 		out.Changes = append(out.Changes, c.String())
 	}
-	out.Changes, out.Summary = first(out.Changes, maxChanges), summary(changes)
+	out.Changes, out.Summary = policydoc.Shorten(out.Changes, maxChanges), policydoc.Summarize(changes)
 	if !r.GetRollback() {
 		out.Unrestricted = unrestricted(old, next)
 	}
@@ -157,7 +143,7 @@ func (s *Service) plan(ctx context.Context, d fsm.Document, r *adminv1.ChangePol
 	err = effects(out, old, next, changes, files, &u)
 	for _, stanza := range next.Requestors {
 		if s.IPv4 && stanza.SeesNoIPv4() {
-			out.Notes = append(out.Notes, fmt.Sprintf("DHCPv4 queries of %s are refused: its key restricted %s", StanzaName(stanza), config.NoIPv4))
+			out.Notes = append(out.Notes, fmt.Sprintf("DHCPv4 queries of %s are refused: its key restricted %s", policydoc.StanzaName(stanza), config.NoIPv4))
 		}
 	}
 	return out, next, err
@@ -165,14 +151,6 @@ func (s *Service) plan(ctx context.Context, d fsm.Document, r *adminv1.ChangePol
 
 // maxChanges is how many lines of a difference are returned.
 const maxChanges = 2000
-
-// lastChange says who changed the policy last, and when; empty if nobody has.
-func lastChange(author string, ms int64) string {
-	if author == "" {
-		return ""
-	}
-	return fmt.Sprintf(", changed by %s at %s", author, time.UnixMilli(ms).UTC().Format(time.RFC3339))
-}
 
 // Files returns what the file of each member adds to the policy.
 func (s *Service) Files(ctx context.Context, r *adminv1.PolicyFilesRequest) (*adminv1.PolicyFilesResponse, error) {
@@ -184,7 +162,7 @@ func (s *Service) Files(ctx context.Context, r *adminv1.PolicyFilesRequest) (*ad
 
 func (s *Service) ownFile() *adminv1.PolicyFile {
 	f := s.Answered.all(false)
-	f.Node, f.Policy = s.Node.Name(), []byte(compact(s.File()))
+	f.Node, f.Policy = s.Node.Name(), []byte(policydoc.Compact(s.File()))
 	for _, c := range s.Connected() {
 		f.Connected = append(f.Connected, &adminv1.ConnectedRequestor{Address: c.Address.String(), Names: c.Names, Subscribed: c.Subscribed})
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -43,7 +44,7 @@ func (s *Store) Of(d fsm.Document) (config.Policy, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.newest.Version != d.Version {
-		p, err := decode(d)
+		p, err := policydoc.Decode(d)
 		if err != nil || d.Version < s.newest.Version {
 			return p, err
 		}
@@ -58,7 +59,7 @@ const firstPause = 250 * time.Millisecond
 // StoreFirst makes the first policy version 1 when this node leads a cluster that has none. It returns when the cluster has one, or ctx ends.
 // level is the cluster's format level.
 func (s *Store) StoreFirst(ctx context.Context, node *cluster.Node, level func() uint32, log *slog.Logger) {
-	if len(diff(config.Policy{}, s.first)) == 0 {
+	if len(policydoc.Diff(config.Policy{}, s.first)) == 0 {
 		return
 	}
 	needed := fsm.DocumentLevel
@@ -73,7 +74,7 @@ func (s *Store) StoreFirst(ctx context.Context, node *cluster.Node, level func()
 				if old.Version > 0 {
 					return nil, nil
 				}
-				return encode(s.first)
+				return policydoc.Encode(s.first)
 			})
 			if err != nil {
 				log.Debug("cannot store the first policy yet; retrying", "error", err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -49,7 +50,7 @@ func forgotten(d fsm.Document, files []*adminv1.PolicyFile) bool {
 }
 
 // compare compares the rights of a node's requestors under its present and its next policy.
-func (u *usage) compare(was, next *leasequery.Policy, changes []change, f *adminv1.PolicyFile) {
+func (u *usage) compare(was, next *leasequery.Policy, changes []policydoc.Change, f *adminv1.PolicyFile) {
 	requestors, named := slices.Clone(f.GetAnswered()), len(u.shutOut)
 	for _, c := range f.GetConnected() {
 		requestors = append(requestors, &adminv1.AnsweredRequestor{Address: c.GetAddress(), Names: c.GetNames(), Subscribed: c.GetSubscribed()})
@@ -77,15 +78,15 @@ func (u *usage) compare(was, next *leasequery.Policy, changes []change, f *admin
 }
 
 // compareGiaddrs counts all IPv4 addresses of a DHCPv4 requestor's entry as in use: its answers may go to any of them.
-func (u *usage) compareGiaddrs(was, next *leasequery.Policy, changes []change, r *adminv1.AnsweredRequestor) {
+func (u *usage) compareGiaddrs(was, next *leasequery.Policy, changes []policydoc.Change, r *adminv1.AnsweredRequestor) {
 	from, _ := netip.ParseAddr(r.GetAddress()) // a node wrote it
 	for _, c := range changes {
-		if c.added || !slices.ContainsFunc(c.prefixes, func(p netip.Prefix) bool { return p.Contains(from) }) {
+		if c.Added || !slices.ContainsFunc(c.Prefixes, func(p netip.Prefix) bool { return p.Contains(from) }) {
 			continue
 		}
-		for _, p := range c.prefixes {
+		for _, p := range c.Prefixes {
 			if a := p.Addr(); a.Is4() && shutsOut(was, next, a) {
-				u.shutOut = append(u.shutOut, fmt.Sprintf("%s (%s), which may be a giaddr of %s", config.FormatPrefix(p), c.what, from))
+				u.shutOut = append(u.shutOut, fmt.Sprintf("%s (%s), which may be a giaddr of %s", config.FormatPrefix(p), c.What, from))
 			}
 		}
 	}
@@ -98,17 +99,17 @@ func shutsOut(was, next *leasequery.Policy, a netip.Addr) bool {
 }
 
 // compareByLeases counts relays as in use that leases came through. Many relays ask only when they start, which may be before a node's memory begins.
-func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []change) {
+func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []policydoc.Change) {
 	refused := func(a netip.Addr) bool { return shutsOut(was, next, a) }
 	for _, c := range changes {
-		for _, p := range c.prefixes {
-			if c.added || u.leases() == nil {
+		for _, p := range c.Prefixes {
+			if c.Added || u.leases() == nil {
 				break
 			}
-			if n := u.leases().Behind(p, c.relayID, refused); n > 0 {
-				u.shutOut = append(u.shutOut, fmt.Sprintf("%s (%s), the relay of %s", config.FormatPrefix(p), c.what, binding.FormatCount(n, "lease", "leases")))
+			if n := u.leases().Behind(p, c.RelayID, refused); n > 0 {
+				u.shutOut = append(u.shutOut, fmt.Sprintf("%s (%s), the relay of %s", config.FormatPrefix(p), c.What, binding.FormatCount(n, "lease", "leases")))
 			} else if refused(p.Addr()) {
-				u.notes = append(u.notes, "a node is away, or does not remember all of the past: "+c.what+" may be in use")
+				u.notes = append(u.notes, "a node is away, or does not remember all of the past: "+c.What+" may be in use")
 			}
 		}
 	}
@@ -125,9 +126,9 @@ func stanzaOf(p *leasequery.Policy, r *adminv1.AnsweredRequestor) *leasequery.Re
 }
 
 // entryName names a stanza as the changes do, which are sorted.
-func entryName(r *leasequery.Requestor, changes []change) string {
+func entryName(r *leasequery.Requestor, changes []policydoc.Change) string {
 	for _, what := range []string{"requestor " + nameOf(r), "relay " + nameOf(r)} {
-		if _, found := slices.BinarySearchFunc(changes, what, func(c change, what string) int { return strings.Compare(c.what, what) }); found {
+		if _, found := slices.BinarySearchFunc(changes, what, func(c policydoc.Change, what string) int { return strings.Compare(c.What, what) }); found {
 			return what
 		}
 	}
@@ -166,9 +167,9 @@ func (u *usage) noteLosses(who string, before, after *leasequery.Requestor, r *a
 		note("see leases outside its new restriction; they were not counted")
 	default:
 		if all, own, links := u.leases().Hidden(r, before.Restricted, after.Restricted); own > 0 {
-			note("see %s, %d OF THEM ITS OWN, on %s", binding.FormatCount(all, "lease", "leases"), own, strings.Join(first(links, 5), ", "))
+			note("see %s, %d OF THEM ITS OWN, on %s", binding.FormatCount(all, "lease", "leases"), own, strings.Join(policydoc.Shorten(links, 5), ", "))
 		} else if all > 0 {
-			note("see %s, on %s", binding.FormatCount(all, "lease", "leases"), strings.Join(first(links, 5), ", "))
+			note("see %s, on %s", binding.FormatCount(all, "lease", "leases"), strings.Join(policydoc.Shorten(links, 5), ", "))
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/internal/certificate"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -25,7 +25,7 @@ const quietAfter = time.Minute
 func (j *joined) compare(x *relay) {
 	for i := range x.families {
 		f := &x.families[i]
-		if !askedItself(f.queries) || x.Stranger {
+		if !diagnose.AskedItself(f.queries) || x.Stranger {
 			continue
 		}
 		answer := &adminv1.RelayAnswer{Query: public(f.newest())}
@@ -43,12 +43,12 @@ func (j *joined) compare(x *relay) {
 		if stanza == nil {
 			continue
 		}
-		x.Entry, answer.HiddenOptions = policy.StanzaName(config.Requestor{Name: stanza.Name, Prefixes: stanza.Prefixes, Names: stanza.Names}), hiddenOptions(stanza, i == 1)
+		x.Entry, answer.HiddenOptions = policydoc.StanzaName(config.Requestor{Name: stanza.Name, Prefixes: stanza.Prefixes, Names: stanza.Names}), hiddenOptions(stanza, i == 1)
 		if c := j.census.of(i == 1); c != nil && succeeded(answer.GetQuery()) {
 			j.compareLeases(x, f, c, stanza, answer)
 		}
 	}
-	x.Quiet = len(x.Answers) > 0 && !x.families[0].subscribed && j.now.Sub(time.UnixMilli(ownQueries(x.Queries)[0].GetLastMs())) > quietAfter
+	x.Quiet = len(x.Answers) > 0 && !x.families[0].subscribed && j.now.Sub(time.UnixMilli(diagnose.OwnQueries(x.Queries)[0].GetLastMs())) > quietAfter
 	if len(x.noRoute) > 0 && x.Leases > 0 {
 		p := &adminv1.RelayProblem{Kind: adminv1.RelayProblem_NO_ROUTE, Query: public(x.noRoute[0])}
 		for _, q := range x.noRoute {
@@ -59,7 +59,7 @@ func (j *joined) compare(x *relay) {
 	if c := x.certified; c != nil && !x.Stranger && len(c.GetQueries()) > 0 {
 		end := time.Unix(c.GetCertificateNotAfter(), 0)
 		if left := end.Sub(j.now); left < endsSoon || certificate.Stage(end.Sub(time.Unix(c.GetCertificateNotBefore(), 0)), left) != certificate.Far {
-			x.Problems = append(x.Problems, &adminv1.RelayProblem{Kind: adminv1.RelayProblem_CERTIFICATE, SinceMs: end.UnixMilli(), Query: public(ownQueries(x.Queries)[0])})
+			x.Problems = append(x.Problems, &adminv1.RelayProblem{Kind: adminv1.RelayProblem_CERTIFICATE, SinceMs: end.UnixMilli(), Query: public(diagnose.OwnQueries(x.Queries)[0])})
 		}
 	}
 }
@@ -111,7 +111,7 @@ func (j *joined) compareLeases(x *relay, f *family, c *census, stanza *leasequer
 		if len(unasked)+len(hidden) == 0 && f.asksAgain() {
 			unasked, uncertain = c.outside(f.paths, c.reach(f.round)), true
 		}
-		if q := queries[0]; q.GetType() == byLink { // a link may be newer than its queries
+		if q := queries[0]; q.GetType() == diagnose.ByLink { // a link may be newer than its queries
 			unasked = slices.DeleteFunc(unasked, func(i int) bool { return int64(c.paths[i].oldest) > q.GetLastMs() })
 		}
 	}
@@ -124,7 +124,7 @@ func (j *joined) compareLeases(x *relay, f *family, c *census, stanza *leasequer
 		return
 	}
 	p := &adminv1.RelayProblem{Kind: kind, SinceMs: answer.GetQuery().GetLastMs(), Query: answer.GetQuery(), Leases: answer.GetMissing(), Uncertain: uncertain}
-	if p.GetQuery().GetType() == byLink { // it may still be asking for its other links
+	if p.GetQuery().GetType() == diagnose.ByLink { // it may still be asking for its other links
 		p.SinceMs = p.GetQuery().GetLastMs() + roundGap.Milliseconds()
 	}
 	for _, i := range first(missing, maxListed) {
@@ -132,7 +132,7 @@ func (j *joined) compareLeases(x *relay, f *family, c *census, stanza *leasequer
 			p.Names = append(p.Names, prefixes[0].String())
 		}
 	}
-	if kind == adminv1.RelayProblem_HIDDEN || p.GetQuery().GetType() != byLink || p.GetSinceMs() <= j.now.UnixMilli() {
+	if kind == adminv1.RelayProblem_HIDDEN || p.GetQuery().GetType() != diagnose.ByLink || p.GetSinceMs() <= j.now.UnixMilli() {
 		x.Problems = append(x.Problems, p)
 	}
 }
@@ -160,9 +160,9 @@ func (j *joined) current(x *relay, f *family) []*adminv1.RelayQuery {
 		return slices.ContainsFunc(f.round, func(q *adminv1.RelayQuery) bool { return q.GetType() == kind })
 	}
 	switch {
-	case by(forAll), by(byLink) && (x.forgotten || f.subscribed):
+	case by(diagnose.ForAll), by(diagnose.ByLink) && (x.forgotten || f.subscribed):
 		return nil
-	case !by(byLink), slices.ContainsFunc(f.round, func(q *adminv1.RelayQuery) bool {
+	case !by(diagnose.ByLink), slices.ContainsFunc(f.round, func(q *adminv1.RelayQuery) bool {
 		return len(f.round) < len(f.listings) && q.GetFirstMs() > f.listings[len(f.round)].GetLastMs() && (j.selectsNothing(q) || len(j.others(x, q)) > 0)
 	}):
 		return f.round
@@ -174,7 +174,7 @@ func (j *joined) current(x *relay, f *family) []*adminv1.RelayQuery {
 func (j *joined) compareWithOthers(x *relay) {
 	if p := diagnose.ProblemOf(x.Relay, adminv1.RelayProblem_STRANGER); p != nil {
 		for _, o := range j.others(x, p.GetQuery()) {
-			if p.GetQuery().GetType() != forAll && ownQueries(o.Queries)[0].GetLastMs() < p.GetQuery().GetLastMs() && !p.GetQuery().GetTrial() {
+			if p.GetQuery().GetType() != diagnose.ForAll && diagnose.OwnQueries(o.Queries)[0].GetLastMs() < p.GetQuery().GetLastMs() && !p.GetQuery().GetTrial() {
 				p.Names = append(p.Names, o.Name)
 				o.Problems = append(o.Problems, &adminv1.RelayProblem{Kind: adminv1.RelayProblem_MOVED, SinceMs: p.GetSinceMs(), Query: p.GetQuery()})
 			}
@@ -186,7 +186,7 @@ func (j *joined) compareWithOthers(x *relay) {
 	explained := func(x *relay) bool { return diagnose.ProblemOf(x.Relay, adminv1.RelayProblem_UNASKED) != nil }
 	for _, answer := range x.Answers {
 		q := answer.GetQuery()
-		if q.GetType() != byRelayID || q.GetLeases() == 0 || x.familyOf(q).certain || explained(x) || !j.counts(q) {
+		if q.GetType() != diagnose.ByRelayID || q.GetLeases() == 0 || x.familyOf(q).certain || explained(x) || !j.counts(q) {
 			continue
 		}
 		p := &adminv1.RelayProblem{Kind: adminv1.RelayProblem_SHARED, SinceMs: q.GetFirstMs(), Query: q}

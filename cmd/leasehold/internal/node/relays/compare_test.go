@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/errtest"
@@ -47,10 +47,10 @@ func TestGreenNeedsEvidence(t *testing.T) {
 			FirstMs: at, LastMs: at, RelayData: true, Stranger: from == stranger}
 	}
 	id := func(from string, n int, leases uint64, ago int64) query {
-		return ask(from, byRelayID, fmt.Sprint("00:02:0", n), leases, ago)
+		return ask(from, diagnose.ByRelayID, fmt.Sprint("00:02:0", n), leases, ago)
 	}
 	link := func(from string, n int, leases uint64, ago int64) query {
-		return ask(from, byLink, fmt.Sprintf("2001:db8:%d::1", n), leases, ago)
+		return ask(from, diagnose.ByLink, fmt.Sprintf("2001:db8:%d::1", n), leases, ago)
 	}
 	with := func(q, more query) query { proto.Merge(q, more); return q }
 	for name, tc := range map[string]struct {
@@ -65,7 +65,7 @@ func TestGreenNeedsEvidence(t *testing.T) {
 		"leaves a link out":           {queries: []query{link(me, 1, 10, 90), link(me, 2, 10, 90), link(me, 1, 10, 50)}, want: "relay-incomplete"},
 		"only another has asked":      {queries: []query{id(other, 1, 10, 50)}, want: "unknown"},
 		"only a trial":                {queries: []query{with(id(me, 1, 10, 50), &adminv1.RelayQuery{Trial: true})}, want: "unknown"},
-		"only UDP":                    {queries: []query{with(ask(me, byAddress, "", 1, 50), &adminv1.RelayQuery{Kind: adminv1.RelayQuery_UDP})}, want: "unknown"},
+		"only UDP":                    {queries: []query{with(ask(me, diagnose.ByAddress, "", 1, 50), &adminv1.RelayQuery{Kind: adminv1.RelayQuery_UDP})}, want: "unknown"},
 		"only a span of time":         {queries: []query{with(id(me, 1, 2, 50), &adminv1.RelayQuery{Narrowed: true})}, want: "unknown"},
 		"another's answer is no cure": {queries: []query{id(me, 9, 0, 50), id(other, 2, 10, 30)}, want: "relay-empty relay-empty:20"},
 		"restricted to other links":   {queries: []query{link(me, 1, 0, 50)}, restricted: true, want: "relay-incomplete relay-incomplete:10"},
@@ -86,7 +86,7 @@ func TestGreenNeedsEvidence(t *testing.T) {
 		if tc.restricted {
 			errtest.Must(t, json.Unmarshal([]byte(`[{"prefixes":["3fff::/64"],"restricted":{"links":["2001:db8:2::/64"]}}]`), &p.Requestors))
 		}
-		requestors, err := policy.Requestors(p, nil)
+		requestors, err := policydoc.Requestors(p, nil)
 		errtest.Must(t, err)
 		var m memory
 		for _, q := range tc.queries {

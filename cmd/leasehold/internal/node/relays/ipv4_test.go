@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/relays"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
@@ -81,7 +82,7 @@ func TestRelaysThatAskForIPv4(t *testing.T) {
 			failed = steps[i].ID
 		}
 		var printed strings.Builder
-		errtest.Must(t, printAll(&printed, report, []*adminv1.Relay{relay}))
+		errtest.Must(t, relays.PrintAll(&printed, report, []*adminv1.Relay{relay}))
 		if relay.GetLeases() != tc.leases || strings.Join(ids, " ") != tc.findings || failed != tc.step || !strings.Contains(printed.String(), tc.printed) {
 			t.Errorf("%s: %d leases, findings %q, failed step %q; want %d, %q, %q, and %q in\n%s", name, relay.GetLeases(), ids, failed, tc.leases, tc.findings, tc.step, tc.printed, &printed)
 		}

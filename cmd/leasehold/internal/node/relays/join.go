@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -82,7 +83,7 @@ func join(r *roster, m memory, c *census, now time.Time) *joined {
 	for _, x := range j.seen {
 		slices.SortStableFunc(x.Queries, func(a, b *adminv1.RelayQuery) int { return cmp.Compare(b.GetLastMs(), a.GetLastMs()) })
 		markTrials(x.Queries)
-		x.Trial = !x.Configured && !askedItself(x.Queries)
+		x.Trial = !x.Configured && !diagnose.AskedItself(x.Queries)
 		for _, p := range x.prefixes {
 			for _, entry := range r.byAddress.Supernets(p) {
 				j.groups[entry] = j.groups[entry] || !x.Trial && isGroup(entry)
@@ -94,7 +95,7 @@ func join(r *roster, m memory, c *census, now time.Time) *joined {
 		j.match(x)
 		x.Problems = j.problems(x)
 		j.compare(x)
-		if id := string(x.RelayId); id != "" && !x.Stranger && j.owners[id] == "" && askedItself(x.Queries) {
+		if id := string(x.RelayId); id != "" && !x.Stranger && j.owners[id] == "" && diagnose.AskedItself(x.Queries) {
 			j.owners[id] = x.Name
 		}
 	}
@@ -117,11 +118,6 @@ func configured(r *config.Relay) *relay {
 	return &relay{Relay: &adminv1.Relay{Name: r.Name, Addresses: r.Addresses, RelayId: r.RelayIDBytes(), Configured: true}, prefixes: r.Prefixes()}
 }
 
-// askedItself reports whether any of the queries is more than a person's trial.
-func askedItself(queries []*adminv1.RelayQuery) bool {
-	return slices.ContainsFunc(queries, func(q *adminv1.RelayQuery) bool { return !q.GetTrial() })
-}
-
 // markTrials takes connections that ended before a query for trials, where all queries that were read are.
 func markTrials(queries []*adminv1.RelayQuery) {
 	own := func(q *adminv1.RelayQuery) bool { return !q.GetTrial() && q.GetKind() != adminv1.RelayQuery_CONNECTION }
@@ -130,14 +126,6 @@ func markTrials(queries []*adminv1.RelayQuery) {
 			q.Trial = true
 		}
 	}
-}
-
-// ownQueries returns the queries that say most about a relay: its own, or without any the trials from its address.
-func ownQueries(queries []*adminv1.RelayQuery) []*adminv1.RelayQuery {
-	if !askedItself(queries) {
-		return queries
-	}
-	return slices.DeleteFunc(slices.Clone(queries), (*adminv1.RelayQuery).GetTrial)
 }
 
 // ofFamily returns the queries of DHCPv4, or the others. What one family gets says nothing about the other.
@@ -159,7 +147,7 @@ func (j *joined) report() *adminv1.RelayReport {
 			continue
 		}
 		out.Relays++
-		if x := j.known[&j.roster.relays[i]]; x == nil || !askedItself(x.Queries) {
+		if x := j.known[&j.roster.relays[i]]; x == nil || !diagnose.AskedItself(x.Queries) {
 			out.NeverAsked++
 			out.NeverAskedNames = first(append(out.NeverAskedNames, j.roster.relays[i].Name), maxListed)
 		}
@@ -176,12 +164,12 @@ func (j *joined) report() *adminv1.RelayReport {
 			if q.GetEnd() == adminv1.RelayQuery_RUNNING {
 				out.Subscriptions++
 			}
-			if (q.GetType() == byRelayID || q.GetType() == byRemoteID) && !q.GetTrial() && !x.Stranger && !q.GetIpv4() {
+			if (q.GetType() == diagnose.ByRelayID || q.GetType() == diagnose.ByRemoteID) && !q.GetTrial() && !x.Stranger && !q.GetIpv4() {
 				out.AskedByRelayData = true
 			}
 		}
 		if i := slices.IndexFunc(x.Queries, func(q *adminv1.RelayQuery) bool {
-			return !q.GetTrial() && (lists(q) && q.GetEnd() == adminv1.RelayQuery_COMPLETE || q.GetEnd() == adminv1.RelayQuery_RUNNING)
+			return !q.GetTrial() && (diagnose.ListsLeases(q) && q.GetEnd() == adminv1.RelayQuery_COMPLETE || q.GetEnd() == adminv1.RelayQuery_RUNNING)
 		}); i >= 0 {
 			out.Answers = append(out.Answers, &adminv1.Relay{Name: x.Name, Queries: []*adminv1.RelayQuery{public(x.Queries[i])}})
 		}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -26,7 +27,7 @@ func largest(queries int, now time.Time) (*roster, memory) {
 		address := fmt.Sprintf("2001:db8::%x", i+1)
 		p.Relays = append(p.Relays, config.Relay{Name: fmt.Sprint("bng-", i), Addresses: []string{address}})
 		if i < querylog.MaxRequestors {
-			q := &adminv1.RelayQuery{From: address, Kind: adminv1.RelayQuery_BULK, Type: byRemoteID, Value: strings.Repeat("ab:", 130),
+			q := &adminv1.RelayQuery{From: address, Kind: adminv1.RelayQuery_BULK, Type: diagnose.ByRemoteID, Value: strings.Repeat("ab:", 130),
 				End: adminv1.RelayQuery_REFUSED, Reason: strings.Repeat("x", 200), LastMs: now.UnixMilli()}
 			m.requestors = append(m.requestors, &adminv1.Requestor{Address: address, Allowed: true, Queries: slices.Repeat([]*adminv1.RelayQuery{q}, queries)})
 		}

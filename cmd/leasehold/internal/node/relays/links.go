@@ -5,11 +5,9 @@ import (
 	"context"
 	"slices"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -44,14 +42,4 @@ func (s *Service) CountLinks(ctx context.Context, _ *adminv1.CountLinksRequest) 
 		return cmp.Or(cmp.Compare(b.GetPoolUsed(), a.GetPoolUsed()), cmp.Compare(a.GetPrefix(), b.GetPrefix()))
 	})
 	return out, nil
-}
-
-// AskLinks returns the counts of each link, from the first node that answers.
-func AskLinks(ctx context.Context, call *cli.AdminCall) (links []*adminv1.LinkCount, err error) {
-	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		r, err := adminv1.NewRelaysClient(conn).CountLinks(ctx, &adminv1.CountLinksRequest{})
-		links = r.GetLinks()
-		return err
-	})
-	return links, err
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -41,13 +42,13 @@ type family struct {
 func (j *joined) readQueries(x *relay) {
 	for i := range x.families {
 		f := &x.families[i]
-		f.queries = ofFamily(ownQueries(x.Queries), i == 1)
+		f.queries = ofFamily(diagnose.OwnQueries(x.Queries), i == 1)
 		var subscriptions []*adminv1.RelayQuery
 		for _, q := range f.queries {
 			runs := q.GetEnd() == adminv1.RelayQuery_RUNNING
-			if f.subscribed = f.subscribed || runs; lists(q) && q.GetKind() == adminv1.RelayQuery_BULK {
+			if f.subscribed = f.subscribed || runs; diagnose.ListsLeases(q) && q.GetKind() == adminv1.RelayQuery_BULK {
 				f.listings = append(f.listings, q)
-			} else if lists(q) && q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION {
+			} else if diagnose.ListsLeases(q) && q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION {
 				subscriptions = append(subscriptions, q)
 			}
 		}
@@ -70,7 +71,7 @@ func (j *joined) readQueries(x *relay) {
 func began(q *adminv1.RelayQuery) int64 { return q.GetLastMs() - q.GetTookUs()/1000 }
 
 func relayIDOf(q *adminv1.RelayQuery) []byte {
-	if q.GetType() != byRelayID {
+	if q.GetType() != diagnose.ByRelayID {
 		return nil
 	}
 	id, _ := binding.ParseHex(q.GetValue()) // a malformed query has none
@@ -126,13 +127,13 @@ func (j *joined) match(x *relay) {
 // the relay data of other leases only; else by these addresses.
 func (x *relay) ownPaths(c *census, configured, asked []byte) (paths []int, by string, certain bool) {
 	if paths = c.byRelayID[string(configured)]; len(paths) > 0 {
-		return paths, byRelayID, true
+		return paths, diagnose.ByRelayID, true
 	}
 	paths, through := c.byRelayID[string(asked)], c.through(x.prefixes)
 	if len(through) == 0 || slices.ContainsFunc(paths, func(i int) bool { _, both := slices.BinarySearch(through, i); return both }) {
-		return paths, byRelayID, len(through) > 0
+		return paths, diagnose.ByRelayID, len(through) > 0
 	}
-	return through, byAddress, true
+	return through, diagnose.ByAddress, true
 }
 
 // matchIn adds the relay's leases of one family: see ownPaths, else by the links that it asks for. IPv4 leases do not have their relay's
@@ -163,7 +164,7 @@ func (x *relay) matchIn(c *census, ipv4 bool, f *family, configured, asked []byt
 			leases += on.withoutRelayData
 		}
 		for _, i := range c.index().onLink[id] {
-			if f.byLinks || by == byRelayID && !ipv4 && !c.index().hasRelayID[i] { // it has not always sent its relay-id
+			if f.byLinks || by == diagnose.ByRelayID && !ipv4 && !c.index().hasRelayID[i] { // it has not always sent its relay-id
 				f.paths = append(f.paths, i)
 			}
 		}
@@ -208,7 +209,7 @@ func (c *census) index() *pathIndex {
 func (c *census) reach(queries []*adminv1.RelayQuery) visibility {
 	v := visibility{map[binding.LinkID]bool{}, map[int]bool{}}
 	for _, q := range queries {
-		if a, err := netip.ParseAddr(q.GetValue()); err == nil && q.GetType() == byLink {
+		if a, err := netip.ParseAddr(q.GetValue()); err == nil && q.GetType() == diagnose.ByLink {
 			for _, id := range c.selected(a) {
 				v.links[id] = true
 			}
@@ -229,7 +230,7 @@ func (j *joined) unasked() (leases uint64) {
 		}
 		claimed, used := make([]bool, len(c.paths)), false
 		for _, x := range j.seen {
-			if f := &x.families[n]; askedItself(f.queries) {
+			if f := &x.families[n]; diagnose.AskedItself(f.queries) {
 				used = true
 				for _, i := range f.paths {
 					claimed[i] = true

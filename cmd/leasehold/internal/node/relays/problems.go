@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -28,7 +29,7 @@ const (
 
 // problems returns the newest failure of each kind that nothing has made good.
 func (j *joined) problems(x *relay) (out []*adminv1.RelayProblem) {
-	queries := ownQueries(x.Queries)
+	queries := diagnose.OwnQueries(x.Queries)
 	families := map[bool][]*adminv1.RelayQuery{false: ofFamily(queries, false), true: ofFamily(queries, true)}
 	for _, q := range queries {
 		kind, since := j.problem(x, q, families[q.GetIpv4()])
@@ -55,7 +56,7 @@ func (j *joined) problems(x *relay) (out []*adminv1.RelayProblem) {
 // public returns a copy of a query for findings, which everybody reads.
 func public(q *adminv1.RelayQuery) *adminv1.RelayQuery {
 	q = proto.CloneOf(q)
-	HideCustomer(q)
+	diagnose.HideCustomer(q)
 	return q
 }
 
@@ -69,7 +70,7 @@ func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQu
 		return 0, 0
 	case end == adminv1.RelayQuery_RUNNING:
 		return j.problemOfSubscription(q, all)
-	case end == adminv1.RelayQuery_COMPLETE && q.GetLeases() > 0 && lists(q) && !q.GetRelayData() && !q.GetTrial() && !q.GetIpv4():
+	case end == adminv1.RelayQuery_COMPLETE && q.GetLeases() > 0 && diagnose.ListsLeases(q) && !q.GetRelayData() && !q.GetTrial() && !q.GetIpv4():
 		if !slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool { return o.GetRelayData() && o.GetLastMs() >= q.GetLastMs() }) {
 			return adminv1.RelayProblem_RELAY_DATA_UNASKED, q.GetFirstMs()
 		}
@@ -82,7 +83,7 @@ func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQu
 		return 0, 0
 	}
 	if kind == 0 || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
-		otherLink := kind == adminv1.RelayProblem_CUT_OFF && !x.forgotten && q.GetType() == byLink && o.GetType() == byLink && o.GetValue() != q.GetValue()
+		otherLink := kind == adminv1.RelayProblem_CUT_OFF && !x.forgotten && q.GetType() == diagnose.ByLink && o.GetType() == diagnose.ByLink && o.GetValue() != q.GetValue()
 		return !otherLink && makesGood(o, q, kind)
 	}) {
 		return 0, 0
@@ -128,7 +129,7 @@ func (j *joined) failure(q *adminv1.RelayQuery) adminv1.RelayProblem_Kind {
 		return adminv1.RelayProblem_LIMIT
 	case end == adminv1.RelayQuery_CUT_OFF && q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION:
 		return adminv1.RelayProblem_GONE
-	case end == adminv1.RelayQuery_CUT_OFF && lists(q):
+	case end == adminv1.RelayQuery_CUT_OFF && diagnose.ListsLeases(q):
 		return adminv1.RelayProblem_CUT_OFF
 	case end == adminv1.RelayQuery_HANDSHAKE, end == adminv1.RelayQuery_REFUSED && !answered(q):
 		return adminv1.RelayProblem_REFUSED
@@ -144,10 +145,10 @@ func (j *joined) selectsNothing(q *adminv1.RelayQuery) bool {
 		return false
 	}
 	switch q.GetType() {
-	case byRelayID:
+	case diagnose.ByRelayID:
 		id, err := binding.ParseHex(q.GetValue())
 		return err == nil && len(j.census.of(q.GetIpv4()).byRelayID[string(id)]) == 0
-	case byLink:
+	case diagnose.ByLink:
 		a, err := netip.ParseAddr(q.GetValue())
 		return err == nil && len(j.census.selected(a)) == 0
 	}
@@ -167,10 +168,10 @@ func makesGood(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) bool {
 	}
 	later := o.GetLastMs() >= began
 	switch {
-	case kind == adminv1.RelayProblem_EMPTY && q.GetType() == byLink: // a relay asks for each of its links, also for those without DHCPv6
-		return runs || lists(o) && o.GetLeases() > 0 && (later || o.GetType() == byLink && o.GetLastMs() >= began-roundGap.Milliseconds())
+	case kind == adminv1.RelayProblem_EMPTY && q.GetType() == diagnose.ByLink: // a relay asks for each of its links, also for those without DHCPv6
+		return runs || diagnose.ListsLeases(o) && o.GetLeases() > 0 && (later || o.GetType() == diagnose.ByLink && o.GetLastMs() >= began-roundGap.Milliseconds())
 	case kind == adminv1.RelayProblem_EMPTY:
-		return later && lists(o) && o.GetLeases() > 0
+		return later && diagnose.ListsLeases(o) && o.GetLeases() > 0
 	case q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION:
 		return runs || subscribed && later
 	case q.GetKind() == adminv1.RelayQuery_CONNECTION:
@@ -180,7 +181,7 @@ func makesGood(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) bool {
 	case q.GetKind() == adminv1.RelayQuery_UDP && kind == adminv1.RelayProblem_LIMIT: // some pass, while others are dropped
 		return o.GetKind() == q.GetKind() && o.GetLastMs() > q.GetLastMs()+time.Second.Milliseconds()
 	}
-	return later && o.GetKind() == q.GetKind() && (lists(o) || !lists(q))
+	return later && o.GetKind() == q.GetKind() && (diagnose.ListsLeases(o) || !diagnose.ListsLeases(q))
 }
 
 // problemOfSubscription returns the problem of a subscription that runs: changes wait, or the relay lacks some and has not asked for them.

@@ -16,22 +16,12 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/membership"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/querylog"
-)
-
-// The types of queries, as `leasehold query` calls them.
-const (
-	byAddress  = "address"
-	byClientID = "client-id"
-	byRelayID  = "relay-id"
-	byLink     = "link-address"
-	byRemoteID = "remote-id"
-	byMAC      = "mac"
-	forAll     = "all"
 )
 
 // ownRequestors returns what this node remembers.
@@ -47,8 +37,8 @@ func (s *Service) ownRequestors(brief bool) (out []*adminv1.Requestor) {
 		for i := range r.Outcomes {
 			q := queryOf(&r.Outcomes[i])
 			q.Node, q.From, q.Stranger = s.config.Node.Name(), x.Address, r.Stranger
-			if !brief || x.GetWhole() || q.GetType() != byLink || !slices.ContainsFunc(x.Queries, func(o *adminv1.RelayQuery) bool {
-				return o.GetType() == byLink && o.GetKind() == q.GetKind() && o.GetStatus() == q.GetStatus() && (o.GetLeases() == 0) == (q.GetLeases() == 0)
+			if !brief || x.GetWhole() || q.GetType() != diagnose.ByLink || !slices.ContainsFunc(x.Queries, func(o *adminv1.RelayQuery) bool {
+				return o.GetType() == diagnose.ByLink && o.GetKind() == q.GetKind() && o.GetStatus() == q.GetStatus() && (o.GetLeases() == 0) == (q.GetLeases() == 0)
 			}) {
 				x.Queries = append(x.Queries, q)
 			}
@@ -74,43 +64,27 @@ func queryOf(o *querylog.Outcome) *adminv1.RelayQuery {
 	q.Value = binding.FormatDUID(o.Value)
 	switch o.Type {
 	case dhcpv6.QueryByAddress:
-		q.Type = byAddress
+		q.Type = diagnose.ByAddress
 		if a, ok := netip.AddrFromSlice(o.Value); ok {
 			q.Value = a.String()
 		}
 	case dhcpv6.QueryByClientID:
-		q.Type = byClientID
+		q.Type = diagnose.ByClientID
 	case dhcpv6.QueryByRelayID:
-		q.Type = byRelayID
+		q.Type = diagnose.ByRelayID
 	case dhcpv6.QueryByRemoteID:
-		q.Type = byRemoteID
+		q.Type = diagnose.ByRemoteID
 	case leasequery.QueryByMAC:
-		q.Type = byMAC
+		q.Type = diagnose.ByMAC
 	case leasequery.QueryForAll:
-		q.Type = forAll
+		q.Type = diagnose.ForAll
 	case dhcpv6.QueryByLinkAddress:
-		q.Type = byLink
+		q.Type = diagnose.ByLink
 		if o.Link.IsValid() {
 			q.Value = o.Link.String()
 		}
 	}
 	return q
-}
-
-// lists reports whether a query is one by which a relay gets all of its leases. The others are about one customer.
-func lists(q *adminv1.RelayQuery) bool {
-	return q.GetType() == byRelayID || q.GetType() == byLink || q.GetType() == forAll
-}
-
-// HideCustomer removes from a query what it says about a customer.
-func HideCustomer(q *adminv1.RelayQuery) {
-	if lists(q) {
-		return
-	}
-	q.Value = ""
-	if q.GetStatus() == dhcpv6.StatusNotConfigured.String() { // its text repeats the address
-		q.Reason = ""
-	}
 }
 
 // memory is what all nodes remember.

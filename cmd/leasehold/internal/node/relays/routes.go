@@ -7,6 +7,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -18,7 +19,7 @@ func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
 	s.mu.Unlock()
 	routed := map[string]bool{}
 	for _, r := range requestors {
-		if a, err := netip.ParseAddr(r.GetAddress()); err == nil && r.GetAllowed() && askedItself(r.GetQueries()) {
+		if a, err := netip.ParseAddr(r.GetAddress()); err == nil && r.GetAllowed() && diagnose.AskedItself(r.GetQueries()) {
 			has, had := hasRoute(a), before[r.GetAddress()]
 			routed[r.GetAddress()], r.NoRoute = has || had, had && !has
 		}

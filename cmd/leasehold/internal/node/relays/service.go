@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/querylog"
@@ -91,7 +92,7 @@ func (s *Service) ListRelays(r *adminv1.ListRelaysRequest, stream grpc.ServerStr
 		for _, relay := range some {
 			for _, q := range relay.GetQueries() {
 				if !seesCustomers {
-					HideCustomer(q)
+					diagnose.HideCustomer(q)
 				}
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -73,7 +74,7 @@ func (j *joined) findUnsent(view *store.View, cache *unsentCache) {
 // countOlder counts the leases in force that a query by relay-id or link-address selects, and whose last transaction was before a time.
 func countOlder(view *store.View, q *adminv1.RelayQuery, before binding.Time) (n uint64) {
 	query := binding.Query{By: binding.ByRelayID, Value: relayIDOf(q), Family: binding.IPv6}
-	if a, err := netip.ParseAddr(q.GetValue()); err == nil && q.GetType() == byLink {
+	if a, err := netip.ParseAddr(q.GetValue()); err == nil && q.GetType() == diagnose.ByLink {
 		query.By, query.Links = binding.ByLinkAddress, view.SelectLinks(nil, a)
 	} else if len(query.Value) == 0 {
 		return 0

@@ -1,3 +1,2 @@
-// Package revoke implements the commands `leasehold tls revoke`, `tls revoked` and `tls unrevoke`, and the gRPC service that they
-// call. The list of revoked certificates is in package revocation.
+// Package revoke is the gRPC service that revokes certificates. The list of revoked certificates is in package revocation.
 package revoke

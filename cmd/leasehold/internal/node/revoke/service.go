@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/access"
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/cluster/mtls"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/revocation"
@@ -58,7 +58,7 @@ func (s *Service) Enforce(d fsm.Document) error {
 func (s *Service) ListRevocations(context.Context, *adminv1.ListRevocationsRequest) (*adminv1.ListRevocationsResponse, error) {
 	behind := len(s.node.Reasons()) > 0 // first: a node has the list before it is ready
 	c := s.store.Current()
-	out := &adminv1.ListRevocationsResponse{ClusterId: s.node.ClusterID(), Version: c.Version, ChangedMs: c.ChangedMS, Revocations: toWire(c.Entries...),
+	out := &adminv1.ListRevocationsResponse{ClusterId: s.node.ClusterID(), Version: c.Version, ChangedMs: c.ChangedMS, Revocations: revocation.ToWire(c.Entries...),
 		Node: s.node.Name(), Behind: behind}
 	if age, proven := s.node.Fresh(); proven {
 		out.AgeMs = new(uint64(age.Milliseconds()))
@@ -69,7 +69,7 @@ func (s *Service) ListRevocations(context.Context, *adminv1.ListRevocationsReque
 // Revoke adds an entry to the list.
 func (s *Service) Revoke(ctx context.Context, r *adminv1.RevokeRequest) (*adminv1.RevokeResponse, error) {
 	// It may end its caller's own connection. The audit log must not say then that it has failed.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ChangeTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), config.ChangeTimeout)
 	defer cancel()
 	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderHold, func() (*adminv1.RevokeResponse, error) {
 		e, err := newEntry(ctx, r.GetTarget())
@@ -85,7 +85,7 @@ func (s *Service) Revoke(ctx context.Context, r *adminv1.RevokeRequest) (*adminv
 		} else if err != nil {
 			return nil, err
 		}
-		return &adminv1.RevokeResponse{Revocation: toWire(e)[0]}, nil
+		return &adminv1.RevokeResponse{Revocation: revocation.ToWire(e)[0]}, nil
 	}, func(conn grpc.ClientConnInterface) (*adminv1.RevokeResponse, error) {
 		r.Forwarded = true
 		return adminv1.NewRevocationsClient(conn).Revoke(ctx, r)
@@ -95,7 +95,7 @@ func (s *Service) Revoke(ctx context.Context, r *adminv1.RevokeRequest) (*adminv
 // newEntry returns the entry for a target, made by the caller of ctx.
 func newEntry(ctx context.Context, t *adminv1.RevocationTarget) (revocation.Entry, error) {
 	now := time.Now()
-	e, err := entryOf(t, now)
+	e, err := revocation.OfTarget(t, now)
 	if err != nil {
 		return e, fmt.Errorf("%w: %w", cluster.ErrInvalid, err)
 	}
@@ -141,7 +141,7 @@ func (s *Service) Unrevoke(ctx context.Context, r *adminv1.UnrevokeRequest) (*ad
 		return out, s.change(ctx, func(l revocation.List) (revocation.List, error) {
 			left, removed, ok := l.Without(e)
 			remaining := related(left, e, r.GetTarget())
-			out.Removed, out.Remaining = toWire(removed)[0], toWire(remaining...)
+			out.Removed, out.Remaining = revocation.ToWire(removed)[0], revocation.ToWire(remaining...)
 			switch {
 			case ok:
 				return left, nil

@@ -135,7 +135,7 @@ func (s *Service) fetch(ctx context.Context, conn grpc.ClientConnInterface) erro
 	if err != nil || r.GetClusterId() != s.node.ClusterID() {
 		return err
 	}
-	if err := s.store.Take(revocation.Copy{Version: r.GetVersion(), ChangedMS: r.GetChangedMs(), Entries: fromWire(r.GetRevocations()...)}); err != nil {
+	if err := s.store.Take(revocation.Copy{Version: r.GetVersion(), ChangedMS: r.GetChangedMs(), Entries: revocation.FromWire(r.GetRevocations()...)}); err != nil {
 		s.log.Error("cannot save the revocation list; it applies now, but is lost at restart", "error", err)
 	}
 	return nil

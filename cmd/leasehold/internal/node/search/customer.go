@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -17,9 +18,6 @@ import (
 // mostSharing is how many clients of one family may have a trait. With more it names no customer: some switches send their own MAC address as
 // remote-id, for all ports.
 const mostSharing = 8
-
-// matchedRelated is what has matched of a client that is in an answer only because of another one.
-const matchedRelated = "related"
 
 // A trait is something that a client may share with one of the other family: one of these octets, then its value.
 const (
@@ -38,9 +36,9 @@ func reasonOf(trait string) string {
 	case traitDUID:
 		return "the same DUID, which is in the DHCPv4 client-id (RFC 4361)"
 	case traitRemoteID:
-		return "the same remote-id " + Printable(value)
+		return "the same remote-id " + clientinfo.Printable(value)
 	}
-	return "the same port " + Printable(value[1+int(value[0]):]) + " of the same relay"
+	return "the same port " + clientinfo.Printable(value[1+int(value[0]):]) + " of the same relay"
 }
 
 // traits reads the traits of clients, without allocating.
@@ -56,7 +54,7 @@ func (t *traits) has(kind byte, value []byte) {
 	}
 }
 
-func (t *traits) mac(m mac, ok bool) {
+func (t *traits) mac(m clientinfo.MACAddress, ok bool) {
 	if ok {
 		t.has(traitMAC, m[:])
 	}
@@ -87,25 +85,25 @@ func (t *traits) of(c *binding.Client) {
 
 func (t *traits) of4(l binding.Lease4) {
 	t.has(traitMAC, l.HardwareAddress)
-	t.has(traitDUID, duidOfClientID(l.ClientID))
+	t.has(traitDUID, clientinfo.DUIDOfClientID(l.ClientID))
 	t.has(traitRemoteID, l.ID(binding.ByRemoteID))
 	t.port(l.ID(binding.ByRelayID), binding.SubOption(l.RelayAgentInfo, binding.SubOptionCircuitID))
 }
 
 func (t *traits) of6(duid []byte, e *binding.Entry) {
 	t.has(traitDUID, duid)
-	t.mac(macOfDUID(duid))
-	t.mac(macOfOption(option(e.Options, dhcpv6.OptionClientLinkLayer)))
+	t.mac(clientinfo.MACOfDUID(duid))
+	t.mac(clientinfo.MACOfOption(clientinfo.FindOption(e.Options, dhcpv6.OptionClientLinkLayer)))
 	var peer netip.Addr
 	for l := range e.Chain.Levels {
-		t.mac(macOfOption(option(l.Options, dhcpv6.OptionClientLinkLayer)))
-		t.has(traitRemoteID, withoutEnterprise(option(l.Options, dhcpv6.OptionRemoteID)))
+		t.mac(clientinfo.MACOfOption(clientinfo.FindOption(l.Options, dhcpv6.OptionClientLinkLayer)))
+		t.has(traitRemoteID, clientinfo.WithoutEnterprise(clientinfo.FindOption(l.Options, dhcpv6.OptionRemoteID)))
 		for relayID := range e.Chain.RelayIDs { // an access node names the port, and the router behind it has the relay-id
-			t.port(relayID, option(l.Options, dhcpv6.OptionInterfaceID))
+			t.port(relayID, clientinfo.FindOption(l.Options, dhcpv6.OptionInterfaceID))
 		}
 		peer = l.Peer
 	}
-	t.mac(macOfAddress(peer))
+	t.mac(clientinfo.MACOfAddress(peer))
 }
 
 // customers finds, for the clients that a search has found, those of the other family that share a trait with them.
@@ -119,7 +117,7 @@ type customers struct {
 // newCustomers prepares for the clients that were found. If these are many, nobody is looking at one customer.
 func newCustomers(view binding.View, found []hit) *customers {
 	x := &customers{view: view, sharing: map[string]*[2][]hit{}}
-	if len(found) > mostWhole {
+	if len(found) > clientinfo.MaxWhole {
 		return x
 	}
 	for _, h := range found {
@@ -151,7 +149,7 @@ func (x *customers) scan(ctx context.Context) (complete bool) {
 		if all == nil {
 			return
 		}
-		h := hit{link: client.Link, duid: client.DUID, family: familyOf(client), match: match{field: matchedRelated}}
+		h := hit{link: client.Link, duid: client.DUID, family: familyOf(client), match: match{field: clientinfo.MatchedRelated}}
 		if list := &all[h.family]; len(*list) <= mostSharing && !slices.ContainsFunc(*list, h.is) {
 			h.duid = bytes.Clone(h.duid)
 			*list = append(*list, h)

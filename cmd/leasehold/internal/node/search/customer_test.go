@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -55,7 +56,7 @@ func TestOneCustomerInBothFamilies(t *testing.T) {
 		"192.0.2.200":      "",
 	} {
 		var got []string
-		for _, c := range Present(r.find(text)) {
+		for _, c := range clientinfo.Present(r.find(text)) {
 			line := c.Leases()[0] + " by " + c.Matched
 			for _, x := range c.Related {
 				line += ": " + strings.Join(x.Reasons, ", ")
@@ -66,7 +67,7 @@ func TestOneCustomerInBothFamilies(t *testing.T) {
 			t.Errorf("%s finds\n%s\nwant\n%s", text, strings.Join(got, "; "), want)
 		}
 	}
-	text := Present(r.find("192.0.2.4"))[0].String()
+	text := clientinfo.Present(r.find("192.0.2.4"))[0].String()
 	for _, want := range []string{"client 00:00:5e:00:53:04  matched by address\n", "host name  Router-4\n", "port (circuit-id) pon 1/3  relay-id 00:02:00:00:00:09:62:6e:67\n",
 		"belongs to client 70:6f:72:74 (2001:db8:d::/56): the same port"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "iaid") {

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/searchtext"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -69,7 +71,7 @@ type clientKey struct {
 // limits returns how many clients and octets an answer may have.
 func limits(export bool) (clients, octets int) {
 	if export {
-		return maxExported, maxExport
+		return maxExported, clientinfo.MaxExport
 	}
 	return maxClients, maxAnswer
 }
@@ -105,35 +107,35 @@ func (h *hits) list() []hit {
 }
 
 // lookUp adds what the indexes have for a text, and reports whether that is the answer, so that no scan is needed.
-func (h *hits) lookUp(t *Text) (done bool) {
-	if t.mac != nil { // so that a scan which is cut short has at least this client
-		h.selected("mac", binding.Query{By: binding.ByClientID, Value: append([]byte{0, 3, 0, 1}, t.mac...)})
-		h.selected("mac", binding.Query{By: binding.ByMAC, Value: binding.AppendDUID4(nil, 1, t.mac, nil)})
+func (h *hits) lookUp(t *searchtext.Text) (done bool) {
+	if t.MAC != nil { // so that a scan which is cut short has at least this client
+		h.selected("mac", binding.Query{By: binding.ByClientID, Value: append([]byte{0, 3, 0, 1}, t.MAC...)})
+		h.selected("mac", binding.Query{By: binding.ByMAC, Value: binding.AppendDUID4(nil, 1, t.MAC, nil)})
 		return false
 	}
-	if t.octets != nil {
-		done = h.selected("duid", binding.Query{By: binding.ByClientID, Value: t.octets})
-		done = h.selected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.octets}) || done
-		done = h.selected("client-id", binding.Query{By: binding.ByClientID, Value: t.octets, Family: binding.IPv4}) || done
-		done = h.selected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.octets, Family: binding.IPv4}) || done
+	if t.Octets != nil {
+		done = h.selected("duid", binding.Query{By: binding.ByClientID, Value: t.Octets})
+		done = h.selected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.Octets}) || done
+		done = h.selected("client-id", binding.Query{By: binding.ByClientID, Value: t.Octets, Family: binding.IPv4}) || done
+		done = h.selected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.Octets, Family: binding.IPv4}) || done
 	}
-	if t.remoteID != nil {
-		done = h.selected("remote-id", binding.Query{By: binding.ByRemoteID, Value: t.remoteID}) || done
+	if t.RemoteID != nil {
+		done = h.selected("remote-id", binding.Query{By: binding.ByRemoteID, Value: t.RemoteID}) || done
 	}
-	place := t.prefix
-	if t.address.IsValid() {
-		place = netip.PrefixFrom(t.address, t.address.BitLen())
+	place := t.Prefix
+	if t.Address.IsValid() {
+		place = netip.PrefixFrom(t.Address, t.Address.BitLen())
 		done = h.holders("address", binding.Key{Prefix: place}) || done
 	}
 	for bits := place.Bits(); bits > 0 && place.Addr().Is6(); bits-- { // FindDelegated would not find prefixes that have ended
 		found := h.holders("prefix", binding.Key{Prefix: netip.PrefixFrom(place.Addr(), bits).Masked(), Delegated: true})
-		done = done || found && t.address.IsValid()
+		done = done || found && t.Address.IsValid()
 	}
-	if !t.prefix.IsValid() {
+	if !t.Prefix.IsValid() {
 		return done
 	}
-	key, _, ok := h.view.FindDelegated(t.prefix.Addr())
-	return ok && key.Prefix.Bits() <= t.prefix.Bits() // unless one client has all of it, other leases may be inside it
+	key, _, ok := h.view.FindDelegated(t.Prefix.Addr())
+	return ok && key.Prefix.Bits() <= t.Prefix.Bits() // unless one client has all of it, other leases may be inside it
 }
 
 // holders adds the clients that have an address or a prefix, or had it.
@@ -152,7 +154,7 @@ func (h *hits) selected(field string, q binding.Query) (found bool) {
 }
 
 // scan compares every client with a text. It is false if ctx has ended before.
-func (h *hits) scan(ctx context.Context, t *Text) (complete bool) {
+func (h *hits) scan(ctx context.Context, t *searchtext.Text) (complete bool) {
 	m := newMatcher(t)
 	return walk(ctx, h.view, binding.AnyFamily, func(c *binding.Client) bool {
 		if found := m.client(c); found.field != "" {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/searchtext"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
@@ -18,14 +20,14 @@ type match struct {
 
 // matcher compares clients with a text, without allocating.
 type matcher struct {
-	*Text
+	*searchtext.Text
 	ascii       bool   // whether the text is
 	name, lower []byte // room for a host name, and for a value in lower case
 	best        match  // of the present client
 }
 
-func newMatcher(t *Text) *matcher {
-	return &matcher{Text: t, ascii: !slices.ContainsFunc(t.part, func(c byte) bool { return c >= utf8.RuneSelf })}
+func newMatcher(t *searchtext.Text) *matcher {
+	return &matcher{Text: t, ascii: !slices.ContainsFunc(t.Part, func(c byte) bool { return c >= utf8.RuneSelf })}
 }
 
 // client returns the best match in a client's leases and ends.
@@ -35,13 +37,13 @@ func (m *matcher) client(c *binding.Client) match {
 		m.client4(c)
 		return m.best
 	}
-	m.macAddress(macOfDUID(c.DUID))
+	m.macAddress(clientinfo.MACOfDUID(c.DUID))
 	m.inOctets("duid", c.DUID)
 	var before binding.Entry // the leases of a client mostly have the same relays and options
 	for i := range c.Entries {
 		e := &c.Entries[i]
-		if m.prefix.IsValid() && m.prefix.Overlaps(e.Prefix) {
-			m.note(fieldOf(e.Kind == binding.PD), m.prefix == e.Prefix)
+		if m.Prefix.IsValid() && m.Prefix.Overlaps(e.Prefix) {
+			m.note(clientinfo.FieldOf(e.Kind == binding.PD), m.Prefix == e.Prefix)
 		}
 		if !bytes.Equal(e.Chain, before.Chain) {
 			m.chain(e.Chain)
@@ -57,12 +59,12 @@ func (m *matcher) client(c *binding.Client) match {
 func (m *matcher) client4(c *binding.Client) {
 	for i := range c.Entries {
 		e := &c.Entries[i]
-		if m.prefix.Contains(e.Prefix.Addr()) {
+		if m.Prefix.Contains(e.Prefix.Addr()) {
 			m.note("address", false)
 		}
 		l := binding.ReadLease4(e.Prefix.Addr(), c.DUID, e.Options)
 		m.inOctets("mac", l.HardwareAddress)
-		m.inOctets("client-id", duidOfClientID(l.ClientID))
+		m.inOctets("client-id", clientinfo.DUIDOfClientID(l.ClientID))
 		m.identifier("client-id", l.ClientID)
 		m.name = append(append(m.name[:0], l.HostName...), '.')
 		m.inHostName()
@@ -74,7 +76,7 @@ func (m *matcher) client4(c *binding.Client) {
 				m.identifier("remote-id", value)
 			case binding.SubOptionRelayID:
 				m.relayID(value)
-			case subOptionSubscriberID:
+			case clientinfo.SubOptionSubscriberID:
 				m.identifier("subscriber-id", value)
 			}
 		}
@@ -86,13 +88,6 @@ func familyOf(c *binding.Client) binding.Family {
 		return binding.IPv6
 	}
 	return binding.FamilyOf(c.Entries[0].Prefix.Addr())
-}
-
-func fieldOf(delegated bool) string {
-	if delegated {
-		return "prefix"
-	}
-	return "address"
 }
 
 func (m *matcher) note(field string, whole bool) {
@@ -111,57 +106,57 @@ func (m *matcher) chain(c binding.Chain) {
 		peer = l.Peer
 	}
 	m.sameAddress("peer-address", peer)
-	m.macAddress(macOfAddress(peer))
+	m.macAddress(clientinfo.MACOfAddress(peer))
 }
 
 func (m *matcher) options(options []byte) {
 	for code, value := range binding.Options(options) {
 		switch dhcpv6.OptionCode(code) {
 		case dhcpv6.OptionClientLinkLayer:
-			m.macAddress(macOfOption(value))
+			m.macAddress(clientinfo.MACOfOption(value))
 		case dhcpv6.OptionInterfaceID:
 			m.identifier("interface-id", value)
 		case dhcpv6.OptionRemoteID:
-			m.identifier("remote-id", withoutEnterprise(value))
+			m.identifier("remote-id", clientinfo.WithoutEnterprise(value))
 		case dhcpv6.OptionRelayID:
 			m.relayID(value)
 		case dhcpv6.OptionSubscriberID:
 			m.identifier("subscriber-id", value)
 		case dhcpv6.OptionClientFQDN:
-			m.name = append(appendHostName(m.name[:0], value), '.')
+			m.name = append(clientinfo.AppendHostName(m.name[:0], value), '.')
 			m.inHostName()
 		}
 	}
 }
 
 func (m *matcher) sameAddress(field string, a netip.Addr) {
-	if a.IsValid() && a == m.address && !a.IsUnspecified() {
+	if a.IsValid() && a == m.Address && !a.IsUnspecified() {
 		m.note(field, true)
 	}
 }
 
-func (m *matcher) macAddress(a mac, ok bool) {
+func (m *matcher) macAddress(a clientinfo.MACAddress, ok bool) {
 	if ok {
 		m.inOctets("mac", a[:])
 	}
 }
 
 func (m *matcher) inOctets(field string, value []byte) {
-	if m.octets != nil && bytes.Contains(value, m.octets) {
-		m.note(field, len(value) == len(m.octets))
+	if m.Octets != nil && bytes.Contains(value, m.Octets) {
+		m.note(field, len(value) == len(m.Octets))
 	}
 }
 
 func (m *matcher) identifier(field string, value []byte) {
 	m.inOctets(field, value)
-	if len(value) >= len(m.part) && bytes.Contains(m.toLower(value), m.part) {
-		m.note(field, len(value) == len(m.part))
+	if len(value) >= len(m.Part) && bytes.Contains(m.toLower(value), m.Part) {
+		m.note(field, len(value) == len(m.Part))
 	}
 }
 
 // relayID matches only the whole id: a part of it would bring all clients of many relays.
 func (m *matcher) relayID(value []byte) {
-	if bytes.EqualFold(value, m.part) || m.octets != nil && bytes.Equal(value, m.octets) {
+	if bytes.EqualFold(value, m.Part) || m.Octets != nil && bytes.Equal(value, m.Octets) {
 		m.note("relay-id", true)
 	}
 }
@@ -169,8 +164,8 @@ func (m *matcher) relayID(value []byte) {
 // inHostName compares m.name, which ends with a dot. It counts a name without its domain as whole, too.
 func (m *matcher) inHostName() {
 	name := m.toLower(m.name)
-	if i := bytes.Index(name, m.part); i >= 0 && len(name) > 1 {
-		m.note("host-name", i == 0 && (len(name) == len(m.part) || name[len(m.part)] == '.'))
+	if i := bytes.Index(name, m.Part); i >= 0 && len(name) > 1 {
+		m.note("host-name", i == 0 && (len(name) == len(m.Part) || name[len(m.Part)] == '.'))
 	}
 }
 

@@ -19,7 +19,9 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/admin"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/searchtext"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
@@ -160,7 +162,7 @@ func TestFindTakesWhatPeopleHave(t *testing.T) {
 			}
 		}
 	}
-	for _, text := range []string{"", " \u200b", "\xff", strings.Repeat("x", maxText+1)} {
+	for _, text := range []string{"", " \u200b", "\xff", strings.Repeat("x", searchtext.MaxText+1)} {
 		if _, err := r.Find(t.Context(), &adminv1.FindRequest{Text: text}); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("%.20q: %v", text, err)
 		}
@@ -180,7 +182,7 @@ func TestClientsAreShownWhole(t *testing.T) {
 		"0000.5e00.530d": {"none in force", "2001:db8:100:5d00::/56  released at 2", "the client gave it back", "pon 9"},
 		"0000.5e00.530e": {"matched by conflict", "from its peer-address", "2001:db8:10::c (client): kea with client 00:02:00:00:00:09:63:6c:65:6f has won over other"},
 	} {
-		clients := Present(r.find(text))
+		clients := clientinfo.Present(r.find(text))
 		if len(clients) != 1 {
 			t.Fatalf("%s finds %v", text, clients)
 		}
@@ -234,7 +236,7 @@ func TestMatchingDoesNotAllocate(t *testing.T) {
 	b := lease("2001:db8:10::b", ben, "fe80::2", opt(18, "pon 1/3")+opt(37, "\x00\x00\x00\x01\xff\xfe"), hostName("cpe", "example")).Binding
 	c := &binding.Client{DUID: b.DUID, Entries: []binding.Entry{{Prefix: b.Prefix, Chain: b.Chain, Options: b.Options}}}
 	for _, text := range []string{"0000.5e00.5399", "x", "2001:db8::/48"} {
-		read, _ := Read(text)
+		read, _ := searchtext.Read(text)
 		m := newMatcher(&read)
 		if n := testing.AllocsPerRun(10, func() { m.client(c) }); n > 0 {
 			t.Errorf("%s: %v allocations", text, n)
@@ -247,13 +249,13 @@ func FuzzMatch(f *testing.F) {
 	f.Add("cpe", []byte(opt(39, "\x00\x40cpe")+opt(37, "\x01")+opt(79, "")), []byte{0})
 	f.Add("1:", []byte(opt(39, "")+opt(18, "\x00")), []byte(ben))
 	f.Fuzz(func(t *testing.T, text string, options, duid []byte) {
-		read, err := Read(text)
+		read, err := searchtext.Read(text)
 		if err != nil {
 			return
 		}
 		b := lease("2001:db8::1", string(duid), "fe80::1", string(options), string(options)).Binding
 		newMatcher(&read).client(&binding.Client{DUID: duid, Entries: []binding.Entry{{Prefix: b.Prefix, Chain: b.Chain, Options: options}}})
-		c := present(&adminv1.FoundClient{Duid: duid, Leases: []*adminv1.FoundLease{{Binding: &adminv1.Binding{RelayChain: b.Chain}, Options: options}}}, 0)
+		c := clientinfo.Present(&adminv1.FindResponse{Clients: []*adminv1.FoundClient{{Duid: duid, Leases: []*adminv1.FoundLease{{Binding: &adminv1.Binding{RelayChain: b.Chain}, Options: options}}}}})[0]
 		if shown := c.String() + strings.Join(read.Readings(), ""); strings.ContainsAny(shown, "\x00\x1b\r\u202e") {
 			t.Errorf("%q", shown)
 		}

@@ -17,7 +17,9 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/admin"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/searchtext"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
@@ -30,9 +32,8 @@ const (
 	turnWait   = 3 * time.Second // for other scans to end
 	scanTime   = 5 * time.Second
 
-	maxLeases = 100      // of one client, with its ends; and its conflicts
-	maxAnswer = 3 << 20  // octets; gRPC accepts 4 MiB
-	maxExport = 24 << 20 // octets; Find accepts them
+	maxLeases = 100     // of one client, with its ends; and its conflicts
+	maxAnswer = 3 << 20 // octets; gRPC accepts 4 MiB
 )
 
 // Service is the gRPC service Search of a node.
@@ -49,7 +50,7 @@ type Service struct {
 
 type versionedNames struct {
 	version uint64 // of the policy
-	*RelayNames
+	*clientinfo.RelayNames
 }
 
 // NewService returns the service of a node.
@@ -59,7 +60,7 @@ func NewService(node *cluster.Node, admin *admin.Service, policies *policy.Store
 
 // Find returns the clients that match a text.
 func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.FindResponse, error) {
-	text, err := Read(r.GetText())
+	text, err := searchtext.Read(r.GetText())
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -148,24 +149,24 @@ func (s *Service) scan(ctx context.Context, read func(context.Context) (complete
 	return "", nil
 }
 
-func (s *Service) relayNames() (*RelayNames, error) {
+func (s *Service) relayNames() (*clientinfo.RelayNames, error) {
 	p, err := s.policies.Of(s.node.Document(fsm.DocumentPolicy))
 	if err != nil {
 		return nil, err
 	}
 	n := s.names.Load()
 	if n == nil || n.version != p.Version {
-		n = &versionedNames{p.Version, NewRelayNames(p)}
+		n = &versionedNames{p.Version, clientinfo.NewRelayNames(p)}
 		s.names.Store(n)
 	}
 	return n.RelayNames, nil
 }
 
 // winners adds the clients to which a matching client has lost a lease. The store may have nothing else of that one.
-func (h *hits) winners(t *Text, conflicts []*adminv1.Conflict) {
+func (h *hits) winners(t *searchtext.Text, conflicts []*adminv1.Conflict) {
 	m := newMatcher(t)
 	for _, c := range conflicts {
-		if m.client(&binding.Client{DUID: c.GetLost().GetDuid()}).whole || t.mac != nil && bytes.Equal(t.mac, c.GetLost().GetHardwareAddress()) {
+		if m.client(&binding.Client{DUID: c.GetLost().GetDuid()}).whole || t.MAC != nil && bytes.Equal(t.MAC, c.GetLost().GetHardwareAddress()) {
 			h.holders("conflict", keyOf(c))
 		}
 	}
@@ -183,7 +184,7 @@ func keyOf(c *adminv1.Conflict) binding.Key {
 type answer struct {
 	view      *store.View
 	now       binding.Time
-	names     *RelayNames
+	names     *clientinfo.RelayNames
 	export    bool
 	conflicts []*adminv1.Conflict
 }

@@ -1,0 +1,59 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/typed"
+)
+
+// AnswerObject is a question with its answer, as --json prints it.
+type AnswerObject struct {
+	Asked string `json:"asked"`
+	At    int64  `json:"at,omitempty"` // in seconds since 1970; absent for a span
+	Answer
+}
+
+// ErrNoAddress is wrapped for a mistyped address, which must not pass as a line that has had nothing.
+var ErrNoAddress = errors.New("is no address, and no line of the archive")
+
+var addressLike = regexp.MustCompile(`\d\W*\.\W*\d{1,3}\W*\.|::|[[:xdigit:]]{4}:.*:|^\s*$`)
+
+// ParseAddress reads an address or a prefix as reports write it: also with a port, in brackets, or with its dots in brackets.
+func ParseAddress(text string) (netip.Prefix, error) {
+	text = strings.Trim(strings.NewReplacer("[.]", ".", "[:]", ":").Replace(typed.Trim(text)), "()<>,;.")
+	if withPort, err := netip.ParseAddrPort(text); err == nil {
+		text = withPort.Addr().String()
+	}
+	p, err := typed.AddressOrPrefix(strings.Trim(text, "[]"))
+	if p != p.Masked() { // a host's address, with the length of its subnet
+		p = netip.PrefixFrom(p.Addr(), p.Addr().BitLen())
+	}
+	return p, err
+}
+
+// Ask answers a question about an address, a client or a line. A zero time is the beginning or the end of the file.
+func Ask(ctx context.Context, file *File, text string, from, until time.Time) (o AnswerObject, err error) {
+	if o.Asked = typed.Trim(text); from.Equal(until) && !from.IsZero() {
+		o.At = from.Unix()
+	}
+	if p, noAddress := ParseAddress(text); noAddress == nil {
+		if o.Asked = p.String(); p.IsSingleIP() {
+			o.Asked = p.Addr().String()
+		}
+		o.Answer, err = file.Address(ctx, p, from, until)
+		return o, err
+	}
+	if addressLike.MatchString(text) && !strings.HasPrefix(o.Asked, typed.TextMark) { // the id of a line may contain an address
+		if ever, err := file.Client(ctx, text, time.Time{}, time.Time{}); err == nil && len(ever.Holders) == 0 {
+			return o, fmt.Errorf("%.80q %w", text, ErrNoAddress)
+		}
+	}
+	o.Answer, err = file.Client(ctx, text, from, until)
+	return o, err
+}

@@ -1,0 +1,136 @@
+package clientinfo
+
+import (
+	"cmp"
+	"encoding/binary"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/gaissmai/bart"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+)
+
+// Hop is one relay on a client's path. Its identifiers are text where they are text, and otherwise 0x and hex.
+type Hop struct {
+	Name         string     `json:"name,omitempty"`   // in the policy
+	Address      netip.Addr `json:"address,omitzero"` // from which it sent the client's message
+	Link         netip.Addr `json:"link,omitzero"`    // its link-address; an access node (RFC 6221) has none
+	RelayID      string     `json:"relay_id,omitempty"`
+	InterfaceID  string     `json:"interface_id,omitempty"`
+	RemoteID     string     `json:"remote_id,omitempty"`
+	Enterprise   uint32     `json:"enterprise,omitempty"` // of the remote-id
+	SubscriberID string     `json:"subscriber_id,omitempty"`
+	CircuitID    string     `json:"circuit_id,omitempty"` // DHCPv4's interface-id
+}
+
+// Path is the relays of a lease, from the client to the DHCP server.
+type Path []Hop
+
+// PathOf reads the relay chain of a lease, or its option 82. names are those of its levels, as far as they are known.
+func PathOf(b *adminv1.Binding, names []string) Path {
+	if info := b.GetIpv4().GetRelayAgentInfo(); len(info) > 0 {
+		return Path{hopOf(info, strings.Join(names, ""))}
+	}
+	c := binding.Chain(b.GetRelayChain())
+	path, from := Path{}, c.Sender()
+	for l := range c.Levels {
+		remote := FindOption(l.Options, dhcpv6.OptionRemoteID)
+		h := Hop{
+			Address: specified(from), Link: specified(l.Link), RelayID: binding.FormatDUID(FindOption(l.Options, dhcpv6.OptionRelayID)),
+			InterfaceID: Printable(FindOption(l.Options, dhcpv6.OptionInterfaceID)), RemoteID: Printable(WithoutEnterprise(remote)),
+			SubscriberID: Printable(FindOption(l.Options, dhcpv6.OptionSubscriberID)),
+		}
+		if h.RemoteID != "" {
+			h.Enterprise = binary.BigEndian.Uint32(remote)
+		}
+		if len(path) < len(names) {
+			h.Name = names[len(path)]
+		}
+		path, from = append(path, h), l.Peer
+	}
+	slices.Reverse(path)
+	return path
+}
+
+// hopOf reads option 82. DHCP servers do not keep the address of the relay.
+func hopOf(info []byte, name string) Hop {
+	return Hop{
+		Name: name, RelayID: binding.FormatDUID(binding.SubOption(info, binding.SubOptionRelayID)), CircuitID: Printable(binding.SubOption(info, binding.SubOptionCircuitID)),
+		RemoteID: Printable(binding.SubOption(info, binding.SubOptionRemoteID)), SubscriberID: Printable(binding.SubOption(info, SubOptionSubscriberID)),
+	}
+}
+
+func specified(a netip.Addr) netip.Addr {
+	if a.IsUnspecified() {
+		return netip.Addr{}
+	}
+	return a
+}
+
+// Relay returns the router that has the client's route: the relay nearest to the client that gives a link-address. name is the policy's;
+// both are empty without relay data.
+func (p Path) Relay() (name, address string) {
+	if len(p) == 0 {
+		return "", ""
+	}
+	h := p[max(0, slices.IndexFunc(p, func(h Hop) bool { return h.Link.IsValid() }))]
+	if a := cmp.Or(h.Link, h.Address); a.IsValid() {
+		address = a.String()
+	}
+	return h.Name, address
+}
+
+// Line returns what names the subscriber's line: the interface-id or circuit-id, and the remote-id, nearest to the client.
+func (p Path) Line() (interfaceID, remoteID string) {
+	for _, h := range p {
+		interfaceID, remoteID = cmp.Or(interfaceID, h.InterfaceID, h.CircuitID), cmp.Or(remoteID, h.RemoteID)
+	}
+	return interfaceID, remoteID
+}
+
+// RelayNames knows the relays of a policy by their relay-ids and addresses. The zero value knows none.
+type RelayNames struct {
+	byID      map[string]string
+	byAddress bart.Table[string]
+}
+
+// NewRelayNames indexes the relays of a checked policy.
+func NewRelayNames(p config.Policy) *RelayNames {
+	n := &RelayNames{byID: map[string]string{}}
+	for _, r := range p.Relays {
+		if r.RelayID != "" {
+			n.byID[string(r.RelayIDBytes())] = r.Name
+		}
+		for _, prefix := range r.Prefixes() {
+			n.byAddress.Insert(prefix, r.Name)
+		}
+	}
+	return n
+}
+
+// Of returns a name for each level of a lease's relay chain, or for its option 82; an empty one for a relay that the policy does not have.
+func (n *RelayNames) Of(b *adminv1.Binding) (names []string) {
+	if info := b.GetIpv4().GetRelayAgentInfo(); len(info) > 0 {
+		return []string{n.byID[string(binding.SubOption(info, binding.SubOptionRelayID))]}
+	}
+	c := binding.Chain(b.GetRelayChain())
+	from := c.Sender()
+	for l := range c.Levels {
+		names = append(names, cmp.Or(n.byID[string(FindOption(l.Options, dhcpv6.OptionRelayID))], n.at(from), n.at(l.Link)))
+		from = l.Peer
+	}
+	return names
+}
+
+func (n *RelayNames) at(a netip.Addr) string {
+	if a.IsUnspecified() || a.IsLinkLocalUnicast() { // many relays may have it
+		return ""
+	}
+	name, _ := n.byAddress.Lookup(a)
+	return name
+}

@@ -1,0 +1,2 @@
+// Package events implements `leasehold events`, which prints the changes of leases.
+package events

@@ -1,0 +1,2 @@
+// Package find implements `leasehold find`, which searches for DHCP clients and prints them.
+package find

@@ -1,0 +1,2 @@
+// Package policy implements the commands `leasehold policy`, `relays add` and `relays remove`.
+package policy

@@ -1,0 +1,2 @@
+// Package relays implements `leasehold relays`, which shows what each relay has asked and got.
+package relays

@@ -1,0 +1,2 @@
+// Package revoke implements the commands `leasehold tls revoke`, `tls revoked` and `tls unrevoke`.
+package revoke

@@ -1,0 +1,48 @@
+package diagnose
+
+import (
+	"slices"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+)
+
+// AskedItself reports whether any of the queries is more than a person's trial.
+func AskedItself(queries []*adminv1.RelayQuery) bool {
+	return slices.ContainsFunc(queries, func(q *adminv1.RelayQuery) bool { return !q.GetTrial() })
+}
+
+// OwnQueries returns the queries that say most about a relay: its own, or without any the trials from its address.
+func OwnQueries(queries []*adminv1.RelayQuery) []*adminv1.RelayQuery {
+	if !AskedItself(queries) {
+		return queries
+	}
+	return slices.DeleteFunc(slices.Clone(queries), (*adminv1.RelayQuery).GetTrial)
+}
+
+// The types of queries, as `leasehold query` calls them.
+const (
+	ByAddress  = "address"
+	ByClientID = "client-id"
+	ByRelayID  = "relay-id"
+	ByLink     = "link-address"
+	ByRemoteID = "remote-id"
+	ByMAC      = "mac"
+	ForAll     = "all"
+)
+
+// ListsLeases reports whether a query is one by which a relay gets all of its leases. The others are about one customer.
+func ListsLeases(q *adminv1.RelayQuery) bool {
+	return q.GetType() == ByRelayID || q.GetType() == ByLink || q.GetType() == ForAll
+}
+
+// HideCustomer removes from a query what it says about a customer.
+func HideCustomer(q *adminv1.RelayQuery) {
+	if ListsLeases(q) {
+		return
+	}
+	q.Value = ""
+	if q.GetStatus() == dhcpv6.StatusNotConfigured.String() { // its text repeats the address
+		q.Reason = ""
+	}
+}

@@ -1,0 +1,37 @@
+package policydoc
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/internal/certificate"
+)
+
+// Merge returns the policy of a node: the cluster's, and what its file adds. Both count. Where both have the same prefix, the same name of
+// a certificate, or a value for relay_data, the file wins.
+func Merge(cluster, file config.Policy) config.Policy {
+	out := cluster
+	out.RelayData = config.RelayData{Mode: cmp.Or(file.RelayData.Mode, cluster.RelayData.Mode), Place: cmp.Or(file.RelayData.Place, cluster.RelayData.Place)}
+	out.Sensitive = slices.Compact(slices.Sorted(slices.Values(slices.Concat(cluster.Sensitive, file.Sensitive))))
+	out.SensitiveIPv4 = slices.Compact(slices.Sorted(slices.Values(slices.Concat(cluster.SensitiveIPv4, file.SensitiveIPv4))))
+	prefixes, names := map[netip.Prefix]bool{}, map[string]bool{}
+	for _, r := range file.Requestors {
+		for _, p := range r.Prefixes {
+			prefixes[p] = true
+		}
+		for _, n := range r.Names {
+			names[certificate.Fold(n)] = true
+		}
+	}
+	out.Requestors = slices.Clone(file.Requestors) // first: of several stanzas for one certificate the first counts
+	for _, r := range cluster.Requestors {
+		r.Prefixes = slices.DeleteFunc(slices.Clone(r.Prefixes), func(p netip.Prefix) bool { return prefixes[p] })
+		r.Names = slices.DeleteFunc(slices.Clone(r.Names), func(n string) bool { return names[certificate.Fold(n)] })
+		if len(r.Prefixes)+len(r.Names) > 0 {
+			out.Requestors = append(out.Requestors, r)
+		}
+	}
+	return out
+}
