@@ -26,8 +26,8 @@ import (
 // Help lists commands in the order in which they are added, and not by name.
 func init() { cobra.EnableCommandSorting = false }
 
-// addGrouped adds every command of leasehold, in the groups in which help lists them: what is used most stands first.
-func addGrouped(root *cobra.Command, version string) {
+// addCommandGroups adds every command of leasehold, in the groups that help shows. The most used commands come first.
+func addCommandGroups(root *cobra.Command, version string) {
 	const more = "more"
 	for _, g := range []struct {
 		id, title string

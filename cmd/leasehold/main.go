@@ -19,8 +19,8 @@ import (
 // version is stamped by `make build` from git.
 var version string
 
-// builtVersion is the version that leasehold prints, or what Go knows of a binary that was built without make, as `go
-// install` does.
+// builtVersion returns the version that leasehold prints. A binary that was built without make, as by `go install`, gets the version from
+// Go's build information.
 func builtVersion() string {
 	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "(devel)" {
 		return cmp.Or(version, info.Main.Version, "development")
@@ -34,11 +34,11 @@ func main() {
 	if len(os.Args) > 1 && len(os.Args[1]) <= 3 {
 		root.SuggestionsMinimumDistance = 1 // with the default of two changes, any short word would match
 	}
-	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	stopSignals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) && !daemon.Reloading(root, os.Args[1:]) { // nohup ignores it
-		ending = append(ending, syscall.SIGHUP) // the terminal is gone: stop in order, and leave no node behind
+		stopSignals = append(stopSignals, syscall.SIGHUP) // the terminal is gone: stop in order, and leave no node behind
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), ending...)
+	ctx, stop := signal.NotifyContext(context.Background(), stopSignals...)
 	err := root.ExecuteContext(ctx)
 	stop()
 	var status cli.ExitStatus

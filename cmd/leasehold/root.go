@@ -26,13 +26,13 @@ func newRoot(version string) *cobra.Command {
 		PersistentPreRunE: cli.FindNodes,
 	}
 	root.SetVersionTemplate("leasehold {{.Version}}\n")
-	addGrouped(root, version)
+	addCommandGroups(root, version)
 	root.AddCommand(&cobra.Command{Use: "connecting", Short: "How commands find their cluster, and their certificate", Long: cli.WhichNodes})
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if args := c.Flags().Args(); c.HasSubCommands() && len(args) > 0 { // the flags are those of a command that is misspelt
+		if args := c.Flags().Args(); c.HasSubCommands() && len(args) > 0 { // the flags belong to a misspelt command
 			err = fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath())
 		}
-		if errors.Is(err, errNoCommand) { // pflag says before it that the switch has a wrong value
+		if errors.Is(err, errNoCommand) { // drop pflag's prefix about a wrong value of the switch
 			err = errNoCommand
 		}
 		return cli.WithUsage(c, err)
@@ -42,42 +42,42 @@ func newRoot(version string) *cobra.Command {
 	return root
 }
 
-// early is a switch before the command's name. The command itself reads it; without a command it is an error.
-type early struct{}
+// leadingSwitch is the value of a switch that stands before the command's name. The command itself reads the switch. Without a command, the
+// switch is an error.
+type leadingSwitch struct{}
 
-func (early) String() string   { return "" }
-func (early) Type() string     { return "bool" }
-func (early) Set(string) error { return errNoCommand }
+func (leadingSwitch) String() string   { return "" }
+func (leadingSwitch) Type() string     { return "bool" }
+func (leadingSwitch) Set(string) error { return errNoCommand }
 
 var errNoCommand = errors.New("a command is missing")
 
-// allowSwitchesFirst lets users type `leasehold --json status`. Cobra takes the word behind an unknown flag for its value, here the command's
-// name. So the root gets, hidden, all flags that never have a value.
+// allowSwitchesFirst lets users type `leasehold --json status`. Cobra takes the word after an unknown flag as that flag's value, and here
+// that word is the command's name. So the root gets a hidden copy of each flag that never takes a value.
 func allowSwitchesFirst(root *cobra.Command) {
 	takesValue := map[string]bool{} // a flag may be a switch of one command only
-	var look func(*cobra.Command)
-	look = func(c *cobra.Command) {
+	var visitCommand func(*cobra.Command)
+	visitCommand = func(c *cobra.Command) {
 		note := func(f *pflag.Flag) { takesValue[f.Name] = takesValue[f.Name] || f.NoOptDefVal == "" }
 		c.Flags().VisitAll(note)
 		c.PersistentFlags().VisitAll(note)
 		for _, sub := range c.Commands() {
-			look(sub)
+			visitCommand(sub)
 		}
 	}
-	look(root)
+	visitCommand(root)
 	for name, takes := range takesValue {
 		if !takes {
-			root.Flags().AddFlag(&pflag.Flag{Name: name, Value: early{}, NoOptDefVal: "true", Hidden: true})
+			root.Flags().AddFlag(&pflag.Flag{Name: name, Value: leadingSwitch{}, NoOptDefVal: "true", Hidden: true})
 		}
 	}
 }
 
-// addUsageToErrors lets every command of leasehold that is given the wrong arguments, or not the flags that it needs, say
-// which it wants.
+// addUsageToErrors adds the usage line to the errors about wrong arguments and missing flags, for c and all commands below it.
 func addUsageToErrors(c *cobra.Command) {
 	if check := c.Args; check != nil {
 		c.Args = func(c *cobra.Command, args []string) error {
-			if err := cmp.Or(countArgs(check(c, args), args), c.ValidateRequiredFlags(), c.ValidateFlagGroups()); err != nil {
+			if err := cmp.Or(rewordArgCountError(check(c, args), args), c.ValidateRequiredFlags(), c.ValidateFlagGroups()); err != nil {
 				return cli.WithUsage(c, err)
 			}
 			return nil
@@ -88,8 +88,8 @@ func addUsageToErrors(c *cobra.Command) {
 	}
 }
 
-// countArgs says in words that a command got too few or too many arguments, where cobra has counted them.
-func countArgs(err error, args []string) error {
+// rewordArgCountError replaces cobra's error about the number of arguments with a plainer one. It returns other errors unchanged.
+func rewordArgCountError(err error, args []string) error {
 	switch {
 	case err == nil || !strings.HasPrefix(err.Error(), "accepts ") && !strings.HasPrefix(err.Error(), "requires at least "):
 		return err
