@@ -31,8 +31,8 @@ type Active struct {
 	Sensitive []uint16 `yaml:"sensitive_options" reload:"now"`
 }
 
-// active warns of timeouts that RFC 7653 does not recommend, and of settings with which no requestor can subscribe.
-func (c *checker) active(cfg *Config) {
+// checkActive warns of timeouts that RFC 7653 does not recommend, and of settings with which no requestor can subscribe.
+func (c *checker) checkActive(cfg *Config) {
 	a := &cfg.Active
 	switch d := a.IdleInterval; {
 	case d < activeIdleTimeout:

@@ -13,23 +13,23 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// unclearf notes a value that may not do what its writer expects. It is an error in a policy that is applied, and elsewhere a warning: a file
-// with which a node has started must not stop it after an upgrade.
+// unclearf records a value that may not do what its author expects. In a policy that is being applied, this is an error. Elsewhere it is a
+// warning, because a file that a node has accepted before must not stop the node after an upgrade.
 func (c *checker) unclearf(line int, key, format string, args ...any) {
 	if len(c.unclear) < maxProblems {
 		c.unclear = append(c.unclear, Problem{Line: line, Key: key, Text: fmt.Sprintf(format, args...)})
 	}
 }
 
-// asWritten prepares a document that is read into the type t, so that the YAML library reads what people mean: numbers and addresses as
-// package typed does. It notes the values that the library would pass over.
-func (c *checker) asWritten(root *yaml.Node, t reflect.Type) {
-	(&rewriter{c, map[anchorUse]bool{}}).value("", root, t)
+// normalize rewrites the numbers and addresses of a document, so that the YAML library reads them as package typed does. t is the type that
+// the document is read into. normalize also records the values that the library would silently ignore.
+func (c *checker) normalize(root *yaml.Node, t reflect.Type) {
+	(&rewriter{c, map[anchorUse]bool{}}).rewriteValue("", root, t)
 }
 
 type rewriter struct {
 	*checker
-	seen map[anchorUse]bool // a mapping can be merged into itself
+	seen map[anchorUse]bool // ends the recursion if a mapping is merged into itself
 }
 
 type anchorUse struct {
@@ -37,8 +37,9 @@ type anchorUse struct {
 	into reflect.Type
 }
 
-// value returns the node to read in place of the one that was written. A scalar is copied, because an alias may also use it as text.
-func (r *rewriter) value(key string, written *yaml.Node, t reflect.Type) *yaml.Node {
+// rewriteValue returns the node to read in place of the written node. It copies a scalar, because an alias may also use that scalar as
+// text.
+func (r *rewriter) rewriteValue(key string, written *yaml.Node, t reflect.Type) *yaml.Node {
 	n := cmp.Or(written.Alias, written)
 	section := hasKeys(t) || t.Kind() == reflect.Slice && hasKeys(t.Elem()) // its lines may all be comments
 	if t.Kind() == reflect.Pointer {
@@ -55,9 +56,9 @@ func (r *rewriter) value(key string, written *yaml.Node, t reflect.Type) *yaml.N
 	}
 	switch {
 	case n.Kind == yaml.MappingNode && hasKeys(t):
-		r.mapping(key, n, t)
+		r.rewriteMapping(key, n, t)
 	case n.Kind == yaml.SequenceNode && t.Kind() == reflect.Slice:
-		r.list(key, n, t.Elem())
+		r.rewriteList(key, n, t.Elem())
 	case n.Kind != yaml.ScalarNode || section:
 	case n.Tag == "!!null":
 		r.unclearf(written.Line, key, "has no value, and so no effect: give it one, or remove it")
@@ -71,35 +72,35 @@ func (r *rewriter) value(key string, written *yaml.Node, t reflect.Type) *yaml.N
 	return written
 }
 
-func (r *rewriter) mapping(path string, n *yaml.Node, t reflect.Type) {
+func (r *rewriter) rewriteMapping(path string, n *yaml.Node, t reflect.Type) {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		name, value := n.Content[i], n.Content[i+1]
 		if name.Tag == "!!merge" && value.Kind == yaml.SequenceNode {
-			r.list(path, value, t)
+			r.rewriteList(path, value, t)
 		} else if name.Tag == "!!merge" {
-			r.value(path, value, t)
+			r.rewriteValue(path, value, t)
 		}
 		for field := range t.Fields() {
 			if own, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); own != name.Value {
 				continue
 			}
-			key, v := join(path, name.Value), cmp.Or(value.Alias, value)
+			key, v := joinKey(path, name.Value), cmp.Or(value.Alias, value)
 			if effect := field.Tag.Get("empty"); effect != "" && (v.Tag == "!!null" || v.Value == "" && len(v.Content) == 0) {
 				r.unclearf(name.Line, key, "is empty, which %s: give it a value, or remove the key if you mean that", effect)
 			} else {
-				n.Content[i+1] = r.value(key, value, field.Type)
+				n.Content[i+1] = r.rewriteValue(key, value, field.Type)
 			}
 		}
 	}
 }
 
-func (r *rewriter) list(path string, n *yaml.Node, element reflect.Type) {
+func (r *rewriter) rewriteList(path string, n *yaml.Node, element reflect.Type) {
 	has := map[string]bool{}
 	for _, e := range n.Content {
 		has[e.Value] = true
 	}
 	for i, e := range n.Content {
-		plain := r.value(path+"["+strconv.Itoa(i)+"]", e, element)
+		plain := r.rewriteValue(path+"["+strconv.Itoa(i)+"]", e, element)
 		if element != reflect.TypeFor[netip.Prefix]() || !has[plain.Value] { // a prefix beside its IPv4-mapped form is no duplicate
 			n.Content[i] = plain
 		}
@@ -108,7 +109,8 @@ func (r *rewriter) list(path string, n *yaml.Node, element reflect.Type) {
 
 func isNumber(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind() <= reflect.Float64 }
 
-// plainForm returns a number, an address or a prefix as the YAML library needs it. What is wrong stays, for the error.
+// plainForm returns a number, an address or a prefix in the form that the YAML library needs. It returns invalid text unchanged, so that
+// the error message shows it.
 func plainForm(text string, t reflect.Type) string {
 	switch {
 	case isNumber(t):

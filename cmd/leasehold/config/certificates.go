@@ -16,10 +16,10 @@ import (
 func (c *Config) Certificates(now time.Time) []Problem {
 	var out []Problem
 	if c.TLS.Mode == TLSOptional || c.TLS.Mode == TLSRequired {
-		out = append(doubtful("tls.certificate", c.TLS.Certificate, now), doubtful("tls.requestor_ca", c.TLS.RequestorCA, now)...)
+		out = append(validityWarnings("tls.certificate", c.TLS.Certificate, now), validityWarnings("tls.requestor_ca", c.TLS.RequestorCA, now)...)
 	}
 	if t := c.Cluster.TLS; t.Mode.TakesTLS() {
-		out = append(append(out, doubtful("cluster.tls.certificate", t.Certificate, now)...), doubtful("cluster.tls.ca", t.CA, now)...)
+		out = append(append(out, validityWarnings("cluster.tls.certificate", t.Certificate, now)...), validityWarnings("cluster.tls.ca", t.CA, now)...)
 	}
 	return out
 }
@@ -27,17 +27,17 @@ func (c *Config) Certificates(now time.Time) []Problem {
 // Certificates returns warnings about the validity periods of the agent's certificates, as Config.Certificates does for a node. It skips files
 // that do not exist on this machine.
 func (f *Feeder) Certificates(now time.Time) (out []Problem) {
-	f.files(func(key, path string, kind fileKind) {
+	f.forEachFile(func(key, path string, kind fileKind) {
 		if kind == fileCertificate || kind == fileCA {
-			out = append(out, doubtful(key, path, now)...)
+			out = append(out, validityWarnings(key, path, now)...)
 		}
 	})
 	return out
 }
 
-// doubtful returns a warning for each certificate in a PEM file that is not valid or expires soon. Other checks report a file that cannot be
+// validityWarnings returns a warning for each certificate in a PEM file that is not valid or expires soon. Other checks report a file that cannot be
 // read.
-func doubtful(key, path string, now time.Time) (out []Problem) {
+func validityWarnings(key, path string, now time.Time) (out []Problem) {
 	list, _ := keyfile.ReadCertificates(path)
 	const day = "2006-01-02 15:04 MST"
 	for _, c := range list {
@@ -61,7 +61,7 @@ func doubtful(key, path string, now time.Time) (out []Problem) {
 // skips files that do not exist on this machine, or that this user may not read. The configuration must already be validated.
 func (f *Feeder) Unreadable() (out []Problem) {
 	var certificateFile string // the certificate that belongs to the next key
-	f.files(func(key, path string, kind fileKind) {
+	f.forEachFile(func(key, path string, kind fileKind) {
 		var err error
 		switch kind {
 		case filePassword:

@@ -37,7 +37,7 @@ func differences(key, reload string, a, b reflect.Value) (out []Change) {
 		return []Change{{key, effectOf(when)}}
 	}
 	for field, value := range a.Fields() {
-		below := join(key, field.Tag.Get("yaml"))
+		below := joinKey(key, field.Tag.Get("yaml"))
 		out = append(out, differences(below, cmp.Or(field.Tag.Get("reload"), reload), value, b.FieldByIndex(field.Index))...)
 	}
 	return out

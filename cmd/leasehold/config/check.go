@@ -23,8 +23,8 @@ type checker struct {
 	denied   bool      // one of the errors is that a file could not be read for lack of permission
 }
 
-// index records the line of each key below n.
-func (c *checker) index(path string, n *yaml.Node) {
+// recordLines records the line of each key below n.
+func (c *checker) recordLines(path string, n *yaml.Node) {
 	switch n.Kind {
 	case yaml.MappingNode:
 		for i := 0; i+1 < len(n.Content); i += 2 {
@@ -33,7 +33,7 @@ func (c *checker) index(path string, n *yaml.Node) {
 				key = path + "." + key
 			}
 			c.lines[key] = n.Content[i].Line
-			c.index(key, n.Content[i+1])
+			c.recordLines(key, n.Content[i+1])
 		}
 	case yaml.SequenceNode:
 		for i, e := range n.Content {
@@ -42,7 +42,7 @@ func (c *checker) index(path string, n *yaml.Node) {
 			if e.Kind == yaml.ScalarNode && e.Tag == "!!null" { // the YAML decoder would silently skip the entry
 				c.errorf(key, "has no value")
 			}
-			c.index(key, e)
+			c.recordLines(key, e)
 		}
 	}
 }
@@ -77,9 +77,9 @@ func (c *checker) warnf(key, format string, args ...any) {
 	}
 }
 
-// check runs all checks of a node's configuration.
-func (c *checker) check(cfg *Config) {
-	c.tags(cfg)
+// checkNode runs all checks of a node's configuration.
+func (c *checker) checkNode(cfg *Config) {
+	c.applyTags(cfg)
 	if cfg.Name == "" {
 		c.errorf("name", "a node needs a name, unique in its cluster")
 	}
@@ -89,21 +89,21 @@ func (c *checker) check(cfg *Config) {
 	if cfg.DataDir == "" {
 		c.errorf("data_dir", "a node needs a folder of its own for identity, Raft log and snapshots")
 	}
-	c.cluster(cfg)
-	c.listeners(cfg)
-	c.bulk(&cfg.Bulk)
-	c.staleness(cfg)
-	c.active(cfg)
-	c.udp(cfg)
-	c.tls(cfg)
-	c.clusterTLS(cfg)
-	c.policy(cfg)
-	c.ipv4(cfg)
-	c.findings(cfg.Findings)
-	c.log(cfg.Log)
+	c.checkCluster(cfg)
+	c.checkListeners(cfg)
+	c.checkBulk(&cfg.Bulk)
+	c.checkStaleness(cfg)
+	c.checkActive(cfg)
+	c.checkUDP(cfg)
+	c.checkTLS(cfg)
+	c.checkClusterTLS(cfg)
+	c.checkPolicy(cfg)
+	c.checkIPv4(cfg)
+	c.checkFindings(cfg.Findings)
+	c.checkLog(cfg.Log)
 }
 
-func (c *checker) cluster(cfg *Config) {
+func (c *checker) checkCluster(cfg *Config) {
 	if cfg.Cluster.Name == "" {
 		c.errorf("cluster.name", "is empty")
 	}
@@ -116,7 +116,7 @@ func (c *checker) cluster(cfg *Config) {
 		c.warnf("cluster.join", "is empty: a new non-voter finds its cluster only by the gossip address of another node")
 	}
 	for i, j := range cfg.Cluster.Join {
-		c.hostPort(fmt.Sprintf("cluster.join[%d]", i), j)
+		c.checkHostPort(fmt.Sprintf("cluster.join[%d]", i), j)
 	}
 	r := cfg.Raft
 	if r.LeaderLease > r.HeartbeatTimeout || r.HeartbeatTimeout > r.ElectionTimeout || r.LeaderLease < 5*time.Millisecond {
@@ -128,17 +128,17 @@ func (c *checker) cluster(cfg *Config) {
 	}
 }
 
-// listeners checks a node's addresses. It refuses a listener without TLS beyond loopback, unless insecure is set.
-func (c *checker) listeners(cfg *Config) {
+// checkListeners checks a node's addresses. It refuses a listener without TLS on an address other than loopback, unless insecure is set.
+func (c *checker) checkListeners(cfg *Config) {
 	for _, e := range []struct{ key, listen, advertise string }{
 		{"raft", cfg.Raft.Listen, cfg.Raft.Advertise},
 		{"gossip", cfg.Gossip.Listen, cfg.Gossip.Advertise},
 		{"grpc", cfg.GRPC.Listen, cfg.GRPC.Advertise},
 		{"http", cfg.HTTP.Listen, ""},
 	} {
-		host, ok := c.hostPort(e.key+".listen", e.listen)
+		host, ok := c.checkHostPort(e.key+".listen", e.listen)
 		if e.advertise != "" {
-			c.hostPort(e.key+".advertise", e.advertise)
+			c.checkHostPort(e.key+".advertise", e.advertise)
 		}
 		addr, err := netip.ParseAddr(host)
 		switch {
@@ -165,7 +165,7 @@ func (c *checker) listeners(cfg *Config) {
 	}
 }
 
-func (c *checker) hostPort(key, s string) (host string, ok bool) {
+func (c *checker) checkHostPort(key, s string) (host string, ok bool) {
 	host, port, err := net.SplitHostPort(s)
 	if err != nil || host == "" {
 		form := "HOST:PORT" // for every key but listen
@@ -185,20 +185,20 @@ func (c *checker) hostPort(key, s string) (host string, ok bool) {
 	return host, true
 }
 
-func (c *checker) bulk(b *Bulk) {
-	c.burstAlone("bulk", b.Rate, b.Burst)
-	c.rfcTimeout("bulk.idle_timeout", b.IdleTimeout)
-	c.rfcTimeout("bulk.data_timeout", b.DataTimeout)
+func (c *checker) checkBulk(b *Bulk) {
+	c.warnBurstWithoutRate("bulk", b.Rate, b.Burst)
+	c.warnShortBulkTimeout("bulk.idle_timeout", b.IdleTimeout)
+	c.warnShortBulkTimeout("bulk.data_timeout", b.DataTimeout)
 }
 
-// rfcTimeout warns of a timeout below 300 s, which RFC 5460 5.6 does not recommend.
-func (c *checker) rfcTimeout(key string, d time.Duration) {
+// warnShortBulkTimeout warns of a timeout below 300 s, which RFC 5460 5.6 does not recommend.
+func (c *checker) warnShortBulkTimeout(key string, d time.Duration) {
 	if d < 300*time.Second {
 		c.warnf(key, "%v is below the 300 s of RFC 5460 5.6, which relays rely on", d)
 	}
 }
 
-func (c *checker) staleness(cfg *Config) {
+func (c *checker) checkStaleness(cfg *Config) {
 	if cfg.Read.MaxStaleness < 2*(cfg.Raft.HeartbeatTimeout+cfg.Raft.ElectionTimeout) {
 		c.warnf("read.max_staleness", "%v is shorter than an election may take: queries are refused during elections", cfg.Read.MaxStaleness)
 	}

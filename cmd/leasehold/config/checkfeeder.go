@@ -11,34 +11,34 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// feeder runs all checks of an agent's configuration.
-func (c *checker) feeder(f *Feeder) {
-	c.tags(f)
-	c.nodes(f.Cluster)
-	c.identity(&f.TLS)
+// checkFeeder runs all checks of an agent's configuration.
+func (c *checker) checkFeeder(f *Feeder) {
+	c.applyTags(f)
+	c.checkNodeAddresses(f.Cluster)
+	c.checkIdentity(&f.TLS)
 	if f.HTTP.Listen != "" {
-		if host, ok := c.hostPort("http.listen", f.HTTP.Listen); ok {
-			c.beyondLoopback("http.listen", host)
+		if host, ok := c.checkHostPort("http.listen", f.HTTP.Listen); ok {
+			c.warnIfNotLoopback("http.listen", host)
 		}
 	}
-	c.log(f.Log)
+	c.checkLog(f.Log)
 	if len(f.Sources) == 0 {
 		c.errorf("sources", "is empty: nothing to feed")
 	}
 	names := map[string]bool{}
 	for i := range f.Sources {
 		key := fmt.Sprintf("sources[%d]", i)
-		c.source(key, &f.Sources[i])
+		c.checkSource(key, &f.Sources[i])
 		if name := f.Sources[i].Name; names[name] {
 			c.errorf(key+".name", "%q is there twice: give each DHCP server, or pair, one source", name)
 		}
 		names[f.Sources[i].Name] = true
 	}
-	c.shared(f)
+	c.checkDuplicateUse(f)
 }
 
-// shared reports an error if two listeners have the same address, and warns if two sources read the same file or URL.
-func (c *checker) shared(f *Feeder) {
+// checkDuplicateUse reports an error if two listeners have the same address, and warns if two sources read the same file or URL.
+func (c *checker) checkDuplicateUse(f *Feeder) {
 	listens, reads := map[string]string{}, map[string]string{} // the first key that uses each address or file
 	listen := func(key, at string) {
 		if other := listens[at]; other != "" && at != "" {
@@ -71,36 +71,36 @@ func (c *checker) shared(f *Feeder) {
 	}
 }
 
-// dialAddress checks an address that the agent connects to.
-func (c *checker) dialAddress(key, s string) {
-	if _, ok := c.hostPort(key, s); ok && strings.HasSuffix(s, ":0") {
+// checkDialAddress checks an address that the agent connects to.
+func (c *checker) checkDialAddress(key, s string) {
+	if _, ok := c.checkHostPort(key, s); ok && strings.HasSuffix(s, ":0") {
 		c.errorf(key, "%q: want a port other than 0", s)
 	}
 }
 
-func (c *checker) beyondLoopback(key, host string) {
+func (c *checker) warnIfNotLoopback(key, host string) {
 	if a, err := netip.ParseAddr(host); err == nil && !a.IsLoopback() {
 		c.warnf(key, "%s is not on loopback, and there is no authentication", host)
 	}
 }
 
-func (c *checker) source(key string, s *Source) {
+func (c *checker) checkSource(key string, s *Source) {
 	if len(s.Name) == 0 || len(s.Name) > 255 {
 		c.errorf(key+".name", "%d octets, want 1 to 255: the name of the DHCP server, or of the pair", len(s.Name))
 	}
 	kinds := 0
 	if s.Kea != nil {
 		kinds++
-		c.kea(key+".kea", s.Kea)
+		c.checkKea(key+".kea", s.Kea)
 	}
 	if s.ISC != nil {
 		kinds++
-		c.needed(key+".isc_dhcp.leases", s.ISC.Leases)
+		c.checkRequired(key+".isc_dhcp.leases", s.ISC.Leases)
 	}
 	if s.Dnsmasq != nil {
 		kinds++
-		c.needed(key+".dnsmasq.leases", s.Dnsmasq.Leases)
-		c.links(key+".dnsmasq.links", s.Dnsmasq.Links)
+		c.checkRequired(key+".dnsmasq.leases", s.Dnsmasq.Leases)
+		c.checkLinks(key+".dnsmasq.links", s.Dnsmasq.Links)
 		if s.Dnsmasq.IPv4 && len(s.Dnsmasq.Links) > 0 {
 			c.errorf(key+".dnsmasq.links", "is for IPv6: with ipv4, set config to dnsmasq's configuration file")
 		} else if !s.Dnsmasq.IPv4 && s.Dnsmasq.Config != "" {
@@ -109,20 +109,20 @@ func (c *checker) source(key string, s *Source) {
 	}
 	if s.Upstream != nil {
 		kinds++
-		c.upstream(key+".upstream", s.Upstream)
+		c.checkUpstream(key+".upstream", s.Upstream)
 	}
 	if kinds != 1 {
 		c.errorf(key, "has %d of kea, isc_dhcp, dnsmasq and upstream, want exactly one", kinds)
 	}
 }
 
-func (c *checker) clientTLS(key string, t *ClientTLS) {
+func (c *checker) checkClientTLS(key string, t *ClientTLS) {
 	if (t.Certificate == "") != (t.Key == "") {
 		c.errorf(key, "certificate and key go together")
 	}
 }
 
-func (c *checker) upstream(key string, u *Upstream) {
+func (c *checker) checkUpstream(key string, u *Upstream) {
 	if len(u.Servers) == 0 {
 		c.errorf(key+".servers", "is empty: want the address of a server that speaks leasequery")
 	}
@@ -131,7 +131,7 @@ func (c *checker) upstream(key string, u *Upstream) {
 		if address, err := requestor.ServerAddress(s); err != nil {
 			c.errorf(place, "%q: want host or host:port, such as [2001:db8::1]:547", s)
 		} else {
-			c.dialAddress(place, address)
+			c.checkDialAddress(place, address)
 		}
 	}
 	if len(u.Links)+len(u.RelayIDs)+len(u.RemoteIDs)+len(u.ClientIDs) == 0 {
@@ -140,19 +140,19 @@ func (c *checker) upstream(key string, u *Upstream) {
 	if u.Everything && !u.Active {
 		c.errorf(key+".everything", "goes with active")
 	}
-	c.links(key+".links", u.Links)
-	c.clientTLS(key+".tls", &u.TLS)
+	c.checkLinks(key+".links", u.Links)
+	c.checkClientTLS(key+".tls", &u.TLS)
 	if u.TLS.Certificate == "" && (u.TLS.CA != "" || u.TLS.ServerName != "") {
 		c.errorf(key+".tls", "servers require a client certificate: set certificate and key")
 	}
-	c.identifiers(key+".relay_ids", u.RelayIDs, 130)
-	c.identifiers(key+".client_ids", u.ClientIDs, 130)
+	c.checkIdentifiers(key+".relay_ids", u.RelayIDs, 130)
+	c.checkIdentifiers(key+".client_ids", u.ClientIDs, 130)
 	for i, s := range u.RemoteIDs {
 		if id, err := parseRemoteID(s); err != nil || len(id.ID) == 0 || len(id.ID) > 1024 {
 			c.errorf(fmt.Sprintf("%s.remote_ids[%d]", key, i), "%q: want ENTERPRISE:HEX, with 1 to 1024 octets", s)
 		}
 	}
-	if slices.ContainsFunc(c.errors, func(p Problem) bool { return concerns(key, p.Key) }) { // the source would report the same error again
+	if slices.ContainsFunc(c.errors, func(p Problem) bool { return keysOverlap(key, p.Key) }) { // the source would report the same error again
 		return
 	}
 	source, err := u.Source()
@@ -164,7 +164,7 @@ func (c *checker) upstream(key string, u *Upstream) {
 	}
 }
 
-func (c *checker) identifiers(key string, hex []string, most int) {
+func (c *checker) checkIdentifiers(key string, hex []string, most int) {
 	for i, s := range hex {
 		if b, err := typed.ID(s); err != nil || len(b) == 0 || len(b) > most {
 			c.errorf(fmt.Sprintf("%s[%d]", key, i), "%q: want 1 to %d octets in hex", s, most)
@@ -172,7 +172,7 @@ func (c *checker) identifiers(key string, hex []string, most int) {
 	}
 }
 
-func (c *checker) links(key string, links []Link) {
+func (c *checker) checkLinks(key string, links []Link) {
 	names := map[string]bool{}
 	for i, l := range links {
 		key, before := fmt.Sprintf("%s[%d]", key, i), len(c.errors)
@@ -200,8 +200,8 @@ func (c *checker) links(key string, links []Link) {
 	}
 }
 
-// needed reports an error if a required key is empty.
-func (c *checker) needed(key, value string) {
+// checkRequired reports an error if a required key is empty.
+func (c *checker) checkRequired(key, value string) {
 	if value == "" {
 		c.errorf(key, "is needed")
 	}

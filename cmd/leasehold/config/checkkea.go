@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-func (c *checker) kea(key string, k *Kea) {
+func (c *checker) checkKea(key string, k *Kea) {
 	if k.Leases == "" && k.Control.URL == "" && k.Push.Listen == "" {
 		c.errorf(key, "needs at least one of leases, control.url and push.listen")
 	}
@@ -15,7 +15,7 @@ func (c *checker) kea(key string, k *Kea) {
 		c.warnf(key+".push", "push alone misses what Kea does not send (expiry, operators' commands, changes while the agent was down), "+
 			"so no DHCPv4 address counts as free, and a lease whose renewal was missed ends: set control.url or leases too")
 	}
-	if k.Leases == "" && k.Control.URL != "" && namesDHCPv4(k) {
+	if k.Leases == "" && k.Control.URL != "" && looksLikeDHCPv4(k) {
 		c.warnf(key+".control", "without leases, a DHCPv4 agent must ask Kea before each answer \"no lease\": a fast scan, and with many leases "+
 			"also a bulk query or a query by remote-id, may get no such answer. If Kea writes a lease file, set leases too")
 	}
@@ -25,20 +25,21 @@ func (c *checker) kea(key string, k *Kea) {
 	if _, given := c.lines[key+".control"]; given && k.Control == (Control{}) {
 		c.warnf(key+".control", "has no url, and is not used: add url, or remove control")
 	}
-	c.control(key+".control", &k.Control)
-	c.push(key+".push", &k.Push)
+	c.checkControl(key+".control", &k.Control)
+	c.checkPush(key+".push", &k.Push)
 	if k.Push.Early && k.Control.URL == "" && k.Leases == "" {
 		c.errorf(key+".push.early", "needs leases or control, to recover the leases that a crashed agent has not sent")
 	}
 }
 
-// namesDHCPv4 reports whether the source has ipv4, or the usual file or socket names of Kea's DHCPv4 server. Only Kea can tell the family for certain.
-func namesDHCPv4(k *Kea) bool {
+// looksLikeDHCPv4 reports whether the source sets ipv4, or uses the usual file or socket names of Kea's DHCPv4 server. This is a guess:
+// only Kea knows the family for certain.
+func looksLikeDHCPv4(k *Kea) bool {
 	names := k.Control.URL + " " + k.Config
 	return k.IPv4 || strings.Contains(names, "kea4") || strings.Contains(names, "dhcp4")
 }
 
-func (c *checker) control(key string, k *Control) {
+func (c *checker) checkControl(key string, k *Control) {
 	local := filepath.IsAbs(k.URL) || strings.HasPrefix(k.URL, "unix:")
 	u, err := url.Parse(k.URL)
 	switch {
@@ -60,18 +61,18 @@ func (c *checker) control(key string, k *Control) {
 	case u.Scheme == "http" && k.User != "":
 		c.warnf(key+".url", "the password is sent over the network without encryption")
 	}
-	c.credentials(key, k.User, k.PasswordFile)
-	c.clientTLS(key+".tls", &k.TLS)
+	c.checkCredentials(key, k.User, k.PasswordFile)
+	c.checkClientTLS(key+".tls", &k.TLS)
 }
 
-func (c *checker) credentials(key, user, file string) {
+func (c *checker) checkCredentials(key, user, file string) {
 	if (user == "") != (file == "") {
 		c.errorf(key+".user", "user and password_file go together")
 	}
 }
 
-func (c *checker) push(key string, p *Push) {
-	c.credentials(key, p.User, p.PasswordFile)
+func (c *checker) checkPush(key string, p *Push) {
+	c.checkCredentials(key, p.User, p.PasswordFile)
 	if (p.TLS.Certificate == "") != (p.TLS.Key == "") || (p.TLS.ClientCA != "" && p.TLS.Certificate == "") {
 		c.errorf(key+".tls", "certificate and key go together, and client_ca needs both")
 	}
@@ -84,7 +85,7 @@ func (c *checker) push(key string, p *Push) {
 	if strings.HasSuffix(p.Listen, ":0") {
 		c.errorf(key+".listen", "%q: set a port, which Kea needs to connect", p.Listen)
 	}
-	host, ok := c.hostPort(key+".listen", p.Listen)
+	host, ok := c.checkHostPort(key+".listen", p.Listen)
 	if a, err := netip.ParseAddr(host); ok && p.User == "" && p.TLS.ClientCA == "" && !(err == nil && a.IsLoopback()) {
 		c.warnf(key+".listen", "any host that reaches %s can send leases: set user, or tls.client_ca", p.Listen)
 	}

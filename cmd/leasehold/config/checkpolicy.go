@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// queryTypes are the names that a requestor stanza may list, with their numbers (RFC 5007 4.1.2.1, RFC 5460 5.1). The last two
-// are of DHCPv4 only: leasequery.QueryByMAC and QueryForAll.
+// queryTypes returns the names that a requestor stanza may list, with their numbers (RFC 5007 4.1.2.1, RFC 5460 5.1). The last two exist
+// only for DHCPv4: leasequery.QueryByMAC and QueryForAll.
 func queryTypes() map[string]uint8 {
 	return map[string]uint8{"address": 1, "client-id": 2, "relay-id": 3, "link-address": 4, "remote-id": 5, "mac": 6, "all": 7}
 }
@@ -39,24 +39,24 @@ func (r *Restricted) RelayIDBytes() [][]byte {
 	return out
 }
 
-// policy checks the requestor stanzas, the relay data setting, the server DUID and the first policy.
-func (c *checker) policy(cfg *Config) {
-	c.relayData("relay_data", cfg.RelayData, false)
+// checkPolicy checks the requestor stanzas, the relay data setting, the server DUID and the first policy.
+func (c *checker) checkPolicy(cfg *Config) {
+	c.checkRelayData("relay_data", cfg.RelayData, false)
 	if b, err := typed.ID(cfg.ServerDUID); err != nil || len(b) > 130 || (len(b) > 0 && len(b) < 3) {
 		c.errorf("server_duid", "%q, want 3 to 130 octets in hex", cfg.ServerDUID)
 	}
-	c.firstPolicy(cfg.Cluster.FirstPolicy)
-	seen := &stanzas{tls: cfg.TLS.Mode, prefixes: map[netip.Prefix]string{}, names: map[string]string{}}
+	c.checkFirstPolicy(cfg.Cluster.FirstPolicy)
+	seen := &seenStanzas{tls: cfg.TLS.Mode, prefixes: map[netip.Prefix]string{}, names: map[string]string{}}
 	for i := range cfg.Requestors {
 		key, r := fmt.Sprintf("requestors[%d]", i), &cfg.Requestors[i]
-		c.requestor(key, r, seen)
+		c.checkRequestor(key, r, seen)
 		if n := cfg.Bulk.MaxConnections; r.MaxConnections > n {
 			c.warnf(key+".max_connections", "%d, but a node accepts only bulk.max_connections (%d) from all requestors together", r.MaxConnections, n)
 		}
 	}
 }
 
-func (c *checker) log(l Log) {
+func (c *checker) checkLog(l Log) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(l.Level)); err != nil {
 		c.errorf("log.level", "%q, want debug, info, warn or error", l.Level)

@@ -21,24 +21,24 @@ type Client struct {
 
 // LoadClient reads and checks a user's client.yaml. The error is an *Error unless the file could not be read.
 func LoadClient(file string) (Client, error) {
-	data, err := read(file)
+	data, err := readFile(file)
 	if err != nil {
 		return Client{}, err
 	}
-	c, _, err := parse(file, data, nil, Client{}, (*checker).client)
+	c, _, err := parse(file, data, nil, Client{}, (*checker).checkClient)
 	return c, err
 }
 
-func (c *checker) client(cfg *Client) {
-	c.tags(cfg)
+func (c *checker) checkClient(cfg *Client) {
+	c.applyTags(cfg)
 	if len(cfg.Cluster) > 0 || cfg.TLS == (Identity{}) {
-		c.nodes(cfg.Cluster)
+		c.checkNodeAddresses(cfg.Cluster)
 	}
-	c.identity(&cfg.TLS)
+	c.checkIdentity(&cfg.TLS)
 }
 
-// nodes checks a list of node addresses, and adds the default port where it is missing.
-func (c *checker) nodes(list []string) {
+// checkNodeAddresses checks a list of node addresses, and adds the default port where it is missing.
+func (c *checker) checkNodeAddresses(list []string) {
 	if len(list) == 0 {
 		c.errorf("cluster", "is empty: want the gRPC addresses of nodes")
 	}
@@ -54,7 +54,7 @@ func (c *checker) nodes(list []string) {
 
 // readWithSets reads a configuration file, and overrides its keys as Overlay does.
 func readWithSets(file string, sets []string) ([]byte, error) {
-	data, err := read(file)
+	data, err := readFile(file)
 	if err != nil || len(sets) == 0 {
 		return data, err
 	}
@@ -115,7 +115,7 @@ func LocalNode(file string, sets ...string) (at Local, err error) {
 	}
 	usual := Default()
 	c := struct{ GRPC Endpoint }{usual.GRPC}
-	root, problems := document(data)
+	root, problems := parseDocument(data)
 	if len(problems) == 0 {
 		problems = loadProblems(root.Load(&c))
 	}

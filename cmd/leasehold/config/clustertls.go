@@ -43,18 +43,18 @@ type Audit struct {
 	File string `yaml:"file" file:"write"` // path of the audit log, with one JSON object per line; if empty, the node's log is used
 }
 
-// clusterTLS checks TLS on the cluster's own ports, the gossip keys and the roles.
-func (c *checker) clusterTLS(cfg *Config) {
+// checkClusterTLS checks TLS on the cluster's own ports, the gossip keys and the roles.
+func (c *checker) checkClusterTLS(cfg *Config) {
 	t := &cfg.Cluster.TLS
 	if _, err := mtls.ParseMode(string(t.Mode)); err != nil {
 		c.errorf("cluster.tls.mode", "%v", err)
 	}
 	before, used := len(c.errors), t.Mode.TakesTLS()
 	if used {
-		c.clusterFile("cluster.tls.certificate", t.Certificate)
-		c.clusterFile("cluster.tls.key", t.Key)
-		c.clusterFile("cluster.tls.ca", t.CA)
-		c.crl("cluster.tls.crl", t.CRL)
+		c.checkClusterTLSFile("cluster.tls.certificate", t.Certificate)
+		c.checkClusterTLSFile("cluster.tls.key", t.Key)
+		c.checkClusterTLSFile("cluster.tls.ca", t.CA)
+		c.checkCRL("cluster.tls.crl", t.CRL)
 	}
 	if used && len(c.errors) == before {
 		if credentials, err := mtls.Load(cfg.ClusterCredentials()); err != nil {
@@ -64,24 +64,24 @@ func (c *checker) clusterTLS(cfg *Config) {
 		} else if own.Role != mtls.Node {
 			c.errorf("cluster.tls.certificate", "is for %s, and a node needs one with the role node: `leasehold tls node` makes it", own)
 		} else if cfg.TLS.Mode != TLSOff {
-			c.separateAuthorities(cfg, credentials)
+			c.checkSeparateAuthorities(cfg, credentials)
 		}
 	}
 	if t.Mode == mtls.Required && cfg.Insecure {
 		c.warnf("insecure", "has no effect with cluster.tls.mode required")
 	}
-	c.gossipKeys(cfg)
+	c.checkGossipKeys(cfg)
 	if used && slices.ContainsFunc([]string{t.Certificate, t.Key, t.CA, cfg.Gossip.Keys}, isMissing) {
 		// The problem has no key, so that parse does not drop it as a duplicate of the problems of the files.
 		c.errors = append(c.errors, Problem{Line: c.line("cluster.tls"), Text: "files are missing. If `leasehold init` wrote this configuration, it also wrote them: " +
 			"copy the folder cluster/" + cfg.Name + "/etc/leasehold/cluster-tls from the machine where it ran to /etc/leasehold on this machine"})
 	}
 	for i, a := range cfg.Access {
-		c.access(fmt.Sprintf("access[%d]", i), a)
+		c.checkAccess(fmt.Sprintf("access[%d]", i), a)
 	}
 }
 
-func (c *checker) gossipKeys(cfg *Config) {
+func (c *checker) checkGossipKeys(cfg *Config) {
 	switch {
 	case cfg.Gossip.Keys != "":
 		if _, err := membership.ReadKeys(cfg.Gossip.Keys); err != nil {
@@ -92,7 +92,7 @@ func (c *checker) gossipKeys(cfg *Config) {
 	}
 }
 
-func (c *checker) access(key string, a Access) {
+func (c *checker) checkAccess(key string, a Access) {
 	switch a.Role {
 	case mtls.Node, mtls.Operator, mtls.Reader, mtls.Support:
 		if len(a.Sources) > 0 {
@@ -138,7 +138,7 @@ func isMissing(path string) bool {
 	return path != "" && errors.Is(err, fs.ErrNotExist)
 }
 
-func (c *checker) clusterFile(key, path string) {
+func (c *checker) checkClusterTLSFile(key, path string) {
 	if path == "" {
 		c.errorf(key, "is needed unless cluster.tls.mode is off: a PEM file; `leasehold tls node` makes it")
 		return
@@ -155,8 +155,8 @@ func (c *checker) clusterFile(key, path string) {
 	}
 }
 
-// separateAuthorities checks that relays and the cluster do not accept each other's certificates. Other checks report files that cannot be read.
-func (c *checker) separateAuthorities(cfg *Config, credentials *mtls.Credentials) {
+// checkSeparateAuthorities checks that relays and the cluster do not accept each other's certificates. Other checks report files that cannot be read.
+func (c *checker) checkSeparateAuthorities(cfg *Config, credentials *mtls.Credentials) {
 	relays, _ := keyfile.ReadCertificates(cfg.TLS.RequestorCA)
 	if err := credentials.CheckRelayAuthorities(relays); err != nil {
 		c.errorf("cluster.tls.ca", "%v", err)

@@ -126,7 +126,7 @@ func DefaultFeeder() Feeder {
 
 // LoadFeeder is like Load, for an agent's configuration file.
 func LoadFeeder(file string, sets []string) (Feeder, []Problem, error) {
-	data, err := read(file)
+	data, err := readFile(file)
 	if err != nil {
 		return Feeder{}, nil, err
 	}
@@ -135,7 +135,7 @@ func LoadFeeder(file string, sets []string) (Feeder, []Problem, error) {
 
 // ParseFeeder is like LoadFeeder, but takes the file's content.
 func ParseFeeder(file string, data []byte, sets []string) (Feeder, []Problem, error) {
-	return parse(file, data, sets, DefaultFeeder(), (*checker).feeder)
+	return parse(file, data, sets, DefaultFeeder(), (*checker).checkFeeder)
 }
 
 // Check validates an agent's configuration that was built from command-line flags, and makes the paths in it absolute. If the configuration is
@@ -146,7 +146,7 @@ func (f *Feeder) Check() (warnings []Problem, err error) {
 		return nil, fmt.Errorf("find the folder that relative paths start from: %w", err)
 	}
 	c := checker{lines: map[string]int{}, folder: folder}
-	if c.feeder(f); len(c.errors) > 0 {
+	if c.checkFeeder(f); len(c.errors) > 0 {
 		return nil, &Error{File: "command line", Problems: c.errors}
 	}
 	return c.warnings, nil

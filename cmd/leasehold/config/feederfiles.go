@@ -16,7 +16,7 @@ import (
 // missing file is probably a typing error; on another machine it is normal. Files that the agent creates (the socket and the state file for
 // dnsmasq) are skipped.
 func (f *Feeder) Absent() (out []Problem) {
-	f.files(func(key, path string, _ fileKind) {
+	f.forEachFile(func(key, path string, _ fileKind) {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			out = append(out, Problem{Key: key, Text: fmt.Sprintf("there is no %s on this machine", path)})
 		}
@@ -24,9 +24,9 @@ func (f *Feeder) Absent() (out []Problem) {
 	return out
 }
 
-// files calls visit for each configured file that the agent reads but does not create.
-func (f *Feeder) files(visit func(key, path string, kind fileKind)) {
-	walk("", reflect.ValueOf(f), "file", func(key string, v reflect.Value, tags reflect.StructTag) {
+// forEachFile calls visit for each configured file that the agent reads but does not create.
+func (f *Feeder) forEachFile(visit func(key, path string, kind fileKind)) {
+	walkTagged("", reflect.ValueOf(f), "file", func(key string, v reflect.Value, tags reflect.StructTag) {
 		path, kind := v.String(), fileKind(tags.Get("file"))
 		if kind == fileURL {
 			var local bool

@@ -21,7 +21,7 @@ type Silence struct {
 	Reason  string `yaml:"reason"`
 }
 
-func (c *checker) findings(f Findings) {
+func (c *checker) checkFindings(f Findings) {
 	for i, s := range f.Silence {
 		if s.ID == "" || s.Reason == "" {
 			c.errorf(fmt.Sprintf("findings.silence[%d]", i), "needs the id of a finding, and a reason")

@@ -12,78 +12,78 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// formed returns a problem for each unknown key and each value of the wrong type, in the configuration's own terms. said has the YAML library's
-// problems; they are kept for lines that get no better message.
-func formed(root *yaml.Node, t reflect.Type, said []Problem) []Problem {
-	if len(said) == 0 {
+// explainDecodeProblems returns a problem for each unknown key and each value of the wrong type, in the configuration's own terms.
+// fromLibrary has the YAML library's problems. They are kept for lines that get no better message.
+func explainDecodeProblems(root *yaml.Node, t reflect.Type, fromLibrary []Problem) []Problem {
+	if len(fromLibrary) == 0 {
 		return nil
 	}
-	f := former{top: t}
-	f.look("", root, t)
-	told := map[int]bool{}
+	f := typeChecker{top: t}
+	f.checkValue("", root, t)
+	explained := map[int]bool{}
 	for _, p := range f.problems {
-		told[p.Line] = true
+		explained[p.Line] = true
 	}
-	for _, p := range said {
-		if !told[p.Line] {
+	for _, p := range fromLibrary {
+		if !explained[p.Line] {
 			f.problems = append(f.problems, p)
 		}
 	}
 	return f.problems
 }
 
-// former collects unknown keys and values of the wrong type.
-type former struct {
-	top      reflect.Type // of the whole configuration
+// typeChecker collects unknown keys and values of the wrong type.
+type typeChecker struct {
+	top      reflect.Type // the type of the whole configuration
 	problems []Problem
 }
 
-func (f *former) errorf(n *yaml.Node, key, format string, args ...any) {
+func (f *typeChecker) errorf(n *yaml.Node, key, format string, args ...any) {
 	f.problems = append(f.problems, Problem{Line: n.Line, Key: key, Text: fmt.Sprintf(format, args...)})
 }
 
-// look compares a value of the configuration file, and what is in it, with the type that it is read into.
-func (f *former) look(key string, n *yaml.Node, t reflect.Type) {
+// checkValue checks a value of the configuration file, and all values inside it, against the type that it is read into.
+func (f *typeChecker) checkValue(key string, n *yaml.Node, t reflect.Type) {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	switch {
 	case n.Kind == yaml.MappingNode && hasKeys(t):
 		for i := 0; i+1 < len(n.Content); i += 2 {
-			f.field(key, n.Content[i], n.Content[i+1], t)
+			f.checkField(key, n.Content[i], n.Content[i+1], t)
 		}
 	case n.Kind == yaml.SequenceNode && t.Kind() == reflect.Slice:
 		for i, e := range n.Content {
-			f.look(fmt.Sprintf("%s[%d]", key, i), e, t.Elem())
+			f.checkValue(fmt.Sprintf("%s[%d]", key, i), e, t.Elem())
 		}
-	case n.Kind == yaml.ScalarNode && withSpace(n.Value, t) != "":
-		f.errorf(n, key, "%s: write  %s", afterColon, withSpace(n.Value, t))
+	case n.Kind == yaml.ScalarNode && addSpaceAfterKey(n.Value, t) != "":
+		f.errorf(n, key, "%s: write  %s", missingSpaceMessage, addSpaceAfterKey(n.Value, t))
 	case n.Kind != yaml.AliasNode && n.Load(reflect.New(t).Interface()) != nil:
-		f.errorf(n, key, "want %s; have %s", wanted(t), had(n))
+		f.errorf(n, key, "want %s; have %s", describeType(t), describeValue(n))
 	}
 }
 
-// field looks at one key of a mapping in the configuration file.
-func (f *former) field(path string, name, value *yaml.Node, t reflect.Type) {
+// checkField checks one key of a mapping, and its value.
+func (f *typeChecker) checkField(path string, name, value *yaml.Node, t reflect.Type) {
 	for i := range t.NumField() {
 		if t.Field(i).Tag.Get("yaml") == name.Value {
-			f.look(join(path, name.Value), value, t.Field(i).Type)
+			f.checkValue(joinKey(path, name.Value), value, t.Field(i).Type)
 			return
 		}
 	}
 	if name.Tag == "!!merge" {
 		return
 	}
-	if right := withSpace(name.Value, t); right != "" { // {listen:x} is a key without a value
-		f.errorf(name, path, "%s: write  %s", afterColon, right)
+	if right := addSpaceAfterKey(name.Value, t); right != "" { // {listen:x} is a key without a value
+		f.errorf(name, path, "%s: write  %s", missingSpaceMessage, right)
 		return
 	}
-	f.errorf(name, "", "key %q is not known%s", name.Value, f.instead(path, name.Value, t))
+	f.errorf(name, "", "key %q is not known%s", name.Value, f.suggestKey(path, name.Value, t))
 }
 
-// instead returns a hint for an unknown key: a key of the same mapping with a similar spelling, or a key with this name in another mapping.
-func (f *former) instead(path, name string, t reflect.Type) string {
-	if hint := elsewhere[name]; hint != "" && path == "" {
+// suggestKey returns a hint for an unknown key: a key of the same mapping with a similar spelling, or a key with this name in another mapping.
+func (f *typeChecker) suggestKey(path, name string, t reflect.Type) string {
+	if hint := wrongFileHints[name]; hint != "" && path == "" {
 		return hint
 	}
 	var here []string
@@ -92,11 +92,11 @@ func (f *former) instead(path, name string, t reflect.Type) string {
 		key := t.Field(i).Tag.Get("yaml")
 		here = append(here, key)
 		if d := editDistance(name, key); d < distance {
-			best, distance = join(path, key), d
+			best, distance = joinKey(path, key), d
 		}
 	}
 	if best == "" {
-		best = find("", f.top, name)
+		best = findKey("", f.top, name)
 	}
 	if best != "" {
 		return ": did you mean " + best + "?"
@@ -105,8 +105,8 @@ func (f *former) instead(path, name string, t reflect.Type) string {
 	return ": " + cmp.Or(path, "the file") + " has " + strings.Join(here, ", ")
 }
 
-// find returns the dotted path of the first key below t that has the name.
-func find(path string, t reflect.Type, name string) string {
+// findKey returns the dotted path of the first key below t that has the name.
+func findKey(path string, t reflect.Type, name string) string {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		if t.Kind() == reflect.Slice {
 			path += "[]"
@@ -117,18 +117,18 @@ func find(path string, t reflect.Type, name string) string {
 		return ""
 	}
 	for i := range t.NumField() {
-		key := join(path, t.Field(i).Tag.Get("yaml"))
+		key := joinKey(path, t.Field(i).Tag.Get("yaml"))
 		if t.Field(i).Tag.Get("yaml") == name {
 			return key
 		}
-		if below := find(key, t.Field(i).Type, name); below != "" {
+		if below := findKey(key, t.Field(i).Type, name); below != "" {
 			return below
 		}
 	}
 	return ""
 }
 
-func join(path, key string) string {
+func joinKey(path, key string) string {
 	if path == "" {
 		return key
 	}
@@ -140,8 +140,8 @@ func hasKeys(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && t.NumField() > 0 && t.Field(0).Tag.Get("yaml") != ""
 }
 
-// wanted describes the values of a type, for an error message.
-func wanted(t reflect.Type) string {
+// describeType describes the values of a type, for an error message.
+func describeType(t reflect.Type) string {
 	switch t {
 	case reflect.TypeFor[time.Duration]():
 		return "a duration, such as 30s or 5m"
@@ -168,15 +168,15 @@ func wanted(t reflect.Type) string {
 	case reflect.Float64:
 		return "a number"
 	case reflect.Slice:
-		return "a list, as [" + example(t.Elem()) + "]"
+		return "a list, as [" + exampleElement(t.Elem()) + "]"
 	case reflect.Struct:
 		return "a mapping of keys: " + keysOf(t)
 	}
 	return "a text"
 }
 
-// example is an element of a list in the configuration, to show how it is written.
-func example(t reflect.Type) string {
+// exampleElement returns an example of a list element of type t, for an error message.
+func exampleElement(t reflect.Type) string {
 	switch {
 	case t == reflect.TypeFor[netip.Prefix]():
 		return `"2001:db8::/48"`
@@ -198,8 +198,8 @@ func keysOf(t reflect.Type) string {
 	return strings.Join(keys, ", ")
 }
 
-// had describes a value of the wrong type, for an error message.
-func had(n *yaml.Node) string {
+// describeValue describes a value of the wrong type, for an error message.
+func describeValue(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
 		return "a mapping of keys"
@@ -237,8 +237,8 @@ func editDistance(a, b string) int {
 	return last[len(b)]
 }
 
-// concerns reports whether two dotted keys are equal, or one is below the other.
-func concerns(a, b string) bool {
+// keysOverlap reports whether two dotted keys are equal, or one is below the other.
+func keysOverlap(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a
 	}

@@ -66,7 +66,7 @@ func each(path string, n *yaml.Node, f func(key string, at *yaml.Node)) {
 	switch n.Kind {
 	case yaml.MappingNode:
 		for i := 0; i+1 < len(n.Content); i += 2 {
-			key := join(path, n.Content[i].Value)
+			key := joinKey(path, n.Content[i].Value)
 			f(key, n.Content[i+1])
 			each(key, n.Content[i+1], f)
 		}
@@ -88,7 +88,7 @@ func requireTold(t *testing.T, key, wrong string, text []byte, err error) {
 	var root yaml.Node
 	errtest.Must(t, yaml.Load(text, &root))
 	c := checker{lines: map[string]int{}}
-	c.index("", root.Content[0])
+	c.recordLines("", root.Content[0])
 	if !slices.ContainsFunc(told.Problems, func(p Problem) bool { return strings.Contains(p.String(), key) && p.Line == c.line(key) }) {
 		t.Errorf("%s: %s on line %d is told as\n%v", key, wrong, c.line(key), err)
 	}

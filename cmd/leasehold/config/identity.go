@@ -20,7 +20,7 @@ func (i Identity) Whole() bool {
 	return i == Identity{} || i.Certificate != "" && i.Key != "" && i.CA != ""
 }
 
-func (c *checker) identity(i *Identity) {
+func (c *checker) checkIdentity(i *Identity) {
 	if !i.Whole() {
 		c.errorf("tls", "certificate, key and ca go together; `leasehold tls` makes them")
 	}

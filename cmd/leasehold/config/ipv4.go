@@ -8,10 +8,10 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// ipv4 checks a node's settings for DHCPv4 leasequery.
-func (c *checker) ipv4(cfg *Config) {
+// checkIPv4 checks a node's settings for DHCPv4 leasequery.
+func (c *checker) checkIPv4(cfg *Config) {
 	const key = "leasequery.listen_ipv4"
-	c.optionsIPv4("sensitive_options_ipv4", cfg.SensitiveIPv4)
+	c.checkOptionsIPv4("sensitive_options_ipv4", cfg.SensitiveIPv4)
 	if a := cfg.Leasequery.ServerIDIPv4; a.IsValid() && (!isMachineIPv4(a) || a.IsUnspecified()) {
 		c.errorf("leasequery.server_id_ipv4", "%v is not an IPv4 address of a machine: want the address that relays ask, such as 192.0.2.67", a)
 	}
@@ -54,7 +54,7 @@ func (p *Policy) HasIPv4Keys() bool {
 	})
 }
 
-func (c *checker) optionsIPv4(key string, codes []uint16) {
+func (c *checker) checkOptionsIPv4(key string, codes []uint16) {
 	for i, code := range codes {
 		if code < 1 || code > 254 {
 			c.errorf(fmt.Sprintf("%s[%d]", key, i), "%d, want the code of a DHCPv4 option: 1 to 254", code)

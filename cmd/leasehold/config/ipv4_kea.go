@@ -10,12 +10,12 @@ import (
 	"strings"
 )
 
-// BesideKea says how a node and Kea can both have port 67 on one machine.
+// BesideKea is the advice on how a node and Kea can both use port 67 on one machine.
 const BesideKea = `Beside Kea, give the node an address that Kea does not use, never 0.0.0.0, ` +
 	`and let Kea name its own: "interfaces": ["eth0/192.0.2.1"], not ["eth0"]`
 
 var (
-	keaComment    = regexp.MustCompile(`("(?:[^"\\]|\\.)*")|(?://|#).*|(?s:/\*.*?\*/)`) // or a string, which may look like one
+	keaComment    = regexp.MustCompile(`("(?:[^"\\]|\\.)*")|(?://|#).*|(?s:/\*.*?\*/)`) // also matches strings, which may contain comment marks
 	keaInterfaces = regexp.MustCompile(`"interfaces"\s*:\s*\[([^]]*)]`)
 )
 
@@ -30,7 +30,7 @@ func (c *Config) KeaConflicts(root string) []Problem {
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		conflict := at.Addr().IsUnspecified() // all that can be said if the list is unreadable, or in an included file
+		conflict := at.Addr().IsUnspecified() // the best guess if the list is unreadable, or is in an included file
 		if list := keaInterfaces.FindSubmatch(keaComment.ReplaceAll(text, []byte("$1"))); list != nil {
 			names := strings.Fields(strings.NewReplacer(`"`, " ", ",", " ").Replace(string(list[1])))
 			conflict = slices.ContainsFunc(names, func(name string) bool {
@@ -46,7 +46,7 @@ func (c *Config) KeaConflicts(root string) []Problem {
 	return nil
 }
 
-// keaFiles returns the configuration files of each kea-dhcp4 that runs in this network namespace, and the usual ones.
+// keaFiles returns the configuration file of each kea-dhcp4 that runs in this network namespace, and Kea's default paths.
 func keaFiles(root string) (files []string) {
 	own, _ := os.Readlink(filepath.Join(root, "proc/self/ns/net"))    // there is none outside Linux
 	processes, _ := filepath.Glob(filepath.Join(root, "proc/[0-9]*")) // only a wrong pattern gives an error

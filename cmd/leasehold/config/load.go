@@ -16,10 +16,10 @@ import (
 	"github.com/leasehold/leasehold/feed/text"
 )
 
-// maxFile bounds how much of a configuration file is read, in octets.
-const maxFile = 4 << 20
+// maxFileSize bounds how much of a configuration file is read, in octets.
+const maxFileSize = 4 << 20
 
-// maxProblems is how many errors, and how many warnings, are reported: with aliases a small file can have millions.
+// maxProblems limits the reported errors, and also the warnings. With YAML aliases, a small file can have millions of them.
 const maxProblems = 100
 
 // Problem is one error or warning about a configuration.
@@ -50,7 +50,7 @@ type Error struct {
 	denied   bool      // one of the problems is that a file could not be read for lack of permission
 }
 
-// newError returns an Error with the first of the problems.
+// newError returns an Error with at most maxProblems of the problems.
 func newError(file string, problems []Problem) *Error {
 	return &Error{File: file, Problems: problems[:min(len(problems), maxProblems)], more: len(problems) > maxProblems}
 }
@@ -76,7 +76,7 @@ func Denied(err error) bool {
 // Load reads and validates a node's configuration file. Each element of the argument sets has the form "key=value", and overrides that key of
 // the file. Load also returns warnings about settings that work but may be mistakes. The error is an *Error unless the file could not be read.
 func Load(file string, sets []string) (Config, []Problem, error) {
-	data, err := read(file)
+	data, err := readFile(file)
 	if err != nil {
 		return Config{}, nil, err
 	}
@@ -85,13 +85,13 @@ func Load(file string, sets []string) (Config, []Problem, error) {
 
 // Parse is like Load, but takes the file's content. The argument file is only a path, which is used in messages and for relative paths.
 func Parse(file string, data []byte, sets []string) (Config, []Problem, error) {
-	return parse(file, data, sets, Default(), (*checker).check)
+	return parse(file, data, sets, Default(), (*checker).checkNode)
 }
 
 // LoadInto reads a YAML file into a value of any type T. The argument c has the defaults; the result is a copy of c with the values of the
 // file. Unknown keys and wrong types are reported as in Load.
 func LoadInto[T any](file string, c T) (T, error) {
-	data, err := read(file)
+	data, err := readFile(file)
 	if err != nil {
 		return c, err
 	}
@@ -99,8 +99,8 @@ func LoadInto[T any](file string, c T) (T, error) {
 	return c, err
 }
 
-func read(file string) ([]byte, error) {
-	data, err := text.ReadFileAtMost(file, maxFile)
+func readFile(file string) ([]byte, error) {
+	data, err := text.ReadFileAtMost(file, maxFileSize)
 	if err != nil {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
@@ -110,13 +110,13 @@ func read(file string) ([]byte, error) {
 // parse applies the file's content and then sets to the defaults in c, and checks the result.
 func parse[T any](file string, data []byte, sets []string, c T, check func(*checker, *T)) (T, []Problem, error) {
 	var none T
-	root, problems := document(data)
+	root, problems := parseDocument(data)
 	if len(problems) == 0 {
-		problems = oversized(root)
+		problems = findOversized(root)
 	}
 	if len(problems) == 0 {
 		for _, s := range sets {
-			if p := set(root, s); p != nil {
+			if p := applySet(root, s); p != nil {
 				problems = append(problems, *p)
 			}
 		}
@@ -125,46 +125,46 @@ func parse[T any](file string, data []byte, sets []string, c T, check func(*chec
 		return none, nil, newError(file, problems)
 	}
 	ck := checker{lines: map[string]int{}, folder: filepath.Dir(file)}
-	ck.asWritten(root, reflect.TypeFor[T]())
+	ck.normalize(root, reflect.TypeFor[T]())
 	var unreadable error
 	if root.Kind != 0 {
 		unreadable = root.Load(&c, yaml.WithKnownFields())
-		problems = formed(root, reflect.TypeFor[T](), loadProblems(unreadable))
+		problems = explainDecodeProblems(root, reflect.TypeFor[T](), loadProblems(unreadable))
 	}
 	if len(problems) > maxProblems || hasDuplicateKey(unreadable) { // the library reads nothing from a mapping with a duplicate key
 		return none, nil, newError(file, problems)
 	}
-	ck.index("", root)
+	ck.recordLines("", root)
 	check(&ck, &c)
 	unread := map[int]bool{} // lines whose value could not be read; they already have an error
 	for _, p := range problems {
 		unread[p.Line] = true
 	}
 	for _, p := range ck.errors {
-		if !unread[p.Line] && !slices.ContainsFunc(problems, func(o Problem) bool { return concerns(o.Key, p.Key) }) {
+		if !unread[p.Line] && !slices.ContainsFunc(problems, func(o Problem) bool { return keysOverlap(o.Key, p.Key) }) {
 			problems = append(problems, p)
 		}
 	}
 	if len(problems) > 0 {
-		problems = append(typography(data), problems...)
+		problems = append(findTypography(data), problems...)
 		slices.SortStableFunc(problems, func(a, b Problem) int { return a.Line - b.Line })
 		err := newError(file, problems)
 		err.denied = ck.denied
 		return none, nil, err
 	}
-	return c, slices.Concat(ck.unclear, ck.warnings, typography(data)), nil
+	return c, slices.Concat(ck.unclear, ck.warnings, findTypography(data)), nil
 }
 
-// document parses the configuration file as one YAML mapping; an empty file is an empty mapping.
-func document(data []byte) (*yaml.Node, []Problem) {
+// parseDocument parses the configuration file as one YAML mapping; an empty file is an empty mapping.
+func parseDocument(data []byte) (*yaml.Node, []Problem) {
 	empty := &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map"}
 	if isBlank(data) {
 		return empty, nil
 	}
 	var doc yaml.Node
 	if err := yaml.Load(data, &doc); err != nil {
-		problems := slices.Concat(typography(data), bareAddress(data))
-		if p := syntax(data, err); !slices.ContainsFunc(problems, func(o Problem) bool { return o.Line == p.Line }) {
+		problems := slices.Concat(findTypography(data), findUnquotedAddress(data))
+		if p := explainSyntaxError(data, err); !slices.ContainsFunc(problems, func(o Problem) bool { return o.Line == p.Line }) {
 			problems = append(problems, p)
 		}
 		return nil, problems
@@ -174,7 +174,7 @@ func document(data []byte) (*yaml.Node, []Problem) {
 	}
 	root := doc.Content[0]
 	if root.Kind != yaml.MappingNode {
-		if p := mistake(strings.Split(string(data), "\n"), root.Line, root.Line); p != nil {
+		if p := findMistake(strings.Split(string(data), "\n"), root.Line, root.Line); p != nil {
 			return nil, []Problem{*p}
 		}
 		return nil, []Problem{{Line: root.Line, Text: "a configuration is a mapping of keys: lines such as  name: node1"}}
@@ -182,14 +182,14 @@ func document(data []byte) (*yaml.Node, []Problem) {
 	return root, nil
 }
 
-// Bounds of a YAML document. No mapping of a configuration has nearly so many keys, and the library compares each with all others.
+// Limits on a YAML document. The library compares each key of a mapping with all others, and no valid mapping comes near maxKeys.
 const (
 	maxKeys   = 200
 	maxValues = 4 << 20 // counted after aliases are expanded; a file without aliases cannot reach it
 )
 
-// oversized finds a document that would take long to decode.
-func oversized(root *yaml.Node) (problems []Problem) {
+// findOversized returns a problem if the document is so large that decoding it would take long.
+func findOversized(root *yaml.Node) (problems []Problem) {
 	sizes := map[*yaml.Node]int{} // of nodes that have an anchor
 	var size func(n *yaml.Node) int
 	size = func(n *yaml.Node) int {
@@ -216,9 +216,9 @@ func oversized(root *yaml.Node) (problems []Problem) {
 	return problems
 }
 
-// typography finds a typographic quote or no-break space. Word processors and web pages write them, and YAML makes them a part of the
-// value.
-func typography(data []byte) []Problem {
+// findTypography returns a problem for the first typographic quote or no-break space. Word processors and web pages write these characters,
+// and YAML makes them a part of the value.
+func findTypography(data []byte) []Problem {
 	line := 0
 	for text := range strings.Lines(string(data)) {
 		line++
@@ -264,14 +264,14 @@ func loadProblems(err error) []Problem {
 func plainYAMLError(message string) string {
 	if rest, ok := strings.CutPrefix(message, "field "); ok {
 		if key, _, ok := strings.Cut(rest, " not found in type "); ok {
-			return fmt.Sprintf("key %q is not known", key) + elsewhere[key]
+			return fmt.Sprintf("key %q is not known", key) + wrongFileHints[key]
 		}
 	}
-	if m := defined.FindStringSubmatch(message); m != nil {
+	if m := duplicateKeyMessage.FindStringSubmatch(message); m != nil {
 		return fmt.Sprintf("key %s is there twice: the first is in line %s", m[1], m[2])
 	}
 	message = strings.NewReplacer("into time.Duration", "into a duration, such as 30s", "cannot construct", "cannot turn", "!!", "").Replace(message)
-	return structures.ReplaceAllStringFunc(message, func(s string) string {
+	return goTypeInMessage.ReplaceAllStringFunc(message, func(s string) string {
 		if strings.Contains(s, "[]") {
 			return "into a list"
 		}
@@ -279,20 +279,20 @@ func plainYAMLError(message string) string {
 	})
 }
 
-// defined matches the YAML library's message about a duplicate key. The library has no type or code for this error.
-var defined = regexp.MustCompile(`^mapping key (".*") already defined at line (\d+)$`)
+// duplicateKeyMessage matches the YAML library's message about a duplicate key. The library has no type or code for this error.
+var duplicateKeyMessage = regexp.MustCompile(`^mapping key (".*") already defined at line (\d+)$`)
 
 // hasDuplicateKey reports whether the YAML library has found the same key twice in one mapping.
 func hasDuplicateKey(err error) bool {
 	many, ok := errors.AsType[*yaml.LoadErrors](err)
-	return ok && slices.ContainsFunc(many.Errors, func(e *yaml.LoadError) bool { return defined.MatchString(e.Message) })
+	return ok && slices.ContainsFunc(many.Errors, func(e *yaml.LoadError) bool { return duplicateKeyMessage.MatchString(e.Message) })
 }
 
-// structures matches Go's names of list and mapping types in a message of the YAML library.
-var structures = regexp.MustCompile(`into (\*?config\.\w+|\[\][\w.]+)$`)
+// goTypeInMessage matches Go's names of list and mapping types in a message of the YAML library.
+var goTypeInMessage = regexp.MustCompile(`into (\*?config\.\w+|\[\][\w.]+)$`)
 
-// elsewhere has hints for unknown keys that belong in another kind of file.
-var elsewhere = map[string]string{
+// wrongFileHints has hints for unknown keys that belong in another kind of file.
+var wrongFileHints = map[string]string{
 	"sources":  ": is this an agent's file (leasehold feed --config, config check --feed)?",
 	"data_dir": ": is this a node's file (leasehold server --config, config check without --feed)?",
 }

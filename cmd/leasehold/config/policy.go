@@ -83,73 +83,74 @@ func (c *Config) Policy() Policy {
 
 // LoadPolicy reads and checks a policy file. The error is an *Error unless the file could not be read.
 func LoadPolicy(file string) (Policy, error) {
-	data, err := read(file)
+	data, err := readFile(file)
 	if err != nil {
 		return Policy{}, err
 	}
-	p, _, err := parse(file, data, nil, Policy{}, (*checker).clusterPolicy)
+	p, _, err := parse(file, data, nil, Policy{}, (*checker).checkClusterPolicy)
 	return p, err
 }
 
-// LoadPolicyToApply is LoadPolicy for a file that is to replace the cluster's policy. It also refuses a file without any key, as a failed
-// `leasehold policy get > FILE` leaves it.
+// LoadPolicyToApply is LoadPolicy for a file that will replace the cluster's policy. It also refuses a file without any key, because a
+// failed `leasehold policy get > FILE` leaves such a file.
 func LoadPolicyToApply(file string) (Policy, error) {
-	data, err := read(file)
+	data, err := readFile(file)
 	if err != nil {
 		return Policy{}, err
 	}
-	if root, problems := document(data); len(problems) == 0 && len(root.Content) == 0 {
+	if root, problems := parseDocument(data); len(problems) == 0 && len(root.Content) == 0 {
 		return Policy{}, fmt.Errorf("%s has no content: begin with what `leasehold policy get` prints", file)
 	}
-	p, _, err := parse(file, data, nil, Policy{}, (*checker).clusterPolicy)
+	p, _, err := parse(file, data, nil, Policy{}, (*checker).checkClusterPolicy)
 	return p, err
 }
 
 // Check checks a policy that does not come from a file, and normalizes the addresses and relay-ids of its relays. The error is an *Error.
 func (p *Policy) Check() error {
 	var c checker
-	if c.clusterPolicy(p); len(c.errors) > 0 {
+	if c.checkClusterPolicy(p); len(c.errors) > 0 {
 		return newError("policy", c.errors)
 	}
 	return nil
 }
 
-// clusterPolicy checks a policy that is about to be applied. Somebody is there to correct it, so what is unclear is an error.
-func (c *checker) clusterPolicy(p *Policy) {
-	if c.policyRules(p); len(c.errors) == 0 {
+// checkClusterPolicy checks a policy that is about to be applied. Unclear values are errors here, because an operator is present to correct
+// them.
+func (c *checker) checkClusterPolicy(p *Policy) {
+	if c.checkPolicyRules(p); len(c.errors) == 0 {
 		c.errors = c.unclear
 	}
 }
 
-func (c *checker) policyRules(p *Policy) {
-	c.tags(p)
-	c.relayData("relay_data", p.RelayData, true)
-	c.optionsIPv4("sensitive_options_ipv4", p.SensitiveIPv4)
-	seen := &stanzas{tls: TLSOptional, prefixes: map[netip.Prefix]string{}, names: map[string]string{}}
+func (c *checker) checkPolicyRules(p *Policy) {
+	c.applyTags(p)
+	c.checkRelayData("relay_data", p.RelayData, true)
+	c.checkOptionsIPv4("sensitive_options_ipv4", p.SensitiveIPv4)
+	seen := &seenStanzas{tls: TLSOptional, prefixes: map[netip.Prefix]string{}, names: map[string]string{}}
 	for i := range p.Requestors {
 		key, r := fmt.Sprintf("requestors[%d]", i), &p.Requestors[i]
-		c.printable(key+".name", r.Name)
+		c.checkPrintable(key+".name", r.Name)
 		for j, name := range r.Names {
-			c.printable(fmt.Sprintf("%s.names[%d]", key, j), name)
+			c.checkPrintable(fmt.Sprintf("%s.names[%d]", key, j), name)
 		}
-		c.requestor(key, r, seen)
+		c.checkRequestor(key, r, seen)
 	}
-	seen = &stanzas{prefixes: make(map[netip.Prefix]string, len(p.Relays)), names: make(map[string]string, len(p.Relays))}
+	seen = &seenStanzas{prefixes: make(map[netip.Prefix]string, len(p.Relays)), names: make(map[string]string, len(p.Relays))}
 	for i := range p.Relays {
-		c.relay("relays["+strconv.Itoa(i)+"]", &p.Relays[i], seen)
+		c.checkRelay("relays["+strconv.Itoa(i)+"]", &p.Relays[i], seen)
 	}
-	c.policySize(p)
+	c.checkPolicySize(p)
 }
 
-// printable refuses a name with characters that logs and tables cannot show.
-func (c *checker) printable(key, name string) {
+// checkPrintable refuses a name with characters that logs and tables cannot show.
+func (c *checker) checkPrintable(key, name string) {
 	if !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !strconv.IsGraphic(r) }) {
 		c.errorf(key, "%+q has a control character", name)
 	}
 }
 
-func (c *checker) relay(key string, r *Relay, seen *stanzas) {
-	c.printable(key+".name", r.Name)
+func (c *checker) checkRelay(key string, r *Relay, seen *seenStanzas) {
+	c.checkPrintable(key+".name", r.Name)
 	switch other, twice := seen.names[r.Name]; {
 	case r.Name == "" || len(r.Name) > maxName || r.Name != strings.TrimSpace(r.Name):
 		c.errorf(key+".name", "%q, want 1 to %d octets without a space at either end", r.Name, maxName)
@@ -169,7 +170,7 @@ func (c *checker) relay(key string, r *Relay, seen *stanzas) {
 			c.errorf(at, "%q, want an address without a zone, or a prefix", a)
 			continue
 		}
-		c.prefix(at, "relay "+r.Name, p, seen)
+		c.checkPrefix(at, "relay "+r.Name, p, seen)
 		r.Addresses[i] = FormatPrefix(p)
 	}
 	if id, err := typed.ID(r.RelayID); err != nil || len(id) > 130 {
@@ -179,11 +180,11 @@ func (c *checker) relay(key string, r *Relay, seen *stanzas) {
 	}
 }
 
-// policySize refuses a policy above MaxPolicy, at its last entry.
-func (c *checker) policySize(p *Policy) {
+// checkPolicySize refuses a policy that is larger than MaxPolicy. The error points to the policy's last entry.
+func (c *checker) checkPolicySize(p *Policy) {
 	b, err := json.Marshal(p)
 	if err != nil || len(b) <= MaxPolicy {
-		return // a number that JSON cannot have was refused before
+		return // an earlier check has refused any number that JSON cannot encode
 	}
 	key := fmt.Sprintf("requestors[%d]", len(p.Requestors)-1)
 	if len(p.Relays) > 0 {
@@ -192,21 +193,22 @@ func (c *checker) policySize(p *Policy) {
 	c.errorf(key, "the policy has %d octets as JSON, want at most %d: one stanza with a prefix can allow many relays", len(b), MaxPolicy)
 }
 
-// LoadFirstPolicy is LoadPolicy for the file of cluster.first_policy. A node reads that at each start, so what is unclear is only a warning.
+// LoadFirstPolicy is LoadPolicy for the file of cluster.first_policy. A node reads this file at each start, so unclear values are only
+// warnings.
 func LoadFirstPolicy(file string) (p Policy, unclear []Problem, err error) {
-	data, err := read(file)
+	data, err := readFile(file)
 	if err != nil {
 		return p, nil, err
 	}
 	p, _, err = parse(file, data, nil, p, func(c *checker, p *Policy) {
-		c.policyRules(p)
+		c.checkPolicyRules(p)
 		unclear = c.unclear
 	})
 	return p, unclear, err
 }
 
-// firstPolicy checks the file of cluster.first_policy. The file may be missing, because a cluster that has a policy does not need it.
-func (c *checker) firstPolicy(file string) {
+// checkFirstPolicy checks the file of cluster.first_policy. The file may be missing, because a cluster that has a policy does not need it.
+func (c *checker) checkFirstPolicy(file string) {
 	if file == "" {
 		return
 	}

@@ -36,8 +36,8 @@ func (r *RelayData) UnmarshalYAML(n *yaml.Node) error {
 	return n.Load((*plain)(r), yaml.WithKnownFields())
 }
 
-// relayData checks a relay data setting. Its fields may be empty only in a stanza.
-func (c *checker) relayData(key string, r RelayData, stanza bool) {
+// checkRelayData checks a relay data setting. Its fields may be empty only in a stanza.
+func (c *checker) checkRelayData(key string, r RelayData, stanza bool) {
 	mode, place := key+".mode", key+".place"
 	if _, mapping := c.lines[mode]; !mapping {
 		mode = key

@@ -43,25 +43,25 @@ type Restricted struct {
 	Addresses []netip.Addr   `yaml:"addresses" json:"addresses,omitempty"` // matches a relay's link-address or source (the next relay's peer-address)
 }
 
-// stanzas records the prefixes and names of the stanzas checked so far, to find duplicates.
-type stanzas struct {
+// seenStanzas records the prefixes and names of the stanzas checked so far, to find duplicates.
+type seenStanzas struct {
 	tls      TLSMode
-	prefixes map[netip.Prefix]string // the key of the stanza that has it
+	prefixes map[netip.Prefix]string // for each prefix, the key of its stanza
 	names    map[string]string
 }
 
-func (c *checker) requestor(key string, r *Requestor, seen *stanzas) {
+func (c *checker) checkRequestor(key string, r *Requestor, seen *seenStanzas) {
 	if len(r.Prefixes) == 0 && len(r.Names) == 0 {
 		c.errorf(key+".prefixes", "is empty: set the source prefixes of the requestor, or the names in its certificate (names)")
 	}
 	for i, p := range r.Prefixes {
-		c.prefix(fmt.Sprintf("%s.prefixes[%d]", key, i), key, p, seen)
+		c.checkPrefix(fmt.Sprintf("%s.prefixes[%d]", key, i), key, p, seen)
 	}
 	for i, n := range r.Names {
-		c.certificateName(fmt.Sprintf("%s.names[%d]", key, i), key, n, seen)
+		c.checkCertificateName(fmt.Sprintf("%s.names[%d]", key, i), key, n, seen)
 	}
-	c.reachable(key, r, seen.tls)
-	if r.QueryTypes == nil && c.written(key+".query_types") {
+	c.warnIfNeverMatched(key, r, seen.tls)
+	if r.QueryTypes == nil && c.isInFile(key+".query_types") {
 		c.errorf(key+".query_types", "has no value: name query types, or remove the key to allow all")
 	}
 	for i, t := range r.QueryTypes {
@@ -69,17 +69,17 @@ func (c *checker) requestor(key string, r *Requestor, seen *stanzas) {
 			c.errorf(fmt.Sprintf("%s.query_types[%d]", key, i), "%q, want address, client-id, relay-id, link-address or remote-id, or for DHCPv4 also mac or all", t)
 		}
 	}
-	c.relayData(key+".relay_data", r.RelayData, true)
+	c.checkRelayData(key+".relay_data", r.RelayData, true)
 	for _, s := range [][2]string{{"relayed", r.Relayed}, {"active", r.Active}} {
 		if s[1] != "" && s[1] != Allow && s[1] != Refuse {
 			c.errorf(key+"."+s[0], "%q, want %s or %s", s[1], Allow, Refuse)
 		}
 	}
-	c.optionsIPv4(key+".sensitive_options_ipv4", r.SensitiveIPv4)
+	c.checkOptionsIPv4(key+".sensitive_options_ipv4", r.SensitiveIPv4)
 	if r.MaxConnections < 0 || r.MaxQueries < 0 || r.MaxQueriesPerConnection < 0 || r.MaxSubscriptions < 0 {
 		c.errorf(key, "limits must be 0 (as for all) or more")
 	}
-	c.restricted(key+".restricted", r)
+	c.checkRestricted(key+".restricted", r)
 }
 
 // The values of Requestor.Relayed and Requestor.Active.
@@ -88,7 +88,7 @@ const (
 	Refuse = "refuse"
 )
 
-func (c *checker) prefix(key, stanza string, p netip.Prefix, seen *stanzas) {
+func (c *checker) checkPrefix(key, stanza string, p netip.Prefix, seen *seenStanzas) {
 	if !p.IsValid() {
 		c.errorf(key, "is empty: want a prefix")
 		return
@@ -102,8 +102,8 @@ func (c *checker) prefix(key, stanza string, p netip.Prefix, seen *stanzas) {
 	seen.prefixes[p] = stanza
 }
 
-// certificateName checks one certificate name of a stanza. DNS names are compared without regard to case.
-func (c *checker) certificateName(key, stanza, name string, seen *stanzas) {
+// checkCertificateName checks one certificate name of a stanza. DNS names are compared without regard to case.
+func (c *checker) checkCertificateName(key, stanza, name string, seen *seenStanzas) {
 	switch {
 	case name == "":
 		c.errorf(key, "is empty")
@@ -117,8 +117,8 @@ func (c *checker) certificateName(key, stanza, name string, seen *stanzas) {
 	seen.names[same] = stanza
 }
 
-// reachable warns of a stanza, or a part of one, that can never match a query.
-func (c *checker) reachable(key string, r *Requestor, mode TLSMode) {
+// warnIfNeverMatched warns of a stanza, or a part of one, that can never match a query.
+func (c *checker) warnIfNeverMatched(key string, r *Requestor, mode TLSMode) {
 	if len(r.Names) == 0 {
 		return
 	}
@@ -133,18 +133,18 @@ func (c *checker) reachable(key string, r *Requestor, mode TLSMode) {
 	}
 }
 
-// written reports whether a key is in the file. YAML reads a key without a value as absent, so without this check an empty restriction would
+// isInFile reports whether a key is in the file. YAML reads a key without a value as absent, so without this check an empty restriction would
 // allow everything.
-func (c *checker) written(key string) bool {
+func (c *checker) isInFile(key string) bool {
 	_, ok := c.lines[key]
 	return ok
 }
 
-// restricted checks what a requestor's stanza restricts it to.
-func (c *checker) restricted(key string, r *Requestor) {
+// checkRestricted checks the restriction of a requestor's stanza.
+func (c *checker) checkRestricted(key string, r *Requestor) {
 	x := r.Restricted
 	if x == nil {
-		if c.written(key) {
+		if c.isInFile(key) {
 			c.errorf(key, "has no value: write {} or name links, relay_ids or addresses")
 		}
 		return

@@ -37,8 +37,9 @@ type RoutesHTTP struct {
 	Listen string `yaml:"listen"` // host:port; if empty, there is no listener
 }
 
-// FurtherLink is a link that is not attached to this router: its clients are behind another relay. Interface, if set, is the only one that
-// this relay may be behind. It is needed if this router's relay forwards its messages with the unspecified link-address (::).
+// FurtherLink is a link that is not attached to this router: its clients are behind another relay. If Interface is set, that relay may be
+// only behind this interface. Interface is needed if this router's relay forwards the other relay's messages with the unspecified
+// link-address (::).
 type FurtherLink struct {
 	Prefix    netip.Prefix `yaml:"prefix"`
 	Interface string       `yaml:"interface"`
@@ -57,8 +58,8 @@ type FixedID struct {
 	Hex       string  `yaml:"hex"`
 }
 
-// forms returns the octets that the Interface-Id may have; none if it is wrong. Relays write numbers in either byte order.
-func (f FixedID) forms() []string {
+// encodings returns the octet strings that the Interface-Id may have, or nil if f is invalid. Relays write numbers in either byte order.
+func (f FixedID) encodings() []string {
 	if f.Number != nil && f.Hex == "" {
 		return []string{string(binary.BigEndian.AppendUint32(nil, *f.Number)), string(binary.LittleEndian.AppendUint32(nil, *f.Number))}
 	}
@@ -79,7 +80,7 @@ func DefaultRoutes() Routes {
 
 // LoadRoutes is like Load, for the file of `leasehold routes`.
 func LoadRoutes(file string, sets []string) (Routes, []Problem, error) {
-	data, err := read(file)
+	data, err := readFile(file)
 	if err != nil {
 		return Routes{}, nil, err
 	}
@@ -88,7 +89,7 @@ func LoadRoutes(file string, sets []string) (Routes, []Problem, error) {
 
 // ParseRoutes is like LoadRoutes, but takes the file's content.
 func ParseRoutes(file string, data []byte, sets []string) (Routes, []Problem, error) {
-	return parse(file, data, sets, DefaultRoutes(), (*checker).routes)
+	return parse(file, data, sets, DefaultRoutes(), (*checker).checkRoutes)
 }
 
 // Table returns the settings that package table needs to compute the routes.
@@ -99,15 +100,15 @@ func (r *Routes) Table() table.Config {
 		c.Further = append(c.Further, table.FurtherLink(l))
 	}
 	for _, f := range r.InterfaceIDs.Fixed {
-		for _, id := range f.forms() {
+		for _, id := range f.encodings() {
 			c.IDs[id] = f.Interface
 		}
 	}
 	return c
 }
 
-func (c *checker) routes(r *Routes) {
-	c.tags(r)
+func (c *checker) checkRoutes(r *Routes) {
+	c.applyTags(r)
 	if len(r.Servers) == 0 {
 		c.errorf("servers", "is empty: want the address of a server that speaks leasequery")
 	}
@@ -116,7 +117,7 @@ func (c *checker) routes(r *Routes) {
 			c.errorf(fmt.Sprintf("servers[%d]", i), "%q: want host or host:port, such as [2001:db8::1]:547", s)
 		}
 	}
-	if c.clientTLS("tls", &r.TLS); r.TLS.Certificate == "" && (r.TLS.CA != "" || r.TLS.ServerName != "") {
+	if c.checkClientTLS("tls", &r.TLS); r.TLS.Certificate == "" && (r.TLS.CA != "" || r.TLS.ServerName != "") {
 		c.errorf("tls", "servers require a client certificate: set certificate and key")
 	}
 	if len(r.Interfaces) == 0 {
@@ -128,38 +129,38 @@ func (c *checker) routes(r *Routes) {
 		}
 	}
 	for i, l := range r.FurtherLinks {
-		c.globalPrefix(fmt.Sprintf("further_links[%d].prefix", i), l.Prefix)
+		c.checkGlobalPrefix(fmt.Sprintf("further_links[%d].prefix", i), l.Prefix)
 	}
 	for i, p := range r.Unreachable {
 		key := fmt.Sprintf("unreachable[%d]", i)
-		if c.globalPrefix(key, p); p != p.Masked() {
+		if c.checkGlobalPrefix(key, p); p != p.Masked() {
 			c.errorf(key, "%v has bits set behind its length: is it %v?", p, p.Masked())
 		}
 	}
-	c.fixedIDs(r.InterfaceIDs.Fixed)
+	c.checkFixedIDs(r.InterfaceIDs.Fixed)
 	if r.Metric == 0 {
 		c.errorf("metric", "0 is the kernel's default of 1024, which other routes have too: want a metric of its own")
 	}
 	if r.HTTP.Listen != "" {
-		c.hostPort("http.listen", r.HTTP.Listen)
+		c.checkHostPort("http.listen", r.HTTP.Listen)
 	}
-	c.log(r.Log)
+	c.checkLog(r.Log)
 }
 
-func (c *checker) globalPrefix(key string, p netip.Prefix) {
+func (c *checker) checkGlobalPrefix(key string, p netip.Prefix) {
 	if !p.Addr().Is6() || p.Addr().Is4In6() || !p.Addr().IsGlobalUnicast() {
 		c.errorf(key, "want a global IPv6 prefix, such as 2001:db8:3::/64")
 	}
 }
 
-func (c *checker) fixedIDs(fixed []FixedID) {
+func (c *checker) checkFixedIDs(fixed []FixedID) {
 	means := map[string]string{}
 	for i, f := range fixed {
 		key := fmt.Sprintf("interface_ids.fixed[%d]", i)
-		if f.Interface == "" || f.forms() == nil {
+		if f.Interface == "" || f.encodings() == nil {
 			c.errorf(key, "want an interface, and either a number or hex")
 		}
-		for _, id := range f.forms() {
+		for _, id := range f.encodings() {
 			if other, ok := means[id]; ok && other != f.Interface {
 				c.errorf(key, "Interface-Id %x could also mean interface %q", id, other)
 				break

@@ -12,28 +12,29 @@ import (
 )
 
 const (
-	maxMended   = 100 << 10 // octets of a configuration file in which a mistake is searched for: each guess reads the file once more
-	maxLinesAgo = 30        // how many lines before the place that the YAML library names the mistake is searched for
+	maxSearchedSize = 100 << 10 // the largest file, in octets, that is searched for a mistake: each guess parses the file again
+	maxLinesBack    = 30        // how many lines the search goes back from the line that the YAML library names
 )
 
-// syntax says what is wrong with a configuration file that is not YAML. The YAML library speaks of its own grammar, and often names the line
-// after the mistake. So the common mistakes are mended here, one after the other: what lets the library read on was the mistake.
-func syntax(data []byte, err error) Problem {
+// explainSyntaxError describes what is wrong with a configuration file that is not valid YAML. The YAML library uses the terms of its
+// grammar, and often names the line after the mistake. So this function tries the fix for each common mistake in turn. If the library then
+// reads further, that was the mistake.
+func explainSyntaxError(data []byte, err error) Problem {
 	var e *yaml.LoadError
 	lines := strings.Split(string(data), "\n")
 	if !errors.As(err, &e) || e.Mark.Line == 0 {
-		return unreadable(lines, err)
+		return explainErrorWithoutLine(lines, err)
 	}
 	last := min(e.Mark.Line, len(lines))
 	if e.Mark.Line >= len(lines) && e.ContextMark.Line > 0 {
-		last = min(e.ContextMark.Line, len(lines)) // of a quote or bracket that nothing closes
+		last = min(e.ContextMark.Line, len(lines)) // the line of a quote or bracket that is never closed
 	}
 	first := last
-	if len(data) <= maxMended {
-		for first > 1 && last-first < maxLinesAgo && stuck(lines[:first-1]) > 0 {
+	if len(data) <= maxSearchedSize {
+		for first > 1 && last-first < maxLinesBack && failingLine(lines[:first-1]) > 0 {
 			first--
 		}
-		if p := mistake(lines, first, e.Mark.Line); p != nil {
+		if p := findMistake(lines, first, e.Mark.Line); p != nil {
 			return *p
 		}
 	}
@@ -44,8 +45,8 @@ func syntax(data []byte, err error) Problem {
 	return Problem{Line: first, Text: fmt.Sprintf("this%s is not YAML: look at its spaces, quotes and brackets (%s)", upTo, e.Message)}
 }
 
-// unreadable says what is wrong with a configuration file for which the YAML library names no line.
-func unreadable(lines []string, err error) Problem {
+// explainErrorWithoutLine describes what is wrong with a configuration file if the YAML library's error has no line number.
+func explainErrorWithoutLine(lines []string, err error) Problem {
 	begun := false
 	for i, line := range lines {
 		if begun && strings.HasPrefix(line, "---") {
@@ -61,8 +62,8 @@ func unreadable(lines []string, err error) Problem {
 	return Problem{Text: err.Error()}
 }
 
-// stuck returns the line at which the YAML library fails to read the lines of a configuration, or 0.
-func stuck(lines []string) int {
+// failingLine returns the number of the line at which the YAML library fails, or 0 if it reads all lines.
+func failingLine(lines []string) int {
 	data := []byte(strings.Join(lines, "\n"))
 	if isBlank(data) {
 		return 0
@@ -78,13 +79,14 @@ func stuck(lines []string) int {
 	return 0
 }
 
-// mistake finds what is wrong in a configuration's line, or in the one before it, if the YAML library fails at line failed.
-func mistake(lines []string, at, failed int) *Problem {
-	mends := func(i int, line string) bool {
-		mended := slices.Clone(lines)
-		mended[i] = line
-		next := stuck(mended)
-		return next == 0 || next > failed || i == at-1 && failed >= len(lines) && next > i+2 // the latter: nothing closes what begins here
+// findMistake looks for a common mistake in line number at, and in the line before it. failed is the line at which the YAML library fails.
+// The result is nil if no fix helps.
+func findMistake(lines []string, at, failed int) *Problem {
+	fixes := func(i int, line string) bool {
+		fixed := slices.Clone(lines)
+		fixed[i] = line
+		next := failingLine(fixed)
+		return next == 0 || next > failed || i == at-1 && failed >= len(lines) && next > i+2 // last case: a quote or bracket of this line is never closed
 	}
 	before := at - 2 // as an index
 	for before > 0 && isBlank([]byte(lines[before])) {
@@ -97,37 +99,37 @@ func mistake(lines []string, at, failed int) *Problem {
 		if indent := lines[i][:len(lines[i])-len(strings.TrimLeft(lines[i], " \t"))]; i == at-1 && strings.Contains(indent, "\t") {
 			return &Problem{Line: i + 1, Text: "begins with a tab: use spaces"}
 		}
-		text, quote, brackets := open(lines[i])
-		for _, g := range guesses(text, quote, brackets) {
-			if g.line != text && mends(i, g.line) {
-				return &Problem{Line: i + 1, Text: fmt.Sprintf("%s: write  %s%s", g.text, shortened(strings.TrimSpace(g.line)), g.or)}
+		text, quote, brackets := scanLine(lines[i])
+		for _, g := range guessMistakes(text, quote, brackets) {
+			if g.line != text && fixes(i, g.line) {
+				return &Problem{Line: i + 1, Text: fmt.Sprintf("%s: write  %s%s", g.text, shortenLine(strings.TrimSpace(g.line)), g.or)}
 			}
 		}
 	}
-	return indentation(lines, at-1, mends)
+	return findWrongIndent(lines, at-1, fixes)
 }
 
-// indentation finds a configuration's line that begins too far left or right.
-func indentation(lines []string, i int, mends func(int, string) bool) *Problem {
+// findWrongIndent returns a problem if a line is indented too much or too little.
+func findWrongIndent(lines []string, i int, fixes func(int, string) bool) *Problem {
 	const together = "keys that belong together begin with the same number of spaces"
 	begin := func(s string) int { return len(s) - len(strings.TrimLeft(s, " ")) }
 	line, tried := lines[i], map[int]bool{begin(lines[i]): true}
 	key := slices.IndexFunc(lines, func(s string) bool { return !isBlank([]byte(s)) })
 	if key < i && begin(lines[key]) > begin(line) {
-		return &Problem{Line: key + 1, Text: fmt.Sprintf("begins with %s, want %d: %s", spaces(begin(lines[key])), begin(line), together)}
+		return &Problem{Line: key + 1, Text: fmt.Sprintf("begins with %s, want %d: %s", formatSpaces(begin(lines[key])), begin(line), together)}
 	}
 	var want []int
 	item := ""
-	for _, above := range lines[max(0, i-maxLinesAgo):i] {
+	for _, above := range lines[max(0, i-maxLinesBack):i] {
 		places := []int{begin(above)}
 		if strings.HasPrefix(strings.TrimLeft(above, " "), "- ") && !strings.HasPrefix(strings.TrimLeft(line, " "), "-") {
 			places = append(places, begin(strings.Replace(above, "-", " ", 1)))
 			if begin(above) == begin(line) {
-				item = ". If a new item begins here, write  - " + shortened(strings.TrimSpace(line))
+				item = ". If a new item begins here, write  - " + shortenLine(strings.TrimSpace(line))
 			}
 		}
 		for _, n := range places {
-			if !tried[n] && !isBlank([]byte(above)) && mends(i, strings.Repeat(" ", n)+strings.TrimLeft(line, " ")) {
+			if !tried[n] && !isBlank([]byte(above)) && fixes(i, strings.Repeat(" ", n)+strings.TrimLeft(line, " ")) {
 				want = append(want, n)
 			}
 			tried[n] = true
@@ -138,73 +140,73 @@ func indentation(lines []string, i int, mends func(int, string) bool) *Problem {
 	}
 	slices.Sort(want)
 	return &Problem{Line: i + 1, Text: fmt.Sprintf("begins with %s, want %s: %s%s",
-		spaces(begin(line)), strings.Trim(strings.ReplaceAll(fmt.Sprint(want), " ", " or "), "[]"), together, item)}
+		formatSpaces(begin(line)), strings.Trim(strings.ReplaceAll(fmt.Sprint(want), " ", " or "), "[]"), together, item)}
 }
 
-func spaces(n int) string {
+func formatSpaces(n int) string {
 	if n == 1 {
 		return "1 space"
 	}
 	return fmt.Sprintf("%d spaces", n)
 }
 
-// unquoted matches an IPv6 address with a port and without quotes. To YAML, its bracket begins a list.
-var unquoted = regexp.MustCompile(`(?:^|[:,\[{-]\s*)(\[[0-9a-fA-F:.]*:[0-9a-fA-F:.]*(?:%\w+)?\]:\d+)`)
+// unquotedAddress matches an IPv6 address with a port and without quotes. To YAML, its bracket begins a list.
+var unquotedAddress = regexp.MustCompile(`(?:^|[:,\[{-]\s*)(\[[0-9a-fA-F:.]*:[0-9a-fA-F:.]*(?:%\w+)?\]:\d+)`)
 
-// bareAddress finds such an address, if YAML cannot read the configuration file.
-func bareAddress(data []byte) []Problem {
+// findUnquotedAddress returns a problem for the first match of unquotedAddress. It is used when the file is not valid YAML.
+func findUnquotedAddress(data []byte) []Problem {
 	line := 0
 	for text := range strings.Lines(string(data)) {
 		line++
 		text, _, _ = strings.Cut(text, " #")
-		if m := unquoted.FindStringSubmatch(text); m != nil && !strings.HasPrefix(strings.TrimSpace(text), "#") {
+		if m := unquotedAddress.FindStringSubmatch(text); m != nil && !strings.HasPrefix(strings.TrimSpace(text), "#") {
 			return []Problem{{Line: line, Text: fmt.Sprintf("an address in brackets needs quotes: %q", m[1])}}
 		}
 	}
 	return nil
 }
 
-// withSpace returns a text of the configuration with the space that it lacks after a key of t; empty if it has no such key.
-func withSpace(text string, t reflect.Type) string {
+// addSpaceAfterKey turns "key:value" into "key: value". It returns "" unless text has this mistake, with a key of the type t.
+func addSpaceAfterKey(text string, t reflect.Type) string {
 	key, _, _ := strings.Cut(text, ":")
 	for i := 0; hasKeys(t) && i < t.NumField(); i++ {
-		if t.Field(i).Tag.Get("yaml") == key && noSpace.MatchString(text) {
-			return noSpace.ReplaceAllString(text, "$1 $2")
+		if t.Field(i).Tag.Get("yaml") == key && noSpaceAfterColon.MatchString(text) {
+			return noSpaceAfterColon.ReplaceAllString(text, "$1 $2")
 		}
 	}
 	return ""
 }
 
-const afterColon = "a space is missing after the colon"
+const missingSpaceMessage = "a space is missing after the colon"
 
-// guess is a common mistake in a line of a configuration, and the line without it.
+// guess describes a mistake that a line may have (text), and has the corrected line (line).
 type guess struct {
 	text, line string
-	or         string // what else may be meant
+	or         string // a second suggestion, if there is one
 }
 
 var (
-	noSpace  = regexp.MustCompile(`^(\s*(?:- +)?["']?[A-Za-z_]\w*["']?:)([^\s:].*)$`)
-	noDash   = regexp.MustCompile(`^(\s*-)([^\s-].*)$`)
-	noColon  = regexp.MustCompile(`^(\s*(?:- +)?[A-Za-z_]\w*)(?:\s*=\s*|\s+|$)(.*)$`)
-	bare     = regexp.MustCompile("^(\\s*(?:- +)?[A-Za-z_]\\w*: +)([@%`*&!|>,].*|[^\"'\\[{].*: .*)$")
-	closings = regexp.MustCompile(`[\]},\s]*$`)
+	noSpaceAfterColon = regexp.MustCompile(`^(\s*(?:- +)?["']?[A-Za-z_]\w*["']?:)([^\s:].*)$`)
+	noSpaceAfterDash  = regexp.MustCompile(`^(\s*-)([^\s-].*)$`)
+	noColon           = regexp.MustCompile(`^(\s*(?:- +)?[A-Za-z_]\w*)(?:\s*=\s*|\s+|$)(.*)$`)
+	needsQuotes       = regexp.MustCompile("^(\\s*(?:- +)?[A-Za-z_]\\w*: +)([@%`*&!|>,].*|[^\"'\\[{].*: .*)$")
+	trailingClosers   = regexp.MustCompile(`[\]},\s]*$`)
 
-	// plainItem matches an item of a list that is a name or an address, perhaps with a port: it lacks nothing.
+	// plainItem matches a list item that is a name or an address, perhaps with a port. Such a line needs no fix.
 	plainItem = regexp.MustCompile(`^\s*- +\w+(:\d+|:[[:xdigit:]]*:\S*)?$`)
 )
 
-// guesses are the mistakes that a line of a configuration may have, from what open says of it.
-func guesses(text, quote, brackets string) []guess {
+// guessMistakes returns the mistakes that a line may have. Its arguments are the results of scanLine.
+func guessMistakes(text, quote, brackets string) []guess {
 	if plainItem.MatchString(text) {
 		return nil
 	}
 	gs := []guess{
-		{text: afterColon, line: noSpace.ReplaceAllString(text, "$1 $2")},
-		{text: "a space is missing after the dash", line: noDash.ReplaceAllString(text, "$1 $2")},
+		{text: missingSpaceMessage, line: noSpaceAfterColon.ReplaceAllString(text, "$1 $2")},
+		{text: "a space is missing after the dash", line: noSpaceAfterDash.ReplaceAllString(text, "$1 $2")},
 	}
 	if quote != "" {
-		end := closings.FindStringIndex(text)[0]
+		end := trailingClosers.FindStringIndex(text)[0]
 		gs = append(gs, guess{text: "a quote " + quote + " is missing at the end of the value", line: text[:end] + quote + text[end:]})
 	}
 	if brackets != "" {
@@ -214,7 +216,7 @@ func guesses(text, quote, brackets string) []guess {
 		gs = append(gs, guess{text: "has one closing bracket too many", line: text[:end]})
 	}
 	gs = append(gs, guess{text: "a colon is missing after the key", line: strings.TrimRight(noColon.ReplaceAllString(text, "$1: $2"), " ")})
-	if m := bare.FindStringSubmatch(text); m != nil {
+	if m := needsQuotes.FindStringSubmatch(text); m != nil {
 		g := guess{text: "the value needs quotes", line: m[1] + "'" + strings.ReplaceAll(m[2], "'", "''") + "'"}
 		if strings.Contains(m[2], ": ") {
 			g.or = "  or, if this is a key or a list of its own, write it on the next line, further right"
@@ -224,9 +226,10 @@ func guesses(text, quote, brackets string) []guess {
 	return gs
 }
 
-// open returns a line of a configuration without its comment, the quote that it does not close, and what closes its brackets.
-func open(line string) (text, quote, brackets string) {
-	before, end := ' ', -1 // the last that is no space: only after some characters a quote begins a text; where a comment may begin
+// scanLine returns a line without its comment, the quote that the line leaves open, and the closing brackets that it lacks.
+func scanLine(line string) (text, quote, brackets string) {
+	before := ' ' // the last character other than a space: a quote begins a string only after certain characters
+	end := -1     // where a comment may begin
 	for i, r := range line {
 		if end < 0 && r == '#' && (i == 0 || line[i-1] == ' ') {
 			end = i
@@ -238,7 +241,7 @@ func open(line string) (text, quote, brackets string) {
 			}
 		case end >= 0:
 			return strings.TrimRight(line[:end], " "), "", brackets
-		case strings.ContainsRune(`"'`, r) && strings.ContainsRune(" :-[{,", before), r == '\'' && i > 0 && line[i-1] == '\'': // the latter: '' in a text
+		case strings.ContainsRune(`"'`, r) && strings.ContainsRune(" :-[{,", before), r == '\'' && i > 0 && line[i-1] == '\'': // last case: '' inside a string
 			quote = string(r)
 		case r == '[':
 			brackets = "]" + brackets
@@ -257,8 +260,8 @@ func open(line string) (text, quote, brackets string) {
 	return strings.TrimRight(line[:end], " \r"), quote, brackets
 }
 
-// shortened cuts a line of a configuration short for a message.
-func shortened(s string) string {
+// shortenLine cuts a long line of a configuration, for an error message.
+func shortenLine(s string) string {
 	const most = 80
 	if r := []rune(s); len(r) > most {
 		return string(r[:most]) + "…"

@@ -55,7 +55,7 @@ func TestMistakesInYAML(t *testing.T) {
 		"no text":                     {"name: n\ndata_dir: \x01\n", `line 2: has the character '\x01'`},
 		"another mistake":             {minimal + "log: {level: [a: b: c]}\n", `line 3: this is not YAML: look at its spaces, quotes and brackets (did not find`},
 		"two mistakes":                {"name:n\ndata_dir:/d\n", `line 1: a space is missing after the colon`},
-		"a long file":                 {minimal + strings.Repeat("# x\n", maxMended) + " raft: {}\n", `is not YAML`},
+		"a long file":                 {minimal + strings.Repeat("# x\n", maxSearchedSize) + " raft: {}\n", `is not YAML`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, _, err := Parse("f.yaml", []byte(tc.file), nil)

@@ -25,20 +25,20 @@ const (
 	fileKey         fileKind = "key"         // the PEM key of the certificate in the field before it
 )
 
-// walk calls visit for each field below v that has the named tag, in the order of the fields. key is the dotted key of v.
-func walk(key string, v reflect.Value, tag string, visit func(key string, v reflect.Value, tags reflect.StructTag)) {
+// walkTagged calls visit for each field below v that has the named tag, in the order of the fields. key is the dotted key of v.
+func walkTagged(key string, v reflect.Value, tag string, visit func(key string, v reflect.Value, tags reflect.StructTag)) {
 	switch v = reflect.Indirect(v); {
-	case !v.IsValid() || !hasTag(v.Type(), tag): // a policy has up to 30,000 relays, and no tags in them
+	case !v.IsValid() || !hasTag(v.Type(), tag): // saves walking a policy's relays: up to 30,000, without tags
 	case v.Kind() == reflect.Slice:
 		for i := range v.Len() {
-			walk(fmt.Sprintf("%s[%d]", key, i), v.Index(i), tag, visit)
+			walkTagged(fmt.Sprintf("%s[%d]", key, i), v.Index(i), tag, visit)
 		}
 	default:
 		for field, value := range v.Fields() {
 			if field.Tag.Get(tag) != "" {
-				visit(join(key, field.Tag.Get("yaml")), value, field.Tag)
+				visit(joinKey(key, field.Tag.Get("yaml")), value, field.Tag)
 			} else if hasTag(field.Type, tag) {
-				walk(join(key, field.Tag.Get("yaml")), value, tag, visit)
+				walkTagged(joinKey(key, field.Tag.Get("yaml")), value, tag, visit)
 			}
 		}
 	}
@@ -60,14 +60,14 @@ func hasTag(t reflect.Type, tag string) bool {
 	return false
 }
 
-// tags checks the ranges of the configuration that cfg points to, and resolves its relative paths. Call it once, before other checks.
-func (c *checker) tags(cfg any) {
-	walk("", reflect.ValueOf(cfg), "range", c.inRange)
-	walk("", reflect.ValueOf(cfg), "file", c.resolve)
+// applyTags checks the ranges of the configuration that cfg points to, and resolves its relative paths. Call it once, before other checks.
+func (c *checker) applyTags(cfg any) {
+	walkTagged("", reflect.ValueOf(cfg), "range", c.checkRange)
+	walkTagged("", reflect.ValueOf(cfg), "file", c.resolvePath)
 }
 
-// inRange reports an error if a number or a duration is outside its range tag.
-func (c *checker) inRange(key string, v reflect.Value, tags reflect.StructTag) {
+// checkRange reports an error if a number or a duration is outside its range tag.
+func (c *checker) checkRange(key string, v reflect.Value, tags reflect.StructTag) {
 	r, err := parseRange(tags.Get("range"), v.Type())
 	if err != nil {
 		c.errorf(key, "cannot be checked: %v", err)
@@ -122,8 +122,8 @@ func (r valueRange) describe(zero string) string {
 	return r.low + " to " + r.high
 }
 
-// resolve makes a relative path start from the folder of the configuration file.
-func (c *checker) resolve(key string, v reflect.Value, tags reflect.StructTag) {
+// resolvePath makes a relative path start from the folder of the configuration file.
+func (c *checker) resolvePath(key string, v reflect.Value, tags reflect.StructTag) {
 	kind, path, scheme := fileKind(tags.Get("file")), v.String(), ""
 	if kind == fileURL {
 		if path, scheme = strings.TrimPrefix(path, "unix:"), "unix:"; path == v.String() {

@@ -23,7 +23,7 @@ func eachField(key, reload string, t reflect.Type, visit func(key, reload string
 	}
 	for field := range t.Fields() {
 		name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
-		key, reload := join(key, name), cmp.Or(field.Tag.Get("reload"), reload)
+		key, reload := joinKey(key, name), cmp.Or(field.Tag.Get("reload"), reload)
 		visit(key, reload, field)
 		eachField(key, reload, field.Type, visit)
 	}

@@ -2,5 +2,6 @@ package config
 
 import "time"
 
-// ChangeTimeout is how long a change of the policy or the revocations may take: it waits until a node that is cut off must have noticed.
+// ChangeTimeout is how long a change of the policy or the revocations may take. Such a change waits long enough for a disconnected node to
+// notice that it is cut off.
 const ChangeTimeout = 30 * time.Second

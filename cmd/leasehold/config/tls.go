@@ -34,8 +34,8 @@ type TLS struct {
 	MaxStrangers int `yaml:"max_strangers" range:"0,1000000" zero:"none"`
 }
 
-// tls checks the mode of STARTTLS, and loads its files unless the mode is off.
-func (c *checker) tls(cfg *Config) {
+// checkTLS checks the mode of STARTTLS, and loads its files unless the mode is off.
+func (c *checker) checkTLS(cfg *Config) {
 	t := &cfg.TLS
 	switch t.Mode {
 	case TLSOff, TLSOptional, TLSRequired:
@@ -46,10 +46,10 @@ func (c *checker) tls(cfg *Config) {
 		return
 	}
 	before := len(c.errors)
-	c.file("tls.certificate", t.Certificate)
-	c.file("tls.key", t.Key)
-	c.file("tls.requestor_ca", t.RequestorCA)
-	c.crl("tls.crl", t.CRL)
+	c.checkTLSFile("tls.certificate", t.Certificate)
+	c.checkTLSFile("tls.key", t.Key)
+	c.checkTLSFile("tls.requestor_ca", t.RequestorCA)
+	c.checkCRL("tls.crl", t.CRL)
 	if len(c.errors) > before {
 		return
 	}
@@ -63,8 +63,8 @@ func (t *TLS) Files() starttls.Files {
 	return starttls.Files{Certificate: t.Certificate, Key: t.Key, RequestorCA: t.RequestorCA, CRL: t.CRL}
 }
 
-// crl checks a file of revocation lists, which is optional.
-func (c *checker) crl(key, path string) {
+// checkCRL checks a file of revocation lists, which is optional.
+func (c *checker) checkCRL(key, path string) {
 	if path == "" {
 		return
 	}
@@ -79,8 +79,8 @@ func (c *checker) crl(key, path string) {
 	}
 }
 
-// file checks that a file which STARTTLS needs is configured and exists.
-func (c *checker) file(key, path string) {
+// checkTLSFile checks that a file which STARTTLS needs is configured and exists.
+func (c *checker) checkTLSFile(key, path string) {
 	if path == "" {
 		c.errorf(key, "is needed for tls.mode optional and required: a PEM file; `leasehold tls` makes them")
 		return

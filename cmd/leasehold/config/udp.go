@@ -23,12 +23,12 @@ type UDP struct {
 	RawFragments bool `yaml:"raw_fragments" reload:"start"`
 }
 
-func (c *checker) udp(cfg *Config) {
+func (c *checker) checkUDP(cfg *Config) {
 	u := &cfg.UDP
 	if a := cfg.Leasequery.Listen.Addr(); u.Enabled && a.Unmap().Is4() {
 		c.errorf("leasequery.listen", "%v is IPv4, but DHCPv6 needs IPv6: listen on an IPv6 address, or set udp.enabled: false", a)
 	}
-	c.burstAlone("udp", u.Rate, u.Burst)
+	c.warnBurstWithoutRate("udp", u.Rate, u.Burst)
 	for i, name := range u.Multicast {
 		if name == "" {
 			c.errorf(fmt.Sprintf("udp.multicast[%d]", i), "is empty: want the name of an interface")
@@ -36,8 +36,9 @@ func (c *checker) udp(cfg *Config) {
 	}
 }
 
-// burstAlone warns of a burst that has no effect because there is no rate. It is not for a stanza, whose burst can apply to the node's rate.
-func (c *checker) burstAlone(key string, rate float64, burst int) {
+// warnBurstWithoutRate warns of a burst that has no effect because there is no rate. Do not use it for a stanza: a stanza's burst can apply
+// to the node's rate.
+func (c *checker) warnBurstWithoutRate(key string, rate float64, burst int) {
 	if rate == 0 && burst > 0 {
 		c.warnf(key+".burst", "has no effect without %s.rate", key)
 	}
