@@ -20,8 +20,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// checkTime is how long a DHCP server's files may take to be read when they are only checked.
-const checkTime = time.Minute
+// checkTimeout limits how long CheckFiles reads the files of one DHCP server.
+const checkTimeout = time.Minute
 
 // CheckConfig reads an agent's configuration, and checks the files that it names as far as they are on this machine.
 func CheckConfig(ctx context.Context, file string, sets []string) (config.Feeder, []config.Problem, error) {
@@ -37,9 +37,9 @@ func CheckConfig(ctx context.Context, file string, sets []string) (config.Feeder
 	return f, append(warnings, partly...), err
 }
 
-// CheckFiles reads the DHCP servers' files of a checked configuration as the agent does, but feeds nobody. refused is what would keep the
-// agent from the leases, and warnings is what it would leave out. Files that are not on this machine are not looked for: see
-// config.Feeder.Absent.
+// CheckFiles reads the DHCP servers' files as the agent does, but sends nothing. cfg must already be validated. refused has the problems
+// that would keep the agent from reading the leases, and warnings has what the agent would leave out. Files that are not on this machine
+// are skipped: see config.Feeder.Absent.
 func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []config.Problem) {
 	for i, c := range cfg.Sources {
 		if key, err := checkLinks(c); err != nil {
@@ -65,7 +65,7 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 				warnings = append(warnings, problem)
 			}
 		}
-		files, key, leases := onlyFiles(c)
+		files, key, leases := leaseFileSource(c)
 		if leases == "" {
 			continue
 		}
@@ -75,14 +75,14 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 			refused = append(refused, config.Problem{Key: key, Text: err.Error()})
 			continue
 		}
-		source := opened.source.(feed.Reporter) // as all that read files
-		within, cancel := context.WithTimeout(ctx, checkTime)
-		err = feed.Once(source).Run(within, nobody{})
+		source := opened.source.(feed.Reporter) // every source that reads files is a Reporter
+		within, cancel := context.WithTimeout(ctx, checkTimeout)
+		err = feed.Once(source).Run(within, discardSink{})
 		cancel()
 		switch n := source.Condition().Refused; {
 		case errors.Is(err, context.DeadlineExceeded):
-			warnings = append(warnings, config.Problem{Key: key, Text: fmt.Sprintf("the files were not read within %v", checkTime)})
-		case err != nil && empty(leases): // the server has given no lease yet
+			warnings = append(warnings, config.Problem{Key: key, Text: fmt.Sprintf("the files were not read within %v", checkTimeout)})
+		case err != nil && isEmptyFile(leases): // the server has given no lease yet
 			warnings = append(warnings, config.Problem{Key: key, Text: err.Error()})
 		case err != nil:
 			refused = append(refused, config.Problem{Key: key, Text: err.Error()})
@@ -90,22 +90,22 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 			warnings = append(warnings, config.Problem{Key: key, Text: fmt.Sprintf("records that cannot be used: %d; the agent's log will name them", n)})
 		}
 		if c.ISC != nil && c.ISC.Config == "" && isIPv4(source) || c.Dnsmasq != nil && c.Dnsmasq.Config == "" && c.Dnsmasq.IPv4 {
-			warnings = append(warnings, config.Problem{Key: key + ".config", Text: withoutConfig})
+			warnings = append(warnings, config.Problem{Key: key + ".config", Text: noServerConfigWarning})
 		}
 	}
 	return refused, warnings
 }
 
-// withoutConfig says what an agent for IPv4 cannot prove without its server's configuration.
-const withoutConfig = "is not set, so the agent knows no pools: an address without a lease is DHCPLEASEUNKNOWN, never DHCPLEASEUNASSIGNED. " +
+// noServerConfigWarning is the warning for an IPv4 source without the DHCP server's configuration file.
+const noServerConfigWarning = "is not set, so the agent knows no pools: an address without a lease is DHCPLEASEUNKNOWN, never DHCPLEASEUNASSIGNED. " +
 	"The agent also cannot check that the server writes this lease file"
 
 // checkOrphan returns an error if the configuration of dhcpd or dnsmasq names another lease file. For Kea see config.Feeder.Orphans.
 func checkOrphan(c config.Source) (key string, err error) {
 	switch {
-	case c.ISC != nil && there(c.ISC.Config):
+	case c.ISC != nil && mayExist(c.ISC.Config):
 		key, err = "isc_dhcp.leases", iscdhcp.CheckLeases(c.ISC.Leases, c.ISC.Config)
-	case c.Dnsmasq != nil && there(c.Dnsmasq.Config):
+	case c.Dnsmasq != nil && mayExist(c.Dnsmasq.Config):
 		key, err = "dnsmasq.leases", dnsmasq.CheckLeases(c.Dnsmasq.Leases, c.Dnsmasq.Config)
 	}
 	if errors.Is(err, iscdhcp.ErrOrphan) || errors.Is(err, dnsmasq.ErrOrphan) {
@@ -114,37 +114,38 @@ func checkOrphan(c config.Source) (key string, err error) {
 	return "", nil // checkLinks reports the other errors
 }
 
-func empty(path string) bool {
+func isEmptyFile(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Size() == 0
 }
 
-// there reports whether a file is on this machine. One that cannot be looked at is: who reads it says why.
-func there(path string) bool {
+// mayExist reports whether a file is on this machine. It also returns true if Stat fails for another reason, so that the code which reads
+// the file reports the error.
+func mayExist(path string) bool {
 	_, err := os.Stat(path)
 	return path != "" && !errors.Is(err, fs.ErrNotExist)
 }
 
-// checkLinks reads the configuration file from which the agent takes a source's links. The error is why it would have none.
+// checkLinks reads the configuration file from which the agent takes a source's links. An error means that the agent would have no links.
 func checkLinks(c config.Source) (key string, err error) {
 	switch {
-	case c.Kea != nil && there(c.Kea.Config) && c.Kea.Control.URL == "": // a Kea that can be asked tells its links itself
+	case c.Kea != nil && mayExist(c.Kea.Config) && c.Kea.Control.URL == "": // with a control URL, the agent asks Kea for the links
 		_, _, err = kea.ReadConfig(c.Kea.Config)
 		return "kea.config", err
-	case c.ISC != nil && there(c.ISC.Config):
+	case c.ISC != nil && mayExist(c.ISC.Config):
 		if err = iscdhcp.CheckHosts(c.ISC.Config); errors.Is(err, iscdhcp.ErrFixedHosts) {
-			err = nil // config.Feeder.Unseen tells of these
+			err = nil // config.Feeder.Unseen reports these hosts
 		}
 		return "isc_dhcp.config", err
-	case c.Dnsmasq != nil && there(c.Dnsmasq.Config):
+	case c.Dnsmasq != nil && mayExist(c.Dnsmasq.Config):
 		_, err = dnsmasq.ReadConfig(c.Dnsmasq.Config)
 		return "dnsmasq.config", err
 	}
 	return "", nil
 }
 
-// checkKea returns the result of kea.FindUnstored, and for a source with push that of kea.CheckPush. It asks Kea only if that runs on this
-// machine: a check of files waits for no network.
+// checkKea returns the result of kea.FindUnstored. For a source with push, it also returns the error of kea.CheckPush. It asks Kea only if
+// Kea runs on this machine, because a check of files must not wait for the network.
 func checkKea(ctx context.Context, c *config.Kea) (unstored string, err error) {
 	if c == nil {
 		return "", nil
@@ -165,7 +166,7 @@ func checkKea(ctx context.Context, c *config.Kea) (unstored string, err error) {
 	return unstored, kea.CheckPush(ctx, asked, c.Config)
 }
 
-// onThisMachine reports whether the host of a URL is an address of this machine. That of a unix socket is empty.
+// onThisMachine reports whether the host of a URL is an address of this machine. The URL of a unix socket has an empty host.
 func onThisMachine(host string) bool {
 	ip := net.ParseIP(host)
 	own, _ := net.InterfaceAddrs() // without them, only loopback counts
@@ -175,31 +176,31 @@ func onThisMachine(host string) bool {
 	})
 }
 
-// onlyFiles returns a source of the configuration with nothing but the DHCP server's lease file, its kind, and that file, which is empty if
-// it is not on this machine.
-func onlyFiles(c config.Source) (files config.Source, kind, leases string) {
+// leaseFileSource returns a copy of c that reads only the DHCP server's lease file. It also returns the source's kind and the path of that
+// file. The path is empty if the file is not on this machine.
+func leaseFileSource(c config.Source) (files config.Source, kind, leases string) {
 	switch {
-	case c.Kea != nil && there(c.Kea.Leases):
+	case c.Kea != nil && mayExist(c.Kea.Leases):
 		return config.Source{Name: c.Name, Kea: &config.Kea{Leases: c.Kea.Leases, IPv4: c.Kea.IPv4}}, "kea", c.Kea.Leases
-	case c.ISC != nil && there(c.ISC.Leases):
+	case c.ISC != nil && mayExist(c.ISC.Leases):
 		return config.Source{Name: c.Name, ISC: &config.ISC{Leases: c.ISC.Leases}}, "isc_dhcp", c.ISC.Leases
-	case c.Dnsmasq != nil && there(c.Dnsmasq.Leases):
+	case c.Dnsmasq != nil && mayExist(c.Dnsmasq.Leases):
 		return config.Source{Name: c.Name, Dnsmasq: &config.Dnsmasq{Leases: c.Dnsmasq.Leases, IPv4: c.Dnsmasq.IPv4}}, "dnsmasq", c.Dnsmasq.Leases
 	}
 	return config.Source{}, "", ""
 }
 
-// nobody is the sink of a source that is only checked.
-type nobody struct{}
+// discardSink is a sink that drops everything. CheckFiles runs sources with it.
+type discardSink struct{}
 
-func (nobody) Expect(int64)                                   {}
-func (nobody) BeginResync(context.Context, bool) error        { return nil }
-func (nobody) EndResync(context.Context) error                { return nil }
-func (nobody) Now() time.Time                                 { return time.Now() }
-func (nobody) Change(context.Context, *ingestv1.Change) error { return nil }
-func (nobody) Flush(context.Context) error                    { return nil }
-func (nobody) Receipt(context.Context) (<-chan struct{}, error) {
-	told := make(chan struct{})
-	close(told)
-	return told, nil
+func (discardSink) Expect(int64)                                   {}
+func (discardSink) BeginResync(context.Context, bool) error        { return nil }
+func (discardSink) EndResync(context.Context) error                { return nil }
+func (discardSink) Now() time.Time                                 { return time.Now() }
+func (discardSink) Change(context.Context, *ingestv1.Change) error { return nil }
+func (discardSink) Flush(context.Context) error                    { return nil }
+func (discardSink) Receipt(context.Context) (<-chan struct{}, error) {
+	done := make(chan struct{})
+	close(done)
+	return done, nil
 }

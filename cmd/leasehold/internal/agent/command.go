@@ -53,8 +53,8 @@ func Command() *cobra.Command {
 	return c
 }
 
-// runFeeder runs the agents of a configuration for `leasehold feed`, until the command's context ends. nodes is the flag that named the
-// cluster's nodes; nil if a file did. When hangup, which may be nil, gets a signal, the agents compare all leases.
+// runFeeder runs the agents of a configuration until the command's context ends. nodes is the flag that named the cluster's nodes, or nil
+// if a file named them. A signal on hangup starts a resync of every source. hangup may be nil.
 func runFeeder(cmd *cobra.Command, cfg config.Feeder, from string, nodes *cli.NodesFlag, warnings []config.Problem, hangup <-chan os.Signal) error {
 	log := daemon.NewLogger(cmd.ErrOrStderr(), cfg.Log, new(slog.LevelVar))
 	defer daemon.FlushLog(log)
@@ -73,7 +73,7 @@ func runFeeder(cmd *cobra.Command, cfg config.Feeder, from string, nodes *cli.No
 type feederFlags struct {
 	source   string
 	cluster  []string
-	flag     *cli.NodesFlag // that says them
+	flag     *cli.NodesFlag // the flag that sets cluster
 	instance string
 	http     string
 	resync   time.Duration
@@ -83,30 +83,30 @@ type feederFlags struct {
 	quiet    bool          // with once
 }
 
-// add adds the flags that all commands below `leasehold feed` have to one of them. often says how often everything is stated
-// again by default; empty: that cannot be chosen.
-func (f *feederFlags) add(c *cobra.Command, often string) {
+// addFlags adds the flags that all commands below `leasehold feed` share. defaultResync describes the default interval between resyncs, for
+// the help. If it is empty, the command gets no --resync.
+func (f *feederFlags) addFlags(c *cobra.Command, defaultResync string) {
 	fl := c.Flags()
 	fl.StringVar(&f.source, "source", "", "a name of your choice for the DHCP server, or for the pair that shares its leases")
 	f.flag = cli.AddNodesFlag(c, &f.cluster, "")
 	fl.StringVar(&f.instance, "instance", "", "the agent's name among those that share a source (default: the server's name in its pair, else the host's name)")
 	fl.StringVar(&f.http, "http", "", "address for /readyz and /metrics, host:port")
 	fl.StringVar(&f.level, "log", "info", "what is logged: debug, info, warn or error")
-	if often != "" {
-		fl.DurationVar(&f.resync, "resync", 0, "how often to compare all leases, if nothing else requires it (default "+often+")")
+	if defaultResync != "" {
+		fl.DurationVar(&f.resync, "resync", 0, "how often to compare all leases, if nothing else requires it (default "+defaultResync+")")
 	}
 	_ = c.MarkFlagRequired("source") // the flag was defined above
 }
 
-// addOnce adds the flags with which a command below `leasehold feed` reads a lease file once.
-func (f *feederFlags) addOnce(c *cobra.Command) {
+// addOnceFlags adds the flags with which a command below `leasehold feed` reads a lease file once.
+func (f *feederFlags) addOnceFlags(c *cobra.Command) {
 	fl := c.Flags()
 	fl.BoolVar(&f.once, "once", false, "read the lease file once, then end; leases that it lacks are not removed")
 	fl.DurationVar(&f.giveUp, "give-up", time.Minute, "with --once: end with an error when no node has accepted anything for this long; 0 tries forever")
 	fl.BoolVarP(&f.quiet, "quiet", "q", false, "with --once: show no progress, and print only warnings and errors")
 }
 
-// run runs an agent for the source, whose name it gives it.
+// run gives the source the name from --source, and runs an agent for it.
 func (f *feederFlags) run(cmd *cobra.Command, s config.Source) error {
 	cfg := config.DefaultFeeder()
 	s.Name = f.source
@@ -119,13 +119,13 @@ func (f *feederFlags) run(cmd *cobra.Command, s config.Source) error {
 	if f.once {
 		return FeedOnce(cmd, cfg.Sources[0], f.cluster, f.flag, f.giveUp, f.quiet)
 	}
-	if err := onlyWith(cmd, "once", "give-up", "quiet"); err != nil {
+	if err := checkFlagsNeed(cmd, "once", "give-up", "quiet"); err != nil {
 		return err
 	}
 	return runFeeder(cmd, cfg, "command line", f.flag, warnings, nil)
 }
 
-// noArguments refuses arguments of a command below `leasehold feed`. instead says what the user should type.
+// noArguments refuses arguments of a command below `leasehold feed`. instead is what the user should type.
 func noArguments(instead string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) > 0 {
@@ -135,11 +135,11 @@ func noArguments(instead string) cobra.PositionalArgs {
 	}
 }
 
-// behindLeases is the advice if a lease file is given without its flag.
-const behindLeases = "a lease file goes after --leases"
+// leasesFlagAdvice is the advice if a lease file is given without its flag.
+const leasesFlagAdvice = "a lease file goes after --leases"
 
-// onlyWith refuses flags of a command that mean nothing without another one, where that is not given.
-func onlyWith(cmd *cobra.Command, with string, flags ...string) error {
+// checkFlagsNeed returns an error if one of flags is given without the flag named by with.
+func checkFlagsNeed(cmd *cobra.Command, with string, flags ...string) error {
 	if cmd.Flags().Changed(with) {
 		return nil
 	}
@@ -161,14 +161,14 @@ func feedISCCommand() *cobra.Command {
 			"in deploy/examples/iscdhcp. For a failover pair, run an agent beside each server, with the same source name.",
 		Example: "  leasehold feed isc-dhcp --leases /var/lib/dhcp/dhcpd6.leases --dhcpd-config /etc/dhcp/dhcpd6.conf --source isc-a\n" +
 			"  leasehold feed isc-dhcp --leases /var/lib/dhcp/dhcpd.leases --dhcpd-config /etc/dhcp/dhcpd.conf --source isc-a4",
-		Args: noArguments(behindLeases),
+		Args: noArguments(leasesFlagAdvice),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			i.Resync = f.resync
 			return f.run(cmd, config.Source{ISC: &i})
 		},
 	}
-	f.add(c, "1h")
-	f.addOnce(c)
+	f.addFlags(c, "1h")
+	f.addOnceFlags(c)
 	c.Flags().StringVar(&i.Leases, "leases", "", "dhcpd's lease file")
 	c.Flags().StringVar(&i.Config, "dhcpd-config", "", "dhcpd's configuration file, whose subnets and shared networks become links")
 	_ = c.MarkFlagRequired("leases") // the flag was defined above
@@ -196,7 +196,7 @@ func feedUpstreamCommand() *cobra.Command {
 			return f.run(cmd, config.Source{Upstream: &u})
 		},
 	}
-	f.add(c, "")
+	f.addFlags(c, "")
 	fl := c.Flags()
 	fl.StringSliceVar(&u.Servers, "server", nil, "the server, host or host:port (547 without one); several addresses of one cluster are tried in turn")
 	fl.StringArrayVar(&links, "link", nil, "a link's prefix: ask for the leases on it")
@@ -211,8 +211,8 @@ func feedUpstreamCommand() *cobra.Command {
 	return c
 }
 
-// eventPatience is how long dnsmasq, which waits for its script, may be held up by an agent that is away.
-const eventPatience = 3 * time.Second
+// eventTimeout limits how long the event command waits for an agent. dnsmasq is blocked meanwhile, because it waits for its script.
+const eventTimeout = 3 * time.Second
 
 func feedDnsmasqCommand() *cobra.Command {
 	var f feederFlags
@@ -226,20 +226,20 @@ func feedDnsmasqCommand() *cobra.Command {
 			"If an agent with --socket feeds the same source, use --once only with that agent's --state file, which is then only read.\n" +
 			"Without it the leases lose their relays in the cluster, until the agent compares all leases again.",
 		Example: "  leasehold feed dnsmasq --leases /var/lib/misc/dnsmasq.leases --socket /run/leasehold-feed/dnsmasq.sock --source dnsmasq-a",
-		Args:    noArguments(behindLeases),
+		Args:    noArguments(leasesFlagAdvice),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.once && d.Socket != "" {
 				return cli.WithUsage(cmd, errors.New("--once reads the lease file: use --leases, without --socket"))
 			}
-			if err := onlyWith(cmd, "ipv4", "dnsmasq-config"); err != nil {
+			if err := checkFlagsNeed(cmd, "ipv4", "dnsmasq-config"); err != nil {
 				return err
 			}
 			d.Resync = f.resync
 			return f.run(cmd, config.Source{Dnsmasq: &d})
 		},
 	}
-	f.add(c, "1h")
-	f.addOnce(c)
+	f.addFlags(c, "1h")
+	f.addOnceFlags(c)
 	c.Flags().StringVar(&d.Leases, "leases", "", "dnsmasq's lease file")
 	c.Flags().StringVar(&d.Socket, "socket", "", "a unix socket that the event command sends to")
 	c.Flags().BoolVar(&d.IPv4, "ipv4", false, "feed the leases of DHCPv4, and not those of DHCPv6")
@@ -260,7 +260,7 @@ func dnsmasqEventCommand() *cobra.Command {
 			"for this command, so the command gives up after three seconds without an agent; the lease file still has the lease.",
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, cancel := context.WithTimeout(cmd.Context(), eventPatience)
+			ctx, cancel := context.WithTimeout(cmd.Context(), eventTimeout)
 			defer cancel()
 			if ipv4 {
 				return dnsmasq.SendEvent4(ctx, socket, args, os.Environ())

@@ -30,17 +30,17 @@ func feedKeaCommand() *cobra.Command {
 			"      --source kea-a --cluster 192.0.2.1:5470,192.0.2.2:5470\n" +
 			"  leasehold feed kea --leases /var/lib/kea/kea-leases4.csv --control unix:/run/kea/kea4-ctrl-socket --source kea-a4\n" +
 			"  leasehold feed kea --control http://192.0.2.10:8001/ --push 192.0.2.20:5478 --source kea-a --cluster 192.0.2.1:5470",
-		Args: noArguments(behindLeases),
+		Args: noArguments(leasesFlagAdvice),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			j.Out = cmd.OutOrStdout()
 			j.Files, j.KeaConfig, j.Source, j.Cluster, j.Flag = leases, k.Config, f.source, f.cluster, f.flag
 			if j.IPv4 = k.IPv4; j.Once {
 				return j.RunOnce(cmd, k)
 			}
-			if err := onlyWith(cmd, "once", "shift-times", "give-up", "quiet"); err != nil {
+			if err := checkFlagsNeed(cmd, "once", "shift-times", "give-up", "quiet"); err != nil {
 				return err
 			}
-			if err := onlyWith(cmd, "push", "push-early"); err != nil {
+			if err := checkFlagsNeed(cmd, "push", "push-early"); err != nil {
 				return err
 			}
 			if len(leases) > 1 {
@@ -52,7 +52,7 @@ func feedKeaCommand() *cobra.Command {
 			return f.run(cmd, config.Source{Kea: &k})
 		},
 	}
-	f.add(c, "1h with --leases, else 1m, or less often where that would cost Kea much")
+	f.addFlags(c, "1h with --leases, else 1m, or less often where that would cost Kea much")
 	fl := c.Flags()
 	fl.StringArrayVar(&leases, "leases", nil, "Kea's lease file, to follow or, with --once, to read")
 	fl.StringVar(&k.Control.URL, "control", "", "Kea's command API: unix:PATH of its socket, or an http:// or https:// URL")

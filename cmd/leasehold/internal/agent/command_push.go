@@ -17,14 +17,14 @@ import (
 	"github.com/leasehold/leasehold/internal/safejson"
 )
 
-// ExitLines is the exit status when everything was taken but some lines, or a full statement was not completed.
+// ExitLines is the exit status if some lines were refused, or a resync was not completed. The cluster has all other lines.
 const ExitLines = 3
 
 // jsonImport feeds JSON lines.
 type jsonImport struct {
 	source  string
 	cluster []string
-	flag    *cli.NodesFlag // that says them
+	flag    *cli.NodesFlag // the flag that sets cluster
 	giveUp  time.Duration
 	resync  bool
 	links   bool
@@ -52,7 +52,7 @@ func pushCommand() *cobra.Command {
 			`  leasehold bindings --json --cluster OTHER:5470 | leasehold feed push --source copy --resync`,
 		Args: noArguments("the input comes from standard input, as in: leasehold feed push --source NAME < FILE"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := onlyWith(cmd, "resync", "links"); err != nil {
+			if err := checkFlagsNeed(cmd, "resync", "links"); err != nil {
 				return err
 			}
 			j.in, j.out = cmd.InOrStdin(), cmd.OutOrStdout()
@@ -79,7 +79,7 @@ type AckLine struct {
 	Error        string `json:"error,omitempty"`
 }
 
-// run feeds the cluster with the input of `leasehold feed push` to its end.
+// run sends the whole input of `leasehold feed push` to the cluster.
 func (j *jsonImport) run(ctx context.Context) error {
 	level := slog.LevelInfo
 	if j.quiet {
@@ -89,14 +89,14 @@ func (j *jsonImport) run(ctx context.Context) error {
 	cfg := jsonlines.Config{Input: j.in, Resync: j.resync, Links: j.links, Logger: log}
 	if j.ack {
 		enc := safejson.NewEncoder(j.out)
-		tell := func(a AckLine) {
+		printAck := func(a AckLine) {
 			if err := enc.Encode(a); err != nil {
 				log.Error("cannot print an acknowledgement", "error", err)
 			}
 		}
-		cfg.Acknowledged = func(line int) { tell(AckLine{Acknowledged: line}) }
+		cfg.Acknowledged = func(line int) { printAck(AckLine{Acknowledged: line}) }
 		cfg.Report = func(e *jsonlines.LineError) {
-			tell(AckLine{Refused: e.Line, Field: e.Field, Error: e.Err.Error()})
+			printAck(AckLine{Refused: e.Line, Field: e.Field, Error: e.Err.Error()})
 		}
 	}
 	source := jsonlines.New(cfg)
@@ -105,11 +105,11 @@ func (j *jsonImport) run(ctx context.Context) error {
 	if err != nil {
 		return GaveUp(err, j.flag)
 	}
-	return j.conclude(source.Totals(), fed.Totals(), log)
+	return j.reportResult(source.Totals(), fed.Totals(), log)
 }
 
-// conclude tells what came of the input of `leasehold feed push`, and gives the exit status.
-func (j *jsonImport) conclude(read jsonlines.Totals, fed feed.Totals, log *slog.Logger) error {
+// reportResult logs the totals of `leasehold feed push`, and returns its exit status.
+func (j *jsonImport) reportResult(read jsonlines.Totals, fed feed.Totals, log *slog.Logger) error {
 	log.Info("everything is in the cluster", "source", j.source, "lines", read.Lines, "refused", read.Refused+fed.Refused,
 		"leases", fed.Leases, "ends", fed.Ends, "links", fed.Links, "changed", fed.Counts.Changed, "unchanged", fed.Counts.Unchanged,
 		"ignored", fed.Counts.Ignored, "removed", fed.Counts.Swept)

@@ -27,14 +27,15 @@ import (
 	"github.com/leasehold/leasehold/internal/dnscache"
 )
 
-// feederPause is how long an agent rests that the cluster refuses (too many sources, a name that it does not take).
-const feederPause = time.Minute
+// restartPause is the pause before an agent starts again after the cluster has refused it (too many sources, or an invalid name).
+const restartPause = time.Minute
 
-// familyPause is the same where the cluster has the other address family for the source: somebody may be putting the right file back.
-const familyPause = 5 * time.Second
+// otherFamilyPause replaces restartPause if the cluster has the other address family for the source. It is short, because an operator may
+// be putting the right file back.
+const otherFamilyPause = 5 * time.Second
 
-// feederStop is how long a stop may take at the most, for systemd to know.
-const feederStop = 20 * time.Second
+// stopTimeout is the longest time that a stop may take. The agent reports it to systemd.
+const stopTimeout = 20 * time.Second
 
 // FeederProcess is a process that feeds a cluster from DHCP servers: an agent for each source.
 type FeederProcess struct {
@@ -43,21 +44,21 @@ type FeederProcess struct {
 	Advice      string // what the log advises while no node accepts the feed; empty: to start one, or to correct the addresses
 	Sources     []FeederSource
 	metrics     *feed.Metrics
-	credentials *mtls.Credentials // what nodes are shown; nil: they are spoken to in clear text
+	credentials *mtls.Credentials // the agent's certificate; nil: it connects without TLS
 	listener    net.Listener      // nil where HTTP is off
 	names       dnscache.Cache
 	health      *health.Server
 	Supervisor  daemon.SystemdNotifier
-	Running     *running
+	Running     *runningAgents
 }
 
-// FeederSource is a source of the configuration with what it listens on.
+// FeederSource is an opened source of the configuration, with its listener.
 type FeederSource struct {
-	Name   string
-	source feed.Source
-	again  *feed.PersistentSource      // the source, begun again whenever it is due
-	serve  func(context.Context) error // what it listens with, until ctx ends; nil: with nothing
-	close  func() error                // closes what it opened; nil: nothing
+	Name       string
+	source     feed.Source
+	persistent *feed.PersistentSource      // wraps source, and restarts it whenever that is due
+	serve      func(context.Context) error // runs the source's listener until ctx ends; nil if it has none
+	close      func() error                // releases what the source has opened; may be nil
 }
 
 // AssembleFeeder opens every socket and builds everything. It starts nothing.
@@ -87,7 +88,7 @@ func AssembleFeeder(cfg config.Feeder, log *slog.Logger) (_ *FeederProcess, err 
 		if err != nil {
 			return nil, fmt.Errorf("source %q: %w", c.Name, err)
 		}
-		s.again = feed.Persistent(watchMount(watchKea(s.source, c, about), c, about), about)
+		s.persistent = feed.Persistent(watchMount(watchKea(s.source, c, about), c, about), about)
 		if server, ok := s.source.(*kea.Server); ok {
 			servers.Follow(c.Name, server)
 		}
@@ -103,14 +104,14 @@ func AssembleFeeder(cfg config.Feeder, log *slog.Logger) (_ *FeederProcess, err 
 		return nil, fmt.Errorf("listen for http: %w", err)
 	}
 	f.listener = connlimit.New("http", daemon.HTTPLimit(daemon.OpenFiles()), log, connlimit.NewMetrics(registry)).Listener(f.listener)
-	f.health = health.New(f.reasons, nil, registry, log.With("part", "http"))
+	f.health = health.New(f.notReadyReasons, nil, registry, log.With("part", "http"))
 	if cfg.HTTP.Pprof {
 		f.health.ServeProfiles()
 	}
 	return f, nil
 }
 
-// close closes what was opened. What runs has closed its own by then, which is no error.
+// close closes all sources and the HTTP listener. It is no error if the HTTP server has already closed its listener.
 func (f *FeederProcess) close() error {
 	var errs []error
 	for _, s := range f.Sources {
@@ -126,28 +127,28 @@ func (f *FeederProcess) close() error {
 	return errors.Join(errs...)
 }
 
-// Run feeds until ctx ends. At a hangup every source states everything again.
+// Run feeds until ctx ends. A signal on hangup starts a resync of every source.
 func (f *FeederProcess) Run(ctx context.Context, hangup <-chan os.Signal) (err error) {
 	defer func() { err = errors.Join(err, f.close()) }()
 	failed := make(chan *daemon.Service, len(f.Sources)+2)
-	servers := f.serve(failed)
+	servers := f.startServices(failed)
 	agents, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	var running sync.WaitGroup
 	for i := range f.Sources {
-		running.Go(func() { f.feed(agents, i) })
+		running.Go(func() { f.runSource(agents, i) })
 	}
 	running.Go(func() { f.names.Run(agents, func() []string { return f.cfg.Cluster }, f.Log) })
 	running.Go(func() { f.WatchReadiness(agents) })
-	running.Go(func() { f.again(agents, hangup) })
+	running.Go(func() { f.resyncOnHangup(agents, hangup) })
 	f.Supervisor.Started()
 	select {
 	case <-ctx.Done():
 	case broken := <-failed:
 		f.Log.Error("a part of the agent failed; stopping", "part", broken.Name, "error", broken.Err)
 	}
-	f.Supervisor.Stopping(feederStop)
-	for _, s := range servers { // while agents run: what they have taken is still answered
+	f.Supervisor.Stopping(stopTimeout)
+	for _, s := range servers { // before the agents stop, so that accepted requests still get their answers
 		err = errors.Join(err, s.Stop())
 	}
 	cancel()
@@ -155,14 +156,14 @@ func (f *FeederProcess) Run(ctx context.Context, hangup <-chan os.Signal) (err e
 	return err
 }
 
-// again has every source state everything again at each hangup, until ctx ends.
-func (f *FeederProcess) again(ctx context.Context, hangup <-chan os.Signal) {
+// resyncOnHangup starts a resync of every source at each SIGHUP, until ctx ends.
+func (f *FeederProcess) resyncOnHangup(ctx context.Context, hangup <-chan os.Signal) {
 	for {
 		select {
 		case <-hangup:
 			f.Log.Info("SIGHUP: every source sends all leases again; the configuration is read only at the next start")
 			for _, s := range f.Sources {
-				s.again.Again()
+				s.persistent.Again()
 			}
 		case <-ctx.Done():
 			return
@@ -170,8 +171,8 @@ func (f *FeederProcess) again(ctx context.Context, hangup <-chan os.Signal) {
 	}
 }
 
-// serve starts everything that listens, and what reads changed certificates.
-func (f *FeederProcess) serve(failed chan<- *daemon.Service) (servers []*daemon.Service) {
+// startServices starts all listeners, and the service that reloads changed certificates.
+func (f *FeederProcess) startServices(failed chan<- *daemon.Service) (servers []*daemon.Service) {
 	if f.credentials != nil {
 		servers = append(servers, daemon.Start("tls", failed, f.credentials.Run))
 	}
@@ -186,8 +187,9 @@ func (f *FeederProcess) serve(failed chan<- *daemon.Service) (servers []*daemon.
 	return servers
 }
 
-// feed runs an agent for a source until ctx ends. One that ends by itself was refused, or its source has said everything.
-func (f *FeederProcess) feed(ctx context.Context, i int) {
+// runSource runs an agent for source i until ctx ends, and restarts it after a pause. An agent ends by itself if the cluster refuses it, or
+// if its source has sent everything.
+func (f *FeederProcess) runSource(ctx context.Context, i int) {
 	s := f.Sources[i]
 	log := f.Log.With("source", s.Name)
 	for logged := (time.Time{}); ; {
@@ -196,7 +198,7 @@ func (f *FeederProcess) feed(ctx context.Context, i int) {
 		if own := f.credentials; own != nil {
 			c.Certificate = func() (time.Time, time.Duration) { return own.NotAfter(), certificate.Lifetime(own.Certificate()) }
 		}
-		agent, err := feed.New(c, s.again)
+		agent, err := feed.New(c, s.persistent)
 		if err != nil {
 			log.Error("cannot start the source's agent", "error", err)
 			return
@@ -205,11 +207,11 @@ func (f *FeederProcess) feed(ctx context.Context, i int) {
 		if ctx.Err() != nil {
 			return
 		}
-		wait := feederPause
+		wait := restartPause
 		if errors.Is(err, feed.ErrOtherFamily) {
-			wait = familyPause
+			wait = otherFamilyPause
 		}
-		if time.Since(logged) >= feederPause {
+		if time.Since(logged) >= restartPause {
 			logged = time.Now()
 			log.Error("the source's agent failed; starting it again after a pause", "error", err, "wait", wait)
 		}

@@ -37,13 +37,13 @@ type KeaImport struct {
 	Shift     bool
 	Source    string
 	Cluster   []string
-	Flag      *cli.NodesFlag // that says them; nil: no command line does
+	Flag      *cli.NodesFlag // the flag that sets Cluster; nil without a command line
 	GiveUp    time.Duration
 	Quiet     bool
 	Out       io.Writer
 }
 
-// RunOnce is the command with --once.
+// RunOnce runs `leasehold feed kea --once`.
 func (j *KeaImport) RunOnce(cmd *cobra.Command, k config.Kea) error {
 	if len(j.Files) == 0 || k.Control.URL != "" || k.Push.Listen != "" {
 		return cli.WithUsage(cmd, errors.New("--once reads lease files: use --leases, without --control and --push"))
@@ -52,7 +52,7 @@ func (j *KeaImport) RunOnce(cmd *cobra.Command, k config.Kea) error {
 	return GaveUp(err, j.Flag)
 }
 
-// Run feeds the files and tells what was found in them.
+// Run feeds the files, prints a summary, and returns the totals of what it has read.
 func (j *KeaImport) Run(ctx context.Context) (kea.Totals, error) {
 	level := slog.LevelInfo
 	if j.Quiet {
@@ -87,7 +87,7 @@ func (j *KeaImport) Run(ctx context.Context) (kea.Totals, error) {
 	return read, err
 }
 
-// FeedOnce feeds what the lease file of a DHCP server has, and tells what the cluster did with it.
+// FeedOnce feeds the lease file of a DHCP server once, and prints what the cluster did with the leases.
 func FeedOnce(cmd *cobra.Command, c config.Source, cluster []string, flag *cli.NodesFlag, giveUp time.Duration, quiet bool) error {
 	level, progress := slog.LevelInfo, feed.Progress(nil)
 	if quiet {
@@ -109,7 +109,7 @@ func FeedOnce(cmd *cobra.Command, c config.Source, cluster []string, flag *cli.N
 			return err
 		}
 	}
-	source := feed.Once(opened.source.(feed.Reporter)) // as all that read files
+	source := feed.Once(opened.source.(feed.Reporter)) // every source that reads files is a Reporter
 	agent, err := RunCommand(cmd.Context(), flag, FeedConfig(c.Name, cluster, giveUp, log, progress), source)
 	if err != nil {
 		return GaveUp(err, flag)
@@ -126,7 +126,7 @@ func FeedOnce(cmd *cobra.Command, c config.Source, cluster []string, flag *cli.N
 	return err
 }
 
-// GaveUp adds to the error of an agent that gave up who had named the nodes.
+// GaveUp adds advice to feed.ErrGaveUp: where the addresses of the nodes came from. It returns other errors unchanged.
 func GaveUp(err error, flag *cli.NodesFlag) error {
 	if errors.Is(err, feed.ErrGaveUp) {
 		return flag.Unanswered(err)
@@ -134,13 +134,14 @@ func GaveUp(err error, flag *cli.NodesFlag) error {
 	return err
 }
 
-// FeedConfig is how every source of this program is fed. Nodes are spoken to in clear text unless DialOptions are replaced by those of Dial.
+// FeedConfig returns the feed.Config that all sources of this program use. It connects without TLS, unless the caller replaces DialOptions
+// with the result of Dial.
 func FeedConfig(source string, cluster []string, giveUp time.Duration, log *slog.Logger, progress feed.Progress) feed.Config {
 	return feed.Config{Source: source, Cluster: cluster, GiveUp: giveUp, Logger: log, Progress: progress,
 		DialOptions: Dial(nil), Epoch: func() uint64 { return ingestv1.AgentEpoch(rand.Uint64()) }}
 }
 
-// RunAgent feeds a source until it has said everything.
+// RunAgent runs an agent until its source has sent everything.
 func RunAgent(ctx context.Context, c feed.Config, s feed.Source) (*feed.Agent, error) {
 	agent, err := feed.New(c, s)
 	if err != nil {
@@ -153,7 +154,7 @@ func RunAgent(ctx context.Context, c feed.Config, s feed.Source) (*feed.Agent, e
 func RunCommand(ctx context.Context, flag *cli.NodesFlag, c feed.Config, s feed.Source) (*feed.Agent, error) {
 	c.Epoch = func() uint64 { return ingestv1.CommandEpoch(rand.Uint64()) }
 	if c.Advice = flag.Advice(); c.Advice != "" {
-		c.Advice += ending(c.GiveUp)
+		c.Advice += giveUpAdvice(c.GiveUp)
 	}
 	credentials, err := flag.Credentials(c.Logger)
 	if err != nil {
@@ -165,21 +166,21 @@ func RunCommand(ctx context.Context, flag *cli.NodesFlag, c feed.Config, s feed.
 	c.DialOptions = Dial(credentials)
 	feeding, end := context.WithCancel(ctx)
 	var reading sync.WaitGroup
-	reading.Go(func() { _ = credentials.Run(feeding) }) // its only end is that of the context
+	reading.Go(func() { _ = credentials.Run(feeding) }) // it returns only when the context ends
 	defer reading.Wait()
 	defer end()
 	return RunAgent(ctx, c, s)
 }
 
-// ending says how long a command waits for a node, or how the user can end it.
-func ending(giveUp time.Duration) string {
+// giveUpAdvice returns a sentence on how long a command waits for a node, or how the user can end it.
+func giveUpAdvice(giveUp time.Duration) string {
 	if giveUp > 0 {
 		return fmt.Sprintf(". The command gives up after %v (--give-up)", giveUp)
 	}
 	return ". The command waits until you end it (Ctrl-C); with --give-up 1m it gives up after a minute"
 }
 
-// Dial is how feeders connect to nodes: by TLS with credentials, in clear text if they are nil.
+// Dial returns the options with which feeders connect to nodes: with TLS, or in clear text if c is nil.
 func Dial(c *mtls.Credentials) []grpc.DialOption {
 	return append(rpc.Vigilant(), grpc.WithTransportCredentials(cli.Transport(c)))
 }

@@ -13,7 +13,7 @@ func TestReasonsInShort(t *testing.T) {
 			"b: open lease file /l: file does not exist (is it the \"name\" of Kea's \"lease-database\"?); status-get: no such file"},
 		"a: " + strings.Repeat("ä", 97) + "… (in full: `systemctl status leasehold-feed`, `leasehold sources`)": {"a: " + strings.Repeat("ä", 200)},
 	} {
-		if got := inShort(reasons); got != want {
+		if got := shortenReasons(reasons); got != want {
 			t.Errorf("%s\nwant %s", got, want)
 		}
 	}

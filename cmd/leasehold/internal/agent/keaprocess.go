@@ -16,13 +16,13 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// keaLook is the interval at which the agent checks whether Kea runs. A restart of Kea takes less time.
-const keaLook = 10 * time.Second
+// keaCheckInterval is the interval at which the agent checks whether Kea runs. A restart of Kea takes less time.
+const keaCheckInterval = 10 * time.Second
 
 // The messages about Kea's process; %s is the name of the program.
 const (
-	keaGone = "no %s runs on this machine any more; if this source's Kea ran here, it has stopped"
-	keaBack = "a %s runs on this machine again"
+	keaStoppedFormat   = "no %s runs on this machine any more; if this source's Kea ran here, it has stopped"
+	keaRunsAgainFormat = "a %s runs on this machine again"
 )
 
 // keaProcess wraps a source that only follows Kea's lease file, and reports when Kea stops. In the file, a stopped Kea looks like an idle one.
@@ -35,11 +35,11 @@ type keaProcess struct {
 	runs func() bool
 	log  *slog.Logger
 
-	mu     sync.Mutex
-	looked time.Time
-	last   bool // Kea ran at the last check
-	here   bool // Kea ran at the last two checks that agreed; this ignores a restart, or `kea-dhcp6 -t`
-	seen   bool // here was true at some time
+	mu             sync.Mutex
+	checkedAt      time.Time
+	ranAtLastCheck bool // Kea ran at the last check
+	running        bool // Kea ran at the last two checks that agreed; this ignores a restart, or `kea-dhcp6 -t`
+	seen           bool // running was true at some time
 }
 
 // watchKea wraps a source in a keaProcess if the source reads only Kea's lease file. It returns other sources unchanged.
@@ -71,7 +71,7 @@ func (k *keaProcess) Condition() feed.Condition {
 		if !c.NoRelayData { // else the source has set OtherNotice
 			c.OtherNotice = c.Notice
 		}
-		c.Notice, c.Stopped = strings.TrimPrefix(c.Notice+"; "+fmt.Sprintf(keaGone, k.program()), "; "), true
+		c.Notice, c.Stopped = strings.TrimPrefix(c.Notice+"; "+fmt.Sprintf(keaStoppedFormat, k.program()), "; "), true
 		c.Away = c.Away || k.IPv4() // its HA partner may give leases that this file does not get
 	}
 	return c
@@ -91,25 +91,25 @@ func (k *keaProcess) Look(ctx context.Context, request *ingestv1.Look) feed.Proo
 func (k *keaProcess) stopped(now time.Time) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if now.Sub(k.looked) >= keaLook {
-		k.looked = now
-		k.look()
+	if now.Sub(k.checkedAt) >= keaCheckInterval {
+		k.checkedAt = now
+		k.checkProcess()
 	}
-	return k.seen && !k.here
+	return k.seen && !k.running
 }
 
-func (k *keaProcess) look() {
-	before := k.last
-	k.last = k.runs()
-	if k.last != before || k.last == k.here {
+func (k *keaProcess) checkProcess() {
+	before := k.ranAtLastCheck
+	k.ranAtLastCheck = k.runs()
+	if k.ranAtLastCheck != before || k.ranAtLastCheck == k.running {
 		return
 	}
-	k.here = k.last
+	k.running = k.ranAtLastCheck
 	switch {
-	case !k.here:
-		k.log.Warn(fmt.Sprintf(keaGone, k.program()))
+	case !k.running:
+		k.log.Warn(fmt.Sprintf(keaStoppedFormat, k.program()))
 	case k.seen:
-		k.log.Info(fmt.Sprintf(keaBack, k.program()))
+		k.log.Info(fmt.Sprintf(keaRunsAgainFormat, k.program()))
 	}
 	k.seen = true
 }

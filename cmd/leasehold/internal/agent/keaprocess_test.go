@@ -33,7 +33,7 @@ func TestKeaStops(t *testing.T) {
 		{true, false}, {false, false}, {false, false}, {false, false}, // kea-dhcp6 -t
 		{true, false}, {true, false}, {false, false}, {true, false}, // a restart
 		{false, false}, {false, true}, {true, true}, {false, true}, {false, true}, {true, true}, {true, false}} {
-		runs, now = step.runs, now.Add(keaLook)
+		runs, now = step.runs, now.Add(keaCheckInterval)
 		for range 2 { // the second is soon after the first, and looks at nothing
 			if got := k.stopped(now); got != step.told {
 				t.Errorf("step %d: stopped %v, want %v", i, got, step.told)
@@ -43,7 +43,7 @@ func TestKeaStops(t *testing.T) {
 	if text := log.String(); strings.Count(text, "\n") != 2 || !strings.Contains(text, "level=WARN msg=\""+keaStopped) || !strings.Contains(text, "a kea-dhcp6 runs on this machine again") {
 		t.Errorf("log:\n%s", text)
 	}
-	k.looked, k.here = time.Now().Add(time.Hour), false
+	k.checkedAt, k.running = time.Now().Add(time.Hour), false
 	if got, want := k.Condition().Notice, "set x; "+keaStopped; got != want {
 		t.Errorf("notice %q, want %q", got, want)
 	}
@@ -91,10 +91,10 @@ func (provingSource) Look(context.Context, *ingestv1.Look) feed.Proof {
 
 func TestStoppedKeaProvesNothing(t *testing.T) {
 	k := watchKea(provingSource{}, config.Source{Kea: &config.Kea{Leases: "/l"}}, slog.New(slog.DiscardHandler)).(*keaProcess)
-	k.looked, k.seen = time.Now().Add(time.Hour), true
-	for _, k.here = range []bool{true, false} {
-		if p := feed.Look(t.Context(), k, &ingestv1.Look{}); p.Began.Equal(time.Unix(1, 0)) != k.here {
-			t.Errorf("Kea runs: %v, proof %+v", k.here, p)
+	k.checkedAt, k.seen = time.Now().Add(time.Hour), true
+	for _, k.running = range []bool{true, false} {
+		if p := feed.Look(t.Context(), k, &ingestv1.Look{}); p.Began.Equal(time.Unix(1, 0)) != k.running {
+			t.Errorf("Kea runs: %v, proof %+v", k.running, p)
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// mountLook is how often the mounts are read again.
-const mountLook = 10 * time.Second
+// mountCheckInterval is the time between two checks of the mounts.
+const mountCheckInterval = 10 * time.Second
 
 // mountWatch wraps a source, and reports trouble while the lease file is mounted without its folder. The source still sends the leases in that
 // file.
@@ -24,12 +24,12 @@ type mountWatch struct {
 	leases   string
 	troubles *feed.Troubles
 
-	mu     sync.Mutex
-	looked time.Time
+	mu        sync.Mutex
+	checkedAt time.Time
 }
 
-// replacedFile is the lease file of a source whose server replaces that file regularly, and its key; empty for other sources. dnsmasq
-// always writes into the same file.
+// replacedFile returns the path and the configuration key of a lease file that the DHCP server replaces regularly. Both are empty for other
+// sources. dnsmasq always writes into the same file.
 func replacedFile(c config.Source) (path, key string) {
 	switch {
 	case c.Kea != nil:
@@ -49,12 +49,12 @@ func watchMount(s feed.Source, c config.Source, log *slog.Logger) feed.Source {
 	return s
 }
 
-// trouble returns what is wrong with the mount; empty: nothing.
+// trouble returns what is wrong with the mount, or "" if nothing is.
 func (m *mountWatch) trouble() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.looked) >= mountLook {
-		m.looked = time.Now()
+	if time.Since(m.checkedAt) >= mountCheckInterval {
+		m.checkedAt = time.Now()
 		m.troubles.Set("the mount of the lease file", feed.CheckMount(m.leases))
 	}
 	return m.troubles.String()

@@ -11,32 +11,32 @@ import (
 	"github.com/leasehold/leasehold/feed"
 )
 
-// feederQuiet is how long nothing is told of the agents' readiness at the start, and after something was: one that comes and goes does not fill the
-// log.
-const feederQuiet = time.Second
+// readinessLogPause is how long the agents' readiness is not logged after the start, and after each logged change. So an agent whose
+// readiness changes often does not fill the log.
+const readinessLogPause = time.Second
 
-// running holds the agents of a process: of each source the one that runs, nil while none does.
-type running struct {
+// runningAgents holds the current agent of each source. An entry is nil while the source has no agent.
+type runningAgents struct {
 	mu      sync.Mutex
 	agents  []*feed.Agent
-	ended   []error       // why each ended last
-	changed chan struct{} // capacity 1: signalled when agents or what they say of their readiness may have changed
+	ended   []error       // for each source, the error with which its last agent ended
+	changed chan struct{} // capacity 1: signalled when the agents or their readiness may have changed
 }
 
-// NewRunning makes the readiness of several agents together.
-func NewRunning(sources int) *running {
-	return &running{agents: make([]*feed.Agent, sources), ended: make([]error, sources), changed: make(chan struct{}, 1)}
+// NewRunning returns an empty set of agents for the given number of sources.
+func NewRunning(sources int) *runningAgents {
+	return &runningAgents{agents: make([]*feed.Agent, sources), ended: make([]error, sources), changed: make(chan struct{}, 1)}
 }
 
-func (r *running) tell() {
+func (r *runningAgents) signalChange() {
 	select {
 	case r.changed <- struct{}{}:
 	default:
 	}
 }
 
-// Run runs an agent as that of a source, and tells of every change of its readiness meanwhile.
-func (r *running) Run(ctx context.Context, i int, a *feed.Agent) error {
+// Run runs a as the agent of source i, and signals every change of its readiness meanwhile.
+func (r *runningAgents) Run(ctx context.Context, i int, a *feed.Agent) error {
 	r.set(i, a)
 	defer r.set(i, nil)
 	watching, end := context.WithCancel(ctx)
@@ -51,8 +51,8 @@ func (r *running) Run(ctx context.Context, i int, a *feed.Agent) error {
 	return err
 }
 
-// why says that the agent of a source does not run, and why, if that is the address family of its files.
-func (r *running) why(i int) string {
+// notRunningReason returns the readiness reason for a source without an agent. It names the cause only if that is a wrong address family.
+func (r *runningAgents) notRunningReason(i int) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if errors.Is(r.ended[i], feed.ErrOtherFamily) {
@@ -61,10 +61,10 @@ func (r *running) why(i int) string {
 	return "the agent does not run"
 }
 
-func (r *running) watch(ctx context.Context, a *feed.Agent) {
+func (r *runningAgents) watch(ctx context.Context, a *feed.Agent) {
 	for {
 		changed := a.ReadinessChanged()
-		r.tell() // what has changed until now
+		r.signalChange() // covers the changes before this call of ReadinessChanged
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -73,26 +73,26 @@ func (r *running) watch(ctx context.Context, a *feed.Agent) {
 	}
 }
 
-func (r *running) set(i int, a *feed.Agent) {
+func (r *runningAgents) set(i int, a *feed.Agent) {
 	r.mu.Lock()
 	r.agents[i] = a
 	r.mu.Unlock()
-	r.tell()
+	r.signalChange()
 }
 
-// list is the agents now, in the order of their sources.
-func (r *running) list() []*feed.Agent {
+// list returns the current agents, in the order of their sources.
+func (r *runningAgents) list() []*feed.Agent {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.agents)
 }
 
-// reasons is why the agents are not ready, each with the name of its source; none when all are.
-func (f *FeederProcess) reasons() (out []string) {
+// notReadyReasons returns why the agents are not ready, each reason with the name of its source. It returns nil if all are ready.
+func (f *FeederProcess) notReadyReasons() (out []string) {
 	for i, a := range f.Running.list() {
 		name := f.Sources[i].Name
 		if a == nil {
-			out = append(out, name+": "+f.Running.why(i))
+			out = append(out, name+": "+f.Running.notRunningReason(i))
 			continue
 		}
 		for _, r := range a.Reasons() {
@@ -102,9 +102,9 @@ func (f *FeederProcess) reasons() (out []string) {
 	return out
 }
 
-// inShort is why the agents are not ready, for a line of the log, and where the rest is: systemd shows it for an agent without a session too, and the
-// cluster where there is no systemd.
-func inShort(reasons []string) string {
+// shortenReasons joins the reasons into one short line for the log. If it cuts any, it names two commands that show them in full. systemctl
+// works even if the agent has no session with the cluster, and `leasehold sources` works without systemd.
+func shortenReasons(reasons []string) string {
 	const most = 100 // characters of a reason
 	short, cut := make([]string, len(reasons)), false
 	for i, r := range reasons {
@@ -129,35 +129,35 @@ func (f *FeederProcess) WatchReadiness(ctx context.Context) {
 		defer ticker.Stop()
 		alive = ticker.C
 	}
-	told, changed, quiet := []string{"not told yet"}, (chan struct{})(nil), time.After(feederQuiet) // that nothing is fed at first is no news
+	logged, changed, quiet := []string{"not told yet"}, (chan struct{})(nil), time.After(readinessLogPause) // no agent is ready at the start, so do not log that
 	// Agents signal no change when only the error of their attempts to reach the cluster changes: that would fill the log. The status line
 	// is overwritten, so it follows the newest error.
-	refresh := time.NewTicker(feederQuiet)
+	refresh := time.NewTicker(readinessLogPause)
 	defer refresh.Stop()
 	var shown []string // in the status line; nil: ready, or nothing yet
 	for {
 		select {
 		case <-refresh.C:
-			if reasons := f.reasons(); len(reasons) > 0 && !slices.Equal(reasons, shown) {
+			if reasons := f.notReadyReasons(); len(reasons) > 0 && !slices.Equal(reasons, shown) {
 				shown = reasons
 				f.Supervisor.Status(reasons)
 			}
 		case <-quiet:
 			changed, quiet = f.Running.changed, nil
 		case <-changed:
-			reasons := f.reasons()
-			if !slices.Equal(reasons, shown) || !slices.Equal(reasons, told) {
+			reasons := f.notReadyReasons()
+			if !slices.Equal(reasons, shown) || !slices.Equal(reasons, logged) {
 				shown = reasons
 				f.Supervisor.Status(reasons)
 			}
-			if !slices.Equal(reasons, told) {
-				told = reasons
+			if !slices.Equal(reasons, logged) {
+				logged = reasons
 				if len(reasons) == 0 {
 					f.Log.Info("the cluster has all leases of the sources", "ready", true)
 				} else {
-					f.Log.Info("the cluster may not have all leases of the sources", "ready", false, "reasons", inShort(reasons))
+					f.Log.Info("the cluster may not have all leases of the sources", "ready", false, "reasons", shortenReasons(reasons))
 				}
-				changed, quiet = nil, time.After(feederQuiet)
+				changed, quiet = nil, time.After(readinessLogPause)
 			}
 		case <-alive:
 			f.Supervisor.Alive()

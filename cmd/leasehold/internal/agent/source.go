@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// openSource makes the source of a stanza and opens what it listens on.
+// openSource builds the source that c configures, and opens its listener if it has one.
 func openSource(c config.Source, cluster []string, as *mtls.Credentials, log *slog.Logger) (FeederSource, error) {
 	switch {
 	case c.Kea != nil:
@@ -27,8 +27,8 @@ func openSource(c config.Source, cluster []string, as *mtls.Credentials, log *sl
 	return FeederSource{}, errors.New("no kind of source") // the configuration was checked
 }
 
-// orElseResync is how often a source states everything again.
-func orElseResync(d time.Duration) time.Duration {
+// resyncInterval returns d, or the default interval between resyncs if d is 0.
+func resyncInterval(d time.Duration) time.Duration {
 	if d == 0 {
 		return config.DefaultResync
 	}
@@ -46,12 +46,12 @@ func openDnsmasq(name string, c *config.Dnsmasq, log *slog.Logger) (FeederSource
 		links = append(links, *l)
 	}
 	s, err := dnsmasq.New(dnsmasq.Config{Leases: c.Leases, Socket: c.Socket, State: c.State, Links: links, IPv4: c.IPv4, Config: c.Config,
-		Resync: orElseResync(c.Resync), Logger: log})
+		Resync: resyncInterval(c.Resync), Logger: log})
 	return FeederSource{Name: name, source: s}, err
 }
 
 // openISC makes a source of ISC dhcpd.
 func openISC(name string, c *config.ISC, log *slog.Logger) (FeederSource, error) {
-	s, err := iscdhcp.New(iscdhcp.Config{Leases: c.Leases, Config: c.Config, Resync: orElseResync(c.Resync), Logger: log})
+	s, err := iscdhcp.New(iscdhcp.Config{Leases: c.Leases, Config: c.Config, Resync: resyncInterval(c.Resync), Logger: log})
 	return FeederSource{Name: name, source: s}, err
 }

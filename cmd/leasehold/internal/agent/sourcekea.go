@@ -43,7 +43,7 @@ func openKea(name string, c *config.Kea, log *slog.Logger) (_ FeederSource, err 
 	return s, nil
 }
 
-// newControl makes what asks Kea's command API.
+// newControl returns a client of Kea's command API.
 func newControl(c *config.Control, log *slog.Logger) (*kea.Control, error) {
 	return kea.NewControl(kea.ControlConfig{URL: c.URL, User: c.User, PasswordFile: c.PasswordFile,
 		CA: c.TLS.CA, Certificate: c.TLS.Certificate, Key: c.TLS.Key, ServerName: c.TLS.ServerName, Logger: log})

@@ -13,7 +13,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
-// OpenUpstream makes a source of a server that speaks leasequery. cluster is fed, by whom as says, and must not be the server itself.
+// OpenUpstream makes a source of a server that speaks leasequery. That server must not be the cluster that the agent feeds. To check this,
+// the source asks the nodes in cluster for their DUID, with the credentials in the argument as.
 func OpenUpstream(name string, c *config.Upstream, cluster []string, as *mtls.Credentials, log *slog.Logger) (FeederSource, error) {
 	u, err := c.Source()
 	if err != nil {
