@@ -15,17 +15,17 @@ import (
 )
 
 const (
-	stamp      = "20060102T150405Z"
-	unfinished = "leasehold-unfinished"
+	timeLayout     = "20060102T150405Z"
+	unfinishedName = "leasehold-unfinished"
 )
 
 // Add calls save to write a snapshot into a folder, and verifies the file. Only a complete backup gets its final name; then all but the newest
 // keep backups are removed. Other files stay, and so do the backups of other clusters: a new, empty cluster must not replace them.
 func Add(folder string, keep int, now time.Time, save func(file string) error) (file string, info fsm.SnapshotInfo, err error) {
-	if err := remove(folder, 0, func(name string) bool { return strings.HasPrefix(name, "."+unfinished) || name == unfinished }); err != nil {
+	if err := removeOldest(folder, 0, func(name string) bool { return strings.HasPrefix(name, "."+unfinishedName) || name == unfinishedName }); err != nil {
 		return "", info, err // these files are left by a run that was killed
 	}
-	temporary := filepath.Join(folder, unfinished)
+	temporary := filepath.Join(folder, unfinishedName)
 	if err := save(temporary); err != nil {
 		return "", info, err
 	}
@@ -33,13 +33,13 @@ func Add(folder string, keep int, now time.Time, save func(file string) error) (
 		return "", info, errors.Join(fmt.Errorf("read the backup again: %w", err), os.Remove(temporary))
 	}
 	prefix := fmt.Sprintf("leasehold-%.8s-", info.ClusterID)
-	file = filepath.Join(folder, prefix+now.UTC().Format(stamp))
+	file = filepath.Join(folder, prefix+now.UTC().Format(timeLayout))
 	if err := atomicfile.RenameSynced(temporary, file); err != nil {
 		return "", info, fmt.Errorf("name the backup: %w", err)
 	}
-	return file, info, remove(folder, keep-1, func(name string) bool {
+	return file, info, removeOldest(folder, keep-1, func(name string) bool {
 		when, ours := strings.CutPrefix(name, prefix)
-		_, err := time.Parse(stamp, when)
+		_, err := time.Parse(timeLayout, when)
 		return ours && err == nil && name != filepath.Base(file) // the new backup stays, even if the clock was set back
 	})
 }
@@ -53,8 +53,8 @@ func verify(file string) (fsm.SnapshotInfo, error) {
 	return fsm.VerifySnapshot(bufio.NewReaderSize(f, 1<<16))
 }
 
-// remove removes the chosen files of a folder, except for the last keep by name.
-func remove(folder string, keep int, chosen func(name string) bool) error {
+// removeOldest removes the files of a folder that chosen selects. It keeps the last keep of them, in the order of their names.
+func removeOldest(folder string, keep int, chosen func(name string) bool) error {
 	files, err := os.ReadDir(folder)
 	files = slices.DeleteFunc(files, func(f os.DirEntry) bool { return !f.Type().IsRegular() || !chosen(f.Name()) })
 	for _, f := range files[:max(0, len(files)-keep)] {

@@ -23,7 +23,7 @@ type record struct {
 	Error        string    `json:"error,omitempty"` // of the last attempt
 }
 
-func read(file string) (r record, err error) {
+func readRecord(file string) (r record, err error) {
 	b, err := os.ReadFile(file)
 	if err == nil {
 		err = json.Unmarshal(b, &r)
@@ -40,17 +40,17 @@ func Note(dataDir string, every time.Duration, now time.Time, failure error) err
 	file := filepath.Join(dataDir, recordFile)
 	r := record{EverySeconds: every.Seconds(), Newest: now}
 	if failure != nil {
-		old, _ := read(file)                            // without it, no backup is known
-		why, _, _ := strings.Cut(failure.Error(), "\n") // advice follows
+		old, _ := readRecord(file)                      // if the old record is unreadable, no backup is known
+		why, _, _ := strings.Cut(failure.Error(), "\n") // the other lines are advice
 		r.Newest, r.Error = old.Newest, fmt.Sprintf("%.500s", why)
 	}
-	if err := write(file, r); err != nil {
+	if err := writeRecord(file, r); err != nil {
 		return fmt.Errorf("record the backup for the node: %w", err)
 	}
 	return nil
 }
 
-func write(file string, r record) error {
+func writeRecord(file string, r record) error {
 	f, err := os.CreateTemp(filepath.Dir(file), "."+recordFile+"-*")
 	if err != nil {
 		return err
@@ -58,10 +58,10 @@ func write(file string, r record) error {
 	return atomicfile.CommitSynced(f, file, errors.Join(json.NewEncoder(f).Encode(r), f.Chmod(0o644))) // the node must be able to read root's file
 }
 
-// Facts returns what is recorded in a node's data directory; nil where backups are not set up.
+// Facts returns the backup record of a node's data directory, or nil if backups are not set up.
 func Facts(dataDir string, now time.Time) *adminv1.BackupFacts {
 	file := filepath.Join(dataDir, recordFile)
-	r, err := read(file)
+	r, err := readRecord(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
