@@ -30,14 +30,14 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// AdminCall has the flags that all commands share which call a cluster's admin services, and makes the calls.
+// AdminCall calls a cluster's admin services. It also holds the flags that all commands with such calls share.
 type AdminCall struct {
 	Cluster []string
 	Flag    *NodesFlag // the flag that has set Cluster; nil if the call does not come from a command line
 	JSON    bool
 	Timeout time.Duration
 	As      *mtls.Credentials // the caller's certificate; if nil, the one from Flag is used, or none if Flag is nil too
-	Names   *dnscache.Cache   // for a program that keeps running; nil: each call needs DNS
+	Names   *dnscache.Cache   // a cache for long-running programs; if nil, each call resolves the names again
 }
 
 // Flags adds --cluster, --json and --timeout to a command.
@@ -76,27 +76,27 @@ type CallError struct {
 // Error returns the message of the node or of the network.
 func (e CallError) Error() string {
 	message := status.Convert(e.Err).Message()
-	if why := withoutLeader(e.Err); why != "" {
+	if why := explainNoLeader(e.Err); why != "" {
 		return why
 	}
 	if _, dial, ok := strings.Cut(message, grpcDialFailed); ok {
 		why := terminal.WithoutAddress(e.asked, strings.TrimSuffix(dial, `"`))
 		if strings.HasSuffix(why, syscall.ECONNREFUSED.Error()) && !strings.HasSuffix(e.asked, ":"+config.GRPCPort) {
-			why += ": " + isGRPC
+			why += ": " + adviceCheckPort
 		}
 		return why
 	}
-	if why := withoutGRPC(message); why != "" {
+	if why := stripGRPCPrefix(message); why != "" {
 		return terminal.WithoutAddress(e.asked, why)
 	}
 	if strings.Contains(message, grpcNoPreface) {
-		return "the port accepts connections, but does not answer in gRPC. Either the node is frozen or overloaded, or the address is wrong: " + isGRPC
+		return "the port accepts connections, but does not answer in gRPC. Either the node is frozen or overloaded, or the address is wrong: " + adviceCheckPort
 	}
 	return message
 }
 
-// withoutLeader returns an explanation for the operator if a node cannot answer for its cluster at the moment. It is empty for other errors.
-func withoutLeader(err error) string {
+// explainNoLeader returns an explanation for the operator if a node cannot answer for its cluster at the moment. It is empty for other errors.
+func explainNoLeader(err error) string {
 	switch err = rpc.FromStatus(err); {
 	case notfresh.Of(err) == notfresh.Behind:
 		return "it does not have the newest state of the cluster yet"
@@ -111,19 +111,22 @@ func withoutLeader(err error) string {
 }
 
 // NoLeader reports whether a call has failed because the node knows no leader, or cannot prove that its state is up to date.
-func NoLeader(err error) bool { return withoutLeader(err) != "" }
+func NoLeader(err error) bool { return explainNoLeader(err) != "" }
 
-// nobodyThere reports whether nothing has answered at a node's address. A certificate cannot be the cause of such an error.
-func nobodyThere(err error) bool {
+// isUnreachable reports whether nothing has answered at a node's address. A certificate cannot be the cause of such an error.
+func isUnreachable(err error) bool {
 	call, _ := errors.AsType[CallError](err)
 	return errors.Is(err, errNoAnswer) || strings.Contains(status.Convert(call.Err).Message(), grpcDialFailed)
 }
 
-// MayHaveRun reports whether a call has failed so that Ask would try the next node, although it may have been carried out.
+// MayHaveRun reports whether a failed call may still have been carried out, although its error makes Ask try the next node.
 func MayHaveRun(err error) bool {
+	if status.Code(err) != codes.Unavailable {
+		return false
+	}
 	why := rpc.FromStatus(err)
-	return status.Code(err) == codes.Unavailable && withoutLeader(err) == "" && !errors.Is(why, cluster.ErrNotLeader) && !errors.Is(why, cluster.ErrBusy) &&
-		!errors.Is(why, certificate.ErrRevoked) && !strings.Contains(err.Error(), grpcNotConnected)
+	refusedByNode := NoLeader(err) || errors.Is(why, cluster.ErrNotLeader) || errors.Is(why, cluster.ErrBusy) || errors.Is(why, certificate.ErrRevoked)
+	return !refusedByNode && !strings.Contains(err.Error(), grpcNotConnected)
 }
 
 // Unwrap returns the gRPC error, which has the status code.
@@ -155,10 +158,10 @@ func (a *AdminCall) Ask(ctx context.Context, f func(context.Context, grpc.Client
 	silent, leaderless, answered := true, false, false
 	for len(nodes.waiting) > 0 {
 		addr, conn := nodes.next(ctx)
-		if answered && !settled(ctx, conn) { // a better answer is not worth waiting for a machine that is off
+		if answered && !awaitConnection(ctx, conn) { // a better answer is not worth waiting for a machine that is off
 			continue
 		}
-		reached, err := a.try(ctx, conn, f)
+		reached, err := a.callNode(ctx, conn, f)
 		answered = answered || errors.Is(err, ErrAskBetter)
 		if err == nil || errors.Is(err, ErrInterrupted) {
 			return err
@@ -172,15 +175,15 @@ func (a *AdminCall) Ask(ctx context.Context, f func(context.Context, grpc.Client
 				return fmt.Errorf("node %s: %w", addr, err)
 			}
 			if status.Code(err) == codes.PermissionDenied {
-				return fmt.Errorf("%w%s", err, a.Flag.withoutCertificate())
+				return fmt.Errorf("%w%s", err, a.Flag.certificateAdvice())
 			}
 			return err
 		}
 		if repeatable && nodes.redial(addr, reached) {
 			continue
 		}
-		silent, leaderless = silent && !reached, leaderless || withoutLeader(err) != ""
-		if reached || !a.Flag.spare(addr) {
+		silent, leaderless = silent && !reached, leaderless || explainNoLeader(err) != ""
+		if reached || !a.Flag.isExtraDevAddress(addr) {
 			errs = append(errs, fmt.Errorf("node %s: %w", addr, err))
 		}
 	}
@@ -189,16 +192,16 @@ func (a *AdminCall) Ask(ctx context.Context, f func(context.Context, grpc.Client
 	case leaderless:
 		return fmt.Errorf("%w\n`leasehold status` shows which nodes answer", all)
 	case silent:
-		if flag := a.Flag; flag != nil && flag.hint == "" && flag.Identity == (config.Identity{}) && strings.Contains(all.Error(), wantsTLS) {
-			flag.hint = copyClient
+		if flag := a.Flag; flag != nil && flag.hint == "" && flag.Identity == (config.Identity{}) && strings.Contains(all.Error(), adviceUseTLS) {
+			flag.hint = copyClientAdvice
 		}
 		return a.Flag.Unanswered(all)
 	}
 	return all
 }
 
-// try calls f with the connection to one node. If reached is false, the node has not received the call.
-func (a *AdminCall) try(ctx context.Context, conn *grpc.ClientConn, f func(context.Context, grpc.ClientConnInterface) error) (reached bool, err error) {
+// callNode calls f with the connection to one node. If reached is false, the node has not received the call.
+func (a *AdminCall) callNode(ctx context.Context, conn *grpc.ClientConn, f func(context.Context, grpc.ClientConnInterface) error) (reached bool, err error) {
 	if a.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, a.Timeout)
@@ -225,7 +228,7 @@ func PrintJSON(w io.Writer, v any) error {
 	return err
 }
 
-// PrintTable writes rows under a header, in columns. Each cell goes through Text.
+// PrintTable writes rows under a header, in columns. Each cell goes through terminal.Text.
 func PrintTable(w io.Writer, header []string, rows [][]string) error {
 	t := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(t, strings.Join(header, "\t"))
@@ -239,7 +242,7 @@ func PrintTable(w io.Writer, header []string, rows [][]string) error {
 	return t.Flush()
 }
 
-// YesNo writes a truth value for a table.
+// YesNo formats a bool for a table.
 func YesNo(b bool) string {
 	if b {
 		return "yes"

@@ -13,29 +13,29 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// attemptTeller prints which servers did not answer, and why. It does not repeat a server's error: at the first repetition it prints one line
-// that the command tries again.
-type attemptTeller struct {
-	told   io.Writer
-	last   map[string]string
-	repeat bool
+// attemptPrinter prints which servers did not answer, and why. It does not repeat a server's error. At the first repetition it prints one
+// line, which says that the command tries again.
+type attemptPrinter struct {
+	out          io.Writer
+	lastError    map[string]string
+	printedRetry bool
 }
 
-// NewAttemptTeller returns an attemptTeller that writes to told, which is normally standard error.
-func NewAttemptTeller(told io.Writer) *attemptTeller {
-	return &attemptTeller{told: told, last: map[string]string{}}
+// NewAttemptTeller returns an attemptPrinter that writes to out, which is normally standard error.
+func NewAttemptTeller(out io.Writer) *attemptPrinter {
+	return &attemptPrinter{out: out, lastError: map[string]string{}}
 }
 
 // Report prints a failed attempt. Use it as requestor.Config.Report.
-func (t *attemptTeller) Report(a requestor.Attempt) {
+func (t *attemptPrinter) Report(a requestor.Attempt) {
 	why := terminal.WithoutAddress(a.Server, a.Err.Error())
 	switch {
-	case t.last[a.Server] != why:
-		t.last[a.Server] = why
-		terminal.Fprintf(t.told, "leasehold: %s: %s\n", a.Server, why)
-	case !t.repeat:
-		t.repeat = true
-		fmt.Fprintln(t.told, "leasehold: still no answer; trying again")
+	case t.lastError[a.Server] != why:
+		t.lastError[a.Server] = why
+		terminal.Fprintf(t.out, "leasehold: %s: %s\n", a.Server, why)
+	case !t.printedRetry:
+		t.printedRetry = true
+		fmt.Fprintln(t.out, "leasehold: still no answer; trying again")
 	}
 }
 

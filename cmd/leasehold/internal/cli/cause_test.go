@@ -17,7 +17,7 @@ func TestAdviceFollowsTheCause(t *testing.T) {
 		notfresh.Behind: "newest state", notfresh.Outage: "ran out", notfresh.Restored: "restored", notfresh.NoLeader: "knows no leader",
 		"OF_A_NEWER_RELEASE": "knows no leader",
 	} {
-		if got := withoutLeader(CallError{Err: rpc.ToStatus(notfresh.With(cause, cluster.ErrNotFresh))}); !strings.Contains(got, want) {
+		if got := explainNoLeader(CallError{Err: rpc.ToStatus(notfresh.With(cause, cluster.ErrNotFresh))}); !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q in it", cause, got, want)
 		}
 	}
@@ -26,7 +26,7 @@ func TestAdviceFollowsTheCause(t *testing.T) {
 // TestSilentPortHasTwoCauses: the kernel accepts connections for a frozen node, so the address may be right.
 func TestSilentPortHasTwoCauses(t *testing.T) {
 	got := CallError{Err: status.Error(codes.Unavailable, grpcNoPreface+": i/o timeout")}.Error()
-	if !strings.Contains(got, "frozen") || !strings.Contains(got, isGRPC) {
+	if !strings.Contains(got, "frozen") || !strings.Contains(got, adviceCheckPort) {
 		t.Errorf("%q does not name both causes", got)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 )
 
-// CSV writes rows with others' text for a spreadsheet (RFC 4180, with lines that end as on Unix).
+// CSV writes rows that may contain untrusted text, for a spreadsheet (RFC 4180, but with Unix line ends).
 type CSV struct {
 	w     *csv.Writer
 	cells []string
@@ -19,7 +19,7 @@ type CSV struct {
 // NewCSV returns a writer of rows. Call Flush after the last one.
 func NewCSV(w io.Writer) *CSV { return &CSV{w: csv.NewWriter(w)} }
 
-// Write writes a row. Each cell goes through Text. One that a spreadsheet would run as a formula gets an apostrophe before it.
+// Write writes a row. Each cell goes through terminal.Text. A cell that a spreadsheet would run as a formula gets a leading apostrophe.
 func (c *CSV) Write(row ...string) error {
 	c.cells = c.cells[:0]
 	for _, cell := range row {

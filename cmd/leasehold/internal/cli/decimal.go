@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// DecimalFlags makes a command, and all below it, read 010 as ten. To pflag it is octal.
+// DecimalFlags makes the integer flags of a command, and of all commands below it, read 010 as ten. pflag would read it as octal.
 func DecimalFlags(c *cobra.Command) {
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		if kind := strings.TrimRight(f.Value.Type(), "0123456789"); kind == "int" || kind == "uint" {

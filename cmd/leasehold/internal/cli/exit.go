@@ -18,15 +18,15 @@ type ExitStatus struct {
 // Error returns the message of a command that ends with a status of its own.
 func (e ExitStatus) Error() string { return e.Message }
 
-// IgnoreSIGPIPE lets a command's writes to a closed pipe fail instead of ending the program, until the function that it
-// returns is called: whoever has started processes must live to stop them.
+// IgnoreSIGPIPE makes writes to a closed pipe fail instead of ending the program, until the returned function is called. A command that has
+// started processes must stay alive to stop them.
 func IgnoreSIGPIPE() func() {
 	broken := make(chan os.Signal, 1)
 	signal.Notify(broken, syscall.SIGPIPE)
 	return func() { signal.Stop(broken) }
 }
 
-// WithUsage adds to a command's error how the command is called.
+// WithUsage adds the command's usage line to an error.
 func WithUsage(c *cobra.Command, err error) error {
 	return fmt.Errorf("%w\nusage: %s\nmore:  %s --help", err, c.UseLine(), c.CommandPath())
 }

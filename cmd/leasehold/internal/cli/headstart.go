@@ -21,8 +21,8 @@ const (
 	headStart = 500 * time.Millisecond
 	// maxRedials is how often a single address is tried again. With one of three nodes down, one command in 100,000 then fails.
 	maxRedials = 10
-	// redialFor is for how long. It leaves room for one connection that times out.
-	redialFor = 5 * time.Second
+	// redialPeriod is how long a single address is tried again. It leaves room for one connection that times out.
+	redialPeriod = 5 * time.Second
 )
 
 // candidates are the nodes that a command can still ask.
@@ -35,9 +35,9 @@ type candidates struct {
 }
 
 type candidate struct {
-	addr string
-	conn *grpc.ClientConn
-	late bool // do not wait for its connection a second time
+	addr          string
+	conn          *grpc.ClientConn
+	skipHeadStart bool // do not wait for its connection a second time
 }
 
 // dial prepares connections to the nodes, but sends nothing yet. If inOrder is set, a slow node keeps its place. Close the candidates, even
@@ -56,20 +56,21 @@ func dial(cluster []string, as *mtls.Credentials, names *dnscache.Cache, inOrder
 	return c, nil
 }
 
-func (c *candidates) add(addr string, late bool) error {
+func (c *candidates) add(addr string, skipHeadStart bool) error {
 	conn, err := grpc.NewClient(addr, c.options...)
 	if err != nil {
 		return fmt.Errorf("dial %q: %w", addr, err)
 	}
 	c.all = append(c.all, conn)
-	c.waiting = append(c.waiting, candidate{addr: addr, conn: conn, late: late})
+	c.waiting = append(c.waiting, candidate{addr: addr, conn: conn, skipHeadStart: skipHeadStart})
 	return nil
 }
 
-// redial adds a new connection to the command's only address, and reports whether it did. Behind a load balancer that may lead to another node.
-// reached is true if the last node has answered that it cannot help; then most likely none can.
+// redial adds a new connection to the command's only address, and reports whether it did. Behind a load balancer, the new connection may
+// lead to another node. reached means that the last node has answered that it cannot help. Then the other nodes probably cannot either, so
+// redial gives up sooner.
 func (c *candidates) redial(addr string, reached bool) bool {
-	within := redialFor
+	within := redialPeriod
 	if reached {
 		within = headStart
 	}
@@ -83,16 +84,16 @@ func (c *candidates) next(ctx context.Context) (addr string, conn *grpc.ClientCo
 	for {
 		first := c.waiting[0]
 		c.waiting = c.waiting[1:]
-		if first.late || len(c.waiting) == 0 || settled(ctx, first.conn) {
+		if first.skipHeadStart || len(c.waiting) == 0 || awaitConnection(ctx, first.conn) {
 			return first.addr, first.conn
 		}
-		first.late = true
+		first.skipHeadStart = true
 		c.waiting = append(c.waiting, first)
 	}
 }
 
-// settled waits, for at most headStart, until a node is connected or the attempt has failed. It returns false if neither has happened.
-func settled(ctx context.Context, conn *grpc.ClientConn) bool {
+// awaitConnection waits, for at most headStart, until a node is connected or the attempt has failed. It returns false if neither has happened.
+func awaitConnection(ctx context.Context, conn *grpc.ClientConn) bool {
 	ctx, cancel := context.WithTimeout(ctx, headStart)
 	defer cancel()
 	conn.Connect()
@@ -110,6 +111,6 @@ func settled(ctx context.Context, conn *grpc.ClientConn) bool {
 // close ends the connections to all nodes.
 func (c *candidates) close() {
 	for _, conn := range c.all {
-		_ = conn.Close() // the command has what it wanted, or knows why not
+		_ = conn.Close() // the call is over, so an error changes nothing
 	}
 }

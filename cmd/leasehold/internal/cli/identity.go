@@ -23,11 +23,11 @@ const (
 	CAVariable          = "LEASEHOLD_CLUSTER_CA"
 )
 
-// copyClient is how an operator gets everything that commands need: the addresses of the nodes, and a certificate for them.
-const copyClient = "\nIf leasehold init wrote the cluster's files, copy the folder with client.yaml and your certificate. In the folder where it ran: " +
+// copyClientAdvice explains how an operator gets everything that commands need: the addresses of the nodes, and a certificate.
+const copyClientAdvice = "\nIf leasehold init wrote the cluster's files, copy the folder with client.yaml and your certificate. In the folder where it ran: " +
 	"mkdir -p ~/.config && cp -ri cluster/operator/.config/leasehold ~/.config"
 
-// identityPart is one of the three files of an identity, and what names it.
+// identityPart is one of the three files of an identity, with the flag and the environment variable that set its path.
 type identityPart struct {
 	flag, variable, what string
 	path                 *string
@@ -48,7 +48,8 @@ func (f *NodesFlag) addIdentity(flags *pflag.FlagSet) {
 	}
 }
 
-// findIdentity takes the certificate from the command line, or else as the user has named it for all commands.
+// findIdentity chooses the certificate. It prefers the command line, then the user's environment and client.yaml, and then the
+// configuration of this machine's node or agent.
 func (f *NodesFlag) findIdentity(flags *pflag.FlagSet) error {
 	for _, p := range identityParts(&f.Identity) {
 		if flags.Changed(p.flag) {
@@ -60,13 +61,13 @@ func (f *NodesFlag) findIdentity(flags *pflag.FlagSet) error {
 	}
 	err := f.IdentityFromUser()
 	if _, named := os.LookupEnv(CertificateVariable); err != nil || named || f.Identity != (config.Identity{}) {
-		return err // an empty name of a certificate asks for clear text
+		return err // an empty certificate path selects clear text
 	}
 	if f.own {
 		f.Identity, f.identityFrom = config.NodeIdentity(NodeFile(), FindNodeSets()...), "cluster.tls of "+NodeFile()
-		f.asNode = f.Identity != (config.Identity{})
-	} else if f.agents != (config.Identity{}) {
-		f.Identity, f.identityFrom = f.agents, "tls of "+AgentFile()
+		f.usesNodeIdentity = f.Identity != (config.Identity{})
+	} else if f.agentIdentity != (config.Identity{}) {
+		f.Identity, f.identityFrom = f.agentIdentity, "tls of "+AgentFile()
 	}
 	return nil
 }
@@ -91,12 +92,13 @@ func (f *NodesFlag) IdentityFromUser() error {
 	case err == nil:
 		f.Identity, f.identityFrom = client.TLS, file
 	case !errors.Is(err, fs.ErrNotExist): // the nodes were named elsewhere, so this may not matter
-		f.note(err.Error())
+		f.addNote(err.Error())
 	}
 	return nil
 }
 
-// checkIdentity refuses a certificate on the command line without its key. One that is named as empty is none: clear text.
+// checkIdentity returns an error if only some of certificate, key and CA are set. named means that the user has set the certificate's path.
+// If that path is empty, the command uses clear text.
 func (f *NodesFlag) checkIdentity(named bool) error {
 	if named && f.Identity.Certificate == "" {
 		f.Identity = config.Identity{}
@@ -108,24 +110,24 @@ func (f *NodesFlag) checkIdentity(named bool) error {
 	return nil
 }
 
-// note keeps what a command could not read for the case that no node answers.
-func (f *NodesFlag) note(text string) {
+// addNote records a problem with a file. Unanswered shows the notes if no node answers.
+func (f *NodesFlag) addNote(text string) {
 	if !slices.Contains(f.notes, text) {
 		f.notes = append(f.notes, text)
 	}
 }
 
-// noteUnread notes why a configuration of this machine cannot be read.
-func (f *NodesFlag) noteUnread(err error) {
+// noteReadError records why a configuration file of this machine cannot be read.
+func (f *NodesFlag) noteReadError(err error) {
 	text := err.Error()
 	if errors.Is(err, fs.ErrPermission) {
 		text += ". To use it, type sudo before the command"
 	}
-	f.note(text)
+	f.addNote(text)
 }
 
-// Credentials reads the certificate that a command shows to nodes. They are nil where there is none, and nodes are spoken to
-// in clear text. log may be nil.
+// Credentials reads the certificate that a command shows to nodes. It returns nil if there is none, and the command then uses clear text.
+// log may be nil.
 func (f *NodesFlag) Credentials(log *slog.Logger) (*mtls.Credentials, error) {
 	if f == nil || f.Identity == (config.Identity{}) {
 		return nil, nil
@@ -139,14 +141,15 @@ func (f *NodesFlag) Credentials(log *slog.Logger) (*mtls.Credentials, error) {
 	return credentials, nil
 }
 
-// withoutCertificate says what may help on the machine of a node that takes TLS alone, where a command has no certificate.
-func (f *NodesFlag) withoutCertificate() string {
+// certificateAdvice returns advice if this machine's node requires TLS, and the command has no certificate or only the node's. Otherwise it
+// returns "".
+func (f *NodesFlag) certificateAdvice() string {
 	file := NodeFile()
-	if f == nil || f.Identity != (config.Identity{}) && !f.asNode || !config.RequiresTLS(file, FindNodeSets()...) {
+	if f == nil || f.Identity != (config.Identity{}) && !f.usesNodeIdentity || !config.RequiresTLS(file, FindNodeSets()...) {
 		return ""
 	}
 	has := "no certificate"
-	if f.asNode {
+	if f.usesNodeIdentity {
 		has = "only the node's certificate"
 	}
 	return "\nThe node of this machine requires TLS (cluster.tls of " + file + "), and this command has " + has + ". Run it as a user who has one in\n" +

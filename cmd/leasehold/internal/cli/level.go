@@ -14,7 +14,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// AskAtLevel is Ask for a call that came with a format level. If a node does not know the call, the error names the nodes to upgrade.
+// AskAtLevel is Ask for a call that needs the given format level. If a node does not know the call, the error names the nodes to upgrade.
 func (a *AdminCall) AskAtLevel(ctx context.Context, level uint32, f func(context.Context, grpc.ClientConnInterface) error) error {
 	return a.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		err := f(ctx, conn)

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 )
 
-// DefaultServer is where the node of this machine answers unless it was told otherwise.
+// DefaultServer is the default leasequery address of this machine's node.
 const DefaultServer = "[::1]:547"
 
 // OwnNode returns the addresses of this machine's node, from its configuration file. If this user cannot read the file, they are empty; but
@@ -23,13 +23,13 @@ func OwnNode() (config.Local, error) {
 	return at, nil
 }
 
-// localPatience is how long a node of this machine may take to accept a connection before it counts as one that is there and busy.
-const localPatience = time.Second
+// localDialTimeout limits the wait for a connection to this machine's node. After it, the node counts as running but busy.
+const localDialTimeout = time.Second
 
-// Refusal is why nobody accepts connections at an address of this machine; nil if somebody does, or may. Commands look there
-// for a server when none is named.
+// Refusal returns the error of a connection to an address of this machine. It returns nil if a server accepts the connection, or may only
+// be busy. Commands use it to find a server when the user names none.
 func Refusal(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, localPatience)
+	ctx, cancel := context.WithTimeout(ctx, localDialTimeout)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err == nil {

@@ -19,7 +19,7 @@ import (
 // ClusterVariable is the environment variable that names nodes as --cluster does.
 const ClusterVariable = "LEASEHOLD_CLUSTER"
 
-// WhichNodes says in the program's help which nodes commands ask; --cluster of each points there.
+// WhichNodes is the help topic on which nodes commands ask. The help of each --cluster flag refers to it.
 const WhichNodes = `A command finds the nodes of its cluster by the first of these that is set:
   --cluster HOST[:PORT],...     nodes, tried in turn; the port is 5470 unless you changed it
   LEASEHOLD_CLUSTER             the same, from the environment
@@ -45,20 +45,20 @@ If the cluster uses TLS, a command needs a certificate, from the first of these 
 // NodesFlag is the value of --cluster: addresses of nodes, in the order in which they are tried.
 type NodesFlag struct {
 	Nodes *[]string // host:port
-	From  string    // what named them, for messages; empty: nothing yet
-	notes []string  // what could not be read on the way there
-	hint  string    // what else may help where nobody answers
+	From  string    // where the addresses came from, for messages; empty until they are set
+	notes []string  // problems with the files that were searched for addresses
+	hint  string    // more advice, shown if no node answers
 	own   bool      // the address is from the configuration of this machine's node
-	Local bool      // only the node of this machine may be meant where none is named
+	Local bool      // if --cluster is not given, ask only this machine's node
 	Agent bool      // if there is no node here, the command may ask the nodes that this machine's agent feeds
 
-	Identity     config.Identity // the certificate to show to nodes; the zero value: none, clear text
-	identityFrom string          // what named it, for messages
-	asNode       bool            // the certificate is that of this machine's node
-	agents       config.Identity // the certificate of this machine's agent, if its nodes are asked
+	Identity         config.Identity // the certificate to show to nodes; the zero value: none, clear text
+	identityFrom     string          // where Identity came from, for messages
+	usesNodeIdentity bool            // the certificate is that of this machine's node
+	agentIdentity    config.Identity // the certificate of this machine's agent, if its nodes are asked
 }
 
-// AddNodesFlag adds --cluster to a command, whose nodes are known when it runs. more is added to what its help says.
+// AddNodesFlag adds --cluster to a command. FindNodes sets nodes before the command runs. more is appended to the flag's help.
 func AddNodesFlag(c *cobra.Command, nodes *[]string, more string) *NodesFlag {
 	f := &NodesFlag{Nodes: nodes}
 	c.Flags().Var(f, "cluster", "gRPC addresses of nodes, host or host:port, tried in turn"+more+" (default: see leasehold help connecting)")
@@ -66,7 +66,7 @@ func AddNodesFlag(c *cobra.Command, nodes *[]string, more string) *NodesFlag {
 	return f
 }
 
-// Set takes the addresses behind --cluster, separated by commas. More of them are added.
+// Set parses the comma-separated addresses of --cluster. If the flag is repeated, the addresses are appended.
 func (f *NodesFlag) Set(s string) error {
 	nodes, err := parseNodeList(s)
 	if err != nil {
@@ -93,7 +93,7 @@ func parseNodeList(s string) (nodes []string, err error) {
 	return nodes, nil
 }
 
-// Type is how help calls the value of --cluster.
+// Type returns the name that help shows for the value of --cluster.
 func (*NodesFlag) Type() string { return "stringSlice" }
 
 // String is the value of --cluster as Set takes it.
@@ -142,8 +142,8 @@ func (f *NodesFlag) FromUser() error {
 	client, err := config.LoadClient(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-	case errors.Is(err, fs.ErrPermission): // of whoever this user was before
-		f.note(err.Error())
+	case errors.Is(err, fs.ErrPermission): // the file may belong to the previous user, as after su
+		f.addNote(err.Error())
 	case err != nil:
 		return err
 	case len(client.Cluster) > 0: // it may have tls alone
@@ -167,7 +167,7 @@ func UsualHosts() (hosts []string) {
 	return hosts
 }
 
-// clientFile is where a user names the nodes that all commands ask; empty for one without a home.
+// clientFile returns the path of the user's client.yaml, or "" if the user has no home folder.
 func clientFile() string {
 	folder := os.Getenv("XDG_CONFIG_HOME")
 	if !filepath.IsAbs(folder) { // as the XDG Base Directory Specification has it
@@ -180,7 +180,7 @@ func clientFile() string {
 	return filepath.Join(folder, "leasehold", "client.yaml")
 }
 
-// FromNode takes the node of this machine: by its configuration, or where it listens without one.
+// FromNode selects this machine's node. The address comes from the node's configuration, or is the default if there is none.
 func (f *NodesFlag) FromNode() {
 	file := NodeFile()
 	own, err := config.LocalNode(file, FindNodeSets()...)
@@ -192,14 +192,14 @@ func (f *NodesFlag) FromNode() {
 	case errors.Is(err, fs.ErrNotExist) && f.Agent && f.fromAgent():
 		return
 	case errors.Is(err, fs.ErrNotExist):
-		f.From = byDefault + ", because there is no " + file
-		f.hint = copyClient + "\nTo try a cluster on this machine: leasehold dev"
+		f.From = fromDefault + ", because there is no " + file
+		f.hint = copyClientAdvice + "\nTo try a cluster on this machine: leasehold dev"
 		if _, err := os.Stat(AgentFile()); err == nil {
 			f.hint = "\n" + AgentFile() + " names the nodes that this machine's agent feeds. Only `leasehold status` asks them by itself"
 		}
 	case err != nil:
-		*f.Nodes, f.From = (*f.Nodes)[:1], byDefault
-		f.noteUnread(err)
+		*f.Nodes, f.From = (*f.Nodes)[:1], fromDefault
+		f.noteReadError(err)
 	default:
 		*f.Nodes, f.From, f.own = []string{own.GRPC}, "grpc.listen of "+file, true
 		f.hint = "\nIf this machine's node does not run, " + HowToStart()
@@ -213,27 +213,28 @@ func (f *NodesFlag) fromAgent() bool {
 	case errors.Is(err, fs.ErrNotExist):
 		return false
 	case err != nil:
-		f.noteUnread(err)
+		f.noteReadError(err)
 		return false
 	}
-	*f.Nodes, f.From, f.agents = agent.Cluster, AgentFile(), agent.TLS
+	*f.Nodes, f.From, f.agentIdentity = agent.Cluster, AgentFile(), agent.TLS
 	return true
 }
 
-// byDefault begins From where nothing has named a node.
-const byDefault = "the default"
+// fromDefault is the prefix of From if the default addresses are used.
+const fromDefault = "the default"
 
-// spare tells whether an address is asked only because a further node of `leasehold dev` may be there.
-func (f *NodesFlag) spare(address string) bool {
-	return f != nil && strings.HasPrefix(f.From, byDefault) && address != (*f.Nodes)[0]
+// isExtraDevAddress reports whether an address is asked only because another node of `leasehold dev` may listen there.
+func (f *NodesFlag) isExtraDevAddress(address string) bool {
+	return f != nil && strings.HasPrefix(f.From, fromDefault) && address != (*f.Nodes)[0]
 }
 
-// OwnNode reports whether the node of this machine is asked, as its configuration has it.
+// OwnNode reports whether the address comes from the configuration of this machine's node.
 func (f *NodesFlag) OwnNode() bool { return f.own }
 
-// Unnamed says which cluster has answered a user who named none: it may be an example that runs on the same machine. It is empty if one was named.
+// Unnamed returns a note on which cluster has answered, if the user named none: it may be a trial cluster on the same machine. Otherwise it
+// returns "".
 func (f *NodesFlag) Unnamed() string {
-	if !strings.HasPrefix(f.From, byDefault) {
+	if !strings.HasPrefix(f.From, fromDefault) {
 		return ""
 	}
 	return "this is the cluster at " + f.String() + ", the default. To ask another: --cluster HOST"
@@ -244,10 +245,10 @@ func (f *NodesFlag) Advice() string {
 	if f == nil || f.From == "" {
 		return ""
 	}
-	return "Start a node, or name another with --cluster HOST (address from: " + f.From + ")" + strings.ReplaceAll(strings.TrimPrefix(f.hint, copyClient), "\n", ". ") // an agent may not use an operator's certificate
+	return "Start a node, or name another with --cluster HOST (address from: " + f.From + ")" + strings.ReplaceAll(strings.TrimPrefix(f.hint, copyClientAdvice), "\n", ". ") // an agent may not use an operator's certificate
 }
 
-// Unanswered adds to the errors of nodes, none of which did what was wanted, what named them, and how to name others.
+// Unanswered adds advice to the error of a call that has failed at all nodes: where the addresses came from, and how to name others.
 func (f *NodesFlag) Unanswered(err error) error {
 	if f == nil || f.From == "" { // no command line has chosen them
 		return err
@@ -264,8 +265,8 @@ func (f *NodesFlag) Unanswered(err error) error {
 	}
 	b.WriteString(MeantPorts(hosts))
 	first, last := "", f.hint
-	if !nobodyThere(err) {
-		b.WriteString(f.withoutCertificate())
+	if !isUnreachable(err) {
+		b.WriteString(f.certificateAdvice())
 	} else if f.own { // its node most likely does not run
 		first, last = f.hint, ""
 	} else {

@@ -11,10 +11,10 @@ import (
 	"github.com/leasehold/leasehold/feed"
 )
 
-// progressThrottle is how often a progress bar is drawn at most.
+// progressThrottle is the shortest time between two redraws of a progress bar.
 const progressThrottle = 100 * time.Millisecond
 
-// NewProgress shows a command's long work on a terminal, with its rate; nil where there is no terminal.
+// NewProgress returns a progress bar that also shows the rate. It returns nil if f is not a terminal.
 func NewProgress(f *os.File) feed.Progress {
 	if !term.IsTerminal(int(f.Fd())) {
 		return nil
@@ -34,7 +34,7 @@ func (p *progress) Stage(name, unit string, total int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.bar != nil {
-		_ = p.bar.Finish() // a terminal that is gone is nobody's loss
+		_ = p.bar.Finish() // it does not matter if the terminal is gone
 	}
 	p.bar = progressbar.NewOptions64(total, progressbar.OptionSetDescription(name), progressbar.OptionSetItsString(unit), progressbar.OptionShowIts(),
 		progressbar.OptionShowCount(), progressbar.OptionSetWriter(p.file), progressbar.OptionThrottle(progressThrottle),
@@ -46,6 +46,6 @@ func (p *progress) Add(n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.bar != nil {
-		_ = p.bar.Add64(n) // a terminal that is gone is nobody's loss
+		_ = p.bar.Add64(n) // it does not matter if the terminal is gone
 	}
 }

@@ -15,9 +15,9 @@ import (
 // FindNodeSets returns the --set of this machine's node, if it runs.
 func FindNodeSets() []string { return FindSets("server", NodeFile()) }
 
-// FindSets returns the --set of the process that runs a command (server, feed or routes) with a configuration file. They are part of its
-// configuration: in a container the file alone is incomplete. They come from /proc, because they may change every place where the process
-// could leave them or be asked. There are none if this user sees no such process, or several.
+// FindSets returns the --set flags of the process that runs a command (server, feed or routes) with a configuration file. These flags are
+// part of its configuration: in a container the file alone is incomplete. They are read from /proc, because they can change every path and
+// address at which the process could publish them. The result is nil if this user sees no such process, or several.
 func FindSets(command, file string) []string {
 	info, err := os.Stat(file)
 	if err != nil {
@@ -44,7 +44,7 @@ func FindSets(command, file string) []string {
 // file. Other users must not choose where root's commands connect.
 func isTrusted(process string, file os.FileInfo) bool {
 	for _, link := range []string{"/exe", "/ns/net"} {
-		ours, _ := os.Readlink("/proc/self" + link) // empty, it equals no other
+		ours, _ := os.Readlink("/proc/self" + link) // after an error it is empty, and matches nothing
 		its, err := os.Readlink(process + link)
 		if err != nil || filepath.Base(strings.TrimSuffix(its, " (deleted)")) != filepath.Base(ours) { // an upgrade deletes the program
 			return false
@@ -69,7 +69,7 @@ func readArguments(process, command string) (file string, sets []string) {
 		return "", nil
 	}
 	if !flags.Changed("config") {
-		file = usualNodeFile
+		file = defaultNodeFile
 		for _, variable := range readStrings(process + "/environ") {
 			if value, ok := strings.CutPrefix(variable, NodeFileVariable+"="); ok {
 				file = cmp.Or(value, file)
@@ -85,7 +85,7 @@ func readArguments(process, command string) (file string, sets []string) {
 	return process + "/cwd/" + file, sets
 }
 
-// readStrings reads a list of /proc. It has at least one element.
+// readStrings reads a file of /proc with NUL-separated strings. The result has at least one element.
 func readStrings(file string) []string {
 	text, _ := os.ReadFile(file) // the process may have ended
 	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")

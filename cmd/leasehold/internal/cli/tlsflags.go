@@ -24,7 +24,7 @@ func (f *TLSFlags) Add(c *cobra.Command) {
 	fl.StringVar(&f.files.ServerName, "tls-server-name", "", "name or address that servers' certificates must have (default: as in --server)")
 }
 
-// Client is the requestor's side of TLS as the command's flags say, or nil to speak in clear.
+// Client returns the TLS client that the flags configure, or nil for clear text.
 func (f *TLSFlags) Client() (*starttls.Client, error) {
 	if !f.Use {
 		if f.files != (starttls.ClientFiles{}) {

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// NewDUID makes a DUID of type UUID (RFC 6355) at random. Commands ask with it when none is given.
+// NewDUID returns a random DUID of type UUID (RFC 6355). Commands use it in their queries if the user gives none.
 func NewDUID() []byte {
 	b := make([]byte, 18)
 	rand.Read(b[2:])
