@@ -16,7 +16,7 @@ func OpenFiles() int {
 	return int(min(limit.Cur, math.MaxInt32))
 }
 
-// HTTPLimit returns the limit of the port for health and metrics, in a process that may open so many files.
+// HTTPLimit returns the connection limit of the port for health and metrics. files is the result of OpenFiles.
 func HTTPLimit(files int) connlimit.Limit {
 	total := min(max(files/16, 8), 256)
 	return connlimit.Limit{Total: total, PerPeer: total / 2}

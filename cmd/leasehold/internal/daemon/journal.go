@@ -14,15 +14,15 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 )
 
-// toJournal tells whether what is written is read by systemd's journal, which takes a priority in front of each line (sd-daemon(3)).
-// JOURNAL_STREAM names what it reads (systemd.exec(5)); where that cannot be compared there is no journal.
-func toJournal(w io.Writer) bool {
+// isJournal reports whether w goes to systemd's journal, which accepts a priority in front of each line (sd-daemon(3)). The variable
+// JOURNAL_STREAM identifies the journal's stream (systemd.exec(5)). If the comparison with it fails, the result is false.
+func isJournal(w io.Writer) bool {
 	is, err := journal.StderrIsJournalStream()
 	return err == nil && is && w == os.Stderr
 }
 
-// priorityOf is how the journal is told a level, so that `journalctl -p warning` shows warnings.
-func priorityOf(l slog.Level) string {
+// priorityPrefix returns the line prefix that gives the journal a record's level, so that `journalctl -p warning` shows warnings.
+func priorityPrefix(l slog.Level) string {
 	p := journal.PriDebug
 	switch {
 	case l >= slog.LevelError:
@@ -35,13 +35,13 @@ func priorityOf(l slog.Level) string {
 	return fmt.Sprintf("<%d>", p)
 }
 
-// journalLog writes each record as a line with its priority. All that come of one share out.
-type journalLog struct {
+// journalHandler writes each record as a line with its priority. Handlers from WithAttrs and WithGroup share the same journalWriter.
+type journalHandler struct {
 	slog.Handler
 	out *journalWriter
 }
 
-// journalWriter puts the priority of the record in hand in front of its line.
+// journalWriter puts the priority of the current record in front of its line.
 type journalWriter struct {
 	to io.Writer
 
@@ -57,29 +57,29 @@ func (w *journalWriter) Write(line []byte) (int, error) {
 	return len(line), err
 }
 
-func (l journalLog) Handle(ctx context.Context, r slog.Record) error {
+func (l journalHandler) Handle(ctx context.Context, r slog.Record) error {
 	l.out.mu.Lock()
 	defer l.out.mu.Unlock()
-	l.out.priority = priorityOf(r.Level)
+	l.out.priority = priorityPrefix(r.Level)
 	return l.Handler.Handle(ctx, r)
 }
 
-func (l journalLog) WithAttrs(a []slog.Attr) slog.Handler {
-	return journalLog{l.Handler.WithAttrs(a), l.out}
+func (l journalHandler) WithAttrs(a []slog.Attr) slog.Handler {
+	return journalHandler{l.Handler.WithAttrs(a), l.out}
 }
 
-func (l journalLog) WithGroup(name string) slog.Handler {
-	return journalLog{l.Handler.WithGroup(name), l.out}
+func (l journalHandler) WithGroup(name string) slog.Handler {
+	return journalHandler{l.Handler.WithGroup(name), l.out}
 }
 
-// Complain prints why the program ends, with the priority of an error where the journal reads it.
+// Complain prints why the program ends. In systemd's journal, the message gets the priority of an error.
 func Complain(message string) {
 	text := "leasehold: " + terminal.Lines(message)
-	if toJournal(os.Stderr) {
-		p := priorityOf(slog.LevelError)
+	if isJournal(os.Stderr) {
+		p := priorityPrefix(slog.LevelError)
 		text = p + strings.ReplaceAll(text, "\n", "\n"+p)
 	}
 	queue := &logQueue{to: os.Stderr} // a process that has failed must end, even if nobody reads
 	fmt.Fprintln(queue, text)
-	queue.flush(flushTime)
+	queue.flush(flushTimeout)
 }

@@ -10,38 +10,38 @@ import (
 )
 
 const (
-	maxQueued = 1 << 20         // octets of lines that wait for the log's reader
-	flushTime = 2 * time.Second // that a process which ends waits for that reader
+	maxQueued    = 1 << 20         // octets of lines that wait for the log's reader
+	flushTimeout = 2 * time.Second // how long a process waits for that reader before it exits
 )
 
-// logQueue is the writer of a log that never waits and never fails: answers to relays must not depend on whoever reads standard error. Lines
-// that do not fit into the queue, or cannot be written, are dropped and counted.
+// logQueue is a log writer that never blocks and never fails, because answers to relays must not depend on the reader of standard error.
+// Lines that do not fit into the queue, or cannot be written, are dropped and counted.
 type logQueue struct {
-	to      io.Writer
-	room    int                        // octets that may wait; 0 means maxQueued
-	report  func(dropped uint64) error // writes to `to` how many lines are missing
-	dropped atomic.Uint64
+	to       io.Writer
+	capacity int                        // octets that may wait; 0 means maxQueued
+	report   func(dropped uint64) error // writes to `to` how many lines are missing
+	dropped  atomic.Uint64
 
 	mu      sync.Mutex
 	lines   [][]byte
-	queued  int           // octets, those being written too
+	queued  int           // octets in the queue, including those being written
 	drained chan struct{} // closed when the goroutine that writes ends; nil while none runs
 
-	reported uint64 // of dropped; only the goroutine that writes uses it
+	reported uint64 // how many dropped lines were reported; only drain uses it
 }
 
-// NewLineQueue returns a writer of lines that, like the log, never waits for w. Up to room octets wait. After lines were dropped, report is
+// NewLineQueue returns a writer of lines that, like the log, never waits for w. Up to capacity octets wait. After lines were dropped, report is
 // called to write how many. Call flush before the process ends.
-func NewLineQueue(w io.Writer, room int, report func(dropped uint64) error) (_ io.Writer, flush func()) {
-	q := &logQueue{to: w, room: room, report: report}
-	return q, func() { q.flush(flushTime / 4) } // the log may take its whole time afterwards
+func NewLineQueue(w io.Writer, capacity int, report func(dropped uint64) error) (_ io.Writer, flush func()) {
+	q := &logQueue{to: w, capacity: capacity, report: report}
+	return q, func() { q.flush(flushTimeout / 4) } // leaves time to flush the log afterwards
 }
 
 // Write queues one line.
 func (q *logQueue) Write(line []byte) (int, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.queued > 0 && q.queued+len(line) > cmp.Or(q.room, maxQueued) {
+	if q.queued > 0 && q.queued+len(line) > cmp.Or(q.capacity, maxQueued) {
 		q.dropped.Add(1)
 		return len(line), nil
 	}
@@ -55,7 +55,7 @@ func (q *logQueue) Write(line []byte) (int, error) {
 
 // drain writes lines until the queue is empty.
 func (q *logQueue) drain() {
-	for lines := q.take(0); len(lines) > 0; {
+	for lines := q.takeLines(0); len(lines) > 0; {
 		size, works := 0, false
 		for _, line := range lines {
 			_, err := q.to.Write(line)
@@ -66,12 +66,12 @@ func (q *logQueue) drain() {
 		if n := q.dropped.Load(); works && n > q.reported && q.report(n-q.reported) == nil {
 			q.reported = n
 		}
-		lines = q.take(size)
+		lines = q.takeLines(size)
 	}
 }
 
-// take frees the room of so many octets, and returns the lines that wait. If there are none, drain must end.
-func (q *logQueue) take(written int) (lines [][]byte) {
+// takeLines frees the space of the octets that were written, and returns the waiting lines. If there are none, drain must return.
+func (q *logQueue) takeLines(written int) (lines [][]byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	lines, q.lines, q.queued = q.lines, nil, q.queued-written
@@ -82,15 +82,15 @@ func (q *logQueue) take(written int) (lines [][]byte) {
 	return lines
 }
 
-// flush waits until the queue is empty, or the time is over.
-func (q *logQueue) flush(most time.Duration) {
+// flush waits until the queue is empty, but at most for timeout.
+func (q *logQueue) flush(timeout time.Duration) {
 	q.mu.Lock()
 	drained := q.drained
 	q.mu.Unlock()
 	if drained != nil {
 		select {
 		case <-drained:
-		case <-time.After(most):
+		case <-time.After(timeout):
 		}
 	}
 }

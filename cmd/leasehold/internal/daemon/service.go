@@ -5,12 +5,12 @@ import (
 	"fmt"
 )
 
-// Service is one server of the process, with the means to end it by itself.
+// Service is a part of the process, such as a server, that can be stopped separately.
 type Service struct {
 	Name   string
 	Cancel context.CancelFunc
 	Done   chan struct{}
-	Err    error // how it ended; read after done is closed
+	Err    error // the service's result; read it only after Done is closed
 }
 
 // Stop ends a part of the process, such as a server, and waits for it.
@@ -23,7 +23,7 @@ func (p *Service) Stop() error {
 	return nil
 }
 
-// Start runs a part of the process, such as a server. If it ends before it is asked to, failed is told.
+// Start runs a part of the process, such as a server. If the service ends before it is stopped, it is sent to failed.
 func Start(name string, failed chan<- *Service, run func(context.Context) error) *Service {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Service{Name: name, Cancel: cancel, Done: make(chan struct{})}

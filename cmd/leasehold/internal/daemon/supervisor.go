@@ -9,23 +9,23 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// SystemdNotifier tells systemd what the process does, where it runs below it (Type=notify); elsewhere it tells nobody.
+// SystemdNotifier reports the state of the process to systemd (Type=notify). Without systemd it does nothing.
 type SystemdNotifier struct {
 	Log *slog.Logger
 }
 
-// notify tells systemd the process's state (sd_notify(3)).
+// notify sends the state of the process to systemd (sd_notify(3)).
 func (s SystemdNotifier) notify(states ...string) {
 	if _, err := daemon.SdNotify(false, strings.Join(states, "\n")); err != nil {
 		s.Log.Warn("cannot notify systemd", "error", err)
 	}
 }
 
-// Started tells systemd that the process serves. Whether the node is ready is another matter, and no reason to hold up a
-// boot: the first node of a cluster waits for others.
+// Started reports that the process has started to serve. It does not mean that the node is ready. Readiness must not delay a boot, because
+// the first node of a cluster waits for the others.
 func (s SystemdNotifier) Started() { s.notify(daemon.SdNotifyReady) }
 
-// Status has systemd show the node's readiness in `systemctl status`.
+// Status sets the readiness that `systemctl status` shows.
 func (s SystemdNotifier) Status(reasons []string) {
 	text := "ready"
 	if len(reasons) > 0 {
@@ -34,13 +34,12 @@ func (s SystemdNotifier) Status(reasons []string) {
 	s.notify("STATUS=" + text)
 }
 
-// Stopping tells systemd that a planned stop has begun, and how long it may take: longer than TimeoutStopSec if it is
-// configured so.
-func (s SystemdNotifier) Stopping(most time.Duration) {
-	s.notify(daemon.SdNotifyStopping, fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", most.Microseconds()))
+// Stopping reports that a planned stop has begun, and how long it may take. That time may be longer than TimeoutStopSec.
+func (s SystemdNotifier) Stopping(timeout time.Duration) {
+	s.notify(daemon.SdNotifyStopping, fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", timeout.Microseconds()))
 }
 
-// Watchdog is how often systemd wants to be told that the process is alive (WatchdogSec=); 0 for never.
+// Watchdog returns how often to call Alive (half of WatchdogSec=), or 0 if systemd has no watchdog for the process.
 func (s SystemdNotifier) Watchdog() time.Duration {
 	every, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
@@ -49,5 +48,5 @@ func (s SystemdNotifier) Watchdog() time.Duration {
 	return every / 2
 }
 
-// Alive tells systemd that the process is not stuck.
+// Alive reports to systemd that the process is not stuck.
 func (s SystemdNotifier) Alive() { s.notify(daemon.SdNotifyWatchdog) }
