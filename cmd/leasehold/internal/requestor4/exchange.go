@@ -24,7 +24,7 @@ import (
 // DHCPLEASEUNASSIGNED of the first complete answer; a message is valid during the call. A status in a *requestor.StatusError is that of
 // DHCPv6 with the same name.
 func QueryTCP(ctx context.Context, servers []string, config requestor.Config, q Query, each func(*dhcpv4.Message) error) error {
-	return race(ctx, servers, config, each, func(ctx context.Context, server string, heard func(), found func([]byte) error) error {
+	return raceServers(ctx, servers, config, each, func(ctx context.Context, server string, heard func(), found func([]byte) error) error {
 		dialer := net.Dialer{Timeout: cmp.Or(config.DialTimeout, requestor.DefaultDialTimeout),
 			KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 5}}
 		dial := config.Dial
@@ -48,12 +48,12 @@ func QueryTCP(ctx context.Context, servers []string, config requestor.Config, q 
 		if _, err := conn.Write(q.AppendTCP(nil, xid)); err != nil {
 			return fmt.Errorf("send the query: %w", err)
 		}
-		in := patientReader{conn, cmp.Or(config.DataTimeout, requestor.DefaultDataTimeout), heard}
+		in := timeoutReader{conn, cmp.Or(config.DataTimeout, requestor.DefaultDataTimeout), heard}
 		return ReadAnswer(bufio.NewReaderSize(in, 2*dhcpv4.MaxFrame), xid, found)
 	})
 }
 
-func race(ctx context.Context, servers []string, config requestor.Config, each func(*dhcpv4.Message) error, ask requestor.Exchange) error {
+func raceServers(ctx context.Context, servers []string, config requestor.Config, each func(*dhcpv4.Message) error, ask requestor.Exchange) error {
 	servers, err := withPorts(servers)
 	if err != nil {
 		return err
@@ -70,14 +70,14 @@ func race(ctx context.Context, servers []string, config requestor.Config, each f
 	})
 }
 
-// patientReader reads from a server that may be silent for BULK_LQ_DATA_TIMEOUT (RFC 6926 7.3).
-type patientReader struct {
+// timeoutReader reads from a server, and fails if the server is silent for longer than BULK_LQ_DATA_TIMEOUT (RFC 6926 7.3).
+type timeoutReader struct {
 	conn    net.Conn
 	timeout time.Duration
 	heard   func()
 }
 
-func (r patientReader) Read(b []byte) (int, error) {
+func (r timeoutReader) Read(b []byte) (int, error) {
 	if err := r.conn.SetReadDeadline(time.Now().Add(r.timeout)); err != nil {
 		return 0, err
 	}

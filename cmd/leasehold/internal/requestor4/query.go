@@ -21,7 +21,7 @@ type Query struct {
 	RelayID  []byte // over TCP only
 
 	Options []dhcpv4.OptionCode // the parameter request list
-	Trial   bool                // a person tries it: nodes remember it apart from the queries of relays
+	Trial   bool                // marks a manual test: nodes record it apart from the queries of relays
 }
 
 // AppendUDP appends the DHCPLEASEQUERY. Its answer goes to giaddr: to the port that the query is sent from if the server knows RFC 8357,

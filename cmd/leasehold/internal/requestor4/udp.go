@@ -31,24 +31,24 @@ var ErrRelayPort = errors.New("cannot listen at port 67 for the answer")
 func QueryUDP(ctx context.Context, servers []string, config requestor.Config, q Query, each func(*dhcpv4.Message) error) error {
 	config.MinBackoff, config.Tries = cmp.Or(config.MinBackoff, requestor.DefaultMinBackoff), cmp.Or(config.Tries, DefaultTries)
 	config.Patience, config.Rounds, config.Stream = config.MinBackoff, 1, false
-	x := datagrams{config: config, query: q, sockets: map[netip.AddrPort]*net.UDPConn{}}
+	x := udpQuery{config: config, query: q, sockets: map[netip.AddrPort]*net.UDPConn{}}
 	defer x.close()
-	return race(ctx, servers, config, each, x.ask)
+	return raceServers(ctx, servers, config, each, x.ask)
 }
 
-// datagrams is one query over UDP, to any number of servers.
-type datagrams struct {
+// udpQuery is one query over UDP, to any number of servers.
+type udpQuery struct {
 	config  requestor.Config
 	query   Query
-	waiting sync.Map // by xid, a chan []byte for the answer
+	waiting sync.Map // maps each xid to the chan []byte for its answer
 	reading sync.WaitGroup
 
 	mu      sync.Mutex
-	sockets map[netip.AddrPort]*net.UDPConn // at fixed ports, for all servers
+	sockets map[netip.AddrPort]*net.UDPConn // the sockets at fixed ports, shared by all servers
 }
 
-// ask is a requestor.Exchange.
-func (x *datagrams) ask(ctx context.Context, server string, _ func(), found func([]byte) error) error {
+// ask sends the query to one server, and repeats it until an answer arrives or all tries are used. It is a requestor.Exchange.
+func (x *udpQuery) ask(ctx context.Context, server string, _ func(), found func([]byte) error) error {
 	dialed, err := new(net.Dialer).DialContext(ctx, "udp4", server) // connected, so that it learns of ICMP errors
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (x *datagrams) ask(ctx context.Context, server string, _ func(), found func
 	giaddr, to := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr(), conn.RemoteAddr().(*net.UDPAddr).AddrPort()
 	xid, answer, failed := rand.Uint32(), make(chan []byte, 1), make(chan error, 1)
 	x.waiting.Store(xid, answer)
-	x.reading.Go(func() { failed <- x.read(conn) })
+	x.reading.Go(func() { failed <- x.readAnswers(conn) })
 	send := conn.Write
 	if x.config.SourcePort != 0 {
 		from, err := x.listen(netip.AddrPortFrom(giaddr, uint16(x.config.SourcePort)))
@@ -67,34 +67,34 @@ func (x *datagrams) ask(ctx context.Context, server string, _ func(), found func
 		}
 		send = func(b []byte) (int, error) { return from.WriteToUDPAddrPort(b, to) }
 	}
-	var deaf error
+	var relayPortErr error
 	if at := netip.AddrPortFrom(giaddr, dhcpv4.ServerPort); to.Port() == dhcpv4.ServerPort && at != to { // never take the place of the server
-		_, deaf = x.listen(at)
+		_, relayPortErr = x.listen(at)
 	}
 	message, wait := x.query.AppendUDP(nil, xid, giaddr), x.config.MinBackoff
 	for range x.config.Tries {
 		if _, err := send(message); err != nil {
-			return cause(err)
+			return rootCause(err)
 		}
 		select {
 		case b := <-answer:
 			return found(b)
 		case err := <-failed:
-			return cause(err)
+			return rootCause(err)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-time.After(wait):
 			wait *= 2
 		}
 	}
-	if deaf != nil {
-		return fmt.Errorf("%w after %d tries; %w: %w", requestor.ErrSilent, x.config.Tries, ErrRelayPort, cause(deaf))
+	if relayPortErr != nil {
+		return fmt.Errorf("%w after %d tries; %w: %w", requestor.ErrSilent, x.config.Tries, ErrRelayPort, rootCause(relayPortErr))
 	}
 	return fmt.Errorf("%w after %d tries", requestor.ErrSilent, x.config.Tries)
 }
 
-// cause returns the error of a socket without its addresses, which differ from try to try.
-func cause(err error) error {
+// rootCause returns the error of a socket without its addresses, which differ from try to try.
+func rootCause(err error) error {
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
@@ -102,7 +102,7 @@ func cause(err error) error {
 }
 
 // listen returns the socket at an address, which it opens at the first call. It shares the port with no other program.
-func (x *datagrams) listen(at netip.AddrPort) (*net.UDPConn, error) {
+func (x *udpQuery) listen(at netip.AddrPort) (*net.UDPConn, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.sockets[at] == nil {
@@ -111,13 +111,13 @@ func (x *datagrams) listen(at netip.AddrPort) (*net.UDPConn, error) {
 			return nil, err
 		}
 		x.sockets[at] = conn
-		x.reading.Go(func() { _ = x.read(conn) }) // it is not connected, and fails only when it is closed
+		x.reading.Go(func() { _ = x.readAnswers(conn) }) // it is not connected, and fails only when it is closed
 	}
 	return x.sockets[at], nil
 }
 
-// read passes answers to those who wait for them, and drops everything else, until the socket fails.
-func (x *datagrams) read(conn *net.UDPConn) error {
+// readAnswers passes each answer to the call of ask that waits for it, and drops all other datagrams. It returns when the socket fails.
+func (x *udpQuery) readAnswers(conn *net.UDPConn) error {
 	var m dhcpv4.Message
 	for b := make([]byte, 1<<16); ; {
 		n, err := conn.Read(b)
@@ -133,8 +133,8 @@ func (x *datagrams) read(conn *net.UDPConn) error {
 	}
 }
 
-// close ends the readers. No call of ask runs any more.
-func (x *datagrams) close() {
+// close closes the shared sockets, and waits for their readers. Call it only after all calls of ask have returned.
+func (x *udpQuery) close() {
 	for _, conn := range x.sockets {
 		conn.Close()
 	}
