@@ -18,7 +18,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 )
 
-// link is a network device. The library cannot read its notifications: they have counters, of a size that grows with new kernels.
+// link is a network device. This package parses link messages itself. The rtnetlink library cannot, because the counters in them grow with
+// new kernels.
 type link struct {
 	table.Interface // without addresses and peers
 	loopback        bool
@@ -43,15 +44,15 @@ type devices struct {
 	vrf       int // the index of Config.VRF; -1 while it does not exist
 }
 
-// attributes calls f for each attribute of a netlink message.
-func attributes(b []byte, f func(d *netlink.AttributeDecoder)) {
+// forEachAttribute calls f for each attribute of a netlink message.
+func forEachAttribute(b []byte, f func(d *netlink.AttributeDecoder)) {
 	for d, err := netlink.NewAttributeDecoder(b); err == nil && d.Next(); {
 		f(d)
 	}
 }
 
-// linkOf reads a struct ifinfomsg and its attributes.
-func linkOf(b []byte) (l link, ok bool) {
+// parseLink reads a struct ifinfomsg and its attributes.
+func parseLink(b []byte) (l link, ok bool) {
 	if len(b) < unix.SizeofIfInfomsg || b[0] != unix.AF_UNSPEC { // a bridge sends messages of its own family about its ports
 		return l, false
 	}
@@ -62,7 +63,7 @@ func linkOf(b []byte) (l link, ok bool) {
 	var mac, data []byte
 	var master, parent int
 	foreign := false
-	attributes(b[unix.SizeofIfInfomsg:], func(d *netlink.AttributeDecoder) {
+	forEachAttribute(b[unix.SizeofIfInfomsg:], func(d *netlink.AttributeDecoder) {
 		switch d.Type() {
 		case unix.IFLA_IFNAME:
 			l.Name = d.String()
@@ -75,7 +76,7 @@ func linkOf(b []byte) (l link, ok bool) {
 		case unix.IFLA_LINK_NETNSID:
 			foreign = true
 		case unix.IFLA_LINKINFO:
-			attributes(d.Bytes(), func(d *netlink.AttributeDecoder) {
+			forEachAttribute(d.Bytes(), func(d *netlink.AttributeDecoder) {
 				switch d.Type() {
 				case unix.IFLA_INFO_KIND:
 					kind = d.String()
@@ -96,7 +97,7 @@ func linkOf(b []byte) (l link, ok bool) {
 	if slaveKind == "vrf" {
 		l.inVRF = master
 	}
-	attributes(data, func(d *netlink.AttributeDecoder) {
+	forEachAttribute(data, func(d *netlink.AttributeDecoder) {
 		if kind == "vrf" && d.Type() == unix.IFLA_VRF_TABLE {
 			l.vrfTable = d.Uint32()
 		}
@@ -104,14 +105,14 @@ func linkOf(b []byte) (l link, ok bool) {
 	return l, true
 }
 
-// addressOf reads a struct ifaddrmsg and its attributes.
-func addressOf(b []byte) (a ifAddress, ok bool) {
+// parseAddress reads a struct ifaddrmsg and its attributes.
+func parseAddress(b []byte) (a ifAddress, ok bool) {
 	var m rtnetlink.AddressMessage
 	if m.UnmarshalBinary(b) != nil || m.Family != unix.AF_INET6 || m.Attributes == nil {
 		return a, false
 	}
-	own := address(m.Attributes.Address)
-	if local := address(m.Attributes.Local); local.IsValid() { // then Address is the peer's
+	own := toAddr(m.Attributes.Address)
+	if local := toAddr(m.Attributes.Local); local.IsValid() { // then Address is the peer's
 		own, a.peer = local, own
 	}
 	a.index, a.own, a.global = int(m.Index), netip.PrefixFrom(own, int(m.PrefixLength)), m.Scope == unix.RT_SCOPE_UNIVERSE
@@ -135,8 +136,9 @@ func (d *devices) setAddress(a ifAddress, has bool) {
 	}
 }
 
-// member returns an interface if it is one of the VRF, or of no VRF if there is none. The loopback interface is none.
-func (d *devices) member(index int) (_ table.Interface, ok bool) {
+// usableInterface returns the interface with the index. ok is true if the interface belongs to the configured VRF, or to no VRF if none is
+// configured. It is false for the loopback interface and for VRF devices.
+func (d *devices) usableInterface(index int) (_ table.Interface, ok bool) {
 	l, ok := d.links[index]
 	for _, a := range d.addresses[index] {
 		if a.global {
@@ -149,7 +151,7 @@ func (d *devices) member(index int) (_ table.Interface, ok bool) {
 	return l.Interface, ok && l.inVRF == d.vrf && l.vrfTable == 0 && !l.loopback
 }
 
-// findVRF looks for the VRF by its name, because a VRF that is made anew has another index. The name "" is no VRF.
+// findVRF looks up the VRF by its name, because a recreated VRF has a new index. The name "" means no VRF.
 func (d *devices) findVRF(name string) error {
 	if d.vrf = 0; name == "" {
 		return nil
@@ -168,7 +170,8 @@ func (d *devices) findVRF(name string) error {
 	return fmt.Errorf("the VRF %q does not exist", name)
 }
 
-// listDevices makes the copy of the kernel's devices anew. The notifications since its start make it exact.
+// listDevices replaces the copy of the kernel's devices with a new dump. The copy is exact once the notifications since the start of the
+// dump are applied.
 func (k *Kernel) listDevices() error {
 	const skipStats = 1 << 3 // RTEXT_FILTER_SKIP_STATS
 	withoutCounters, err := netlink.MarshalAttributes([]netlink.Attribute{{Type: unix.IFLA_EXT_MASK, Data: binary.NativeEndian.AppendUint32(nil, skipStats)}})
@@ -177,14 +180,14 @@ func (k *Kernel) listDevices() error {
 	}
 	d := devices{links: map[int]link{}, addresses: map[int][]ifAddress{}}
 	if err := dump(k.read, unix.RTM_GETLINK, append(make([]byte, unix.SizeofIfInfomsg), withoutCounters...), func(b []byte) {
-		if l, ok := linkOf(b); ok {
+		if l, ok := parseLink(b); ok {
 			d.links[l.Index] = l
 		}
 	}); err != nil {
 		return fmt.Errorf("listing the interfaces: %w", err)
 	}
-	if err := dump(k.read, unix.RTM_GETADDR, ofIPv6(unix.SizeofIfAddrmsg), func(b []byte) {
-		if a, ok := addressOf(b); ok {
+	if err := dump(k.read, unix.RTM_GETADDR, ipv6Filter(unix.SizeofIfAddrmsg), func(b []byte) {
+		if a, ok := parseAddress(b); ok {
 			d.setAddress(a, true)
 		}
 	}); err != nil {
@@ -203,10 +206,10 @@ func (k *Kernel) useVRF() error {
 	return err
 }
 
-// describe puts the interfaces with these indexes into an update.
-func (d *devices) describe(u *table.Update, indexes map[int]bool) {
+// fillUpdate adds the interfaces with these indexes to an update, as changed or as removed.
+func (d *devices) fillUpdate(u *table.Update, indexes map[int]bool) {
 	for _, index := range slices.Sorted(maps.Keys(indexes)) {
-		if i, ok := d.member(index); ok {
+		if i, ok := d.usableInterface(index); ok {
 			u.Interfaces = append(u.Interfaces, i)
 		} else {
 			u.Removed = append(u.Removed, index)
@@ -218,10 +221,10 @@ func (d *devices) describe(u *table.Update, indexes map[int]bool) {
 // packet for a neighbour, and forgets a failure after a while.
 func (k *Kernel) FailedNeighbours() (map[table.NextHop]bool, error) {
 	failed := map[table.NextHop]bool{}
-	if err := dump(k.read, unix.RTM_GETNEIGH, ofIPv6(unix.SizeofNdMsg), func(b []byte) {
+	if err := dump(k.read, unix.RTM_GETNEIGH, ipv6Filter(unix.SizeofNdMsg), func(b []byte) {
 		var m rtnetlink.NeighMessage
 		if m.UnmarshalBinary(b) == nil && m.State&unix.NUD_FAILED != 0 && m.Attributes != nil {
-			failed[table.NextHop{Via: address(m.Attributes.Address), Index: int(m.Index)}] = true
+			failed[table.NextHop{Via: toAddr(m.Attributes.Address), Index: int(m.Index)}] = true
 		}
 	}); err != nil {
 		return nil, fmt.Errorf("listing the neighbours: %w", err)

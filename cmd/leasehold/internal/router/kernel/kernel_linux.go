@@ -14,24 +14,24 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 )
 
-// Kernel is one routing table of the network namespace in which Open was called. Watch may run beside the other methods, which are for
-// one goroutine.
+// Kernel is one routing table of the network namespace in which Open was called. Watch may run concurrently with the other methods. Those
+// must be called from one goroutine.
 type Kernel struct {
 	cfg                 Config
 	table               uint32
 	read, write, events *netlink.Conn
-	sequence            uint32   // of the last message on write
+	sequence            uint32   // the sequence number of the last message sent on write
 	buffer              []byte   // for the messages of a batch
-	metrics             []uint32 // those that our routes have had, for the filter of events
-	owner               int      // the socket that locks the table; -1: none
+	metrics             []uint32 // the metrics that our routes have had, for the filter on events
+	lockFD              int      // the socket that locks the table; -1: none
 	devices             devices
-	listed              bool // whether devices and the notifications that wait make up all changes
+	devicesInSync       bool // no notification was lost since devices was listed
 }
 
 // Open opens the sockets. It fails if the VRF does not exist, and, unless cfg.ReadOnly is set, if the process may not change routes or
 // another process keeps the table.
 func Open(cfg Config) (*Kernel, error) {
-	k := &Kernel{cfg: cfg, table: cmp.Or(cfg.Table, unix.RT_TABLE_MAIN), owner: -1}
+	k := &Kernel{cfg: cfg, table: cmp.Or(cfg.Table, unix.RT_TABLE_MAIN), lockFD: -1}
 	if err := k.open(); err != nil {
 		_ = k.Close()
 		return nil, err
@@ -60,7 +60,7 @@ func (k *Kernel) open() (err error) {
 	if err := k.checkPermission(); err != nil {
 		return err
 	}
-	return k.own()
+	return k.lockTable()
 }
 
 // checkPermission removes a route that does not exist. Only the kernel knows whether a capability counts in this network namespace.
@@ -79,8 +79,8 @@ func (k *Kernel) checkPermission() error {
 
 // Close closes the sockets. The routes stay.
 func (k *Kernel) Close() (err error) {
-	if k.owner >= 0 {
-		err, k.owner = unix.Close(k.owner), -1
+	if k.lockFD >= 0 {
+		err, k.lockFD = unix.Close(k.lockFD), -1
 	}
 	for _, c := range []*netlink.Conn{k.read, k.write, k.events} {
 		if c != nil {
@@ -90,11 +90,11 @@ func (k *Kernel) Close() (err error) {
 	return err
 }
 
-// dumpAttempts is how often a list is asked for while the kernel says that it changed during the answer.
+// dumpAttempts limits how often a dump is requested while the kernel reports that the list changed during the dump.
 const dumpAttempts = 3
 
-// dump asks for a list, and calls f with each entry. A list that changes meanwhile may lack an entry that has not changed. While thousands
-// of interfaces come, no list is undisturbed, so f gets the entries of all attempts.
+// dump requests a list from the kernel, and calls f with each entry. If the list changes meanwhile, the dump may miss even an unchanged
+// entry. While thousands of interfaces are being added, every dump is interrupted, so f gets the entries of all attempts.
 func dump(c *netlink.Conn, kind netlink.HeaderType, filter []byte, f func(entry []byte)) error {
 	for n, interrupted := 0, true; interrupted && n < dumpAttempts; n++ {
 		if _, err := c.Send(netlink.Message{Header: netlink.Header{Type: kind, Flags: netlink.Request | netlink.Dump}, Data: filter}); err != nil {
@@ -112,11 +112,11 @@ func dump(c *netlink.Conn, kind netlink.HeaderType, filter []byte, f func(entry 
 	return nil
 }
 
-// ofIPv6 returns the filter of a list that names only the family. size is that of the struct in the list's messages.
-func ofIPv6(size int) []byte { return append([]byte{unix.AF_INET6}, make([]byte, size-1)...) }
+// ipv6Filter returns a dump filter that selects only the family IPv6. size is the size of the struct in the dump's messages.
+func ipv6Filter(size int) []byte { return append([]byte{unix.AF_INET6}, make([]byte, size-1)...) }
 
-// address returns the zero Addr for an attribute that is absent.
-func address(ip net.IP) netip.Addr {
+// toAddr converts the address of an attribute. It returns the zero Addr if the attribute is absent.
+func toAddr(ip net.IP) netip.Addr {
 	a, _ := netip.AddrFromSlice(ip)
 	return a
 }

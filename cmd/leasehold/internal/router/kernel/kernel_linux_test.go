@@ -346,7 +346,7 @@ func TestMembersOfVRF(t *testing.T) {
 		})
 		attributes, err := e.Encode()
 		errtest.Must(t, err)
-		l, _ := linkOf(append(make([]byte, unix.SizeofIfInfomsg), attributes...))
+		l, _ := parseLink(append(make([]byte, unix.SizeofIfInfomsg), attributes...))
 		l.Index = i + 1
 		all.links[l.Index] = l
 	}
@@ -356,7 +356,7 @@ func TestMembersOfVRF(t *testing.T) {
 	for vrf, want := range map[string]string{"red": "cust1", "blue": "cust2", "": "port"} {
 		var u table.Update
 		errtest.Must(t, all.findVRF(vrf))
-		if all.describe(&u, map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true}); len(u.Interfaces) != 1 || u.Interfaces[0].Name != want {
+		if all.fillUpdate(&u, map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true}); len(u.Interfaces) != 1 || u.Interfaces[0].Name != want {
 			t.Errorf("members of %q = %v; want %s", vrf, u.Interfaces, want)
 		}
 	}

@@ -33,7 +33,7 @@ func (k *Kernel) Routes() ([]table.Route, error) {
 	}
 	var routes []table.Route
 	err = dump(k.read, unix.RTM_GETROUTE, filter, func(b []byte) {
-		if r, ours := k.routeOf(b); ours {
+		if r, ours := k.parseRoute(b); ours {
 			routes = append(routes, r)
 		}
 	})
@@ -45,28 +45,28 @@ func (k *Kernel) Routes() ([]table.Route, error) {
 			return nil, err
 		}
 	}
-	// For the same reason the kernel can list a route twice.
+	// If another program changes the table during the dump, the kernel can also list a route twice.
 	slices.SortFunc(routes, func(a, b table.Route) int { return cmp.Or(a.Prefix.Compare(b.Prefix), cmp.Compare(a.Metric, b.Metric)) })
 	return slices.Compact(routes), nil
 }
 
-// routeOf reads a struct rtmsg and its attributes, and reports whether the route is ours.
-func (k *Kernel) routeOf(b []byte) (_ table.Route, ours bool) {
+// parseRoute reads a struct rtmsg and its attributes, and reports whether the route is ours.
+func (k *Kernel) parseRoute(b []byte) (_ table.Route, ours bool) {
 	var m rtnetlink.RouteMessage
 	if m.UnmarshalBinary(b) != nil {
 		return table.Route{}, false
 	}
 	a := &m.Attributes
-	r := table.Route{Prefix: netip.PrefixFrom(cmp.Or(address(a.Dst), netip.IPv6Unspecified()), int(m.DstLength)), Metric: a.Priority}
+	r := table.Route{Prefix: netip.PrefixFrom(cmp.Or(toAddr(a.Dst), netip.IPv6Unspecified()), int(m.DstLength)), Metric: a.Priority}
 	switch {
 	case m.Type != unix.RTN_UNICAST:
 		r.Altered = m.Type != unix.RTN_UNREACHABLE
 	case len(a.Multipath) > 0: // somebody has appended next hops to ours
-		r.Via, r.Index, r.Altered = address(a.Multipath[0].Gateway), int(a.Multipath[0].Hop.IfIndex), true
+		r.Via, r.Index, r.Altered = toAddr(a.Multipath[0].Gateway), int(a.Multipath[0].Hop.IfIndex), true
 	default:
-		r.Via, r.Index = address(a.Gateway), int(a.OutIface)
+		r.Via, r.Index = toAddr(a.Gateway), int(a.OutIface)
 	}
-	attributes(b[unix.SizeofRtMsg:], func(d *netlink.AttributeDecoder) {
+	forEachAttribute(b[unix.SizeofRtMsg:], func(d *netlink.AttributeDecoder) {
 		const expires = 8 // in struct rta_cacheinfo
 		switch d.Type() {
 		case unix.RTA_CACHEINFO:
@@ -142,8 +142,9 @@ func (k *Kernel) applyBatch(changes []table.Change, first int, failed map[int]er
 	return k.send(slices.DeleteFunc(outdated, func(r request) bool { return failed[r.change] != nil }), failed)
 }
 
-// occupiedByUs reports whether the route that has r's prefix and metric is ours, as one is that Routes has missed. The kernel can look up
-// only what it would use for a packet, so the answer is also false if the route is unreachable, or hidden by a better one.
+// occupiedByUs reports whether the existing route with r's prefix and metric is ours. That happens if Routes has missed it. The kernel can
+// look up only the route that it would use for a packet. So the result is also false if the route is unreachable, or hidden by a better
+// one.
 func (k *Kernel) occupiedByUs(r table.Route) bool {
 	m := rtnetlink.RouteMessage{
 		Family: unix.AF_INET6, DstLength: 128, Flags: unix.RTM_F_FIB_MATCH,
@@ -157,18 +158,18 @@ func (k *Kernel) occupiedByUs(r table.Route) bool {
 	if err != nil || len(answer) != 1 {
 		return false
 	}
-	found, ours := k.routeOf(answer[0].Data)
+	found, ours := k.parseRoute(answer[0].Data)
 	return ours && found.Prefix == r.Prefix && found.Metric == r.Metric && !found.Altered
 }
 
-// send sends the requests in one system call, and adds the refusals to failed. Only the last request asks for an acknowledgement: the
-// kernel reports a refusal of any, with its sequence number, and goes on.
+// send sends the requests in one system call, and adds the refusals to failed. Only the last request asks for an acknowledgement. The
+// kernel reports each refusal anyway, with its sequence number, and continues with the next request.
 func (k *Kernel) send(requests []request, failed map[int]error) error {
 	if len(requests) == 0 {
 		return nil
 	}
 	if k.sequence > math.MaxUint32-batchSize {
-		k.sequence = 0 // no message has the number 0, which in an error of the library means none
+		k.sequence = 0 // no message gets the number 0, because the library's errors use 0 for "no number"
 	}
 	first := k.sequence + 1
 	requests[len(requests)-1].flags |= netlink.Acknowledge
@@ -200,7 +201,7 @@ func (k *Kernel) send(requests []request, failed map[int]error) error {
 			continue // left over from a batch that ended with an error
 		}
 		if r := requests[answered-first]; r.kind != unix.RTM_DELROUTE || !errors.Is(refusal, unix.ESRCH) {
-			failed[r.change] = explain(refusal)
+			failed[r.change] = explainRefusal(refusal)
 		}
 	}
 	return nil
@@ -219,8 +220,8 @@ func (k *Kernel) sendBuffer() error {
 	return cmp.Or(err, sendErr)
 }
 
-// appendRequest appends a message of rtnetlink(7). The library's encoder allocates so much that it adds a third to the kernel's own time.
-// A removal names the next hop too, so that one that another program has appended stays.
+// appendRequest appends a message of rtnetlink(7). It does not use the library's encoder, whose allocations would add a third to the
+// kernel's own time. A removal also names the next hop, so that a next hop which another program has appended stays.
 func appendRequest(b []byte, r request, tableID, sequence uint32) []byte {
 	order, start, kind := binary.NativeEndian, len(b), uint8(unix.RTN_UNICAST)
 	if r.route.Index == 0 && !r.route.Via.IsValid() {
@@ -246,8 +247,8 @@ func appendRequest(b []byte, r request, tableID, sequence uint32) []byte {
 	return b
 }
 
-// explain puts a refusal in words. The result wraps the unix.Errno.
-func explain(refusal *netlink.OpError) error {
+// explainRefusal turns the kernel's refusal into a readable error, which wraps the unix.Errno.
+func explainRefusal(refusal *netlink.OpError) error {
 	switch {
 	case errors.Is(refusal, unix.EEXIST):
 		return fmt.Errorf("there is already a route with this prefix and metric (%w)", refusal.Err)

@@ -15,10 +15,10 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 )
 
-// maxMetrics bounds the filter. Our routes have one metric, and for a moment two after it was configured anew.
+// maxMetrics limits the route metrics in the BPF filter. Our routes have one metric, or briefly two after the configuration has changed.
 const maxMetrics = 16
 
-// eventBuffer is how many octets of notifications may wait: those of some thousand interfaces.
+// eventBuffer is the size of the receive buffer for notifications, in octets. It is enough for a few thousand interfaces.
 const eventBuffer = 16 << 20
 
 // Watch calls changed when Update may have news. It returns nil when ctx ends.
@@ -41,27 +41,27 @@ func (k *Kernel) Watch(ctx context.Context, changed func()) error {
 // unless Apply has changed them. It does not wait. It lists all interfaces only at its first call, and after notifications were lost.
 func (k *Kernel) Update() (u table.Update, err error) {
 	changed := map[int]bool{}
-	if err := k.receive(&u, changed); err != nil {
+	if err := k.readNotifications(&u, changed); err != nil {
 		return u, err
 	}
-	if !k.listed {
+	if !k.devicesInSync {
 		if err := k.listDevices(); err != nil {
 			return u, err
 		}
-		k.listed, u.All, u.ReadRoutes = true, true, true
-		if err := k.receive(&u, changed); err != nil { // if it loses some again, the next notification brings another list
+		k.devicesInSync, u.All, u.ReadRoutes = true, true, true
+		if err := k.readNotifications(&u, changed); err != nil { // after another overflow, the next notification causes another dump
 			return u, err
 		}
 		for index := range k.devices.links {
 			changed[index] = true
 		}
 	}
-	k.devices.describe(&u, changed)
+	k.devices.fillUpdate(&u, changed)
 	return u, nil
 }
 
-// receive applies the notifications that wait to the copy of the devices, and adds the indexes of these to changed.
-func (k *Kernel) receive(u *table.Update, changed map[int]bool) error {
+// readNotifications applies the waiting notifications to the copy of the devices. It adds the index of each affected device to changed.
+func (k *Kernel) readNotifications(u *table.Update, changed map[int]bool) error {
 	raw, err := k.events.SyscallConn()
 	for k.buffer = slices.Grow(k.buffer[:0], 1<<16); err == nil; {
 		var n int
@@ -72,25 +72,24 @@ func (k *Kernel) receive(u *table.Update, changed map[int]bool) error {
 		case errors.Is(err, unix.EAGAIN):
 			return nil
 		case errors.Is(err, unix.ENOBUFS):
-			k.listed, err = false, nil
+			k.devicesInSync, err = false, nil
 		case err == nil:
 			var messages []syscall.NetlinkMessage
 			messages, err = syscall.ParseNetlinkMessage(k.buffer[:n])
-			for i := 0; i < len(messages) && k.listed; i++ {
-				k.notice(messages[i].Header.Type, messages[i].Data, u, changed)
+			for i := 0; i < len(messages) && k.devicesInSync; i++ {
+				k.applyNotification(messages[i].Header.Type, messages[i].Data, u, changed)
 			}
 		}
 	}
-	k.listed = false
+	k.devicesInSync = false
 	return fmt.Errorf("reading changes of interfaces and routes: %w", err)
 }
 
-// notice applies one notification.
-func (k *Kernel) notice(kind uint16, b []byte, u *table.Update, changed map[int]bool) {
+func (k *Kernel) applyNotification(kind uint16, b []byte, u *table.Update, changed map[int]bool) {
 	d := &k.devices
 	switch kind {
 	case unix.RTM_NEWLINK, unix.RTM_DELLINK:
-		l, ok := linkOf(b)
+		l, ok := parseLink(b)
 		if !ok {
 			return
 		}
@@ -101,16 +100,16 @@ func (k *Kernel) notice(kind uint16, b []byte, u *table.Update, changed map[int]
 			delete(d.links, l.Index)
 			delete(d.addresses, l.Index)
 		}
-		if l.vrfTable != 0 && (l.Name == k.cfg.VRF) != (l.Index == d.vrf) { // it was made anew, or renamed
-			k.listed = false
+		if l.vrfTable != 0 && (l.Name == k.cfg.VRF) != (l.Index == d.vrf) { // the VRF was recreated or renamed
+			k.devicesInSync = false
 		}
 	case unix.RTM_NEWADDR, unix.RTM_DELADDR:
-		if a, ok := addressOf(b); ok {
+		if a, ok := parseAddress(b); ok {
 			d.setAddress(a, kind == unix.RTM_NEWADDR)
 			changed[a.index] = true
 		}
 	default:
-		if r, ours := k.routeOf(b); ours && kind == unix.RTM_DELROUTE && !r.Altered {
+		if r, ours := k.parseRoute(b); ours && kind == unix.RTM_DELROUTE && !r.Altered {
 			u.Deleted = append(u.Deleted, r)
 		} else {
 			u.ReadRoutes = true
