@@ -8,20 +8,21 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// A route goes, or changes, only on evidence that is newer than its lease. A complete answer may lack leases that are in use: the policy
-// may hide them, or the cluster was restored from a backup. Times are compared on the server's clock, by the base time of RFC 7653. A server
-// that sends none is taken for the DHCP server itself, which is never behind its own leases.
+// A route is removed or changed only on evidence that is newer than its lease. A complete answer may lack leases that are in use: the
+// policy may hide them, or the cluster was restored from a backup. Times are compared on the server's clock, by the base time of RFC 7653.
+// A server that sends no base time is assumed to be the DHCP server itself, whose leases are always current.
 
-// evidence is what the answer for a link shows: the newest Transaction behind each relay, by its link-address. The policy may hide the
-// clients of one relay of a link, such as the partner's.
+// evidence holds the newest Transaction of each relay in the answer for one link. The key is the relay's link-address. Relays are kept
+// apart because the policy may hide the clients of one relay, such as the partner router's.
 type evidence map[netip.Addr]uint32
 
 func (e evidence) add(l *Lease) {
 	e[clientLink(l.Levels)] = max(e[clientLink(l.Levels)], l.Transaction)
 }
 
-// outdates reports whether the answer would have had a lease that is still in use. The relay of an adopted route is not known.
-func (e evidence) outdates(l *Lease) bool {
+// provesEnded reports whether the answer is new enough to prove that a lease which it lacks has ended. For an adopted route the relay is
+// unknown, so any relay counts.
+func (e evidence) provesEnded(l *Lease) bool {
 	for relay, newest := range e {
 		if newest == 0 || newest > l.Transaction && (l.adopted != nil || relay == clientLink(l.Levels)) {
 			return true
@@ -30,11 +31,11 @@ func (e evidence) outdates(l *Lease) bool {
 	return false
 }
 
-// doubt is about a lease that the servers do not confirm.
+// doubt describes a lease that the servers do not confirm.
 type doubt struct {
-	why   string // its route stays
-	older *Lease // what the servers have instead
-	ended bool   // see ApplyChange
+	why   string // why its route stays
+	older *Lease // the older lease that the servers report instead
+	ended bool   // ApplyChange has seen a newer change, which ends the lease
 }
 
 const (
@@ -51,8 +52,8 @@ func transactionOf(c *requestor.Client) uint32 {
 	return max(c.BaseTime-min(c.LastTransaction, c.BaseTime), 1)
 }
 
-// isOlder reports whether a client's last transaction was before that of a lease. Both times are differences of whole seconds, so a newer
-// one may seem a second older. That is allowed for a change (asked is zero), which is news in any case.
+// isOlder reports whether a client's last transaction was before the transaction of a lease. Both times are differences of whole seconds,
+// so a newer transaction may seem one second older. That second is tolerated for a change (asked is zero), because a change is always new.
 func isOlder(c *requestor.Client, l *Lease, asked netip.Prefix) bool {
 	slack := uint32(1)
 	if asked.IsValid() {
@@ -61,14 +62,14 @@ func isOlder(c *requestor.Client, l *Lease, asked netip.Prefix) bool {
 	return c.HasBaseTime && transactionOf(c)+slack < l.Transaction && l.Transaction <= c.BaseTime+1 // else the server's clock was set back
 }
 
-// applyOlder takes a report l that is older than the lease.
+// applyOlder handles a reported lease l that is older than the stored lease.
 func (t *Table) applyOlder(l, lease *Lease) {
 	sameLevel := func(a, b Level) bool { return a.Link == b.Link && a.Peer == b.Peer && bytes.Equal(a.ID, b.ID) }
 	if bytes.Equal(l.DUID, lease.DUID) && l.Address == lease.Address && slices.EqualFunc(l.Levels, lease.Levels, sameLevel) {
 		if l.Transaction = lease.Transaction; l.Until.Before(lease.Until) {
 			l.Until, l.Lifetime, l.AddressUntil = lease.Until, lease.Lifetime, lease.AddressUntil
 		}
-		t.put(l)
+		t.putLease(l)
 		return
 	}
 	d := doubt{why: whyOlder}
@@ -78,13 +79,13 @@ func (t *Table) applyOlder(l, lease *Lease) {
 	t.doubts[l.Prefix], t.dirty[l.Prefix] = d, struct{}{}
 }
 
-// whyKept returns why a lease stays although the answers for its links lack it; "" if one of them shows that it has ended.
+// whyKept returns why a lease stays although the answers for its links lack it. It returns "" if an answer proves that the lease has ended.
 func (t *Table) whyKept(l *Lease, links []netip.Prefix) (why string) {
 	for _, p := range links {
-		switch shown := t.links[p].shown; {
-		case shown.outdates(l):
+		switch lastAnswer := t.links[p].lastAnswer; {
+		case lastAnswer.provesEnded(l):
 			return ""
-		case len(shown) > 0:
+		case len(lastAnswer) > 0:
 			why = whyOlder
 		case why == "":
 			why = whyEmpty

@@ -45,9 +45,9 @@ func TestOnlyNewerEvidenceRemoves(t *testing.T) {
 			r.ApplyChange(change)
 		}
 		r.EndRound(true)
-		r.Expire(until(59, epoch()))
+		r.Expire(expiryTime(59, epoch()))
 		r.want(name, c.want...)
-		if r.Expire(until(61, epoch())); len(r.Leases()) > 0 {
+		if r.Expire(expiryTime(61, epoch())); len(r.Leases()) > 0 {
 			t.Errorf("%s: the lease outlives its end", name)
 		}
 	}

@@ -6,13 +6,15 @@ import (
 	"slices"
 )
 
-// A router may have thousands of interfaces that come and go. So a change of one costs only the prefixes that are routed to it, or wait for it.
+// A router may have thousands of interfaces that come and go. So when one changes, only the prefixes that are routed to it, or wait for it,
+// are planned again.
 
-// port is an interface as placing sees it. Its Addresses include those of its virtual routers, and those in lost.
+// port is an interface with the data that is needed to place leases. Its Addresses also include the addresses of its virtual routers
+// (VRRP), and those in lost.
 type port struct {
 	Interface
 	customer bool           // it matches Config.Interfaces
-	lost     []netip.Prefix // see keepAddresses
+	lost     []netip.Prefix // addresses that the kernel has removed: see keepLostAddresses
 	wentDown bool           // it has had no address since it was down
 }
 
@@ -49,86 +51,93 @@ func (t *Table) Update(u Update) {
 	}
 }
 
-// setInterface stores what the kernel has reported; nil if the interface is gone.
+// setInterface stores an interface that the kernel has reported. i is nil if the interface is gone.
 func (t *Table) setInterface(index int, i *Interface) {
 	old := t.reported[index]
 	if old != nil {
-		t.virtual.change(old.Parent, index, false)
+		t.virtual.update(old.Parent, index, false)
 		if t.byName[old.Name] == index {
 			delete(t.byName, old.Name)
 		}
 	}
 	if delete(t.reported, index); i != nil {
 		if t.reported[index], t.byName[i.Name] = i, index; i.Parent != 0 {
-			t.virtual.change(i.Parent, index, true)
+			t.virtual.update(i.Parent, index, true)
 		}
 	}
-	t.refresh(index)
+	t.rebuildPort(index)
 	for child := range t.virtual[index] {
-		t.refresh(child)
+		t.rebuildPort(child)
 	}
 	for _, x := range []*Interface{old, i} {
 		if x != nil && x.Parent != 0 {
-			t.refresh(x.Parent)
-			t.wake(cause{name: x.Name})
+			t.rebuildPort(x.Parent)
+			t.replanWaiting(dependency{name: x.Name})
 		}
 	}
 }
 
-func (t *Table) matches(name string) bool {
+func (t *Table) isCustomerInterface(name string) bool {
 	return slices.ContainsFunc(t.config.Interfaces, func(pattern string) bool {
 		ok, _ := path.Match(pattern, name) // a wrong pattern matches nothing
 		return ok
 	})
 }
 
-// parentOf returns the index of the interface that i counts as: a virtual router's interface is there only while this router is the master.
-func (t *Table) parentOf(i *Interface) int {
-	if parent := t.reported[i.Parent]; parent != nil && t.matches(parent.Name) {
+// effectiveIndex returns the index of the interface that i counts as. The interface of a virtual router counts as its parent, because it
+// exists only while this router is the master.
+func (t *Table) effectiveIndex(i *Interface) int {
+	if parent := t.reported[i.Parent]; parent != nil && t.isCustomerInterface(parent.Name) {
 		return parent.Index
 	}
 	return i.Index
 }
 
-// named returns the customers' interface with a name, or nil.
-func (t *Table) named(name string) *port {
+// customerPort returns the customer interface with the name, or nil.
+func (t *Table) customerPort(name string) *port {
 	if i := t.reported[t.byName[name]]; i != nil {
-		if p := t.ports[t.parentOf(i)]; p != nil && p.customer {
+		if p := t.ports[t.effectiveIndex(i)]; p != nil && p.customer {
 			return p
 		}
 	}
 	return nil
 }
 
-// refresh makes the port of an interface anew, and lets the next Plan look at what depends on it.
-func (t *Table) refresh(index int) {
+// rebuildPort rebuilds the port of an interface, and marks the prefixes that depend on it for the next Plan.
+func (t *Table) rebuildPort(index int) {
 	old, p := t.ports[index], (*port)(nil)
-	if i := t.reported[index]; i != nil && t.parentOf(i) == index {
-		p = &port{Interface: *i, customer: t.matches(i.Name)}
+	if i := t.reported[index]; i != nil && t.effectiveIndex(i) == index {
+		p = &port{Interface: *i, customer: t.isCustomerInterface(i.Name)}
 		for child := range t.virtual[index] {
 			if p.customer {
 				p.Addresses = slices.Concat(p.Addresses, t.reported[child].Addresses)
 			}
 		}
-		t.keepAddresses(p, old)
+		t.keepLostAddresses(p, old)
 	}
-	if old != nil && p != nil && old.Name == p.Name && old.Up == p.Up && slices.Equal(old.Addresses, p.Addresses) &&
-		slices.Equal(old.lost, p.lost) && slices.Equal(old.Peers, p.Peers) {
+	if old != nil && p != nil && samePortState(old, p) {
 		return
 	}
-	t.index(old, false)
-	t.index(p, true)
+	t.indexPort(old, false)
+	t.indexPort(p, true)
 	if i := t.reported[index]; i == nil || !i.Up {
 		t.forgetRoutes(index)
 	}
 	if p != nil && p.customer {
-		t.takeAddresses(p, old)
+		t.takeOverAddresses(p, old)
 	}
 }
 
-// keepAddresses lets an interface keep the addresses that it has lost while it is down, or has no other. The kernel removes them when the
-// interface goes down. If several interfaces share an address, its customers would else be placed on one that is still up.
-func (t *Table) keepAddresses(p, old *port) {
+// samePortState reports whether two versions of a port have the same name, state, addresses and peers.
+func samePortState(a, b *port) bool {
+	sameAddresses := slices.Equal(a.Addresses, b.Addresses) && slices.Equal(a.lost, b.lost)
+	return a.Name == b.Name && a.Up == b.Up && sameAddresses && slices.Equal(a.Peers, b.Peers)
+}
+
+// keepLostAddresses lets a port keep its old addresses while the interface is down, or has no other address. The kernel removes the
+// addresses when an interface goes down. Without this, if several interfaces share an address, the customers would be placed on an
+// interface that is still up.
+func (t *Table) keepLostAddresses(p, old *port) {
 	if old == nil || !p.customer || p.Up && len(p.Addresses) > 0 {
 		return
 	}
@@ -141,24 +150,25 @@ func (t *Table) keepAddresses(p, old *port) {
 	p.Addresses = slices.Concat(p.Addresses, p.lost)
 }
 
-// takeAddresses takes the links that an interface has newly from the interfaces that have lost them: the address has moved.
-func (t *Table) takeAddresses(p, old *port) {
+// takeOverAddresses handles addresses that have moved to p. For each new address of p, it removes that link from the ports that have kept
+// it as lost.
+func (t *Table) takeOverAddresses(p, old *port) {
 	for _, a := range p.Addresses {
 		if old != nil && slices.Contains(old.Addresses, a) {
 			continue
 		}
 		for index := range t.lostOn[a.Masked()] {
 			other := *t.ports[index]
-			t.index(&other, false)
+			t.indexPort(&other, false)
 			moved := func(b netip.Prefix) bool { return b.Masked() == a.Masked() }
 			other.Addresses, other.lost = slices.DeleteFunc(slices.Clone(other.Addresses), moved), slices.DeleteFunc(slices.Clone(other.lost), moved)
-			t.index(&other, true)
+			t.indexPort(&other, true)
 		}
 	}
 }
 
-// index adds a port to the table's maps, or removes it.
-func (t *Table) index(p *port, add bool) {
+// indexPort adds a port to the table's maps, or removes it.
+func (t *Table) indexPort(p *port, add bool) {
 	if p == nil {
 		return
 	}
@@ -167,36 +177,36 @@ func (t *Table) index(p *port, add bool) {
 	}
 	for _, a := range p.Addresses {
 		if slices.Contains(p.lost, a) {
-			t.lostOn.change(a.Masked(), p.Index, add)
+			t.lostOn.update(a.Masked(), p.Index, add)
 		} else {
-			t.indexOwn(a, p.Index, add)
+			t.indexOwnAddress(a, p.Index, add)
 		}
-		if t.wake(causeOf(a.Addr())); p.customer {
-			t.indexCustomers(a, p.Index, add)
+		if t.replanWaiting(linkDependency(a.Addr())); p.customer {
+			t.indexCustomerAddress(a, p.Index, add)
 		}
 	}
 	for _, peer := range p.Peers {
-		if t.byPeer.change(peer, p.Index, add); add && len(t.byPeer[peer]) == 2 {
+		if t.byPeer.update(peer, p.Index, add); add && len(t.byPeer[peer]) == 2 {
 			t.sharedPeers[peer] = true
-			t.reconsiderOn(t.byPeer[peer])
+			t.replanRoutesOn(t.byPeer[peer])
 		}
 	}
-	t.reconsiderOn(ports{p.Index: {}})
-	t.wake(cause{name: p.Name})
+	t.replanRoutesOn(ports{p.Index: {}})
+	t.replanWaiting(dependency{name: p.Name})
 	for child := range t.virtual[p.Index] {
-		t.wake(cause{name: t.reported[child].Name})
+		t.replanWaiting(dependency{name: t.reported[child].Name})
 	}
-	t.wake(cause{})
+	t.replanWaiting(dependency{})
 	for prefix := range t.refused {
 		t.dirty[prefix] = struct{}{}
 	}
 }
 
-// indexOwn keeps the addresses and links of all interfaces, also of the uplinks.
-func (t *Table) indexOwn(a netip.Prefix, index int, add bool) {
+// indexOwnAddress adds an address to the indexes of all interfaces, including the uplinks, or removes it.
+func (t *Table) indexOwnAddress(a netip.Prefix, index int, add bool) {
 	link, had := a.Masked(), len(t.ownLinks[a.Masked()]) > 0
-	t.own.change(a.Addr(), index, add)
-	t.ownLinks.change(link, index, add)
+	t.own.update(a.Addr(), index, add)
+	t.ownLinks.update(link, index, add)
 	if had == (len(t.ownLinks[link]) > 0) {
 		return
 	}
@@ -208,11 +218,11 @@ func (t *Table) indexOwn(a netip.Prefix, index int, add bool) {
 	}
 }
 
-// indexCustomers keeps the addresses and links of the customers' interfaces.
-func (t *Table) indexCustomers(a netip.Prefix, index int, add bool) {
-	t.byAddress.change(a.Addr(), index, add)
-	if t.onLink.change(a.Masked(), index, add); len(t.onLink[a.Masked()]) == 2 {
-		t.reconsiderOn(t.onLink[a.Masked()])
+// indexCustomerAddress adds an address to the indexes of the customer interfaces, or removes it.
+func (t *Table) indexCustomerAddress(a netip.Prefix, index int, add bool) {
+	t.byAddress.update(a.Addr(), index, add)
+	if t.onLink.update(a.Masked(), index, add); len(t.onLink[a.Masked()]) == 2 {
+		t.replanRoutesOn(t.onLink[a.Masked()])
 	}
 	t.onLengths = withLength(t.onLengths, a.Bits())
 	if l := t.addLink(linkOf(a)); add {
@@ -221,10 +231,10 @@ func (t *Table) indexCustomers(a netip.Prefix, index int, add bool) {
 	} else {
 		l.interfaces--
 	}
-	if a.Bits() < causeBits {
+	if a.Bits() < dependencyBits {
 		for c := range t.waiting {
 			if c.link.IsValid() && a.Overlaps(c.link) {
-				t.wake(c)
+				t.replanWaiting(c)
 			}
 		}
 	}

@@ -11,25 +11,25 @@ import (
 
 // link is a link that the router asks for. It stays while it has leases, also when its interface is down (RFC 8987 S-2).
 type link struct {
-	address    netip.Addr // to ask by
+	address    netip.Addr // the link-address to use in queries
 	further    bool       // it is in Config.Further
 	interfaces int        // how many addresses of interfaces are on it
 	answered   uint32     // the last round in which a server has reported all its clients
 	asked      uint32     // the last round that has asked for it
 	shared     bool       // several interfaces have been on it at once
-	shown      evidence   // by its newest answer
+	lastAnswer evidence   // from the link's newest answer
 }
 
-// linkOf is the link of an interface's address. A server may divide a larger prefix into several links.
+// linkOf returns the link of an interface's address. It is at most a /64, because a server may divide a larger prefix into several links.
 func linkOf(address netip.Prefix) netip.Prefix {
 	return netip.PrefixFrom(address.Addr(), max(address.Bits(), 64))
 }
 
-// addLink returns the link with the prefix, which it makes if it is new. It is asked for by the prefix's address.
+// addLink returns the link with the prefix, and creates it if it is new. Queries for a new link use the address in p.
 func (t *Table) addLink(p netip.Prefix) *link {
 	l := t.links[p.Masked()]
 	if l == nil {
-		l = &link{address: p.Addr(), shown: evidence{}}
+		l = &link{address: p.Addr(), lastAnswer: evidence{}}
 		t.links[p.Masked()], t.lengths, t.newLinks = l, withLength(t.lengths, p.Bits()), append(t.newLinks, p.Masked())
 	}
 	return l
@@ -43,8 +43,8 @@ func withLength(lengths []int, bits int) []int {
 	return slices.Insert(lengths, i, bits)
 }
 
-// longest returns the longest key of m that contains a, and its value. lengths are those of the keys.
-func longest[V any](m map[netip.Prefix]V, lengths []int, a netip.Addr) (p netip.Prefix, v V) {
+// longestMatch returns the longest key of m that contains a, and its value. lengths has the prefix lengths of the keys, the longest first.
+func longestMatch[V any](m map[netip.Prefix]V, lengths []int, a netip.Addr) (p netip.Prefix, v V) {
 	for _, bits := range lengths {
 		p := netip.PrefixFrom(a, bits).Masked()
 		if v, ok := m[p]; ok {

@@ -12,36 +12,38 @@ import (
 const (
 	// shortestPrefix is the fewest bits that a delegated prefix can have. A wrong lease must not take over the default route.
 	shortestPrefix = 16
-	// sessionSlack is how far the age of a session and that of its lease may be wrong.
-	sessionSlack = 5 * time.Second
-	causeBits    = 64
+	// sessionSlack is the tolerance when the age of a session is compared with the age of its lease.
+	sessionSlack   = 5 * time.Second
+	dependencyBits = 64
 )
 
 // placement is the route of a lease, or why it has none.
 type placement struct {
-	route  Route
-	why    string
-	unsure bool     // nothing shows that the customer has left its place
-	last   Route    // if unsure: the route that it had, also while that interface is down
-	causes [2]cause // after whose change it may be placed
+	route        Route
+	why          string
+	unsure       bool          // the lease cannot be placed, but nothing shows that the customer has moved
+	last         Route         // if unsure: the previous route, even while its interface is down
+	dependencies [2]dependency // the lease is placed again when one of these changes
 }
 
-// cause is the interface with a name, or the interfaces on a link. The zero cause is any interface.
-type cause struct {
+// dependency is what a placement depends on: the interface with a name, or the interfaces on a link. The zero value means any interface.
+type dependency struct {
 	name string
 	link netip.Prefix
 }
 
-func causeOf(a netip.Addr) cause { return cause{link: netip.PrefixFrom(a, causeBits).Masked()} }
-
-// wrong is the placement of a lease that must have no route.
-func wrong(c cause, format string, args ...any) placement {
-	return placement{why: fmt.Sprintf(format, args...), causes: [2]cause{c, c}}
+func linkDependency(a netip.Addr) dependency {
+	return dependency{link: netip.PrefixFrom(a, dependencyBits).Masked()}
 }
 
-// unsure is the placement of a lease whose place cannot be found.
-func unsure(c cause, format string, args ...any) placement {
-	x := wrong(c, format, args...)
+// noRoute returns the placement of a lease that must have no route.
+func noRoute(c dependency, format string, args ...any) placement {
+	return placement{why: fmt.Sprintf(format, args...), dependencies: [2]dependency{c, c}}
+}
+
+// unknownPlace returns the placement of a lease whose interface or next hop cannot be found.
+func unknownPlace(c dependency, format string, args ...any) placement {
+	x := noRoute(c, format, args...)
 	x.unsure = true
 	return x
 }
@@ -58,13 +60,13 @@ func (t *Table) place(l *Lease) placement {
 		return placement{}
 	}
 	if !l.Prefix.Addr().IsGlobalUnicast() || l.Prefix.Addr().Is4In6() || l.Prefix.Bits() < shortestPrefix {
-		return wrong(causeOf(l.Link.Addr()), "this is no prefix that can be delegated")
+		return noRoute(linkDependency(l.Link.Addr()), "this is no prefix that can be delegated")
 	}
 	if len(l.Levels) == 0 {
 		if !l.Address.IsValid() {
-			return unsure(causeOf(l.Link.Addr()), "the server has no relay data for it, and its client has no address (in Kea, set store-extended-info)")
+			return unknownPlace(linkDependency(l.Link.Addr()), "the server has no relay data for it, and its client has no address (in Kea, set store-extended-info)")
 		}
-		i, x := t.only(t.linkPorts(l.Address), l.Address)
+		i, x := t.singlePort(t.linkPorts(l.Address), l.Address)
 		if i == nil {
 			return x
 		}
@@ -72,22 +74,23 @@ func (t *Table) place(l *Lease) placement {
 	}
 	own := t.ownLevel(l.Levels)
 	inner := clientLink(l.Levels[own+1:])
-	i, x := t.byLevel(l.Levels[own], inner)
+	i, x := t.ingressPort(l.Levels[own], inner)
 	if i == nil {
-		if x.causes[1] = causeOf(l.Levels[own].Peer); inner.IsValid() { // an uplink with that address would make it an upstream relay's level
+		if x.dependencies[1] = linkDependency(l.Levels[own].Peer); inner.IsValid() { // an uplink with that address would make it an upstream relay's level
 			x.why += "; if a relay is between this router and the DHCP server, set upstream_relays"
 		}
 		return x
 	}
-	if f, ok := t.further.Lookup(inner); inner.IsValid() && !i.isOn(inner) && (!ok || f.Interface != "" && t.named(f.Interface) != i) {
-		return unsure(cause{name: i.Name}, "a relay behind %s names the link-address %v, which is neither on that interface nor in further_links for it", i.Name, inner)
+	if f, ok := t.further.Lookup(inner); inner.IsValid() && !i.isOn(inner) && (!ok || f.Interface != "" && t.customerPort(f.Interface) != i) {
+		return unknownPlace(dependency{name: i.Name}, "a relay behind %s names the link-address %v, which is neither on that interface nor in further_links for it", i.Name, inner)
 	}
 	return t.routeOn(l, l.Levels[own].Peer, i)
 }
 
-// ownLevel returns which level of relay data this router's relay, or its partner's, may have written. A customer can write any level
-// inside that, and the customers of other routers can write what looks like this router's. So it is the outermost level, except for those
-// of relays that this router sends to: these are configured, or have the address of an uplink as their peer.
+// ownLevel returns the index of the level of relay data that this router's relay, or its partner, may have written. A customer can forge
+// any level inside that one, and the customers of other routers can forge a level that looks like this router's. So ownLevel takes the
+// outermost level, but skips the levels of upstream relays. An upstream relay is counted in Config.Upstream, or has the address of an
+// uplink as its peer.
 func (t *Table) ownLevel(levels []Level) (own int) {
 	for ; own < len(levels)-1 && len(t.byAddress[levels[own].Link]) == 0; own++ {
 		if own >= t.config.Upstream && !t.isUplink(levels[own].Peer) {
@@ -97,23 +100,25 @@ func (t *Table) ownLevel(levels []Level) (own int) {
 	return own
 }
 
-// isUplink reports whether the router has an address on an interface without customers. If Config.Interfaces matches all, any may be one.
+// isUplink reports whether a is the router's address on an interface without customers. If Config.Interfaces has "*", any interface may be
+// an uplink.
 func (t *Table) isUplink(a netip.Addr) bool {
 	return len(t.own[a]) > 0 && (len(t.byAddress[a]) == 0 || slices.Contains(t.config.Interfaces, "*"))
 }
 
-// byLevel returns the interface that a message came in by, or nil and why. inner is the link-address of a relay behind this router's, if
-// there is one. An Interface-Id may be a number from before a restart, so it counts only if the configuration says what it means.
-func (t *Table) byLevel(level Level, inner netip.Addr) (*port, placement) {
+// ingressPort returns the interface on which the client's message arrived. If that is unknown, it returns nil and a placement with the
+// reason. inner is the link-address of a relay behind this router's relay, if there is one. An Interface-Id may be a number from before a
+// restart, so it counts only if the configuration maps it to an interface.
+func (t *Table) ingressPort(level Level, inner netip.Addr) (*port, placement) {
 	at, fit := level.Link, t.byAddress[level.Link]
-	partners := len(fit) == 0
+	viaPartner := len(fit) == 0
 	if !at.IsGlobalUnicast() && inner.IsValid() { // the message came from a relay (RFC 8415 19.1.2)
 		f, _ := t.further.Lookup(inner)
-		if at, partners = level.Peer, false; len(t.linkPorts(at)) == 0 {
-			if i := t.named(f.Interface); i != nil {
+		if at, viaPartner = level.Peer, false; len(t.linkPorts(at)) == 0 {
+			if i := t.customerPort(f.Interface); i != nil {
 				return i, placement{}
 			}
-			return nil, unsure(cause{}, "its relay data does not say which interface leads to %v: name one that exists in further_links", inner)
+			return nil, unknownPlace(dependency{}, "its relay data does not say which interface leads to %v: name one that exists in further_links", inner)
 		}
 	}
 	if len(fit) == 0 {
@@ -123,29 +128,29 @@ func (t *Table) byLevel(level Level, inner netip.Addr) (*port, placement) {
 	if name == "" && t.config.IDsAreNames {
 		name = string(level.ID)
 	}
-	switch i := t.named(name); {
+	switch i := t.customerPort(name); {
 	case i != nil && i.isOn(at):
 		return i, placement{}
-	case name != "" && i == nil && partners: // the other router of a pair may have other Interface-Ids
-		return nil, unsure(cause{name: name}, "its Interface-Id means interface %q, which is not there", name)
+	case name != "" && i == nil && viaPartner: // the other router of a pair may have other Interface-Ids
+		return nil, unknownPlace(dependency{name: name}, "its Interface-Id means interface %q, which is not there", name)
 	case name != "" && i == nil:
-		return nil, wrong(cause{name: name}, "its Interface-Id means interface %q, which is not there", name)
+		return nil, noRoute(dependency{name: name}, "its Interface-Id means interface %q, which is not there", name)
 	}
-	i, x := t.only(fit, at)
-	switch _, link := longest(t.links, t.lengths, at); {
+	i, x := t.singlePort(fit, at)
+	switch _, link := longestMatch(t.links, t.lengths, at); {
 	case name == "" && t.config.IDsAreNames && link != nil && link.shared: // also while only one of them is there
-		return nil, unsure(causeOf(at), "it has no Interface-Id, and several interfaces use the link of %v", at)
-	case name != "" && (!partners || t.config.IDsAreNames || i == nil || t.fixed[i.Name]):
-		return nil, unsure(cause{name: name}, "its Interface-Id means interface %q, which is not on the link of %v", name, at)
+		return nil, unknownPlace(linkDependency(at), "it has no Interface-Id, and several interfaces use the link of %v", at)
+	case name != "" && (!viaPartner || t.config.IDsAreNames || i == nil || t.fixed[i.Name]):
+		return nil, unknownPlace(dependency{name: name}, "its Interface-Id means interface %q, which is not on the link of %v", name, at)
 	case i != nil && t.fixed[i.Name]:
-		return nil, unsure(causeOf(at), "its Interface-Id (%x) is not in interface_ids.fixed", level.ID)
+		return nil, unknownPlace(linkDependency(at), "its Interface-Id (%x) is not in interface_ids.fixed", level.ID)
 	}
 	return i, x
 }
 
 // linkPorts returns the customers' interfaces that are on the link of an address.
 func (t *Table) linkPorts(a netip.Addr) ports {
-	_, on := longest(t.onLink, t.onLengths, a)
+	_, on := longestMatch(t.onLink, t.onLengths, a)
 	return on
 }
 
@@ -153,50 +158,51 @@ func (p *port) isOn(a netip.Addr) bool {
 	return slices.ContainsFunc(p.Addresses, func(link netip.Prefix) bool { return link.Contains(a) })
 }
 
-// only returns the one interface that is on the link of an address, or nil and why.
-func (t *Table) only(on ports, a netip.Addr) (*port, placement) {
+// singlePort returns the only interface in on, which has the interfaces on the link of a. If there are none or several, it returns nil and
+// a placement with the reason.
+func (t *Table) singlePort(on ports, a netip.Addr) (*port, placement) {
 	const advice = "on the link of %v, and no Interface-Id says which is meant (see interface_ids)"
 	if len(on) > 2 {
-		return nil, unsure(causeOf(a), "several interfaces are "+advice, a)
+		return nil, unknownPlace(linkDependency(a), "several interfaces are "+advice, a)
 	}
 	switch indexes := slices.Sorted(maps.Keys(on)); len(indexes) {
 	case 1:
 		return t.ports[indexes[0]], placement{}
 	case 2:
-		return nil, unsure(causeOf(a), "%s and %s are both "+advice, t.ports[indexes[0]].Name, t.ports[indexes[1]].Name, a)
+		return nil, unknownPlace(linkDependency(a), "%s and %s are both "+advice, t.ports[indexes[0]].Name, t.ports[indexes[1]].Name, a)
 	}
-	return nil, unsure(causeOf(a), "no interface is on the link of %v", a)
+	return nil, unknownPlace(linkDependency(a), "no interface is on the link of %v", a)
 }
 
 // routeOn returns the route of a lease to a next hop, unless that would send its packets to somebody else.
 func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
-	c := cause{name: i.Name}
+	c := dependency{name: i.Name}
 	switch {
 	case !via.IsLinkLocalUnicast() && !via.IsGlobalUnicast():
-		return wrong(c, "its peer-address %v is no next hop", via)
+		return noRoute(c, "its peer-address %v is no next hop", via)
 	case !i.Up:
-		return wrong(c, "its interface %s is down", i.Name)
+		return noRoute(c, "its interface %s is down", i.Name)
 	// A point-to-point interface has no neighbour discovery: whoever is at the other end gets the packets.
 	case i.Session && len(i.Peers) == 0:
-		return wrong(c, "the kernel has no link-local peer address for %s, so the session may be another customer's", i.Name)
+		return noRoute(c, "the kernel has no link-local peer address for %s, so the session may be another customer's", i.Name)
 	case len(i.Peers) > 0 && !slices.Contains(i.Peers, via):
-		return wrong(c, "the peer of %s is %v, not %v", i.Name, i.Peers[0], via)
-	case i.Session && t.sharedPeers[via] && l.adopted == nil && l.heard.Add(sessionSlack).Before(i.PeerSince):
-		return wrong(c, "the session of %s is newer than the lease, and several sessions have the peer %v", i.Name, via)
+		return noRoute(c, "the peer of %s is %v, not %v", i.Name, i.Peers[0], via)
+	case i.Session && t.sharedPeers[via] && l.adopted == nil && l.transactionTime.Add(sessionSlack).Before(i.PeerSince):
+		return noRoute(c, "the session of %s is newer than the lease, and several sessions have the peer %v", i.Name, via)
 	}
 	for link := range overlapping(&t.linkTree, l.Prefix) {
 		if _, own := t.ownLinks[link][i.Index]; !own {
-			return wrong(c, "it overlaps %v, the link of another interface", link)
+			return noRoute(c, "it overlaps %v, the link of another interface", link)
 		}
 	}
 	if n := slices.IndexFunc(t.servers, l.Prefix.Contains); n >= 0 {
-		return wrong(c, "it contains the address of the server %v", t.servers[n])
+		return noRoute(c, "it contains the address of the server %v", t.servers[n])
 	}
-	return placement{route: Route{Prefix: l.Prefix, Via: via, Index: i.Index, Metric: t.config.Metric}, causes: [2]cause{c, c}}
+	return placement{route: Route{Prefix: l.Prefix, Via: via, Index: i.Index, Metric: t.config.Metric}, dependencies: [2]dependency{c, c}}
 }
 
-// hasMoved reports whether a lease shows that the route of the lease before it is wrong. Relay data from behind the router's relay that
-// cannot be placed shows nothing: anybody can send it, also with another customer's DUID.
+// hasMoved reports whether the new lease l proves that the route of the old lease is wrong. Relay data from behind the router's relay
+// proves nothing if it cannot be placed: anybody can send such data, even with another customer's DUID.
 func (t *Table) hasMoved(old, l *Lease) bool {
 	switch {
 	case old.adopted == nil && !bytes.Equal(old.DUID, l.DUID):
@@ -217,7 +223,9 @@ func (t *Table) hasMoved(old, l *Lease) bool {
 		return true
 	}
 	was := old.Levels[t.ownLevel(old.Levels)]
-	return now.Peer != was.Peer || causeOf(now.Link) != causeOf(was.Link) || now.Link == was.Link && t.hasIDs() && !bytes.Equal(now.ID, was.ID)
+	otherLink := linkDependency(now.Link) != linkDependency(was.Link)
+	otherInterfaceID := now.Link == was.Link && t.hasIDs() && !bytes.Equal(now.ID, was.ID)
+	return now.Peer != was.Peer || otherLink || otherInterfaceID
 }
 
 func (t *Table) hasIDs() bool { return t.config.IDsAreNames || len(t.config.IDs) > 0 }

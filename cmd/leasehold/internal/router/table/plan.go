@@ -26,15 +26,15 @@ func (t *Table) SetRoutes(routes []Route) {
 		}
 		t.setInstalled(r.Prefix, r)
 	}
-	t.reconsider()
+	t.replanAll()
 }
 
-// setInstalled notes the kernel's route for a prefix; the zero Route for none.
+// setInstalled records the kernel's route for a prefix. The zero Route means that there is none.
 func (t *Table) setInstalled(p netip.Prefix, r Route) {
-	t.routesOn.change(t.installed[p].Index, p, false)
+	t.routesOn.update(t.installed[p].Index, p, false)
 	if delete(t.installed, p); r != (Route{}) {
 		t.installed[p] = r
-		t.routesOn.change(r.Index, p, true)
+		t.routesOn.update(r.Index, p, true)
 	}
 }
 
@@ -46,21 +46,21 @@ func (t *Table) forgetRoutes(index int) {
 	}
 }
 
-// reconsiderOn makes the next Plan look at the routes of some interfaces.
-func (t *Table) reconsiderOn(interfaces ports) {
+// replanRoutesOn marks the routes of some interfaces for the next Plan.
+func (t *Table) replanRoutesOn(interfaces ports) {
 	for index := range interfaces {
 		maps.Copy(t.dirty, t.routesOn[index])
 	}
 }
 
-// wake makes the next Plan look at the leases that have a problem with this cause.
-func (t *Table) wake(c cause) {
+// replanWaiting marks the leases whose problem depends on c for the next Plan.
+func (t *Table) replanWaiting(c dependency) {
 	maps.Copy(t.dirty, t.waiting[c])
 	delete(t.waiting, c)
 }
 
-// reconsider makes the next Plan look at every prefix.
-func (t *Table) reconsider() {
+// replanAll marks every prefix for the next Plan.
+func (t *Table) replanAll() {
 	for p := range t.leases {
 		t.dirty[p] = struct{}{}
 	}
@@ -82,8 +82,8 @@ func (t *Table) Plan() (changes []Change, problems []Problem) {
 	prefixes := slices.AppendSeq(make([]netip.Prefix, 0, len(t.dirty)), maps.Keys(t.dirty))
 	slices.SortFunc(prefixes, netip.Prefix.Compare)
 	for i, p := range prefixes {
-		x := t.decide(p)
-		if t.noteProblem(p, x) {
+		x := t.decideRoute(p)
+		if t.recordProblem(p, x) {
 			problems = append(problems, Problem{p, x.route, x.why})
 		}
 		want := x.route
@@ -105,8 +105,8 @@ func (t *Table) Plan() (changes []Change, problems []Problem) {
 	return append(changes, removals...), problems // a prefix that was divided or joined is never without a route
 }
 
-// decide returns the route that a prefix should have. A lease that can no longer be placed keeps its route, unless its customer has moved.
-func (t *Table) decide(p netip.Prefix) placement {
+// decideRoute returns the route that a prefix should have. A lease that can no longer be placed keeps its route, unless its customer has moved.
+func (t *Table) decideRoute(p netip.Prefix) placement {
 	l := t.leases[p]
 	if l == nil {
 		return placement{}
@@ -114,7 +114,7 @@ func (t *Table) decide(p netip.Prefix) placement {
 	x := t.place(l)
 	last := cmp.Or(t.problems[p].last, t.installed[p])
 	if i := t.ports[last.Index]; x.unsure && !t.moved[p] && i != nil {
-		x.last, x.causes[1] = Route{Prefix: p, Via: last.Via, Index: last.Index, Metric: t.config.Metric}, cause{name: i.Name}
+		x.last, x.dependencies[1] = Route{Prefix: p, Via: last.Via, Index: last.Index, Metric: t.config.Metric}, dependency{name: i.Name}
 		x.route = t.routeOn(l, last.Via, i).route
 	}
 	if x.why == "" && x.route != (Route{}) {
@@ -123,8 +123,8 @@ func (t *Table) decide(p netip.Prefix) placement {
 	return x
 }
 
-// noteProblem stores what decide has returned, and reports whether that is a new problem.
-func (t *Table) noteProblem(p netip.Prefix, x placement) bool {
+// recordProblem stores the result of decideRoute, and reports whether it is a new problem.
+func (t *Table) recordProblem(p netip.Prefix, x placement) bool {
 	old, had := t.problems[p]
 	if had {
 		t.indexProblem(p, old, false)
@@ -143,8 +143,8 @@ func (t *Table) indexProblem(p netip.Prefix, x placement, add bool) {
 	} else if x.route != (Route{}) {
 		t.kept--
 	}
-	for _, c := range x.causes {
-		t.waiting.change(c, p, add)
+	for _, c := range x.dependencies {
+		t.waiting.update(c, p, add)
 	}
 }
 

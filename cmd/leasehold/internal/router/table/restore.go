@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// adoptedFor is how long a route stays without a server's word if the state file says that its lease has ended: it may be renewed.
-const adoptedFor = time.Minute
+// adoptionGrace is how long a kernel route stays unconfirmed if the state file says that its lease has ended. The lease may have been
+// renewed.
+const adoptionGrace = time.Minute
 
 // Restore is called once, after Update and SetRoutes, with the leases of the state file. The kernel's routes may be newer than
 // that file. So they stay as they are until a server has answered, whatever the file says.
@@ -23,11 +24,11 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 		_, routed := t.installed[l.Prefix]
 		if l.end().After(now) {
 			if t.addLink(l.Link); !l.Overdue {
-				l.heard = l.Until.Add(-time.Duration(l.Lifetime) * time.Second)
+				l.transactionTime = l.Until.Add(-time.Duration(l.Lifetime) * time.Second)
 			}
-			t.put(l)
+			t.putLease(l)
 		} else if routed {
-			ends[l.Prefix] = now.Add(adoptedFor)
+			ends[l.Prefix] = now.Add(adoptionGrace)
 		}
 	}
 	for p, r := range t.installed {
@@ -35,12 +36,12 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 			continue
 		}
 		if l := t.leases[p]; l == nil {
-			t.put(&Lease{Prefix: p, Until: ends[p], adopted: &r})
+			t.putLease(&Lease{Prefix: p, Until: ends[p], adopted: &r})
 		} else if x := t.place(l); x.unsure && !t.hasMoved(&Lease{adopted: &r}, l) { // it was kept before, too
 			delete(t.moved, p)
 		} else if x.route.Via != r.Via || x.route.Index != r.Index {
 			delete(t.moved, p)
-			t.put(&Lease{Prefix: p, Until: l.Until, Transaction: l.Transaction, adopted: &r})
+			t.putLease(&Lease{Prefix: p, Until: l.Until, Transaction: l.Transaction, adopted: &r})
 		}
 	}
 }

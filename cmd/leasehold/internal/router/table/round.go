@@ -11,10 +11,10 @@ import (
 // A round asks for each link once. Leases that its answers do not have are removed only at its end, so that the route of a customer who has
 // moved to another link changes in one step. evidence.go decides whether such a lease has ended.
 
-// BeginRound returns the links to ask for, each with the address to ask by. Those that a broken round has left out come first.
+// BeginRound returns the links to query, each with the link-address for its query. Links that an aborted round has left out come first.
 func (t *Table) BeginRound() []netip.Prefix {
 	t.round++
-	clear(t.unread)
+	clear(t.unreadableClients)
 	t.newLinks = nil
 	used := map[netip.Prefix]bool{}
 	for _, l := range t.leases {
@@ -34,26 +34,26 @@ func (t *Table) BeginRound() []netip.Prefix {
 	return out
 }
 
-// Asking notes that this round has come to a link.
+// Asking records that this round starts the query for a link.
 func (t *Table) Asking(link netip.Prefix) {
 	l := t.links[link.Masked()]
-	l.asked, l.shown, t.previous = t.round, evidence{}, Lease{}
+	l.asked, l.lastAnswer, t.previous = t.round, evidence{}, Lease{}
 }
 
-// Answered notes that Apply has had all clients of a link of this round. It is not called for a link that the server does not know.
+// Answered records that Apply has received all clients of a link in this round. It is not called for a link that the server does not know.
 func (t *Table) Answered(link netip.Prefix) { t.links[link.Masked()].answered = t.round }
 
 // EndRound removes the leases that the answers of this round show to have ended. The other missing ones become problems. complete says
 // that a link was answered, and no query has failed.
 func (t *Table) EndRound(complete bool) {
-	for p, links := range t.missing(complete) {
+	for p, links := range t.missingLeases(complete) {
 		d := t.doubts[p]
 		if d.why = t.whyKept(t.leases[p], links); d.why != "" && !d.ended {
 			t.doubts[p], t.dirty[p] = d, struct{}{}
 		} else if d.older != nil && d.older.round == t.round {
-			t.put(d.older)
+			t.putLease(d.older)
 		} else {
-			t.remove(p)
+			t.removeLease(p)
 		}
 	}
 	for p, l := range t.leases {
@@ -67,7 +67,7 @@ func (t *Table) EndRound(complete bool) {
 // Transaction of these leases. Ask for the changes since then, and give them to ApplyChange before EndRound.
 func (t *Table) Missing(complete bool) map[netip.Prefix]uint32 {
 	out := map[netip.Prefix]uint32{}
-	for p, links := range t.missing(complete) {
+	for p, links := range t.missingLeases(complete) {
 		for _, link := range links {
 			link = netip.PrefixFrom(t.links[link].address, link.Bits())
 			if since, ok := out[link]; !ok || t.leases[p].Transaction < since {
@@ -96,9 +96,9 @@ func (t *Table) ApplyChange(c *requestor.Client) {
 // HasDoubts reports whether there is a lease that the servers do not confirm.
 func (t *Table) HasDoubts() bool { return len(t.doubts) > 0 }
 
-// missing returns the leases that this round has not confirmed, each with the answered links that should have had it.
-func (t *Table) missing(complete bool) map[netip.Prefix][]netip.Prefix {
-	if t.unread[""] {
+// missingLeases returns the leases that this round has not confirmed, each with the answered links that should have had it.
+func (t *Table) missingLeases(complete bool) map[netip.Prefix][]netip.Prefix {
+	if t.unreadableClients[""] {
 		return nil
 	}
 	answered := func(p netip.Prefix) bool { return t.links[p] != nil && t.links[p].answered == t.round }
@@ -107,12 +107,12 @@ func (t *Table) missing(complete bool) map[netip.Prefix][]netip.Prefix {
 	for _, f := range t.config.Further {
 		open[f.Interface] = open[f.Interface] || !answered(f.Prefix.Masked())
 	}
-	complete = complete && len(t.unread) == 0 && !open[""]
+	complete = complete && len(t.unreadableClients) == 0 && !open[""]
 	out := map[netip.Prefix][]netip.Prefix{}
 	for p, l := range t.leases {
 		switch {
 		case l.round == t.round:
-		case l.adopted == nil && answered(l.Link) && !t.unread[string(l.DUID)]:
+		case l.adopted == nil && answered(l.Link) && !t.unreadableClients[string(l.DUID)]:
 			out[p] = []netip.Prefix{l.Link}
 		case l.adopted != nil && complete:
 			i := t.ports[l.adopted.Index]

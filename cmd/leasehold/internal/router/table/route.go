@@ -14,7 +14,7 @@ type Route struct {
 	Altered bool // another program has given it further next hops, an expiry or the like
 }
 
-// Change makes one route out of another. Without Old it adds a route, and without New it removes one.
+// Change replaces the route Old with New. Without Old it adds a route, and without New it removes one.
 type Change struct{ Old, New Route }
 
 // Interface is a network interface of the router.

@@ -3,8 +3,8 @@ package table
 // sets has a set of values for each key. It keeps no empty set.
 type sets[K, V comparable] map[K]map[V]struct{}
 
-// change adds a value to the set of a key, or removes it.
-func (s sets[K, V]) change(key K, value V, add bool) {
+// update adds a value to the set of a key, or removes it.
+func (s sets[K, V]) update(key K, value V, add bool) {
 	switch {
 	case !add:
 		if delete(s[key], value); len(s[key]) == 0 {

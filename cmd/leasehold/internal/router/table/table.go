@@ -22,14 +22,14 @@ type Config struct {
 // FurtherLink is a link whose relay forwards to this router's relay.
 type FurtherLink struct {
 	Prefix    netip.Prefix
-	Interface string // that the relay is behind; "": any
+	Interface string // the interface that leads to the relay; "": any
 }
 
 // Lease is a delegated prefix, and where its client is. The state file has it as JSON.
 type Lease struct {
 	Prefix netip.Prefix `json:"prefix"`
 	DUID   []byte       `json:"duid"`
-	Link   netip.Prefix `json:"link"`             // whose answer has it
+	Link   netip.Prefix `json:"link"`             // the link whose answer contains the lease
 	Levels []Level      `json:"levels,omitempty"` // of its relay data, the outermost first
 	Until  time.Time    `json:"until"`
 
@@ -45,9 +45,9 @@ type Lease struct {
 	// Transaction is when the client last spoke to its DHCP server, as a base time by the leasequery server's clock; 0 if that sends none.
 	Transaction uint32 `json:"transaction,omitempty"`
 
-	heard   time.Time // the last transaction by this router's clock
-	round   uint32    // in which it was last reported
-	adopted *Route    // the kernel had this route at the start, and no server has reported its lease yet
+	transactionTime time.Time // the last transaction by this router's clock
+	round           uint32    // the round in which the lease was last reported
+	adopted         *Route    // the kernel had this route at the start, and no server has reported its lease yet
 }
 
 // Level is what one relay wrote about a client's message (RFC 8415 9).
@@ -57,7 +57,8 @@ type Level struct {
 	ID   []byte     `json:"interface_id,omitempty"`
 }
 
-// end is until when the lease gives a route. An address that has ended may be another customer's.
+// end returns when the lease stops giving a route. That is earlier than Until if the next hop's address ends first, because the address may
+// then go to another customer.
 func (l *Lease) end() time.Time {
 	if l.Address.IsValid() && l.AddressUntil.Before(l.Until) {
 		return l.AddressUntil
@@ -68,7 +69,7 @@ func (l *Lease) end() time.Time {
 // Table has the leases of a router's customers, its interfaces, and the routes that its kernel has. It is not safe for concurrent use.
 type Table struct {
 	config  Config
-	fixed   map[string]bool // the interfaces of Config.IDs
+	fixed   map[string]bool // the names of the interfaces in Config.IDs
 	further bart.Table[FurtherLink]
 	servers []netip.Addr
 
@@ -77,44 +78,44 @@ type Table struct {
 	byName      map[string]int
 	virtual     sets[int, int] // the interfaces of virtual routers, by parent
 	ports       map[int]*port
-	byAddress   sets[netip.Addr, int]   // customers' interfaces
-	onLink      sets[netip.Prefix, int] // likewise
-	onLengths   []int                   // of the keys of onLink, the longest first
-	lostOn      sets[netip.Prefix, int] // by the links of port.lost
+	byAddress   sets[netip.Addr, int]   // the customer interfaces, by address
+	onLink      sets[netip.Prefix, int] // the customer interfaces, by link
+	onLengths   []int                   // the prefix lengths in onLink, the longest first
+	lostOn      sets[netip.Prefix, int] // the interfaces with an address in port.lost, by link
 	byPeer      sets[netip.Addr, int]
-	sharedPeers map[netip.Addr]bool     // several customers have had them at once
-	own         sets[netip.Addr, int]   // all interfaces
-	ownLinks    sets[netip.Prefix, int] // likewise
+	sharedPeers map[netip.Addr]bool     // peer addresses that several customers have had at once
+	own         sets[netip.Addr, int]   // all interfaces, by address
+	ownLinks    sets[netip.Prefix, int] // all interfaces, by link
 	linkTree    bart.Lite               // the keys of ownLinks
 
 	// links.go
 	links    map[netip.Prefix]*link
-	lengths  []int // of the links' prefixes, the longest first
+	lengths  []int // the prefix lengths in links, the longest first
 	newLinks []netip.Prefix
 
 	// leases.go
 	leases    map[netip.Prefix]*Lease
 	leaseTree bart.Lite                     // the keys of leases
-	through   map[netip.Addr][]netip.Prefix // the prefixes of each Lease.Address
-	previous  Lease                         // what locate has returned last
+	byNextHop map[netip.Addr][]netip.Prefix // the prefixes of each Lease.Address
+	previous  Lease                         // the last result of locateClient
 	firstEnd  time.Time                     // no lease ends earlier; zero: there is none
 	version   uint64
-	overdue   int // leases
+	overdue   int // how many leases are overdue
 
 	// round.go
-	round  uint32
-	unread map[string]bool // DUIDs of clients that this round could not read; "": any
-	doubts map[netip.Prefix]doubt
+	round             uint32
+	unreadableClients map[string]bool // DUIDs of clients that this round could not read; "": any
+	doubts            map[netip.Prefix]doubt
 
 	// plan.go
 	installed map[netip.Prefix]Route
 	routesOn  sets[int, netip.Prefix] // the keys of installed, by interface
-	surplus   []Route                 // the kernel has another of our routes for their prefixes
+	surplus   []Route                 // routes that the next Plan removes, such as a second route of ours for a prefix
 	dirty     map[netip.Prefix]struct{}
-	moved     map[netip.Prefix]bool // since the last Plan, the prefix has got another customer, or its customer another place
+	moved     map[netip.Prefix]bool // prefixes whose customer has changed or moved since the last Plan
 	problems  map[netip.Prefix]placement
-	kept      int // problems that have a route
-	waiting   sets[cause, netip.Prefix]
+	kept      int // how many problems still have a route
+	waiting   sets[dependency, netip.Prefix]
 	refused   map[netip.Prefix]string
 }
 
@@ -125,9 +126,9 @@ func New(c Config) *Table {
 		byAddress: sets[netip.Addr, int]{}, onLink: sets[netip.Prefix, int]{}, lostOn: sets[netip.Prefix, int]{}, byPeer: sets[netip.Addr, int]{},
 		sharedPeers: map[netip.Addr]bool{},
 		own:         sets[netip.Addr, int]{}, ownLinks: sets[netip.Prefix, int]{}, links: map[netip.Prefix]*link{}, leases: map[netip.Prefix]*Lease{},
-		through: map[netip.Addr][]netip.Prefix{}, unread: map[string]bool{}, doubts: map[netip.Prefix]doubt{}, installed: map[netip.Prefix]Route{},
+		byNextHop: map[netip.Addr][]netip.Prefix{}, unreadableClients: map[string]bool{}, doubts: map[netip.Prefix]doubt{}, installed: map[netip.Prefix]Route{},
 		routesOn: sets[int, netip.Prefix]{}, dirty: map[netip.Prefix]struct{}{}, moved: map[netip.Prefix]bool{}, problems: map[netip.Prefix]placement{},
-		waiting: sets[cause, netip.Prefix]{}, refused: map[netip.Prefix]string{},
+		waiting: sets[dependency, netip.Prefix]{}, refused: map[netip.Prefix]string{},
 	}
 	for _, name := range c.IDs {
 		t.fixed[name] = true
@@ -136,7 +137,7 @@ func New(c Config) *Table {
 		t.addLink(f.Prefix).further = true
 		t.further.Insert(f.Prefix.Masked(), f)
 	}
-	t.reconsider()
+	t.replanAll()
 	return t
 }
 
@@ -144,6 +145,6 @@ func New(c Config) *Table {
 func (t *Table) AddServer(a netip.Addr) {
 	if a = a.WithZone(""); a.Is6() && !slices.Contains(t.servers, a) {
 		t.servers = append(t.servers, a)
-		t.reconsider()
+		t.replanAll()
 	}
 }
