@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	patience    = 300 * time.Millisecond // with a silent server, before the next one is asked as well
-	dataTimeout = 30 * time.Second       // of a server that has stopped in its answer; the round is repeated
-	endsKept    = 24 * time.Hour         // the longest that a cluster keeps the ends of leases
+	nextServerDelay = 300 * time.Millisecond // how long to wait for a silent server before the next one is asked too
+	dataTimeout     = 30 * time.Second       // how long a server may stall within its answer; then the round is repeated
+	maxEndRetention = 24 * time.Hour         // the longest time for which a cluster keeps the ends of leases
 )
 
 // round is the result of one bulk query for each link.
@@ -27,16 +27,17 @@ type round struct {
 	links    []netip.Prefix
 	answered int
 	unknown  []netip.Prefix // the server answered NotConfigured
-	err      error          // of the first link that failed
+	err      error          // the error of the first link that failed
 	aborted  bool           // no server answers, so the other links were not asked for
 	base     *uint32        // a base time from before the first query; nil: the answers had none
 	took     time.Duration
 }
 
-// ask makes one round, and then removes the leases that have ended. Routes are installed as each answer is complete.
-func (s *service) ask(ctx context.Context, dialTimeout time.Duration) (r round) {
+// runRound queries every link once, and then removes the leases that have ended. The routes of a link are installed as soon as its answer
+// is complete.
+func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r round) {
 	began := time.Now()
-	s.with(func(t *table.Table) { r.links = t.BeginRound() })
+	s.withTable(func(t *table.Table) { r.links = t.BeginRound() })
 	client := s.client
 	client.DialTimeout, client.Keep = dialTimeout, &requestor.Connections{}
 	defer client.Keep.Close()
@@ -46,22 +47,22 @@ func (s *service) ask(ctx context.Context, dialTimeout time.Duration) (r round) 
 		s.askMissing(ctx, client, r.links, complete)
 	}
 	if ctx.Err() == nil {
-		s.with(func(t *table.Table) {
+		s.withTable(func(t *table.Table) {
 			t.EndRound(complete)
-			t.Expire(began.Add(-rounding))
+			t.Expire(began.Add(-lifetimeRounding))
 		})
-		signal(s.dirty)
+		notify(s.tableChanged)
 	}
 	slices.SortFunc(r.unknown, netip.Prefix.Compare)
 	r.took = time.Since(began)
 	return r
 }
 
-// askNew asks only for the links that have come since the last round. The subscription goes on.
-func (s *service) askNew(ctx context.Context, keep *requestor.Connections) (r round) {
-	s.asking.Lock()
-	defer s.asking.Unlock()
-	s.with(func(t *table.Table) { r.links = t.TakeNewLinks() })
+// askNewLinks queries only the links that have appeared since the last round. The subscription keeps running.
+func (s *service) askNewLinks(ctx context.Context, keep *requestor.Connections) (r round) {
+	s.newLinksMu.Lock()
+	defer s.newLinksMu.Unlock()
+	s.withTable(func(t *table.Table) { r.links = t.TakeNewLinks() })
 	client := s.client
 	client.Keep = keep
 	s.askLinks(ctx, client, &r)
@@ -74,17 +75,17 @@ func (s *service) askNew(ctx context.Context, keep *requestor.Connections) (r ro
 func (s *service) askLinks(ctx context.Context, client requestor.Config, r *round) {
 	began := time.Now()
 	for _, link := range r.links {
-		s.with(func(t *table.Table) { t.Asking(link) })
+		s.withTable(func(t *table.Table) { t.Asking(link) })
 		err := s.askLink(ctx, client, link, nil, func(c *requestor.Client) {
 			if r.base == nil && c.HasBaseTime {
 				r.base = new(c.BaseTime - uint32(time.Since(began)/time.Second) - 1)
 			}
-			s.apply(c, link.Masked())
+			s.applyClient(c, link.Masked())
 		})
 		switch {
 		case err == nil:
 			r.answered++
-			s.with(func(t *table.Table) { t.Answered(link) })
+			s.withTable(func(t *table.Table) { t.Answered(link) })
 		case notConfigured(err):
 			r.unknown = append(r.unknown, link.Masked())
 		default:
@@ -92,7 +93,7 @@ func (s *service) askLinks(ctx context.Context, client requestor.Config, r *roun
 			if errors.Is(err, requestor.ErrTooLarge) {
 				err = fmt.Errorf("%w (see max_answer_mib)", err)
 			}
-			if r.aborted = !ofOneLink(err); r.err == nil {
+			if r.aborted = !affectsOneLink(err); r.err == nil {
 				r.err = fmt.Errorf("ask for link %v: %w", link.Masked(), err)
 			}
 		}
@@ -102,23 +103,25 @@ func (s *service) askLinks(ctx context.Context, client requestor.Config, r *roun
 	}
 }
 
-// askMissing looks for the leases that the answers of a round have lacked. A failure only means that less is known about them.
+// askMissing queries again for the leases that were missing from the answers of a round. It ignores failures, which only leave less
+// evidence about these leases.
 func (s *service) askMissing(ctx context.Context, client requestor.Config, links []netip.Prefix, complete bool) {
 	var missing map[netip.Prefix]uint32
-	s.with(func(t *table.Table) { missing = t.Missing(complete) })
+	s.withTable(func(t *table.Table) { missing = t.Missing(complete) })
 	for link, since := range missing { // a server that keeps the ends of leases reports them for a span of time (RFC 7653 9.2)
 		if since == 0 {
-			since = binding.Time(time.Now().Add(-endsKept).UnixMilli()).BaseTime()
+			since = binding.Time(time.Now().Add(-maxEndRetention).UnixMilli()).BaseTime()
 		}
 		since-- // see table.Lease.Transaction: it may be a second late
-		err := s.askLink(ctx, client, link, &since, func(c *requestor.Client) { s.with(func(t *table.Table) { t.ApplyChange(c) }) })
-		if err != nil && !ofOneLink(err) {
+		err := s.askLink(ctx, client, link, &since, func(c *requestor.Client) { s.withTable(func(t *table.Table) { t.ApplyChange(c) }) })
+		if err != nil && !affectsOneLink(err) {
 			break
 		}
 	}
-	// A customer who has moved meanwhile to a link that was answered already is in no answer. So look there again before a route is removed.
+	// A customer who has moved during the round, to a link that was already answered, is in no answer. So query the links again before a
+	// route is removed.
 	for i := 0; len(missing) > 0 && i < len(links); i++ {
-		if err := s.askLink(ctx, client, links[i], nil, func(c *requestor.Client) { s.apply(c, links[i].Masked()) }); err != nil && !ofOneLink(err) {
+		if err := s.askLink(ctx, client, links[i], nil, func(c *requestor.Client) { s.applyClient(c, links[i].Masked()) }); err != nil && !affectsOneLink(err) {
 			break
 		}
 	}
@@ -141,7 +144,7 @@ func (s *service) askLink(ctx context.Context, client requestor.Config, link net
 		found(c)
 		return nil
 	})
-	for server := range failed { // so that thousands of links do not each wait for it
+	for server := range failed { // move a failed first server to the end, so that thousands of links do not each wait for it
 		if strings.HasPrefix(server, s.servers[0]) {
 			s.servers = slices.Concat(s.servers[1:], s.servers[:1])
 			break
@@ -153,27 +156,27 @@ func (s *service) askLink(ctx context.Context, client requestor.Config, link net
 	return err
 }
 
-// apply gives a client to the table. asked is zero for a change of a subscription.
-func (s *service) apply(c *requestor.Client, asked netip.Prefix) {
+// applyClient passes a client's leases to the table. asked is the queried link, or zero if the client comes from a subscription.
+func (s *service) applyClient(c *requestor.Client, asked netip.Prefix) {
 	if c.Flaw != nil {
 		s.metrics.flaws.Inc()
-		s.out.flawed(c)
+		s.out.logUnreadableClient(c)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.table.Apply(c, asked, time.Now()) {
-		signal(s.nowhere)
+		notify(s.unlocatedLease)
 	}
-	signal(s.dirty) // the kernel works on the first routes of a large answer while the others are read
+	notify(s.tableChanged) // the kernel works on the first routes of a large answer while the others are read
 }
 
-// anyStatus reports whether a server has answered with a status that is such.
-func anyStatus(err error, such func(*requestor.StatusError) bool) bool {
+// anyStatus reports whether any server has answered with a status for which matches returns true.
+func anyStatus(err error, matches func(*requestor.StatusError) bool) bool {
 	if all, ok := errors.AsType[*requestor.AttemptsError](err); ok {
-		return slices.ContainsFunc(all.Attempts, func(a requestor.Attempt) bool { return anyStatus(a.Err, such) })
+		return slices.ContainsFunc(all.Attempts, func(a requestor.Attempt) bool { return anyStatus(a.Err, matches) })
 	}
 	status, ok := errors.AsType[*requestor.StatusError](err)
-	return ok && such(status)
+	return ok && matches(status)
 }
 
 // notConfigured reports whether a server does not know the link (RFC 5007 4.4.1).
@@ -181,15 +184,16 @@ func notConfigured(err error) bool {
 	return anyStatus(err, func(s *requestor.StatusError) bool { return s.Status == dhcpv6.StatusNotConfigured && !s.Partial })
 }
 
-// ofOneLink reports whether a query has failed in such a way that the query for another link may succeed.
-func ofOneLink(err error) bool {
-	return anyStatus(err, func(s *requestor.StatusError) bool { return s.Partial || s.Status != dhcpv6.StatusQueryTerminated }) ||
-		errors.Is(err, requestor.ErrProtocol) || errors.Is(err, requestor.ErrTooLarge) ||
-		errors.Is(err, requestor.ErrIncomplete) && !errors.Is(err, requestor.ErrTurnedAway)
+// affectsOneLink reports whether a query's error may concern only its link, so that the query for another link may succeed.
+func affectsOneLink(err error) bool {
+	linkStatus := anyStatus(err, func(s *requestor.StatusError) bool { return s.Partial || s.Status != dhcpv6.StatusQueryTerminated })
+	badAnswer := errors.Is(err, requestor.ErrProtocol) || errors.Is(err, requestor.ErrTooLarge)
+	cutShort := errors.Is(err, requestor.ErrIncomplete) && !errors.Is(err, requestor.ErrTurnedAway)
+	return linkStatus || badAnswer || cutShort
 }
 
-// unconnected reports whether a query has failed without any connection to a server, so that trying again costs the servers nothing.
-func unconnected(err error) bool {
+// neverConnected reports whether a query has failed without any connection to a server. Then a retry costs the servers nothing.
+func neverConnected(err error) bool {
 	all, ok := errors.AsType[*requestor.AttemptsError](err)
 	return ok && !slices.ContainsFunc(all.Attempts, func(a requestor.Attempt) bool {
 		op, ok := errors.AsType[*net.OpError](a.Err)
@@ -198,8 +202,8 @@ func unconnected(err error) bool {
 	})
 }
 
-// report logs what a round has found, where that is news.
-func (s *service) report(r round) {
+// reportRound updates the metrics after a round, and logs what has changed since the previous round.
+func (s *service) reportRound(r round) {
 	s.metrics.links.Set(float64(len(r.links)))
 	if !r.aborted {
 		s.metrics.unknown.Set(float64(len(r.unknown)))

@@ -62,10 +62,10 @@ func Command() *cobra.Command {
 	return c
 }
 
-// load reads the configuration, with the flags laid over it.
+// load reads the configuration, and overrides it with the flags.
 func (f *flags) load(cmd *cobra.Command) (cfg config.Routes, warnings []config.Problem, err error) {
 	set := func(key string, value any) {
-		text, _ := json.Marshal(value) // strings always have a form in JSON, and that is YAML
+		text, _ := json.Marshal(value) // strings always encode as JSON, and JSON is valid YAML
 		f.sets = append(f.sets, key+"="+string(text))
 	}
 	if len(f.servers) > 0 {
@@ -119,7 +119,7 @@ func (f *flags) run(cmd *cobra.Command) (err error) {
 }
 
 func runOnce(ctx context.Context, s *service) error {
-	r, err := s.once(ctx, nil)
+	r, err := s.syncOnce(ctx, nil)
 	switch {
 	case err != nil || r.Unanswered != nil:
 		return errors.Join(err, r.Unanswered)

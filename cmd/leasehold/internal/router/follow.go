@@ -20,18 +20,19 @@ import (
 // least as new as the round's answers, and the two need not be merged.
 
 const (
-	// While a router starts, its network comes within moments. TCP would repeat a lost connection request only after a second.
-	eagerFor         = time.Minute
-	eagerDialTimeout = 700 * time.Millisecond
-	eagerPause       = 100 * time.Millisecond
+	// While a router boots, its network may come up at any moment, and TCP would repeat a lost SYN only after a second. So during
+	// startupPeriod the command retries sooner.
+	startupPeriod      = time.Minute
+	startupDialTimeout = 700 * time.Millisecond
+	startupPause       = 100 * time.Millisecond
 
-	firstBackoff = 250 * time.Millisecond
-	longestAway  = 10 * time.Second // between rounds while no server answers: LQ_MAX_RT (RFC 5007 4.1.4)
-	recheck      = time.Hour        // between rounds while subscribed: a server cannot report that a link was defined anew
+	firstBackoff       = 250 * time.Millisecond
+	maxRoundBackoff    = 10 * time.Second // the longest pause between rounds while no server answers: LQ_MAX_RT (RFC 5007 4.1.4)
+	subscribedInterval = time.Hour        // the time between rounds while subscribed: a server cannot report that a link was redefined
 
-	rounding   = time.Second     // lifetimes come in whole seconds
-	endDelay   = 3 * time.Second // that a server may take to report an end to its subscribers
-	checkEvery = 500 * time.Millisecond
+	lifetimeRounding = time.Second     // lifetimes come in whole seconds
+	endDelay         = 3 * time.Second // how long a server may take to report an end to its subscribers
+	checkEvery       = 500 * time.Millisecond
 )
 
 // errSubscribed ends a subscription that has served only to get a base time.
@@ -40,66 +41,68 @@ var errSubscribed = errors.New("subscribed")
 // follower decides when to make a round, and subscribes in between.
 type follower struct {
 	*service
-	since      *uint32       // base time up to which the table has all changes; nil: not known
-	backoff    time.Duration // the last pause after a failure
-	subscribed atomic.Bool   // and caught up
-	worked     atomic.Bool   // the subscription that runs, or has just ended, has caught up
-	searching  bool          // the next round is for a lease that may be this router's
-	searched   time.Time     // when the last such round began
-	logged     bool          // that there is no subscription
+	since       *uint32       // base time up to which the table has all changes; nil: not known
+	backoff     time.Duration // the last pause after a failure
+	subscribed  atomic.Bool   // a subscription runs, and has caught up
+	hasCaughtUp atomic.Bool   // the current or just ended subscription has caught up at some time
+	searching   bool          // the next round searches for a lease that may belong to this router
+	lastSearch  time.Time     // when the last such round began
+	logged      bool          // the lack of a subscription was already logged
 }
 
 // follow keeps the table current until ctx ends.
 func (s *service) follow(ctx context.Context) {
 	f := &follower{service: s}
 	s.trouble = "nobody has been asked"
-	firstRound := sync.OnceFunc(func() { close(s.asked) })
+	firstRound := sync.OnceFunc(func() { close(s.firstRoundDone) })
 	for start := time.Now(); ; {
-		eager, dialTimeout := time.Since(start) < eagerFor, requestor.DefaultDialTimeout
-		if eager {
-			dialTimeout = eagerDialTimeout
+		starting, dialTimeout := time.Since(start) < startupPeriod, requestor.DefaultDialTimeout
+		if starting {
+			dialTimeout = startupDialTimeout
 		}
 		if f.searching {
-			f.searching, f.searched = false, time.Now()
+			f.searching, f.lastSearch = false, time.Now()
 		}
-		r := s.ask(ctx, dialTimeout)
+		r := s.runRound(ctx, dialTimeout)
 		if ctx.Err() != nil {
 			return
 		}
-		s.report(r)
+		s.reportRound(r)
 		firstRound()
 		if r.base != nil {
 			f.since = r.base
 		}
 		switch {
-		case r.aborted && eager && unconnected(r.err):
-			pause(ctx, eagerPause)
-		case r.aborted && unconnected(r.err):
+		case r.aborted && starting && neverConnected(r.err):
+			pause(ctx, startupPause)
+		case r.aborted && neverConnected(r.err):
 			pause(ctx, time.Second)
-		case r.aborted && eager:
-			pause(ctx, f.slower(time.Second))
+		case r.aborted && starting:
+			pause(ctx, f.nextBackoff(time.Second))
 		case r.aborted:
-			pause(ctx, f.slower(longestAway))
+			pause(ctx, f.nextBackoff(maxRoundBackoff))
 		case r.err != nil || r.answered == 0 && len(r.links) > 0: // the servers may learn of the links at any moment
-			f.wait(ctx, r, f.slower(s.cfg.PollInterval))
+			f.waitForNextRound(ctx, r, f.nextBackoff(s.cfg.PollInterval))
 		default:
-			f.wait(ctx, r, 0)
+			f.waitForNextRound(ctx, r, 0)
 		}
 	}
 }
 
-// slower returns the next pause after a failure: twice the last, up to most, and a little different at each router (RFC 8415 15).
-func (f *follower) slower(most time.Duration) time.Duration {
+// nextBackoff returns the next pause after a failure: twice the previous pause, up to most. A random part keeps routers from retrying
+// together (RFC 8415 15).
+func (f *follower) nextBackoff(most time.Duration) time.Duration {
 	f.backoff = min(max(2*f.backoff, firstBackoff), most)
 	return f.backoff - rand.N(f.backoff/10+1)
 }
 
-// wait subscribes, if the servers allow it, and returns when another round is needed: after retry at the latest, unless that is 0.
-func (f *follower) wait(ctx context.Context, last round, retry time.Duration) {
+// waitForNextRound subscribes, if the servers allow it, and returns when another round is needed. If retry is not 0, it returns after that
+// time at the latest.
+func (f *follower) waitForNextRound(ctx context.Context, last round, retry time.Duration) {
 	began, servers, ended := time.Now(), f.servers, make(chan error, 1)
 	retryIn := func(d time.Duration) { retry = min(cmp.Or(retry, math.MaxInt64), time.Since(began)+max(d, 1)) }
 	var only netip.Addr // RFC 7653 has no subscription to several links
-	f.with(func(t *table.Table) {
+	f.withTable(func(t *table.Table) {
 		if len(last.links) == 1 && len(last.unknown) == 0 && !t.HasDoubts() { // a route in doubt may belong to any link
 			only = last.links[0].Addr()
 		}
@@ -119,59 +122,60 @@ func (f *follower) wait(ctx context.Context, last round, retry time.Duration) {
 		case <-ctx.Done():
 			return
 		case <-f.newLinks:
-			var are bool
-			switch f.with(func(t *table.Table) { are = t.HasNewLinks() }); {
-			case are && (only.IsValid() || len(last.links) == 0): // the subscription lacks them
+			var hasNew bool
+			switch f.withTable(func(t *table.Table) { hasNew = t.HasNewLinks() }); {
+			case hasNew && (only.IsValid() || len(last.links) == 0): // the subscription lacks them
 				return
-			case are && f.askNew(ctx, keep).err != nil:
-				retryIn(f.slower(longestAway))
+			case hasNew && f.askNewLinks(ctx, keep).err != nil:
+				retryIn(f.nextBackoff(maxRoundBackoff))
 			}
-		case <-f.nowhere: // all routers get such a lease, so they must not ask for each
-			retryIn(f.cfg.PollInterval - time.Since(f.searched))
+		case <-f.unlocatedLease: // every router receives such a lease, so limit how often it causes a round
+			retryIn(f.cfg.PollInterval - time.Since(f.lastSearch))
 			f.searching = true
 		case err := <-ended:
 			if errors.Is(err, errSubscribed) {
 				return
 			}
-			if f.worked.Swap(false) {
+			if f.hasCaughtUp.Swap(false) {
 				f.backoff = 0
 			}
-			if errors.Is(err, requestor.ErrDataMissing) { // with a pause, or a server without any history would be asked without end
-				retryIn(f.slower(f.cfg.PollInterval))
+			if errors.Is(err, requestor.ErrDataMissing) { // pause first, or a server without any history would be asked in a loop
+				retryIn(f.nextBackoff(f.cfg.PollInterval))
 			}
 		case <-check.C:
 			keep.Close()
 			keep = &requestor.Connections{}
 		}
 		waited := time.Since(began)
-		if retry == 0 && waited > longestAway {
+		if retry == 0 && waited > maxRoundBackoff {
 			f.backoff = 0
 		}
-		if retry > 0 && waited >= retry || f.due(waited, last.took) {
+		if retry > 0 && waited >= retry || f.isRoundDue(waited, last.took) {
 			return
 		}
 	}
 }
 
-// due reports whether it is time for a round, when the last one ended so long ago.
-func (f *follower) due(waited, took time.Duration) (due bool) {
-	interval, delay := f.cfg.PollInterval, rounding
+// isRoundDue reports whether it is time for a round. waited is the time since the last round ended, and took is that round's duration.
+func (f *follower) isRoundDue(waited, took time.Duration) (due bool) {
+	interval, delay := f.cfg.PollInterval, lifetimeRounding
 	if f.subscribed.Load() {
 		delay = endDelay
-		f.with(func(t *table.Table) {
-			if t.Counts().Kept == 0 { // no change reports that a lease which the servers lack has ended
-				interval = max(interval, recheck)
+		f.withTable(func(t *table.Table) {
+			if t.Counts().Kept == 0 { // a subscription never reports the end of a lease that the servers lack
+				interval = max(interval, subscribedInterval)
 			}
 		})
 	}
 	// A lease that seems to have ended may have been renewed, so only a round removes it. Such rounds take little of the servers' time.
 	if waited > max(time.Second, 50*took) || waited > f.cfg.PollInterval {
-		f.with(func(t *table.Table) { due = t.HasEnded(time.Now().Add(-delay)) })
+		f.withTable(func(t *table.Table) { due = t.HasEnded(time.Now().Add(-delay)) })
 	}
 	return due || waited >= interval
 }
 
-// subscribe follows the changes until ctx ends, data is missing, or all servers refuse. only is the zero Addr for all links.
+// subscribe follows the changes until ctx ends, data is missing, or all servers refuse. only selects one link by its address. The zero Addr
+// selects all links.
 func (f *follower) subscribe(ctx context.Context, servers []string, only netip.Addr) error {
 	defer f.setSubscribed(false)
 	q := requestor.ActiveQuery{Query: requestor.Query{RelayData: true, StartTime: f.since}, NoTable: true}
@@ -179,7 +183,7 @@ func (f *follower) subscribe(ctx context.Context, servers []string, only netip.A
 		q.Type, q.LinkAddress = dhcpv6.QueryByLinkAddress, only
 	}
 	client := f.client
-	client.FirstAnswer, client.MaxBackoff = longestAway, time.Minute
+	client.FirstAnswer, client.MaxBackoff = maxRoundBackoff, time.Minute
 	client.Report = func(a requestor.Attempt) {
 		if !f.logged {
 			f.logged = true
@@ -189,9 +193,9 @@ func (f *follower) subscribe(ctx context.Context, servers []string, only netip.A
 	}
 	err := requestor.Watch(ctx, servers, client, q, func(e *requestor.Event) error {
 		if e.Client != nil {
-			f.asking.Lock()
-			f.apply(e.Client, netip.Prefix{})
-			f.asking.Unlock()
+			f.newLinksMu.Lock()
+			f.applyClient(e.Client, netip.Prefix{})
+			f.newLinksMu.Unlock()
 		}
 		switch {
 		case e.Kind == requestor.EventSubscribed && q.StartTime == nil:
@@ -200,7 +204,7 @@ func (f *follower) subscribe(ctx context.Context, servers []string, only netip.A
 		case e.Kind == requestor.EventCatchUpComplete:
 			f.log.Info("following the changes of leases", "server", e.Server)
 			f.logged = false
-			f.worked.Store(true)
+			f.hasCaughtUp.Store(true)
 			f.setSubscribed(true)
 		case e.Kind == requestor.EventTerminated:
 			f.setSubscribed(false)

@@ -11,52 +11,52 @@ import (
 )
 
 const (
-	inspectEvery = 10 * time.Second       // next hops are looked at, and refused routes tried again
-	kernelPause  = 250 * time.Millisecond // after an error of the kernel
-	kernelRest   = 10 * time.Millisecond  // between two looks at the kernel's notifications: an interface causes several
-	readyAfter   = 20 * time.Second       // at the latest: a server that hangs must not hold up the router's start
+	inspectEvery     = 10 * time.Second       // how often next hops are checked, and refused routes are tried again
+	kernelErrorPause = 250 * time.Millisecond // the pause after an error of the kernel
+	minKernelReadGap = 10 * time.Millisecond  // the shortest time between two reads of notifications: one interface causes several
+	readyTimeout     = 20 * time.Second       // report readiness after this time at the latest: a hanging server must not delay the boot
 )
 
 // keepInstalled makes the kernel's routes follow the table until ctx ends.
 func (s *service) keepInstalled(ctx context.Context) error {
 	inspect := time.NewTicker(inspectEvery)
 	defer inspect.Stop()
-	asked, late, stale := s.asked, time.After(readyAfter), s.stale
+	asked, late, kernelChanged := s.firstRoundDone, time.After(readyTimeout), s.kernelChanged
 	var rested <-chan time.Time
-	routes := false // whether the kernel's routes are to be read
+	routes := false // whether readKernel must read all routes
 	for {
 		var err error
-		stands := false
+		firstRoutesDone := false
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-s.dirty:
+		case <-s.tableChanged:
 		case <-s.alive:
 		case <-asked:
-			asked, stands = nil, true
+			asked, firstRoutesDone = nil, true
 		case <-late:
-			stands = true
-		case <-stale:
+			firstRoutesDone = true
+		case <-kernelChanged:
 			began := time.Now()
 			err, routes = s.readKernel(routes), false
-			stale, rested = nil, time.After(max(time.Since(began), kernelRest)) // a link that flaps gets at most half of the time
+			kernelChanged, rested = nil, time.After(max(time.Since(began), minKernelReadGap)) // a link that flaps gets at most half of the time
 		case <-rested:
-			stale = s.stale
+			kernelChanged = s.kernelChanged
 		case <-inspect.C:
 			if routes = routes || len(s.refused) > 0; routes {
-				signal(s.stale)
+				notify(s.kernelChanged)
 			}
 			err = s.inspectNextHops()
 		}
 		if err = cmp.Or(err, s.install()); err != nil {
-			s.kernelFailed(err)
-			stale, rested, routes = nil, time.After(kernelPause), true
+			s.handleKernelError(err)
+			kernelChanged, rested, routes = nil, time.After(kernelErrorPause), true
 		}
 		s.reportOverdue()
 		if err := s.out.flush(); err != nil {
 			return err
 		}
-		if stands {
+		if firstRoutesDone {
 			s.setReady()
 		}
 	}
@@ -65,7 +65,7 @@ func (s *service) keepInstalled(ctx context.Context) error {
 // reportOverdue logs when the first lease becomes overdue, and when the last one has been renewed or has ended.
 func (s *service) reportOverdue() {
 	var overdue bool
-	s.with(func(t *table.Table) { overdue = t.Overdue() > 0 })
+	s.withTable(func(t *table.Table) { overdue = t.Overdue() > 0 })
 	switch {
 	case overdue == s.overdue:
 	case overdue:
@@ -76,21 +76,22 @@ func (s *service) reportOverdue() {
 	s.overdue = overdue
 }
 
-// kernelFailed handles an error that may pass. The kernel is read again, which also shows which changes were made.
-func (s *service) kernelFailed(err error) {
-	s.failing.Do(func() { s.log.Error("cannot use the kernel's routes; retrying", "error", err) })
-	signal(s.stale)
+// handleKernelError handles an error that may be temporary. It requests another read of the kernel, which also shows which changes were
+// made.
+func (s *service) handleKernelError(err error) {
+	s.kernelErrorLog.Do(func() { s.log.Error("cannot use the kernel's routes; retrying", "error", err) })
+	notify(s.kernelChanged)
 }
 
-// readKernel gives the table what has changed in the kernel. It reads all routes if routes is true, or notifications are not enough.
+// readKernel passes the kernel's changes to the table. It reads all routes if routes is true, or if the notifications are not enough.
 func (s *service) readKernel(routes bool) error {
 	u, err := s.kernel.Update()
 	if err != nil {
 		return fmt.Errorf("read the interfaces: %w", err)
 	}
-	s.with(func(t *table.Table) {
+	s.withTable(func(t *table.Table) {
 		if t.Update(u); t.HasNewLinks() {
-			signal(s.newLinks)
+			notify(s.newLinks)
 		}
 	})
 	if !routes && !u.ReadRoutes {
@@ -100,7 +101,7 @@ func (s *service) readKernel(routes bool) error {
 	if err != nil {
 		return fmt.Errorf("read the routes: %w", err)
 	}
-	s.with(func(t *table.Table) { t.SetRoutes(all) })
+	s.withTable(func(t *table.Table) { t.SetRoutes(all) })
 	return nil
 }
 
@@ -109,7 +110,7 @@ func (s *service) install() error {
 	for {
 		var changes []table.Change
 		var problems []table.Problem
-		s.with(func(t *table.Table) { changes, problems = t.Plan() })
+		s.withTable(func(t *table.Table) { changes, problems = t.Plan() })
 		var failed map[int]error
 		if !s.dryRun && len(changes) > 0 {
 			var err error
@@ -117,17 +118,17 @@ func (s *service) install() error {
 				return fmt.Errorf("change routes: %w", err)
 			}
 		}
-		s.note(changes, failed, problems)
-		if len(failed) == 0 { // after a refusal an old route may have to go
+		s.reportChanges(changes, failed, problems)
+		if len(failed) == 0 { // otherwise plan again: after a refusal, an old route may have to be removed
 			return nil
 		}
 	}
 }
 
-// note reports the changes that were made, and gives those that failed back to the table.
-func (s *service) note(changes []table.Change, failed map[int]error, problems []table.Problem) {
+// reportChanges reports the changes that were made and the new problems. It passes the failed changes back to the table.
+func (s *service) reportChanges(changes []table.Change, failed map[int]error, problems []table.Problem) {
 	names, made := map[int]string{}, map[string]int{}
-	s.with(func(t *table.Table) {
+	s.withTable(func(t *table.Table) {
 		for i, c := range changes {
 			names[c.Old.Index], names[c.New.Index] = t.InterfaceName(c.Old.Index), t.InterfaceName(c.New.Index)
 			if err := failed[i]; err != nil {
@@ -182,7 +183,7 @@ func (s *service) inspectNextHops() error {
 		return fmt.Errorf("read the neighbours: %w", err)
 	}
 	var events []Event
-	s.with(func(t *table.Table) {
+	s.withTable(func(t *table.Table) {
 		now := map[table.Route]bool{}
 		for _, r := range t.Through(failed) {
 			if now[r] = true; !s.silent[r] {

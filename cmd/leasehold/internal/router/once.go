@@ -16,11 +16,11 @@ import (
 
 // Report is what one round has found on a router.
 type Report struct {
-	Links, Routes int                     // that were asked for; that the kernel should have
+	Links, Routes int                     // how many links were queried, and how many routes the kernel should have
 	Unknown       []netip.Prefix          // links that the server does not know
 	Unanswered    error                   // nil: every link was answered
 	Differ        int                     // routes that were changed, or would be
-	Unplaced      map[netip.Prefix]string // why; also those that the kernel has refused
+	Unplaced      map[netip.Prefix]string // prefixes without a route, and why; includes those that the kernel has refused
 	Kept          map[netip.Prefix]string // routes that stay without a lease that confirms them, and why
 	Silent        []netip.Prefix          // routes whose next hop does not answer
 	Overdue       []netip.Prefix          // according to the state file; only Examine sets it
@@ -39,13 +39,14 @@ func Examine(ctx context.Context, cfg config.Routes) (_ Report, err error) {
 		return Report{}, err
 	}
 	s.dryRun = true
-	saved, _ := readState(cfg.StateFile, time.Now()) // what the service knows; only its user and root may read that
-	report, err := s.once(ctx, saved)
+	saved, _ := readState(cfg.StateFile, time.Now()) // the running service's leases; only its user and root may read the file
+	report, err := s.syncOnce(ctx, saved)
 	report.Overdue = savedOverdue(cfg.StateFile, time.Now())
 	return report, err
 }
 
-// savedOverdue returns the prefixes that the service has found overdue. One answer cannot show that: the lease looks like one near its end.
+// savedOverdue returns the prefixes that the running service has found overdue. A single answer cannot show this, because an overdue lease
+// looks like a lease near its end.
 func savedOverdue(stateFile string, now time.Time) (prefixes []netip.Prefix) {
 	saved, _ := readState(stateFile, now) // only the service's user and root may read it
 	for _, l := range saved {
@@ -56,17 +57,17 @@ func savedOverdue(stateFile string, now time.Time) (prefixes []netip.Prefix) {
 	return prefixes
 }
 
-// onceRounds is how often a single run asks if no server answers: an election may be under way.
+// onceRounds is how many rounds a single run tries while no server answers. The cluster may be electing a leader.
 const onceRounds = 3
 
-// once asks for each link, and changes the routes. saved are leases that are known already.
-func (s *service) once(ctx context.Context, saved []*table.Lease) (Report, error) {
-	if err := s.begin(saved); err != nil {
+// syncOnce queries each link once, and changes the routes. saved has the leases that are already known.
+func (s *service) syncOnce(ctx context.Context, saved []*table.Lease) (Report, error) {
+	if err := s.initTable(saved); err != nil {
 		return Report{}, err
 	}
 	report := Report{Unplaced: map[netip.Prefix]string{}, Kept: map[netip.Prefix]string{}}
-	next := s.out.each
-	s.out.each = func(e Event) {
+	next := s.out.onEvent
+	s.out.onEvent = func(e Event) {
 		switch e.Event {
 		case eventUnplaced, eventRefused:
 			report.Unplaced[e.Prefix] = e.Reason
@@ -83,16 +84,16 @@ func (s *service) once(ctx context.Context, saved []*table.Lease) (Report, error
 	}
 	asked := make(chan round)
 	go func() {
-		r := s.ask(ctx, requestor.DefaultDialTimeout)
+		r := s.runRound(ctx, requestor.DefaultDialTimeout)
 		for n := 1; n < onceRounds && r.aborted && pause(ctx, time.Duration(n)*firstBackoff); n++ {
-			r = s.ask(ctx, requestor.DefaultDialTimeout)
+			r = s.runRound(ctx, requestor.DefaultDialTimeout)
 		}
 		asked <- r
 	}()
 	var err error
 	for over := false; !over; {
 		select {
-		case <-s.dirty:
+		case <-s.tableChanged:
 		case r := <-asked:
 			over, report.Links, report.Unknown, report.Unanswered = true, len(r.links), r.unknown, r.err
 		}

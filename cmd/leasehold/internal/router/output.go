@@ -58,14 +58,14 @@ func (e Event) append(b []byte) []byte {
 	return b
 }
 
-// output reports events: all of them to each, and some in the log.
+// output passes every event to onEvent, and logs the events that are warnings.
 type output struct {
-	each  func(Event)  // nil: nobody
-	to    io.Writer    // nil: events are not printed
-	lines bytes.Buffer // since the last flush
-	log   *slog.Logger
-	limit *rate.Limiter // of warnings
-	left  int           // warnings that were left out
+	onEvent    func(Event)  // may be nil
+	to         io.Writer    // nil: events are not printed
+	lines      bytes.Buffer // the lines to print at the next flush
+	log        *slog.Logger
+	limit      *rate.Limiter // limits the rate of warnings
+	suppressed int           // how many warnings the limit has suppressed
 }
 
 // newOutput returns an output that only logs.
@@ -73,12 +73,12 @@ func newOutput(log *slog.Logger) *output {
 	return &output{log: log, limit: rate.NewLimiter(rate.Every(time.Second), 20)}
 }
 
-// eventRoom is how many octets of events may wait for a slow reader: those of more than 100,000 routes.
-const eventRoom = 16 << 20
+// eventQueueSize is how many octets of events may wait for a slow reader: those of more than 100,000 routes.
+const eventQueueSize = 16 << 20
 
 // stream prints each event as JSON, and never waits for the reader. Call the result before the process ends.
 func (o *output) stream(w io.Writer) (flush func()) {
-	queue, flush := daemon.NewLineQueue(w, eventRoom, func(uint64) error {
+	queue, flush := daemon.NewLineQueue(w, eventQueueSize, func(uint64) error {
 		o.log.Warn("the reader of --json was too slow, and has lost events")
 		_, err := io.WriteString(w, `{"event":"lost"}`+"\n")
 		return err
@@ -91,7 +91,7 @@ func (o *output) stream(w io.Writer) (flush func()) {
 func (o *output) printTo(w io.Writer, asJSON bool) {
 	o.to = w
 	encoder := safejson.NewEncoder(&o.lines)
-	o.each = func(e Event) {
+	o.onEvent = func(e Event) {
 		if asJSON {
 			_ = encoder.Encode(e)
 		} else {
@@ -101,8 +101,8 @@ func (o *output) printTo(w io.Writer, asJSON bool) {
 }
 
 func (o *output) write(e Event) {
-	if o.each != nil {
-		o.each(e)
+	if o.onEvent != nil {
+		o.onEvent(e)
 	}
 	var warning string
 	switch e.Event {
@@ -123,22 +123,22 @@ func (o *output) write(e Event) {
 	if o.limit.Allow() {
 		o.log.Warn(warning, "event", string(e.append(nil)))
 	} else {
-		o.left++
+		o.suppressed++
 	}
 }
 
-// flawed logs a client that cannot be read. Any goroutine may call it.
-func (o *output) flawed(c *requestor.Client) {
+// logUnreadableClient logs a client that cannot be read. Any goroutine may call it.
+func (o *output) logUnreadableClient(c *requestor.Client) {
 	if o.limit.Allow() {
 		o.log.Warn("cannot read all that the server says about a client; its routes stay", "duid", binding.FormatDUID(c.DUID), "error", c.Flaw)
 	}
 }
 
-// flush ends a series of events.
+// flush prints the buffered events, and logs how many warnings were suppressed.
 func (o *output) flush() error {
-	if o.left > 0 && o.limit.Allow() {
-		o.log.Warn("more warnings about routes were left out; leasehold routes --dry-run lists them all", "count", o.left)
-		o.left = 0
+	if o.suppressed > 0 && o.limit.Allow() {
+		o.log.Warn("more warnings about routes were left out; leasehold routes --dry-run lists them all", "count", o.suppressed)
+		o.suppressed = 0
 	}
 	if o.lines.Len() == 0 {
 		return nil

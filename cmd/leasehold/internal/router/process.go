@@ -29,7 +29,8 @@ func serve(ctx context.Context, s *service) error {
 	return s.Run(ctx)
 }
 
-// serveMetrics serves /metrics until ctx ends. Its address may come long after the start, and routes must not wait for that.
+// serveMetrics serves /metrics until ctx ends. It keeps trying to listen, because the address may appear long after the start, and routes
+// must not wait for it.
 func (s *service) serveMetrics(ctx context.Context) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -53,7 +54,7 @@ func (s *service) serveMetrics(ctx context.Context) {
 	}
 }
 
-// notifySystemd reports that the first table stands, and from then on that the service is not stuck.
+// notifySystemd reports to systemd that the first routes are installed. After that, it sends the watchdog's keep-alive messages.
 func (s *service) notifySystemd(ctx context.Context) {
 	systemd := daemon.SystemdNotifier{Log: s.log}
 	select {

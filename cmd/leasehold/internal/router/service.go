@@ -21,8 +21,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
-// router is the kernel: *kernel.Kernel.
-type router interface {
+// routingKernel is the part of *kernel.Kernel that the service uses. Tests replace it.
+type routingKernel interface {
 	Update() (table.Update, error)
 	Routes() ([]table.Route, error)
 	Apply([]table.Change) (failed map[int]error, err error)
@@ -33,53 +33,54 @@ type router interface {
 // service keeps the routes of one router.
 type service struct {
 	cfg     config.Routes
-	kernel  router
+	kernel  routingKernel
 	log     *slog.Logger
 	out     *output
 	metrics *metrics
 	dryRun  bool
 	names   dnscache.Cache
 
-	// Of the goroutine that asks.
+	// Only the goroutine that sends queries uses these fields.
 	servers []string // the one that works comes first
 	client  requestor.Config
 	unknown []netip.Prefix // links that the server did not know in the last round
 	trouble string         // why the last round failed
 
-	// Of the goroutine that installs.
-	silent  map[table.Route]bool
-	refused map[netip.Prefix]bool // reported already
-	overdue bool                  // reported already
-	failing rate.Sometimes        // logs errors of the kernel
+	// Only the goroutine that installs routes uses these fields.
+	silent         map[table.Route]bool
+	refused        map[netip.Prefix]bool // the prefixes whose refusal was already reported
+	overdue        bool                  // the log has reported overdue leases
+	kernelErrorLog rate.Sometimes        // limits how often errors of the kernel are logged
 
-	// asking is held while new links are asked for beside the subscription. What that reports afterwards is at least as new as the answers.
-	asking sync.Mutex
+	// newLinksMu is held while new links are queried during a subscription. The subscription's changes wait for it, so they are at least as
+	// new as the answers.
+	newLinksMu sync.Mutex
 
 	mu    sync.Mutex
 	table *table.Table
 
-	dirty     chan struct{} // the table has changed
-	stale     chan struct{} // the kernel has changed
-	newLinks  chan struct{} // there may be a link that nobody has asked for
-	nowhere   chan struct{} // the subscription has reported a lease that may be this router's
-	asked     chan struct{} // closed when the first round is over
-	alive     chan struct{} // read as long as routes are installed
-	ready     chan struct{}
-	readyOnce sync.Once
+	tableChanged   chan struct{} // the table has changed
+	kernelChanged  chan struct{} // the kernel has changed
+	newLinks       chan struct{} // there may be a link that nobody has asked for
+	unlocatedLease chan struct{} // the subscription has reported a lease that may be this router's
+	firstRoundDone chan struct{} // closed when the first round is over
+	alive          chan struct{} // the install loop receives from it, which proves that the loop is not stuck
+	ready          chan struct{}
+	readyOnce      sync.Once
 }
 
-func newService(cfg config.Routes, k router, log *slog.Logger, out *output) (*service, error) {
+func newService(cfg config.Routes, k routingKernel, log *slog.Logger, out *output) (*service, error) {
 	s := &service{
 		cfg: cfg, kernel: k, log: log, out: out, metrics: newMetrics(), table: table.New(cfg.Table()),
-		silent: map[table.Route]bool{}, refused: map[netip.Prefix]bool{}, failing: rate.Sometimes{Interval: time.Minute},
-		dirty: make(chan struct{}, 1), stale: make(chan struct{}, 1), newLinks: make(chan struct{}, 1),
-		nowhere: make(chan struct{}, 1), asked: make(chan struct{}), alive: make(chan struct{}), ready: make(chan struct{}),
+		silent: map[table.Route]bool{}, refused: map[netip.Prefix]bool{}, kernelErrorLog: rate.Sometimes{Interval: time.Minute},
+		tableChanged: make(chan struct{}, 1), kernelChanged: make(chan struct{}, 1), newLinks: make(chan struct{}, 1),
+		unlocatedLease: make(chan struct{}, 1), firstRoundDone: make(chan struct{}), alive: make(chan struct{}), ready: make(chan struct{}),
 	}
-	s.client = requestor.Config{ClientID: cli.NewDUID(), Tolerant: true, Rounds: 1, Patience: patience, DataTimeout: dataTimeout, Lookup: s.lookup}
+	s.client = requestor.Config{ClientID: cli.NewDUID(), Tolerant: true, Rounds: 1, Patience: nextServerDelay, DataTimeout: dataTimeout, Lookup: s.lookup}
 	s.client.MaxAnswer = int64(cfg.MaxAnswerMiB) << 20
 	s.client.SpoolMemory = int(min(s.client.MaxAnswer, math.MaxInt)) // a router may have no disk to spare
 	for _, given := range cfg.Servers {
-		server, err := requestor.ServerAddress(given) // as failed attempts name it
+		server, err := requestor.ServerAddress(given) // the form in which failed attempts name the server
 		if err != nil {
 			return nil, err
 		}
@@ -97,16 +98,17 @@ func newService(cfg config.Routes, k router, log *slog.Logger, out *output) (*se
 	return s, nil
 }
 
-// lookup resolves the name of a server, and keeps routes away from its addresses.
+// lookup resolves the name of a server. It adds the addresses to the table, so that no route covers them.
 func (s *service) lookup(ctx context.Context, host string) ([]netip.Addr, error) {
 	addresses, err := s.names.Lookup(ctx, host)
 	for _, a := range addresses {
-		s.with(func(t *table.Table) { t.AddServer(a) })
+		s.withTable(func(t *table.Table) { t.AddServer(a) })
 	}
 	return addresses, err
 }
 
-// Ready is closed when the first table stands: that of the state file, or else that of the first round, even if no server has answered.
+// Ready returns a channel that is closed when the first routes are installed. They come from the state file, or else from the first round,
+// even if no server has answered.
 func (s *service) Ready() <-chan struct{} { return s.ready }
 
 func (s *service) setReady() { s.readyOnce.Do(func() { close(s.ready) }) }
@@ -117,13 +119,13 @@ func (s *service) Run(ctx context.Context) error {
 	if err != nil {
 		s.log.Warn("cannot read the state file; routes come when a server has answered", "error", err)
 	}
-	for err := s.begin(saved); err != nil; err = s.begin(saved) {
-		if s.kernelFailed(err); !pause(ctx, kernelPause) {
+	for err := s.initTable(saved); err != nil; err = s.initTable(saved) {
+		if s.handleKernelError(err); !pause(ctx, kernelErrorPause) {
 			return nil
 		}
 	}
 	if err := s.install(); err != nil {
-		s.kernelFailed(err)
+		s.handleKernelError(err)
 	}
 	if err := s.out.flush(); err != nil {
 		return err
@@ -138,10 +140,10 @@ func (s *service) Run(ctx context.Context) error {
 	servers := slices.Clone(s.servers) // follow reorders them
 	running.Go(func() { s.names.Run(ctx, func() []string { return servers }, s.log) })
 	running.Go(func() { s.follow(ctx) })
-	running.Go(func() { s.keepState(ctx) })
+	running.Go(func() { s.keepStateFile(ctx) })
 	running.Go(func() {
 		defer cancel()
-		if err := s.kernel.Watch(ctx, func() { signal(s.stale) }); ctx.Err() == nil {
+		if err := s.kernel.Watch(ctx, func() { notify(s.kernelChanged) }); ctx.Err() == nil {
 			watchErr = fmt.Errorf("watch the kernel's links and routes: %w", err)
 		}
 	})
@@ -151,8 +153,8 @@ func (s *service) Run(ctx context.Context) error {
 	return errors.Join(err, watchErr)
 }
 
-// begin makes the first table, of the kernel's routes and the saved leases.
-func (s *service) begin(saved []*table.Lease) error {
+// initTable fills the table from the kernel's routes and the saved leases.
+func (s *service) initTable(saved []*table.Lease) error {
 	if err := s.readKernel(true); err != nil {
 		return err
 	}
@@ -160,14 +162,14 @@ func (s *service) begin(saved []*table.Lease) error {
 	return nil
 }
 
-// with runs f while no other goroutine uses the table.
-func (s *service) with(f func(*table.Table)) {
+// withTable runs f while no other goroutine uses the table.
+func (s *service) withTable(f func(*table.Table)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f(s.table)
 }
 
-func signal(c chan<- struct{}) {
+func notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

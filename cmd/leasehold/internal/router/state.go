@@ -45,7 +45,7 @@ func readState(file string, now time.Time) ([]*table.Lease, error) {
 		return nil, fmt.Errorf("%s has format %d, and this version reads %d", file, h.Format, stateFormat)
 	}
 	wall := now
-	if wall.Before(h.Saved) { // a router without a battery starts in the past
+	if wall.Before(h.Saved) { // a router without a clock battery boots with a time in the past
 		wall = h.Saved
 	}
 	var leases []*table.Lease
@@ -79,7 +79,7 @@ func encodeState(to io.Writer, leases []*table.Lease, now time.Time) error {
 	if err := encoder.Encode(stateHeader{Format: stateFormat, Saved: now.UTC(), Leases: len(leases)}); err != nil {
 		return err
 	}
-	wall := func(t time.Time) time.Time { return now.Add(t.Sub(now)).UTC().Round(time.Second) } // right also if the clock was set since
+	wall := func(t time.Time) time.Time { return now.Add(t.Sub(now)).UTC().Round(time.Second) } // correct even if the clock was set meanwhile
 	for _, l := range leases {
 		saved := *l
 		if saved.Until = wall(l.Until); l.Address.IsValid() {
@@ -92,19 +92,19 @@ func encodeState(to io.Writer, leases []*table.Lease, now time.Time) error {
 	return w.Flush()
 }
 
-// keepState writes the state file when leases have changed, and when ctx ends. A large one is written less often.
-func (s *service) keepState(ctx context.Context) {
+// keepStateFile writes the state file when leases have changed, and when ctx ends. A large file is written less often.
+func (s *service) keepStateFile(ctx context.Context) {
 	if s.cfg.StateFile == "" {
 		return
 	}
 	var saved uint64
-	s.with(func(t *table.Table) { saved = t.Version() })
+	s.withTable(func(t *table.Table) { saved = t.Version() })
 	failing := false
 	for rest, more := time.Second, true; more; {
 		more, rest = pause(ctx, rest), time.Second
 		var leases []*table.Lease
 		var version uint64
-		s.with(func(t *table.Table) {
+		s.withTable(func(t *table.Table) {
 			if version = t.Version(); version != saved {
 				leases = t.Leases()
 			}
