@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Measure returns how many octets are free in a data directory, nil if that is not known, and how many its largest snapshot has.
+// Measure returns the free space in a data directory, and the size of its largest snapshot, both in octets. free is nil if it is unknown.
 func Measure(dataDir string) (free *uint64, snapshot uint64) {
 	var s unix.Statfs_t
 	if unix.Statfs(dataDir, &s) == nil {
