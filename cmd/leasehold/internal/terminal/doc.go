@@ -1,2 +1,3 @@
-// Package terminal formats text for people. It quotes what others have written, so that a terminal shows it and does not obey it.
+// Package terminal formats text for people. It quotes untrusted text, so that a terminal shows control characters instead of acting on
+// them.
 package terminal

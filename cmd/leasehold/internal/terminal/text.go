@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/internal/wording"
 )
 
-// Text returns what others have written, such as the name of a link, as it is printed for people. If it has anything that a terminal would
-// not simply show, such as a newline or an escape sequence, it is quoted as in Go.
+// Text returns untrusted text, such as the name of a link, in a form that is safe to print. If the text has a character that is not
+// graphic, such as a newline or an escape, it is quoted as in Go.
 func Text(s string) string {
 	if utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsGraphic(r) }) {
 		return s
@@ -22,7 +22,7 @@ func Text(s string) string {
 	return strconv.QuoteToGraphic(s)
 }
 
-// Fprintf is fmt.Fprintf for lines with others' text: each argument that is a string or an error goes through Text.
+// Fprintf is fmt.Fprintf for lines with untrusted text: each argument that is a string or an error goes through Text.
 func Fprintf(w io.Writer, format string, args ...any) (int, error) {
 	args = slices.Clone(args)
 	for i, arg := range args {
@@ -36,7 +36,8 @@ func Fprintf(w io.Writer, format string, args ...any) (int, error) {
 	return fmt.Fprintf(w, format, args...)
 }
 
-// Lines is Text for a message of several lines, in which others' text may be anywhere. It keeps newlines and tabs, and escapes in place.
+// Lines is Text for a message of several lines that may have untrusted text anywhere. It keeps newlines and tabs, and escapes other control
+// characters without adding quotes.
 func Lines(s string) string {
 	var b strings.Builder
 	for _, r := range s {
@@ -67,7 +68,7 @@ func WithoutAddress(address, why string) string {
 	return strings.TrimPrefix(why, "connect: ")
 }
 
-// Seconds writes a lifetime as commands print it for people.
+// Seconds formats a lifetime in seconds for people.
 func Seconds(s uint32) string {
 	if s == binding.Infinity {
 		return "infinite"
