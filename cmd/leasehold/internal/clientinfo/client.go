@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Client is a client as people and programs get it: a line of `leasehold find --json`. It has the fields of `leasehold query --json`.
+// Client is a DHCP client as people and programs see it: one line of `leasehold find --json`. It has the fields of `leasehold query --json`.
 // Its texts have no control or direction characters. Times are seconds since 1970.
 type Client struct {
 	DUID            string   `json:"duid,omitempty"` // a DHCPv4 client has none
@@ -23,7 +23,7 @@ type Client struct {
 	Link            string   `json:"link"`
 	LinkName        string   `json:"link_name,omitempty"`
 	LinkLabels      []string `json:"link_labels"`
-	LastTransaction int64    `json:"last_transaction_seconds"` // ago
+	LastTransaction int64    `json:"last_transaction_seconds"` // seconds ago
 
 	Addresses []Lease    `json:"addresses"`
 	Prefixes  []Lease    `json:"prefixes"`
@@ -32,7 +32,7 @@ type Client struct {
 	Conflicts []Conflict `json:"conflicts"`
 	Related   []Related  `json:"related,omitempty"`
 
-	// Of the newest lease that has any:
+	// These fields come from the newest lease that has a value for them.
 	Options []Option   `json:"options"`
 	Relay   *RelayData `json:"relay,omitempty"`
 	Path    Path       `json:"path"`
@@ -58,7 +58,7 @@ type Related struct {
 	Reasons []string `json:"reasons"`
 }
 
-// ID is what names the client on its link: its DUID, or for IPv4 its hardware address or else its client-id.
+// ID returns the identifier of the client on its link: its DUID, or for IPv4 its hardware address or else its client-id.
 func (c Client) ID() string {
 	if c.IPv4 != nil {
 		return c.IPv4.Name
@@ -93,7 +93,7 @@ type Lease struct {
 	IAID      uint32 `json:"iaid"`
 	Renewed   int64  `json:"last_transaction"`
 	Source    string `json:"source"`
-	Path      Path   `json:"path,omitempty"`    // only if it has another than the client
+	Path      Path   `json:"path,omitempty"`    // set only if it differs from the client's path
 	Overdue   bool   `json:"overdue,omitempty"` // it has run out, and is kept because its source may have renewed it
 }
 
@@ -104,7 +104,7 @@ type End struct {
 	Reason  string `json:"reason"`
 	Time    int64  `json:"time"`
 	Source  string `json:"source"`
-	Path    Path   `json:"path,omitempty"` // only if it had another than the client
+	Path    Path   `json:"path,omitempty"` // set only if it differed from the client's path
 }
 
 // Why says the reason of the end in words.
@@ -155,7 +155,7 @@ type Level struct {
 func Present(r *adminv1.FindResponse) []Client {
 	list := make([]Client, len(r.GetClients()))
 	for i, found := range r.GetClients() {
-		list[i] = present(found, binding.Time(r.GetNowMs()))
+		list[i] = presentClient(found, binding.Time(r.GetNowMs()))
 		list[i].CutShort = r.GetCutShort() != ""
 		if r.GetStale() {
 			list[i].StaleSeconds = new(r.GetAgeMs() / 1000)
@@ -172,7 +172,7 @@ func Present(r *adminv1.FindResponse) []Client {
 	return list
 }
 
-func present(found *adminv1.FoundClient, now binding.Time) Client {
+func presentClient(found *adminv1.FoundClient, now binding.Time) Client {
 	c := Client{
 		DUID: binding.FormatDUID(found.GetDuid()), Matched: found.GetMatched(), Link: found.GetLink(), LinkName: terminal.Text(found.GetLinkName()), LeftOut: found.GetLeftOut(),
 		MACs: []MAC{}, LinkLabels: []string{}, Addresses: []Lease{}, Prefixes: []Lease{}, Ended: []End{}, Conflicts: []Conflict{}, Path: Path{},
@@ -190,7 +190,7 @@ func present(found *adminv1.FoundClient, now binding.Time) Client {
 	c.Options, c.HostName = optionsOf(options), terminal.Text(string(AppendHostName(nil, FindOption(options, dhcpv6.OptionClientFQDN))))
 	c.addMACs(found)
 	if leases := found.GetLeases(); len(leases) > 0 && leases[0].GetBinding().GetIpv4() != nil {
-		c.describe4(leases[0].GetBinding().GetIpv4())
+		c.addIPv4Fields(leases[0].GetBinding().GetIpv4())
 	}
 	for _, label := range found.GetLinkLabels() {
 		c.LinkLabels = append(c.LinkLabels, terminal.Text(label))
@@ -205,7 +205,7 @@ func present(found *adminv1.FoundClient, now binding.Time) Client {
 	return c
 }
 
-func (c *Client) describe4(l *adminv1.Lease4) {
+func (c *Client) addIPv4Fields(l *adminv1.Lease4) {
 	c.HostName = terminal.Text(string(l.GetHostName()))
 	c.IPv4 = &Client4{Name: NameOf(l), HardwareType: l.GetHardwareType(), ClientID: binding.FormatDUID(l.GetClientId()), VendorClass: Printable(l.GetVendorClass()),
 		RelayAgentInfo: hex.EncodeToString(l.GetRelayAgentInfo())}
@@ -217,7 +217,7 @@ func (c *Client) describe4(l *adminv1.Lease4) {
 func (c *Client) addLease(l *adminv1.FoundLease) {
 	b := l.GetBinding()
 	path, source := PathOf(b, l.GetRelayNames()), terminal.Text(b.GetSource())
-	// Relays know nothing of the path of a lease that has ended: it must not hide that those in force have none.
+	// Relays do not get the path of an ended lease. So that path must not hide that the leases in force have no path.
 	if len(c.Path) == 0 && (l.GetEndedMs() == 0 || len(c.Addresses)+len(c.Prefixes) == 0) {
 		c.Relay, c.Path = RelayDataOf(b.GetRelayChain()), path
 	}
@@ -239,7 +239,8 @@ func (c *Client) addLease(l *adminv1.FoundLease) {
 	}
 }
 
-// addMACs lists the MAC addresses of a client. A relay sees the one in use; a DUID may have that of another interface.
+// addMACs adds the MAC addresses of a client, the most reliable first. A relay sees the address in use, while a DUID may contain the address
+// of another interface.
 func (c *Client) addMACs(found *adminv1.FoundClient) {
 	var reported, ofPeers []MACAddress
 	keep := func(list *[]MACAddress) func(MACAddress, bool) {
@@ -276,7 +277,7 @@ func (c *Client) addMAC(origin string, list ...MACAddress) {
 	}
 }
 
-// RelayDataOf reads a relay chain; nil for an empty one.
+// RelayDataOf decodes a relay chain. It returns nil for an empty chain.
 func RelayDataOf(c binding.Chain) *RelayData {
 	if len(c) == 0 {
 		return nil
@@ -296,7 +297,7 @@ func optionsOf(options []byte) []Option {
 	return list
 }
 
-// MatchedRelated is what has matched of a client that is in an answer only because of another one.
+// MatchedRelated is the value of Client.Matched for a client that is in an answer only because it belongs to another client.
 const MatchedRelated = "related"
 
 // FieldOf returns the name under which a search reports that the address or prefix of a lease has matched.
@@ -307,7 +308,7 @@ func FieldOf(delegated bool) string {
 	return "address"
 }
 
-// MaxWhole is how many clients are printed whole; more get a line each.
+// MaxWhole is the largest number of clients that are printed in full. If there are more, each gets one line.
 const MaxWhole = 5
 
 // MaxExport is the size of the largest answer of the service Search, in octets.

@@ -51,12 +51,12 @@ func DUIDOfClientID(id []byte) []byte {
 	return id[5:]
 }
 
-// NameOf is what people call a DHCPv4 client: its hardware address, or else its client-id.
+// NameOf returns the name of a DHCPv4 client: its hardware address, or else its client-id.
 func NameOf(l *adminv1.Lease4) string {
 	return cmp.Or(binding.FormatDUID(l.GetHardwareAddress()), binding.FormatDUID(l.GetClientId()))
 }
 
-// ClaimantOf is the client of one side of a conflict: its DUID or hardware address.
+// ClaimantOf returns the DUID or hardware address of the client on one side of a conflict.
 func ClaimantOf(c *adminv1.Claim) string {
 	return cmp.Or(binding.FormatDUID(c.GetDuid()), binding.FormatDUID(c.GetHardwareAddress()), "(no hardware address)")
 }
@@ -77,7 +77,7 @@ func AppendHostName(dst, value []byte) []byte {
 	return dst
 }
 
-// WithoutEnterprise is the identifier in OPTION_REMOTE_ID (RFC 4649 3).
+// WithoutEnterprise returns the value of OPTION_REMOTE_ID without its enterprise number (RFC 4649 3).
 func WithoutEnterprise(value []byte) []byte { return value[min(4, len(value)):] }
 
 // Printable returns an identifier as text where it is text, and otherwise in hex. Some relays end a text with a zero octet.

@@ -45,7 +45,7 @@ func (c Client) String() string {
 		if c.IPv4 == nil {
 			iaid = fmt.Sprintf("  iaid %d", l.IAID)
 		}
-		line(FieldOf(l.Prefix != ""), "%s  valid %s  renewed %s%s  source %s", l.Address+l.Prefix, terminal.Lifetime(l.Valid, l.Overdue), moment(l.Renewed), iaid, l.Source)
+		line(FieldOf(l.Prefix != ""), "%s  valid %s  renewed %s%s  source %s", l.Address+l.Prefix, terminal.Lifetime(l.Valid, l.Overdue), formatTime(l.Renewed), iaid, l.Source)
 		path("  through", l.Path)
 	}
 	if len(c.Prefixes)+len(c.Addresses) == 0 {
@@ -55,7 +55,7 @@ func (c Client) String() string {
 		line("relay", "no relay data: the client is on its DHCP server's own link, or that server has not stored its relay")
 	}
 	for _, e := range c.Ended {
-		line("ended", "%s  %s at %s: %s  source %s", e.Address+e.Prefix, e.Reason, moment(e.Time), e.Why(), e.Source)
+		line("ended", "%s  %s at %s: %s  source %s", e.Address+e.Prefix, e.Reason, formatTime(e.Time), e.Why(), e.Source)
 		path("  through", e.Path)
 	}
 	if c.LeftOut > 0 {
@@ -90,4 +90,4 @@ func (h Hop) String() string {
 	return cmp.Or(strings.Join(parts, "  "), "unknown")
 }
 
-func moment(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(time.RFC3339) }
+func formatTime(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(time.RFC3339) }

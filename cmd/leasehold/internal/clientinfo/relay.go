@@ -31,17 +31,17 @@ type Hop struct {
 // Path is the relays of a lease, from the client to the DHCP server.
 type Path []Hop
 
-// PathOf reads the relay chain of a lease, or its option 82. names are those of its levels, as far as they are known.
+// PathOf decodes the relay chain of a lease, or its option 82. names has the names of the chain's relays, as far as they are known.
 func PathOf(b *adminv1.Binding, names []string) Path {
 	if info := b.GetIpv4().GetRelayAgentInfo(); len(info) > 0 {
-		return Path{hopOf(info, strings.Join(names, ""))}
+		return Path{hopOfOption82(info, strings.Join(names, ""))}
 	}
 	c := binding.Chain(b.GetRelayChain())
 	path, from := Path{}, c.Sender()
 	for l := range c.Levels {
 		remote := FindOption(l.Options, dhcpv6.OptionRemoteID)
 		h := Hop{
-			Address: specified(from), Link: specified(l.Link), RelayID: binding.FormatDUID(FindOption(l.Options, dhcpv6.OptionRelayID)),
+			Address: zeroIfUnspecified(from), Link: zeroIfUnspecified(l.Link), RelayID: binding.FormatDUID(FindOption(l.Options, dhcpv6.OptionRelayID)),
 			InterfaceID: Printable(FindOption(l.Options, dhcpv6.OptionInterfaceID)), RemoteID: Printable(WithoutEnterprise(remote)),
 			SubscriberID: Printable(FindOption(l.Options, dhcpv6.OptionSubscriberID)),
 		}
@@ -57,23 +57,23 @@ func PathOf(b *adminv1.Binding, names []string) Path {
 	return path
 }
 
-// hopOf reads option 82. DHCP servers do not keep the address of the relay.
-func hopOf(info []byte, name string) Hop {
+// hopOfOption82 decodes option 82. The result has no address, because DHCP servers do not store the address of the relay.
+func hopOfOption82(info []byte, name string) Hop {
 	return Hop{
 		Name: name, RelayID: binding.FormatDUID(binding.SubOption(info, binding.SubOptionRelayID)), CircuitID: Printable(binding.SubOption(info, binding.SubOptionCircuitID)),
 		RemoteID: Printable(binding.SubOption(info, binding.SubOptionRemoteID)), SubscriberID: Printable(binding.SubOption(info, SubOptionSubscriberID)),
 	}
 }
 
-func specified(a netip.Addr) netip.Addr {
+func zeroIfUnspecified(a netip.Addr) netip.Addr {
 	if a.IsUnspecified() {
 		return netip.Addr{}
 	}
 	return a
 }
 
-// Relay returns the router that has the client's route: the relay nearest to the client that gives a link-address. name is the policy's;
-// both are empty without relay data.
+// Relay returns the router that has the client's route: the relay nearest to the client that gives a link-address. name is its name in the
+// policy. Both results are empty if there is no relay data.
 func (p Path) Relay() (name, address string) {
 	if len(p) == 0 {
 		return "", ""
@@ -85,7 +85,7 @@ func (p Path) Relay() (name, address string) {
 	return h.Name, address
 }
 
-// Line returns what names the subscriber's line: the interface-id or circuit-id, and the remote-id, nearest to the client.
+// Line returns the identifiers of the subscriber's line: the interface-id or circuit-id, and the remote-id, that are nearest to the client.
 func (p Path) Line() (interfaceID, remoteID string) {
 	for _, h := range p {
 		interfaceID, remoteID = cmp.Or(interfaceID, h.InterfaceID, h.CircuitID), cmp.Or(remoteID, h.RemoteID)
@@ -113,7 +113,7 @@ func NewRelayNames(p config.Policy) *RelayNames {
 	return n
 }
 
-// Of returns a name for each level of a lease's relay chain, or for its option 82; an empty one for a relay that the policy does not have.
+// Of returns a name for each level of a lease's relay chain, or for its option 82. The name is empty if the relay is not in the policy.
 func (n *RelayNames) Of(b *adminv1.Binding) (names []string) {
 	if info := b.GetIpv4().GetRelayAgentInfo(); len(info) > 0 {
 		return []string{n.byID[string(binding.SubOption(info, binding.SubOptionRelayID))]}
@@ -121,14 +121,14 @@ func (n *RelayNames) Of(b *adminv1.Binding) (names []string) {
 	c := binding.Chain(b.GetRelayChain())
 	from := c.Sender()
 	for l := range c.Levels {
-		names = append(names, cmp.Or(n.byID[string(FindOption(l.Options, dhcpv6.OptionRelayID))], n.at(from), n.at(l.Link)))
+		names = append(names, cmp.Or(n.byID[string(FindOption(l.Options, dhcpv6.OptionRelayID))], n.nameAt(from), n.nameAt(l.Link)))
 		from = l.Peer
 	}
 	return names
 }
 
-func (n *RelayNames) at(a netip.Addr) string {
-	if a.IsUnspecified() || a.IsLinkLocalUnicast() { // many relays may have it
+func (n *RelayNames) nameAt(a netip.Addr) string {
+	if a.IsUnspecified() || a.IsLinkLocalUnicast() { // many relays may have the same address
 		return ""
 	}
 	name, _ := n.byAddress.Lookup(a)
