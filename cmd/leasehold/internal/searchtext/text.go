@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	MaxText   = 1024 // octets: the longest DUID with colons has 389
-	minOctets = 3    // of hex that is searched as octets; fewer would match by chance
-	macOctets = typed.MACOctets
+	MaxText      = 1024 // octets: the longest DUID with colons has 389
+	minHexOctets = 3    // the shortest hex text that is searched as octets: fewer would match by chance
+	macOctets    = typed.MACOctets
 )
 
-// Text is all that a text may mean. Many texts have several meanings: 000c01020304 is a MAC address, and may be part of a remote-id.
+// Text holds all possible meanings of a search text. Many texts have several: 000c01020304 is a MAC address, and may be part of a remote-id.
 type Text struct {
 	Address  netip.Addr
 	Prefix   netip.Prefix // without host bits
@@ -28,7 +28,7 @@ type Text struct {
 	Part     []byte // the text in lower case
 }
 
-// Read says what a text may mean. Its errors never have the text, which is a customer's data.
+// Read parses a search text. Its errors never contain the text, which is a customer's data.
 func Read(text string) (t Text, err error) {
 	switch {
 	case len(text) > MaxText:
@@ -53,7 +53,7 @@ func Read(text string) (t Text, err error) {
 			t.Prefix = p
 		}
 	}
-	if octets := typed.MaybeHex(text); len(octets) >= minOctets && !t.Address.Is4() { // 10.10.10.10 is no hex
+	if octets := typed.MaybeHex(text); len(octets) >= minHexOctets && !t.Address.Is4() { // 10.10.10.10 is no hex
 		t.Octets = octets
 	}
 	if len(t.Octets) == macOctets {
@@ -69,7 +69,7 @@ func (t *Text) isDUID() bool {
 	return len(t.Octets) > macOctets && t.Octets[0] == 0 && t.Octets[1] >= 1 && t.Octets[1] <= 4
 }
 
-// Kind is what the text most likely is. It has nothing of the text, so that it may be logged.
+// Kind returns what the text most likely is. The result contains no part of the text, so it may be logged.
 func (t *Text) Kind() string {
 	switch {
 	case t.MAC != nil:
@@ -84,7 +84,7 @@ func (t *Text) Kind() string {
 	return "part of a name or an identifier"
 }
 
-// Readings says for people what is searched for, the likeliest meaning first.
+// Readings describes in words what is searched for, the likeliest meaning first.
 func (t *Text) Readings() (list []string) {
 	if t.MAC != nil {
 		list = append(list, "the MAC address "+binding.FormatDUID(t.MAC))
