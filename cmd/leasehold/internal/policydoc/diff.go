@@ -36,7 +36,7 @@ func (c Change) sign() string {
 
 // Diff returns what differs between two checked policies, sorted by what it is about.
 func Diff(old, next config.Policy) []Change {
-	out := append(missing(old, next, false), missing(next, old, true)...)
+	out := append(entriesOnlyIn(old, next, false), entriesOnlyIn(next, old, true)...)
 	slices.SortStableFunc(out, func(a, b Change) int { return strings.Compare(a.What, b.What) })
 	if len(out) == 0 && !slices.Equal(certificateNames(old), certificateNames(next)) {
 		out = append(out, Change{Added: true, What: "requestors", Value: "in another order, which counts for a certificate that matches several"})
@@ -44,8 +44,8 @@ func Diff(old, next config.Policy) []Change {
 	return out
 }
 
-// missing returns the entries of a that b lacks.
-func missing(a, b config.Policy, added bool) (out []Change) {
+// entriesOnlyIn returns the entries of a that b lacks. added is the value for their field Added.
+func entriesOnlyIn(a, b config.Policy, added bool) (out []Change) {
 	if a.RelayData != b.RelayData && a.RelayData != (config.RelayData{}) {
 		out = append(out, Change{Added: added, What: "relay_data", Value: Compact(a.RelayData)})
 	}

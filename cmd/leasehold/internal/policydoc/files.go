@@ -11,7 +11,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// Differences names what only some of the files have, a line each. Files that are not known are left out.
+// Differences returns a line for each entry that only some of the nodes' files have. It skips files that could not be read.
 func Differences(files []*adminv1.PolicyFile) []string {
 	type entry struct{ what, value string }
 	nodesOf, known := map[entry][]string{}, 0
@@ -21,7 +21,7 @@ func Differences(files []*adminv1.PolicyFile) []string {
 			continue
 		}
 		known++
-		for _, c := range missing(file, config.Policy{}, true) {
+		for _, c := range entriesOnlyIn(file, config.Policy{}, true) {
 			nodesOf[entry{c.What, c.Value}] = append(nodesOf[entry{c.What, c.Value}], f.GetNode())
 		}
 	}
@@ -34,7 +34,8 @@ func Differences(files []*adminv1.PolicyFile) []string {
 	return Shorten(lines, MaxNotes)
 }
 
-// JoinFiles returns all that the files have. It is an error if one is not known, or if two say different things about one requestor.
+// JoinFiles merges the nodes' files into one policy. It returns an error if a file could not be read, or if two files disagree about a
+// requestor.
 func JoinFiles(files []*adminv1.PolicyFile) (all config.Policy, err error) {
 	for _, f := range files {
 		if f.GetError() != "" {
@@ -45,7 +46,7 @@ func JoinFiles(files []*adminv1.PolicyFile) (all config.Policy, err error) {
 			return all, fmt.Errorf("file of %s: %w", f.GetNode(), err)
 		}
 		one, other := Merge(all, file), Merge(file, all)
-		if !maps.Equal(rights(one), rights(other)) || one.RelayData != other.RelayData {
+		if !maps.Equal(rightsByRequestor(one), rightsByRequestor(other)) || one.RelayData != other.RelayData {
 			return all, errors.New("nothing was changed: the nodes' files say different things about one requestor, or about relay_data. Make them agree first:\n" +
 				strings.Join(Differences(files), "\n"))
 		}
@@ -54,8 +55,8 @@ func JoinFiles(files []*adminv1.PolicyFile) (all config.Policy, err error) {
 	return all, nil
 }
 
-// rights returns what a policy says of each prefix and each name of a certificate.
-func rights(p config.Policy) map[string]string {
+// rightsByRequestor returns the settings of each prefix and each certificate name in a policy, as text.
+func rightsByRequestor(p config.Policy) map[string]string {
 	out := map[string]string{}
 	for _, r := range p.Requestors {
 		prefixes, names := r.Prefixes, r.Names

@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
-// Merge returns the policy of a node: the cluster's, and what its file adds. Both count. Where both have the same prefix, the same name of
-// a certificate, or a value for relay_data, the file wins.
+// Merge returns the policy of a node: the entries of the cluster's policy and those of the node's file. Where both have the same prefix, the
+// same certificate name, or a value for relay_data, the file wins.
 func Merge(cluster, file config.Policy) config.Policy {
 	out := cluster
 	out.RelayData = config.RelayData{Mode: cmp.Or(file.RelayData.Mode, cluster.RelayData.Mode), Place: cmp.Or(file.RelayData.Place, cluster.RelayData.Place)}
@@ -25,7 +25,7 @@ func Merge(cluster, file config.Policy) config.Policy {
 			names[certificate.Fold(n)] = true
 		}
 	}
-	out.Requestors = slices.Clone(file.Requestors) // first: of several stanzas for one certificate the first counts
+	out.Requestors = slices.Clone(file.Requestors) // they go first, because the first stanza that matches a certificate applies
 	for _, r := range cluster.Requestors {
 		r.Prefixes = slices.DeleteFunc(slices.Clone(r.Prefixes), func(p netip.Prefix) bool { return prefixes[p] })
 		r.Names = slices.DeleteFunc(slices.Clone(r.Names), func(n string) bool { return names[certificate.Fold(n)] })

@@ -51,9 +51,9 @@ func optionCodesIPv4(codes []uint16) (out []uint8) {
 	return out
 }
 
-// Requestors returns who may ask under a checked policy, and what. activeSensitive are options that no subscription gets.
+// Requestors returns the rules of package leasequery for a checked policy. activeSensitive are options that no subscription gets.
 //
-// A relay gets a stanza of its own only where none covers it: to name a relay must not lift a restriction.
+// A relay gets its own stanza only where no stanza covers it, because naming a relay must not lift a restriction.
 func Requestors(p config.Policy, activeSensitive []uint16) (*leasequery.Policy, error) {
 	list := stanzas(p, activeSensitive)
 	var covered bart.Lite
@@ -62,7 +62,7 @@ func Requestors(p config.Policy, activeSensitive []uint16) (*leasequery.Policy, 
 			covered.Insert(prefix)
 		}
 	}
-	list, usual := slices.Grow(list, len(p.Relays)), completed(leasequery.Requestor{}, p, activeSensitive)
+	list, usual := slices.Grow(list, len(p.Relays)), withGlobalSettings(leasequery.Requestor{}, p, activeSensitive)
 	var relays [][]netip.Prefix
 	for _, relay := range p.Relays {
 		usual.Name, usual.Prefixes = relay.Name, slices.DeleteFunc(relay.Prefixes(), covered.LookupPrefix)
@@ -77,13 +77,14 @@ func Requestors(p config.Policy, activeSensitive []uint16) (*leasequery.Policy, 
 
 func stanzas(p config.Policy, activeSensitive []uint16) (list []leasequery.Requestor) {
 	for i := range p.Requestors {
-		list = append(list, completed(Stanza(&p.Requestors[i]), p, activeSensitive))
+		list = append(list, withGlobalSettings(Stanza(&p.Requestors[i]), p, activeSensitive))
 	}
 	return list
 }
 
-// completed adds to a stanza what a policy says for all: so one change of the policy changes all that a requestor is shown.
-func completed(r leasequery.Requestor, p config.Policy, activeSensitive []uint16) leasequery.Requestor {
+// withGlobalSettings adds to a stanza the settings that the policy has for all requestors. So replacing the policy changes everything that a
+// requestor sees in one step.
+func withGlobalSettings(r leasequery.Requestor, p config.Policy, activeSensitive []uint16) leasequery.Requestor {
 	r.Sensitive = append(r.Sensitive, optionCodes(p.Sensitive)...)
 	r.SensitiveIPv4 = append(r.SensitiveIPv4, optionCodesIPv4(p.SensitiveIPv4)...)
 	r.ActiveSensitive = append(r.ActiveSensitive, optionCodes(activeSensitive)...)
@@ -92,32 +93,32 @@ func completed(r leasequery.Requestor, p config.Policy, activeSensitive []uint16
 	return r
 }
 
-// Digest is equal on two nodes with one version of the cluster's policy if a requestor that moves from one to the other may ask the same,
-// and is shown the same. The order of requestors, and of what each has, does not matter.
+// Digest returns a hash of what requestors may ask and see. Two nodes with the same version of the cluster's policy have the same digest if
+// they treat all requestors alike. The order of the requestors, and of the values in their lists, does not matter.
 func Digest(p config.Policy, activeSensitive []uint16) string {
 	var texts []string
 	list := stanzas(p, activeSensitive)
 	if len(p.Relays) > 0 { // they are the same on all nodes, and have the same rights
-		list = append(list, completed(leasequery.Requestor{}, p, activeSensitive))
+		list = append(list, withGlobalSettings(leasequery.Requestor{}, p, activeSensitive))
 	}
 	for _, r := range list {
-		lists := []string{sorted(r.Prefixes), sorted(r.Names), sorted(r.QueryTypes), sorted(r.Sensitive), sorted(r.ActiveSensitive)}
+		lists := []string{formatSorted(r.Prefixes), formatSorted(r.Names), formatSorted(r.QueryTypes), formatSorted(r.Sensitive), formatSorted(r.ActiveSensitive)}
 		if x := r.Restricted; x != nil {
-			lists = append(lists, sorted(x.Links), sorted(x.RelayIDs), sorted(x.Addresses))
+			lists = append(lists, formatSorted(x.Links), formatSorted(x.RelayIDs), formatSorted(x.Addresses))
 		}
 		if len(r.SensitiveIPv4) > 0 {
-			lists, r.SensitiveIPv4 = append(lists, sorted(r.SensitiveIPv4)), nil
+			lists, r.SensitiveIPv4 = append(lists, formatSorted(r.SensitiveIPv4)), nil
 		}
-		r.Rate, r.Burst, r.MaxConnections, r.MaxQueriesPerConnection, r.MaxQueries, r.MaxSubscriptions = 0, 0, 0, 0, 0, 0 // machines differ
+		r.Rate, r.Burst, r.MaxConnections, r.MaxQueriesPerConnection, r.MaxQueries, r.MaxSubscriptions = 0, 0, 0, 0, 0, 0 // limits may differ between machines
 		r.Name, r.Prefixes, r.Names, r.QueryTypes, r.Sensitive, r.ActiveSensitive, r.Restricted = "", nil, nil, nil, nil, nil, nil
 		// Versions without DHCPv4 lack that field, and must get the same digest during an upgrade.
 		texts = append(texts, strings.Replace(fmt.Sprintf("%+v %q", r, lists), " SensitiveIPv4:[]", "", 1))
 	}
-	sum := sha256.Sum256([]byte(sorted(texts)))
+	sum := sha256.Sum256([]byte(formatSorted(texts)))
 	return hex.EncodeToString(sum[:8])
 }
 
-func sorted[T any](list []T) string {
+func formatSorted[T any](list []T) string {
 	var texts []string
 	for _, x := range list {
 		texts = append(texts, fmt.Sprint(x))
@@ -126,7 +127,7 @@ func sorted[T any](list []T) string {
 	return fmt.Sprintf("%q", slices.Compact(texts))
 }
 
-// Stanza is a stanza of the configuration as package leasequery takes it.
+// Stanza converts a stanza of the configuration to the type of package leasequery.
 func Stanza(r *config.Requestor) leasequery.Requestor {
 	x := leasequery.Requestor{
 		Name: r.Name, Prefixes: r.Prefixes, Names: r.Names, Sensitive: optionCodes(r.Sensitive),

@@ -34,7 +34,7 @@ func ToYAML(p config.Policy) ([]byte, error) {
 	return out, nil
 }
 
-// restyle writes the outer levels of a value with a line for each entry, and leaves quotes only where they are needed.
+// restyle makes YAML write the outer levels of a value with one line for each entry, and with quotes only where they are needed.
 func restyle(n *yaml.Node, levels int) {
 	if n.Kind == yaml.ScalarNode || levels > 0 {
 		n.Style = 0
