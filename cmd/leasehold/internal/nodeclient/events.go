@@ -16,21 +16,21 @@ import (
 // maxSilence is how long a reader waits for a node's next message. A node sends one each second.
 const maxSilence = 10 * time.Second
 
-// FollowEvents passes each message to take, and goes on at another node when one fails. It returns when ctx ends, when take fails, or when a node
-// refuses the request. If no node answers, it calls away, and tries again unless that returns an error.
+// FollowEvents calls take with each message, and continues at another node when a node fails. It returns when ctx ends, when take fails, or
+// when a node refuses the request. If no node answers, it calls the function away, and tries again unless away returns an error.
 func FollowEvents(ctx context.Context, call cli.AdminCall, r *adminv1.FollowRequest, take func(*adminv1.FollowResponse) error, away func(error) error) error {
 	call.Timeout, r.ResumeOnly = 0, true
 	for {
 		var final error
-		lacking, from := false, r.GetFrom()
+		positionUnknown, from := false, r.GetFrom()
 		err := call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-			err := receive(ctx, conn, r, func(m *adminv1.FollowResponse) bool {
+			err := receiveEvents(ctx, conn, r, func(m *adminv1.FollowResponse) bool {
 				r.From, r.ResumeOnly, final = m.GetPosition(), true, take(m)
 				return final == nil
 			})
 			switch status.Code(err) {
 			case codes.OutOfRange:
-				lacking = true
+				positionUnknown = true
 				return cli.ErrAskNext
 			case codes.Unimplemented:
 				return status.Error(codes.Unavailable, "the node is too old to send events: upgrade it")
@@ -47,7 +47,7 @@ func FollowEvents(ctx context.Context, call cli.AdminCall, r *adminv1.FollowRequ
 		case final != nil:
 			return final
 		case from != r.GetFrom():
-		case lacking:
+		case positionUnknown:
 			r.ResumeOnly = false
 		default:
 			if err := away(err); err != nil {
@@ -61,8 +61,8 @@ func FollowEvents(ctx context.Context, call cli.AdminCall, r *adminv1.FollowRequ
 	}
 }
 
-// receive reads one node's stream, until it fails or take returns false.
-func receive(ctx context.Context, conn grpc.ClientConnInterface, r *adminv1.FollowRequest, take func(*adminv1.FollowResponse) bool) error {
+// receiveEvents reads one node's stream, until it fails or take returns false.
+func receiveEvents(ctx context.Context, conn grpc.ClientConnInterface, r *adminv1.FollowRequest, take func(*adminv1.FollowResponse) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(maxSilence, cancel)

@@ -16,13 +16,14 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// GetOverview asks the nodes in turn for an overview, until one knows a leader. Else the overview that knows most nodes counts. With an older
-// node, or the certificate of an agent, the overview has only what the status says; its Node is then empty.
+// GetOverview asks the nodes in turn for an overview, until one knows a leader. If none does, it returns the overview in which most nodes
+// answered. With an older node, or the certificate of an agent, the overview is made from the status alone, and its Node is empty.
 func GetOverview(ctx context.Context, call *cli.AdminCall, maxAge time.Duration) (*adminv1.Overview, error) {
 	return getOverview(ctx, call, &adminv1.GetOverviewRequest{MaxAgeMs: uint64(maxAge.Milliseconds())})
 }
 
-// GetOverviewWithHistory is Ask for a page: with the history, and from a gathering that other pages may share.
+// GetOverviewWithHistory is GetOverview for the web page. The overview includes the history, and may be a second old, so that several pages
+// can share it.
 func GetOverviewWithHistory(ctx context.Context, call *cli.AdminCall) (*adminv1.Overview, error) {
 	return getOverview(ctx, call, &adminv1.GetOverviewRequest{MaxAgeMs: 1000, History: true})
 }
@@ -35,12 +36,12 @@ func getOverview(ctx context.Context, call *cli.AdminCall, r *adminv1.GetOvervie
 			o, err = adminv1.NewMonitorClient(conn).GetOverview(ctx, r)
 		}
 		if feeder || status.Code(err) == codes.Unimplemented {
-			o, err = fromStatus(ctx, adminv1.NewAdminClient(conn), !feeder)
+			o, err = overviewFromStatus(ctx, adminv1.NewAdminClient(conn), !feeder)
 		}
 		if err != nil {
 			return err
 		}
-		if best == nil || o.GetStatus().GetLeader() != "" || answering(o) > answering(best) {
+		if best == nil || o.GetStatus().GetLeader() != "" || scoreOverview(o) > scoreOverview(best) {
 			best = o
 		}
 		stalled := slices.ContainsFunc(o.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool {
@@ -69,20 +70,20 @@ func isFeeder(call *cli.AdminCall) bool {
 	return err == nil && own.Role == mtls.Feeder
 }
 
-func fromStatus(ctx context.Context, admin adminv1.AdminClient, sources bool) (o *adminv1.Overview, err error) {
+func overviewFromStatus(ctx context.Context, admin adminv1.AdminClient, sources bool) (o *adminv1.Overview, err error) {
 	o = &adminv1.Overview{TimeMs: time.Now().UnixMilli()}
 	if o.Status, err = admin.Status(ctx, &adminv1.StatusRequest{}); err != nil {
 		return nil, err
 	}
 	if sources && o.GetStatus().GetLeader() != "" {
-		o.Sources, _ = admin.Sources(ctx, &adminv1.SourcesRequest{}) // the findings about nodes count without it
+		o.Sources, _ = admin.Sources(ctx, &adminv1.SourcesRequest{}) // the findings about nodes are valid without the sources
 	}
 	o.Findings = diagnose.Find(o)
 	return o, nil
 }
 
-// answering counts the nodes that have answered for an overview. A member counts more than one that waits for a cluster.
-func answering(o *adminv1.Overview) int {
+// scoreOverview rates an overview by the nodes that have answered. One member is worth more than all nodes that still wait for a cluster.
+func scoreOverview(o *adminv1.Overview) int {
 	n := min(len(o.GetStatus().GetFounding().GetNodes()), 9)
 	for _, node := range o.GetStatus().GetNodes() {
 		if node.GetState() != "unreachable" && !notready.Has(node.GetReasons(), notready.Revoked) {
