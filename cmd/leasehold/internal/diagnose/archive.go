@@ -7,7 +7,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// archiveGrace is how long an archive may be behind or away without a finding, as at its restart.
+// archiveGrace is how long an archive may lag or be silent without a finding, as during its restart.
 const archiveGrace = time.Minute
 
 func archiveRules() []Rule {
@@ -26,7 +26,7 @@ func archiveRules() []Rule {
 
 func archiveBehind(o *adminv1.Overview) (out []*Finding) {
 	for _, a := range o.GetArchives() {
-		f, name := &Finding{Subject: a.GetName(), Size: noCustomer}, "The archive "+a.GetName()
+		f, name := &Finding{Subject: a.GetName(), Size: sizeNoCustomer}, "The archive "+a.GetName()
 		switch away, behind := milliseconds(o.GetStatus().GetClockMs()-a.GetReportedMs()), milliseconds(a.GetReportedMs()-a.GetWrittenMs()); {
 		case a.GetForgotten():
 			continue
@@ -52,7 +52,7 @@ func archiveBehind(o *adminv1.Overview) (out []*Finding) {
 func archiveWithoutProof(o *adminv1.Overview) (out []*Finding) {
 	for _, a := range o.GetArchives() {
 		if a.GetUnproven() != "" && milliseconds(o.GetStatus().GetClockMs()-a.GetReportedMs()) <= archiveGrace {
-			out = append(out, &Finding{Subject: a.GetName(), Size: noCustomer, Title: "The archive " + a.GetName() + " has no proof for a source", Evidence: a.GetUnproven()})
+			out = append(out, &Finding{Subject: a.GetName(), Size: sizeNoCustomer, Title: "The archive " + a.GetName() + " has no proof for a source", Evidence: a.GetUnproven()})
 		}
 	}
 	return out

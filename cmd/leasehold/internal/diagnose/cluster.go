@@ -52,7 +52,7 @@ func clusterRules() []Rule {
 	}}
 }
 
-const unreachable = "unreachable" // the state of a node that does not answer
+const stateUnreachable = "unreachable" // the state of a node that does not answer
 
 // hasReason reports whether a node is not ready for a reason of one of the kinds.
 func hasReason(n *adminv1.NodeStatus, kinds ...notready.Kind) bool {
@@ -69,10 +69,10 @@ func noQuorum(o *adminv1.Overview) []*Finding {
 		if !n.GetVoter() {
 			continue
 		}
-		if voters++; n.GetState() == unreachable {
+		if voters++; n.GetState() == stateUnreachable {
 			silent = append(silent, n.GetName())
 		} else { // an election takes a few seconds, in which nodes stay ready
-			stuck = stuck && hasReason(n, notready.Isolated, notready.NoLeader, notready.Disk) && !starting(o, n)
+			stuck = stuck && hasReason(n, notready.Isolated, notready.NoLeader, notready.Disk) && !isStarting(o, n)
 		}
 	}
 	if voters == 0 || !stuck && 2*len(silent) < voters {
@@ -101,7 +101,7 @@ func notFounded(o *adminv1.Overview) []*Finding {
 	founders := 0
 	for _, n := range f.GetNodes() {
 		switch {
-		case n.GetState() == unreachable:
+		case n.GetState() == stateUnreachable:
 			causes = append(causes, fmt.Sprintf("%s was found, but does not answer: all nodes must be able to reach %s (TCP).", n.GetName(), n.GetGrpcAddress()))
 		case n.GetState() != "starting" && hasReason(n, notready.NoLeader):
 			causes = append(causes, fmt.Sprintf("%[1]s is in a cluster that has no leader yet. If this lasts for more than a minute, it has the data of an earlier cluster: "+
@@ -123,7 +123,7 @@ func unresolvedNames(o *adminv1.Overview) []*Finding {
 	for _, f := range o.GetFacts() {
 		for _, n := range o.GetStatus().GetNodes() {
 			// Kubernetes has no name for a pod that is down.
-			expected := n.GetState() == unreachable && o.GetStatus().GetLeader() != "" || hasReason(n, notready.Draining)
+			expected := n.GetState() == stateUnreachable && o.GetStatus().GetLeader() != "" || hasReason(n, notready.Draining)
 			if why, failed := f.GetUnresolved()[n.GetName()]; failed && !expected {
 				evidence = append(evidence, f.GetName()+": "+why)
 				break
@@ -136,13 +136,13 @@ func unresolvedNames(o *adminv1.Overview) []*Finding {
 	return []*Finding{{Title: "DNS does not resolve the names of nodes", Evidence: strings.Join(evidence, "; ")}}
 }
 
-// manyLosses is how often a node may lose its leader in 15 minutes before that is a finding.
-const manyLosses = 4
+// unstableLeaderLosses is the number of leader losses at one node in 15 minutes that causes a finding.
+const unstableLeaderLosses = 4
 
 func leaderUnstable(o *adminv1.Overview) []*Finding {
 	var counts []string
 	for _, n := range o.GetFacts() {
-		if n.GetLeaderLosses() >= manyLosses {
+		if n.GetLeaderLosses() >= unstableLeaderLosses {
 			counts = append(counts, fmt.Sprintf("%s %d times", n.GetName(), n.GetLeaderLosses()))
 		}
 	}
@@ -152,8 +152,9 @@ func leaderUnstable(o *adminv1.Overview) []*Finding {
 	return []*Finding{{Title: "The cluster loses its leader again and again", Evidence: "in 15 minutes: " + strings.Join(counts, ", ")}}
 }
 
-// differing describes which nodes have which value, if they have more than one. Empty values are not known.
-func differing[T interface{ GetName() string }](nodes []T, value func(T) string) string {
+// describeDifferences lists the value of each node. It returns "" if all nodes have the same value. It skips empty values, which are
+// unknown.
+func describeDifferences[T interface{ GetName() string }](nodes []T, value func(T) string) string {
 	var values, parts []string
 	for _, n := range nodes {
 		if v := value(n); v != "" {
@@ -168,14 +169,14 @@ func differing[T interface{ GetName() string }](nodes []T, value func(T) string)
 
 // PoliciesDiffer reports whether the nodes' files make them answer relays differently.
 func PoliciesDiffer(status *adminv1.StatusResponse) bool {
-	return differing(status.GetNodes(), (*adminv1.NodeStatus).GetPolicy) != ""
+	return describeDifferences(status.GetNodes(), (*adminv1.NodeStatus).GetPolicy) != ""
 }
 
-// upgradeGrace is how long after the start of a node an upgrade counts as going on.
+// upgradeGrace is how long after the start of a node an upgrade is assumed to be in progress.
 const upgradeGrace = time.Hour
 
 func nodesDiffer(o *adminv1.Overview) []*Finding {
-	if versions := differing(o.GetStatus().GetNodes(), (*adminv1.NodeStatus).GetVersion); versions != "" { // all else may differ by that alone
+	if versions := describeDifferences(o.GetStatus().GetNodes(), (*adminv1.NodeStatus).GetVersion); versions != "" { // different versions can explain all other differences
 		f := &Finding{Title: "The nodes run different versions", Evidence: versions, Effect: "What needs the newest format level is refused.",
 			Cure: "Upgrade the remaining nodes. See Upgrade the nodes in docs/operations.md."}
 		if slices.ContainsFunc(o.GetFacts(), func(n *adminv1.NodeFacts) bool { return milliseconds(n.GetUptimeMs()) < upgradeGrace }) {
@@ -189,7 +190,7 @@ func nodesDiffer(o *adminv1.Overview) []*Finding {
 			evidence = []string{"compare requestors, relay_data, active and sensitive_options in their leasehold.yaml"}
 		}
 	}
-	if limits := differing(o.GetFacts(), (*adminv1.NodeFacts).GetLimits); limits != "" {
+	if limits := describeDifferences(o.GetFacts(), (*adminv1.NodeFacts).GetLimits); limits != "" {
 		evidence = append(evidence, limits)
 	}
 	if len(evidence) == 0 {

@@ -11,8 +11,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// minWithoutRelayData is how many leases on links with a relay lack relay data when it counts: a few clients may be on such a link
-// and reach the DHCP server directly.
+// minWithoutRelayData is how many leases on links with a relay must lack relay data to cause a warning. A few clients on such a link may
+// reach the DHCP server directly.
 const minWithoutRelayData = 10
 
 // StoreRelayData says how leases get relay data.
@@ -39,11 +39,11 @@ func countRules() []Rule {
 
 // WithoutRelayData says how many leases have no relay data.
 func WithoutRelayData(c *adminv1.LeaseCounts) string {
-	return leasesWithout(c, "relay data")
+	return formatLeasesWithout(c, "relay data")
 }
 
-func leasesWithout(c *adminv1.LeaseCounts, relayData string) string {
-	return fmt.Sprintf("%d of %s have no %s", c.GetWithoutRelayData(), leases(c.GetLeases()), relayData)
+func formatLeasesWithout(c *adminv1.LeaseCounts, relayData string) string {
+	return fmt.Sprintf("%d of %s have no %s", c.GetWithoutRelayData(), formatLeases(c.GetLeases()), relayData)
 }
 
 // NoSuchRelayID explains, in one or more lines, why a DHCPv6 query by a relay-id finds no lease.
@@ -54,25 +54,25 @@ func NoSuchRelayID(c *adminv1.LeaseCounts) string {
 	case c.GetLeases() == 0:
 		return "the cluster has no leases"
 	}
-	return missingRelayID(c, "lease", "option 53", "relay data")
+	return explainMissingRelayID(c, "lease", "option 53", "relay data")
 }
 
-// missingRelayID explains why none of the counted leases has a relay-id. The other arguments are the address family's words for a lease, for
-// the option with the relay-id, and for relay data.
-func missingRelayID(c *adminv1.LeaseCounts, lease, option, relayData string) string {
+// explainMissingRelayID explains why no lease has the requested relay-id. lease, option and relayData are the terms that the address family
+// uses for a lease, for the option with the relay-id, and for relay data.
+func explainMissingRelayID(c *adminv1.LeaseCounts, lease, option, relayData string) string {
 	lines := []string{"no " + lease + " has this relay-id"}
 	if n := int(c.GetRelayIdCount()); n > 0 {
 		var ids []string
 		for _, id := range c.GetRelayIds() {
-			ids = append(ids, fmt.Sprintf("%s (%s)", binding.FormatDUID(id.GetRelayId()), strings.TrimSuffix(leases(id.GetLeases())+", "+id.GetRelay(), ", ")))
+			ids = append(ids, fmt.Sprintf("%s (%s)", binding.FormatDUID(id.GetRelayId()), strings.TrimSuffix(formatLeases(id.GetLeases())+", "+id.GetRelay(), ", ")))
 		}
-		lines = append(lines, "leases have these relay-ids: "+some(ids, n))
+		lines = append(lines, "leases have these relay-ids: "+formatNames(ids, n))
 	}
 	if c.GetWithoutRelayId() > 0 {
-		lines = append(lines, leases(c.GetWithoutRelayId())+" came through a relay that sends no relay-id ("+option+")")
+		lines = append(lines, formatLeases(c.GetWithoutRelayId())+" came through a relay that sends no relay-id ("+option+")")
 	}
 	if c.GetWithoutRelayData() > 0 {
-		lines = append(lines, leasesWithout(c, relayData))
+		lines = append(lines, formatLeasesWithout(c, relayData))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -83,7 +83,7 @@ func leasesWithoutRelayData(o *adminv1.Overview) []*Finding {
 		return nil // nothing says that there are relays at all
 	}
 	sources := c.GetSourcesWithoutRelayData()
-	f := &Finding{Title: WithoutRelayData(c), Evidence: fmt.Sprintf("they are from %s; %d are on links that have a relay", some(sources, len(sources)), c.GetRelayedWithoutRelayData())}
+	f := &Finding{Title: WithoutRelayData(c), Evidence: fmt.Sprintf("they are from %s; %d are on links that have a relay", formatNames(sources, len(sources)), c.GetRelayedWithoutRelayData())}
 	if c.GetRelayedWithoutRelayData() < minWithoutRelayData {
 		f.Severity = Note
 	}
@@ -96,7 +96,7 @@ func leasesFalling(o *adminv1.Overview) (out []*Finding) {
 		return nil
 	}
 	rules := sourceRules()
-	unwell := func(source string) bool {
+	isUnfedOrUnreadable := func(source string) bool {
 		return slices.ContainsFunc(rules, func(r Rule) bool {
 			return (r.ID == SourceUnfed || r.ID == SourceUnreadable) && slices.ContainsFunc(r.Find(o), func(f *Finding) bool { return f.GetSubject() == source })
 		})
@@ -105,10 +105,10 @@ func leasesFalling(o *adminv1.Overview) (out []*Finding) {
 		f := &Finding{Subject: fall.GetSource(), Evidence: fmt.Sprintf("%d within the last ten minutes, %d now", fall.GetBefore(), fall.GetNow())}
 		if f.Subject == "" {
 			f.About, f.Subject = Relay, cmp.Or(fall.GetRelay(), binding.FormatDUID(fall.GetRelayId()))
-		} else if unwell(f.Subject) {
+		} else if isUnfedOrUnreadable(f.Subject) {
 			f.Severity = Critical
 		}
-		f.Title = fmt.Sprintf("%s has lost %s", f.Subject, leases(fall.GetBefore()-fall.GetNow()))
+		f.Title = fmt.Sprintf("%s has lost %s", f.Subject, formatLeases(fall.GetBefore()-fall.GetNow()))
 		out = append(out, f)
 	}
 	return out

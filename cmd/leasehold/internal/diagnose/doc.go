@@ -2,5 +2,5 @@
 // called a finding. This one table defines the findings in `leasehold status`, `leasehold doctor`, the log, the metrics, the alert rules and
 // docs/reference.
 //
-// Package monitor gathers the facts on a node. Package doctor adds the checks that must run on the local machine.
+// Package node/monitor gathers the facts on a node. Package doctor adds the checks that must run on the local machine.
 package diagnose

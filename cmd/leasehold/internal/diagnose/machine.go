@@ -34,7 +34,7 @@ func machineRules() []Rule {
 		Cure:   "Start it. If it ends again, its log says why.",
 	}, {
 		ID: AgentNotReady, About: Machine, Severity: Warning,
-		Means: "This machine's agent runs, but cannot read its DHCP server or does not reach the cluster.", Effect: missed,
+		Means: "This machine's agent runs, but cannot read its DHCP server or does not reach the cluster.", Effect: effectMissedLeases,
 		Cure: "Read the agent's log.", Commands: []string{"journalctl -u leasehold-feed -p warning"},
 	}, {
 		ID: ConfigWarning, About: Machine, Severity: Note,

@@ -36,17 +36,17 @@ func nodeRules() []Rule {
 		Effect: "None now. After a change of leader, agents or relays at one of these nodes may get no answers.",
 		Cure:   "Open the ports 5470 and 5471 (TCP) and 5472 (TCP and UDP) between all nodes, in both directions.",
 	}, {
-		ID: Disk, About: Node, Severity: Warning, Alert: 10 * time.Minute, Find: disk,
+		ID: Disk, About: Node, Severity: Warning, Alert: 10 * time.Minute, Find: diskFullOrSlow,
 		Means:  "The disk has no room for two more snapshots, or more than one write in twenty took over 100 ms.",
 		Effect: "A node whose disk is full stops. A slow disk delays new leases, and can cause elections.",
 		Cure:   "Make room in the node's data directory, or move it to a disk of its own.",
 	}, {
-		ID: "clock", About: Node, Severity: Warning, Alert: 15 * time.Minute, Find: clock,
+		ID: "clock", About: Node, Severity: Warning, Alert: 15 * time.Minute, Find: clockSkew,
 		Means:  "The clock of a node, an agent or a DHCP server is more than a minute off.",
 		Effect: "None now: leases run by cluster time. Times in logs mislead, and certificates may be refused.",
 		Cure:   "Check NTP on that machine. See Wrong clocks in docs/operations.md.", Commands: []string{"timedatectl"},
 	}, {
-		ID: "certificate", About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: certificates,
+		ID: "certificate", About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: expiringCertificates,
 		Means:  "A certificate of a node or an agent, or their authority, ends within 30 days and in the last quarter of its lifetime. Critical within 7 days.",
 		Effect: "When it has ended, new connections with it are refused: leases stop coming, or relays get no answers.",
 		Cure:   "Renew it and copy it; no restart is needed. See Replace certificates in docs/security.md.",
@@ -58,8 +58,9 @@ func nodeRules() []Rule {
 	}}
 }
 
-// starting reports whether a node has started so lately that it need not be ready yet. Reading a large state takes longer than finding a leader.
-func starting(o *adminv1.Overview, n *adminv1.NodeStatus) bool {
+// isStarting reports whether a node has started so recently that it need not be ready yet. Reading a large state takes longer than finding a
+// leader.
+func isStarting(o *adminv1.Overview, n *adminv1.NodeStatus) bool {
 	grace := time.Minute
 	if hasReason(n, notready.NoLeader) {
 		grace = 20 * time.Second
@@ -96,10 +97,10 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 		switch {
 		case why == "" || hasReason(n, notready.Draining) || slices.Contains(o.GetStopping(), n.GetName()):
 			continue
-		case n.GetState() == unreachable:
+		case n.GetState() == stateUnreachable:
 			f.Title, f.Evidence = n.GetName()+" does not answer", n.GetGrpcAddress()+": "+terminal.WithoutAddress(n.GetGrpcAddress(), why)
 			f.Cure, f.Commands = "Look whether it runs. If it does, the network or a firewall cuts it off. On "+n.GetName()+":", []string{"systemctl status leasehold", "leasehold doctor"}
-		case starting(o, n) && !hasReason(n, notready.Diverged, notready.Removed, notready.Waiting, notready.Isolated):
+		case isStarting(o, n) && !hasReason(n, notready.Diverged, notready.Removed, notready.Waiting, notready.Isolated):
 			continue
 		case hasReason(n, notready.NoLeader) && o.GetStatus().GetLeader() != "":
 			f.Title, f.Cure = n.GetName()+" does not hear the leader", fmt.Sprintf("Open its port %s (TCP) to all nodes.", port)
@@ -131,17 +132,17 @@ func peerBlocked(o *adminv1.Overview) (out []*Finding) {
 }
 
 const (
-	minSnapshot = 32 << 20        // octets that a snapshot is taken to need at least, with the log beside it
-	diskWatched = 5 * time.Minute // before slow writes count: they are usual while a node catches up
+	minSnapshotSize = 32 << 20        // octets: the least space that is assumed for a snapshot and its log
+	slowWriteGrace  = 5 * time.Minute // uptime before slow writes are reported: they are usual while a node catches up
 )
 
-func disk(o *adminv1.Overview) (out []*Finding) {
+func diskFullOrSlow(o *adminv1.Overview) (out []*Finding) {
 	for _, n := range o.GetFacts() {
-		switch needed := 2 * max(n.GetSnapshotSize(), minSnapshot); {
+		switch needed := 2 * max(n.GetSnapshotSize(), minSnapshotSize); {
 		case n.DiskFree != nil && n.GetDiskFree() < needed:
 			out = append(out, &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " is nearly full",
 				Evidence: fmt.Sprintf("%d MiB are free; two snapshots need %d MiB", n.GetDiskFree()>>20, needed>>20)})
-		case milliseconds(n.GetUptimeMs()) > diskWatched && n.GetSlowWrites() > max(n.GetWrites()/20, 10):
+		case milliseconds(n.GetUptimeMs()) > slowWriteGrace && n.GetSlowWrites() > max(n.GetWrites()/20, 10):
 			out = append(out, &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " is slow",
 				Evidence: fmt.Sprintf("%d of %d writes took more than 100 ms", n.GetSlowWrites(), n.GetWrites())})
 		}
@@ -149,8 +150,8 @@ func disk(o *adminv1.Overview) (out []*Finding) {
 	return out
 }
 
-// clockOff describes a clock that is more than a minute off; empty if it is not.
-func clockOff(whose string, ms int64, from string) string {
+// describeClockSkew describes a clock that is more than a minute off. It returns "" for other clocks.
+func describeClockSkew(whose string, ms int64, from string) string {
 	off, side := milliseconds(ms), "ahead of"
 	if off < 0 {
 		side = "behind"
@@ -161,16 +162,16 @@ func clockOff(whose string, ms int64, from string) string {
 	return fmt.Sprintf("The wall clock of %s is %v %s %s", whose, off.Abs().Round(time.Second), side, from)
 }
 
-func clock(o *adminv1.Overview) (out []*Finding) {
+func clockSkew(o *adminv1.Overview) (out []*Finding) {
 	for _, n := range o.GetStatus().GetNodes() {
-		if off := clockOff(n.GetName(), n.GetWallOffsetMs(), "cluster time"); off != "" {
+		if off := describeClockSkew(n.GetName(), n.GetWallOffsetMs(), "cluster time"); off != "" {
 			out = append(out, &Finding{Subject: n.GetName(), Title: off})
 		}
 	}
-	return append(out, byAgent(o, func(_ *adminv1.Source, a *adminv1.Agent) *Finding {
-		off := clockOff("agent "+a.GetInstance(), a.GetAgentSkewMs(), "the leader's")
+	return append(out, findAtAgents(o, func(_ *adminv1.Source, a *adminv1.Agent) *Finding {
+		off := describeClockSkew("agent "+a.GetInstance(), a.GetAgentSkewMs(), "the leader's")
 		if off == "" {
-			off = clockOff("the DHCP server of agent "+a.GetInstance(), a.GetServerSkewMs(), "the leader's")
+			off = describeClockSkew("the DHCP server of agent "+a.GetInstance(), a.GetServerSkewMs(), "the leader's")
 		}
 		if off == "" {
 			return nil
@@ -179,8 +180,8 @@ func clock(o *adminv1.Overview) (out []*Finding) {
 	})...)
 }
 
-// ending returns a finding if a certificate ends soon.
-func ending(o *adminv1.Overview, whose string, c *adminv1.CertificateEnd) *Finding {
+// certificateFinding returns a finding if a certificate expires soon or has expired, and nil otherwise.
+func certificateFinding(o *adminv1.Overview, whose string, c *adminv1.CertificateEnd) *Finding {
 	end := time.Unix(c.GetNotAfter(), 0).UTC()
 	left := end.Sub(time.UnixMilli(o.GetTimeMs()))
 	stage := certificate.Stage(time.Duration(c.GetLifetime())*time.Second, left)
@@ -197,21 +198,21 @@ func ending(o *adminv1.Overview, whose string, c *adminv1.CertificateEnd) *Findi
 	return f
 }
 
-func certificates(o *adminv1.Overview) (out []*Finding) {
+func expiringCertificates(o *adminv1.Overview) (out []*Finding) {
 	for _, n := range o.GetFacts() {
 		var first *adminv1.CertificateEnd
 		for _, c := range n.GetCertificates() {
-			if ending(o, "", c) != nil && (first == nil || c.GetNotAfter() < first.GetNotAfter()) {
+			if certificateFinding(o, "", c) != nil && (first == nil || c.GetNotAfter() < first.GetNotAfter()) {
 				first = c
 			}
 		}
-		if f := ending(o, n.GetName(), first); f != nil {
+		if f := certificateFinding(o, n.GetName(), first); f != nil {
 			f.Subject = n.GetName()
 			out = append(out, f)
 		}
 	}
-	return append(out, byAgent(o, func(_ *adminv1.Source, a *adminv1.Agent) *Finding {
-		f := ending(o, "agent "+a.GetInstance(), a.GetCertificate())
+	return append(out, findAtAgents(o, func(_ *adminv1.Source, a *adminv1.Agent) *Finding {
+		f := certificateFinding(o, "agent "+a.GetInstance(), a.GetCertificate())
 		if f != nil {
 			f.About = Source
 		}

@@ -13,15 +13,15 @@ const (
 	Prefixes      = "prefixes"
 )
 
-// fullPool is how much of a link's pools is in use when they count as full.
-const fullPool = 0.9
+// fullPoolRatio is the used share of a link's pools that causes a warning.
+const fullPoolRatio = 0.9
 
 // PoolSeverity returns the severity of the finding for pools with this use, from 0 to 1. It is empty if they have room.
 func PoolSeverity(used float64) string {
 	switch {
 	case used >= 1:
 		return Critical
-	case used >= fullPool:
+	case used >= fullPoolRatio:
 		return Warning
 	}
 	return ""
@@ -54,7 +54,7 @@ func poolFull(o *adminv1.Overview) (out []*Finding) {
 		if severity == "" {
 			continue
 		}
-		link, evidence := p.GetPrefix(), PoolUse(p)+" are leased, in "+some(p.GetPools(), len(p.GetPools()))
+		link, evidence := p.GetPrefix(), PoolUse(p)+" are leased, in "+formatNames(p.GetPools(), len(p.GetPools()))
 		if f := byLink[link]; f != nil {
 			f.Evidence += "; " + evidence
 			continue
@@ -65,7 +65,7 @@ func poolFull(o *adminv1.Overview) (out []*Finding) {
 		}
 		if severity == Critical {
 			f.Title, f.Effect = fmt.Sprintf("The link %s has no %s left", link, PoolKind(p)), "The DHCP server turns new customers away."
-			f.Size = fmt.Sprintf("It affects every new customer on this link, but not the %s with a lease.", grouped(p.GetLeases()))
+			f.Size = fmt.Sprintf("It affects every new customer on this link, but not the %s with a lease.", formatThousands(p.GetLeases()))
 		} else {
 			f.Title = fmt.Sprintf("The link %s has leased %d %% of its %s", link, int(100*p.GetUsed()), PoolKind(p))
 			f.Size = fmt.Sprintf("No customer is affected yet: there is room for %.0f more.", p.GetSize()-float64(p.GetLeases()))

@@ -7,12 +7,12 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// AskedItself reports whether any of the queries is more than a person's trial.
+// AskedItself reports whether the relay itself has sent any of the queries. The others are trials, which a person has sent.
 func AskedItself(queries []*adminv1.RelayQuery) bool {
 	return slices.ContainsFunc(queries, func(q *adminv1.RelayQuery) bool { return !q.GetTrial() })
 }
 
-// OwnQueries returns the queries that say most about a relay: its own, or without any the trials from its address.
+// OwnQueries returns the queries that the relay itself has sent. If there are none, it returns the trials from the relay's address.
 func OwnQueries(queries []*adminv1.RelayQuery) []*adminv1.RelayQuery {
 	if !AskedItself(queries) {
 		return queries

@@ -23,7 +23,7 @@ func CheckRedundancy(status *adminv1.StatusResponse) error {
 		case n.GetAwaitsVote():
 			causes = append(causes, n.GetName()+" has no vote yet")
 		case !n.GetVoter():
-		case n.GetState() == unreachable:
+		case n.GetState() == stateUnreachable:
 			causes = append(causes, n.GetName()+" does not answer")
 		case !notready.CanVote(n.GetReasons()):
 			causes = append(causes, n.GetName()+" is not ready")
@@ -56,7 +56,7 @@ func noRedundancy(o *adminv1.Overview) []*Finding {
 		return nil
 	}
 	f := &Finding{Title: "The cluster does not survive the loss of one node", Evidence: err.Error()}
-	if slices.ContainsFunc(status.GetNodes(), func(n *adminv1.NodeStatus) bool { return n.GetAwaitsVote() && starting(o, n) }) {
+	if slices.ContainsFunc(status.GetNodes(), func(n *adminv1.NodeStatus) bool { return n.GetAwaitsVote() && isStarting(o, n) }) {
 		f.Severity = Note
 	}
 	return []*Finding{f}

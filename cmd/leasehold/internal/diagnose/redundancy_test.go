@@ -19,7 +19,7 @@ func TestRedundancy(t *testing.T) {
 		for _, kind := range nodes {
 			reasons := map[rune][]string{'w': {notready.Waiting.Reason("")}, 'd': {notready.Disk.Reason("")}, 'x': {"timed out"}}[kind]
 			status.Nodes = append(status.Nodes, &adminv1.NodeStatus{Name: string(kind), Voter: kind != 'a' && kind != 'n', AwaitsVote: kind == 'a',
-				Ready: reasons == nil, Reasons: reasons, State: map[rune]string{'x': unreachable}[kind]})
+				Ready: reasons == nil, Reasons: reasons, State: map[rune]string{'x': stateUnreachable}[kind]})
 		}
 		var ids []string
 		for _, f := range Find(&adminv1.Overview{Status: status}) {

@@ -65,7 +65,7 @@ func AlertRules() string {
 		alert(r.AlertName(), expr, int(r.Alert.Seconds()), "", "{{ $labels.subject }}: "+r.Means,
 			fmt.Sprintf("%s Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#%s.", r.Effect, r.ID))
 	}
-	// The dead report no findings.
+	// A process that is down reports no findings, so these alerts use the metric up.
 	alert("LeaseholdNodeUnscraped", `up{job="leasehold"} == 0`, 120, Warning, "{{ $labels.instance }}: Prometheus cannot read this node's metrics.",
 		"The node may be down. Run `leasehold doctor` there.")
 	alert("LeaseholdAgentUnscraped", `up{job="leasehold-feed"} == 0`, 120, Warning, "{{ $labels.instance }}: Prometheus cannot read this agent's metrics.",

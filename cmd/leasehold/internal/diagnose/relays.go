@@ -20,35 +20,35 @@ const (
 	maxDelay         = time.Minute
 )
 
-const noRoutes = "After a restart the relay does not learn its leases, so its customers have no route until they renew."
+const effectNoRoutes = "After a restart the relay does not learn its leases, so its customers have no route until they renew."
 
 func relayRules() []Rule {
 	return []Rule{{
 		ID: "nobody-allowed", About: Cluster, Severity: Critical, Alert: time.Minute, Find: nobodyAllowed,
-		Means: "The cluster has leases, and its policy has neither a relay nor a stanza.", Effect: "Every query is refused. " + noRoutes,
+		Means: "The cluster has leases, and its policy has neither a relay nor a stanza.", Effect: "Every query is refused. " + effectNoRoutes,
 		Cure: "Add each relay, with the address that it asks from:", Commands: []string{"leasehold relays add NAME ADDRESS"},
 	}, {
-		ID: RelayRefused, About: Relay, Severity: Critical, Alert: time.Minute, Find: byRelay(adminv1.RelayProblem_REFUSED, 0, "%s is refused"),
-		Means: "A relay that the policy has got an error status, or its TLS handshake failed, and it has had no answer since.", Effect: noRoutes,
+		ID: RelayRefused, About: Relay, Severity: Critical, Alert: time.Minute, Find: findRelayProblems(adminv1.RelayProblem_REFUSED, 0, "%s is refused"),
+		Means: "A relay that the policy has got an error status, or its TLS handshake failed, and it has had no answer since.", Effect: effectNoRoutes,
 		Cure: "Correct the relay's query or certificate, or its stanza in the policy. The finding ends with its next answer.",
 	}, {
-		ID: RelayLimit, About: Relay, Severity: Critical, Alert: time.Minute, Find: byRelay(adminv1.RelayProblem_LIMIT, retryGrace, "%s is refused at a limit"),
-		Means: "A relay's connection or subscription was refused at a limit, and no node has accepted it for 10 s.", Effect: noRoutes,
+		ID: RelayLimit, About: Relay, Severity: Critical, Alert: time.Minute, Find: findRelayProblems(adminv1.RelayProblem_LIMIT, retryGrace, "%s is refused at a limit"),
+		Means: "A relay's connection or subscription was refused at a limit, and no node has accepted it for 10 s.", Effect: effectNoRoutes,
 		Cure: "Raise the limit in each node's file, and reload: bulk.max_connections, active.max_subscriptions, udp.rate, or that of the relay's stanza.",
 	}, {
 		ID: RelayCutOff, About: Relay, Severity: Critical, Alert: 2 * time.Minute, HiddenBy: []string{NoQuorum},
-		Find:  byRelay(adminv1.RelayProblem_CUT_OFF, retryGrace, "%s did not get its whole answer"),
+		Find:  findRelayProblems(adminv1.RelayProblem_CUT_OFF, retryGrace, "%s did not get its whole answer"),
 		Means: "An answer by relay-id or link-address ended early, and no node has completed one for 10 s.", Effect: "The relay has no route for the customers that were not sent.",
 		Cure: "Make the relay ask again. If it reads slowly, raise bulk.data_timeout and bulk.max_view_age.",
 	}, {
 		ID: RelayUnanswered, About: Relay, Severity: Note, HiddenBy: []string{NoQuorum},
-		Find:  byRelay(adminv1.RelayProblem_UNANSWERED, retryGrace, "%s gets no answer for some IPv4 addresses"),
-		Means: "Nodes leave DHCPv4 queries without an answer, because the cluster may have missed a lease. A finding about a source has the cause.", Effect: blocked,
+		Find:  findRelayProblems(adminv1.RelayProblem_UNANSWERED, retryGrace, "%s gets no answer for some IPv4 addresses"),
+		Means: "Nodes leave DHCPv4 queries without an answer, because the cluster may have missed a lease. A finding about a source has the cause.", Effect: effectIPv4Blocked,
 		Cure: "Look which source of IPv4 leases is in doubt, and start its agent:", Commands: []string{"leasehold sources"},
 	}, {
-		ID: RelayEmpty, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: byRelay(adminv1.RelayProblem_EMPTY, 0, "%s gets an empty answer"),
+		ID: RelayEmpty, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: findRelayProblems(adminv1.RelayProblem_EMPTY, 0, "%s gets an empty answer"),
 		Means:  "A relay asks by a relay-id that no lease has, or only for links that are not known. It is a note if no lease can be the relay's.",
-		Effect: noRoutes,
+		Effect: effectNoRoutes,
 		Cure:   "Make the relay ask by the relay-id or link-address that it puts into its clients' messages, and let the DHCP server store relay data.",
 	}, {
 		ID: RelayIncomplete, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: relayIncomplete,
@@ -56,18 +56,18 @@ func relayRules() []Rule {
 		Effect: "After a restart the relay has no route for these customers until they renew.",
 		Cure:   "Correct its stanza or its queries, and make it ask again.",
 	}, {
-		ID: RelayIDShared, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: byRelay(adminv1.RelayProblem_SHARED, 0, "%s asks by another relay's relay-id"),
-		Means: "Two relays ask by one relay-id, as after a configuration was copied. It is a note if some relay asks for every lease.", Effect: noRoutes,
+		ID: RelayIDShared, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: findRelayProblems(adminv1.RelayProblem_SHARED, 0, "%s asks by another relay's relay-id"),
+		Means: "Two relays ask by one relay-id, as after a configuration was copied. It is a note if some relay asks for every lease.", Effect: effectNoRoutes,
 		Cure: "Give each relay its own relay-id. If the addresses are those of one relay or pair, name them together:", Commands: []string{"leasehold relays add NAME ADDRESS ADDRESS"},
 	}, {
 		ID: RelayCertificate, About: Relay, Severity: Warning, Alert: 5 * time.Minute, HiddenBy: []string{RelayRefused},
-		Find:   byRelay(adminv1.RelayProblem_CERTIFICATE, 0, "%s needs a new certificate"),
+		Find:   findRelayProblems(adminv1.RelayProblem_CERTIFICATE, 0, "%s needs a new certificate"),
 		Means:  "The certificate of a relay's last handshake ends within two days, or within 30 days and in the last quarter of its lifetime.",
-		Effect: "When it has ended, the relay is refused. " + noRoutes,
+		Effect: "When it has ended, the relay is refused. " + effectNoRoutes,
 		Cure:   "Give the relay a new certificate (docs/tls.md). The finding ends when it connects with that.",
 	}, {
-		ID: RelayNoRoute, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: byRelay(adminv1.RelayProblem_NO_ROUTE, 0, "Nodes have no route to %s"),
-		Means: "A node has lost its route to a relay that has asked it, and that has leases.", Effect: noRoutes,
+		ID: RelayNoRoute, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: findRelayProblems(adminv1.RelayProblem_NO_ROUTE, 0, "Nodes have no route to %s"),
+		Means: "A node has lost its route to a relay that has asked it, and that has leases.", Effect: effectNoRoutes,
 		Cure: "Look whether the relay is up, and repair the routes of the nodes' machines.",
 	}, {
 		ID: RelayQuiet, About: Cluster, Severity: Note, Find: relayQuiet,
@@ -75,7 +75,7 @@ func relayRules() []Rule {
 		Effect: "Nodes cannot see a restart after which no query arrives.", Cure: quietCure, Commands: []string{"leasehold relays"},
 	}, {
 		ID: RelayGone, About: Relay, Severity: Warning, Alert: 5 * time.Minute, HiddenBy: []string{NoQuorum, RelayLimit, RelayRefused},
-		Find:  byRelay(adminv1.RelayProblem_GONE, resubscribeGrace, "%s is no longer subscribed"),
+		Find:  findRelayProblems(adminv1.RelayProblem_GONE, resubscribeGrace, "%s is no longer subscribed"),
 		Means: "A relay's subscription ended 30 s ago or more, and it has none at any node.", Effect: "The relay does not learn of changes.",
 		Cure: "Look whether the relay runs, and reaches port 547 (TCP) of all nodes. If it is gone for good, remove it from the policy.",
 	}, {
@@ -106,14 +106,15 @@ const quietCure = "If a relay has restarted since its last query: look for a fir
 
 func relayQuiet(o *adminv1.Overview) []*Finding {
 	if n := o.GetRelays().GetQuiet(); n > 0 {
-		return []*Finding{{Title: "Nothing new is known of " + binding.FormatCount(uint64(n), "relay", "relays"), Size: noCustomer,
+		return []*Finding{{Title: "Nothing new is known of " + binding.FormatCount(uint64(n), "relay", "relays"), Size: sizeNoCustomer,
 			Evidence: "no subscription, and no query in the last minute"}}
 	}
 	return nil
 }
 
-// byRelay finds the relays that have had a problem of one kind for at least grace. title has a verb for the relay's name.
-func byRelay(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) func(*adminv1.Overview) []*Finding {
+// findRelayProblems returns a Rule.Find that reports each relay that has had a problem of this kind for at least grace. title is a format
+// with a %s for the relay's name.
+func findRelayProblems(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) func(*adminv1.Overview) []*Finding {
 	return func(o *adminv1.Overview) (out []*Finding) {
 		report := o.GetRelays()
 		for _, r := range report.GetTroubled() {
@@ -121,7 +122,7 @@ func byRelay(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) 
 			if p == nil || grace > 0 && milliseconds(report.GetNowMs()-p.GetSinceMs()) < grace {
 				continue
 			}
-			f := explain(report, r, p)
+			f := explainProblem(report, r, p)
 			f.Title = fmt.Sprintf(title, r.GetName())
 			out = append(out, f)
 		}
@@ -129,12 +130,12 @@ func byRelay(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) 
 	}
 }
 
-// unproven reports whether a problem may be no relay's, or may affect no customer.
-func unproven(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) bool {
+// isUnproven reports whether a problem should be only a note, because it may not come from a real relay, or may affect no customer.
+func isUnproven(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) bool {
 	counts := countsFor(report, p.GetQuery())
-	movesOn := p.GetKind() == adminv1.RelayProblem_CUT_OFF || p.GetKind() == adminv1.RelayProblem_GONE || p.GetKind() == adminv1.RelayProblem_LIMIT
+	triesNextNode := p.GetKind() == adminv1.RelayProblem_CUT_OFF || p.GetKind() == adminv1.RelayProblem_GONE || p.GetKind() == adminv1.RelayProblem_LIMIT
 	switch q := p.GetQuery(); {
-	case movesOn && slices.ContainsFunc(report.GetNodes(), (*adminv1.RelayWitness).GetRuns): // that node may have answered it, as during an upgrade
+	case triesNextNode && slices.ContainsFunc(report.GetNodes(), (*adminv1.RelayWitness).GetRuns): // that node may have answered it, as during an upgrade
 		return true
 	case p.GetKind() == adminv1.RelayProblem_HIDDEN, p.GetKind() == adminv1.RelayProblem_CERTIFICATE, p.GetKind() == adminv1.RelayProblem_NO_ROUTE:
 		return false
@@ -165,7 +166,7 @@ func ProblemOf(r *adminv1.Relay, kinds ...adminv1.RelayProblem_Kind) *adminv1.Re
 	return nil
 }
 
-// Asked says what a query asked for.
+// Asked describes what a query asked for.
 func Asked(q *adminv1.RelayQuery) string {
 	text := strings.ToLower(q.GetKind().String())
 	if q.GetIpv4() {
@@ -182,11 +183,11 @@ func Asked(q *adminv1.RelayQuery) string {
 	return text
 }
 
-// Got says in a few words how a query ended.
+// Got describes in a few words how a query ended.
 func Got(q *adminv1.RelayQuery) (text string) {
 	switch q.GetEnd() {
 	case adminv1.RelayQuery_COMPLETE:
-		text = "complete, " + leases(q.GetLeases())
+		text = "complete, " + formatLeases(q.GetLeases())
 	case adminv1.RelayQuery_RUNNING:
 		return "subscribed, delay " + Span(milliseconds(q.GetDelayMs()))
 	case adminv1.RelayQuery_LIMITED:
@@ -196,7 +197,7 @@ func Got(q *adminv1.RelayQuery) (text string) {
 	case adminv1.RelayQuery_HANDSHAKE:
 		text = "no TLS"
 	case adminv1.RelayQuery_CUT_OFF:
-		text = "ended after " + leases(q.GetLeases())
+		text = "ended after " + formatLeases(q.GetLeases())
 	default:
 		text = cmp.Or(q.GetStatus(), "refused")
 	}
@@ -206,7 +207,7 @@ func Got(q *adminv1.RelayQuery) (text string) {
 	return text
 }
 
-func leases(n uint64) string { return binding.FormatCount(n, "lease", "leases") }
+func formatLeases(n uint64) string { return binding.FormatCount(n, "lease", "leases") }
 
 func nobodyAllowed(o *adminv1.Overview) []*Finding {
 	if r := o.GetRelays(); r.GetNobodyAllowed() && r.GetCounts().GetLeases()+r.GetCounts().GetIpv4().GetLeases() > 0 {
@@ -216,16 +217,16 @@ func nobodyAllowed(o *adminv1.Overview) []*Finding {
 }
 
 func relayIncomplete(o *adminv1.Overview) []*Finding {
-	return slices.Concat(byRelay(adminv1.RelayProblem_HIDDEN, 0, "The policy hides leases of %s from it")(o),
-		byRelay(adminv1.RelayProblem_UNASKED, 0, "%s does not ask for all of its leases")(o), byRelay(adminv1.RelayProblem_UNSENT, 0, "%s did not get all of its leases")(o))
+	return slices.Concat(findRelayProblems(adminv1.RelayProblem_HIDDEN, 0, "The policy hides leases of %s from it")(o),
+		findRelayProblems(adminv1.RelayProblem_UNASKED, 0, "%s does not ask for all of its leases")(o), findRelayProblems(adminv1.RelayProblem_UNSENT, 0, "%s did not get all of its leases")(o))
 }
 
 func relayBehind(o *adminv1.Overview) []*Finding {
-	return append(byRelay(adminv1.RelayProblem_BEHIND, maxDelay, "%s is behind")(o), byRelay(adminv1.RelayProblem_DATA_MISSING, maxDelay, "%s has missed changes")(o)...)
+	return append(findRelayProblems(adminv1.RelayProblem_BEHIND, maxDelay, "%s is behind")(o), findRelayProblems(adminv1.RelayProblem_DATA_MISSING, maxDelay, "%s has missed changes")(o)...)
 }
 
-// maxNamed is how many relays a finding about several names.
-const maxNamed = 5
+// maxListedNames is the largest number of names that a finding lists.
+const maxListedNames = 5
 
 func relayUnknown(o *adminv1.Overview) []*Finding {
 	strangers := slices.DeleteFunc(slices.Clone(o.GetRelays().GetTroubled()), func(r *adminv1.Relay) bool { return ProblemOf(r, adminv1.RelayProblem_STRANGER) == nil })
@@ -238,7 +239,7 @@ func relayUnknown(o *adminv1.Overview) []*Finding {
 		f.Title = "Several addresses ask, and are not in the policy"
 	}
 	var seen []string
-	for _, r := range strangers[:min(len(strangers), maxNamed)] {
+	for _, r := range strangers[:min(len(strangers), maxListedNames)] {
 		p := ProblemOf(r, adminv1.RelayProblem_STRANGER)
 		f.Customers += r.GetLeases()
 		if len(strangers) == 1 && len(p.GetNames()) > 0 {
@@ -250,8 +251,8 @@ func relayUnknown(o *adminv1.Overview) []*Finding {
 	return []*Finding{f}
 }
 
-// AddRelay returns the command that lets a stranger ask from an address. It leaves the name to the operator: that a stranger asks by a
-// relay's relay-id proves nothing.
+// AddRelay returns the command that adds an address to the policy. The operator must choose the name, because anybody can ask by a relay's
+// relay-id.
 func AddRelay(address string) string {
 	if _, err := netip.ParseAddr(address); err != nil {
 		address = "ADDRESS"
@@ -262,12 +263,12 @@ func AddRelay(address string) string {
 
 func relayNeverAsked(o *adminv1.Overview) []*Finding {
 	r := o.GetRelays()
-	who := some(r.GetNeverAskedNames(), int(r.GetNeverAsked()))
+	who := formatNames(r.GetNeverAskedNames(), int(r.GetNeverAsked()))
 	if r.GetNeverAsked() == 0 {
 		if r.GetUnaskedLeases() == 0 || r.GetRelays() == 0 {
 			return nil
 		}
-		who = "the relays of " + leases(r.GetUnaskedLeases())
+		who = "the relays of " + formatLeases(r.GetUnaskedLeases())
 	}
 	return []*Finding{{Title: "No query has arrived from " + who, Customers: r.GetUnaskedLeases(),
 		Evidence: "the nodes remember all queries of the last " + Span(milliseconds(r.GetNowMs()-r.GetSinceMs()))}}
@@ -284,12 +285,12 @@ func relayDataUnasked(o *adminv1.Overview) []*Finding {
 	if len(names) == 0 {
 		return nil
 	}
-	return []*Finding{{Title: "Answers have no relay data for " + some(names, len(names)), Customers: customers, Evidence: "the queries did not ask for option 47, or the policy hides it"}}
+	return []*Finding{{Title: "Answers have no relay data for " + formatNames(names, len(names)), Customers: customers, Evidence: "the queries did not ask for option 47, or the policy hides it"}}
 }
 
-// some lists the first of n names.
-func some(names []string, n int) string {
-	names = names[:min(len(names), maxNamed)]
+// formatNames lists at most maxListedNames names, and says how many of all n are left out.
+func formatNames(names []string, n int) string {
+	names = names[:min(len(names), maxListedNames)]
 	if n > len(names) {
 		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), n-len(names))
 	}

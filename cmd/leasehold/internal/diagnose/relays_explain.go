@@ -12,27 +12,27 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// explain returns the finding about a relay's problem, without its title.
-func explain(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) *Finding {
+// explainProblem returns the finding about a relay's problem, without its title.
+func explainProblem(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) *Finding {
 	q := p.GetQuery()
-	f := &Finding{Subject: r.GetName(), Evidence: Evidence(report, r, p), Customers: cmp.Or(p.GetLeases(), leasesIn(r, q.GetIpv4()))}
+	f := &Finding{Subject: r.GetName(), Evidence: Evidence(report, r, p), Customers: cmp.Or(p.GetLeases(), leasesInFamily(r, q.GetIpv4()))}
 	if f.GetCustomers() == 0 { // it may be the relay of any lease that nobody asks for
 		f.Customers = report.GetUnaskedLeases()
 	}
 	f.Cure, f.Commands = cureOf(r, p)
 	if q.GetIpv4() {
-		f.Effect = blocked
+		f.Effect = effectIPv4Blocked
 	}
 	if q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION && p.GetKind() == adminv1.RelayProblem_REFUSED {
 		f.Severity, f.Effect = Warning, "The relay does not learn of changes. Its bulk queries are not affected."
 	}
-	if unproven(report, r, p) {
+	if isUnproven(report, r, p) {
 		f.Severity = Note
 	}
 	return f
 }
 
-// cureOf returns the cure for the reason of a problem; empty if that of its rule fits.
+// cureOf returns the specific cure for a problem, and its commands. The cure is empty if the rule's general cure fits.
 func cureOf(r *adminv1.Relay, p *adminv1.RelayProblem) (string, []string) {
 	q, stanza := p.GetQuery(), "the stanza "+cmp.Or(r.GetEntry(), "of the relay")
 	look := []string{shell.Command("leasehold relays %s", r.GetName())}
@@ -94,9 +94,9 @@ func cureOfRefusal(q *adminv1.RelayQuery, stanza string, look, edit []string) (s
 	return "Add " + q.GetType() + " to query_types in " + stanza + ":", edit
 }
 
-// Evidence says what shows a relay's problem, in one or more lines.
+// Evidence describes the facts that show a relay's problem, in one or more lines.
 func Evidence(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) string {
-	q, names := p.GetQuery(), some(p.GetNames(), len(p.GetNames()))
+	q, names := p.GetQuery(), formatNames(p.GetNames(), len(p.GetNames()))
 	text := queryInWords(report, q) + " " + resultInWords(q)
 	switch kind := p.GetKind(); {
 	case kind == adminv1.RelayProblem_CERTIFICATE:
@@ -124,7 +124,7 @@ func Evidence(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayPro
 	case kind == adminv1.RelayProblem_STRANGER && names != "":
 		text += "\nIt asks for the leases of " + names + "."
 	case kind == adminv1.RelayProblem_STRANGER && r.GetLeases() > 0:
-		text += "\nIt seems to be the relay of " + leases(r.GetLeases()) + "."
+		text += "\nIt seems to be the relay of " + formatLeases(r.GetLeases()) + "."
 	}
 	return text
 }
@@ -148,7 +148,7 @@ func resultInWords(q *adminv1.RelayQuery) string {
 	text := "It was refused"
 	switch q.GetEnd() {
 	case adminv1.RelayQuery_COMPLETE:
-		return "It got " + leases(q.GetLeases()) + "."
+		return "It got " + formatLeases(q.GetLeases()) + "."
 	case adminv1.RelayQuery_RUNNING:
 		return "Changes reach it with a delay of " + Span(milliseconds(q.GetDelayMs())) + "."
 	case adminv1.RelayQuery_UNANSWERED:

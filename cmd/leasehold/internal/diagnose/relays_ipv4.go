@@ -10,8 +10,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// blocked is the effect on a relay that gets no answer about IPv4 leases.
-const blocked = "The relay cannot verify its hosts' IPv4 addresses, and may drop their packets until they renew."
+// effectIPv4Blocked is the effect on a relay that gets no answer about IPv4 leases.
+const effectIPv4Blocked = "The relay cannot verify its hosts' IPv4 addresses, and may drop their packets until they renew."
 
 // AsksOnlyIPv4 reports whether a relay has sent queries of DHCPv4, and no others. Its addresses do not show that: over TCP, DHCPv6 queries
 // can come from IPv4 addresses.
@@ -69,5 +69,5 @@ func noSuchRelayID4(c *adminv1.LeaseCounts) string {
 	if c.GetLeases() == 0 {
 		return "the cluster has no IPv4 leases"
 	}
-	return missingRelayID(c, "IPv4 lease", "sub-option 12", "option 82")
+	return explainMissingRelayID(c, "IPv4 lease", "sub-option 12", "option 82")
 }

@@ -34,14 +34,14 @@ type Rule struct {
 	About    string
 	Severity string
 	Alert    time.Duration // how long a finding lasts before its alert fires
-	Unless   string        // PromQL, by cluster: while it has a value the alert does not fire; empty: none
+	Unless   string        // optional PromQL, by cluster: the alert does not fire while this has a value
 	Means    string        // when the rule finds something, for the list of all rules
 	Effect   string        // on customers
 	Cure     string
 	Commands []string
 	HiddenBy []string // rules whose findings explain this one, if they have the same subject or are about the cluster
 
-	Find func(*adminv1.Overview) []*Finding // nil: doctor finds it on a machine
+	Find func(*adminv1.Overview) []*Finding // nil if only doctor checks the rule, on the local machine
 }
 
 // Alerts reports whether nodes export the rule's findings for an alert.
@@ -63,7 +63,7 @@ func Find(o *adminv1.Overview) []*Finding {
 		}
 		byRule[i] = r.Find(o)
 		for _, f := range byRule[i] {
-			r.complete(f)
+			r.fillDefaults(f)
 			addSize(o, f)
 			found[key{f.GetId(), f.GetSubject()}] = true
 		}
@@ -83,11 +83,11 @@ func Find(o *adminv1.Overview) []*Finding {
 // New completes a finding of the rule with the id. It panics if there is no such rule.
 func New(id string, f *Finding) *Finding {
 	rules := Rules()
-	rules[slices.IndexFunc(rules, func(r Rule) bool { return r.ID == id })].complete(f)
+	rules[slices.IndexFunc(rules, func(r Rule) bool { return r.ID == id })].fillDefaults(f)
 	return f
 }
 
-func (r *Rule) complete(f *Finding) {
+func (r *Rule) fillDefaults(f *Finding) {
 	f.Id, f.About, f.Severity = r.ID, cmp.Or(f.GetAbout(), r.About), cmp.Or(f.GetSeverity(), r.Severity)
 	f.Subject, f.Effect = cmp.Or(f.GetSubject(), r.About), cmp.Or(f.GetEffect(), r.Effect)
 	if f.GetCure() == "" {

@@ -9,36 +9,37 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-const noCustomer = "No customer is known to be affected."
+const sizeNoCustomer = "No customer is known to be affected."
 
-// addSize says how many customers a finding may affect, unless its rule has said so.
+// addSize sets how many customers a finding may affect, unless its rule has already set that.
 func addSize(o *adminv1.Overview, f *Finding) {
 	if f.GetCustomers() == 0 {
 		f.Customers = customersOf(o, f)
 	}
-	who := "Up to " + grouped(f.GetCustomers()) + " customers"
+	who := "Up to " + formatThousands(f.GetCustomers()) + " customers"
 	if f.GetCustomers() == 1 {
 		who = "One customer"
 	}
+	clusterWarning := f.GetAbout() == Cluster && f.GetSeverity() == Warning
 	switch {
 	case f.GetSize() != "":
 	case f.GetCustomers() > 0 && f.GetSeverity() == Critical && f.GetAbout() == Relay:
 		f.Size = who + " may be offline."
 	case f.GetCustomers() > 0:
 		f.Size = who + " may be affected."
-	case f.GetSeverity() != Critical && (f.GetAbout() == Node || f.GetId() == "clock" || f.GetAbout() == Cluster && f.GetSeverity() == Warning):
-		f.Size = noCustomer
+	case f.GetSeverity() != Critical && (f.GetAbout() == Node || f.GetId() == "clock" || clusterWarning):
+		f.Size = sizeNoCustomer
 	default:
 		f.Size = "The number of customers is not known."
 	}
 }
 
-// MayConcernCustomers reports whether a finding, even a note, forbids to say that all is well.
+// MayConcernCustomers reports whether a finding, even a note, may affect customers. If so, commands must not say that all is well.
 func MayConcernCustomers(f *Finding) bool {
 	return (f.GetCustomers() > 0 || f.GetAbout() == Relay) && f.GetSilenced() == ""
 }
 
-// customersOf counts the leases of what a finding is about.
+// customersOf counts the leases of a finding's subject.
 func customersOf(o *adminv1.Overview, f *Finding) (n uint64) {
 	counts := o.GetRelays().GetCounts()
 	switch {
@@ -65,10 +66,10 @@ func customersOf(o *adminv1.Overview, f *Finding) (n uint64) {
 	return n
 }
 
-// grouped writes a number with commas: 5,212.
-func grouped(n uint64) string {
+// formatThousands formats a number with commas: 5,212.
+func formatThousands(n uint64) string {
 	if n < 1000 {
 		return strconv.FormatUint(n, 10)
 	}
-	return fmt.Sprintf("%s,%03d", grouped(n/1000), n%1000)
+	return fmt.Sprintf("%s,%03d", formatThousands(n/1000), n%1000)
 }

@@ -12,19 +12,22 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// missed is the effect of a source whose leases do not arrive.
-const missed = "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time."
+// effectMissedLeases is the effect of a source whose leases do not reach the cluster.
+const effectMissedLeases = "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time."
 
-// missed4 is the same for a DHCPv4 server.
-const missed4 = "Queries for its addresses get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out."
+// effectMissedLeasesIPv4 is effectMissedLeases for a DHCPv4 server.
+const effectMissedLeasesIPv4 = "Queries for its addresses get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out."
 
-// doubtGrace is how long an IPv4 source may be in doubt without a finding: it is for a moment after each election, and while its agent restarts.
+// doubtGrace is how long an IPv4 source may be in doubt without a finding. A source is in doubt for a moment after each election, and while
+// its agent restarts.
 const doubtGrace = 15 * time.Second
 
 func sourceInDoubt(o *adminv1.Overview) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
 		since := s.GetDoubtSinceMs()
-		if s.GetDoubt() == "" || s.GetLastResyncMs() == 0 && s.GetResyncing() || since > 0 && o.GetStatus().GetClockMs()-since < doubtGrace.Milliseconds() {
+		inFirstResync := s.GetLastResyncMs() == 0 && s.GetResyncing()
+		inGrace := since > 0 && o.GetStatus().GetClockMs()-since < doubtGrace.Milliseconds()
+		if s.GetDoubt() == "" || inFirstResync || inGrace {
 			continue
 		}
 		f := &Finding{Subject: s.GetName(), Title: "Nodes cannot say which addresses of " + s.GetName() + " are free", Evidence: s.GetDoubt()}
@@ -40,9 +43,9 @@ func leasesOverdue(o *adminv1.Overview) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
 		if n := s.GetOverdueElsewhere(); n > 0 && s.GetOverdue() == 0 && o.GetStatus().GetClockMs()-s.GetCompleteMs() >= doubtGrace.Milliseconds() {
 			out = append(out, &Finding{Subject: s.GetName(), Effect: effectOf(s), Evidence: s.GetIncomplete(), Customers: n,
-				Title: fmt.Sprintf("%s keeps %s of other sources overdue", s.GetName(), leases(n))})
+				Title: fmt.Sprintf("%s keeps %s of other sources overdue", s.GetName(), formatLeases(n))})
 		}
-		if s.GetOverdue() == 0 || s.GetIncomplete() == "" { // the next list of an agent that polls ends them
+		if s.GetOverdue() == 0 || s.GetIncomplete() == "" { // a polling agent ends overdue leases with its next list
 			continue
 		}
 		oldest := s.GetOverdueUntilMs() - int64(o.GetSources().GetGraceMs())
@@ -85,10 +88,10 @@ func sourceProvesLess(o *adminv1.Overview) (out []*Finding) {
 	return out
 }
 
-// effectOf is the effect of a finding about a source whose leases do not arrive; empty: the rule's.
+// effectOf returns the effect of a finding about a source whose leases do not arrive. It returns "" if the rule's effect fits.
 func effectOf(s *adminv1.Source) string {
 	if s.GetIpv4() {
-		return missed4
+		return effectMissedLeasesIPv4
 	}
 	return ""
 }
@@ -97,16 +100,16 @@ func sourceRules() []Rule {
 	atAgent := []string{"systemctl status leasehold-feed", "leasehold doctor"}
 	return []Rule{{
 		ID: SourceUnfed, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceUnfed, HiddenBy: []string{NoQuorum},
-		Means: "A source has leases, and none of its agents is connected.", Effect: missed,
+		Means: "A source has leases, and none of its agents is connected.", Effect: effectMissedLeases,
 		Cure: "Start its agent, or open its way to port 5470 of the nodes. On the agent's machine:", Commands: atAgent,
 	}, {
-		ID: SourceUnreadable, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: problem("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
-		Means: "An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks.", Effect: missed,
+		ID: SourceUnreadable, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: findAgentProblems("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
+		Means: "An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks.", Effect: effectMissedLeases,
 		Cure: "Look whether the DHCP server runs, and read the agent's log. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceInDoubt, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceInDoubt, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
 		Means:  "A DHCPv4 server may have leases that the cluster does not have: no agent looks at it, leases were left out, or it has lost data that no agent had read.",
-		Effect: missed4,
+		Effect: effectMissedLeasesIPv4,
 		Cure:   "What was seen names the reason and its cure. If an agent is connected and does not look, `leasehold sources` shows its trouble.",
 	}, {
 		ID: LeasesOverdue, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: leasesOverdue, HiddenBy: []string{NoQuorum},
@@ -118,7 +121,7 @@ func sourceRules() []Rule {
 		Means: "Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent.", Effect: "Relays that ask now may miss its newest leases.",
 		Cure: "If this lasts, look at the agent, and at its way to the nodes.", Commands: []string{"leasehold sources"},
 	}, {
-		ID: SourceUnstored, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: problem("The DHCP server of %s may grant leases that it does not store", ingestv1.ProblemUnstored),
+		ID: SourceUnstored, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The DHCP server of %s may grant leases that it does not store", ingestv1.ProblemUnstored),
 		Means:  "A setting lets a DHCP server give a client more time than it stores, such as `cache-threshold` in Kea 3.",
 		Effect: "The cluster may end a lease that is in use, and relays remove its route.",
 		Cure:   "Change the setting that the agent names, and reload the server.",
@@ -129,7 +132,7 @@ func sourceRules() []Rule {
 		Cure:     "If the servers are a pair, give their agents one source name. If one name is old, run `leasehold sources forget SOURCE --all`. Two networks need two clusters.",
 		Commands: []string{"leasehold links"},
 	}, {
-		ID: "source-slow", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: problem("The agent of %s answers too slowly", ingest.SlowLooks),
+		ID: "source-slow", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The agent of %s answers too slowly", ingest.SlowLooks),
 		Means:  "A DHCPv4 query that finds no lease waits 0.4 s for the agents to look at their servers. It may have to wait for two looks, and an agent's last ones each took more than half of that.",
 		Effect: "Queries for free addresses of its server, and for unknown clients, may get no answer. Leases in force are answered.",
 		Cure:   "Check the load and the disks of the agent's machine and of the nodes, and the network between them. Over a long distance, raise `udp.hold`.",
@@ -149,12 +152,12 @@ func sourceRules() []Rule {
 		Effect: "Relays miss these leases.",
 		Cure:   "The agent's log names what was refused, and why. On the agent's machine:", Commands: []string{"journalctl -u leasehold-feed -p warning"},
 	}, {
-		ID: SourceNoRelayData, About: Source, Severity: Warning, Alert: time.Hour, Find: problem("The DHCP server of %s stores no relay data", ingestv1.ProblemNoRelayData),
+		ID: SourceNoRelayData, About: Source, Severity: Warning, Alert: time.Hour, Find: findAgentProblems("The DHCP server of %s stores no relay data", ingestv1.ProblemNoRelayData),
 		Means:  "Kea does not record through which relay a client came.",
 		Effect: "Queries by relay-id and remote-id find none of its leases, and relays do not learn a client's port.",
 		Cure:   `Set "store-extended-info": true in Kea's "Dhcp6" or "Dhcp4", and reload Kea. Each lease gets its relay data when the client renews.`,
 	}, {
-		ID: SourceLostLeases, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: problem("The DHCP server of %s may have lost leases", ingest.LostLeases),
+		ID: SourceLostLeases, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The DHCP server of %s may have lost leases", ingest.LostLeases),
 		Means:  "A DHCP server no longer lists leases that it had, and did not report their end.",
 		Effect: "The cluster keeps them, so relays are served. But the server may give the same prefixes to other clients.",
 		Cure:   "Restore the server's lease database. If the leases have really ended, run `leasehold sources forget SOURCE --missing`.",
@@ -164,15 +167,15 @@ func sourceRules() []Rule {
 		Effect: "A prefix may be routed to the wrong customer.",
 		Cure:   "See What TROUBLE says and Sources that disagree in docs/operations.md.", Commands: []string{"leasehold sources", "leasehold bindings --conflicts"},
 	}, {
-		ID: "source-notice", About: Source, Severity: Note, Find: problem("The agent of %s has a remark", ingestv1.ProblemNotice),
+		ID: "source-notice", About: Source, Severity: Note, Find: findAgentProblems("The agent of %s has a remark", ingestv1.ProblemNotice),
 		Means:  "An agent works, and has a remark on its server's configuration, such as leases with old subnet ids.",
 		Effect: "Some leases may be missing, or be on a wrong link.",
 		Cure:   "See What TROUBLE says in docs/operations.md.",
 	}}
 }
 
-// byAgent returns for each source the first finding about one of its connected agents.
-func byAgent(o *adminv1.Overview, find func(*adminv1.Source, *adminv1.Agent) *Finding) (out []*Finding) {
+// findAtAgents calls find for the agents that are connected and not in maintenance. It returns the first finding of each source.
+func findAtAgents(o *adminv1.Overview, find func(*adminv1.Source, *adminv1.Agent) *Finding) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
 		for _, a := range s.GetAgents() {
 			if !a.GetConnected() || a.GetMaintenanceMs() != 0 {
@@ -188,8 +191,9 @@ func byAgent(o *adminv1.Overview, find func(*adminv1.Source, *adminv1.Agent) *Fi
 	return out
 }
 
-// problemOf returns an agent's first problem with one of the codes. What an older leader says has no code, and counts as a notice.
-func problemOf(a *adminv1.Agent, codes ...string) *adminv1.Problem {
+// agentProblem returns an agent's first problem with one of the codes, or nil. An older leader sends problems without a code, and these are
+// treated as notices.
+func agentProblem(a *adminv1.Agent, codes ...string) *adminv1.Problem {
 	problems := a.GetProblems()
 	if len(problems) == 0 && a.GetTrouble() != "" {
 		problems = []*adminv1.Problem{{Code: ingestv1.ProblemNotice, Text: a.GetTrouble()}}
@@ -200,11 +204,12 @@ func problemOf(a *adminv1.Agent, codes ...string) *adminv1.Problem {
 	return nil
 }
 
-// problem finds the sources with an agent that has a problem with one of the codes. title has a verb for the source's name.
-func problem(title string, codes ...string) func(*adminv1.Overview) []*Finding {
+// findAgentProblems returns a Rule.Find that reports each source with an agent that has a problem with one of the codes. title is a format
+// with a %s for the source's name.
+func findAgentProblems(title string, codes ...string) func(*adminv1.Overview) []*Finding {
 	return func(o *adminv1.Overview) []*Finding {
-		return byAgent(o, func(s *adminv1.Source, a *adminv1.Agent) *Finding {
-			p := problemOf(a, codes...)
+		return findAtAgents(o, func(s *adminv1.Source, a *adminv1.Agent) *Finding {
+			p := agentProblem(a, codes...)
 			if p == nil {
 				return nil
 			}
@@ -221,12 +226,12 @@ func problem(title string, codes ...string) func(*adminv1.Overview) []*Finding {
 
 func sourceUnfed(o *adminv1.Overview) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
-		i := slices.IndexFunc(s.GetAgents(), func(a *adminv1.Agent) bool { return problemOf(a, ingest.NoAgent) != nil })
+		i := slices.IndexFunc(s.GetAgents(), func(a *adminv1.Agent) bool { return agentProblem(a, ingest.NoAgent) != nil })
 		if i >= 0 && !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) {
 			a := s.GetAgents()[i]
 			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent feeds " + s.GetName(), Effect: effectOf(s),
 				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %s. If it is gone for good, run: %s",
-					a.GetInstance(), Span(milliseconds(a.GetReportAgeMs())), leases(s.GetBindings()), shell.Command("leasehold sources retire %s", s.GetName()))})
+					a.GetInstance(), Span(milliseconds(a.GetReportAgeMs())), formatLeases(s.GetBindings()), shell.Command("leasehold sources retire %s", s.GetName()))})
 		}
 	}
 	return out
@@ -240,7 +245,7 @@ func activityOf(o *adminv1.Overview, source string) *adminv1.SourceActivity {
 }
 
 func sourceSilent(o *adminv1.Overview) []*Finding {
-	return byAgent(o, func(s *adminv1.Source, _ *adminv1.Agent) *Finding {
+	return findAtAgents(o, func(s *adminv1.Source, _ *adminv1.Agent) *Finding {
 		a := activityOf(o, s.GetName())
 		if a.GetPatienceMs() == 0 || a.GetQuietMs() <= a.GetPatienceMs() {
 			return nil
@@ -254,7 +259,7 @@ func sourceSilent(o *adminv1.Overview) []*Finding {
 }
 
 func sourceLagging(o *adminv1.Overview) []*Finding {
-	return byAgent(o, func(s *adminv1.Source, a *adminv1.Agent) *Finding {
+	return findAtAgents(o, func(s *adminv1.Source, a *adminv1.Agent) *Finding {
 		if lag := milliseconds(a.GetLagMs()); lag > time.Minute {
 			return &Finding{Title: fmt.Sprintf("The changes of %s are %s late", s.GetName(), Span(lag)), Evidence: "agent " + a.GetInstance()}
 		}
@@ -267,7 +272,7 @@ func sourceLagging(o *adminv1.Overview) []*Finding {
 }
 
 func sourcesDisagree(o *adminv1.Overview) []*Finding {
-	out := problem("The servers or agents of %s disagree", ingest.SharedName, ingest.SameAgent, ingest.PairCut)(o)
+	out := findAgentProblems("The servers or agents of %s disagree", ingest.SharedName, ingest.SameAgent, ingest.PairCut)(o)
 	var conflicts uint64
 	for _, n := range o.GetFacts() {
 		conflicts = max(conflicts, n.GetConflicts())

@@ -58,29 +58,32 @@ func Steps(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) [
 	return steps
 }
 
-// failed returns a step that has failed, with the cure of a rule.
-func failed(id, evidence string) Step {
+// failedStep returns a failed step with the cure of the rule id.
+func failedStep(id, evidence string) Step {
 	f := New(id, &Finding{})
 	return Step{State: Failed, Evidence: evidence, Finding: id, Cure: f.GetCure(), Commands: f.GetCommands()}
 }
 
-// failedAt returns the step that fails by a problem of the relay.
-func failedAt(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) Step {
-	f := New(RuleOf(p.GetKind()), explain(report, r, p))
+// stepFailedByProblem returns a failed step that describes a problem of the relay.
+func stepFailedByProblem(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) Step {
+	f := New(RuleOf(p.GetKind()), explainProblem(report, r, p))
 	step := Step{State: Failed, Evidence: f.GetEvidence(), Short: Got(p.GetQuery()), Finding: f.GetId(), Cure: f.GetCure(), Commands: f.GetCommands()}
 	if p.GetLeases() > 0 {
-		step.Short = "it lacks " + leases(p.GetLeases())
+		step.Short = "it lacks " + formatLeases(p.GetLeases())
 	} else if p.GetKind() == adminv1.RelayProblem_SHARED {
 		step.Short = "another relay has the same relay-id"
 	}
 	return step
 }
 
-// failedBy returns the step that fails by the first finding with one of the ids that can concern the relay.
-func failedBy(r *adminv1.Relay, findings []*Finding, ids ...string) (Step, bool) {
+// stepFailedByFinding returns a failed step for the first finding that has one of the ids and can affect the relay. It returns false if
+// there is no such finding.
+func stepFailedByFinding(r *adminv1.Relay, findings []*Finding, ids ...string) (Step, bool) {
 	for _, f := range findings {
-		concerns := f.GetAbout() == Cluster || f.GetAbout() == Node && f.GetSeverity() == Critical || f.GetAbout() == Relay && f.GetSubject() == r.GetName() ||
-			f.GetAbout() == Source && (len(r.GetSources()) == 0 || slices.Contains(r.GetSources(), f.GetSubject()))
+		aboutAllRelays := f.GetAbout() == Cluster || f.GetAbout() == Node && f.GetSeverity() == Critical
+		aboutThisRelay := f.GetAbout() == Relay && f.GetSubject() == r.GetName()
+		aboutItsSource := f.GetAbout() == Source && (len(r.GetSources()) == 0 || slices.Contains(r.GetSources(), f.GetSubject()))
+		concerns := aboutAllRelays || aboutThisRelay || aboutItsSource
 		if f.GetId() == SourceInDoubt {
 			concerns = concerns && f.GetSeverity() != Note && slices.ContainsFunc(r.GetQueries(), (*adminv1.RelayQuery).GetIpv4)
 		}
@@ -91,30 +94,32 @@ func failedBy(r *adminv1.Relay, findings []*Finding, ids ...string) (Step, bool)
 	return Step{}, false
 }
 
-// ConcernsRelays reports whether a finding about something else can keep leases from any relay.
+// ConcernsRelays reports whether a finding that is not about a relay can still prevent relays from getting leases.
 func ConcernsRelays(f *Finding) bool {
-	return f.GetAbout() != Relay && (f.GetSeverity() == Critical || f.GetSeverity() == Warning && (f.GetAbout() == Source || f.GetId() == LeasesNoRelayData))
+	aboutLeases := f.GetAbout() == Source || f.GetId() == LeasesNoRelayData
+	return f.GetAbout() != Relay && (f.GetSeverity() == Critical || f.GetSeverity() == Warning && aboutLeases)
 }
 
-// manyUnrenewed is how many leases near their end are more than clients that were switched off, if they are most of a relay's.
+// manyUnrenewed is how many of a relay's leases must be near their end to suggest a fault. They must also be more than half of its leases.
+// Fewer may belong to clients that were switched off.
 const manyUnrenewed = 10
 
 func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
-	if step, ok := failedBy(r, findings, SourceUnfed, SourceUnreadable, SourceInDoubt, SourceSilent, SourceLagging, LeasesFalling, LeasesOverdue,
+	if step, ok := stepFailedByFinding(r, findings, SourceUnfed, SourceUnreadable, SourceInDoubt, SourceSilent, SourceLagging, LeasesFalling, LeasesOverdue,
 		SourceUnstored, SourceLostLeases, SourcesDisagree); ok {
 		return step
 	}
 	for _, l := range r.GetLinks() {
 		if l.GetPoolUsed() >= 1 {
-			return failed("pool-full", "the pools of its link "+l.GetPrefix()+" are full, so new customers get no lease")
+			return failedStep("pool-full", "the pools of its link "+l.GetPrefix()+" are full, so new customers get no lease")
 		}
 	}
-	if step, ok := failedBy(r, findings, SourceUnproven); ok {
+	if step, ok := stepFailedByFinding(r, findings, SourceUnproven); ok {
 		step.State = Unknown
 		return step
 	}
 	if n := r.GetUnrenewed(); n >= manyUnrenewed && 2*n > r.GetLeases() {
-		return Step{State: Unknown, Evidence: fmt.Sprintf("%d of its %s should have been renewed by now", n, leases(r.GetLeases())),
+		return Step{State: Unknown, Evidence: fmt.Sprintf("%d of its %s should have been renewed by now", n, formatLeases(r.GetLeases())),
 			Cure: "Its clients reach no DHCP server, or one that has no agent.", Commands: []string{"leasehold sources"}}
 	}
 	counts, none := report.GetCounts(), "the cluster has no leases"
@@ -133,35 +138,35 @@ func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 	case all == 0:
 		return Step{State: Failed, Evidence: none, Cure: "Start an agent beside the DHCP server.", Commands: []string{"leasehold sources"}}
 	case r.GetLeases() == 0:
-		return Step{State: Unknown, Evidence: "the cluster has " + leases(all) + ", but nothing shows which are this relay's"}
+		return Step{State: Unknown, Evidence: "the cluster has " + formatLeases(all) + ", but nothing shows which are this relay's"}
 	}
-	text := fmt.Sprintf("%s, by its %s", leases(r.GetLeases()), r.GetMatchedBy())
+	text := fmt.Sprintf("%s, by its %s", formatLeases(r.GetLeases()), r.GetMatchedBy())
 	if r.GetLeasesIpv4() > 0 {
 		text = RelayLeases(r) + ", by its " + r.GetMatchedBy()
 	}
 	if len(r.GetSources()) > 0 {
-		text += ", from " + some(r.GetSources(), len(r.GetSources()))
+		text += ", from " + formatNames(r.GetSources(), len(r.GetSources()))
 	}
 	return Step{State: Passed, Evidence: text}
 }
 
 func relayDataStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
-	if step, ok := failedBy(r, findings, SourceNoRelayData); ok {
+	if step, ok := stepFailedByFinding(r, findings, SourceNoRelayData); ok {
 		return step
 	}
 	switch counts := report.GetCounts(); {
 	case AsksOnlyIPv4(r):
 		return option82Step(counts.GetIpv4())
 	case r.GetWithoutRelayData() >= minWithoutRelayData:
-		return failed(LeasesNoRelayData, leases(r.GetWithoutRelayData())+" on its links have no relay data")
+		return failedStep(LeasesNoRelayData, formatLeases(r.GetWithoutRelayData())+" on its links have no relay data")
 	case counts.GetLeases() == 0:
 		return Step{State: Unknown}
 	case counts.GetWithoutRelayData() == 0:
 		return Step{State: Passed, Evidence: "for all leases"}
 	case counts.GetWithoutRelayData() == counts.GetLeases():
-		return failed(LeasesNoRelayData, WithoutRelayData(counts))
+		return failedStep(LeasesNoRelayData, WithoutRelayData(counts))
 	case r.GetWithoutRelayData() > 0:
-		return Step{State: Unknown, Evidence: "not for " + leases(r.GetWithoutRelayData()) + " on its links; those clients may need no relay"}
+		return Step{State: Unknown, Evidence: "not for " + formatLeases(r.GetWithoutRelayData()) + " on its links; those clients may need no relay"}
 	case r.GetLeases() == 0:
 		return Step{State: Unknown, Evidence: WithoutRelayData(counts)}
 	default:
@@ -171,7 +176,7 @@ func relayDataStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Fi
 
 func reachesStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
 	if p := ProblemOf(r, adminv1.RelayProblem_NO_ROUTE); p != nil {
-		step := failedAt(report, r, p)
+		step := stepFailedByProblem(report, r, p)
 		step.Short = ""
 		return step
 	}
@@ -234,22 +239,22 @@ func RuleOf(kind adminv1.RelayProblem_Kind) string {
 func allowedStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
 	if r.GetStranger() && len(r.GetQueries()) > 0 {
 		q := r.GetQueries()[0]
-		step := failed(RelayUnknown, "It is not in the policy.\n"+Evidence(report, r, &adminv1.RelayProblem{Query: q}))
+		step := failedStep(RelayUnknown, "It is not in the policy.\n"+Evidence(report, r, &adminv1.RelayProblem{Query: q}))
 		step.Short, step.Commands = "it is not in the policy", []string{AddRelay(q.GetFrom())}
 		return step
 	}
 	if p := ProblemOf(r, adminv1.RelayProblem_REFUSED, adminv1.RelayProblem_LIMIT); p != nil {
-		return failedAt(report, r, p)
+		return stepFailedByProblem(report, r, p)
 	}
 	if p := ProblemOf(r, adminv1.RelayProblem_CERTIFICATE); p != nil {
 		return Step{State: Unknown, Evidence: Evidence(report, r, p)}
 	}
-	if !slices.ContainsFunc(r.GetAnswers(), func(a *adminv1.RelayAnswer) bool { return admitted(a.GetQuery()) }) {
+	if !slices.ContainsFunc(r.GetAnswers(), func(a *adminv1.RelayAnswer) bool { return wasAdmitted(a.GetQuery()) }) {
 		return Step{State: Unknown, Evidence: "the policy allows its address"}
 	}
 	return Step{State: Passed, Evidence: "its last query was accepted"}
 }
 
-func admitted(q *adminv1.RelayQuery) bool {
-	return arrived(q) || q.GetEnd() == adminv1.RelayQuery_CUT_OFF || q.GetEnd() == adminv1.RelayQuery_UNANSWERED
+func wasAdmitted(q *adminv1.RelayQuery) bool {
+	return gotWholeAnswer(q) || q.GetEnd() == adminv1.RelayQuery_CUT_OFF || q.GetEnd() == adminv1.RelayQuery_UNANSWERED
 }

@@ -9,15 +9,16 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// answerStep passes only if the newest answer of each family shows that the relay has its leases. UDP shows nothing, for or against.
+// answerStep passes only if the newest answer in each address family shows that the relay has its leases. An answer over UDP neither proves
+// nor disproves that.
 func answerStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
-	if step, ok := failedBy(r, findings, NoQuorum, NodeDown); ok {
+	if step, ok := stepFailedByFinding(r, findings, NoQuorum, NodeDown); ok {
 		return step
 	}
 	if p := ProblemOf(r, adminv1.RelayProblem_CUT_OFF, adminv1.RelayProblem_UNANSWERED, adminv1.RelayProblem_EMPTY, adminv1.RelayProblem_HIDDEN,
 		adminv1.RelayProblem_UNASKED, adminv1.RelayProblem_UNSENT, adminv1.RelayProblem_SHARED,
 		adminv1.RelayProblem_GONE, adminv1.RelayProblem_DATA_MISSING, adminv1.RelayProblem_BEHIND); p != nil {
-		return failedAt(report, r, p)
+		return stepFailedByProblem(report, r, p)
 	}
 	if len(r.GetAnswers()) == 0 {
 		return Step{State: Unknown, Evidence: "no node remembers an answer to the relay itself"}
@@ -25,9 +26,9 @@ func answerStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 	var lines []string
 	shown, doubted := false, false
 	for _, a := range r.GetAnswers() {
-		q, doubt := a.GetQuery(), doubtAbout(r, a)
-		line := result(a)
-		if has := leasesIn(r, q.GetIpv4()); has > 0 {
+		q, doubt := a.GetQuery(), explainDoubt(r, a)
+		line := formatAnswer(a)
+		if has := leasesInFamily(r, q.GetIpv4()); has > 0 {
 			line += fmt.Sprintf("; it has %d now", has)
 		}
 		if lines = append(lines, line); doubt != "" {
@@ -44,21 +45,21 @@ func answerStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 	return Step{State: Passed, Evidence: strings.Join(lines, "\n")}
 }
 
-// arrived reports whether a query got its whole answer. That a link is not known is an answer, too.
-func arrived(q *adminv1.RelayQuery) bool {
+// gotWholeAnswer reports whether a query got its whole answer. NotConfigured, for an unknown link, is a whole answer too.
+func gotWholeAnswer(q *adminv1.RelayQuery) bool {
 	return q.GetEnd() == adminv1.RelayQuery_COMPLETE || q.GetEnd() == adminv1.RelayQuery_RUNNING || q.GetStatus() == dhcpv6.StatusNotConfigured.String()
 }
 
-// doubtAbout says why an answer does not show that the relay has its leases; empty if it does.
-func doubtAbout(r *adminv1.Relay, a *adminv1.RelayAnswer) string {
+// explainDoubt explains why an answer does not prove that the relay has its leases. It returns "" if the answer proves it.
+func explainDoubt(r *adminv1.Relay, a *adminv1.RelayAnswer) string {
 	q := a.GetQuery()
-	has, sent := leasesIn(r, q.GetIpv4()), max(a.GetSent(), q.GetLeases())
+	has, sent := leasesInFamily(r, q.GetIpv4()), max(a.GetSent(), q.GetLeases())
 	subscribed := !q.GetIpv4() && slices.ContainsFunc(r.GetQueries(), func(q *adminv1.RelayQuery) bool { return q.GetEnd() == adminv1.RelayQuery_RUNNING && !q.GetTrial() })
 	switch {
-	case !arrived(q):
+	case !gotWholeAnswer(q):
 		return "no node remembers an answer since"
 	case a.GetMissing() > 0:
-		return "that leaves out " + leases(a.GetMissing()) + " of its own"
+		return "that leaves out " + formatLeases(a.GetMissing()) + " of its own"
 	case len(a.GetHiddenOptions()) > 0:
 		return fmt.Sprintf("sensitive_options in the policy hides option %d, which says where a customer is", a.GetHiddenOptions()[0])
 	case q.GetKind() == adminv1.RelayQuery_UDP:
@@ -76,14 +77,14 @@ func doubtAbout(r *adminv1.Relay, a *adminv1.RelayAnswer) string {
 	return ""
 }
 
-// result says in a few words what a relay got in one family.
-func result(a *adminv1.RelayAnswer) string {
+// formatAnswer describes in a few words what a relay got in one address family.
+func formatAnswer(a *adminv1.RelayAnswer) string {
 	family := "IPv6: "
 	if a.GetQuery().GetIpv4() {
 		family = "IPv4: "
 	}
-	if a.GetSent() > 0 && arrived(a.GetQuery()) {
-		return family + "got " + leases(a.GetSent())
+	if a.GetSent() > 0 && gotWholeAnswer(a.GetQuery()) {
+		return family + "got " + formatLeases(a.GetSent())
 	}
 	return family + Got(a.GetQuery())
 }
@@ -92,12 +93,12 @@ func result(a *adminv1.RelayAnswer) string {
 func Results(r *adminv1.Relay) string {
 	var parts []string
 	for _, a := range r.GetAnswers() {
-		parts = append(parts, result(a))
+		parts = append(parts, formatAnswer(a))
 	}
 	return strings.Join(parts, "; ")
 }
 
-func leasesIn(r *adminv1.Relay, ipv4 bool) uint64 {
+func leasesInFamily(r *adminv1.Relay, ipv4 bool) uint64 {
 	if ipv4 {
 		return r.GetLeasesIpv4()
 	}
@@ -106,7 +107,7 @@ func leasesIn(r *adminv1.Relay, ipv4 bool) uint64 {
 
 // RelayLeases says how many leases a relay has in each family; "-" if none is known to be its own.
 func RelayLeases(r *adminv1.Relay) string {
-	switch six, four := leasesIn(r, false), leasesIn(r, true); {
+	switch six, four := leasesInFamily(r, false), leasesInFamily(r, true); {
 	case six+four == 0:
 		return "-"
 	case four == 0:

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Span writes a time for people, in its largest unit that leaves two digits: "40 s", "12 min", "30 h", "9 days".
+// Span formats a duration for people, in the largest unit that leaves two digits: "40 s", "12 min", "30 h", "9 days".
 func Span(d time.Duration) string {
 	switch {
 	case d < 100*time.Second:
@@ -18,7 +18,7 @@ func Span(d time.Duration) string {
 	return fmt.Sprintf("%d days", d/(24*time.Hour))
 }
 
-// milliseconds is a time of the gRPC contract. Others may have sent it, so it can be of any size.
+// milliseconds converts the milliseconds in a gRPC message to a duration. It limits the value, because another process may send any number.
 func milliseconds[T int64 | uint64](ms T) time.Duration {
 	return time.Duration(max(min(float64(ms), 1<<42), -1<<42)) * time.Millisecond
 }
