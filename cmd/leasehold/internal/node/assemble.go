@@ -44,15 +44,15 @@ import (
 
 // Process is everything that a node's process is made of.
 type Process struct {
-	cfg       config.Config // what it was started with
-	origin    *origin
+	cfg       config.Config // the configuration at the start
+	origin    *configOrigin
 	log       *slog.Logger
 	security  security
 	listeners listeners
-	budget    budget
+	budget    fileBudget
 	pool      *rpc.Pool
 	names     dnscache.Cache
-	gossip    *membership.Gossip // nil on a node alone
+	gossip    *membership.Gossip // nil if the node is the only one
 	node      *cluster.Node
 	machine   *fsm.FSM
 	rpc       *rpc.Server
@@ -62,7 +62,7 @@ type Process struct {
 	administration *admin.Service
 	monitor        *monitor.Monitor
 	raftMetrics    *RaftMetrics
-	reloadError    atomic.Pointer[string] // why the newest reload was refused; nil: it was not
+	reloadError    atomic.Pointer[string] // why the newest reload was refused, or nil if it succeeded
 
 	queries  *querylog.Log // what requestors have asked
 	answered *policy.Answered
@@ -71,17 +71,17 @@ type Process struct {
 	bulk   *bulk.Server
 	udp    *udp.Server           // nil where leasequery over UDP is off
 	bulk4  *bulk.Server          // nil where DHCPv4 leasequery is off
-	udp4   *udp.Server           // the same
+	udp4   *udp.Server           // nil where DHCPv4 leasequery is off
 	tls    *starttls.Credentials // nil where TLS is off
 	health *health.Server
 
-	now   atomic.Pointer[config.Config] // what it goes by since the newest reload
-	rules rules
-	peers *rpc.Peers
+	currentCfg atomic.Pointer[config.Config] // the configuration in force, which a reload replaces
+	nodePolicy nodePolicy
+	peers      *rpc.Peers
 
-	systemd    daemon.SystemdNotifier
-	drainBegan atomic.Int64   // Unix nanoseconds; 0: no planned stop
-	ending     sync.WaitGroup // of answers of a state that was found to be wrong
+	systemd       daemon.SystemdNotifier
+	drainBegan    atomic.Int64   // in Unix nanoseconds, or 0 if no planned stop has begun
+	endingAnswers sync.WaitGroup // the goroutine that ends running answers after the state has diverged
 }
 
 // assemble builds a node's process and opens its sockets. It starts nothing.
@@ -98,20 +98,20 @@ func assemble(ctx context.Context, cfg config.Config, version string, log *slog.
 		return nil, err
 	}
 	n := &Process{cfg: cfg, log: log, raftMetrics: raftMetrics, tls: credentials, systemd: daemon.SystemdNotifier{Log: log}}
-	requestors, err := n.rules.begin(&cfg)
+	requestors, err := n.nodePolicy.loadInitial(&cfg)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.secure(registry); err != nil {
+	if err := n.setUpSecurity(registry); err != nil {
 		return nil, err
 	}
 	n.pool = rpc.NewPoolWith(n.security.credentials, append(n.security.guard.DialOptions(), rpc.WithNames(&n.names))...)
 	n.peers = rpc.NewPeers(n.pool)
-	n.now.Store(&cfg)
+	n.currentCfg.Store(&cfg)
 	if n.listeners, err = listen(ctx, cfg, log); err != nil {
 		return nil, errors.Join(err, n.pool.Close())
 	}
-	n.budget = newBudget(&cfg, daemon.OpenFiles())
+	n.budget = newFileBudget(&cfg, daemon.OpenFiles())
 	evicted := connlimit.NewMetrics(registry)
 	n.listeners.http = connlimit.New("http", n.budget.http, log, evicted).Listener(n.listeners.http)
 	n.listeners.grpc = connlimit.New("grpc", n.budget.grpc, log, evicted).Listener(n.listeners.grpc)
@@ -137,22 +137,22 @@ func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (
 	clock, happened := cluster.NewClock(), leaseevent.New(leaseevent.DefaultSize)
 	machine := fsm.New(fsm.Config{
 		Logger: n.log.With("part", "fsm"), Applied: clock.Applied, Halt: n.halt, Events: happened,
-		Diverged: n.diverged, // Raft runs only after everything is assembled
+		Diverged: n.handleDivergence, // Raft runs only after everything is assembled
 	})
 	c := nodeConfig(n.cfg, version)
 	c.RaftAddress = cmp.Or(n.cfg.Raft.Advertise, n.listeners.raft.Addr().String())
 	c.GRPCAddress = cmp.Or(n.cfg.GRPC.Advertise, n.listeners.grpc.Addr().String())
 	deps := cluster.Deps{Logger: n.log.With("part", "cluster"), Clock: clock, Listener: n.listeners.raft, TLS: n.security.credentials, Peers: n.peers,
 		Names:  &n.names,
-		Policy: func() string { return *n.rules.digest.Load() },
+		Policy: func() string { return *n.nodePolicy.digest.Load() },
 		Feeds:  func(source string) (connected, current bool) { return n.ingest.Feeds(source) }} // n.ingest is set before the node runs
 	if usesGossip(&n.cfg) {
-		encryption, err := encryptionOf(&n.cfg)
+		encryption, err := gossipEncryption(&n.cfg)
 		if err != nil {
 			return nil, err
 		}
 		gossip, err := membership.New(membership.Config{
-			Encryption: encryption, Clear: n.gossipClear, Accepted: gossipLimit.Admit,
+			Encryption: encryption, Clear: n.countClearGossip, Accepted: gossipLimit.Admit,
 			Cluster: n.cfg.Cluster.Name, Bind: n.cfg.Gossip.Listen, Advertise: n.cfg.Gossip.Advertise, Join: n.cfg.Cluster.Join,
 			PeersFile: filepath.Join(n.cfg.DataDir, cluster.PeersFile), Logger: n.log.With("part", "gossip"),
 		})
@@ -170,13 +170,15 @@ func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (
 	return machine, nil
 }
 
-// diverged takes the node out whose state machine was found to differ. Answers that run do not wait for the node's end.
-func (n *Process) diverged(err error) {
+// handleDivergence takes the node out of service when its state differs from the cluster's. It ends running answers at once, without waiting
+// for the node to stop.
+func (n *Process) handleDivergence(err error) {
 	n.node.Diverged(err)
-	n.ending.Go(n.endAnswers)
+	n.endingAnswers.Go(n.endAnswers)
 }
 
-// halt ends the process at an entry of the log that cannot be applied. To skip it would be to diverge: nothing may run after this.
+// halt exits the process when an entry of the log cannot be applied. Skipping the entry would make the state diverge, so nothing may run
+// after it.
 func (n *Process) halt(err error) {
 	hint := "if the other nodes continue, set cluster.bootstrap_expect: 0 and empty data_dir so that this node joins again"
 	if errors.Is(err, fsm.ErrVersion) {
@@ -197,12 +199,12 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	adminv1.RegisterAdminServer(n.rpc, n.administration)
 	adminv1.RegisterSourcesServer(n.rpc, n.administration)
 	adminv1.RegisterGraceServer(n.rpc, n.administration)
-	adminv1.RegisterSearchServer(n.rpc, search.NewService(n.node, n.administration, n.rules.store))
+	adminv1.RegisterSearchServer(n.rpc, search.NewService(n.node, n.administration, n.nodePolicy.store))
 	adminv1.RegisterEventsServer(n.rpc, n.events)
 	n.serveRevocations()
 	peerv1.RegisterPeerServer(n.rpc, rpc.NewPeerService(n.node))
 	engine := leasequery.New(EngineConfig(n.cfg, leasequery.NewMetrics(registry), n.log.With("part", "leasequery")), provingNode{n.node, n.ingest})
-	answering := n.budget.fit(BulkConfig(n.cfg, n.tls), daemon.OpenFiles(), n.log)
+	answering := n.budget.lowerLimits(BulkConfig(n.cfg, n.tls), daemon.OpenFiles(), n.log)
 	n.queries = querylog.New()
 	answering.Answering, answering.Queries = n.node.Ready(), n.queries
 	overTCP, overUDP := bulk.NewMetrics(registry), (*udp.Metrics)(nil)
@@ -212,12 +214,12 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.bulk = bulk.New(answering, engine, requestors, n.log.With("part", "bulk"), overTCP)
 	n.assembleUDP(engine, requestors, overUDP)
 	n.assembleIPv4(engine, requestors, overTCP, overUDP)
-	n.relays = relays.NewService(relays.Config{Node: n.node, Dialer: n.pool, Queries: n.queries, Policy: n.rules.inForce})
+	n.relays = relays.NewService(relays.Config{Node: n.node, Dialer: n.pool, Queries: n.queries, Policy: n.nodePolicy.inForce})
 	adminv1.RegisterRelaysServer(n.rpc, n.relays)
 	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
 	n.answered = policy.NewAnswered(n.cfg.DataDir, n.queries, n.log.With("part", "policy"))
-	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.rules.store, Connected: n.connections, Level: machine.Level, IPv4: n.bulk4 != nil,
-		Answered: n.answered, Leases: n.relays.Leases, File: func() config.Policy { return n.now.Load().Policy() }}
+	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.nodePolicy.store, Connected: n.connections, Level: machine.Level, IPv4: n.bulk4 != nil,
+		Answered: n.answered, Leases: n.relays.Leases, File: func() config.Policy { return n.currentCfg.Load().Policy() }}
 	adminv1.RegisterPolicyServer(n.rpc, policies)
 	n.assembleMonitor(policies, registry)
 	RegisterNodeMetrics(registry, n.node, machine)
@@ -246,7 +248,7 @@ func (n *Process) RegisterGossipMetric(r prometheus.Registerer) {
 	}))
 }
 
-// provingNode is the state that a node answers from, together with the way to ask the agents for a look.
+// provingNode is the state that the leasequery engine answers from, and the prover that asks the agents to look at their servers.
 type provingNode struct {
 	*cluster.Node
 	proof.Prover

@@ -14,34 +14,34 @@ import (
 
 // Descriptors that a node needs whatever its configuration says.
 const (
-	ownFiles    = 160 // disk, listeners, connections to and from other nodes, and the 32 at Raft's port that have sent nothing yet
-	closingBulk = 48  // connections of relays that are refused or made room, and have not ended yet
-	gossipConns = 32
-	minRelays   = 10 // BULK_LQ_MAX_CONNS of RFC 5460 5.6: a node keeps so many even if nothing is left
+	ownFiles         = 160 // disk, listeners, connections to and from other nodes, and the 32 at Raft's port that have sent nothing yet
+	closingBulkConns = 48  // connections of relays that were refused or evicted, and are not closed yet
+	gossipConns      = 32
+	minRelayConns    = 10 // BULK_LQ_MAX_CONNS of RFC 5460 5.6: a node allows so many even if no descriptors are left
 )
 
-// budget divides the files that the process may open among its ports, so that no port can use up those of the others, or of the disk.
-type budget struct {
+// fileBudget divides the file descriptors of the process among its ports, so that no port can use up those of other ports, or of the disk.
+type fileBudget struct {
 	http, grpc, gossip connlimit.Limit
-	reserved           int // for all but relays
-	strangers          int // tls.max_strangers, lowered to what fits; like that key it counts until the next start
-	families           int // each has a TCP server with the limits of bulk
+	reserved           int // descriptors for everything except the connections of relays
+	strangers          int // tls.max_strangers, lowered to what fits. Like that key, it changes only at a start
+	families           int // the number of address families: each has a TCP server with the limits of bulk
 }
 
-func newBudget(cfg *config.Config, files int) budget {
+func newFileBudget(cfg *config.Config, files int) fileBudget {
 	grpc := min(max(files/4, 16), 4096)
-	b := budget{
+	b := fileBudget{
 		http:     daemon.HTTPLimit(files),
 		grpc:     connlimit.Limit{Total: grpc, PerPeer: grpc / 2},
 		gossip:   connlimit.Limit{Total: gossipConns, PerPeer: gossipConns / 2},
 		families: 1,
 	}
-	b.reserved = ownFiles + closingBulk + b.http.Total + b.grpc.Total + b.gossip.Total
+	b.reserved = ownFiles + closingBulkConns + b.http.Total + b.grpc.Total + b.gossip.Total
 	if cfg.UDP.Enabled {
 		b.reserved += cmp.Or(cfg.UDP.Sockets, runtime.GOMAXPROCS(0)) + len(cfg.UDP.Multicast)
 	}
 	if cfg.Leasequery.ListenIPv4.IsValid() {
-		b.families, b.reserved = 2, b.reserved+closingBulk+2
+		b.families, b.reserved = 2, b.reserved+closingBulkConns+2
 	}
 	if left := files - b.reserved; cfg.TLS.Mode != config.TLSOff {
 		b.strangers = min(cfg.TLS.MaxStrangers, max(left-b.families*cfg.Bulk.MaxConnections, left/4, 1))
@@ -49,8 +49,9 @@ func newBudget(cfg *config.Config, files int) budget {
 	return b
 }
 
-// fit lowers the limits for relays to what is left of files, and logs it if it does. Waiting connections get only what the others leave.
-func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
+// lowerLimits lowers the limits for relays until they fit into the remaining file descriptors, and logs each change. Waiting connections get
+// only the descriptors that other connections leave.
+func (b fileBudget) lowerLimits(c bulk.Config, files int, log *slog.Logger) bulk.Config {
 	strangers := 0
 	if c.TLS.Credentials != nil {
 		strangers = max(c.TLS.MaxStrangers, 0)
@@ -73,7 +74,7 @@ func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
 	}
 	left := files - b.reserved - b.strangers
 	// Subscriptions are never idle, and must leave room for the queries with which relays recover.
-	lower("bulk.max_connections", &c.MaxConnections, max(max(left-subscriptions, left/2)/b.families, minRelays))
+	lower("bulk.max_connections", &c.MaxConnections, max(max(left-subscriptions, left/2)/b.families, minRelayConns))
 	if left -= b.families * c.MaxConnections; c.Active.Enabled {
 		lower("active.max_subscriptions", &c.Active.MaxSubscriptions, max(left, 1))
 		left -= c.Active.MaxSubscriptions
@@ -83,5 +84,6 @@ func (b budget) fit(c bulk.Config, files int, log *slog.Logger) bulk.Config {
 	return c
 }
 
-// advisedFiles returns a limit that leaves so many files beside the HTTP and gRPC ports, which take up to 5/16 of it.
+// advisedFiles returns a limit of open files that leaves others descriptors beside those of the HTTP and gRPC ports. These ports take up to
+// 5/16 of the limit.
 func advisedFiles(others int) int { return others*16/11 + 32 }

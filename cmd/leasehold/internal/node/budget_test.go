@@ -19,8 +19,8 @@ func TestLimitsFitTheFilesOfTheProcess(t *testing.T) {
 		cfg.TLS.Mode, cfg.TLS.MaxStrangers = config.TLSOptional, strangers
 		fit := func(files int) string {
 			var log strings.Builder
-			b := newBudget(&cfg, files)
-			c := b.fit(BulkConfig(cfg, &starttls.Credentials{}), files, slog.New(slog.NewTextHandler(&log, nil)))
+			b := newFileBudget(&cfg, files)
+			c := b.lowerLimits(BulkConfig(cfg, &starttls.Credentials{}), files, slog.New(slog.NewTextHandler(&log, nil)))
 			if b.reserved+max(c.TLS.MaxStrangers, 0)+c.MaxConnections+c.Active.MaxSubscriptions+c.MaxWaiting > files || min(c.MaxConnections, c.Active.MaxSubscriptions) < 150 {
 				t.Errorf("%d files: %+v, %+v", files, b, c)
 			}
@@ -40,8 +40,8 @@ func TestWaitingConnectionsGetTheFilesThatAreLeft(t *testing.T) {
 	cfg := config.Default()
 	cfg.UDP.Sockets = 2
 	var log strings.Builder
-	b := newBudget(&cfg, 1024)
-	c := b.fit(BulkConfig(cfg, nil), 1024, slog.New(slog.NewTextHandler(&log, nil)))
+	b := newFileBudget(&cfg, 1024)
+	c := b.lowerLimits(BulkConfig(cfg, nil), 1024, slog.New(slog.NewTextHandler(&log, nil)))
 	if c.MaxConnections != 10 || b.reserved+c.MaxConnections+c.MaxWaiting != 1024 || !strings.Contains(log.String(), `INFO msg="lowered bulk.max_waiting`) {
 		t.Errorf("%+v, %+v, log: %s", b, c, &log)
 	}

@@ -45,7 +45,8 @@ type guardedStream struct {
 // Context returns the call's context, which also ends when the disk stalls.
 func (s guardedStream) Context() context.Context { return s.ctx }
 
-// ignoresDisk reports whether a call passes: those that show the stall to operators, and those between nodes, which have short timeouts.
+// ignoresDisk reports whether a method is served even while the disk has stalled. These are the methods that show the stall to operators,
+// and the calls between nodes, which have short timeouts.
 func ignoresDisk(method string) bool {
 	switch service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/"); service {
 	case peerv1.Peer_ServiceDesc.ServiceName, ingestv1.Proofs_ServiceDesc.ServiceName, adminv1.Monitor_ServiceDesc.ServiceName:

@@ -16,10 +16,10 @@ import (
 // MetricDrain is how long a planned stop has been under way.
 const MetricDrain = "leasehold_drain_seconds"
 
-// drain is what a planned stop spends before anything is refused: the node is not ready, and answers as before while virtual
-// addresses and requestors move. Leadership goes first, so that by the time that anything is refused here another node has long
-// led. It ends after drain.delay, or sooner when hurry or failed say so.
-func (n *Process) drain(hurry <-chan os.Signal, failed chan *daemon.Service) {
+// drain is the first phase of a planned stop. The node reports that it is not ready, but still answers while virtual addresses and
+// requestors move away. It hands over leadership first, so another node leads long before this one refuses anything. drain returns after
+// drain.delay, or earlier if a signal arrives or a service fails.
+func (n *Process) drain(stopSignals <-chan os.Signal, failed chan *daemon.Service) {
 	n.drainBegan.Store(time.Now().UnixNano())
 	n.log.Info("drain begins: the node is not ready; answering while addresses move", "delay", n.cfg.Drain.Delay, "timeout", n.cfg.Drain.Timeout)
 	n.systemd.Stopping(n.cfg.Drain.Delay + n.cfg.Drain.Timeout + stopMargin)
@@ -29,39 +29,39 @@ func (n *Process) drain(hurry <-chan os.Signal, failed chan *daemon.Service) {
 	default:
 		return // nobody was ever answered here, so there is nobody to move
 	}
-	// Connections are kept at first: whoever were made to connect again before the address has moved would come back here, and be
-	// reset when it moves.
+	// Connections stay open during the first half. A requestor that had to reconnect before the address has moved would reach this node again,
+	// and its connection would be reset when the address moves.
 	for i, half := range []time.Duration{n.cfg.Drain.Delay / 2, n.cfg.Drain.Delay - n.cfg.Drain.Delay/2} {
 		if i == 1 {
 			for _, s := range n.bulkServers() {
 				s.Retire()
 			}
 		}
-		if !n.pauseDrain(half, hurry, failed) {
+		if !n.pauseDrain(half, stopSignals, failed) {
 			return
 		}
 	}
 }
 
-// pauseDrain waits for d while the node drains; false when hurry or failed ended it.
-func (n *Process) pauseDrain(d time.Duration, hurry <-chan os.Signal, failed chan *daemon.Service) bool {
+// pauseDrain waits for d while the node drains. It returns false if a signal or a failed service ended the wait early.
+func (n *Process) pauseDrain(d time.Duration, stopSignals <-chan os.Signal, failed chan *daemon.Service) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
 		return true
-	case <-hurry:
+	case <-stopSignals:
 		n.log.Info("received another signal; no longer waiting for addresses to move")
 	case p := <-failed:
-		n.serviceFailed(p)
+		n.handleServiceFailure(p)
 	}
 	return false
 }
 
-// serviceFailed is what follows when a part of the node's process ends by itself: whoever stops the part tells its error.
-// Answers of a state that is known to be wrong are not let end.
-func (n *Process) serviceFailed(p *daemon.Service) {
-	if p.Err != nil { // answers that were ended because the node has diverged end without one
+// handleServiceFailure begins to stop the node after a service has ended by itself. The error is returned later, by the service's Stop. If
+// the state has diverged, running answers are cut off, because they are known to be wrong.
+func (n *Process) handleServiceFailure(p *daemon.Service) {
+	if p.Err != nil { // a bulk server ends without an error if the node has diverged
 		n.log.Error("a part of the node failed; stopping", "part", p.Name, "error", p.Err)
 	}
 	n.node.Drain()
@@ -70,7 +70,7 @@ func (n *Process) serviceFailed(p *daemon.Service) {
 	}
 }
 
-// endAnswers ends every answer that runs on the node with QueryTerminated, and accepts nobody any more.
+// endAnswers ends all running answers with QueryTerminated. The node accepts no more connections of requestors.
 func (n *Process) endAnswers() {
 	over, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -81,16 +81,15 @@ func (n *Process) endAnswers() {
 	ending.Wait()
 }
 
-// stopBulk stops accepting bulk queries, as the node stops, and lets running answers end, for drain.timeout or until hurry
-// says that they must end now.
-func (n *Process) stopBulk(servers []*daemon.Service, hurry <-chan os.Signal) (err error) {
+// stopBulk stops accepting bulk queries, and waits up to drain.timeout for running answers. A signal ends these answers at once.
+func (n *Process) stopBulk(servers []*daemon.Service, stopSignals <-chan os.Signal) (err error) {
 	for _, s := range servers {
 		s.Cancel()
 	}
 	for _, s := range servers {
 		select {
 		case <-s.Done:
-		case <-hurry:
+		case <-stopSignals:
 			n.log.Info("received another signal; ending running answers with QueryTerminated")
 			n.endAnswers()
 		}
@@ -99,20 +98,20 @@ func (n *Process) stopBulk(servers []*daemon.Service, hurry <-chan os.Signal) (e
 	return err
 }
 
-// stopMargin is what a planned stop may take beside drain.delay and drain.timeout: the end of broken-off answers, the handover
-// of leadership, proposals under way and a last snapshot.
+// stopMargin is the time that a planned stop may take in addition to drain.delay and drain.timeout. It covers closing the answers that were
+// cut off, the handover of leadership, pending proposals and a last snapshot.
 const stopMargin = 40 * time.Second
 
-// stopAll ends the parts in the order in which others notice least: ingest, whose feeders go on at another node at once,
-// answers, then the log, and leadership if nobody wanted it before, then what others ask this node through.
-func (n *Process) stopAll(parts services, hurry <-chan os.Signal) error {
+// stopAll stops the services in the order that disturbs others least. Ingest is first, because its feeders continue at another node at once.
+// Then follow the answers, and Raft, which hands over leadership if no node has taken it yet. The gRPC and HTTP servers are last.
+func (n *Process) stopAll(parts services, stopSignals <-chan os.Signal) error {
 	n.ingest.Stop()
 	var err error
 	for _, s := range parts.udp {
 		err = errors.Join(err, s.Stop())
 	}
-	err = errors.Join(err, n.stopBulk(parts.bulk, hurry))
-	n.log.Info("answers have ended; closing the log", "drained", n.drained().Round(time.Millisecond))
+	err = errors.Join(err, n.stopBulk(parts.bulk, stopSignals))
+	n.log.Info("answers have ended; closing the log", "drained", n.drainDuration().Round(time.Millisecond))
 	if parts.tls != nil {
 		err = errors.Join(err, parts.tls.Stop())
 	}
@@ -123,8 +122,8 @@ func (n *Process) stopAll(parts services, hurry <-chan os.Signal) error {
 	return err
 }
 
-// drained tells how long a planned stop of the node has been under way; 0 without one.
-func (n *Process) drained() time.Duration {
+// drainDuration returns the time since a planned stop began, or 0 if none has begun.
+func (n *Process) drainDuration() time.Duration {
 	if at := n.drainBegan.Load(); at != 0 {
 		return time.Since(time.Unix(0, at))
 	}
@@ -135,5 +134,5 @@ func (n *Process) drained() time.Duration {
 func (n *Process) RegisterDrainMetric(r prometheus.Registerer) {
 	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: MetricDrain, Help: "How long a planned stop has been under way; 0 while none is.",
-	}, func() float64 { return n.drained().Seconds() }))
+	}, func() float64 { return n.drainDuration().Seconds() }))
 }

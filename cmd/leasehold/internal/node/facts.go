@@ -20,10 +20,10 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// assembleMonitor builds what gathers the findings.
+// assembleMonitor builds the monitor, which gathers the findings.
 func (n *Process) assembleMonitor(policy adminv1.PolicyServer, registry prometheus.Registerer) {
 	n.monitor = monitor.New(monitor.Deps{
-		Node: n.node, Admin: n.administration, Policy: policy, Relays: n.relays.Report, Dialer: n.pool, Config: n.now.Load, Own: n.facts, Log: n.log.With("part", "findings"),
+		Node: n.node, Admin: n.administration, Policy: policy, Relays: n.relays.Report, Dialer: n.pool, Config: n.currentCfg.Load, Own: n.ownFacts, Log: n.log.With("part", "findings"),
 		Archives: n.events.Archives.Merge,
 		Peers: func() []membership.Peer {
 			if n.gossip == nil {
@@ -36,12 +36,12 @@ func (n *Process) assembleMonitor(policy adminv1.PolicyServer, registry promethe
 	registry.MustRegister(n.monitor)
 }
 
-// facts is what the process knows of itself for its monitor.
-func (n *Process) facts() *adminv1.NodeFacts {
-	cfg := n.now.Load()
+// ownFacts returns the facts about this process that the monitor needs.
+func (n *Process) ownFacts() *adminv1.NodeFacts {
+	cfg := n.currentCfg.Load()
 	f := &adminv1.NodeFacts{
 		Writes: n.raftMetrics.writes.Load(), SlowWrites: n.raftMetrics.slowWrites.Load(), LeaderLosses: n.raftMetrics.losses.Load() + n.node.LostLeaders(),
-		Conflicts: n.machine.ConflictTotals()[binding.ClientKind], Limits: limits(&n.cfg, cfg),
+		Conflicts: n.machine.ConflictTotals()[binding.ClientKind], Limits: describeLimits(&n.cfg, cfg),
 	}
 	f.Changes, f.Archives = n.machine.Changed(), n.events.Archives.Merge()
 	f.Answers, f.Failures = n.queries.Totals()
@@ -54,7 +54,7 @@ func (n *Process) facts() *adminv1.NodeFacts {
 	if why := n.reloadError.Load(); why != nil {
 		f.ReloadError = *why
 	}
-	if fitted := n.budget.fit(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), slog.New(slog.DiscardHandler)); fitted.MaxConnections < cfg.Bulk.MaxConnections {
+	if fitted := n.budget.lowerLimits(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), slog.New(slog.DiscardHandler)); fitted.MaxConnections < cfg.Bulk.MaxConnections {
 		f.LoweredLimits = fmt.Sprintf("bulk.max_connections is %d instead of %d", fitted.MaxConnections, cfg.Bulk.MaxConnections)
 	} else if n := fitted.Active.MaxSubscriptions; n < cfg.Active.MaxSubscriptions {
 		f.LoweredLimits = fmt.Sprintf("active.max_subscriptions is %d instead of %d", n, cfg.Active.MaxSubscriptions)
@@ -73,8 +73,9 @@ func (n *Process) facts() *adminv1.NodeFacts {
 	return f
 }
 
-// limits describes the settings that a relay notices when it moves to the node. Some count only from a start on.
-func limits(started, now *config.Config) string {
+// describeLimits describes the settings that a relay notices when it moves to this node. Settings that a reload cannot change are taken from
+// started.
+func describeLimits(started, now *config.Config) string {
 	text := fmt.Sprintf("bulk.max_connections %d, udp.enabled %t, tls.mode %s, active.enabled %t, active.sensitive_options %v",
 		now.Bulk.MaxConnections, started.UDP.Enabled, started.TLS.Mode, started.Active.Enabled, now.Active.Sensitive)
 	if started.Leasequery.ListenIPv4.IsValid() {

@@ -4,5 +4,5 @@ package node
 
 import "syscall"
 
-// freeBind does nothing: only on Linux does a node listen at an address that comes later.
+// freeBind does nothing: only on Linux can a node listen at an address that the machine does not have yet.
 func freeBind(_, _ string, _ syscall.RawConn) error { return nil }

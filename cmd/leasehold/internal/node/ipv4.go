@@ -19,7 +19,7 @@ import (
 // listenIPv4 opens the sockets of DHCPv4 leasequery.
 func (l *listeners) listenIPv4(ctx context.Context, at netip.AddrPort, log *slog.Logger) (err error) {
 	for tries := 1; ; tries++ {
-		if l.tcp4, err = listenFreely(ctx, "tcp4", "leasequery.listen_ipv4", at.String(), log); err != nil {
+		if l.tcp4, err = listenFreeBind(ctx, "tcp4", "leasequery.listen_ipv4", at.String(), log); err != nil {
 			break
 		}
 		l.udp4, err = udp.ListenIPv4(ctx, netip.AddrPortFrom(at.Addr(), l.tcp4.Addr().(*net.TCPAddr).AddrPort().Port()))
@@ -36,7 +36,7 @@ func (l *listeners) listenIPv4(ctx context.Context, at netip.AddrPort, log *slog
 			"%s. ISC dhcpd and dhcrelay take the port of all addresses: "+
 			"beside them the node needs another machine or network namespace", err, at.Port(), config.BesideKea)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("leasequery.listen_ipv4: %w: %s", err, lowPorts)
+		return fmt.Errorf("leasequery.listen_ipv4: %w: %s", err, lowPortsHint)
 	}
 	return fmt.Errorf("leasequery.listen_ipv4: %w", err)
 }
@@ -53,9 +53,9 @@ func (n *Process) assembleIPv4(engine *leasequery.Engine, policy *leasequery.Pol
 	n.udp4 = udp.NewIPv4(u, engine, policy, n.log.With("part", "udp ipv4"), overUDP)
 }
 
-// bulkConfigIPv4 returns the same limits as IPv6 has, for which it is logged if they are lowered.
+// bulkConfigIPv4 returns the same limits as for IPv6. It does not log lowered limits, because that is already done for IPv6.
 func (n *Process) bulkConfigIPv4(cfg *config.Config) bulk.Config {
-	return n.budget.fit(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), slog.New(slog.DiscardHandler))
+	return n.budget.lowerLimits(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), slog.New(slog.DiscardHandler))
 }
 
 // bulkServers returns the TCP server of each family that is on.

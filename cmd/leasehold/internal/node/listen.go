@@ -23,7 +23,7 @@ const (
 type listeners struct {
 	raft, grpc, http, leasequery net.Listener
 	udp                          []*net.UDPConn // none where leasequery over UDP is off
-	raw6                         *net.IPConn    // nil where that or udp.raw_fragments is off, or it may not be opened
+	raw6                         *net.IPConn    // nil if UDP or udp.raw_fragments is off, or if the process may not open a raw socket
 	tcp4                         net.Listener   // nil where DHCPv4 leasequery is off
 	udp4                         *net.UDPConn
 }
@@ -67,13 +67,14 @@ func listen(ctx context.Context, cfg config.Config, log *slog.Logger) (l listene
 	return l, err
 }
 
-// usesGossip reports whether a node has others to look for.
+// usesGossip reports whether a node must discover other nodes.
 func usesGossip(cfg *config.Config) bool {
 	return len(cfg.Cluster.Join) > 0 || cfg.Cluster.BootstrapExpect != 1
 }
 
-// listenFreely also listens at an address that the machine does not have: keepalived gives a virtual one only to a node that is ready.
-func listenFreely(ctx context.Context, network, key, addr string, log *slog.Logger) (net.Listener, error) {
+// listenFreeBind listens at addr even if the machine does not have that address yet. keepalived gives a virtual address only to a node that
+// is ready.
+func listenFreeBind(ctx context.Context, network, key, addr string, log *slog.Logger) (net.Listener, error) {
 	l, err := net.Listen(network, addr)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		if l, err = (&net.ListenConfig{Control: freeBind}).Listen(ctx, network, addr); err == nil {
@@ -84,7 +85,7 @@ func listenFreely(ctx context.Context, network, key, addr string, log *slog.Logg
 }
 
 func listenForRelays(ctx context.Context, addr string, log *slog.Logger) (net.Listener, error) {
-	l, err := listenFreely(ctx, "tcp", "leasequery.listen", addr, log)
+	l, err := listenFreeBind(ctx, "tcp", "leasequery.listen", addr, log)
 	if err != nil {
 		return nil, fmt.Errorf("listen for leasequery: %w%s", err, listenHint("leasequery", err))
 	}
@@ -125,7 +126,7 @@ func isTentative(err error) bool {
 	})
 }
 
-// listenHint returns advice for an operator whose node cannot listen at NAME.listen of its configuration; it may be empty.
+// listenHint returns advice for an operator whose node cannot listen at NAME.listen of its configuration. It returns "" if it has none.
 func listenHint(name string, err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRNOTAVAIL) && (name == "http" || name == "leasequery"):
@@ -136,13 +137,13 @@ func listenHint(name string, err error) string {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return ": another process uses the port (perhaps this node runs already): end it, or change " + name + ".listen"
 	case errors.Is(err, syscall.EACCES):
-		return ": " + lowPorts + "; or change " + name + ".listen"
+		return ": " + lowPortsHint + "; or change " + name + ".listen"
 	}
 	return ""
 }
 
-// lowPorts is the advice for a port that the node may not open. In a container only root gets a capability.
-const lowPorts = "ports below 1024 need root or CAP_NET_BIND_SERVICE, which the unit leasehold.service gives; " +
+// lowPortsHint is the advice for a port that the node may not open. In a container, only root gets capabilities.
+const lowPortsHint = "ports below 1024 need root or CAP_NET_BIND_SERVICE, which the unit leasehold.service gives; " +
 	"in a container, lower the sysctl net.ipv4.ip_unprivileged_port_start to this port instead"
 
 func (l *listeners) close() {

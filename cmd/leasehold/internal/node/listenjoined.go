@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// joinedListener accepts the connections of two listeners, so that one server with one set of limits has them all. Its address is the first's.
+// joinedListener accepts the connections of two listeners, so that one server with one set of limits serves both. Addr returns the address
+// of the first listener.
 type joinedListener struct {
 	net.Listener
 	second   net.Listener
@@ -29,8 +30,8 @@ func joinListeners(first, second net.Listener) net.Listener {
 // Accept implements net.Listener.
 func (j *joinedListener) Accept() (net.Conn, error) {
 	j.start.Do(func() {
-		j.accepting.Go(func() { j.pass(j.Listener) })
-		j.accepting.Go(func() { j.pass(j.second) })
+		j.accepting.Go(func() { j.acceptLoop(j.Listener) })
+		j.accepting.Go(func() { j.acceptLoop(j.second) })
 	})
 	select {
 	case r := <-j.accepted:
@@ -40,8 +41,8 @@ func (j *joinedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// pass also passes on errors: the caller of Accept decides how long to pause after them.
-func (j *joinedListener) pass(l net.Listener) {
+// acceptLoop sends the connections of l to Accept. It sends errors too, because the caller of Accept decides how long to pause after them.
+func (j *joinedListener) acceptLoop(l net.Listener) {
 	for {
 		conn, err := l.Accept()
 		select {

@@ -10,19 +10,19 @@ import (
 )
 
 const (
-	heapHeadroom  = 64 << 20 // octets that may be allocated between two garbage collections, however small the heap is
-	leastHeadroom = 7        // percent of the heap, however large it is; the heap includes returned parts of the store's slabs
-	headroomEvery = 2 * time.Second
+	heapHeadroom       = 64 << 20 // octets that may be allocated between two garbage collections, however small the heap is
+	minHeadroomPercent = 7        // the least headroom of a large heap, which includes returned parts of the store's slabs
+	tuneGCInterval     = 2 * time.Second
 )
 
-// boundHeadroom keeps the memory that waits for the garbage collector small beside the state. The store's pages hold hardly any
-// pointers, so collecting often costs little; the default of doubling the heap would double the memory of a node. It runs until
-// ctx ends, and does nothing where the GOGC variable says what is wanted.
-func boundHeadroom(ctx context.Context) {
+// tuneGC adjusts the GC percentage until ctx ends, so that garbage stays small compared with the state. Go's default lets the heap double,
+// which would double the memory of a node. Frequent collections cost little, because the store's pages hold hardly any pointers. tuneGC does
+// nothing if GOGC is set.
+func tuneGC(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	tick := time.NewTicker(headroomEvery)
+	tick := time.NewTicker(tuneGCInterval)
 	defer tick.Stop()
 	for {
 		debug.SetGCPercent(HeadroomPercent(LiveHeap()))
@@ -34,12 +34,12 @@ func boundHeadroom(ctx context.Context) {
 	}
 }
 
-// HeadroomPercent is how much a node's heap of so many octets may grow before it is collected.
+// HeadroomPercent returns by how many percent a heap of live octets may grow before the next garbage collection.
 func HeadroomPercent(live uint64) int {
-	return int(math.Max(leastHeadroom, math.Min(100, float64(heapHeadroom)*100/float64(max(live, 1)))))
+	return int(math.Max(minHeadroomPercent, math.Min(100, float64(heapHeadroom)*100/float64(max(live, 1)))))
 }
 
-// LiveHeap is how many octets the newest collection of a node's garbage left.
+// LiveHeap returns the size of the heap after the last garbage collection, in octets.
 func LiveHeap() uint64 {
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(s)

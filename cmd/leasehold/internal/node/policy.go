@@ -16,26 +16,26 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// rules is who may ask the node: the cluster's policy, joined with the node's file.
-type rules struct {
+// nodePolicy says who may query the node. It merges the cluster's policy with the node's file.
+type nodePolicy struct {
 	store  *policy.Store
-	digest atomic.Pointer[string] // of both
+	digest atomic.Pointer[string] // of merged
 
-	mu         sync.Mutex         // held while either changes, until the servers have the result
+	mu         sync.Mutex         // held while the policy or the file changes, until the servers have the result
 	cluster    config.Policy      // the version in force
-	merged     config.Policy      // with the file
+	merged     config.Policy      // cluster, merged with the node's file
 	requestors *leasequery.Policy // made from merged
 }
 
 // inForce returns the node's policy, and the requestors that were made from it.
-func (r *rules) inForce() (config.Policy, *leasequery.Policy) {
+func (r *nodePolicy) inForce() (config.Policy, *leasequery.Policy) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.merged, r.requestors
 }
 
-// join returns the requestors of a version of the cluster's policy and of the node's file, which count from now on. mu is held.
-func (r *rules) join(cluster config.Policy, cfg *config.Config) (*leasequery.Policy, error) {
+// merge merges a version of the cluster's policy with the node's file, stores the result, and returns its requestors. The caller holds mu.
+func (r *nodePolicy) merge(cluster config.Policy, cfg *config.Config) (*leasequery.Policy, error) {
 	merged := policydoc.Merge(cluster, cfg.Policy())
 	requestors, err := policydoc.Requestors(merged, cfg.Active.Sensitive)
 	if err != nil {
@@ -47,8 +47,8 @@ func (r *rules) join(cluster config.Policy, cfg *config.Config) (*leasequery.Pol
 	return requestors, nil
 }
 
-// begin returns who may ask before the node has read its log.
-func (r *rules) begin(cfg *config.Config) (_ *leasequery.Policy, err error) {
+// loadInitial returns the requestors that apply until the node has read its log.
+func (r *nodePolicy) loadInitial(cfg *config.Config) (_ *leasequery.Policy, err error) {
 	_, noLog := os.Stat(filepath.Join(cfg.DataDir, "snapshots")) // a node makes that folder at its first start
 	if r.store, err = policy.NewStore(cfg.Cluster.FirstPolicy, noLog != nil && cfg.Cluster.BootstrapExpect > 0); err != nil {
 		return nil, err
@@ -57,18 +57,18 @@ func (r *rules) begin(cfg *config.Config) (_ *leasequery.Policy, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.join(first, cfg)
+	return r.merge(first, cfg)
 }
 
 // enforcePolicy puts a version of the cluster's policy in force.
 func (n *Process) enforcePolicy(d fsm.Document) error {
-	cluster, err := n.rules.store.Of(d)
+	cluster, err := n.nodePolicy.store.Of(d)
 	if err != nil {
 		return err
 	}
-	n.rules.mu.Lock()
-	defer n.rules.mu.Unlock()
-	if err := n.reconfigure(cluster, n.now.Load(), slog.New(slog.DiscardHandler)); err != nil {
+	n.nodePolicy.mu.Lock()
+	defer n.nodePolicy.mu.Unlock()
+	if err := n.reconfigure(cluster, n.currentCfg.Load(), slog.New(slog.DiscardHandler)); err != nil {
 		return fmt.Errorf("apply the cluster's policy: %w", err)
 	}
 	n.log.Info("the cluster's policy is in force", "version", d.Version, "author", d.Author, "relays", len(cluster.Relays), "requestors", len(cluster.Requestors))
@@ -77,20 +77,20 @@ func (n *Process) enforcePolicy(d fsm.Document) error {
 
 // enforceFile puts the stanzas and limits of a configuration in force.
 func (n *Process) enforceFile(cfg *config.Config) error {
-	n.rules.mu.Lock()
-	defer n.rules.mu.Unlock()
-	return n.reconfigure(n.rules.cluster, cfg, n.log)
+	n.nodePolicy.mu.Lock()
+	defer n.nodePolicy.mu.Unlock()
+	return n.reconfigure(n.nodePolicy.cluster, cfg, n.log)
 }
 
 // reconfigure gives the servers a new policy and configuration, also for open connections. log gets warnings about the
-// configuration. rules.mu is held.
+// configuration. The caller holds nodePolicy.mu.
 func (n *Process) reconfigure(cluster config.Policy, cfg *config.Config, log *slog.Logger) error {
-	requestors, err := n.rules.join(cluster, cfg)
+	requestors, err := n.nodePolicy.merge(cluster, cfg)
 	if err != nil {
 		return err
 	}
-	n.now.Store(cfg)
-	n.bulk.Reconfigure(n.budget.fit(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), log), requestors)
+	n.currentCfg.Store(cfg)
+	n.bulk.Reconfigure(n.budget.lowerLimits(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), log), requestors)
 	if n.udp != nil {
 		n.udp.Reconfigure(udpConfig(*cfg), requestors)
 	}

@@ -13,7 +13,7 @@ import (
 
 // raftMetric is a metric of the Raft library that also has a name by Prometheus's conventions.
 type raftMetric struct {
-	key, name, help string // key is the library's, after "raft."
+	key, name, help string // key is the name in the library, without the prefix "raft."
 }
 
 func raftCounters() []raftMetric {
@@ -41,37 +41,37 @@ func (m raftMetric) path() []string { return strings.Split("leasehold.raft."+m.k
 
 // RaftMetrics are the metrics of Raft that have conventional names.
 type RaftMetrics struct {
-	counters []keyed[prometheus.Counter]
-	times    []keyed[prometheus.Histogram]
+	counters []metricWithPath[prometheus.Counter]
+	times    []metricWithPath[prometheus.Histogram]
 
 	writes, slowWrites, losses atomic.Uint64 // for the findings: see adminv1.NodeFacts
 }
 
-type keyed[M any] struct {
+type metricWithPath[M any] struct {
 	path   []string
 	metric M
 }
 
-// NewRaftMetrics registers them.
+// NewRaftMetrics creates the metrics and registers them with r.
 func NewRaftMetrics(r prometheus.Registerer) *RaftMetrics {
 	var all RaftMetrics
 	for _, m := range raftCounters() {
 		c := prometheus.NewCounter(prometheus.CounterOpts{Name: m.name, Help: m.help})
 		r.MustRegister(c)
-		all.counters = append(all.counters, keyed[prometheus.Counter]{m.path(), c})
+		all.counters = append(all.counters, metricWithPath[prometheus.Counter]{m.path(), c})
 	}
 	for _, m := range raftTimes() {
 		h := prometheus.NewHistogram(prometheus.HistogramOpts{Name: m.name, Help: m.help, Buckets: prometheus.ExponentialBuckets(0.00025, 2, 19)})
 		r.MustRegister(h)
-		all.times = append(all.times, keyed[prometheus.Histogram]{m.path(), h})
+		all.times = append(all.times, metricWithPath[prometheus.Histogram]{m.path(), h})
 	}
 	return &all
 }
 
-// slowWrite is above how many milliseconds a write to the log counts as slow.
-const slowWrite = 100
+// slowWriteMS is the duration in milliseconds above which a write to the log is slow.
+const slowWriteMS = 100
 
-// raftSink passes everything on to the library's own sink, whose names are released, and some of it to RaftMetrics too.
+// raftSink passes all metrics to the library's own sink, whose metric names are released and must stay. It also passes some to RaftMetrics.
 type raftSink struct {
 	*gometricsprometheus.PrometheusSink
 	conventional *RaftMetrics
@@ -98,7 +98,7 @@ func (s raftSink) AddSampleWithLabels(path []string, milliseconds float32, label
 			h.metric.Observe(float64(milliseconds) / 1000)
 			if last := path[len(path)-1]; last == "dispatchLog" || last == "storeLogs" {
 				s.conventional.writes.Add(1)
-				if milliseconds > slowWrite {
+				if milliseconds > slowWriteMS {
 					s.conventional.slowWrites.Add(1)
 				}
 			}
@@ -106,7 +106,7 @@ func (s raftSink) AddSampleWithLabels(path []string, milliseconds float32, label
 	}
 }
 
-// collectRaftMetrics lets the metrics of Raft and gossip arrive in the registry. They go through a global of their library.
+// collectRaftMetrics sends the metrics of Raft and gossip to the registry. For that it must set a global variable of their metrics library.
 func collectRaftMetrics(registry *prometheus.Registry, conventional *RaftMetrics) error {
 	o := gometricsprometheus.PrometheusOpts{Registerer: registry}
 	for _, m := range raftCounters() {

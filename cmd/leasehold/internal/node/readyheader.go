@@ -7,7 +7,8 @@ import (
 	"github.com/leasehold/leasehold/internal/notready"
 )
 
-// readyHeader is what `leasehold ready` must know of the node, beside its readiness, to lead relays to it.
+// readyHeader returns the HTTP header from which `leasehold ready` learns the node's leader lease and listening addresses. That command
+// needs them to direct relays to the node.
 func (n *Process) readyHeader() http.Header {
 	h := http.Header{notready.LeaseHeader: {n.cfg.Raft.LeaderLease.String()}}
 	for _, l := range []net.Listener{n.listeners.leasequery, n.listeners.tcp4} {

@@ -15,14 +15,14 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
-// origin is where a node's configuration came from, and what of it the node can be told anew.
-type origin struct {
+// configOrigin has the file and the command-line settings that a reload reads again, and the log level that a reload can change.
+type configOrigin struct {
 	file  string
 	sets  []string
 	level slog.LevelVar // of the log
 }
 
-// loadCredentials reads the files of the node's TLS; nil where TLS is off.
+// loadCredentials reads the TLS files for relays. It returns nil if TLS is off.
 func loadCredentials(cfg config.TLS, registry prometheus.Registerer, log *slog.Logger) (*starttls.Credentials, error) {
 	if cfg.Mode == config.TLSOff {
 		return nil, nil
@@ -36,14 +36,14 @@ func (n *Process) reloadOnHangup(ctx context.Context, hangup <-chan os.Signal) {
 		select {
 		case <-hangup:
 			n.reloadTLS()
-			n.reload(ctx, *n.now.Load())
+			n.reload(ctx, *n.currentCfg.Load())
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// reloadTLS reads the files of TLS again. They count by themselves: a new certificate does not wait for a mistake in the configuration.
+// reloadTLS reads the TLS files again. It is separate from reload, so that an error in the configuration does not block a new certificate.
 func (n *Process) reloadTLS() {
 	n.security.reload(n.log)
 	if n.tls == nil {
@@ -56,7 +56,7 @@ func (n *Process) reloadTLS() {
 	n.log.Info("SIGHUP: reloaded TLS files")
 }
 
-// reload reads the configuration again and takes over what a running node can, all of it or nothing.
+// reload reads the configuration again, and applies the settings that can change while the node runs. It applies all of them or none.
 func (n *Process) reload(ctx context.Context, now config.Config) {
 	next, warnings, err := config.Load(n.origin.file, n.origin.sets)
 	if err == nil {
@@ -67,7 +67,7 @@ func (n *Process) reload(ctx context.Context, now config.Config) {
 	}
 	if err != nil {
 		n.reloadError.Store(new(strings.ToValidUTF8(err.Error(), "?")))
-		n.logMistakes(err)
+		n.logConfigErrors(err)
 		return
 	}
 	n.reloadError.Store(nil)
@@ -82,7 +82,7 @@ func (n *Process) reload(ctx context.Context, now config.Config) {
 		}
 	}
 	n.security.audit.Write(audit.Record{Node: n.cfg.Name, Action: audit.Reload, On: strings.Join(taken, ", ")})
-	for _, c := range next.Changes(&n.cfg) { // what the node was started with, so that this is said until it is true
+	for _, c := range next.Changes(&n.cfg) { // compared with the start, so that each reload warns until the change is in effect
 		switch c.Effect {
 		case config.AtStart:
 			n.log.Warn("SIGHUP: " + c.Key + " changed; it takes effect at the next start")
@@ -93,8 +93,8 @@ func (n *Process) reload(ctx context.Context, now config.Config) {
 	n.log.Info("SIGHUP: reloaded the configuration", "file", n.origin.file, "changed", taken)
 }
 
-// logMistakes says why the new configuration was not taken, one line for each mistake.
-func (n *Process) logMistakes(err error) {
+// logConfigErrors logs why the new configuration was refused, with one line for each error.
+func (n *Process) logConfigErrors(err error) {
 	const text = "SIGHUP: the configuration has an error; using the previous one"
 	var mistakes *config.Error
 	if !errors.As(err, &mistakes) {

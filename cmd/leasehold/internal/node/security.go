@@ -20,7 +20,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// security is who may connect to the cluster's own ports, and what they may do there.
+// security controls who may connect to the cluster's own ports, and what they may do there.
 type security struct {
 	credentials *mtls.Credentials // nil: clear text
 	guard       *access.Guard
@@ -29,8 +29,8 @@ type security struct {
 	revocations *revoke.Service
 }
 
-// secure loads the certificates of the cluster's own ports and opens the audit log.
-func (n *Process) secure(registry prometheus.Registerer) error {
+// setUpSecurity loads the certificates of the cluster's own ports and opens the audit log.
+func (n *Process) setUpSecurity(registry prometheus.Registerer) error {
 	s := &n.security
 	var err error
 	if s.revoked, err = revocation.Open(n.cfg.DataDir, n.endRevoked); err != nil {
@@ -80,13 +80,14 @@ func (n *Process) serveRevocations() {
 	adminv1.RegisterRevocationsServer(n.rpc, s.revocations)
 }
 
-// guardHTTP lets the guard see who asks over HTTP.
+// guardHTTP wraps an HTTP handler with the access checks.
 func (n *Process) guardHTTP(next http.Handler) http.Handler {
 	return n.security.guard.HTTP(next, mtls.FromRequest)
 }
 
-// encryptionOf is how gossip is sealed: its keys follow the steps by which the cluster changes to TLS.
-func encryptionOf(cfg *config.Config) (membership.Encryption, error) {
+// gossipEncryption returns the encryption settings of gossip. How the keys are used depends on cluster.tls.mode, so gossip follows the steps
+// by which a cluster changes to TLS.
+func gossipEncryption(cfg *config.Config) (membership.Encryption, error) {
 	if cfg.Gossip.Keys == "" {
 		return membership.Encryption{}, nil
 	}
@@ -98,28 +99,28 @@ func encryptionOf(cfg *config.Config) (membership.Encryption, error) {
 	return membership.Encryption{Keys: keys, Seal: mode != mtls.Accept, TakeClear: mode == mtls.Accept || mode == mtls.Prefer}, nil
 }
 
-// gossipClear counts a node whose gossip is in clear text while the cluster changes to TLS.
-func (n *Process) gossipClear(peer net.Addr) {
+// countClearGossip counts a node whose gossip is in clear text while the cluster changes to TLS.
+func (n *Process) countClearGossip(peer net.Addr) {
 	if n.security.credentials != nil {
 		n.security.credentials.CountClear(mtls.Gossip, peer)
 	}
 }
 
-// keysEvery is how often the file of gossip keys is looked at.
-const keysEvery = 10 * time.Second
+// gossipKeysInterval is how often the file of gossip keys is read.
+const gossipKeysInterval = 10 * time.Second
 
-// watchGossipKeys takes changed gossip keys, until ctx ends.
+// watchGossipKeys applies changes of the gossip keys until ctx ends.
 func (n *Process) watchGossipKeys(ctx context.Context) {
 	if n.gossip == nil {
 		return
 	}
-	tick := time.NewTicker(keysEvery)
+	tick := time.NewTicker(gossipKeysInterval)
 	defer tick.Stop()
 	failed := false
 	for {
 		select {
 		case <-tick.C:
-			err := n.setEncryption(n.now.Load())
+			err := n.setEncryption(n.currentCfg.Load())
 			if err != nil && !failed {
 				n.log.Error("cannot use the changed gossip keys; using the previous ones", "error", err)
 			}
@@ -134,7 +135,7 @@ func (n *Process) setEncryption(cfg *config.Config) error {
 	if n.gossip == nil {
 		return nil
 	}
-	e, err := encryptionOf(cfg)
+	e, err := gossipEncryption(cfg)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (n *Process) reloadSecurity(ctx context.Context, now, next *config.Config) 
 		next.Cluster.TLS, next.Gossip.Keys = now.Cluster.TLS, now.Gossip.Keys
 	}
 	to := next.Cluster.TLS.Mode
-	if err := n.checkStep(ctx, from, to); err != nil {
+	if err := n.checkTLSModeChange(ctx, from, to); err != nil {
 		return err
 	}
 	if err := n.setEncryption(next); err != nil {
@@ -48,15 +48,15 @@ func (n *Process) reloadSecurity(ctx context.Context, now, next *config.Config) 
 	return nil
 }
 
-// memberTimeout is how long a member may take to say in which mode it is.
+// memberTimeout is how long a member may take to report its TLS mode.
 const memberTimeout = 2 * time.Second
 
-// errMode says that other nodes are not ready for this node's next mode.
-var errMode = errors.New("not all nodes are ready for this step; put the former mode back into the file, because a restart would use the new one unchecked")
+// errNodesNotReady says that other nodes are not ready for this node's next mode.
+var errNodesNotReady = errors.New("not all nodes are ready for this step; put the former mode back into the file, because a restart would use the new one unchecked")
 
-// checkStep asks every member whether it can go along with a mode. The steps are made on all nodes, one after the other: a node that takes two
-// at once would be cut off from those that wait. The way back is always open.
-func (n *Process) checkStep(ctx context.Context, from, to mtls.Mode) error {
+// checkTLSModeChange returns an error if any member cannot work with this node's new TLS mode. All nodes must take each step before any
+// takes the next, because a node that is two steps ahead would be cut off. A step back is always allowed.
+func (n *Process) checkTLSModeChange(ctx context.Context, from, to mtls.Mode) error {
 	if to == from || from == mtls.Required || to != mtls.Prefer && to != mtls.Required {
 		return nil
 	}
@@ -66,19 +66,19 @@ func (n *Process) checkStep(ctx context.Context, from, to mtls.Mode) error {
 	var asking sync.WaitGroup
 	for i, m := range members {
 		if m.ID != n.node.ID() {
-			asking.Go(func() { errs[i] = checkMember(ctx, peers, m, to) })
+			asking.Go(func() { errs[i] = checkMemberTLSMode(ctx, peers, m, to) })
 		}
 	}
 	asking.Wait()
 	err := errors.Join(errs...)
 	if err != nil {
-		err = fmt.Errorf("cluster.tls.mode %s: %w: %w", to, errMode, err)
+		err = fmt.Errorf("cluster.tls.mode %s: %w: %w", to, errNodesNotReady, err)
 	}
 	return errors.Join(err, pool.Close())
 }
 
-// checkMember returns why a member cannot go along with a mode.
-func checkMember(ctx context.Context, peers *rpc.Peers, m cluster.Member, to mtls.Mode) error {
+// checkMemberTLSMode returns an error if a member cannot work with a node in the mode to.
+func checkMemberTLSMode(ctx context.Context, peers *rpc.Peers, m cluster.Member, to mtls.Mode) error {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	d, err := peers.Describe(ctx, m.GRPCAddress, false)

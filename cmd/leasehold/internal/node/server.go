@@ -42,7 +42,7 @@ func ServerCommand(version string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			from := &origin{file: file, sets: sets}
+			from := &configOrigin{file: file, sets: sets}
 			log := daemon.NewLogger(cmd.ErrOrStderr(), cfg.Log, &from.level)
 			defer daemon.FlushLog(log)
 			for _, w := range warnings {
@@ -57,7 +57,7 @@ func ServerCommand(version string) *cobra.Command {
 }
 
 // runServer runs a node until ctx ends, then stops it in order.
-func runServer(ctx context.Context, cfg config.Config, from *origin, version string, log *slog.Logger) error {
+func runServer(ctx context.Context, cfg config.Config, from *configOrigin, version string, log *slog.Logger) error {
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	defer signal.Stop(hangup)
@@ -82,7 +82,7 @@ type services struct {
 	clusterTLS      *daemon.Service   // nil where TLS on the cluster's own ports is off
 }
 
-// run runs everything that the process is made of until ctx ends, and then stops it in order. A hangup reads files again.
+// run runs all services of the process until ctx ends, and then stops them in order. A signal on hangup reloads the configuration.
 func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 	failed := make(chan *daemon.Service, 10)
 	p := services{
@@ -108,7 +108,7 @@ func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 	watch, endWatch := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
 	watching.Go(func() { n.watchReadiness(watch) })
-	watching.Go(func() { boundHeadroom(watch) })
+	watching.Go(func() { tuneGC(watch) })
 	watching.Go(func() { n.reloadOnHangup(watch, hangup) })
 	watching.Go(func() { n.watchGossipKeys(watch) })
 	watching.Go(func() { n.security.revocations.FetchWhileBehind(watch) })
@@ -116,24 +116,24 @@ func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 	watching.Go(func() { n.relays.Run(watch) })
 	watching.Go(func() { n.answered.Run(watch) })
 	watching.Go(func() { n.ingest.FollowAgents(watch) })
-	watching.Go(func() { n.rules.store.StoreFirst(watch, n.node, n.machine.Level, n.log) })
+	watching.Go(func() { n.nodePolicy.store.StoreFirst(watch, n.node, n.machine.Level, n.log) })
 	watching.Go(func() { n.monitor.Run(watch) })
 	n.systemd.Started()
-	hurry := make(chan os.Signal, 2)
-	defer signal.Stop(hurry)
+	stopSignals := make(chan os.Signal, 2)
+	defer signal.Stop(stopSignals)
 	select {
 	case <-ctx.Done():
-		signal.Notify(hurry, os.Interrupt, syscall.SIGTERM) // the first one ended ctx
-		n.drain(hurry, failed)
+		signal.Notify(stopSignals, os.Interrupt, syscall.SIGTERM) // the first signal has ended ctx
+		n.drain(stopSignals, failed)
 	case broken := <-failed:
-		signal.Notify(hurry, os.Interrupt, syscall.SIGTERM)
-		n.serviceFailed(broken)
+		signal.Notify(stopSignals, os.Interrupt, syscall.SIGTERM)
+		n.handleServiceFailure(broken)
 	}
-	err := n.stopAll(p, hurry)
-	n.ending.Wait()
+	err := n.stopAll(p, stopSignals)
+	n.endingAnswers.Wait()
 	endWatch()
 	watching.Wait()
-	n.log.Info("node has stopped", "took", n.drained().Round(time.Millisecond))
+	n.log.Info("node has stopped", "took", n.drainDuration().Round(time.Millisecond))
 	return errors.Join(err, n.pool.Close(), n.security.audit.Close())
 }
 

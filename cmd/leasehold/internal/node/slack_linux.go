@@ -10,8 +10,8 @@ import (
 
 // Timer slack is how much later than asked Linux may end a thread's sleep, so that it can serve several timers with one interrupt.
 const (
-	usualSlack = 50 * time.Microsecond // Linux's default
-	nodeSlack  = time.Millisecond      // less than a node's shortest timer, the 2 ms between writes to subscribers
+	defaultSlack = 50 * time.Microsecond // Linux's default
+	nodeSlack    = time.Millisecond      // less than a node's shortest timer, the 2 ms between writes to subscribers
 )
 
 // relaxTimers sets the timer slack of all threads, unless the operator has chosen another than the default (TimerSlackNSec of systemd).
@@ -25,7 +25,7 @@ func relaxTimers() error {
 	if err != nil {
 		return fmt.Errorf("read timer slack: %w", err)
 	}
-	if time.Duration(slack) != usualSlack {
+	if time.Duration(slack) != defaultSlack {
 		return nil
 	}
 	if _, _, errno := syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(nodeSlack), 0); errno != 0 {

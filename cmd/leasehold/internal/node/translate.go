@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
-// nodeConfig is what the cluster package is told of the configuration.
+// nodeConfig converts the configuration for package cluster.
 func nodeConfig(cfg config.Config, version string) cluster.Config {
 	c := cluster.DefaultConfig()
 	c.Name, c.DataDir, c.Version = cfg.Name, cfg.DataDir, version
@@ -30,7 +30,7 @@ func nodeConfig(cfg config.Config, version string) cluster.Config {
 	return c
 }
 
-// BulkConfig is what bulk leasequery is told of the configuration. credentials is nil where TLS is off.
+// BulkConfig converts the configuration for package bulk. credentials is nil where TLS is off.
 func BulkConfig(cfg config.Config, credentials *starttls.Credentials) bulk.Config {
 	perRequestor := cfg.Bulk.MaxConnectionsPerRequestor
 	if perRequestor == 0 {
@@ -51,7 +51,7 @@ func BulkConfig(cfg config.Config, credentials *starttls.Credentials) bulk.Confi
 	}
 }
 
-// activeConfig is what active leasequery is told of the configuration.
+// activeConfig converts the configuration for package active.
 func activeConfig(cfg config.Active) active.Config {
 	return active.Config{
 		Enabled: cfg.Enabled, Insecure: cfg.Insecure,
@@ -74,8 +74,8 @@ func bulkTLS(cfg config.TLS, credentials *starttls.Credentials) bulk.TLS {
 	return t
 }
 
-// EngineConfig is what leasequery is told of the configuration. A subscription is not ended by an election. What requestors are shown is in
-// their policy, which can be replaced while the node runs.
+// EngineConfig converts the configuration for package leasequery. MaxStaleness is long enough that an election does not end a subscription.
+// What requestors see is set by their policy, which can be replaced while the node runs.
 func EngineConfig(cfg config.Config, m *leasequery.Metrics, log *slog.Logger) leasequery.Config {
 	return leasequery.Config{
 		MaxStaleness: max(cfg.Read.MaxStaleness, 2*(cfg.Raft.HeartbeatTimeout+cfg.Raft.ElectionTimeout)),
@@ -84,7 +84,7 @@ func EngineConfig(cfg config.Config, m *leasequery.Metrics, log *slog.Logger) le
 	}
 }
 
-// RegisterNodeMetrics lets the node's own state be read.
+// RegisterNodeMetrics registers the metrics of the node and its state machine.
 func RegisterNodeMetrics(r prometheus.Registerer, n *cluster.Node, m *fsm.FSM) {
 	gauge := func(name, help string, f func() float64) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f))

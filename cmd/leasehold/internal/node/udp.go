@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/udp"
 )
 
-// listenUDP opens the sockets of leasequery over UDP, beside that over TCP, whose port it takes. None where UDP is off.
+// listenUDP opens the sockets for leasequery over UDP, at the same port as the TCP listener. It opens none if UDP is off.
 func listenUDP(cfg config.Config, tcp net.Addr) ([]*net.UDPConn, error) {
 	if !cfg.UDP.Enabled {
 		return nil, nil
@@ -30,7 +30,8 @@ func listenUDP(cfg config.Config, tcp net.Addr) ([]*net.UDPConn, error) {
 	return conns, err
 }
 
-// OpenRaw opens the socket by which large answers leave in fragments; nil where that is off, and, with a warning, where this process may not.
+// OpenRaw opens the raw socket that sends large answers in fragments. It returns nil if udp.raw_fragments is off. If the process may not
+// open the socket, it logs a warning and returns nil.
 func OpenRaw(cfg config.UDP, log *slog.Logger) *net.IPConn {
 	if !cfg.RawFragments {
 		return nil
@@ -43,7 +44,7 @@ func OpenRaw(cfg config.UDP, log *slog.Logger) *net.IPConn {
 	return raw
 }
 
-// udpConfig is what leasequery over UDP is told of the configuration.
+// udpConfig converts the configuration for package udp.
 func udpConfig(cfg config.Config) udp.Config {
 	c := udp.Config{MaxHops: cfg.UDP.MaxHops, Hold: max(cfg.UDP.Hold, 1), Rate: cfg.UDP.Rate, Burst: cfg.UDP.Burst} // a hold of 0 would be the default
 	if a := cfg.Leasequery.Listen.Addr(); !a.IsUnspecified() && !a.IsLinkLocalUnicast() {
@@ -52,7 +53,7 @@ func udpConfig(cfg config.Config) udp.Config {
 	return c
 }
 
-// assembleUDP builds what answers over UDP, if anything does.
+// assembleUDP builds the server for DHCPv6 leasequery over UDP, if UDP is on.
 func (n *Process) assembleUDP(engine *leasequery.Engine, policy *leasequery.Policy, metrics *udp.Metrics) {
 	if len(n.listeners.udp) == 0 {
 		return
