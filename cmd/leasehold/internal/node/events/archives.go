@@ -22,19 +22,19 @@ import (
 )
 
 const (
-	archivesFile = "archives.json" // in the data directory
-	maxArchives  = 16
-	maxReport    = 2 << 10 // octets
+	archivesFile  = "archives.json" // in the data directory
+	maxArchives   = 16
+	maxReportSize = 2 << 10 // octets
 )
 
-// Archives has the newest report of each archive. Nodes take them from each other, and keep them over a restart, so that an archive which
-// is away is not forgotten. Make one with OpenArchives.
+// Archives has the newest report of each archive. Nodes exchange these reports and save them to disk, so that an archive that is down is not
+// forgotten. Make one with OpenArchives.
 type Archives struct {
 	path string
 	log  *slog.Logger
 
 	mu    sync.Mutex
-	all   []*adminv1.Archive // the newest first; replaced, never changed
+	all   []*adminv1.Archive // the newest first. The slice is replaced, never modified
 	saved time.Time
 }
 
@@ -52,7 +52,7 @@ func OpenArchives(dataDir string, log *slog.Logger) *Archives {
 	return a
 }
 
-// Merge takes the reports that are newer than the known ones, and returns all.
+// Merge stores the reports that are newer than the known ones, and returns the newest report of each archive.
 func (a *Archives) Merge(reports ...*adminv1.Archive) []*adminv1.Archive {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -81,8 +81,8 @@ func (a *Archives) Merge(reports ...*adminv1.Archive) []*adminv1.Archive {
 // ReportArchive keeps the report of an archive.
 func (s *Service) ReportArchive(_ context.Context, r *adminv1.Archive) (*adminv1.ReportArchiveResponse, error) {
 	switch {
-	case r.GetName() == "" || proto.Size(r) > maxReport:
-		return nil, status.Errorf(codes.InvalidArgument, "the report of an archive needs a name, and may have %d octets", maxReport)
+	case r.GetName() == "" || proto.Size(r) > maxReportSize:
+		return nil, status.Errorf(codes.InvalidArgument, "the report of an archive needs a name, and may have %d octets", maxReportSize)
 	case len(s.Node.Reasons()) > 0: // the others may not hear this node
 		return nil, status.Error(codes.Unavailable, "the node is not ready")
 	case r.GetForgotten() && !slices.ContainsFunc(s.Archives.Merge(), func(x *adminv1.Archive) bool { return x.GetName() == r.GetName() }):

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	maxReaders  = 32                     // of one node
-	readEvery   = 100 * time.Millisecond // readers poll, so that the writer need not wake them
-	maxStall    = 30 * time.Second       // for a reader to take a message: the present state keeps a view, and with it memory
-	messageSize = 256 << 10              // octets from which a message is sent
+	maxReaders   = 32                     // the limit for each node
+	pollInterval = 100 * time.Millisecond // readers poll, so that the writer need not wake them
+	maxStall     = 30 * time.Second       // how long a reader may block a send. Sending the present state holds a view, and so its memory
+	messageSize  = 256 << 10              // octets: a batch of this size is sent at once
 )
 
 // FromState is the position from which a reader gets the present state first.
@@ -71,7 +71,7 @@ type follower struct {
 
 	at     leaseevent.Position
 	batch  *adminv1.FollowResponse
-	octets int // of batch
+	octets int // the size of batch
 	sent   time.Time
 
 	pools        []binding.Range
@@ -80,20 +80,20 @@ type follower struct {
 }
 
 func (f *follower) run(ctx context.Context) error {
-	if err := f.begin(ctx); err != nil {
+	if err := f.seekStart(ctx); err != nil {
 		return err
 	}
-	tick := time.NewTicker(readEvery)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		complete, more := f.Machine.Clock(), true // read first: all events before it are in the ring
+		complete, more := f.Machine.Clock(), true // read the clock first: all earlier events are already in the ring
 		for more && f.octets < messageSize {
 			events, ok := f.ring.After(f.at)
 			if !ok {
 				return status.Error(codes.Unavailable, "the reader is too far behind")
 			}
 			for i := range events {
-				f.add(&events[i])
+				f.addIfWanted(&events[i])
 			}
 			more = len(events) > 0
 		}
@@ -123,12 +123,13 @@ func (f *follower) requireReady() error {
 	return nil
 }
 
-// begin finds the reader's position, or sends the present state.
-func (f *follower) begin(ctx context.Context) error {
+// seekStart sets the position at which the reader starts. If the reader asks for the present state, or its position is lost, seekStart sends
+// that state.
+func (f *follower) seekStart(ctx context.Context) error {
 	if err := f.requireReady(); err != nil {
 		return err
 	}
-	read, err := f.Node.ReadIndex(ctx) // the reader may come from a node that is further
+	read, err := f.Node.ReadIndex(ctx) // the reader may come from a node that is ahead of this one
 	if err == nil {
 		err = f.Machine.Wait(ctx, read.Index)
 	}
@@ -169,46 +170,46 @@ func (f *follower) sendState() error {
 		}
 	}
 	now := int64(view.Clock())
-	f.push(&adminv1.LeaseEvent{Kind: adminv1.LeaseEvent_GAP, Position: FromState, TimeMs: now})
+	f.appendToBatch(&adminv1.LeaseEvent{Kind: adminv1.LeaseEvent_GAP, Position: FromState, TimeMs: now})
 	for e := range view.AsEvents {
-		if err := f.addPresent(&e, now); err != nil {
+		if err := f.addStateEvent(&e, now); err != nil {
 			return err
 		}
 	}
-	for _, c := range f.Machine.Conflicts().Rows { // the state has only those of IPv4
+	for _, c := range f.Machine.Conflicts().Rows { // the state has only the IPv4 conflicts
 		if c.Key.Prefix.Addr().Is4() || bytes.Equal(c.Lost.DUID, c.Won.DUID) {
 			continue
 		}
-		if err := f.addPresent(&leaseevent.Event{Kind: leaseevent.Doubt, Reason: leaseevent.Conflict, Source: c.Lost.Source, Prefix: c.Key.Prefix,
+		if err := f.addStateEvent(&leaseevent.Event{Kind: leaseevent.Doubt, Reason: leaseevent.Conflict, Source: c.Lost.Source, Prefix: c.Key.Prefix,
 			Delegated: c.Key.Delegated, DUID: c.Lost.DUID, Time: c.Lost.LastTransaction, Valid: c.Lost.Valid}, now); err != nil {
 			return err
 		}
 	}
-	f.push(&adminv1.LeaseEvent{Kind: adminv1.LeaseEvent_GAP_END, Position: f.at.String(), TimeMs: now})
+	f.appendToBatch(&adminv1.LeaseEvent{Kind: adminv1.LeaseEvent_GAP_END, Position: f.at.String(), TimeMs: now})
 	return f.send(f.at.String(), view.Clock())
 }
 
-// addPresent adds a part of the present state, and sends the batch when it is full.
-func (f *follower) addPresent(e *leaseevent.Event, now int64) error {
+// addStateEvent adds an event of the present state to the batch, and sends the batch when it is full.
+func (f *follower) addStateEvent(e *leaseevent.Event, now int64) error {
 	out := toWire(e)
 	if out.Position, out.TimeMs = FromState, now; e.Kind == leaseevent.Begin {
 		out.Kind = adminv1.LeaseEvent_PRESENT
 	} else if !f.request.GetProofs() {
 		return nil
 	}
-	if f.push(out); f.octets < messageSize {
+	if f.appendToBatch(out); f.octets < messageSize {
 		return nil
 	}
 	return f.send(FromState, 0)
 }
 
-func (f *follower) add(e *leaseevent.Event) {
+func (f *follower) addIfWanted(e *leaseevent.Event) {
 	if f.at = e.Position; f.request.GetProofs() || e.Kind != leaseevent.Proof && e.Kind != leaseevent.Doubt {
-		f.push(toWire(e))
+		f.appendToBatch(toWire(e))
 	}
 }
 
-func (f *follower) push(e *adminv1.LeaseEvent) {
+func (f *follower) appendToBatch(e *adminv1.LeaseEvent) {
 	f.batch.Events, f.octets = append(f.batch.Events, e), f.octets+proto.Size(e)
 }
 
@@ -223,7 +224,7 @@ func (f *follower) send(position string, complete binding.Time) error {
 	return f.stream.Send(batch)
 }
 
-// addPools adds the pools to the batch if they have changed. It looks once a second.
+// addPools adds the pools to the batch if they have changed. It checks at most once a second.
 func (f *follower) addPools() {
 	if !f.request.GetProofs() || time.Since(f.poolsRead) < time.Second {
 		return
