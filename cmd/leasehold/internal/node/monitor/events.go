@@ -12,37 +12,37 @@ import (
 )
 
 const (
-	maxEvents   = 200
-	maxAnswers  = 20     // of the events: relays that ask every minute must not push out the rest
-	maxFollowed = 10_000 // relays whose node is remembered
+	maxEvents        = 200
+	maxAnswers       = 20     // the limit for events about answers: relays that ask every minute must not push out other events
+	maxTrackedRelays = 10_000 // the limit for relays whose last node is remembered
 )
 
-// events finds what has happened from one overview to the next.
-type events struct {
+// eventTracker derives events from the differences between one overview and the next.
+type eventTracker struct {
 	kept    []*adminv1.Event               // the newest first
-	answers []*adminv1.Event               // the same; one for each relay
-	open    []*diagnose.Finding            // whose beginning was an event, and whose end was not seen
+	answers []*adminv1.Event               // the newest answer to each relay, the newest first
+	open    []*diagnose.Finding            // findings whose start was an event, and that have not ended yet
 	relays  map[string]*adminv1.RelayQuery // the newest answer, by the relay's name
 }
 
-// follow adds what has happened between two overviews, and returns all events, the newest first.
-func (e *events) follow(before, now *adminv1.Overview) []*adminv1.Event {
-	e.kept = newest(maxEvents, e.ofRelays(now), e.ofFindings(now), ofCluster(before, now), e.kept)
-	return newest(maxEvents, e.kept, e.answers)
+// update adds the events between two overviews, and returns all events, the newest first.
+func (e *eventTracker) update(before, now *adminv1.Overview) []*adminv1.Event {
+	e.kept = newestEvents(maxEvents, e.relayEvents(now), e.findingEvents(now), clusterEvents(before, now), e.kept)
+	return newestEvents(maxEvents, e.kept, e.answers)
 }
 
-func newest(n int, lists ...[]*adminv1.Event) []*adminv1.Event {
+func newestEvents(n int, lists ...[]*adminv1.Event) []*adminv1.Event {
 	all := slices.Concat(lists...)
 	slices.SortStableFunc(all, func(a, b *adminv1.Event) int { return cmp.Compare(b.GetTimeMs(), a.GetTimeMs()) })
 	return all[:min(len(all), n)]
 }
 
-// ofFindings returns the findings that have begun or ended.
-func (e *events) ofFindings(o *adminv1.Overview) (out []*adminv1.Event) {
+// findingEvents returns an event for each finding that has begun or ended.
+func (e *eventTracker) findingEvents(o *adminv1.Overview) (out []*adminv1.Event) {
 	add := func(f *diagnose.Finding, severity, text string) {
 		out = append(out, &adminv1.Event{TimeMs: o.GetTimeMs(), Severity: severity, About: f.GetAbout(), Subject: f.GetSubject(), Text: text})
 	}
-	open := exported(o.GetFindings())
+	open := findingsToExport(o.GetFindings())
 	had, has := keysOf(e.open), keysOf(open)
 	for _, f := range open {
 		if !had[keyOf(f)] {
@@ -53,7 +53,7 @@ func (e *events) ofFindings(o *adminv1.Overview) (out []*adminv1.Event) {
 	for _, f := range e.open {
 		switch {
 		case has[keyOf(f)]:
-		case !lasts(o, f) && !hidden(rules, found, f) && !outOfSight(o, f):
+		case !stillReported(o, f) && !isHidden(rules, found, f) && !factsMissing(o, f):
 			add(f, diagnose.Note, "No longer reported: "+f.GetTitle())
 		case len(open) < maxEvents:
 			open = append(open, f)
@@ -71,13 +71,14 @@ func keysOf(all []*diagnose.Finding) map[findingKey]bool {
 	return keys
 }
 
-// lasts reports whether f is still more than a note, although too many others of its rule come before it.
-func lasts(o *adminv1.Overview, f *diagnose.Finding) bool {
+// stillReported reports whether the overview still has f as a warning or worse. Such a finding is not exported if its rule has more than
+// maxSubjects findings.
+func stillReported(o *adminv1.Overview, f *diagnose.Finding) bool {
 	return slices.ContainsFunc(o.GetFindings(), func(x *diagnose.Finding) bool { return x.GetSeverity() != diagnose.Note && keyOf(x) == keyOf(f) })
 }
 
-// hidden reports whether another finding stands in the place of f.
-func hidden(rules []diagnose.Rule, found map[findingKey]bool, f *diagnose.Finding) bool {
+// isHidden reports whether one of the found findings hides f (see Rule.HiddenBy).
+func isHidden(rules []diagnose.Rule, found map[findingKey]bool, f *diagnose.Finding) bool {
 	return slices.ContainsFunc(rules, func(r diagnose.Rule) bool {
 		return r.ID == f.GetId() && slices.ContainsFunc(r.HiddenBy, func(id string) bool {
 			return found[findingKey{id, keyOf(f).subject}] || found[findingKey{id, diagnose.Cluster}]
@@ -85,21 +86,22 @@ func hidden(rules []diagnose.Rule, found map[findingKey]bool, f *diagnose.Findin
 	})
 }
 
-// outOfSight reports whether the overview lacks the facts that would show f.
-func outOfSight(o *adminv1.Overview, f *diagnose.Finding) bool {
-	return o.GetStatus().GetLeader() == "" || f.GetAbout() == diagnose.Source && o.GetSources().GetAgentsMissing() != "" ||
-		f.GetAbout() == diagnose.Node && away(o, f.GetSubject()) ||
-		f.GetAbout() == diagnose.Relay && slices.ContainsFunc(o.GetRelays().GetNodes(), func(n *adminv1.RelayWitness) bool { return n.GetError() != "" })
+// factsMissing reports whether the overview lacks the facts that are needed to detect f.
+func factsMissing(o *adminv1.Overview, f *diagnose.Finding) bool {
+	agentsUnknown := f.GetAbout() == diagnose.Source && o.GetSources().GetAgentsMissing() != ""
+	nodeUnknown := f.GetAbout() == diagnose.Node && isNotReady(o, f.GetSubject())
+	queriesUnknown := f.GetAbout() == diagnose.Relay && slices.ContainsFunc(o.GetRelays().GetNodes(), func(n *adminv1.RelayWitness) bool { return n.GetError() != "" })
+	return o.GetStatus().GetLeader() == "" || agentsUnknown || nodeUnknown || queriesUnknown
 }
 
-// away reports whether a member is not ready.
-func away(o *adminv1.Overview, node string) bool {
+// isNotReady reports whether node is a member that is not ready.
+func isNotReady(o *adminv1.Overview, node string) bool {
 	return slices.ContainsFunc(o.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool { return n.GetName() == node && !n.GetReady() })
 }
 
-// ofRelays notes the new answers, and returns which relays have left a node that is away.
-func (e *events) ofRelays(o *adminv1.Overview) (moves []*adminv1.Event) {
-	if e.relays == nil || len(e.relays) > maxFollowed {
+// relayEvents records the new answers to relays. It returns an event for each relay that has moved away from a node that is not ready.
+func (e *eventTracker) relayEvents(o *adminv1.Overview) (moves []*adminv1.Event) {
+	if e.relays == nil || len(e.relays) > maxTrackedRelays {
 		e.relays = map[string]*adminv1.RelayQuery{}
 	}
 	for _, r := range o.GetRelays().GetAnswers() {
@@ -112,19 +114,19 @@ func (e *events) ofRelays(o *adminv1.Overview) (moves []*adminv1.Event) {
 			if q.GetLastMs() <= last.GetLastMs() {
 				continue
 			}
-			if e.relays[name] = q; q.GetNode() != last.GetNode() && away(o, last.GetNode()) {
+			if e.relays[name] = q; q.GetNode() != last.GetNode() && isNotReady(o, last.GetNode()) {
 				moves = append(moves, event(o.GetTimeMs(), " has moved from "+last.GetNode()+" to "+q.GetNode()))
 				continue
 			}
 			others := slices.DeleteFunc(e.answers, func(x *adminv1.Event) bool { return x.GetSubject() == name })
-			e.answers = newest(maxAnswers, append(others, event(q.GetLastMs(), answered(q))))
+			e.answers = newestEvents(maxAnswers, append(others, event(q.GetLastMs(), describeAnswer(q))))
 		}
 	}
 	return moves
 }
 
-// answered says what a relay has got, to stand behind its name.
-func answered(q *adminv1.RelayQuery) string {
+// describeAnswer describes what a relay got. The text is meant to follow the relay's name.
+func describeAnswer(q *adminv1.RelayQuery) string {
 	if q.GetEnd() == adminv1.RelayQuery_RUNNING {
 		return " has subscribed at " + q.GetNode()
 	}
@@ -135,8 +137,8 @@ func answered(q *adminv1.RelayQuery) string {
 	return fmt.Sprintf(" asked %s and got %s in %d ms", q.GetNode(), binding.FormatCount(q.GetLeases(), lease, lease+"s"), max(q.GetTookUs()/1000, 1))
 }
 
-// ofCluster returns what has happened to nodes and sources.
-func ofCluster(before, now *adminv1.Overview) (out []*adminv1.Event) {
+// clusterEvents returns the events of nodes and sources.
+func clusterEvents(before, now *adminv1.Overview) (out []*adminv1.Event) {
 	add := func(about, subject, text string) {
 		out = append(out, &adminv1.Event{TimeMs: now.GetTimeMs(), Severity: diagnose.Note, About: about, Subject: subject, Text: text})
 	}
@@ -150,7 +152,7 @@ func ofCluster(before, now *adminv1.Overview) (out []*adminv1.Event) {
 	}
 	for _, s := range now.GetSources().GetSources() {
 		i, known := slices.BinarySearchFunc(before.GetSources().GetSources(), s.GetName(), func(x *adminv1.Source, name string) int { return strings.Compare(x.GetName(), name) })
-		if s.GetLastResyncMs() != 0 && (!known || before.GetSources().GetSources()[i].GetLastResyncMs() == 0) { // later ones can come every minute
+		if s.GetLastResyncMs() != 0 && (!known || before.GetSources().GetSources()[i].GetLastResyncMs() == 0) { // only the first resync is an event, because others can come every minute
 			add(diagnose.Source, s.GetName(), fmt.Sprintf("%s has sent all its leases (%d)", s.GetName(), s.GetBindings()))
 		}
 	}

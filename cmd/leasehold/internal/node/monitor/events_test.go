@@ -20,7 +20,7 @@ func TestEventsOfABadNight(t *testing.T) {
 			o.Findings = []*diagnose.Finding{diagnose.New(finding, &diagnose.Finding{Subject: subject, Title: finding})}
 		}
 		got = nil
-		for _, e := range slices.Backward(h.follow(o).GetEvents()) {
+		for _, e := range slices.Backward(h.update(o).GetEvents()) {
 			got = append(got, e.GetText())
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// window is how far back the counts in a node's facts go.
-const window = 15 * time.Minute
+// countWindow is the period that the counts in a node's facts cover.
+const countWindow = 15 * time.Minute
 
 // totals are a node's counts since its start, at one time.
 type totals struct {
@@ -33,13 +33,14 @@ func (o *ownFacts) setUnreachable(members []string) {
 	o.unreachable = members
 }
 
-// complete turns the totals in f into counts of the window. Before the node was first ready nothing counts: it replays what is long past.
-func (o *ownFacts) complete(f *adminv1.NodeFacts, ready bool, now time.Time) {
+// applyWindow replaces the totals in f by the counts within countWindow, and adds the unreachable members. The counts are 0 until the node
+// is first ready, because until then it replays old entries.
+func (o *ownFacts) applyWindow(f *adminv1.NodeFacts, ready bool, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	t := totals{now, f.GetWrites(), f.GetSlowWrites(), f.GetLeaderLosses(), f.GetConflicts()}
-	o.earlier = slices.DeleteFunc(o.earlier, func(e totals) bool { return !ready || now.Sub(e.at) > window })
-	if len(o.earlier) == 0 || now.Sub(o.earlier[len(o.earlier)-1].at) >= interval {
+	o.earlier = slices.DeleteFunc(o.earlier, func(e totals) bool { return !ready || now.Sub(e.at) > countWindow })
+	if len(o.earlier) == 0 || now.Sub(o.earlier[len(o.earlier)-1].at) >= gatherInterval {
 		o.earlier = append(o.earlier, t)
 	}
 	first := o.earlier[0]
@@ -47,7 +48,7 @@ func (o *ownFacts) complete(f *adminv1.NodeFacts, ready bool, now time.Time) {
 	f.Conflicts, f.Unreachable = t.conflicts-min(first.conflicts, t.conflicts), o.unreachable
 }
 
-// GetFacts returns what this node knows only of itself.
+// GetFacts returns the facts that only this node knows about itself.
 func (m *Monitor) GetFacts(context.Context, *adminv1.GetFactsRequest) (*adminv1.NodeFacts, error) {
 	return m.facts(), nil
 }
@@ -60,7 +61,7 @@ func (m *Monitor) facts() *adminv1.NodeFacts {
 	default:
 	}
 	f := m.deps.Own()
-	m.own.complete(f, ready, time.Now())
+	m.own.applyWindow(f, ready, time.Now())
 	f.Name, f.UptimeMs = m.deps.Node.Name(), uint64(time.Since(m.started).Milliseconds())
 	if m.deps.Node.DiskStalled() != nil { // reading may hang, too
 		return f

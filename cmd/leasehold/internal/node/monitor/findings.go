@@ -13,8 +13,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// silence turns the findings that the configuration silences into notes.
-func silence(all []*diagnose.Finding, silences []config.Silence) {
+// applySilences turns the findings that the configuration silences into notes.
+func applySilences(all []*diagnose.Finding, silences []config.Silence) {
 	for _, f := range all {
 		for _, s := range silences {
 			if s.ID == f.GetId() && (s.Subject == "" || s.Subject == f.GetSubject()) {
@@ -28,8 +28,8 @@ func silence(all []*diagnose.Finding, silences []config.Silence) {
 // maxSubjects is how many findings of one rule are logged and exported.
 const maxSubjects = 20
 
-// exported returns the findings for the log and the gauge: no notes, which strangers can cause.
-func exported(all []*diagnose.Finding) (out []*diagnose.Finding) {
+// findingsToExport returns the findings for the log and the gauge. It leaves out notes, because anybody who sends a packet can cause one.
+func findingsToExport(all []*diagnose.Finding) (out []*diagnose.Finding) {
 	count, seen := map[string]int{}, map[findingKey]bool{}
 	for _, f := range all {
 		if f.GetSeverity() != diagnose.Note && count[f.GetId()] < maxSubjects && !seen[keyOf(f)] {
@@ -47,17 +47,17 @@ func keyOf(f *diagnose.Finding) findingKey {
 	return findingKey{f.GetId(), strings.ToValidUTF8(f.GetSubject(), "\ufffd")}
 }
 
-// findings are those that a monitor has now.
-type findings struct {
+// findingTracker remembers since when each current finding exists, and whether it was logged.
+type findingTracker struct {
 	since  map[findingKey]int64 // milliseconds since 1970
 	logged map[findingKey]bool
 }
 
-// logAfter is how long a finding lasts before it is logged: what is over sooner has its own lines, such as an election.
+// logAfter is how long a finding must last before it is logged. Shorter events, such as an election, have their own log lines.
 const logAfter = 15 * time.Second
 
-// follow dates the findings of an overview, and logs those that have begun or ended.
-func (all *findings) follow(o *adminv1.Overview, log *slog.Logger) {
+// update sets the start time of each finding in an overview, and logs the findings that have begun or ended.
+func (all *findingTracker) update(o *adminv1.Overview, log *slog.Logger) {
 	since, logged := map[findingKey]int64{}, map[findingKey]bool{}
 	for _, f := range o.GetFindings() {
 		if f.SinceMs = all.since[keyOf(f)]; f.GetSinceMs() == 0 {
@@ -65,7 +65,7 @@ func (all *findings) follow(o *adminv1.Overview, log *slog.Logger) {
 		}
 		since[keyOf(f)] = f.GetSinceMs()
 	}
-	for _, f := range exported(o.GetFindings()) {
+	for _, f := range findingsToExport(o.GetFindings()) {
 		if o.GetTimeMs()-f.GetSinceMs() < logAfter.Milliseconds() {
 			continue
 		}
@@ -126,7 +126,7 @@ func (m *Monitor) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(redundancyDesc(), prometheus.GaugeValue, survives)
 	out <- prometheus.MustNewConstMetric(unreadyDesc(), prometheus.GaugeValue, unready)
 	desc := findingDesc()
-	for _, f := range exported(m.newest.Load().overview.GetFindings()) {
+	for _, f := range findingsToExport(m.newest.Load().overview.GetFindings()) {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, 1, f.GetId(), keyOf(f).subject, f.GetSeverity())
 	}
 }

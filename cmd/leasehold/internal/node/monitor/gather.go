@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	askTimeout      = 2 * time.Second        // for a member to answer
-	reconnectWait   = 300 * time.Millisecond // for the connection to a member that may just have come back
-	restartGrace    = time.Minute            // for a member that was stopped in order to come back
-	blockedPatience = 20 * time.Second       // for gossip to give up a member that does not answer; after that a port is closed
+	askTimeout       = 2 * time.Second        // for a member to answer
+	reconnectWait    = 300 * time.Millisecond // for the connection to a member that may just have come back
+	restartGrace     = time.Minute            // for a member to come back after a planned stop
+	blockedPortDelay = 20 * time.Second       // for gossip to notice that a silent member is down. After that, a blocked port is assumed
 )
 
-// gather asks all members at once.
+// gather asks all members in parallel for their facts, and returns the overview.
 func (m *Monitor) gather(ctx context.Context) *adminv1.Overview {
 	members, gossip := m.deps.Node.Members(), m.deps.Peers()
 	m.reconnect(ctx, members)
@@ -30,7 +30,7 @@ func (m *Monitor) gather(ctx context.Context) *adminv1.Overview {
 	asking, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var all sync.WaitGroup
-	all.Go(func() { o.Status, _ = m.deps.Admin.Status(asking, &adminv1.StatusRequest{}) }) // it names the members that fail
+	all.Go(func() { o.Status, _ = m.deps.Admin.Status(asking, &adminv1.StatusRequest{}) }) // the status itself names the members that fail
 	if m.deps.Node.DiskStalled() == nil {                                                  // otherwise this node's state is old, and would blame agents that work
 		all.Go(func() { o.Sources = m.deps.Admin.KnownSources(asking) })
 		all.Go(func() { o.Relays = m.deps.Relays(asking) })
@@ -44,17 +44,17 @@ func (m *Monitor) gather(ctx context.Context) *adminv1.Overview {
 		o.Archives = m.deps.Archives(f.GetArchives()...)
 	}
 	if diagnose.PoliciesDiffer(o.GetStatus()) {
-		files, _ := m.deps.Policy.Files(ctx, &adminv1.PolicyFilesRequest{}) // the same
+		files, _ := m.deps.Policy.Files(ctx, &adminv1.PolicyFilesRequest{}) // the result itself names the members that fail
 		o.PolicyDifferences = policydoc.Differences(files.GetFiles())
 	}
 	now := time.Now()
 	o.TimeMs = now.UnixMilli()
-	m.followMembers(o, gossip, now)
-	o.Activity = m.followSources(o.GetSources(), now)
+	m.trackAbsences(o, gossip, now)
+	o.Activity = m.trackSources(o.GetSources(), now)
 	return o
 }
 
-// reconnect ends gRPC's pause between attempts for members that gossip hears: a node that has just restarted must not count as down.
+// reconnect resets gRPC's backoff for the members that are alive in gossip. Otherwise a node that has just restarted would seem to be down.
 func (m *Monitor) reconnect(ctx context.Context, members []cluster.Member) {
 	ctx, cancel := context.WithTimeout(ctx, reconnectWait)
 	defer cancel()
@@ -85,16 +85,16 @@ func (m *Monitor) factsOf(ctx context.Context, member cluster.Member) *adminv1.N
 	return f
 }
 
-// absence is that of a member that does not answer.
+// absence describes a member that does not answer.
 type absence struct {
 	since   time.Time
-	planned bool      // it was stopped in order. Gossip forgets that when it starts again, before it answers
-	heard   time.Time // since when gossip has heard it all the same; zero: it does not
+	planned bool      // the stop was planned. Gossip forgets that when the member starts again, before it answers
+	heard   time.Time // since when gossip has the member as alive, or zero if it does not
 }
 
-// followMembers notes which members are away, and whether they were stopped in order. before is the gossip when the gathering began: a
-// member may have stopped, or come back, since.
-func (m *Monitor) followMembers(o *adminv1.Overview, before []membership.Peer, now time.Time) {
+// trackAbsences records which members do not answer, and whether their stop was planned. before is the state of gossip when the gathering
+// began, because a member may have stopped or come back since then.
+func (m *Monitor) trackAbsences(o *adminv1.Overview, before []membership.Peer, now time.Time) {
 	gossip, away := m.deps.Peers(), map[string]*absence{}
 	var blocked []string
 	for _, n := range o.GetStatus().GetNodes() {
@@ -115,7 +115,7 @@ func (m *Monitor) followMembers(o *adminv1.Overview, before []membership.Peer, n
 			a.heard = time.Time{}
 		case a.heard.IsZero():
 			a.heard = now
-		case now.Sub(a.heard) >= blockedPatience:
+		case now.Sub(a.heard) >= blockedPortDelay:
 			blocked = append(blocked, n.GetName())
 		}
 	}

@@ -8,34 +8,34 @@ import (
 )
 
 const (
-	historySpan = 6 * time.Hour
-	fineSpan    = 10 * time.Minute // the newest samples are as close as sampleEvery; older ones are joined to one a minute
-	sampleEvery = 5 * time.Second
+	historySpan    = 6 * time.Hour
+	fineSpan       = 10 * time.Minute // newer samples are sampleInterval apart, and older ones are merged to one a minute
+	sampleInterval = 5 * time.Second
 )
 
 // history is what a monitor remembers of the last hours, for charts and a list of events. Its elements never change, so overviews share them.
 type history struct {
 	samples []*adminv1.Sample // the oldest first
-	events  events
+	events  eventTracker
 
-	last    *adminv1.Overview // of the gathering before
-	sampled *adminv1.Overview // from which the newest sample was made
+	last    *adminv1.Overview // the previous overview
+	sampled *adminv1.Overview // the overview from which the newest sample was made
 }
 
-// follow adds what an overview shows, and returns all.
-func (h *history) follow(o *adminv1.Overview) *adminv1.History {
-	if h.last == nil { // of the first overview, only the findings are news
+// update adds the sample and the events of an overview, and returns the whole history.
+func (h *history) update(o *adminv1.Overview) *adminv1.History {
+	if h.last == nil { // in the first overview, only the findings become events
 		h.last = &adminv1.Overview{TimeMs: o.GetTimeMs(), Status: o.GetStatus(), Sources: o.GetSources()}
 	}
-	happened := h.events.follow(h.last, o)
+	happened := h.events.update(h.last, o)
 	h.last = o
 	i := slices.IndexFunc(o.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool { return n.GetName() == o.GetNode() && n.GetReady() })
 	switch span := o.GetTimeMs() - h.sampled.GetTimeMs(); {
-	case i < 0: // what it replays is long past
+	case i < 0: // this node is not ready, and may be replaying old entries
 		h.sampled = nil
 	case h.sampled == nil || span < 0:
 		h.sampled = o
-	case span >= sampleEvery.Milliseconds():
+	case span >= sampleInterval.Milliseconds():
 		s := &adminv1.Sample{TimeMs: o.GetTimeMs(), SpanMs: uint64(span), Leases: o.GetStatus().GetNodes()[i].GetBindings()}
 		for _, now := range o.GetFacts() {
 			for _, before := range h.sampled.GetFacts() { // a node that has restarted counts from 0
@@ -48,13 +48,13 @@ func (h *history) follow(o *adminv1.Overview) *adminv1.History {
 				}
 			}
 		}
-		h.samples, h.sampled = thinned(append(slices.Clip(h.samples), s), o.GetTimeMs()), o
+		h.samples, h.sampled = downsample(append(slices.Clip(h.samples), s), o.GetTimeMs()), o
 	}
 	return &adminv1.History{Samples: h.samples, Events: happened}
 }
 
-// thinned drops the samples that are too old, and joins those of one minute that are no longer new.
-func thinned(samples []*adminv1.Sample, now int64) (out []*adminv1.Sample) {
+// downsample drops the samples that are older than historySpan. It merges those older than fineSpan to one a minute.
+func downsample(samples []*adminv1.Sample, now int64) (out []*adminv1.Sample) {
 	minute := time.Minute.Milliseconds()
 	for _, s := range samples {
 		switch age, n := now-s.GetTimeMs(), len(out); {

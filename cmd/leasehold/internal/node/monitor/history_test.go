@@ -20,7 +20,7 @@ func TestHistoryIsBoundedAndLosesNoCount(t *testing.T) {
 		if i%2 == 1 {
 			o.Findings = []*diagnose.Finding{{Id: "disk", Severity: diagnose.Warning, Subject: "n1", Title: "full"}}
 		}
-		got = h.follow(o)
+		got = h.update(o)
 	}
 	samples := got.GetSamples()
 	if span := time.Duration(h.last.GetTimeMs()-samples[0].GetTimeMs()) * time.Millisecond; len(samples) > 420 || span > historySpan || span < historySpan-time.Minute {

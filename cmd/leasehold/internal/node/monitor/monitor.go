@@ -25,8 +25,8 @@ type Deps struct {
 	Relays func(context.Context) *adminv1.RelayReport
 	Dialer forward.Dialer
 	Peers  func() []membership.Peer  // the other nodes, as gossip knows them
-	Config func() *config.Config     // what the node goes by now
-	Own    func() *adminv1.NodeFacts // what the process knows of itself; counts are totals since its start
+	Config func() *config.Config     // the configuration in force
+	Own    func() *adminv1.NodeFacts // the facts about this process, whose counts are totals since its start
 	Log    *slog.Logger
 
 	Archives func(...*adminv1.Archive) []*adminv1.Archive // takes reports of archives, and returns the newest of each
@@ -37,20 +37,20 @@ type Monitor struct {
 	adminv1.UnimplementedMonitorServer
 	deps    Deps
 	started time.Time
-	wanted  chan struct{}             // has something when a caller waits for a gathering
+	wanted  chan struct{}             // holds a token when a caller waits for a gathering
 	newest  atomic.Pointer[gathering] // never nil
 	own     ownFacts
 
-	// Of Run alone.
+	// Only the goroutine of Run uses these fields.
 	absences map[string]*absence // of members, by name
 	sources  map[string]*activity
-	findings findings
+	findings findingTracker
 	history  history
 }
 
 // gathering is the result of asking all nodes once.
 type gathering struct {
-	overview *adminv1.Overview // not changed any more; nil before the first
+	overview *adminv1.Overview // read-only, and nil before the first gathering
 	history  *adminv1.History
 	began    time.Time
 	replaced chan struct{} // closed when there is a newer one
@@ -64,13 +64,13 @@ func New(deps Deps) *Monitor {
 }
 
 const (
-	interval = 10 * time.Second       // between gatherings for the log and the gauge, whose alerts wait longer
-	rest     = 100 * time.Millisecond // after each gathering, so that callers cannot keep the nodes busy
+	gatherInterval = 10 * time.Second       // between gatherings for the log and the gauge, whose alerts wait longer
+	gatherPause    = 100 * time.Millisecond // after each gathering, so that callers cannot keep the nodes busy
 )
 
-// Run gathers the facts every interval, and whenever a caller waits for them, until ctx ends.
+// Run gathers the facts every gatherInterval, and whenever a caller waits for them, until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
-	tick := time.NewTicker(interval)
+	tick := time.NewTicker(gatherInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -85,12 +85,12 @@ func (m *Monitor) Run(ctx context.Context) {
 			return
 		}
 		o.Findings = diagnose.Find(o)
-		silence(o.GetFindings(), m.deps.Config().Findings.Silence)
-		m.findings.follow(o, m.deps.Log)
-		next.overview, next.history = o, m.history.follow(o)
+		applySilences(o.GetFindings(), m.deps.Config().Findings.Silence)
+		m.findings.update(o, m.deps.Log)
+		next.overview, next.history = o, m.history.update(o)
 		close(m.newest.Swap(next).replaced)
 		select {
-		case <-time.After(rest):
+		case <-time.After(gatherPause):
 		case <-ctx.Done():
 		}
 	}

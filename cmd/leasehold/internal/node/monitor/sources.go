@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	enoughPauses = 5                // between changes that must have been seen before a source has a usual pause
-	keptPauses   = 100              // about so many of the newest make the usual pause
-	sameChange   = time.Second      // times of one change differ by how long the reports were on their way
-	refusingFor  = 10 * time.Minute // after the last refused change or record
+	minPauses       = 5                // pauses between changes that are needed to compute a source's usual pause
+	averagedPauses  = 100              // the usual pause is the average of about so many recent pauses
+	changeTolerance = time.Second      // times that differ by less belong to one change, because the delay of reports varies
+	refusalWindow   = 10 * time.Minute // how long a source is shown as refusing after its last refused change or record
 )
 
-// activity is what a monitor has seen of a source. It sees only the newest change at each gathering, so pauses that it measures are too
-// long, never too short.
+// activity is what a monitor has seen of a source. The monitor sees only the newest change at each gathering, so it may measure pauses as
+// too long, but never as too short.
 type activity struct {
 	changed time.Time // the newest change
 	pauses  int
@@ -26,8 +26,8 @@ type activity struct {
 	refusedAt time.Time
 }
 
-// followSources notes what has changed at the sources since the last gathering.
-func (m *Monitor) followSources(r *adminv1.SourcesResponse, now time.Time) (out []*adminv1.SourceActivity) {
+// trackSources records what has changed at the sources since the last gathering, and returns the activity of each.
+func (m *Monitor) trackSources(r *adminv1.SourcesResponse, now time.Time) (out []*adminv1.SourceActivity) {
 	known := make(map[string]*activity, len(r.GetSources()))
 	for _, s := range r.GetSources() {
 		a := m.sources[s.GetName()]
@@ -35,18 +35,18 @@ func (m *Monitor) followSources(r *adminv1.SourcesResponse, now time.Time) (out 
 			a = &activity{}
 		}
 		known[s.GetName()] = a
-		if !a.follow(s, now) {
+		if !a.update(s, now) {
 			continue
 		}
-		x := &adminv1.SourceActivity{Source: s.GetName(), Refusing: now.Sub(a.refusedAt) < refusingFor}
+		x := &adminv1.SourceActivity{Source: s.GetName(), Refusing: now.Sub(a.refusedAt) < refusalWindow}
 		least := m.deps.Config().Findings.SourceSilence
-		if a.pauses >= enoughPauses && least > 0 {
+		if a.pauses >= minPauses && least > 0 {
 			x.QuietMs, x.UsualPauseMs = uint64(max(now.Sub(a.changed), 0).Milliseconds()), uint64(a.usual.Milliseconds())
 			x.PatienceMs = uint64(max(10*a.usual, least).Milliseconds())
 		}
 		// The resyncs of a dead lease file look like changes. A source that was seen to change keeps its usual pause when its agent restarts.
 		unchanged, never := neverChanged(s)
-		a.alive = a.alive || !never && a.pauses >= enoughPauses
+		a.alive = a.alive || !never && a.pauses >= minPauses
 		if never && !a.alive && s.GetBindings() > 0 {
 			x.QuietMs, x.UsualPauseMs, x.PatienceMs = unchanged, 0, uint64(least.Milliseconds())
 		} else if never && x.PatienceMs > 0 {
@@ -58,8 +58,8 @@ func (m *Monitor) followSources(r *adminv1.SourcesResponse, now time.Time) (out 
 	return out
 }
 
-// follow takes the reports of a source's connected agents. It returns false if there is none.
-func (a *activity) follow(s *adminv1.Source, now time.Time) (fed bool) {
+// update reads the reports of a source's connected agents. It returns false if no agent is connected.
+func (a *activity) update(s *adminv1.Source, now time.Time) (fed bool) {
 	quiet, refused := uint64(math.MaxUint32), uint64(0) // milliseconds: 49 days stand for never
 	for _, agent := range s.GetAgents() {
 		if !agent.GetConnected() {
@@ -77,9 +77,9 @@ func (a *activity) follow(s *adminv1.Source, now time.Time) (fed bool) {
 		a.refusedAt = now
 	}
 	a.refused = refused
-	if changed := now.Add(-time.Duration(quiet) * time.Millisecond); quiet < math.MaxUint32 && changed.Sub(a.changed) > sameChange {
+	if changed := now.Add(-time.Duration(quiet) * time.Millisecond); quiet < math.MaxUint32 && changed.Sub(a.changed) > changeTolerance {
 		if !a.changed.IsZero() {
-			a.pauses = min(a.pauses+1, keptPauses)
+			a.pauses = min(a.pauses+1, averagedPauses)
 			a.usual += (changed.Sub(a.changed) - a.usual) / time.Duration(a.pauses)
 		}
 		a.changed = changed
