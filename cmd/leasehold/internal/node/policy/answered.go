@@ -24,18 +24,18 @@ import (
 const (
 	answeredFile = "answered.json" // in the data directory
 	answeredDays = 400             // how long a requestor counts as in use: many relays ask only when they start
-	saveEvery    = 5 * time.Second
+	saveInterval = 5 * time.Second
 )
 
-// Answered remembers whom a node has answered, also over its restarts. Make one with NewAnswered.
+// Answered remembers which requestors a node has answered, also across restarts. Make one with NewAnswered.
 type Answered struct {
 	path    string
 	queries *querylog.Log
 	log     *slog.Logger
-	earlier *adminv1.PolicyFile // what the file had at the start; it never changes
+	earlier *adminv1.PolicyFile // the content of the file at the start, which never changes
 }
 
-// NewAnswered reads what the node has saved in its data directory. Without that, its memory begins now.
+// NewAnswered reads the requestors that the node has saved in its data directory. If there is no such file, the record begins now.
 func NewAnswered(dataDir string, queries *querylog.Log, log *slog.Logger) *Answered {
 	a := &Answered{path: filepath.Join(dataDir, answeredFile), queries: queries, log: log, earlier: &adminv1.PolicyFile{}}
 	raw, err := os.ReadFile(a.path)
@@ -52,15 +52,15 @@ func NewAnswered(dataDir string, queries *querylog.Log, log *slog.Logger) *Answe
 
 // Run saves the requestors when they change, until ctx ends, and then once more.
 func (a *Answered) Run(ctx context.Context) {
-	tick := time.NewTicker(saveEvery)
+	tick := time.NewTicker(saveInterval)
 	defer tick.Stop()
 	for saved := digestOf(a.earlier); ctx.Err() == nil; {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 		}
-		if now := digestOf(a.all(true)); now != saved {
-			raw, err := protojson.Marshal(a.all(false))
+		if now := digestOf(a.listRequestors(true)); now != saved {
+			raw, err := protojson.Marshal(a.listRequestors(false))
 			if err == nil {
 				err = atomicfile.Write(a.path, raw, 0o640)
 			}
@@ -71,7 +71,8 @@ func (a *Answered) Run(ctx context.Context) {
 	}
 }
 
-// digestOf changes when a requestor is new, sends a new kind of query, or asks on a new day. The order does not count.
+// digestOf returns a hash that changes when a requestor is new, sends a new kind of query, or asks on a new day. The order of the requestors
+// does not matter.
 func digestOf(f *adminv1.PolicyFile) (sum uint64) {
 	for _, r := range f.GetAnswered() {
 		sum += xxhash.Sum64String(fmt.Sprint(r.GetAddress(), r.GetNames(), len(r.GetQueryTypes()), r.GetSubscribed(), r.GetLastDay()))
@@ -81,9 +82,10 @@ func digestOf(f *adminv1.PolicyFile) (sum uint64) {
 
 func dayOf(t time.Time) uint32 { return uint32(t.Unix() / 86400) }
 
-// all returns the requestors of this run, and as many of earlier runs as the query log would hold. brief is as for querylog.Log.Records.
-func (a *Answered) all(brief bool) *adminv1.PolicyFile {
-	f := &adminv1.PolicyFile{Answered: answered(a.queries.Records(brief)), AnsweredSinceMs: a.earlier.GetAnsweredSinceMs()}
+// listRequestors returns the requestors that were answered since the start, and those from before it, up to the size of the query log. brief is
+// passed to querylog.Log.Records.
+func (a *Answered) listRequestors(brief bool) *adminv1.PolicyFile {
+	f := &adminv1.PolicyFile{Answered: answeredRequestors(a.queries.Records(brief)), AnsweredSinceMs: a.earlier.GetAnsweredSinceMs()}
 	key := func(r *adminv1.AnsweredRequestor) string { return fmt.Sprint(r.GetAddress(), r.GetNames()) }
 	known := map[string]*adminv1.AnsweredRequestor{}
 	for _, r := range f.GetAnswered() {
@@ -91,7 +93,7 @@ func (a *Answered) all(brief bool) *adminv1.PolicyFile {
 	}
 	for _, r := range a.earlier.GetAnswered() {
 		if again := known[key(r)]; again != nil { // it may send some kinds of query only when it starts
-			again.QueryTypes = append(again.QueryTypes, added(again.GetQueryTypes(), r.GetQueryTypes())...)
+			again.QueryTypes = append(again.QueryTypes, addedElements(again.GetQueryTypes(), r.GetQueryTypes())...)
 		} else if r.GetLastDay()+answeredDays > dayOf(time.Now()) && len(f.GetAnswered()) < querylog.MaxRequestors {
 			f.Answered = append(f.Answered, r)
 		}
@@ -99,8 +101,9 @@ func (a *Answered) all(brief bool) *adminv1.PolicyFile {
 	return f
 }
 
-// answered returns the requestors that have got an answer. Queries over UDP are a requestor of their own, because they show no certificate.
-func answered(records []querylog.Record) (out []*adminv1.AnsweredRequestor) {
+// answeredRequestors returns the requestors that got an answer. Queries over UDP are listed as a separate requestor, because they show no
+// certificate.
+func answeredRequestors(records []querylog.Record) (out []*adminv1.AnsweredRequestor) {
 	type key struct {
 		address netip.Addr
 		named   bool

@@ -14,18 +14,18 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// effects adds to out which requestors in use a new policy shuts out, and notes: on what others no longer see, and on where its changes do not
-// have their full effect.
-func effects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes []policydoc.Change, files []*adminv1.PolicyFile, u *usage) error {
+// addEffects adds to out the requestors in use that the new policy would refuse. It also adds notes on what other requestors would no longer
+// see, and on changes that would not have their full effect.
+func addEffects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes []policydoc.Change, files []*adminv1.PolicyFile, u *usage) error {
 	before, err := policydoc.Requestors(old, nil)
 	if err != nil {
 		return err
 	}
-	alone, err := policydoc.Requestors(next, nil)
+	clusterOnly, err := policydoc.Requestors(next, nil)
 	if err != nil {
 		return err
 	}
-	notes := stillCovered(next, changes, alone)
+	notes := notesOnCoveredRelays(next, changes, clusterOnly)
 	nodesOf := map[string][]string{} // by note
 	for _, f := range files {
 		if f.GetError() != "" {
@@ -33,10 +33,10 @@ func effects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes
 			continue
 		}
 		file, err := policydoc.FromJSON(f.GetPolicy())
-		was, there := before, alone
+		was, withFile := before, clusterOnly
 		if stanzas := (config.Policy{Requestors: file.Requestors}); len(file.Requestors) > 0 {
 			if was, err = policydoc.Requestors(policydoc.Merge(old, stanzas), nil); err == nil {
-				there, err = policydoc.Requestors(policydoc.Merge(next, stanzas), nil)
+				withFile, err = policydoc.Requestors(policydoc.Merge(next, stanzas), nil)
 			}
 		} else if len(next.Relays)+len(next.Requestors) == 0 && len(old.Relays)+len(old.Requestors) > 0 {
 			out.NobodyLeft = true
@@ -44,12 +44,12 @@ func effects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes
 		if err != nil {
 			return fmt.Errorf("file of %s: %w", f.GetNode(), err)
 		}
-		for _, note := range defeated(next, changes, file, alone, there) {
+		for _, note := range notesOnOverrides(next, changes, file, clusterOnly, withFile) {
 			if !slices.Contains(nodesOf[note], f.GetNode()) {
 				nodesOf[note] = append(nodesOf[note], f.GetNode())
 			}
 		}
-		u.compare(was, there, changes, f)
+		u.compare(was, withFile, changes, f)
 	}
 	for note, nodes := range nodesOf {
 		notes = append(notes, fmt.Sprintf("the file of %s %s", strings.Join(nodes, ", "), note))
@@ -61,10 +61,10 @@ func effects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes
 	return nil
 }
 
-// unrestricted names the relays that lose a stanza which limits what they may ask or see, and get none instead, and the stanzas that
-// lose their key restricted, as at the end of a file that is cut short. Who deletes a stanza
-// usually means to take rights away.
-func unrestricted(old, next config.Policy) (relays []string) {
+// liftedRestrictions returns the names of the relays and stanzas that would get more rights, probably by mistake. These are relays that lose
+// a limiting stanza and get no other: an operator who deletes a stanza usually means to take rights away. They are also stanzas that lose
+// their key restricted, as at the end of a truncated file.
+func liftedRestrictions(old, next config.Policy) (relays []string) {
 	restricted := map[string]bool{}
 	for _, r := range old.Requestors {
 		restricted[fmt.Sprint(r.Prefixes, r.Names)] = r.Restricted != nil
@@ -95,14 +95,14 @@ func unrestricted(old, next config.Policy) (relays []string) {
 	return policydoc.Shorten(relays, policydoc.MaxNotes)
 }
 
-// stillCovered notes removed relays that a stanza of the cluster's policy still allows.
-func stillCovered(next config.Policy, changes []policydoc.Change, alone *leasequery.Policy) (notes []string) {
+// notesOnCoveredRelays returns a note for each removed relay that a stanza of the cluster's policy still allows.
+func notesOnCoveredRelays(next config.Policy, changes []policydoc.Change, clusterOnly *leasequery.Policy) (notes []string) {
 	for _, c := range changes {
 		if c.Added || c.Relay == "" || len(notes) > policydoc.MaxNotes {
 			continue
 		}
 		for _, p := range c.Prefixes {
-			if r, ok := alone.Lookup(p.Addr()); ok && !slices.ContainsFunc(next.Relays, func(o config.Relay) bool { return o.Name == c.Relay }) {
+			if r, ok := clusterOnly.Lookup(p.Addr()); ok && !slices.ContainsFunc(next.Relays, func(o config.Relay) bool { return o.Name == c.Relay }) {
 				notes = append(notes, fmt.Sprintf("%s may still ask: %s in the policy covers it", config.FormatPrefix(p), nameOf(r)))
 			}
 		}
@@ -110,9 +110,9 @@ func stillCovered(next config.Policy, changes []policydoc.Change, alone *leasequ
 	return notes
 }
 
-// defeated returns a note for each change that a node's file overrides. alone is the new policy by itself; there is the new policy together with
-// the stanzas of the file.
-func defeated(next config.Policy, changes []policydoc.Change, file config.Policy, alone, there *leasequery.Policy) (notes []string) {
+// notesOnOverrides returns a note for each change that a node's file overrides. clusterOnly is the new policy by itself. withFile is the new
+// policy merged with the stanzas of the file.
+func notesOnOverrides(next config.Policy, changes []policydoc.Change, file config.Policy, clusterOnly, withFile *leasequery.Policy) (notes []string) {
 	compare := func(who string, want, got *leasequery.Requestor) {
 		switch {
 		case got == nil || want != nil && sameEffect(want, got):
@@ -131,20 +131,20 @@ func defeated(next config.Policy, changes []policydoc.Change, file config.Policy
 			notes = append(notes, "still has "+c.Value+" in "+c.What)
 		}
 		for _, p := range c.Prefixes {
-			want, _ := alone.Lookup(p.Addr())
-			got, _ := there.Lookup(p.Addr())
+			want, _ := clusterOnly.Lookup(p.Addr())
+			got, _ := withFile.Lookup(p.Addr())
 			compare(config.FormatPrefix(p), want, got)
 		}
 		for _, name := range c.Names {
-			want, _ := alone.LookupNames([]string{name})
-			got, _ := there.LookupNames([]string{name})
+			want, _ := clusterOnly.LookupNames([]string{name})
+			got, _ := withFile.LookupNames([]string{name})
 			compare(name, want, got)
 		}
 	}
 	return notes
 }
 
-// sameEffect reports whether a requestor that should have the stanza want notices nothing of getting the other.
+// sameEffect reports whether a requestor would notice no difference if it got the stanza got instead of want.
 func sameEffect(want, got *leasequery.Requestor) bool {
 	limits := func(r *leasequery.Requestor) [6]float64 {
 		return [...]float64{r.Rate, float64(r.Burst), float64(r.MaxConnections), float64(r.MaxQueries), float64(r.MaxQueriesPerConnection), float64(r.MaxSubscriptions)}

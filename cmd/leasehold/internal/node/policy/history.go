@@ -15,8 +15,8 @@ import (
 
 // Limits of the former versions that a document has. Each change writes all of them to the log.
 const (
-	maxFormer       = 20
-	maxFormerOctets = 1 << 20
+	maxFormerVersions = 20
+	maxFormerOctets   = 1 << 20
 )
 
 // formerVersion is an earlier policy. Its JSON form is stored.
@@ -24,13 +24,13 @@ type formerVersion struct {
 	Version uint64       `json:"version"`
 	Author  string       `json:"author"`
 	Time    binding.Time `json:"time"`
-	Data    []byte       `json:"data"` // from encode
+	Data    []byte       `json:"data"` // from policydoc.Encode
 }
 
 // versions returns the versions that a document keeps, each as a document of its own, the current one first.
 //
-// The former versions are a second gzip member (RFC 1952 2.2) behind the policy. Releases that do not know it stop reading before it, so
-// it needs no format level.
+// The former versions are a second gzip member (RFC 1952 2.2) after the policy. Older releases stop reading before that member, so it needs
+// no format level.
 func versions(d fsm.Document) []fsm.Document {
 	rest := bytes.NewReader(d.Data)
 	r, err := gzip.NewReader(rest)
@@ -50,8 +50,8 @@ func versions(d fsm.Document) []fsm.Document {
 	return all
 }
 
-// encodeAfter returns the data of the document that replaces old: a policy, and as many former versions as fit.
-func encodeAfter(old fsm.Document, p config.Policy) ([]byte, error) {
+// encodeWithHistory returns the data of the document that replaces old: the policy p, and as many former versions as fit.
+func encodeWithHistory(old fsm.Document, p config.Policy) ([]byte, error) {
 	data, err := policydoc.Encode(p)
 	if err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func encodeAfter(old fsm.Document, p config.Policy) ([]byte, error) {
 	var former []formerVersion
 	room := min(maxFormerOctets, (fsm.MaxDocument-len(data))*2/3) // base64 adds a third
 	for _, d := range versions(old) {
-		if room -= len(d.Data) + fsm.MaxAuthor; room < 0 || len(former) == maxFormer {
+		if room -= len(d.Data) + fsm.MaxAuthor; room < 0 || len(former) == maxFormerVersions {
 			break
 		}
 		former = append(former, formerVersion(d))
@@ -74,7 +74,7 @@ func (s *Store) history(all []fsm.Document) (out []*adminv1.PolicyVersion) {
 	for i, d := range all {
 		out = append(out, &adminv1.PolicyVersion{Version: d.Version, Author: d.Author, ChangedMs: int64(d.Time)})
 		p, err := s.Of(d)
-		if err != nil { // it is listed all the same; `policy get` has the error
+		if err != nil { // the version is still listed, and `policy get` shows the error
 			newer = nil
 			continue
 		}

@@ -89,7 +89,7 @@ func TestEffectsOfAChange(t *testing.T) {
 	old := load(t, `{sensitive_options: [79], relays: [{name: a, addresses: ["::a"]}, {name: b, addresses: ["::b"]}, {name: c, addresses: ["::c"]}], requestors: [{name: p, prefixes: ["::d/128"]}]}`)
 	next := load(t, `{relay_data: on-request, requestors: [{name: p, prefixes: ["::c/127"], active: refuse}]}`)
 	out := &adminv1.ChangePolicyResponse{}
-	err := effects(out, old, next, policydoc.Diff(old, next), []*adminv1.PolicyFile{
+	err := addEffects(out, old, next, policydoc.Diff(old, next), []*adminv1.PolicyFile{
 		fileOf(t, "node1", "{}", &adminv1.ConnectedRequestor{Address: "::a"}, &adminv1.ConnectedRequestor{Address: "::c"}, &adminv1.ConnectedRequestor{Address: "::d", Subscribed: true}),
 		fileOf(t, "node2", `{relay_data: always, sensitive_options: [79], requestors: [{name: old, prefixes: ["::a/128", "::d/128"]}]}`, &adminv1.ConnectedRequestor{Address: "::a"}),
 		{Node: "node3", Error: "refused"},
@@ -111,10 +111,10 @@ func TestEffectsOfAChange(t *testing.T) {
 func TestRemovedRestrictionIsNoticed(t *testing.T) {
 	const relays = `relays: [{name: partner, addresses: ["::11"]}, {name: ours, addresses: ["::21"]}]`
 	old := load(t, `{requestors: [{prefixes: ["::10/124"], restricted: {}}, {prefixes: ["::20/124"]}], `+relays+"}")
-	if got := unrestricted(old, load(t, relays)); len(got) != 1 || got[0] != "partner" || unrestricted(old, old) != nil {
+	if got := liftedRestrictions(old, load(t, relays)); len(got) != 1 || got[0] != "partner" || liftedRestrictions(old, old) != nil {
 		t.Errorf("%q, want the partner, and only without its stanza", got)
 	}
-	if got := unrestricted(old, load(t, `requestors: [{prefixes: ["::10/124"]}]`)); len(got) != 1 {
+	if got := liftedRestrictions(old, load(t, `requestors: [{prefixes: ["::10/124"]}]`)); len(got) != 1 {
 		t.Errorf("%q, want the stanza that was cut short", got)
 	}
 }
@@ -143,12 +143,12 @@ func TestDocumentKeepsTheLastVersions(t *testing.T) {
 	data, err := policydoc.Encode(policy(1)) // as released
 	errtest.Must(t, err)
 	d := fsm.Document{Version: 1, Author: "1", Time: 1, Data: data}
-	for v := uint64(2); v < 2*maxFormer; v++ {
-		data, err := encodeAfter(d, policy(v))
+	for v := uint64(2); v < 2*maxFormerVersions; v++ {
+		data, err := encodeWithHistory(d, policy(v))
 		errtest.Must(t, err)
 		d = fsm.Document{Version: v, Author: fmt.Sprint(v), Time: binding.Time(v), Data: data}
 		all := versions(d)
-		if want := min(int(v), maxFormer+1); len(all) != want {
+		if want := min(int(v), maxFormerVersions+1); len(all) != want {
 			t.Fatalf("version %d keeps %d versions, want %d", v, len(all), want)
 		}
 		all[0] = d // releases read the whole document with decode
@@ -173,7 +173,7 @@ func TestRequestorsInUseAreProtected(t *testing.T) {
 		cmts + "\nrequestors: [{prefixes: [192.0.2.0/24], restricted: {}}]":         1,
 	} {
 		next, out := load(t, text), &adminv1.ChangePolicyResponse{}
-		errtest.Must(t, effects(out, old, next, policydoc.Diff(old, next), []*adminv1.PolicyFile{file}, &usage{}))
+		errtest.Must(t, addEffects(out, old, next, policydoc.Diff(old, next), []*adminv1.PolicyFile{file}, &usage{}))
 		if len(out.GetShutOut()) != shutOut {
 			t.Errorf("%s shuts out %q, want %d", text, out.GetShutOut(), shutOut)
 		}

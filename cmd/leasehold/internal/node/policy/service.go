@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	leaderHold  = 5 * time.Second // how long a call waits for a leader: an election
-	fileTimeout = 3 * time.Second // for a member to send what its file has
+	leaderWait  = 5 * time.Second // how long a call waits for a leader: the time of an election
+	fileTimeout = 3 * time.Second // for a member to send the policy in its file
 )
 
 // Service is the gRPC service Policy of a node.
@@ -44,7 +44,7 @@ type Service struct {
 
 // Get returns the newest policy, or a former one.
 func (s *Service) Get(ctx context.Context, r *adminv1.GetPolicyRequest) (*adminv1.GetPolicyResponse, error) {
-	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (*adminv1.GetPolicyResponse, error) {
+	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderWait, func() (*adminv1.GetPolicyResponse, error) {
 		all := versions(s.Node.Document(fsm.DocumentPolicy))
 		i := slices.IndexFunc(all, func(d fsm.Document) bool { return r.Version == nil || d.Version == r.GetVersion() })
 		if i < 0 {
@@ -68,8 +68,8 @@ func (s *Service) Get(ctx context.Context, r *adminv1.GetPolicyRequest) (*adminv
 
 // Preview returns what Change would do.
 func (s *Service) Preview(ctx context.Context, r *adminv1.ChangePolicyRequest) (*adminv1.ChangePolicyResponse, error) {
-	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (*adminv1.ChangePolicyResponse, error) {
-		out, _, err := s.plan(ctx, s.Node.Document(fsm.DocumentPolicy), r, s.files(ctx))
+	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderWait, func() (*adminv1.ChangePolicyResponse, error) {
+		out, _, err := s.plan(ctx, s.Node.Document(fsm.DocumentPolicy), r, s.fetchFiles(ctx))
 		return out, err
 	}, func(conn grpc.ClientConnInterface) (*adminv1.ChangePolicyResponse, error) {
 		r.Forwarded = true
@@ -77,12 +77,12 @@ func (s *Service) Preview(ctx context.Context, r *adminv1.ChangePolicyRequest) (
 	})
 }
 
-// Change replaces the policy, and returns when every ready node obeys.
+// Change replaces the policy, and returns when every ready node enforces the new one.
 func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*adminv1.ChangePolicyResponse, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), config.ChangeTimeout) // the audit log needs the outcome, also if the caller has gone
 	defer cancel()
-	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderHold, func() (out *adminv1.ChangePolicyResponse, err error) {
-		files := s.files(ctx)
+	return forward.Call(ctx, s.Node, s.Dialer, r.GetForwarded(), leaderWait, func() (out *adminv1.ChangePolicyResponse, err error) {
+		files := s.fetchFiles(ctx)
 		d, err := s.Node.ChangeDocument(ctx, fsm.DocumentPolicy, access.Caller(ctx).String(), func(old fsm.Document) ([]byte, error) {
 			if err := access.CheckRevoked(ctx); err != nil { // the call may have waited behind its own revocation
 				return nil, err
@@ -94,7 +94,7 @@ func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*
 			if why := policydoc.ExplainRefusal(out); why != "" && !r.GetForce() {
 				return nil, status.Error(codes.FailedPrecondition, why)
 			}
-			return encodeAfter(old, next)
+			return encodeWithHistory(old, next)
 		})
 		if err != nil {
 			return nil, err
@@ -137,10 +137,10 @@ func (s *Service) plan(ctx context.Context, d fsm.Document, r *adminv1.ChangePol
 	}
 	out.Changes, out.Summary = policydoc.Shorten(out.Changes, maxChanges), policydoc.Summarize(changes)
 	if !r.GetRollback() {
-		out.Unrestricted = unrestricted(old, next)
+		out.Unrestricted = liftedRestrictions(old, next)
 	}
-	u := usage{leases: sync.OnceValue(func() Leases { return s.Leases(ctx) }), forgotten: forgotten(d, files), until: time.Now().Add(compareTimeout)}
-	err = effects(out, old, next, changes, files, &u)
+	u := usage{leases: sync.OnceValue(func() Leases { return s.Leases(ctx) }), mayMissRequestors: mayMissRequestors(d, files), until: time.Now().Add(compareTimeout)}
+	err = addEffects(out, old, next, changes, files, &u)
 	for _, stanza := range next.Requestors {
 		if s.IPv4 && stanza.SeesNoIPv4() {
 			out.Notes = append(out.Notes, fmt.Sprintf("DHCPv4 queries of %s are refused: its key restricted %s", policydoc.StanzaName(stanza), config.NoIPv4))
@@ -157,11 +157,11 @@ func (s *Service) Files(ctx context.Context, r *adminv1.PolicyFilesRequest) (*ad
 	if r.GetOwn() {
 		return &adminv1.PolicyFilesResponse{Files: []*adminv1.PolicyFile{s.ownFile()}}, nil
 	}
-	return &adminv1.PolicyFilesResponse{Files: s.files(ctx)}, nil
+	return &adminv1.PolicyFilesResponse{Files: s.fetchFiles(ctx)}, nil
 }
 
 func (s *Service) ownFile() *adminv1.PolicyFile {
-	f := s.Answered.all(false)
+	f := s.Answered.listRequestors(false)
 	f.Node, f.Policy = s.Node.Name(), []byte(policydoc.Compact(s.File()))
 	for _, c := range s.Connected() {
 		f.Connected = append(f.Connected, &adminv1.ConnectedRequestor{Address: c.Address.String(), Names: c.Names, Subscribed: c.Subscribed})
@@ -169,8 +169,8 @@ func (s *Service) ownFile() *adminv1.PolicyFile {
 	return f
 }
 
-// files asks all members at once.
-func (s *Service) files(ctx context.Context) []*adminv1.PolicyFile {
+// fetchFiles asks all members in parallel for the policy in their files, and for their requestors.
+func (s *Service) fetchFiles(ctx context.Context) []*adminv1.PolicyFile {
 	ctx, cancel := context.WithTimeout(ctx, fileTimeout)
 	defer cancel()
 	members := s.Node.Members()
@@ -179,7 +179,7 @@ func (s *Service) files(ctx context.Context) []*adminv1.PolicyFile {
 	for i, m := range members {
 		asking.Go(func() {
 			var err error
-			if files[i], err = s.fileOf(ctx, m); err != nil {
+			if files[i], err = s.fetchFile(ctx, m); err != nil {
 				files[i] = &adminv1.PolicyFile{Node: m.Name, Error: status.Convert(err).Message()}
 			}
 		})
@@ -189,7 +189,7 @@ func (s *Service) files(ctx context.Context) []*adminv1.PolicyFile {
 	return files
 }
 
-func (s *Service) fileOf(ctx context.Context, m cluster.Member) (*adminv1.PolicyFile, error) {
+func (s *Service) fetchFile(ctx context.Context, m cluster.Member) (*adminv1.PolicyFile, error) {
 	if m.ID == s.Node.ID() {
 		return s.ownFile(), nil
 	}

@@ -17,13 +17,14 @@ import (
 
 // Store returns the cluster's policy on a node, and decodes the newest version once. Any number of goroutines may use it.
 type Store struct {
-	first config.Policy // counts until the cluster has a policy
+	first config.Policy // applies until the cluster has a policy
 
 	mu     sync.Mutex
 	newest config.Policy
 }
 
-// NewStore reads the file of cluster.first_policy, if there is one. It may be missing unless the node may be about to found a cluster.
+// NewStore reads the file of cluster.first_policy, if that key is set. A missing file is an error only if founds is true, which means that
+// the node may be about to found a cluster.
 func NewStore(firstPolicy string, founds bool) (*Store, error) {
 	if firstPolicy == "" {
 		return &Store{}, nil
@@ -53,8 +54,8 @@ func (s *Store) Of(d fsm.Document) (config.Policy, error) {
 	return s.newest, nil
 }
 
-// firstPause is how often a node looks whether it can store the first policy.
-const firstPause = 250 * time.Millisecond
+// storeFirstInterval is how often a node checks whether it can store the first policy.
+const storeFirstInterval = 250 * time.Millisecond
 
 // StoreFirst makes the first policy version 1 when this node leads a cluster that has none. It returns when the cluster has one, or ctx ends.
 // level is the cluster's format level.
@@ -66,7 +67,7 @@ func (s *Store) StoreFirst(ctx context.Context, node *cluster.Node, level func()
 	if s.first.HasIPv4Keys() {
 		needed = fsm.IPv4Level
 	}
-	tick := time.NewTicker(firstPause)
+	tick := time.NewTicker(storeFirstInterval)
 	defer tick.Stop()
 	for node.Document(fsm.DocumentPolicy).Version == 0 {
 		if node.IsLeader() && level() >= needed {

@@ -26,22 +26,24 @@ type Leases interface {
 	// Behind returns how many leases came through a relay at an address in the prefix for which refused is true. Leases with the
 	// relay's id, which may be empty, count for the prefix's first address.
 	Behind(prefix netip.Prefix, relayID []byte, refused func(netip.Addr) bool) uint64
-	// Hidden returns the leases that a requestor sees under one restriction and not under the next; nil is no restriction. own is how many
-	// of all these came through it, or are on links that it has asked for. links are their links, those of its own leases first.
+	// Hidden counts the leases that a requestor sees under the restriction old, but not under next. A nil restriction allows everything. own is
+	// how many of these leases came through the requestor, or are on links that it has asked for. links lists the links of the hidden leases,
+	// those with its own leases first.
 	Hidden(who *adminv1.AnsweredRequestor, old, next *leasequery.Restriction) (all, own uint64, links []string)
 }
 
-// usage collects what a change of the policy takes from the requestors that are in use.
+// usage collects the rights that requestors in use would lose by a change of the policy.
 type usage struct {
-	leases    func() Leases // may return nil
-	forgotten bool          // the nodes may have forgotten a requestor
-	until     time.Time     // when to stop counting leases
+	leases            func() Leases // may return nil
+	mayMissRequestors bool          // the nodes may not remember all requestors in use
+	until             time.Time     // when to stop counting leases
 
 	shutOut, notes []string
 }
 
-// forgotten reports whether a node may have answered requestors of a policy that it does not name: it is newer than the policy, or away.
-func forgotten(d fsm.Document, files []*adminv1.PolicyFile) bool {
+// mayMissRequestors reports whether the nodes' lists of answered requestors may be incomplete. That is so if a node does not answer, or if
+// its list began after the first version of the policy.
+func mayMissRequestors(d fsm.Document, files []*adminv1.PolicyFile) bool {
 	all := versions(d)
 	i := slices.IndexFunc(all, func(d fsm.Document) bool { return d.Version == 1 })
 	return i < 0 || slices.ContainsFunc(files, func(f *adminv1.PolicyFile) bool {
@@ -72,12 +74,12 @@ func (u *usage) compare(was, next *leasequery.Policy, changes []policydoc.Change
 			u.noteLosses(who, before, after, r)
 		}
 	}
-	if u.forgotten && len(u.shutOut) == named {
+	if u.mayMissRequestors && len(u.shutOut) == named {
 		u.compareByLeases(was, next, changes)
 	}
 }
 
-// compareGiaddrs counts all IPv4 addresses of a DHCPv4 requestor's entry as in use: its answers may go to any of them.
+// compareGiaddrs treats all IPv4 addresses in the entry of a DHCPv4 requestor as in use, because its answers may go to any of them.
 func (u *usage) compareGiaddrs(was, next *leasequery.Policy, changes []policydoc.Change, r *adminv1.AnsweredRequestor) {
 	from, _ := netip.ParseAddr(r.GetAddress()) // a node wrote it
 	for _, c := range changes {
@@ -98,7 +100,8 @@ func shutsOut(was, next *leasequery.Policy, a netip.Addr) bool {
 	return before && !after
 }
 
-// compareByLeases counts relays as in use that leases came through. Many relays ask only when they start, which may be before a node's memory begins.
+// compareByLeases treats a relay as in use if leases came through it. Many relays ask only when they start, which may be before the nodes'
+// records begin.
 func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []policydoc.Change) {
 	refused := func(a netip.Addr) bool { return shutsOut(was, next, a) }
 	for _, c := range changes {
@@ -115,7 +118,7 @@ func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []policydo
 	}
 }
 
-// stanzaOf returns nil if the policy refuses the requestor.
+// stanzaOf returns the stanza that applies to a requestor, or nil if the policy refuses it.
 func stanzaOf(p *leasequery.Policy, r *adminv1.AnsweredRequestor) *leasequery.Requestor {
 	stanza, known := p.LookupNames(r.GetNames())
 	if !known {
@@ -125,7 +128,7 @@ func stanzaOf(p *leasequery.Policy, r *adminv1.AnsweredRequestor) *leasequery.Re
 	return stanza
 }
 
-// entryName names a stanza as the changes do, which are sorted.
+// entryName returns the name that changes use for a stanza. changes must be sorted.
 func entryName(r *leasequery.Requestor, changes []policydoc.Change) string {
 	for _, what := range []string{"requestor " + nameOf(r), "relay " + nameOf(r)} {
 		if _, found := slices.BinarySearchFunc(changes, what, func(c policydoc.Change, what string) int { return strings.Compare(c.What, what) }); found {
@@ -138,21 +141,23 @@ func entryName(r *leasequery.Requestor, changes []policydoc.Change) string {
 // refusesMore reports whether a new stanza refuses queries that a requestor sends, and that its present stanza allows.
 func refusesMore(before, after *leasequery.Requestor, r *adminv1.AnsweredRequestor) bool {
 	seesIPv4 := func(s *leasequery.Requestor) bool { return s.Restricted == nil || s.Restricted.MatchesIPv4() }
-	return r.GetSubscribed() && after.NoActive && !before.NoActive || r.GetIpv4() && seesIPv4(before) && !seesIPv4(after) ||
+	losesSubscription := r.GetSubscribed() && after.NoActive && !before.NoActive
+	losesIPv4 := r.GetIpv4() && seesIPv4(before) && !seesIPv4(after)
+	return losesSubscription || losesIPv4 ||
 		slices.ContainsFunc(r.GetQueryTypes(), func(t uint32) bool { return before.Allows(dhcpv6.QueryType(t)) && !after.Allows(dhcpv6.QueryType(t)) })
 }
 
-// noteLosses notes what a requestor that may still ask will no longer see.
+// noteLosses adds notes on what a requestor will no longer see, although it may still ask.
 func (u *usage) noteLosses(who string, before, after *leasequery.Requestor, r *adminv1.AnsweredRequestor) {
 	note := func(format string, args ...any) {
 		u.notes = append(u.notes, who+" will no longer "+fmt.Sprintf(format, args...))
 	}
 	if r.GetIpv4() {
-		for _, code := range added(before.SensitiveIPv4, after.SensitiveIPv4) {
+		for _, code := range addedElements(before.SensitiveIPv4, after.SensitiveIPv4) {
 			note("get DHCPv4 option %d", code)
 		}
 	} else {
-		for _, code := range added(before.Sensitive, after.Sensitive) {
+		for _, code := range addedElements(before.Sensitive, after.Sensitive) {
 			note("get option %d", code)
 		}
 		if before.RelayData == leasequery.RelayDataAlways && after.RelayData != before.RelayData {
@@ -174,7 +179,7 @@ func (u *usage) noteLosses(who string, before, after *leasequery.Requestor, r *a
 	}
 }
 
-// added returns the elements of after that before lacks.
-func added[T comparable](before, after []T) []T {
+// addedElements returns the elements of after that are not in before.
+func addedElements[T comparable](before, after []T) []T {
 	return slices.DeleteFunc(slices.Clone(after), func(x T) bool { return slices.Contains(before, x) })
 }
