@@ -26,8 +26,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// leaderHold is how long a call waits for a leader: an election.
-const leaderHold = 5 * time.Second
+// leaderWait is how long a call waits for a leader: the time of an election.
+const leaderWait = 5 * time.Second
 
 // Service is the gRPC service Revocations of a node. Make one with NewService.
 type Service struct {
@@ -56,7 +56,7 @@ func (s *Service) Enforce(d fsm.Document) error {
 
 // ListRevocations returns the list in force on this node.
 func (s *Service) ListRevocations(context.Context, *adminv1.ListRevocationsRequest) (*adminv1.ListRevocationsResponse, error) {
-	behind := len(s.node.Reasons()) > 0 // first: a node has the list before it is ready
+	behind := len(s.node.Reasons()) > 0 // read this first: a node has the list before it is ready
 	c := s.store.Current()
 	out := &adminv1.ListRevocationsResponse{ClusterId: s.node.ClusterID(), Version: c.Version, ChangedMs: c.ChangedMS, Revocations: revocation.ToWire(c.Entries...),
 		Node: s.node.Name(), Behind: behind}
@@ -68,18 +68,18 @@ func (s *Service) ListRevocations(context.Context, *adminv1.ListRevocationsReque
 
 // Revoke adds an entry to the list.
 func (s *Service) Revoke(ctx context.Context, r *adminv1.RevokeRequest) (*adminv1.RevokeResponse, error) {
-	// It may end its caller's own connection. The audit log must not say then that it has failed.
+	// A revocation may close the connection of its own caller. The call must still finish, or the audit log would record a failure.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), config.ChangeTimeout)
 	defer cancel()
-	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderHold, func() (*adminv1.RevokeResponse, error) {
+	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderWait, func() (*adminv1.RevokeResponse, error) {
 		e, err := newEntry(ctx, r.GetTarget())
 		if err != nil {
 			return nil, err
 		}
-		if !r.GetForce() && mayBeNode(e) && s.plan(ctx, e).GetEndsQuorum() {
+		if !r.GetForce() && mayBeNode(e) && s.planRevocation(ctx, e).GetEndsQuorum() {
 			return nil, fmt.Errorf("%w: it needs a node that shows %s", cluster.ErrQuorum, e)
 		}
-		err = s.change(ctx, func(l revocation.List) (revocation.List, error) { return l.With(e) })
+		err = s.changeList(ctx, func(l revocation.List) (revocation.List, error) { return l.With(e) })
 		if errors.Is(err, revocation.ErrFull) {
 			return nil, status.Error(codes.ResourceExhausted, err.Error())
 		} else if err != nil {
@@ -111,8 +111,8 @@ func author(ctx context.Context) string {
 	return cmp.Or(who.Name, who.From)
 }
 
-// change replaces the list by what edit makes of it, on the leader.
-func (s *Service) change(ctx context.Context, edit func(revocation.List) (revocation.List, error)) error {
+// changeList replaces the revocation list by the result of edit. It runs on the leader.
+func (s *Service) changeList(ctx context.Context, edit func(revocation.List) (revocation.List, error)) error {
 	_, err := s.node.ChangeDocument(ctx, fsm.DocumentRevocations, author(ctx), func(d fsm.Document) ([]byte, error) {
 		if err := access.CheckRevoked(ctx); err != nil { // the call may have waited behind its own revocation
 			return nil, err
@@ -132,21 +132,21 @@ func (s *Service) change(ctx context.Context, edit func(revocation.List) (revoca
 
 // Unrevoke removes an entry from the list.
 func (s *Service) Unrevoke(ctx context.Context, r *adminv1.UnrevokeRequest) (*adminv1.UnrevokeResponse, error) {
-	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderHold, func() (*adminv1.UnrevokeResponse, error) {
+	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderWait, func() (*adminv1.UnrevokeResponse, error) {
 		e, err := newEntry(ctx, r.GetTarget())
 		if err != nil {
 			return nil, err
 		}
 		out := &adminv1.UnrevokeResponse{}
-		return out, s.change(ctx, func(l revocation.List) (revocation.List, error) {
+		return out, s.changeList(ctx, func(l revocation.List) (revocation.List, error) {
 			left, removed, ok := l.Without(e)
-			remaining := related(left, e, r.GetTarget())
+			remaining := relatedEntries(left, e, r.GetTarget())
 			out.Removed, out.Remaining = revocation.ToWire(removed)[0], revocation.ToWire(remaining...)
 			switch {
 			case ok:
 				return left, nil
 			case len(remaining) > 0:
-				return nil, status.Errorf(codes.NotFound, "no such entry, but one for %s: %s", remaining[0], shell.Command("leasehold tls unrevoke %s", handle(remaining[0])))
+				return nil, status.Errorf(codes.NotFound, "no such entry, but one for %s: %s", remaining[0], shell.Command("leasehold tls unrevoke %s", unrevokeArgument(remaining[0])))
 			}
 			return nil, status.Errorf(codes.NotFound, "%s is not revoked; `leasehold tls revoked` lists what is", cmp.Or(e.Serial, e.Holder()))
 		})
@@ -156,8 +156,9 @@ func (s *Service) Unrevoke(ctx context.Context, r *adminv1.UnrevokeRequest) (*ad
 	})
 }
 
-// related returns the entries of a list that may revoke a target's certificate, or certificates of its holder. e is the target's own entry.
-func related(l revocation.List, e revocation.Entry, t *adminv1.RevocationTarget) revocation.List {
+// relatedEntries returns the entries of a list that may revoke a target's certificate, or other certificates of its holder. e is the
+// target's own entry.
+func relatedEntries(l revocation.List, e revocation.Entry, t *adminv1.RevocationTarget) revocation.List {
 	c, _ := x509.ParseCertificate(t.GetCertificate()) // nil for a holder
 	return slices.DeleteFunc(slices.Clone(l), func(other revocation.Entry) bool {
 		if c != nil {
@@ -167,5 +168,5 @@ func related(l revocation.List, e revocation.Entry, t *adminv1.RevocationTarget)
 	})
 }
 
-// handle is what `leasehold tls unrevoke` takes to remove an entry.
-func handle(e revocation.Entry) string { return cmp.Or(e.Serial, e.Holder()) }
+// unrevokeArgument returns the argument with which `leasehold tls unrevoke` removes an entry.
+func unrevokeArgument(e revocation.Entry) string { return cmp.Or(e.Serial, e.Holder()) }

@@ -23,15 +23,15 @@ func (s *Service) ShutOut() bool { return notready.Has(s.node.Reasons(), notread
 
 // Lists reports whether any certificate of a holder is revoked.
 func (s *Service) Lists(role, name string) bool {
-	return name != "" && len(related(s.store.Current().Entries, revocation.Entry{Role: role, Name: name}, nil)) > 0
+	return name != "" && len(relatedEntries(s.store.Current().Entries, revocation.Entry{Role: role, Name: name}, nil)) > 0
 }
 
-// BeforeForward takes the leader's list while the cluster may have nodes of version 0.3.0, which trust every forwarded call.
+// BeforeForward fetches the leader's list if the cluster may still have nodes of version 0.3.0, which trust every forwarded call.
 func (s *Service) BeforeForward(ctx context.Context, leader grpc.ClientConnInterface) error {
 	if s.level() > fsm.IPv4Level {
 		return nil
 	}
-	if err := s.fetch(ctx, leader); err != nil && status.Code(err) != codes.Unimplemented { // still older nodes have no list
+	if err := s.fetchList(ctx, leader); err != nil && status.Code(err) != codes.Unimplemented { // still older nodes have no list
 		return status.Error(codes.Unavailable, "ask the leader for the revoked certificates: "+status.Convert(err).Message())
 	}
 	return nil
@@ -46,7 +46,7 @@ func (s *Service) InForceAt(ctx context.Context, member string) bool {
 		if m.Name != member || err != nil {
 			return false
 		}
-		r, _ := adminv1.NewRevocationsClient(conn).ListRevocations(ctx, &adminv1.ListRevocationsRequest{}) // no answer has no list
+		r, _ := adminv1.NewRevocationsClient(conn).ListRevocations(ctx, &adminv1.ListRevocationsRequest{}) // a member that does not answer is treated as having no list
 		return r.GetChangedMs() >= s.store.Current().ChangedMS
 	})
 }

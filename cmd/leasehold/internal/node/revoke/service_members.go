@@ -18,10 +18,10 @@ import (
 const (
 	memberTimeout = time.Second // for a member's certificate: a revocation must not wait long for a lost node
 	fetchTimeout  = 2 * time.Second
-	fetchEvery    = time.Second
+	fetchInterval = time.Second
 )
 
-// NodeCertificate returns what this node shows to other nodes.
+// NodeCertificate returns the certificate that this node shows to other nodes.
 func (s *Service) NodeCertificate(context.Context, *adminv1.NodeCertificateRequest) (*adminv1.NodeCertificateResponse, error) {
 	if s.credentials == nil {
 		return &adminv1.NodeCertificateResponse{ClearText: true}, nil
@@ -31,20 +31,21 @@ func (s *Service) NodeCertificate(context.Context, *adminv1.NodeCertificateReque
 
 // PlanRevocation says which members a revocation would shut out.
 func (s *Service) PlanRevocation(ctx context.Context, r *adminv1.PlanRevocationRequest) (*adminv1.PlanRevocationResponse, error) {
-	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderHold, func() (*adminv1.PlanRevocationResponse, error) {
+	return forward.Call(ctx, s.node, s.dialer, r.GetForwarded(), leaderWait, func() (*adminv1.PlanRevocationResponse, error) {
 		e, err := newEntry(ctx, r.GetTarget())
 		if err != nil {
 			return nil, err
 		}
-		return s.plan(ctx, e), nil
+		return s.planRevocation(ctx, e), nil
 	}, func(conn grpc.ClientConnInterface) (*adminv1.PlanRevocationResponse, error) {
 		r.Forwarded = true
 		return adminv1.NewRevocationsClient(conn).PlanRevocation(ctx, r)
 	})
 }
 
-// plan asks each member for its certificate: that need not bear the member's name, and several members may share one.
-func (s *Service) plan(ctx context.Context, e revocation.Entry) *adminv1.PlanRevocationResponse {
+// planRevocation returns which members an entry would shut out. It asks each member for its certificate, because a certificate need not have
+// the member's name, and several members may share one.
+func (s *Service) planRevocation(ctx context.Context, e revocation.Entry) *adminv1.PlanRevocationResponse {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	plan := &adminv1.PlanRevocationResponse{}
@@ -80,7 +81,7 @@ func (s *Service) certificateOf(ctx context.Context, m cluster.Member) (*adminv1
 
 func mayBeNode(e revocation.Entry) bool { return e.Role == "" || e.Role == string(mtls.Node) }
 
-// endsQuorum reports whether voters are shut out, and the others that answer are no majority.
+// endsQuorum reports whether some voters are shut out, and the remaining voters that answer are not a majority.
 func endsQuorum(nodes []*adminv1.AffectedNode) bool {
 	var voters, shutOut, left int
 	for _, n := range nodes {
@@ -97,13 +98,13 @@ func endsQuorum(nodes []*adminv1.AffectedNode) bool {
 	return shutOut > 0 && left <= voters/2
 }
 
-// FetchWhileBehind takes newer lists from the other members while this node is not ready, until ctx ends. Raft alone is not enough for a
-// node that was away: its old list may refuse the leader, or there may be no leader.
+// FetchWhileBehind fetches newer lists from the other members while this node is not ready, until ctx ends. Raft alone is not enough for a
+// node that was down: its old list may refuse the leader, or there may be no leader.
 func (s *Service) FetchWhileBehind(ctx context.Context) {
 	if s.credentials == nil {
-		return // no list refuses a leader, and a member cannot be told from a stranger
+		return // without TLS no list can refuse the leader, and members cannot be authenticated
 	}
-	tick := time.NewTicker(fetchEvery)
+	tick := time.NewTicker(fetchInterval)
 	defer tick.Stop()
 	for {
 		if len(s.node.Reasons()) > 0 {
@@ -112,7 +113,7 @@ func (s *Service) FetchWhileBehind(ctx context.Context) {
 				if m.ID != s.node.ID() && m.GRPCAddress != "" {
 					asking.Go(func() {
 						if conn, err := s.dialer.Conn(m.GRPCAddress); err == nil {
-							_ = s.fetch(ctx, conn) // Raft and gossip report members that do not answer
+							_ = s.fetchList(ctx, conn) // Raft and gossip report members that do not answer
 						}
 					})
 				}
@@ -127,8 +128,8 @@ func (s *Service) FetchWhileBehind(ctx context.Context) {
 	}
 }
 
-// fetch takes another node's list if that is newer.
-func (s *Service) fetch(ctx context.Context, conn grpc.ClientConnInterface) error {
+// fetchList gets another node's list, and stores it if it is newer.
+func (s *Service) fetchList(ctx context.Context, conn grpc.ClientConnInterface) error {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	r, err := adminv1.NewRevocationsClient(conn).ListRevocations(ctx, &adminv1.ListRevocationsRequest{})
