@@ -36,7 +36,7 @@ func TestOneCustomerInBothFamilies(t *testing.T) {
 		lease4(1, "", sub(2, "line-7")), lease4(0x0b, "", ""), lease4(3, "\xff\x00\x00\x00\x01"+cleo, ""),
 		lease4(4, "", sub(1, "pon 1/3")+sub(12, bng)), lease4(5, "", sub(1, "pon 1/3")+sub(12, "other")), lease4(30, "", ""),
 	}
-	for host := range byte(mostSharing + 1) {
+	for host := range byte(maxClientsPerTrait + 1) {
 		four = append(four, lease4(100+host, "", sub(2, "switch-1")))
 	}
 	r.feed("four", four...)

@@ -16,13 +16,13 @@ import (
 // maxClients is how many clients an answer has at most.
 const maxClients = 200
 
-// maxExported is the same for an export.
+// maxExported is how many clients an export has at most.
 const maxExported = 20_000
 
-// stretch is how many clients a scan reads before it lets other goroutines run: about 100 µs.
-const stretch = 256
+// yieldInterval is how many clients a scan reads before it lets other goroutines run. Reading them takes about 100 µs.
+const yieldInterval = 256
 
-// hit is a client on a link that has matched.
+// hit identifies a client that has matched the search.
 type hit struct {
 	link   binding.LinkID
 	duid   []byte
@@ -31,8 +31,8 @@ type hit struct {
 	live bool // it has a lease in force
 }
 
-// is reports whether two hits are the same client.
-func (h *hit) is(o hit) bool { return o.link == h.link && bytes.Equal(o.duid, h.duid) }
+// sameClient reports whether two hits are the same client.
+func (h *hit) sameClient(o hit) bool { return o.link == h.link && bytes.Equal(o.duid, h.duid) }
 
 // read returns the client of a hit, from the view in which it was found.
 func (h *hit) read(view binding.View) (c binding.Client) {
@@ -55,11 +55,11 @@ func (h *hit) rank() (rank int) {
 	return rank
 }
 
-// hits collects the best clients of one search: "cpe-1" must find cpe-1, however many clients are called cpe-1234.
+// hits collects the best matches of one search: "cpe-1" must find cpe-1, however many clients are called cpe-1234.
 type hits struct {
 	view   binding.View
 	export bool
-	ranks  [4][]hit // each has at most one more than an answer, which shows that there are more
+	ranks  [4][]hit // by rank. Each list holds up to one hit more than fits into an answer, to show that there are more
 	seen   map[clientKey]bool
 }
 
@@ -68,16 +68,16 @@ type clientKey struct {
 	duid string
 }
 
-// limits returns how many clients and octets an answer may have.
-func limits(export bool) (clients, octets int) {
+// answerLimits returns how many clients and octets an answer may have.
+func answerLimits(export bool) (clients, octets int) {
 	if export {
 		return maxExported, clientinfo.MaxExport
 	}
-	return maxClients, maxAnswer
+	return maxClients, maxAnswerSize
 }
 
 func (h *hits) rankFull(rank int) bool {
-	most, _ := limits(h.export)
+	most, _ := answerLimits(h.export)
 	return len(h.ranks[rank]) > most
 }
 
@@ -106,29 +106,29 @@ func (h *hits) list() []hit {
 	return all
 }
 
-// lookUp adds what the indexes have for a text, and reports whether that is the answer, so that no scan is needed.
+// lookUp adds the clients that the indexes find for a text. It reports whether the result is complete, so that no scan is needed.
 func (h *hits) lookUp(t *searchtext.Text) (done bool) {
 	if t.MAC != nil { // so that a scan which is cut short has at least this client
-		h.selected("mac", binding.Query{By: binding.ByClientID, Value: append([]byte{0, 3, 0, 1}, t.MAC...)})
-		h.selected("mac", binding.Query{By: binding.ByMAC, Value: binding.AppendDUID4(nil, 1, t.MAC, nil)})
+		h.addSelected("mac", binding.Query{By: binding.ByClientID, Value: append([]byte{0, 3, 0, 1}, t.MAC...)})
+		h.addSelected("mac", binding.Query{By: binding.ByMAC, Value: binding.AppendDUID4(nil, 1, t.MAC, nil)})
 		return false
 	}
 	if t.Octets != nil {
-		done = h.selected("duid", binding.Query{By: binding.ByClientID, Value: t.Octets})
-		done = h.selected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.Octets}) || done
-		done = h.selected("client-id", binding.Query{By: binding.ByClientID, Value: t.Octets, Family: binding.IPv4}) || done
-		done = h.selected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.Octets, Family: binding.IPv4}) || done
+		done = h.addSelected("duid", binding.Query{By: binding.ByClientID, Value: t.Octets})
+		done = h.addSelected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.Octets}) || done
+		done = h.addSelected("client-id", binding.Query{By: binding.ByClientID, Value: t.Octets, Family: binding.IPv4}) || done
+		done = h.addSelected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.Octets, Family: binding.IPv4}) || done
 	}
 	if t.RemoteID != nil {
-		done = h.selected("remote-id", binding.Query{By: binding.ByRemoteID, Value: t.RemoteID}) || done
+		done = h.addSelected("remote-id", binding.Query{By: binding.ByRemoteID, Value: t.RemoteID}) || done
 	}
 	place := t.Prefix
 	if t.Address.IsValid() {
 		place = netip.PrefixFrom(t.Address, t.Address.BitLen())
-		done = h.holders("address", binding.Key{Prefix: place}) || done
+		done = h.addHolders("address", binding.Key{Prefix: place}) || done
 	}
 	for bits := place.Bits(); bits > 0 && place.Addr().Is6(); bits-- { // FindDelegated would not find prefixes that have ended
-		found := h.holders("prefix", binding.Key{Prefix: netip.PrefixFrom(place.Addr(), bits).Masked(), Delegated: true})
+		found := h.addHolders("prefix", binding.Key{Prefix: netip.PrefixFrom(place.Addr(), bits).Masked(), Delegated: true})
 		done = done || found && t.Address.IsValid()
 	}
 	if !t.Prefix.IsValid() {
@@ -138,13 +138,13 @@ func (h *hits) lookUp(t *searchtext.Text) (done bool) {
 	return ok && key.Prefix.Bits() <= t.Prefix.Bits() // unless one client has all of it, other leases may be inside it
 }
 
-// holders adds the clients that have an address or a prefix, or had it.
-func (h *hits) holders(field string, key binding.Key) (found bool) {
-	return h.selected(field, binding.Query{By: binding.ByAddress, Key: key})
+// addHolders adds the clients that have or had an address or a prefix.
+func (h *hits) addHolders(field string, key binding.Key) (found bool) {
+	return h.addSelected(field, binding.Query{By: binding.ByAddress, Key: key})
 }
 
-// selected adds the clients that an index selects, also by leases that have ended.
-func (h *hits) selected(field string, q binding.Query) (found bool) {
+// addSelected adds the clients that a query selects, also by leases that have ended.
+func (h *hits) addSelected(field string, q binding.Query) (found bool) {
 	q.Ended = true
 	var c binding.Client
 	for cursor := h.view.Select(q); !h.full() && cursor.Next(&c); found = true {
@@ -153,22 +153,22 @@ func (h *hits) selected(field string, q binding.Query) (found bool) {
 	return found
 }
 
-// scan compares every client with a text. It is false if ctx has ended before.
+// scan compares every client with a text. It returns false if ctx ends first.
 func (h *hits) scan(ctx context.Context, t *searchtext.Text) (complete bool) {
 	m := newMatcher(t)
 	return walk(ctx, h.view, binding.AnyFamily, func(c *binding.Client) bool {
-		if found := m.client(c); found.field != "" {
+		if found := m.matchClient(c); found.field != "" {
 			h.add(c, found)
 		}
 		return !h.full()
 	})
 }
 
-// walk calls f with every client of a family until f returns false. It is false if ctx has ended before.
+// walk calls f with every client of a family until f returns false. It returns false if ctx ends first.
 func walk(ctx context.Context, view binding.View, family binding.Family, f func(*binding.Client) bool) (complete bool) {
 	var c binding.Client
 	for cursor, n := view.Select(binding.Query{Ended: true, Family: family}), 0; cursor.Next(&c); n++ {
-		if n%stretch == 0 {
+		if n%yieldInterval == 0 {
 			if ctx.Err() != nil {
 				return false
 			}

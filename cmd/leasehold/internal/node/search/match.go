@@ -12,72 +12,72 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// match is what of a client has matched a text.
+// match says which field of a client has matched a text.
 type match struct {
-	field string // empty: nothing
+	field string // empty if nothing has matched
 	whole bool   // the text is the whole value, not only a part
 }
 
 // matcher compares clients with a text, without allocating.
 type matcher struct {
 	*searchtext.Text
-	ascii       bool   // whether the text is
-	name, lower []byte // room for a host name, and for a value in lower case
-	best        match  // of the present client
+	ascii       bool   // whether the text is all ASCII
+	name, lower []byte // buffers for a host name, and for a value in lower case
+	best        match  // the best match in the current client
 }
 
 func newMatcher(t *searchtext.Text) *matcher {
 	return &matcher{Text: t, ascii: !slices.ContainsFunc(t.Part, func(c byte) bool { return c >= utf8.RuneSelf })}
 }
 
-// client returns the best match in a client's leases and ends.
-func (m *matcher) client(c *binding.Client) match {
+// matchClient returns the best match in a client's leases, including those that have ended.
+func (m *matcher) matchClient(c *binding.Client) match {
 	m.best = match{}
 	if familyOf(c) == binding.IPv4 {
-		m.client4(c)
+		m.matchClient4(c)
 		return m.best
 	}
-	m.macAddress(clientinfo.MACOfDUID(c.DUID))
-	m.inOctets("duid", c.DUID)
+	m.matchMAC(clientinfo.MACOfDUID(c.DUID))
+	m.matchOctets("duid", c.DUID)
 	var before binding.Entry // the leases of a client mostly have the same relays and options
 	for i := range c.Entries {
 		e := &c.Entries[i]
 		if m.Prefix.IsValid() && m.Prefix.Overlaps(e.Prefix) {
-			m.note(clientinfo.FieldOf(e.Kind == binding.PD), m.Prefix == e.Prefix)
+			m.recordMatch(clientinfo.FieldOf(e.Kind == binding.PD), m.Prefix == e.Prefix)
 		}
 		if !bytes.Equal(e.Chain, before.Chain) {
-			m.chain(e.Chain)
+			m.matchChain(e.Chain)
 		}
 		if !bytes.Equal(e.Options, before.Options) {
-			m.options(e.Options)
+			m.matchOptions(e.Options)
 		}
 		before.Chain, before.Options = e.Chain, e.Options
 	}
 	return m.best
 }
 
-func (m *matcher) client4(c *binding.Client) {
+func (m *matcher) matchClient4(c *binding.Client) {
 	for i := range c.Entries {
 		e := &c.Entries[i]
 		if m.Prefix.Contains(e.Prefix.Addr()) {
-			m.note("address", false)
+			m.recordMatch("address", false)
 		}
 		l := binding.ReadLease4(e.Prefix.Addr(), c.DUID, e.Options)
-		m.inOctets("mac", l.HardwareAddress)
-		m.inOctets("client-id", clientinfo.DUIDOfClientID(l.ClientID))
-		m.identifier("client-id", l.ClientID)
+		m.matchOctets("mac", l.HardwareAddress)
+		m.matchOctets("client-id", clientinfo.DUIDOfClientID(l.ClientID))
+		m.matchIdentifier("client-id", l.ClientID)
 		m.name = append(append(m.name[:0], l.HostName...), '.')
-		m.inHostName()
+		m.matchHostName()
 		for code, value := range binding.SubOptions(l.RelayAgentInfo) {
 			switch code {
 			case binding.SubOptionCircuitID:
-				m.identifier("circuit-id", value)
+				m.matchIdentifier("circuit-id", value)
 			case binding.SubOptionRemoteID:
-				m.identifier("remote-id", value)
+				m.matchIdentifier("remote-id", value)
 			case binding.SubOptionRelayID:
-				m.relayID(value)
+				m.matchRelayID(value)
 			case clientinfo.SubOptionSubscriberID:
-				m.identifier("subscriber-id", value)
+				m.matchIdentifier("subscriber-id", value)
 			}
 		}
 	}
@@ -90,82 +90,82 @@ func familyOf(c *binding.Client) binding.Family {
 	return binding.FamilyOf(c.Entries[0].Prefix.Addr())
 }
 
-func (m *matcher) note(field string, whole bool) {
+func (m *matcher) recordMatch(field string, whole bool) {
 	if m.best.field == "" || whole && !m.best.whole {
 		m.best = match{field, whole}
 	}
 }
 
-func (m *matcher) chain(c binding.Chain) {
+func (m *matcher) matchChain(c binding.Chain) {
 	var peer netip.Addr
-	m.sameAddress("relay-address", c.Sender())
+	m.matchAddress("relay-address", c.Sender())
 	for l := range c.Levels {
-		m.sameAddress("relay-address", peer) // the peer of the level before is this level's relay
-		m.sameAddress("relay-address", l.Link)
-		m.options(l.Options)
+		m.matchAddress("relay-address", peer) // the peer of the level before is this level's relay
+		m.matchAddress("relay-address", l.Link)
+		m.matchOptions(l.Options)
 		peer = l.Peer
 	}
-	m.sameAddress("peer-address", peer)
-	m.macAddress(clientinfo.MACOfAddress(peer))
+	m.matchAddress("peer-address", peer)
+	m.matchMAC(clientinfo.MACOfAddress(peer))
 }
 
-func (m *matcher) options(options []byte) {
+func (m *matcher) matchOptions(options []byte) {
 	for code, value := range binding.Options(options) {
 		switch dhcpv6.OptionCode(code) {
 		case dhcpv6.OptionClientLinkLayer:
-			m.macAddress(clientinfo.MACOfOption(value))
+			m.matchMAC(clientinfo.MACOfOption(value))
 		case dhcpv6.OptionInterfaceID:
-			m.identifier("interface-id", value)
+			m.matchIdentifier("interface-id", value)
 		case dhcpv6.OptionRemoteID:
-			m.identifier("remote-id", clientinfo.WithoutEnterprise(value))
+			m.matchIdentifier("remote-id", clientinfo.WithoutEnterprise(value))
 		case dhcpv6.OptionRelayID:
-			m.relayID(value)
+			m.matchRelayID(value)
 		case dhcpv6.OptionSubscriberID:
-			m.identifier("subscriber-id", value)
+			m.matchIdentifier("subscriber-id", value)
 		case dhcpv6.OptionClientFQDN:
 			m.name = append(clientinfo.AppendHostName(m.name[:0], value), '.')
-			m.inHostName()
+			m.matchHostName()
 		}
 	}
 }
 
-func (m *matcher) sameAddress(field string, a netip.Addr) {
+func (m *matcher) matchAddress(field string, a netip.Addr) {
 	if a.IsValid() && a == m.Address && !a.IsUnspecified() {
-		m.note(field, true)
+		m.recordMatch(field, true)
 	}
 }
 
-func (m *matcher) macAddress(a clientinfo.MACAddress, ok bool) {
+func (m *matcher) matchMAC(a clientinfo.MACAddress, ok bool) {
 	if ok {
-		m.inOctets("mac", a[:])
+		m.matchOctets("mac", a[:])
 	}
 }
 
-func (m *matcher) inOctets(field string, value []byte) {
+func (m *matcher) matchOctets(field string, value []byte) {
 	if m.Octets != nil && bytes.Contains(value, m.Octets) {
-		m.note(field, len(value) == len(m.Octets))
+		m.recordMatch(field, len(value) == len(m.Octets))
 	}
 }
 
-func (m *matcher) identifier(field string, value []byte) {
-	m.inOctets(field, value)
+func (m *matcher) matchIdentifier(field string, value []byte) {
+	m.matchOctets(field, value)
 	if len(value) >= len(m.Part) && bytes.Contains(m.toLower(value), m.Part) {
-		m.note(field, len(value) == len(m.Part))
+		m.recordMatch(field, len(value) == len(m.Part))
 	}
 }
 
-// relayID matches only the whole id: a part of it would bring all clients of many relays.
-func (m *matcher) relayID(value []byte) {
+// matchRelayID matches only the whole id, because a part of it would match all clients of many relays.
+func (m *matcher) matchRelayID(value []byte) {
 	if bytes.EqualFold(value, m.Part) || m.Octets != nil && bytes.Equal(value, m.Octets) {
-		m.note("relay-id", true)
+		m.recordMatch("relay-id", true)
 	}
 }
 
-// inHostName compares m.name, which ends with a dot. It counts a name without its domain as whole, too.
-func (m *matcher) inHostName() {
+// matchHostName compares the text with m.name, which ends with a dot. The name without its domain is a whole match, too.
+func (m *matcher) matchHostName() {
 	name := m.toLower(m.name)
 	if i := bytes.Index(name, m.Part); i >= 0 && len(name) > 1 {
-		m.note("host-name", i == 0 && (len(name) == len(m.Part) || name[len(m.Part)] == '.'))
+		m.recordMatch("host-name", i == 0 && (len(name) == len(m.Part) || name[len(m.Part)] == '.'))
 	}
 }
 

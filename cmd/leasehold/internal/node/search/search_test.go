@@ -238,7 +238,7 @@ func TestMatchingDoesNotAllocate(t *testing.T) {
 	for _, text := range []string{"0000.5e00.5399", "x", "2001:db8::/48"} {
 		read, _ := searchtext.Read(text)
 		m := newMatcher(&read)
-		if n := testing.AllocsPerRun(10, func() { m.client(c) }); n > 0 {
+		if n := testing.AllocsPerRun(10, func() { m.matchClient(c) }); n > 0 {
 			t.Errorf("%s: %v allocations", text, n)
 		}
 	}
@@ -254,7 +254,7 @@ func FuzzMatch(f *testing.F) {
 			return
 		}
 		b := lease("2001:db8::1", string(duid), "fe80::1", string(options), string(options)).Binding
-		newMatcher(&read).client(&binding.Client{DUID: duid, Entries: []binding.Entry{{Prefix: b.Prefix, Chain: b.Chain, Options: options}}})
+		newMatcher(&read).matchClient(&binding.Client{DUID: duid, Entries: []binding.Entry{{Prefix: b.Prefix, Chain: b.Chain, Options: options}}})
 		c := clientinfo.Present(&adminv1.FindResponse{Clients: []*adminv1.FoundClient{{Duid: duid, Leases: []*adminv1.FoundLease{{Binding: &adminv1.Binding{RelayChain: b.Chain}, Options: options}}}}})[0]
 		if shown := c.String() + strings.Join(read.Readings(), ""); strings.ContainsAny(shown, "\x00\x1b\r\u202e") {
 			t.Errorf("%q", shown)

@@ -32,8 +32,8 @@ const (
 	turnWait   = 3 * time.Second // for other scans to end
 	scanTime   = 5 * time.Second
 
-	maxLeases = 100     // of one client, with its ends; and its conflicts
-	maxAnswer = 3 << 20 // octets; gRPC accepts 4 MiB
+	maxLeases     = 100     // the limit for one client's leases and ends together, and for its conflicts
+	maxAnswerSize = 3 << 20 // octets; gRPC accepts 4 MiB
 )
 
 // Service is the gRPC service Search of a node.
@@ -43,7 +43,7 @@ type Service struct {
 	admin    *admin.Service // has the conflicts
 	policies *policy.Store
 
-	turn               chan struct{} // is full while a scan runs: searches never take more than one processor
+	turn               chan struct{} // holds a token while a scan runs, so that searches never use more than one processor
 	turnWait, scanTime time.Duration
 	names              atomic.Pointer[versionedNames]
 }
@@ -80,25 +80,25 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 	if err != nil {
 		return nil, err
 	}
-	found.winners(&text, conflicts.GetConflicts())
+	found.addConflictWinners(&text, conflicts.GetConflicts())
 	names, err := s.relayNames()
 	if err != nil {
 		return nil, err
 	}
 	list := found.list()
-	customers := newCustomers(view, list)
-	if customers.worthScan() && out.CutShort == "" {
-		if why, err := s.scan(ctx, customers.scan); why != "" || err != nil { // the clients that were asked for are worth an answer
-			out.CutShort, customers = "the leases of the other address family could not be searched now", newCustomers(view, nil)
+	customers := newCustomerFinder(view, list)
+	if customers.needsScan() && out.CutShort == "" {
+		if why, err := s.scan(ctx, customers.scan); why != "" || err != nil { // still answer with the clients that were found
+			out.CutShort, customers = "the leases of the other address family could not be searched now", newCustomerFinder(view, nil)
 		}
 	}
-	a := answer{view: view, now: s.node.Now().Add(downtime), names: names, export: r.GetExport()}
-	if len(list) <= maxClients || !a.export { // each client is compared with each conflict, and the file has none
+	a := answerBuilder{view: view, now: s.node.Now().Add(downtime), names: names, export: r.GetExport()}
+	if len(list) <= maxClients || !a.export { // a large export skips them: each client would be compared with each conflict, and the file shows none
 		a.conflicts = conflicts.GetConflicts()
 	}
-	list, relations := customers.join(list)
+	list, relations := customers.addRelated(list)
 	a.fill(out, list)
-	relate(out.Clients, relations)
+	addRelations(out.Clients, relations)
 	return out, nil
 }
 
@@ -131,7 +131,7 @@ func (s *Service) view(ctx context.Context, out *adminv1.FindResponse) (view *st
 	return view, downtime, nil
 }
 
-// scan reads all clients when it is this search's turn. cutShort says why it has not come to the end.
+// scan calls read when no other scan runs. If read did not finish, cutShort has the reason.
 func (s *Service) scan(ctx context.Context, read func(context.Context) (complete bool)) (cutShort string, err error) {
 	select {
 	case s.turn <- struct{}{}:
@@ -162,12 +162,13 @@ func (s *Service) relayNames() (*clientinfo.RelayNames, error) {
 	return n.RelayNames, nil
 }
 
-// winners adds the clients to which a matching client has lost a lease. The store may have nothing else of that one.
-func (h *hits) winners(t *searchtext.Text, conflicts []*adminv1.Conflict) {
+// addConflictWinners adds the clients that have won a lease from a matching client. The store may have no other record of the client that
+// lost.
+func (h *hits) addConflictWinners(t *searchtext.Text, conflicts []*adminv1.Conflict) {
 	m := newMatcher(t)
 	for _, c := range conflicts {
-		if m.client(&binding.Client{DUID: c.GetLost().GetDuid()}).whole || t.MAC != nil && bytes.Equal(t.MAC, c.GetLost().GetHardwareAddress()) {
-			h.holders("conflict", keyOf(c))
+		if m.matchClient(&binding.Client{DUID: c.GetLost().GetDuid()}).whole || t.MAC != nil && bytes.Equal(t.MAC, c.GetLost().GetHardwareAddress()) {
+			h.addHolders("conflict", keyOf(c))
 		}
 	}
 }
@@ -180,8 +181,8 @@ func keyOf(c *adminv1.Conflict) binding.Key {
 	return binding.Key{Prefix: netip.PrefixFrom(a, a.BitLen())}
 }
 
-// answer turns hits into whole clients.
-type answer struct {
+// answerBuilder turns hits into the clients of an answer.
+type answerBuilder struct {
 	view      *store.View
 	now       binding.Time
 	names     *clientinfo.RelayNames
@@ -189,11 +190,11 @@ type answer struct {
 	conflicts []*adminv1.Conflict
 }
 
-func (a *answer) fill(out *adminv1.FindResponse, list []hit) {
+func (a *answerBuilder) fill(out *adminv1.FindResponse, list []hit) {
 	out.NowMs = int64(a.now)
-	most, room := limits(a.export)
+	most, room := answerLimits(a.export)
 	for i, h := range list {
-		c := a.client(h)
+		c := a.buildClient(h)
 		if room -= proto.Size(c); i == most || room < 0 {
 			out.CutShort = cmp.Or(out.CutShort, fmt.Sprintf("more than %s", binding.FormatCount(i, "client matches", "clients match")))
 			return
@@ -202,7 +203,7 @@ func (a *answer) fill(out *adminv1.FindResponse, list []hit) {
 	}
 }
 
-func (a *answer) client(h hit) *adminv1.FoundClient {
+func (a *answerBuilder) buildClient(h hit) *adminv1.FoundClient {
 	c := h.read(a.view)
 	out := &adminv1.FoundClient{Duid: h.duid, Link: a.view.Representative(h.link).String(), LinkLabels: a.view.Links().Labels(h.link), Matched: h.field,
 		LinkName: a.view.Links().Name(h.link)}
@@ -213,11 +214,11 @@ func (a *answer) client(h hit) *adminv1.FoundClient {
 	}
 	entries := slices.Clone(c.Entries)
 	slices.SortStableFunc(entries, func(x, y binding.Entry) int {
-		endX, endY := a.ended(&x), a.ended(&y)
+		endX, endY := a.endTime(&x), a.endTime(&y)
 		return cmp.Or(cmp.Compare(min(endX, 1), min(endY, 1)), cmp.Compare(endY, endX), cmp.Compare(y.LastTransaction, x.LastTransaction))
 	})
 	for i := range entries[:min(len(entries), maxLeases)] {
-		out.Leases = append(out.Leases, a.lease(h.duid, &entries[i]))
+		out.Leases = append(out.Leases, a.buildLease(h.duid, &entries[i]))
 	}
 	out.LeftOut = uint32(len(entries) - len(out.Leases))
 	for _, x := range a.conflicts {
@@ -228,8 +229,8 @@ func (a *answer) client(h hit) *adminv1.FoundClient {
 	return out
 }
 
-// ended returns when a lease has ended; 0 for one in force.
-func (a *answer) ended(e *binding.Entry) binding.Time {
+// endTime returns when a lease has ended, or 0 if it is in force.
+func (a *answerBuilder) endTime(e *binding.Entry) binding.Time {
 	switch e.State {
 	case binding.Active: // the cluster ends it a moment after it has run out, and only while it has a leader
 		if at, ok := binding.Expiry(e.Valid, e.LastTransaction); ok && at <= a.now && !e.Overdue(a.now) {
@@ -242,7 +243,7 @@ func (a *answer) ended(e *binding.Entry) binding.Time {
 	return e.Changed
 }
 
-func (a *answer) lease(duid []byte, e *binding.Entry) *adminv1.FoundLease {
+func (a *answerBuilder) buildLease(duid []byte, e *binding.Entry) *adminv1.FoundLease {
 	b := &adminv1.Binding{
 		Iaid: e.IAID, Preferred: e.Preferred, Valid: e.Valid, LastTransactionMs: int64(e.LastTransaction), State: e.State.String(),
 		Source: a.view.SourceName(e.Source), Temporary: e.Kind == binding.TA, RelayChain: bytes.Clone(e.Chain), Ipv4: admin.Lease4(duid, e),
@@ -252,7 +253,7 @@ func (a *answer) lease(duid []byte, e *binding.Entry) *adminv1.FoundLease {
 	} else {
 		b.Address = e.Prefix.Addr().String()
 	}
-	ended := a.ended(e)
+	ended := a.endTime(e)
 	if ended == 0 {
 		b.RemainingValid, b.Overdue = binding.Remaining(e.Valid, e.LastTransaction, a.now), e.Overdue(a.now)
 		b.RemainingPreferred = min(binding.Remaining(e.Preferred, e.LastTransaction, a.now), b.RemainingValid)
