@@ -15,11 +15,11 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// maxPaths bounds the memory of a census. Leases beyond it are in the totals, but count for no relay.
+// maxPaths limits the memory of a census. Leases on further paths are in the totals, but are assigned to no relay.
 const maxPaths = 1 << 18
 
-// path is the leases of one source on one link that came through the same relays.
-type path struct {
+// relayPath counts the leases of one source on one link that came through the same relays.
+type relayPath struct {
 	link   binding.LinkID
 	source string
 	leases uint64
@@ -28,8 +28,8 @@ type path struct {
 	unrenewed uint64 // leases with less than a quarter of their lifetime left
 }
 
-// seenAt says that an address is a relay's on a path: the sender of its messages, or a link-address.
-type seenAt struct {
+// pathAddress is the address of a relay on a path: the sender of its messages, or a link-address.
+type pathAddress struct {
 	address netip.Addr
 	path    int
 }
@@ -41,10 +41,10 @@ type linkCount struct {
 
 type poolCount struct {
 	leases uint64
-	used   float64 // of its address space
+	used   float64 // the used share of the pool's address space
 }
 
-// census is the result of one walk over all leases of a family. It never changes.
+// census holds the lease counts of one address family, from one walk over all leases. It never changes.
 type census struct {
 	change, linksChanged uint64 // of the state that was counted
 	at                   time.Time
@@ -56,26 +56,27 @@ type census struct {
 	withoutRelayData       map[string]uint64 // by source
 	links                  map[binding.LinkID]*linkCount
 	pools                  map[netip.Prefix]*poolCount
-	paths                  []path
+	paths                  []relayPath
 	byRelayID              map[string][]int // indexes of paths
-	byAddress              []seenAt         // sorted by address
+	byAddress              []pathAddress    // sorted by address
 	falls                  []fall
 
 	pathIndex pathIndex
 
-	ipv4    *census                              // in the census of IPv6: that of the same view
-	shared  map[sharedNetwork]*adminv1.PoolCount // in the census of IPv6: the use of IPv4 shared networks
-	fullest []*adminv1.PoolCount                 // in the census of IPv6: see LeaseCounts.LinkPools
+	// Only the IPv6 census has these fields.
+	ipv4    *census                              // the IPv4 census of the same view
+	shared  map[sharedNetwork]*adminv1.PoolCount // the pool use of IPv4 shared networks
+	fullest []*adminv1.PoolCount                 // see LeaseCounts.LinkPools
 }
 
-// walker counts leases. It allocates only for what it meets for the first time.
+// walker builds a census. It allocates only when it sees a link, source, pool or path for the first time.
 type walker struct {
 	*census
-	view    *store.View
-	known   map[string]int // paths by their keys
-	key     []byte
-	sources []uint64 // leases by the number of their source
-	bare    []uint64 // of these, those without relay data
+	view                    *store.View
+	known                   map[string]int // paths by their keys
+	key                     []byte
+	sources                 []uint64 // leases by the number of their source
+	sourcesWithoutRelayData []uint64 // leases without relay data, by the number of their source
 }
 
 // takeCensus counts the leases in a view. It returns nil if ctx ends first.
@@ -93,8 +94,8 @@ func takeCensus(ctx context.Context, view *store.View) *census {
 	return c
 }
 
-// of returns the census of one family; nil for a nil census.
-func (c *census) of(ipv4 bool) *census {
+// ofFamily returns the census of one address family. It returns nil if c is nil.
+func (c *census) ofFamily(ipv4 bool) *census {
 	if c != nil && ipv4 {
 		return c.ipv4
 	}
@@ -104,7 +105,7 @@ func (c *census) of(ipv4 bool) *census {
 // ofLink returns the census that has the leases of a link.
 func (c *census) ofLink(id binding.LinkID) *census {
 	prefixes := c.table.Prefixes(id)
-	return c.of(len(prefixes) > 0 && prefixes[0].Addr().Is4())
+	return c.ofFamily(len(prefixes) > 0 && prefixes[0].Addr().Is4())
 }
 
 func countFamily(ctx context.Context, view *store.View, family binding.Family) *census {
@@ -128,12 +129,12 @@ func countFamily(ctx context.Context, view *store.View, family binding.Family) *
 	for number, n := range w.sources {
 		if name := view.SourceName(uint16(number)); n > 0 {
 			c.sources[name] = n
-			if w.bare[number] > 0 {
-				c.withoutRelayData[name] = w.bare[number]
+			if w.sourcesWithoutRelayData[number] > 0 {
+				c.withoutRelayData[name] = w.sourcesWithoutRelayData[number]
 			}
 		}
 	}
-	slices.SortFunc(c.byAddress, func(a, b seenAt) int { return a.address.Compare(b.address) })
+	slices.SortFunc(c.byAddress, func(a, b pathAddress) int { return a.address.Compare(b.address) })
 	c.took = time.Since(c.at)
 	return c
 }
@@ -145,7 +146,7 @@ func (w *walker) count(id binding.LinkID, e *binding.Entry) {
 		w.links[id] = on
 	}
 	for len(w.sources) <= int(e.Source) {
-		w.sources, w.bare = append(w.sources, 0), append(w.bare, 0)
+		w.sources, w.sourcesWithoutRelayData = append(w.sources, 0), append(w.sourcesWithoutRelayData, 0)
 	}
 	w.leases++
 	on.leases++
@@ -164,7 +165,7 @@ func (w *walker) count(id binding.LinkID, e *binding.Entry) {
 	}
 	if len(e.Chain)+len(info) == 0 {
 		on.withoutRelayData++
-		w.bare[e.Source]++
+		w.sourcesWithoutRelayData[e.Source]++
 		return
 	}
 	w.countOnPath(id, e, binding.SubOption(info, binding.SubOptionRelayID))
@@ -219,10 +220,10 @@ func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byt
 func (w *walker) addPath(id binding.LinkID, e *binding.Entry) int {
 	i := len(w.paths)
 	w.known[string(w.key)] = i
-	w.paths = append(w.paths, path{link: id, source: w.view.SourceName(e.Source)})
+	w.paths = append(w.paths, relayPath{link: id, source: w.view.SourceName(e.Source)})
 	seen := func(a netip.Addr) {
 		if !a.IsUnspecified() {
-			w.byAddress = append(w.byAddress, seenAt{a, i})
+			w.byAddress = append(w.byAddress, pathAddress{a, i})
 		}
 	}
 	seen(e.Chain.Sender())
@@ -237,9 +238,9 @@ func (w *walker) addPath(id binding.LinkID, e *binding.Entry) int {
 	return i
 }
 
-// within returns where the addresses of a prefix were seen.
-func (c *census) within(p netip.Prefix) []seenAt {
-	i, _ := slices.BinarySearchFunc(c.byAddress, p.Masked().Addr(), func(s seenAt, a netip.Addr) int { return s.address.Compare(a) })
+// addressesIn returns the relay addresses that are in a prefix, with their paths.
+func (c *census) addressesIn(p netip.Prefix) []pathAddress {
+	i, _ := slices.BinarySearchFunc(c.byAddress, p.Masked().Addr(), func(s pathAddress, a netip.Addr) int { return s.address.Compare(a) })
 	end := i
 	for end < len(c.byAddress) && p.Contains(c.byAddress[end].address) {
 		end++
@@ -247,10 +248,10 @@ func (c *census) within(p netip.Prefix) []seenAt {
 	return c.byAddress[i:end]
 }
 
-// through returns the paths on which a relay has an address in one of the prefixes.
-func (c *census) through(prefixes []netip.Prefix) (paths []int) {
+// pathsThrough returns the paths on which a relay has an address in one of the prefixes.
+func (c *census) pathsThrough(prefixes []netip.Prefix) (paths []int) {
 	for _, p := range prefixes {
-		for _, s := range c.within(p) {
+		for _, s := range c.addressesIn(p) {
 			paths = append(paths, s.path)
 		}
 	}
@@ -258,18 +259,18 @@ func (c *census) through(prefixes []netip.Prefix) (paths []int) {
 	return slices.Compact(paths)
 }
 
-// selected returns the links that a query by this link-address selects.
-func (c *census) selected(a netip.Addr) []binding.LinkID {
+// selectedLinks returns the links that a query by this link-address selects.
+func (c *census) selectedLinks(a netip.Addr) []binding.LinkID {
 	links := c.table.Select(nil, a)
-	for _, i := range c.through([]netip.Prefix{netip.PrefixFrom(a, a.BitLen())}) {
+	for _, i := range c.pathsThrough([]netip.Prefix{netip.PrefixFrom(a, a.BitLen())}) {
 		links = append(links, c.paths[i].link)
 	}
 	slices.Sort(links)
 	return slices.Compact(links)
 }
 
-// on returns how many leases the paths have.
-func (c *census) on(paths []int) (leases uint64) {
+// leasesOn returns the number of leases on the paths.
+func (c *census) leasesOn(paths []int) (leases uint64) {
 	for _, i := range paths {
 		leases += c.paths[i].leases
 	}

@@ -14,28 +14,28 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// endsSoon is how long before its end any certificate of a relay is a problem, however short its lifetime.
-const endsSoon = 48 * time.Hour
+// certificateWarning is how long before its expiry any relay certificate is a problem, even one with a short lifetime.
+const certificateWarning = 48 * time.Hour
 
-// quietAfter is how long a query shows that a relay reaches the nodes: in more time it may have restarted.
+// quietAfter is how long a query proves that a relay reaches the nodes. After that time, the relay may have restarted.
 const quietAfter = time.Minute
 
-// compare compares what a relay gets with what the cluster has for it. It compares sets of leases and not their numbers, which change all
-// the time.
-func (j *joined) compare(x *relay) {
+// compareAnswers compares the answers that a relay got with the leases that the cluster has for it. It compares sets of leases, because
+// their numbers change all the time.
+func (j *joinedRelays) compareAnswers(x *relay) {
 	for i := range x.families {
 		f := &x.families[i]
 		if !diagnose.AskedItself(f.queries) || x.Stranger {
 			continue
 		}
-		answer := &adminv1.RelayAnswer{Query: public(f.newest())}
+		answer := &adminv1.RelayAnswer{Query: withoutCustomerData(f.decisiveQuery())}
 		x.Answers = append(x.Answers, answer)
 		counted := map[selector]bool{}
 		for _, q := range f.round {
-			if answered(q) && selectorOf(q) == selectorOf(f.round[0]) {
+			if wasAnswered(q) && selectorOf(q) == selectorOf(f.round[0]) {
 				answer.Attempts++
 			}
-			if s := selectorOf(q); answered(q) && !counted[s] {
+			if s := selectorOf(q); wasAnswered(q) && !counted[s] {
 				answer.Sent, counted[s] = answer.GetSent()+q.GetLeases(), true
 			}
 		}
@@ -44,13 +44,13 @@ func (j *joined) compare(x *relay) {
 			continue
 		}
 		x.Entry, answer.HiddenOptions = policydoc.StanzaName(config.Requestor{Name: stanza.Name, Prefixes: stanza.Prefixes, Names: stanza.Names}), hiddenOptions(stanza, i == 1)
-		if c := j.census.of(i == 1); c != nil && succeeded(answer.GetQuery()) {
+		if c := j.census.ofFamily(i == 1); c != nil && succeeded(answer.GetQuery()) {
 			j.compareLeases(x, f, c, stanza, answer)
 		}
 	}
 	x.Quiet = len(x.Answers) > 0 && !x.families[0].subscribed && j.now.Sub(time.UnixMilli(diagnose.OwnQueries(x.Queries)[0].GetLastMs())) > quietAfter
 	if len(x.noRoute) > 0 && x.Leases > 0 {
-		p := &adminv1.RelayProblem{Kind: adminv1.RelayProblem_NO_ROUTE, Query: public(x.noRoute[0])}
+		p := &adminv1.RelayProblem{Kind: adminv1.RelayProblem_NO_ROUTE, Query: withoutCustomerData(x.noRoute[0])}
 		for _, q := range x.noRoute {
 			p.Names = append(p.Names, q.GetNode())
 		}
@@ -58,29 +58,30 @@ func (j *joined) compare(x *relay) {
 	}
 	if c := x.certified; c != nil && !x.Stranger && len(c.GetQueries()) > 0 {
 		end := time.Unix(c.GetCertificateNotAfter(), 0)
-		if left := end.Sub(j.now); left < endsSoon || certificate.Stage(end.Sub(time.Unix(c.GetCertificateNotBefore(), 0)), left) != certificate.Far {
-			x.Problems = append(x.Problems, &adminv1.RelayProblem{Kind: adminv1.RelayProblem_CERTIFICATE, SinceMs: end.UnixMilli(), Query: public(diagnose.OwnQueries(x.Queries)[0])})
+		if left := end.Sub(j.now); left < certificateWarning || certificate.Stage(end.Sub(time.Unix(c.GetCertificateNotBefore(), 0)), left) != certificate.Far {
+			x.Problems = append(x.Problems, &adminv1.RelayProblem{Kind: adminv1.RelayProblem_CERTIFICATE, SinceMs: end.UnixMilli(), Query: withoutCustomerData(diagnose.OwnQueries(x.Queries)[0])})
 		}
 	}
 }
 
 func succeeded(q *adminv1.RelayQuery) bool {
-	return answered(q) || q.GetEnd() == adminv1.RelayQuery_RUNNING
+	return wasAnswered(q) || q.GetEnd() == adminv1.RelayQuery_RUNNING
 }
 
-// newest returns the query by which the relay is judged: the newest that nothing has made good, and a list rather than one customer.
-func (f *family) newest() *adminv1.RelayQuery {
+// decisiveQuery returns the query by which the relay is judged: the newest one that succeeded, or whose failure no other query has resolved.
+// It prefers queries for lists of leases to queries for one customer.
+func (f *family) decisiveQuery() *adminv1.RelayQuery {
 	for _, q := range f.queries {
 		switch {
 		case len(f.listings) > 0 && !slices.Contains(f.listings, q) && q.GetKind() != adminv1.RelayQuery_CONNECTION:
-		case succeeded(q) || !slices.ContainsFunc(f.queries, func(o *adminv1.RelayQuery) bool { return makesGood(o, q, adminv1.RelayProblem_CUT_OFF) }):
+		case succeeded(q) || !slices.ContainsFunc(f.queries, func(o *adminv1.RelayQuery) bool { return resolvesFailure(o, q, adminv1.RelayProblem_CUT_OFF) }):
 			return q
 		}
 	}
 	return f.queries[0]
 }
 
-// hiddenOptions returns the options that say where a customer is, and that a stanza hides.
+// hiddenOptions returns which of the options that locate a customer are hidden by a stanza.
 func hiddenOptions(stanza *leasequery.Requestor, ipv4 bool) (codes []uint32) {
 	const relayAgentInfo = 82
 	if ipv4 && slices.Contains(stanza.SensitiveIPv4, relayAgentInfo) {
@@ -95,21 +96,21 @@ func hiddenOptions(stanza *leasequery.Requestor, ipv4 bool) (codes []uint32) {
 }
 
 // compareLeases finds the relay's leases that its stanza hides, and those that its queries do not select.
-func (j *joined) compareLeases(x *relay, f *family, c *census, stanza *leasequery.Requestor, answer *adminv1.RelayAnswer) {
+func (j *joinedRelays) compareLeases(x *relay, f *family, c *census, stanza *leasequery.Requestor, answer *adminv1.RelayAnswer) {
 	var hidden, unasked []int
 	uncertain := false
 	if stanza.Restricted != nil {
 		from, _ := netip.ParseAddr(answer.GetQuery().GetFrom()) // a node wrote it
 		v := c.visibleOn(slices.Values(x.links), stanza.Restricted, from)
 		for i := range v.paths {
-			v.links[c.paths[i].link] = v.links[c.paths[i].link] || f.byLinks // the others on that link are another relay's
+			v.links[c.paths[i].link] = v.links[c.paths[i].link] || f.byLinks // the other leases on that link belong to another relay
 		}
-		hidden = c.outside(f.paths, v)
+		hidden = c.pathsOutside(f.paths, v)
 	}
-	if queries := j.current(x, f); len(queries) > 0 {
-		unasked = c.outside(f.paths, c.reach(queries))
+	if queries := j.currentQueries(x, f); len(queries) > 0 {
+		unasked = c.pathsOutside(f.paths, c.selectedBy(queries))
 		if len(unasked)+len(hidden) == 0 && f.asksAgain() {
-			unasked, uncertain = c.outside(f.paths, c.reach(f.round)), true
+			unasked, uncertain = c.pathsOutside(f.paths, c.selectedBy(f.round)), true
 		}
 		if q := queries[0]; q.GetType() == diagnose.ByLink { // a link may be newer than its queries
 			unasked = slices.DeleteFunc(unasked, func(i int) bool { return int64(c.paths[i].oldest) > q.GetLastMs() })
@@ -119,15 +120,16 @@ func (j *joined) compareLeases(x *relay, f *family, c *census, stanza *leasequer
 	if len(hidden) == 0 {
 		kind, missing = adminv1.RelayProblem_UNASKED, unasked
 	}
-	if answer.Missing = c.on(missing); len(missing) == 0 || kind == adminv1.RelayProblem_UNASKED &&
-		(!j.counts(answer.GetQuery()) || diagnose.ProblemOf(x.Relay, adminv1.RelayProblem_EMPTY) != nil) {
+	answer.Missing = c.leasesOn(missing)
+	outdatedOrEmpty := !j.isUpToDate(answer.GetQuery()) || diagnose.ProblemOf(x.Relay, adminv1.RelayProblem_EMPTY) != nil
+	if len(missing) == 0 || kind == adminv1.RelayProblem_UNASKED && outdatedOrEmpty {
 		return
 	}
 	p := &adminv1.RelayProblem{Kind: kind, SinceMs: answer.GetQuery().GetLastMs(), Query: answer.GetQuery(), Leases: answer.GetMissing(), Uncertain: uncertain}
 	if p.GetQuery().GetType() == diagnose.ByLink { // it may still be asking for its other links
 		p.SinceMs = p.GetQuery().GetLastMs() + roundGap.Milliseconds()
 	}
-	for _, i := range first(missing, maxListed) {
+	for _, i := range firstN(missing, maxListed) {
 		if prefixes := c.table.Prefixes(c.paths[i].link); len(prefixes) > 0 && !slices.Contains(p.GetNames(), prefixes[0].String()) {
 			p.Names = append(p.Names, prefixes[0].String())
 		}
@@ -143,19 +145,20 @@ func (f *family) asksAgain() bool {
 	return q.GetCount() > 1 || slices.ContainsFunc(f.listings[len(f.round):], func(o *adminv1.RelayQuery) bool { return selectorOf(o) == selectorOf(q) })
 }
 
-// counts reports whether the relay cannot have sent a better query since q that the nodes have forgotten.
-func (j *joined) counts(q *adminv1.RelayQuery) bool {
-	return q.GetEnd() == adminv1.RelayQuery_RUNNING || q.GetLastMs() >= j.memory.since && j.now.Sub(time.UnixMilli(q.GetLastMs())) < problemLasts
+// isUpToDate reports whether q still shows the relay's state: the nodes cannot have forgotten a better query that came after q.
+func (j *joinedRelays) isUpToDate(q *adminv1.RelayQuery) bool {
+	return q.GetEnd() == adminv1.RelayQuery_RUNNING || q.GetLastMs() >= j.records.since && j.now.Sub(time.UnixMilli(q.GetLastMs())) < maxProblemAge
 }
 
-// outside returns the paths that are not in v.
-func (c *census) outside(paths []int, v visibility) []int {
+// pathsOutside returns the paths that are not in v.
+func (c *census) pathsOutside(paths []int, v visibility) []int {
 	return slices.DeleteFunc(slices.Clone(paths), func(i int) bool { return v.has(c.paths[i].link, i) })
 }
 
-// current returns the queries by which a relay gets its leases now; none if it asks for all, or they are not all known. A relay may ask for
-// one link when that comes up, so its earlier queries count too, unless it has begun to ask for a link that is nobody's or another's.
-func (j *joined) current(x *relay, f *family) []*adminv1.RelayQuery {
+// currentQueries returns the queries by which a relay gets its leases now. It returns nil if the relay asks for all leases, or if some of
+// its queries are not known. A relay may ask for a single link when that link comes up, so earlier queries are included. They are left out
+// if the relay has begun to ask for an unknown link, or for the link of another relay.
+func (j *joinedRelays) currentQueries(x *relay, f *family) []*adminv1.RelayQuery {
 	by := func(kind string) bool {
 		return slices.ContainsFunc(f.round, func(q *adminv1.RelayQuery) bool { return q.GetType() == kind })
 	}
@@ -163,7 +166,7 @@ func (j *joined) current(x *relay, f *family) []*adminv1.RelayQuery {
 	case by(diagnose.ForAll), by(diagnose.ByLink) && (x.forgotten || f.subscribed):
 		return nil
 	case !by(diagnose.ByLink), slices.ContainsFunc(f.round, func(q *adminv1.RelayQuery) bool {
-		return len(f.round) < len(f.listings) && q.GetFirstMs() > f.listings[len(f.round)].GetLastMs() && (j.selectsNothing(q) || len(j.others(x, q)) > 0)
+		return len(f.round) < len(f.listings) && q.GetFirstMs() > f.listings[len(f.round)].GetLastMs() && (j.selectsNothing(q) || len(j.otherAskers(x, q)) > 0)
 	}):
 		return f.round
 	}
@@ -171,9 +174,9 @@ func (j *joined) current(x *relay, f *family) []*adminv1.RelayQuery {
 }
 
 // compareWithOthers finds relays that ask for the same leases: one of them has a new address, or a copied configuration.
-func (j *joined) compareWithOthers(x *relay) {
+func (j *joinedRelays) compareWithOthers(x *relay) {
 	if p := diagnose.ProblemOf(x.Relay, adminv1.RelayProblem_STRANGER); p != nil {
-		for _, o := range j.others(x, p.GetQuery()) {
+		for _, o := range j.otherAskers(x, p.GetQuery()) {
 			if p.GetQuery().GetType() != diagnose.ForAll && diagnose.OwnQueries(o.Queries)[0].GetLastMs() < p.GetQuery().GetLastMs() && !p.GetQuery().GetTrial() {
 				p.Names = append(p.Names, o.Name)
 				o.Problems = append(o.Problems, &adminv1.RelayProblem{Kind: adminv1.RelayProblem_MOVED, SinceMs: p.GetSinceMs(), Query: p.GetQuery()})
@@ -186,12 +189,13 @@ func (j *joined) compareWithOthers(x *relay) {
 	explained := func(x *relay) bool { return diagnose.ProblemOf(x.Relay, adminv1.RelayProblem_UNASKED) != nil }
 	for _, answer := range x.Answers {
 		q := answer.GetQuery()
-		if q.GetType() != diagnose.ByRelayID || q.GetLeases() == 0 || x.familyOf(q).certain || explained(x) || !j.counts(q) {
+		gotLeasesByRelayID := q.GetType() == diagnose.ByRelayID && q.GetLeases() > 0
+		if !gotLeasesByRelayID || x.familyOf(q).certain || explained(x) || !j.isUpToDate(q) {
 			continue
 		}
 		p := &adminv1.RelayProblem{Kind: adminv1.RelayProblem_SHARED, SinceMs: q.GetFirstMs(), Query: q}
-		for _, o := range j.others(x, q) {
-			if !explained(o) && j.counts(o.familyOf(q).round[0]) {
+		for _, o := range j.otherAskers(x, q) {
+			if !explained(o) && j.isUpToDate(o.familyOf(q).round[0]) {
 				p.Names = append(p.Names, o.Name)
 			}
 		}

@@ -82,20 +82,20 @@ func TestGreenNeedsEvidence(t *testing.T) {
 		"a new address":               {queries: []query{id(me, 1, 10, 90), with(id(stranger, 1, 0, 50), &adminv1.RelayQuery{End: adminv1.RelayQuery_REFUSED})}, want: "relay-unknown"},
 		"its certificate ends":        {queries: []query{id(me, 1, 10, 50)}, ends: 24 * time.Hour, want: "ok relay-certificate:10"},
 	} {
-		p := config.Policy{Relays: []config.Relay{{Name: firstEntry, Addresses: []string{"3fff::/64"}}}}
+		p := config.Policy{Relays: []config.Relay{{Name: initEntryName, Addresses: []string{"3fff::/64"}}}}
 		if tc.restricted {
 			errtest.Must(t, json.Unmarshal([]byte(`[{"prefixes":["3fff::/64"],"restricted":{"links":["2001:db8:2::/64"]}}]`), &p.Requestors))
 		}
 		requestors, err := policydoc.Requestors(p, nil)
 		errtest.Must(t, err)
-		var m memory
+		var m queryRecords
 		for _, q := range tc.queries {
 			r := &adminv1.Requestor{Address: q.GetFrom(), Allowed: !q.GetStranger(), Whole: true, Queries: []query{q}}
 			if m.requestors = append(m.requestors, r); tc.ends > 0 {
 				r.CertificateNotAfter = now.Add(tc.ends).Unix()
 			}
 		}
-		j := join(newRoster(p, requestors), m, takeCensus(t.Context(), view), now)
+		j := joinRelays(newRoster(p, requestors), m, takeCensus(t.Context(), view), now)
 		j.findUnsent(view, &unsentCache{})
 		steps := diagnose.Steps(j.report(), j.list(me)[0], nil)
 		got := steps[4].State

@@ -14,22 +14,22 @@ import (
 )
 
 const (
-	// A census serves for 500 times as long as its walk took, which costs 0.2 % of a core, but at most for maxCensusAge.
-	censusRest   = 500
-	maxCensusAge = time.Minute
-	// Where a walk takes longer than this, a report does not wait for it: the page would stall once a minute.
+	// A census is reused for 500 times as long as its walk took, but at most for maxCensusAge. So walks cost 0.2 % of a core.
+	censusReuseFactor = 500
+	maxCensusAge      = time.Minute
+	// A report does not wait for a walk that takes longer than this. Otherwise the web page would stall once a minute.
 	longWalk = 50 * time.Millisecond
 
 	fallWindow = 10 * time.Minute
 	minFall    = 100 // leases
-	maxListed  = 20  // of each list in a summary
+	maxListed  = 20  // entries of each list in a summary
 )
 
 // counter keeps the newest census. It walks only when somebody asks and the leases have changed.
 type counter struct {
 	view             func() *store.View
-	wanted           chan struct{} // one token: run is to walk
-	peaks, peaksIPv4 peaks         // of run
+	wanted           chan struct{} // holds a token when run should take a new census
+	peaks, peaksIPv4 peakHistory   // only the goroutine of run uses these
 
 	mu     sync.Mutex
 	newest *census
@@ -55,8 +55,8 @@ func (c *counter) run(ctx context.Context) {
 		if counted == nil {
 			return
 		}
-		c.peaks.compare(last, counted)
-		c.peaksIPv4.compare(last.of(true), counted.ipv4)
+		c.peaks.findFalls(last, counted)
+		c.peaksIPv4.findFalls(last.ofFamily(true), counted.ipv4)
 		last = counted
 		c.mu.Lock()
 		close(c.next)
@@ -65,10 +65,10 @@ func (c *counter) run(ctx context.Context) {
 	}
 }
 
-// get returns a census that is recent enough; if anew is set, one of the leases as they are now. After patience it returns an older one,
-// or nil.
-func (c *counter) get(ctx context.Context, anew bool, patience time.Duration) *census {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// get returns a census that is recent enough. If fresh is set, the census must show the leases as they are now. After timeout, get returns
+// an older census, or nil.
+func (c *counter) get(ctx context.Context, fresh bool, timeout time.Duration) *census {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	asked, view := time.Now(), c.view()
 	change, linksChanged := view.Change(), view.LinksChanged()
@@ -83,14 +83,14 @@ func (c *counter) get(ctx context.Context, anew bool, patience time.Duration) *c
 		case have == nil:
 		case have.change == change && have.linksChanged == linksChanged, !have.at.Before(asked):
 			return have
-		case !anew && asked.Sub(have.at) < min(censusRest*have.took, maxCensusAge):
+		case !fresh && asked.Sub(have.at) < min(censusReuseFactor*have.took, maxCensusAge):
 			return have
 		}
 		select {
 		case c.wanted <- struct{}{}:
 		default:
 		}
-		if !anew && have != nil && have.took > longWalk && asked.Sub(have.at) < 2*maxCensusAge {
+		if !fresh && have != nil && have.took > longWalk && asked.Sub(have.at) < 2*maxCensusAge {
 			return have
 		}
 		select {
@@ -100,40 +100,40 @@ func (c *counter) get(ctx context.Context, anew bool, patience time.Duration) *c
 	}
 }
 
-// holder is a source or a relay-id; the zero value is the cluster.
+// holder is a source or a relay-id whose leases are counted. The zero value stands for the whole cluster.
 type holder struct{ source, relayID string }
 
-// peak has the most leases that each holder had within about a minute.
+// peak has the highest number of leases that each holder had within about a minute.
 type peak struct {
 	from, until time.Time
 	leases      map[holder]uint64
 }
 
-// peaks are those of fallWindow, the oldest first.
-type peaks struct{ peaks []peak }
+// peakHistory has the peaks within fallWindow, the oldest first.
+type peakHistory struct{ peaks []peak }
 
-// fall says that a holder has lost many leases.
+// fall records that a holder has lost many leases.
 type fall struct {
 	holder
 	before, now uint64
 	until       time.Time // when the peak leaves fallWindow
 }
 
-// holders returns the leases of the cluster, of each source and of each relay-id.
-func (c *census) holders() map[holder]uint64 {
+// leasesByHolder returns the number of leases of the cluster, of each source and of each relay-id.
+func (c *census) leasesByHolder() map[holder]uint64 {
 	all := map[holder]uint64{{}: c.leases}
 	for name, n := range c.sources {
 		all[holder{source: name}] = n
 	}
 	for id, paths := range c.byRelayID {
-		all[holder{relayID: id}] = c.on(paths)
+		all[holder{relayID: id}] = c.leasesOn(paths)
 	}
 	return all
 }
 
-// compare finds the falls of a new census. Leases that have passed to another source or relay are not lost, so the cluster as a whole must
-// have lost at least half as many.
-func (c *peaks) compare(last, counted *census) {
+// findFalls sets the falls of a new census. A holder has a fall only if the whole cluster has lost at least half as many leases, because
+// leases that have moved to another source or relay are not lost.
+func (c *peakHistory) findFalls(last, counted *census) {
 	if last == nil {
 		return
 	}
@@ -143,16 +143,17 @@ func (c *peaks) compare(last, counted *census) {
 	}
 	newest := &c.peaks[len(c.peaks)-1]
 	newest.until = counted.at
-	for h, n := range last.holders() {
+	for h, n := range last.leasesByHolder() {
 		if n >= minFall {
 			newest.leases[h] = max(newest.leases[h], n)
 		}
 	}
-	now, falls := counted.holders(), map[holder]fall{}
+	now, falls := counted.leasesByHolder(), map[holder]fall{}
 	for _, p := range c.peaks {
 		for h, before := range p.leases {
 			lost, lostInAll := int64(before-now[h]), int64(p.leases[holder{}]-counted.leases)
-			if h != (holder{}) && lost >= minFall && 5*lost >= int64(before) && 2*lostInAll >= lost && before >= falls[h].before {
+			lostMany, clusterLostThem := lost >= minFall && 5*lost >= int64(before), 2*lostInAll >= lost
+			if h != (holder{}) && lostMany && clusterLostThem && before >= falls[h].before {
 				falls[h] = fall{h, before, now[h], p.until.Add(fallWindow)}
 			}
 		}
@@ -162,15 +163,15 @@ func (c *peaks) compare(last, counted *census) {
 	})
 }
 
-// summary returns the counts for callers; nil for a nil census. owners has the names of relays by their relay-ids. Relay-ids that are
-// similar to like come first.
-func (c *census) summary(owners map[string]string, like []byte, now time.Time) *adminv1.LeaseCounts {
+// summary returns the counts as a gRPC message, or nil if c is nil. owners has the names of relays by their relay-ids. Relay-ids that
+// resemble similarTo come first.
+func (c *census) summary(owners map[string]string, similarTo []byte, now time.Time) *adminv1.LeaseCounts {
 	if c == nil {
 		return nil
 	}
 	out := &adminv1.LeaseCounts{
 		Leases: c.leases, WithoutRelayId: c.withoutRelayID, RelayIdCount: uint32(len(c.byRelayID)), CountedMs: c.at.UnixMilli(),
-		SourcesWithoutRelayData: first(slices.Sorted(maps.Keys(c.withoutRelayData)), maxListed), LinkPools: c.fullest,
+		SourcesWithoutRelayData: firstN(slices.Sorted(maps.Keys(c.withoutRelayData)), maxListed), LinkPools: c.fullest,
 	}
 	for id, on := range c.links {
 		out.WithoutRelayData += on.withoutRelayData
@@ -179,10 +180,10 @@ func (c *census) summary(owners map[string]string, like []byte, now time.Time) *
 		}
 	}
 	for id, paths := range c.byRelayID {
-		out.RelayIds = append(out.RelayIds, &adminv1.RelayIDCount{RelayId: []byte(id), Leases: c.on(paths), Relay: owners[id]})
+		out.RelayIds = append(out.RelayIds, &adminv1.RelayIDCount{RelayId: []byte(id), Leases: c.leasesOn(paths), Relay: owners[id]})
 	}
 	slices.SortFunc(out.RelayIds, func(a, b *adminv1.RelayIDCount) int {
-		return cmp.Or(cmp.Compare(likeness(b.RelayId, like), likeness(a.RelayId, like)), cmp.Compare(min(len(a.Relay), 1), min(len(b.Relay), 1)),
+		return cmp.Or(cmp.Compare(countEqualOctets(b.RelayId, similarTo), countEqualOctets(a.RelayId, similarTo)), cmp.Compare(min(len(a.Relay), 1), min(len(b.Relay), 1)),
 			cmp.Compare(b.Leases, a.Leases), bytes.Compare(a.RelayId, b.RelayId))
 	})
 	for prefix, p := range c.pools {
@@ -196,15 +197,15 @@ func (c *census) summary(owners map[string]string, like []byte, now time.Time) *
 			out.Falls = append(out.Falls, &adminv1.LeaseFall{Source: f.source, RelayId: []byte(f.relayID), Relay: owners[f.relayID], Before: f.before, Now: f.now})
 		}
 	}
-	if four := c.ipv4.summary(owners, like, now); four.GetLeases() > 0 || len(four.GetFalls()) > 0 {
+	if four := c.ipv4.summary(owners, similarTo, now); four.GetLeases() > 0 || len(four.GetFalls()) > 0 {
 		out.Ipv4, out.Falls, four.Falls = four, append(out.Falls, four.Falls...), nil
 	}
-	out.RelayIds, out.Pools, out.Falls = first(out.RelayIds, maxListed), first(out.Pools, maxListed), first(out.Falls, maxListed)
+	out.RelayIds, out.Pools, out.Falls = firstN(out.RelayIds, maxListed), firstN(out.Pools, maxListed), firstN(out.Falls, maxListed)
 	return out
 }
 
-// likeness is in how many places two relay-ids have the same octet.
-func likeness(a, b []byte) (n int) {
+// countEqualOctets returns at how many positions two relay-ids have the same octet.
+func countEqualOctets(a, b []byte) (n int) {
 	for i := range min(len(a), len(b)) {
 		if a[i] == b[i] {
 			n++
@@ -213,5 +214,5 @@ func likeness(a, b []byte) (n int) {
 	return n
 }
 
-// first returns the first n elements of a list.
-func first[T any](list []T, n int) []T { return list[:min(len(list), n)] }
+// firstN returns the first n elements of a list.
+func firstN[T any](list []T, n int) []T { return list[:min(len(list), n)] }

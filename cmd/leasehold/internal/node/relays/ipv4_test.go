@@ -69,7 +69,7 @@ func TestRelaysThatAskForIPv4(t *testing.T) {
 		for i := range tc.outcomes {
 			asked.Queries = append(asked.Queries, queryOf(&tc.outcomes[i]))
 		}
-		j := join(newRoster(config.Policy{Relays: []config.Relay{{Name: "cmts", Addresses: []string{asked.Address}}}}, &leasequery.Policy{}), memory{requestors: []*adminv1.Requestor{asked}}, c, now)
+		j := joinRelays(newRoster(config.Policy{Relays: []config.Relay{{Name: "cmts", Addresses: []string{asked.Address}}}}, &leasequery.Policy{}), queryRecords{requestors: []*adminv1.Requestor{asked}}, c, now)
 		report, relay := j.report(), j.list("cmts")[0]
 		var ids []string
 		for _, f := range diagnose.Find(&adminv1.Overview{Relays: report}) {

@@ -16,37 +16,37 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// maxQueries is how many queries of one relay are sent: what three nodes remember of one address.
+// maxQueries is how many queries of one relay are sent to a caller. Three nodes remember so many for one address.
 const maxQueries = 48
 
-// relay is a relay while it is joined.
+// relay is the gRPC message about a relay, with the data that joinRelays needs to fill it.
 type relay struct {
 	*adminv1.Relay
 	prefixes []netip.Prefix
-	links    []binding.LinkID // of its leases
+	links    []binding.LinkID // the links of its leases
 
-	group     *config.Relay         // the entry of the policy that allows its address among others; may be nil
-	certified *adminv1.Requestor    // the record with its newest certificate; may be nil
+	group     *config.Relay         // the policy's entry for a group of addresses that includes this relay, or nil
+	certified *adminv1.Requestor    // the record with its newest certificate, or nil
 	noRoute   []*adminv1.RelayQuery // its last query at each node that has lost the route to it
 	forgotten bool                  // whether nodes have dropped some of its queries
 	families  [2]family             // DHCPv6, DHCPv4
 }
 
-// joined is the policy, the nodes' memory and the counts together.
-type joined struct {
-	roster *roster
-	memory memory
-	census *census // nil while the first walk runs
-	now    time.Time
-	seen   []*relay                 // that have asked, by name
-	known  map[*config.Relay]*relay // of these, those in the policy
-	owners map[string]string        // names by relay-id
-	groups map[*config.Relay]bool   // groups from which a relay has asked, even one with a name of its own
-	askers map[selector][]*relay    // who asks for what, by the newest queries
+// joinedRelays combines the policy, the nodes' records of queries and the lease counts for each relay.
+type joinedRelays struct {
+	roster  *roster
+	records queryRecords
+	census  *census // nil while the first walk runs
+	now     time.Time
+	seen    []*relay                 // the relays that have asked, sorted by name
+	known   map[*config.Relay]*relay // the relays in seen that the policy names
+	owners  map[string]string        // names by relay-id
+	groups  map[*config.Relay]bool   // groups from which a relay has asked, even one with a name of its own
+	askers  map[selector][]*relay    // the relays whose newest queries have this selector
 }
 
-func join(r *roster, m memory, c *census, now time.Time) *joined {
-	j := &joined{roster: r, memory: m, census: c, now: now, known: map[*config.Relay]*relay{}, owners: maps.Clone(r.owners),
+func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRelays {
+	j := &joinedRelays{roster: r, records: m, census: c, now: now, known: map[*config.Relay]*relay{}, owners: maps.Clone(r.owners),
 		groups: map[*config.Relay]bool{}, askers: map[selector][]*relay{}}
 	others := map[netip.Addr]*relay{}
 	for _, requestor := range m.requestors {
@@ -57,12 +57,12 @@ func join(r *roster, m memory, c *census, now time.Time) *joined {
 		var x *relay
 		if named, ok := r.byAddress.Lookup(a); ok && !isGroup(named) {
 			if x = j.known[named]; x == nil {
-				x = configured(named)
+				x = configuredRelay(named)
 				j.known[named], j.seen = x, append(j.seen, x)
 			}
 		} else {
 			if x = others[a]; x == nil {
-				x = r.single(a)
+				x = r.unnamedRelay(a)
 				x.Stranger = true
 				others[a], j.seen = x, append(j.seen, x)
 			}
@@ -70,7 +70,7 @@ func join(r *roster, m memory, c *census, now time.Time) *joined {
 		}
 		x.Queries = append(x.Queries, requestor.GetQueries()...)
 		if requestor.GetNoRoute() {
-			x.noRoute = append(x.noRoute, first(requestor.GetQueries(), 1)...)
+			x.noRoute = append(x.noRoute, firstN(requestor.GetQueries(), 1)...)
 		}
 		x.forgotten = x.forgotten || !requestor.GetWhole()
 		if requestor.GetCertificateNotAfter() != 0 && requestor.GetCertificateNotBefore() >= x.certified.GetCertificateNotBefore() {
@@ -89,12 +89,12 @@ func join(r *roster, m memory, c *census, now time.Time) *joined {
 				j.groups[entry] = j.groups[entry] || !x.Trial && isGroup(entry)
 			}
 		}
-		j.readQueries(x)
+		j.classifyQueries(x)
 	}
 	for _, x := range j.seen {
-		j.match(x)
-		x.Problems = j.problems(x)
-		j.compare(x)
+		j.matchLeases(x)
+		x.Problems = j.findProblems(x)
+		j.compareAnswers(x)
 		if id := string(x.RelayId); id != "" && !x.Stranger && j.owners[id] == "" && diagnose.AskedItself(x.Queries) {
 			j.owners[id] = x.Name
 		}
@@ -105,8 +105,8 @@ func join(r *roster, m memory, c *census, now time.Time) *joined {
 	return j
 }
 
-// single returns the relay at an address that the policy does not name as a device.
-func (r *roster) single(a netip.Addr) *relay {
+// unnamedRelay returns the relay at an address that the policy does not name as a device.
+func (r *roster) unnamedRelay(a netip.Addr) *relay {
 	x := &relay{Relay: &adminv1.Relay{Name: a.String(), Addresses: []string{a.String()}}, prefixes: []netip.Prefix{netip.PrefixFrom(a, a.BitLen())}}
 	if x.group, _ = r.byAddress.Lookup(a); x.group == nil {
 		x.Name = cmp.Or(r.stanzaName(a), x.Name)
@@ -114,11 +114,11 @@ func (r *roster) single(a netip.Addr) *relay {
 	return x
 }
 
-func configured(r *config.Relay) *relay {
+func configuredRelay(r *config.Relay) *relay {
 	return &relay{Relay: &adminv1.Relay{Name: r.Name, Addresses: r.Addresses, RelayId: r.RelayIDBytes(), Configured: true}, prefixes: r.Prefixes()}
 }
 
-// markTrials takes connections that ended before a query for trials, where all queries that were read are.
+// markTrials marks connections that ended before their first query as trials, if all real queries of the relay are trials.
 func markTrials(queries []*adminv1.RelayQuery) {
 	own := func(q *adminv1.RelayQuery) bool { return !q.GetTrial() && q.GetKind() != adminv1.RelayQuery_CONNECTION }
 	if slices.ContainsFunc(queries, (*adminv1.RelayQuery).GetTrial) && !slices.ContainsFunc(queries, own) {
@@ -128,8 +128,8 @@ func markTrials(queries []*adminv1.RelayQuery) {
 	}
 }
 
-// ofFamily returns the queries of DHCPv4, or the others. What one family gets says nothing about the other.
-func ofFamily(queries []*adminv1.RelayQuery, ipv4 bool) []*adminv1.RelayQuery {
+// queriesOfFamily returns the DHCPv4 queries or the DHCPv6 queries. The answers in one family prove nothing about the other.
+func queriesOfFamily(queries []*adminv1.RelayQuery, ipv4 bool) []*adminv1.RelayQuery {
 	other := func(q *adminv1.RelayQuery) bool { return q.GetIpv4() != ipv4 }
 	if !slices.ContainsFunc(queries, other) {
 		return queries
@@ -138,9 +138,9 @@ func ofFamily(queries []*adminv1.RelayQuery, ipv4 bool) []*adminv1.RelayQuery {
 }
 
 // report returns what is known about all relays together.
-func (j *joined) report() *adminv1.RelayReport {
+func (j *joinedRelays) report() *adminv1.RelayReport {
 	out := &adminv1.RelayReport{
-		NowMs: j.now.UnixMilli(), SinceMs: j.memory.since, Nodes: j.memory.nodes, NobodyAllowed: j.roster.nobodyAllowed,
+		NowMs: j.now.UnixMilli(), SinceMs: j.records.since, Nodes: j.records.nodes, NobodyAllowed: j.roster.nobodyAllowed,
 	}
 	for i := range j.roster.relays {
 		if j.groups[&j.roster.relays[i]] {
@@ -149,12 +149,12 @@ func (j *joined) report() *adminv1.RelayReport {
 		out.Relays++
 		if x := j.known[&j.roster.relays[i]]; x == nil || !diagnose.AskedItself(x.Queries) {
 			out.NeverAsked++
-			out.NeverAskedNames = first(append(out.NeverAskedNames, j.roster.relays[i].Name), maxListed)
+			out.NeverAskedNames = firstN(append(out.NeverAskedNames, j.roster.relays[i].Name), maxListed)
 		}
 	}
 	listed := map[adminv1.RelayProblem_Kind]int{}
 	byLeases := slices.SortedStableFunc(slices.Values(j.seen), func(a, b *relay) int { return cmp.Compare(b.Leases, a.Leases) })
-	for _, x := range byLeases { // of many with one problem, those with most customers are listed
+	for _, x := range byLeases { // if many relays have the same problem, those with most customers are listed
 		if x.Stranger {
 			out.Strangers++
 		} else if !x.Configured && !x.Trial {
@@ -171,7 +171,7 @@ func (j *joined) report() *adminv1.RelayReport {
 		if i := slices.IndexFunc(x.Queries, func(q *adminv1.RelayQuery) bool {
 			return !q.GetTrial() && (diagnose.ListsLeases(q) && q.GetEnd() == adminv1.RelayQuery_COMPLETE || q.GetEnd() == adminv1.RelayQuery_RUNNING)
 		}); i >= 0 {
-			out.Answers = append(out.Answers, &adminv1.Relay{Name: x.Name, Queries: []*adminv1.RelayQuery{public(x.Queries[i])}})
+			out.Answers = append(out.Answers, &adminv1.Relay{Name: x.Name, Queries: []*adminv1.RelayQuery{withoutCustomerData(x.Queries[i])}})
 		}
 		if x.Quiet {
 			out.Quiet++
@@ -185,42 +185,42 @@ func (j *joined) report() *adminv1.RelayReport {
 		}
 		if len(problems) > 0 {
 			out.Troubled = append(out.Troubled, &adminv1.Relay{
-				Name: x.Name, Addresses: first(x.Addresses, maxListed), RelayId: x.RelayId, Configured: x.Configured, Stranger: x.Stranger,
+				Name: x.Name, Addresses: firstN(x.Addresses, maxListed), RelayId: x.RelayId, Configured: x.Configured, Stranger: x.Stranger,
 				Leases: x.Leases, MatchedBy: x.MatchedBy, Sources: x.Sources, WithoutRelayData: x.WithoutRelayData, Problems: problems,
 				LeasesIpv4: x.LeasesIpv4, Entry: x.Entry,
 			})
 		}
 	}
 	slices.SortStableFunc(out.Answers, func(a, b *adminv1.Relay) int { return cmp.Compare(b.Queries[0].GetLastMs(), a.Queries[0].GetLastMs()) })
-	out.Answers, out.UnaskedLeases = first(out.Answers, maxListed), j.unasked()
+	out.Answers, out.UnaskedLeases = firstN(out.Answers, maxListed), j.countUnasked()
 	out.Counts = j.census.summary(j.owners, nil, j.now)
 	return out
 }
 
 // list returns all relays, or those that have this name, address or relay-id. Those with problems come first, and strangers last.
-func (j *joined) list(name string) (out []*adminv1.Relay) {
+func (j *joinedRelays) list(name string) (out []*adminv1.Relay) {
 	all := slices.Clone(j.seen)
 	for i := range j.roster.relays {
 		if r := &j.roster.relays[i]; j.known[r] == nil && !j.groups[r] {
-			x := configured(r)
-			if j.match(x); isGroup(r) {
+			x := configuredRelay(r)
+			if j.matchLeases(x); isGroup(r) {
 				x.prefixes = nil // an address in it is a relay of its own
 			}
 			all = append(all, x)
 		}
 	}
 	if name != "" {
-		all = called(all, name)
+		all = filterByName(all, name)
 		if a, err := typed.Address(name); len(all) == 0 && err == nil && j.roster.stanzaOf(a.String(), "") != nil {
-			all = []*relay{j.roster.single(a)}
-			j.match(all[0])
+			all = []*relay{j.roster.unnamedRelay(a)}
+			j.matchLeases(all[0])
 		}
 	}
 	for _, x := range all {
 		if name != "" {
 			x.Links = j.linksOf(x)
 		}
-		x.Queries = first(x.Queries, maxQueries)
+		x.Queries = firstN(x.Queries, maxQueries)
 		out = append(out, x.Relay)
 	}
 	rank := func(r *adminv1.Relay) int {
@@ -235,8 +235,9 @@ func (j *joined) list(name string) (out []*adminv1.Relay) {
 	return out
 }
 
-// called returns the relays with a name, or of a group with that name; if there are none, those with this address or relay-id.
-func called(all []*relay, name string) []*relay {
+// filterByName returns the relays that have this name, or are in a group with this name. If there are none, it reads name as an address or a
+// relay-id.
+func filterByName(all []*relay, name string) []*relay {
 	if named := slices.DeleteFunc(slices.Clone(all), func(x *relay) bool { return x.Name != name && (x.group == nil || x.group.Name != name) }); len(named) > 0 {
 		return named
 	}
@@ -249,12 +250,12 @@ func called(all []*relay, name string) []*relay {
 }
 
 // linksOf returns the links behind a relay that have most leases.
-func (j *joined) linksOf(x *relay) (out []*adminv1.LinkCount) {
+func (j *joinedRelays) linksOf(x *relay) (out []*adminv1.LinkCount) {
 	for _, id := range x.links {
 		if l := j.census.linkCount(id); l.GetLeases() > 0 {
 			out = append(out, l)
 		}
 	}
 	slices.SortStableFunc(out, func(a, b *adminv1.LinkCount) int { return cmp.Compare(b.GetLeases(), a.GetLeases()) })
-	return first(out, maxListed)
+	return firstN(out, maxListed)
 }

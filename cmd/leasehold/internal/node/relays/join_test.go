@@ -20,9 +20,9 @@ import (
 )
 
 // largest returns the largest policy, and a memory in which as many relays as possible are refused, each with so many queries.
-func largest(queries int, now time.Time) (*roster, memory) {
+func largest(queries int, now time.Time) (*roster, queryRecords) {
 	var p config.Policy
-	var m memory
+	var m queryRecords
 	for i := range 30000 {
 		address := fmt.Sprintf("2001:db8::%x", i+1)
 		p.Relays = append(p.Relays, config.Relay{Name: fmt.Sprint("bng-", i), Addresses: []string{address}})
@@ -38,7 +38,7 @@ func largest(queries int, now time.Time) (*roster, memory) {
 func TestMessagesStaySmallWithTheLargestPolicy(t *testing.T) {
 	now := time.Now()
 	r, m := largest(maxQueries+2, now)
-	j := join(r, m, nil, now)
+	j := joinRelays(r, m, nil, now)
 	report := j.report()
 	if size := proto.Size(report); size > 64<<10 || report.GetNeverAsked() != 30000-querylog.MaxRequestors || len(report.GetTroubled()) != maxListed {
 		t.Errorf("the report has %d octets, %d relays that never asked and %d in trouble", size, report.GetNeverAsked(), len(report.GetTroubled()))
@@ -56,7 +56,7 @@ func BenchmarkReport(b *testing.B) {
 	now := time.Now()
 	r, m := largest(3, now)
 	for b.Loop() {
-		join(r, m, nil, now).report()
+		joinRelays(r, m, nil, now).report()
 	}
 }
 
@@ -96,9 +96,9 @@ func BenchmarkCensus(b *testing.B) {
 }
 
 func TestPrefixOfNamedRelaysIsNoSilentRelay(t *testing.T) {
-	p := config.Policy{Relays: []config.Relay{{Name: firstEntry, Addresses: []string{"3fff::/48"}}, {Name: "bng", Addresses: []string{"3fff::1"}}}}
-	m := memory{requestors: []*adminv1.Requestor{{Address: "3fff::1", Allowed: true, Queries: []*adminv1.RelayQuery{{}}}}}
-	if j := join(newRoster(p, &leasequery.Policy{}), m, nil, time.Now()); len(j.list("")) != 1 || j.report().GetNeverAsked() != 0 {
+	p := config.Policy{Relays: []config.Relay{{Name: initEntryName, Addresses: []string{"3fff::/48"}}, {Name: "bng", Addresses: []string{"3fff::1"}}}}
+	m := queryRecords{requestors: []*adminv1.Requestor{{Address: "3fff::1", Allowed: true, Queries: []*adminv1.RelayQuery{{}}}}}
+	if j := joinRelays(newRoster(p, &leasequery.Policy{}), m, nil, time.Now()); len(j.list("")) != 1 || j.report().GetNeverAsked() != 0 {
 		t.Errorf("want only the relay that has a name: %v", j.list(""))
 	}
 }

@@ -18,9 +18,9 @@ func (c *census) linkCount(id binding.LinkID) *adminv1.LinkCount {
 	if len(prefixes) == 0 {
 		return nil
 	}
-	l := &adminv1.LinkCount{Prefix: prefixes[0].String(), Labels: first(c.table.Labels(id), maxListed)}
+	l := &adminv1.LinkCount{Prefix: prefixes[0].String(), Labels: firstN(c.table.Labels(id), maxListed)}
 	on := cmp.Or(c.ofLink(id).links[id], &linkCount{})
-	l.Leases, l.WithoutRelayData, l.Pools = on.leases, on.withoutRelayData, first(binding.FormatPools(c.table.Pools(id)), maxListed)
+	l.Leases, l.WithoutRelayData, l.Pools = on.leases, on.withoutRelayData, firstN(binding.FormatPools(c.table.Pools(id)), maxListed)
 	if l.Name, l.PoolUse = c.table.Name(id), c.poolUse(id); len(l.PoolUse) > 0 {
 		l.PoolUsed = l.PoolUse[0].GetUsed()
 	}
@@ -29,7 +29,7 @@ func (c *census) linkCount(id binding.LinkID) *adminv1.LinkCount {
 
 // CountLinks returns the counts of each link, by this node's copy of the leases.
 func (s *Service) CountLinks(ctx context.Context, _ *adminv1.CountLinksRequest) (*adminv1.CountLinksResponse, error) {
-	c, out := s.counter.get(ctx, false, listPatience), &adminv1.CountLinksResponse{}
+	c, out := s.counter.get(ctx, false, listTimeout), &adminv1.CountLinksResponse{}
 	if c == nil {
 		return nil, status.Error(codes.Unavailable, "the node is still counting the leases")
 	}

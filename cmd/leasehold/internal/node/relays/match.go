@@ -13,7 +13,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// roundGap is the longest pause between queries that belong together, as those of a relay that starts.
+// roundGap is the longest pause within a round. A round is a series of queries that belong together, such as those of a relay that starts.
 const roundGap = 5 * time.Second
 
 // selector is what a query for a list of leases asks for.
@@ -29,20 +29,20 @@ func selectorOf(q *adminv1.RelayQuery) selector {
 // family is what is known of a relay in DHCPv6, or in DHCPv4. All queries are sorted, the newest first.
 type family struct {
 	queries    []*adminv1.RelayQuery
-	listings   []*adminv1.RelayQuery // the bulk queries for lists of leases, or without any the subscriptions to one
-	round      []*adminv1.RelayQuery // the newest of these that belong together
+	listings   []*adminv1.RelayQuery // the bulk queries for lists of leases, or if there are none, the subscriptions to such lists
+	round      []*adminv1.RelayQuery // the newest listings that belong together: see roundGap
 	subscribed bool
 
-	paths   []int // of its leases
-	byLinks bool  // they are only known as the leases of its links, which other relays may share
-	certain bool  // the policy or the leases' relay data say that they are its own
+	paths   []int // the paths of the relay's leases
+	byLinks bool  // the leases were found only by the relay's links, which other relays may share
+	certain bool  // the policy or the relay data proves that the leases are this relay's
 }
 
-// readQueries finds out what a relay asks for.
-func (j *joined) readQueries(x *relay) {
+// classifyQueries fills in the queries, listings and round of each family of a relay.
+func (j *joinedRelays) classifyQueries(x *relay) {
 	for i := range x.families {
 		f := &x.families[i]
-		f.queries = ofFamily(diagnose.OwnQueries(x.Queries), i == 1)
+		f.queries = queriesOfFamily(diagnose.OwnQueries(x.Queries), i == 1)
 		var subscriptions []*adminv1.RelayQuery
 		for _, q := range f.queries {
 			runs := q.GetEnd() == adminv1.RelayQuery_RUNNING
@@ -56,7 +56,7 @@ func (j *joined) readQueries(x *relay) {
 			f.listings = subscriptions
 		}
 		for k, q := range f.listings {
-			if k > 0 && began(f.listings[k-1])-q.GetLastMs() > roundGap.Milliseconds() {
+			if k > 0 && startMS(f.listings[k-1])-q.GetLastMs() > roundGap.Milliseconds() {
 				break
 			}
 			f.round = f.listings[:k+1]
@@ -67,8 +67,8 @@ func (j *joined) readQueries(x *relay) {
 	}
 }
 
-// began returns when a query came, in Unix milliseconds.
-func began(q *adminv1.RelayQuery) int64 { return q.GetLastMs() - q.GetTookUs()/1000 }
+// startMS returns when a query arrived, in Unix milliseconds.
+func startMS(q *adminv1.RelayQuery) int64 { return q.GetLastMs() - q.GetTookUs()/1000 }
 
 func relayIDOf(q *adminv1.RelayQuery) []byte {
 	if q.GetType() != diagnose.ByRelayID {
@@ -78,14 +78,14 @@ func relayIDOf(q *adminv1.RelayQuery) []byte {
 	return id
 }
 
-// others returns the first allowed relays but x that ask for the same as a query.
-func (j *joined) others(x *relay, q *adminv1.RelayQuery) []*relay {
-	return slices.DeleteFunc(slices.Clone(first(j.askers[selectorOf(q)], maxListed)), func(o *relay) bool { return o == x || o.Stranger })
+// otherAskers returns the allowed relays, except x, that ask for the same leases as q. It returns at most maxListed.
+func (j *joinedRelays) otherAskers(x *relay, q *adminv1.RelayQuery) []*relay {
+	return slices.DeleteFunc(slices.Clone(firstN(j.askers[selectorOf(q)], maxListed)), func(o *relay) bool { return o == x || o.Stranger })
 }
 
-// askedID returns the relay-id that a relay's queries show to be its own. A relay that changes to another id while leases have the former,
-// and nobody else asks for these, still has the former. A program that asks by many ids has the newest.
-func (j *joined) askedID(x *relay, f *family, c *census) (id []byte) {
+// askedRelayID returns the relay-id that a relay's queries show to be its own. If a relay changes to another id, it keeps the former id as
+// long as leases have that id and no other relay asks for it. For a program that asks by many ids, the result is the newest id.
+func (j *joinedRelays) askedRelayID(x *relay, f *family, c *census) (id []byte) {
 	var oldest *adminv1.RelayQuery
 	ids := map[string]bool{}
 	for _, q := range f.listings {
@@ -97,7 +97,7 @@ func (j *joined) askedID(x *relay, f *family, c *census) (id []byte) {
 			continue
 		}
 		ids[string(asked)] = true
-		if len(j.others(x, q)) == 0 && j.roster.owners[string(asked)] == "" && (oldest == nil || q.GetFirstMs() < oldest.GetFirstMs()) {
+		if len(j.otherAskers(x, q)) == 0 && j.roster.owners[string(asked)] == "" && (oldest == nil || q.GetFirstMs() < oldest.GetFirstMs()) {
 			oldest = q
 		}
 	}
@@ -107,45 +107,45 @@ func (j *joined) askedID(x *relay, f *family, c *census) (id []byte) {
 	return id
 }
 
-// match finds the leases of a relay, in each family.
-func (j *joined) match(x *relay) {
+// matchLeases finds the leases of a relay, in each family.
+func (j *joinedRelays) matchLeases(x *relay) {
 	configured := x.RelayId
 	for i := range x.families {
-		f, c := &x.families[i], j.census.of(i == 1)
-		asked := j.askedID(x, f, c)
+		f, c := &x.families[i], j.census.ofFamily(i == 1)
+		asked := j.askedRelayID(x, f, c)
 		if len(x.RelayId) == 0 {
 			x.RelayId = asked
 		}
 		if c != nil {
-			x.matchIn(c, i == 1, f, configured, asked)
+			x.matchFamily(c, i == 1, f, configured, asked)
 		}
 	}
 	slices.Sort(x.Sources)
 }
 
-// ownPaths returns the paths of a relay's leases: by its relay-id in the policy; else by the one that it asks by, unless its addresses are in
-// the relay data of other leases only; else by these addresses.
+// ownPaths returns the paths of a relay's leases. First it tries the relay-id in the policy. Then it tries the relay-id that the relay asks
+// by, unless the relay's addresses appear only in the relay data of other leases. In that case it uses these addresses.
 func (x *relay) ownPaths(c *census, configured, asked []byte) (paths []int, by string, certain bool) {
 	if paths = c.byRelayID[string(configured)]; len(paths) > 0 {
 		return paths, diagnose.ByRelayID, true
 	}
-	paths, through := c.byRelayID[string(asked)], c.through(x.prefixes)
+	paths, through := c.byRelayID[string(asked)], c.pathsThrough(x.prefixes)
 	if len(through) == 0 || slices.ContainsFunc(paths, func(i int) bool { _, both := slices.BinarySearch(through, i); return both }) {
 		return paths, diagnose.ByRelayID, len(through) > 0
 	}
 	return through, diagnose.ByAddress, true
 }
 
-// matchIn adds the relay's leases of one family: see ownPaths, else by the links that it asks for. IPv4 leases do not have their relay's
-// address, but a relay that asks for them has an address on each of its links, as giaddr.
-func (x *relay) matchIn(c *census, ipv4 bool, f *family, configured, asked []byte) {
+// matchFamily adds the relay's leases of one family. It uses ownPaths, and if that finds none, the links that the relay asks for. IPv4
+// leases do not contain their relay's address, but a relay that asks for them has an address on each of its links, as giaddr.
+func (x *relay) matchFamily(c *census, ipv4 bool, f *family, configured, asked []byte) {
 	paths, by, certain := x.ownPaths(c, configured, asked)
 	links := map[binding.LinkID]bool{}
 	for _, i := range paths {
 		links[c.paths[i].link] = true
 	}
 	if f.paths, f.certain, f.byLinks = slices.Clone(paths), certain, len(paths) == 0; f.byLinks {
-		links, by = c.reach(f.listings).links, "link"
+		links, by = c.selectedBy(f.listings).links, "link"
 		for _, p := range x.prefixes {
 			for id := range c.table.Containing(p.Addr()) {
 				if ipv4 && len(f.queries) > 0 && p.Addr().Is4() {
@@ -174,7 +174,7 @@ func (x *relay) matchIn(c *census, ipv4 bool, f *family, configured, asked []byt
 			x.Sources = append(x.Sources, c.paths[i].source)
 		}
 	}
-	if leases += c.on(f.paths); ipv4 {
+	if leases += c.leasesOn(f.paths); ipv4 {
 		x.LeasesIpv4 = leases
 	}
 	if x.Leases += leases; leases > 0 {
@@ -205,12 +205,12 @@ func (c *census) index() *pathIndex {
 	return x
 }
 
-// reach returns the leases that queries by link-address and by relay-id select.
-func (c *census) reach(queries []*adminv1.RelayQuery) visibility {
+// selectedBy returns the leases that queries by link-address and by relay-id select.
+func (c *census) selectedBy(queries []*adminv1.RelayQuery) visibility {
 	v := visibility{map[binding.LinkID]bool{}, map[int]bool{}}
 	for _, q := range queries {
 		if a, err := netip.ParseAddr(q.GetValue()); err == nil && q.GetType() == diagnose.ByLink {
-			for _, id := range c.selected(a) {
+			for _, id := range c.selectedLinks(a) {
 				v.links[id] = true
 			}
 		}
@@ -221,10 +221,11 @@ func (c *census) reach(queries []*adminv1.RelayQuery) visibility {
 	return v
 }
 
-// unasked counts the relayed leases that belong to no relay which has asked. A family in which nobody asks needs no leasequery.
-func (j *joined) unasked() (leases uint64) {
+// countUnasked counts the relayed leases for which no relay has asked. It skips a family in which nobody asks, because that family needs no
+// leasequery.
+func (j *joinedRelays) countUnasked() (leases uint64) {
 	for n, ipv4 := range []bool{false, true} {
-		c := j.census.of(ipv4)
+		c := j.census.ofFamily(ipv4)
 		if c == nil {
 			return 0
 		}

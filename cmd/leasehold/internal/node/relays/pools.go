@@ -61,19 +61,20 @@ func (c *census) addressUse(name string, links ...binding.LinkID) *adminv1.PoolC
 	if ranges = binding.MergeRanges(ranges); len(ranges) == 0 {
 		return nil
 	}
-	p.Prefix, p.Size, p.Pools = lowest.String(), binding.SizeOfRanges(ranges), binding.FormatRanges(first(ranges, maxListed))
+	p.Prefix, p.Size, p.Pools = lowest.String(), binding.SizeOfRanges(ranges), binding.FormatRanges(firstN(ranges, maxListed))
 	p.Used = min(float64(p.Leases)/p.Size, 1)
 	return p
 }
 
-// prefixUse returns the use of a link's pools of delegated prefixes; nil if it has none. A pool that several links have counts with the
-// leases of all. The cluster does not know which length a pool delegates: an unused one is taken to delegate what the others do.
+// prefixUse returns the use of a link's pools of delegated prefixes, or nil if it has none. For a pool that several links share, it counts
+// the leases of all these links. The cluster does not know which prefix length a pool delegates, so an unused pool is assumed to delegate
+// the same length as the others.
 func (c *census) prefixUse(id binding.LinkID) *adminv1.PoolCount {
 	pools := c.table.Pools(id)
 	if len(pools) == 0 {
 		return nil
 	}
-	p := &adminv1.PoolCount{Prefix: c.table.Prefixes(id)[0].String(), Name: c.table.Name(id), Kind: diagnose.Prefixes, Pools: binding.FormatPools(first(pools, maxListed))}
+	p := &adminv1.PoolCount{Prefix: c.table.Prefixes(id)[0].String(), Name: c.table.Name(id), Kind: diagnose.Prefixes, Pools: binding.FormatPools(firstN(pools, maxListed))}
 	var counted netip.Prefix
 	var delegated, unused float64 // shares of all IPv6 addresses
 	for _, pool := range pools {
@@ -111,7 +112,7 @@ func (c *census) countSharedNetworks() {
 	}
 }
 
-// findFullest lists the fullest pools. Those that several links share are listed once, and so is a prefix that two links begin with.
+// findFullest sets c.fullest. Pools that several links share are listed once. If two links have the same first prefix, only one is listed.
 func (c *census) findFullest() {
 	var all []*adminv1.PoolCount
 	for id := range c.table.All() {

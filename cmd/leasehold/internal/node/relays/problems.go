@@ -14,25 +14,25 @@ import (
 )
 
 const (
-	// A failure counts for a day, unless something makes it good. A relay may have been taken out of service meanwhile.
-	problemLasts = 24 * time.Hour
-	// Requestors repeat queries over UDP by themselves, and strangers come and go: these count only while they go on.
-	passingLasts = 10 * time.Minute
-	// A relay may ask two nodes at once and close the slower connection, and the clocks of nodes differ. So an answer at another node
-	// makes a failure good even if it seems to have come this much earlier.
-	slack = 5 * time.Second
+	// A failure is a problem for a day, unless a later query resolves it. After that time, the relay may have been taken out of service.
+	maxProblemAge = 24 * time.Hour
+	// Requestors retry UDP queries by themselves, and strangers come and go. So these failures are problems only while they repeat.
+	maxTransientAge = 10 * time.Minute
+	// A relay may ask two nodes at once and close the slower connection, and the clocks of nodes differ. So an answer at another node resolves a
+	// failure even if it seems to have come this much earlier.
+	clockSlack = 5 * time.Second
 	// minDelay is the least delay of a subscription that is a problem.
 	minDelay = time.Second
 	// A DHCPv4 requestor repeats a query without an answer at least this often (RFC 4388 6.6).
 	retryIPv4 = 70 * time.Second
 )
 
-// problems returns the newest failure of each kind that nothing has made good.
-func (j *joined) problems(x *relay) (out []*adminv1.RelayProblem) {
+// findProblems returns the newest unresolved failure of each kind.
+func (j *joinedRelays) findProblems(x *relay) (out []*adminv1.RelayProblem) {
 	queries := diagnose.OwnQueries(x.Queries)
-	families := map[bool][]*adminv1.RelayQuery{false: ofFamily(queries, false), true: ofFamily(queries, true)}
+	families := map[bool][]*adminv1.RelayQuery{false: queriesOfFamily(queries, false), true: queriesOfFamily(queries, true)}
 	for _, q := range queries {
-		kind, since := j.problem(x, q, families[q.GetIpv4()])
+		kind, since := j.problemOfQuery(x, q, families[q.GetIpv4()])
 		if q.GetKind() != adminv1.RelayQuery_UDP { // anybody can send a datagram: it must not hide what a connection proves
 			out = slices.DeleteFunc(out, func(p *adminv1.RelayProblem) bool {
 				return p.GetKind() == kind && p.GetQuery().GetKind() == adminv1.RelayQuery_UDP
@@ -41,7 +41,7 @@ func (j *joined) problems(x *relay) (out []*adminv1.RelayProblem) {
 		if kind == 0 || slices.ContainsFunc(out, func(p *adminv1.RelayProblem) bool { return p.GetKind() == kind }) {
 			continue
 		}
-		p := &adminv1.RelayProblem{Kind: kind, SinceMs: since, Query: public(q)}
+		p := &adminv1.RelayProblem{Kind: kind, SinceMs: since, Query: withoutCustomerData(q)}
 		if s := j.roster.stanzaOf(q.GetFrom(), x.certified.GetCertificate()); s != nil && kind == adminv1.RelayProblem_LIMIT {
 			p.OwnLimit = map[adminv1.RelayQuery_Kind]bool{
 				adminv1.RelayQuery_UDP: s.Rate > 0, adminv1.RelayQuery_CONNECTION: s.MaxConnections > 0, adminv1.RelayQuery_SUBSCRIPTION: s.MaxSubscriptions > 0,
@@ -53,50 +53,52 @@ func (j *joined) problems(x *relay) (out []*adminv1.RelayProblem) {
 	return out
 }
 
-// public returns a copy of a query for findings, which everybody reads.
-func public(q *adminv1.RelayQuery) *adminv1.RelayQuery {
+// withoutCustomerData returns a copy of a query without data about customers. It is for findings, which everybody may read.
+func withoutCustomerData(q *adminv1.RelayQuery) *adminv1.RelayQuery {
 	q = proto.CloneOf(q)
 	diagnose.HideCustomer(q)
 	return q
 }
 
-// problem returns which problem one of a relay's queries shows, and since when; 0 for none.
-func (j *joined) problem(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQuery) (adminv1.RelayProblem_Kind, int64) {
+// problemOfQuery returns the problem that one of a relay's queries shows, and since when. The kind is 0 if there is no problem.
+func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQuery) (adminv1.RelayProblem_Kind, int64) {
 	age, end := j.now.Sub(time.UnixMilli(q.GetLastMs())), q.GetEnd()
+	gotLeaseList := end == adminv1.RelayQuery_COMPLETE && q.GetLeases() > 0 && diagnose.ListsLeases(q)
 	switch {
-	case x.Stranger && q.GetStranger() && age < problemLasts && (x.Leases > 0 || age < passingLasts):
+	case x.Stranger && q.GetStranger() && age < maxProblemAge && (x.Leases > 0 || age < maxTransientAge):
 		return adminv1.RelayProblem_STRANGER, q.GetFirstMs()
-	case x.Stranger, q.GetStranger() && j.roster.stanzaOf(q.GetFrom(), "") != nil: // the policy has changed since; else it is known only by its certificate
+	case x.Stranger, q.GetStranger() && j.roster.stanzaOf(q.GetFrom(), "") != nil: // the policy has changed since the query. Without a stanza for its address, a relay is known only by its certificate
 		return 0, 0
 	case end == adminv1.RelayQuery_RUNNING:
 		return j.problemOfSubscription(q, all)
-	case end == adminv1.RelayQuery_COMPLETE && q.GetLeases() > 0 && diagnose.ListsLeases(q) && !q.GetRelayData() && !q.GetTrial() && !q.GetIpv4():
+	case gotLeaseList && !q.GetRelayData() && !q.GetTrial() && !q.GetIpv4():
 		if !slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool { return o.GetRelayData() && o.GetLastMs() >= q.GetLastMs() }) {
 			return adminv1.RelayProblem_RELAY_DATA_UNASKED, q.GetFirstMs()
 		}
 		return 0, 0
-	case q.GetLastMs() < j.memory.heard, age > problemLasts, q.GetKind() == adminv1.RelayQuery_UDP && age > passingLasts:
+	case q.GetLastMs() < j.records.heard, age > maxProblemAge, q.GetKind() == adminv1.RelayQuery_UDP && age > maxTransientAge:
 		return 0, 0
 	}
-	kind := j.failure(q)
-	if kind != adminv1.RelayProblem_REFUSED && q.GetLastMs() < j.memory.since {
+	kind := j.failureKind(q)
+	if kind != adminv1.RelayProblem_REFUSED && q.GetLastMs() < j.records.since {
 		return 0, 0
 	}
 	if kind == 0 || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
-		otherLink := kind == adminv1.RelayProblem_CUT_OFF && !x.forgotten && q.GetType() == diagnose.ByLink && o.GetType() == diagnose.ByLink && o.GetValue() != q.GetValue()
-		return !otherLink && makesGood(o, q, kind)
+		bothByLink := q.GetType() == diagnose.ByLink && o.GetType() == diagnose.ByLink
+		otherLink := kind == adminv1.RelayProblem_CUT_OFF && !x.forgotten && bothByLink && o.GetValue() != q.GetValue()
+		return !otherLink && resolvesFailure(o, q, kind)
 	}) {
 		return 0, 0
 	}
-	// Earlier ones that are folded into it may have been made good. At a rate, some datagrams always pass.
+	// q also stands for earlier failures, which may have been resolved. A rate limit is an exception, because some datagrams always pass it.
 	if kind == adminv1.RelayProblem_GONE || kind == adminv1.RelayProblem_CUT_OFF || kind == adminv1.RelayProblem_LIMIT && q.GetKind() != adminv1.RelayQuery_UDP {
 		return kind, failingSince(q, all)
 	}
 	return kind, q.GetFirstMs()
 }
 
-// failingSince returns when a run of failures began. If the relay has had an answer since the first that is folded into q, only the
-// newest is certain. A relay whose subscriptions are refused has had none since its last one ended.
+// failingSince returns when a series of failures began. q may stand for several failures. If the relay got an answer after the first of
+// them, only the last is certain. A relay whose subscriptions are refused has been failing since its last subscription ended.
 func failingSince(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) int64 {
 	if q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION && q.GetEnd() == adminv1.RelayQuery_LIMITED {
 		since := q.GetFirstMs()
@@ -115,13 +117,13 @@ func failingSince(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) int64 {
 	return q.GetFirstMs()
 }
 
-// answered reports whether a query got its whole answer. That the address or link is not known is an answer, too.
-func answered(q *adminv1.RelayQuery) bool {
+// wasAnswered reports whether a query got its whole answer. NotConfigured, for an unknown address or link, is a whole answer too.
+func wasAnswered(q *adminv1.RelayQuery) bool {
 	return q.GetEnd() == adminv1.RelayQuery_COMPLETE || q.GetStatus() == dhcpv6.StatusNotConfigured.String()
 }
 
-// failure returns what went wrong with a query that has ended; 0 if nothing did.
-func (j *joined) failure(q *adminv1.RelayQuery) adminv1.RelayProblem_Kind {
+// failureKind returns what went wrong with a query that has ended, or 0 if it succeeded.
+func (j *joinedRelays) failureKind(q *adminv1.RelayQuery) adminv1.RelayProblem_Kind {
 	switch end := q.GetEnd(); {
 	case end == adminv1.RelayQuery_UNANSWERED:
 		return adminv1.RelayProblem_UNANSWERED
@@ -131,7 +133,7 @@ func (j *joined) failure(q *adminv1.RelayQuery) adminv1.RelayProblem_Kind {
 		return adminv1.RelayProblem_GONE
 	case end == adminv1.RelayQuery_CUT_OFF && diagnose.ListsLeases(q):
 		return adminv1.RelayProblem_CUT_OFF
-	case end == adminv1.RelayQuery_HANDSHAKE, end == adminv1.RelayQuery_REFUSED && !answered(q):
+	case end == adminv1.RelayQuery_HANDSHAKE, end == adminv1.RelayQuery_REFUSED && !wasAnswered(q):
 		return adminv1.RelayProblem_REFUSED
 	case end != adminv1.RelayQuery_CUT_OFF && q.GetLeases() == 0 && j.selectsNothing(q):
 		return adminv1.RelayProblem_EMPTY
@@ -140,36 +142,37 @@ func (j *joined) failure(q *adminv1.RelayQuery) adminv1.RelayProblem_Kind {
 }
 
 // selectsNothing reports whether a query asks by a relay-id that no lease has now, or for a link that is not known now.
-func (j *joined) selectsNothing(q *adminv1.RelayQuery) bool {
+func (j *joinedRelays) selectsNothing(q *adminv1.RelayQuery) bool {
 	if j.census == nil {
 		return false
 	}
 	switch q.GetType() {
 	case diagnose.ByRelayID:
 		id, err := binding.ParseHex(q.GetValue())
-		return err == nil && len(j.census.of(q.GetIpv4()).byRelayID[string(id)]) == 0
+		return err == nil && len(j.census.ofFamily(q.GetIpv4()).byRelayID[string(id)]) == 0
 	case diagnose.ByLink:
 		a, err := netip.ParseAddr(q.GetValue())
-		return err == nil && len(j.census.selected(a)) == 0
+		return err == nil && len(j.census.selectedLinks(a)) == 0
 	}
 	return false
 }
 
-// makesGood reports whether the query o shows that the relay has got over the failure of q.
-func makesGood(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) bool {
+// resolvesFailure reports whether the query o shows that the relay has recovered from the failure of q.
+func resolvesFailure(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) bool {
 	runs := o.GetEnd() == adminv1.RelayQuery_RUNNING
 	subscribed := runs || o.GetKind() == adminv1.RelayQuery_SUBSCRIPTION && o.GetEnd() == adminv1.RelayQuery_CUT_OFF && q.GetEnd() != adminv1.RelayQuery_CUT_OFF
-	if !subscribed && !answered(o) {
+	if !subscribed && !wasAnswered(o) {
 		return false
 	}
-	began := began(q)
+	began := startMS(q)
 	if o.GetNode() != q.GetNode() {
-		began -= slack.Milliseconds()
+		began -= clockSlack.Milliseconds()
 	}
 	later := o.GetLastMs() >= began
 	switch {
 	case kind == adminv1.RelayProblem_EMPTY && q.GetType() == diagnose.ByLink: // a relay asks for each of its links, also for those without DHCPv6
-		return runs || diagnose.ListsLeases(o) && o.GetLeases() > 0 && (later || o.GetType() == diagnose.ByLink && o.GetLastMs() >= began-roundGap.Milliseconds())
+		sameRound := o.GetType() == diagnose.ByLink && o.GetLastMs() >= began-roundGap.Milliseconds()
+		return runs || diagnose.ListsLeases(o) && o.GetLeases() > 0 && (later || sameRound)
 	case kind == adminv1.RelayProblem_EMPTY:
 		return later && diagnose.ListsLeases(o) && o.GetLeases() > 0
 	case q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION:
@@ -184,14 +187,15 @@ func makesGood(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) bool {
 	return later && o.GetKind() == q.GetKind() && (diagnose.ListsLeases(o) || !diagnose.ListsLeases(q))
 }
 
-// problemOfSubscription returns the problem of a subscription that runs: changes wait, or the relay lacks some and has not asked for them.
-func (j *joined) problemOfSubscription(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) (adminv1.RelayProblem_Kind, int64) {
+// problemOfSubscription returns the problem of a running subscription: changes are delayed, or the relay has missed changes and has not
+// asked for them.
+func (j *joinedRelays) problemOfSubscription(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) (adminv1.RelayProblem_Kind, int64) {
 	if q.GetDelayMs() >= minDelay.Milliseconds() {
 		return adminv1.RelayProblem_BEHIND, j.now.UnixMilli() - q.GetDelayMs()
 	}
 	missing := q.GetDataMissingMs()
-	if missing > j.memory.since && !slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
-		return o.GetKind() == adminv1.RelayQuery_BULK && o.GetEnd() == adminv1.RelayQuery_COMPLETE && o.GetLastMs() >= missing-slack.Milliseconds()
+	if missing > j.records.since && !slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
+		return o.GetKind() == adminv1.RelayQuery_BULK && o.GetEnd() == adminv1.RelayQuery_COMPLETE && o.GetLastMs() >= missing-clockSlack.Milliseconds()
 	}) {
 		return adminv1.RelayProblem_DATA_MISSING, missing
 	}

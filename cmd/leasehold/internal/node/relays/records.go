@@ -24,7 +24,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
-// ownRequestors returns what this node remembers.
+// ownRequestors returns this node's records of requestors and their queries.
 func (s *Service) ownRequestors(brief bool) (out []*adminv1.Requestor) {
 	_, requestors := s.config.Policy()
 	for _, r := range s.config.Queries.Records(false) {
@@ -87,17 +87,17 @@ func queryOf(o *querylog.Outcome) *adminv1.RelayQuery {
 	return q
 }
 
-// memory is what all nodes remember.
-type memory struct {
+// queryRecords holds the records of all nodes about their requestors.
+type queryRecords struct {
 	nodes      []*adminv1.RelayWitness
 	requestors []*adminv1.Requestor
-	since      int64 // from when on nothing is missing, in Unix milliseconds
-	heard      int64 // the same, up to the last answer of a node that is silent now
+	since      int64 // the records are complete from this time on, in Unix milliseconds
+	heard      int64 // like since, but for a silent node it uses the time of the last answer
 }
 
-// recall asks all members at once.
-func (s *Service) recall(ctx context.Context, brief bool, patience time.Duration) (m memory) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// fetchRecords asks all members in parallel for their records.
+func (s *Service) fetchRecords(ctx context.Context, brief bool, timeout time.Duration) (m queryRecords) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	members := slices.DeleteFunc(slices.Clone(s.config.Node.Members()), func(m cluster.Member) bool { return m.ID == s.config.Node.ID() })
 	m.nodes = make([]*adminv1.RelayWitness, len(members))
@@ -122,16 +122,17 @@ func (s *Service) recall(ctx context.Context, brief bool, patience time.Duration
 	m.requestors = append(own, slices.Concat(theirs...)...)
 	m.nodes = append(m.nodes, &adminv1.RelayWitness{Name: s.config.Node.Name(), SinceMs: s.config.Queries.Since().UnixMilli()})
 	slices.SortFunc(m.nodes, func(a, b *adminv1.RelayWitness) int { return strings.Compare(a.GetName(), b.GetName()) })
-	m.since, m.heard = s.horizon(m.nodes)
+	m.since, m.heard = s.recordsCompleteSince(m.nodes)
 	return m
 }
 
-// contact is when a node has last answered, and when it was first silent after that, in Unix milliseconds.
+// contact has the time of a node's last answer, and the time at which it first failed to answer after that. Both are in Unix milliseconds.
 type contact struct{ heard, silent int64 }
 
-// horizon returns the time before which a failure proves nothing: the relay may have got its answer at a node that has restarted since,
-// or that no longer answers. For a refusal the earlier time heard counts: all nodes have one policy, so another would have refused, too.
-func (s *Service) horizon(nodes []*adminv1.RelayWitness) (since, heard int64) {
+// recordsCompleteSince returns the time before which a failure proves nothing. Before since, the relay may have got its answer at a node
+// that has restarted, or that no longer answers. For refusals the earlier time heard applies: all nodes have the same policy, so another
+// node would have refused too.
+func (s *Service) recordsCompleteSince(nodes []*adminv1.RelayWitness) (since, heard int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, contacts := time.Now().UnixMilli(), map[string]contact{}

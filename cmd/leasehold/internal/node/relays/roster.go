@@ -10,9 +10,9 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// roster is the relays of one version of the policy. It never changes.
+// roster indexes the relays of one version of the policy. It never changes.
 type roster struct {
-	requestors    *leasequery.Policy // tells the versions apart
+	requestors    *leasequery.Policy // identifies the version: each version has another pointer
 	relays        []config.Relay
 	byAddress     bart.Table[*config.Relay]
 	owners        map[string]string // names by relay-id
@@ -41,12 +41,12 @@ func (r *roster) stanzaName(a netip.Addr) string {
 	return ""
 }
 
-// firstEntry is the name under which `leasehold init` allows all relays.
-const firstEntry = "relays"
+// initEntryName is the name of the entry with which `leasehold init` allows all relays.
+const initEntryName = "relays"
 
 // isGroup reports whether an entry of the policy only allows addresses, and is not known to be one device.
 func isGroup(r *config.Relay) bool {
-	return r.RelayID == "" && (r.Name == firstEntry || slices.ContainsFunc(r.Prefixes(), func(p netip.Prefix) bool { return !p.IsSingleIP() }))
+	return r.RelayID == "" && (r.Name == initEntryName || slices.ContainsFunc(r.Prefixes(), func(p netip.Prefix) bool { return !p.IsSingleIP() }))
 }
 
 // stanzaOf returns the stanza that gives a requestor its rights; nil if there is none.

@@ -29,7 +29,7 @@ func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
 	s.routed = routed
 }
 
-// hasRoute asks the kernel, by connecting a UDP socket. That sends nothing.
+// hasRoute reports whether the kernel has a route to a. It connects a UDP socket, which sends nothing.
 func hasRoute(a netip.Addr) bool {
 	const discard = 9
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(a, discard)))

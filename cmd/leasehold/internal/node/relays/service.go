@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	reportPatience = time.Second     // for other nodes and for a walk, in a report
-	listPatience   = 3 * time.Second // the same for a person who lists the relays
-	perMessage     = 64              // relays or requestors: each has at most maxQueries queries of under 1 KiB, and gRPC takes 4 MiB
+	reportTimeout = time.Second     // how long a report waits for other nodes and for a census
+	listTimeout   = 3 * time.Second // how long a person's request waits for them
+	perMessage    = 64              // relays or requestors in one message. Each has at most maxQueries queries of under 1 KiB, and gRPC accepts 4 MiB
 )
 
 // Config is what the Service of a node reads.
@@ -30,7 +30,7 @@ type Config struct {
 	Node    *cluster.Node
 	Dialer  forward.Dialer
 	Queries *querylog.Log
-	// Policy returns the node's policy, and the requestors that were made from it. The latter are another pointer after each change.
+	// Policy returns the node's policy, and the requestors that were made from it. The pointer is a new one after each change.
 	Policy func() (config.Policy, *leasequery.Policy)
 }
 
@@ -44,7 +44,7 @@ type Service struct {
 	mu       sync.Mutex
 	contacts map[string]contact // by the member's name
 	roster   *roster
-	routed   map[string]bool // by address: whether the node has ever had a route to it; replaced, never changed
+	routed   map[string]bool // by address: whether the node has ever had a route to it. The map is replaced, never modified
 }
 
 // NewService makes the service. It starts nothing.
@@ -53,18 +53,19 @@ func NewService(c Config) *Service { return &Service{config: c, counter: newCoun
 // Run counts leases whenever a call needs it, until ctx ends.
 func (s *Service) Run(ctx context.Context) { s.counter.run(ctx) }
 
-// Report returns what findings are made from. It has nothing about any customer, and takes at most about a second.
+// Report returns the facts from which the findings about relays are made. They contain no data about customers. It takes at most about a
+// second.
 func (s *Service) Report(ctx context.Context) *adminv1.RelayReport {
-	return s.join(ctx, true, false, reportPatience).report()
+	return s.fetchAndJoin(ctx, true, false, reportTimeout).report()
 }
 
-func (s *Service) join(ctx context.Context, brief, anew bool, patience time.Duration) *joined {
+func (s *Service) fetchAndJoin(ctx context.Context, brief, fresh bool, timeout time.Duration) *joinedRelays {
 	var counted *census
 	var counting sync.WaitGroup
-	counting.Go(func() { counted = s.counter.get(ctx, anew, patience) })
-	m := s.recall(ctx, brief, patience)
+	counting.Go(func() { counted = s.counter.get(ctx, fresh, timeout) })
+	m := s.fetchRecords(ctx, brief, timeout)
 	counting.Wait()
-	j, view := join(s.currentRoster(), m, counted, time.Now()), s.config.Node.StaleView()
+	j, view := joinRelays(s.currentRoster(), m, counted, time.Now()), s.config.Node.StaleView()
 	defer view.Release()
 	j.findUnsent(view, &s.unsent)
 	return j
@@ -82,7 +83,7 @@ func (s *Service) currentRoster() *roster {
 
 // ListRelays sends the report, and then the relays.
 func (s *Service) ListRelays(r *adminv1.ListRelaysRequest, stream grpc.ServerStreamingServer[adminv1.ListRelaysResponse]) error {
-	j := s.join(stream.Context(), r.GetBrief(), !r.GetRecentCounts(), listPatience)
+	j := s.fetchAndJoin(stream.Context(), r.GetBrief(), !r.GetRecentCounts(), listTimeout)
 	if err := stream.Send(&adminv1.ListRelaysResponse{Report: j.report()}); err != nil {
 		return err
 	}
@@ -105,7 +106,7 @@ func (s *Service) ListRelays(r *adminv1.ListRelaysRequest, stream grpc.ServerStr
 
 // CountLeases returns the counts of this node's copy of the leases.
 func (s *Service) CountLeases(ctx context.Context, r *adminv1.CountLeasesRequest) (*adminv1.CountLeasesResponse, error) {
-	counts := s.counter.get(ctx, false, reportPatience).summary(s.currentRoster().owners, r.GetRelayId(), time.Now())
+	counts := s.counter.get(ctx, false, reportTimeout).summary(s.currentRoster().owners, r.GetRelayId(), time.Now())
 	return &adminv1.CountLeasesResponse{Counts: counts, ServerDuid: s.config.Node.ServerDUID()}, nil
 }
 

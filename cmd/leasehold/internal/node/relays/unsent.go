@@ -12,14 +12,14 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// unsentBudget is how long one report may read leases for findUnsent. The next report goes on.
+// unsentBudget is how long findUnsent may read leases for one report. The next report continues the work.
 const unsentBudget = 200 * time.Millisecond
 
-// unsentCache keeps the counts of findUnsent, which counts again for a new census as far as its time lasts.
+// unsentCache keeps the counts of findUnsent. After a new census, findUnsent renews as many of them as unsentBudget allows.
 type unsentCache struct {
 	mu    sync.Mutex
-	older map[askedAt]olderCount
-	next  int // the relay at which the time was over
+	older map[queryKey]olderCount
+	next  int // the index of the relay at which findUnsent continues
 }
 
 type olderCount struct {
@@ -27,31 +27,32 @@ type olderCount struct {
 	census time.Time
 }
 
-type askedAt struct {
+type queryKey struct {
 	selector
 	ms int64
 }
 
-// findUnsent finds answers that had fewer leases than the query selects among those that are older than it. The cause does not matter: an
-// agent was late, or the stanza was wrong at that time. A relay learns newer leases from the messages that it relays.
-func (j *joined) findUnsent(view *store.View, cache *unsentCache) {
+// findUnsent finds answers that lacked leases. It compares the size of each answer with the number of matching leases that are older than
+// the query. Newer leases do not matter, because a relay learns them from the messages that it relays. The cause may be a late agent, or a
+// stanza that was wrong at that time.
+func (j *joinedRelays) findUnsent(view *store.View, cache *unsentCache) {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	until, before, from := time.Now().Add(unsentBudget), cache.older, cache.next
-	cache.older = map[askedAt]olderCount{}
+	cache.older = map[queryKey]olderCount{}
 	for i := range j.seen {
 		at := (from + i) % len(j.seen)
 		x := j.seen[at]
 		for _, answer := range x.Answers {
 			f := x.familyOf(answer.GetQuery())
-			if j.census == nil || f.subscribed || answer.GetMissing() > 0 || answer.GetSent() >= j.census.of(answer.GetQuery().GetIpv4()).on(f.paths) {
+			if j.census == nil || f.subscribed || answer.GetMissing() > 0 || answer.GetSent() >= j.census.ofFamily(answer.GetQuery().GetIpv4()).leasesOn(f.paths) {
 				continue
 			}
 			stanza, judged := j.roster.stanzaOf(answer.GetQuery().GetFrom(), x.certified.GetCertificate()), map[selector]bool{}
 			for _, q := range f.round {
-				key := askedAt{selectorOf(q), began(q)}
+				key := queryKey{selectorOf(q), startMS(q)}
 				othersHidden := stanza != nil && stanza.Restricted != nil && q.GetLeases() > 0
-				if !answered(q) || judged[key.selector] {
+				if !wasAnswered(q) || judged[key.selector] {
 					continue
 				}
 				if judged[key.selector] = true; q.GetNarrowed() || othersHidden {
@@ -59,12 +60,12 @@ func (j *joined) findUnsent(view *store.View, cache *unsentCache) {
 				}
 				older := before[key]
 				if !older.census.Equal(j.census.at) && time.Now().Before(until) {
-					older, cache.next = olderCount{countOlder(view, q, view.Clock().Add(time.UnixMilli(key.ms).Sub(j.now)-slack)), j.census.at}, at+1
+					older, cache.next = olderCount{countOlder(view, q, view.Clock().Add(time.UnixMilli(key.ms).Sub(j.now)-clockSlack)), j.census.at}, at+1
 				}
 				cache.older[key] = older
 				answer.Missing += older.leases - min(older.leases, q.GetLeases())
 			}
-			if q := answer.GetQuery(); answer.GetMissing() > 0 && j.counts(q) {
+			if q := answer.GetQuery(); answer.GetMissing() > 0 && j.isUpToDate(q) {
 				x.Problems = append(x.Problems, &adminv1.RelayProblem{Kind: adminv1.RelayProblem_UNSENT, SinceMs: q.GetLastMs(), Query: q, Leases: answer.GetMissing()})
 			}
 		}
@@ -86,7 +87,7 @@ func countOlder(view *store.View, q *adminv1.RelayQuery, before binding.Time) (n
 		for i := range c.Entries {
 			e := &c.Entries[i]
 			selected := query.By == binding.ByLinkAddress || e.Chain.HasRelayID(query.Value) || q.GetIpv4() && bytes.Equal(binding.ReadID4(c.DUID, e.Options, query.By), query.Value)
-			if selected && e.State == binding.Active && e.LastTransaction < before && binding.Remaining(e.Valid, e.LastTransaction, view.Clock().Add(slack)) > 0 {
+			if selected && e.State == binding.Active && e.LastTransaction < before && binding.Remaining(e.Valid, e.LastTransaction, view.Clock().Add(clockSlack)) > 0 {
 				n++
 			}
 		}

@@ -16,7 +16,7 @@ import (
 
 // Leases returns the counts by which a change of the policy is judged; nil if the node is still counting.
 func (s *Service) Leases(ctx context.Context) policy.Leases {
-	if c := s.counter.get(ctx, true, listPatience); c != nil {
+	if c := s.counter.get(ctx, true, listTimeout); c != nil {
 		return c
 	}
 	return nil
@@ -26,32 +26,32 @@ func (s *Service) Leases(ctx context.Context) policy.Leases {
 // address selects.
 func (c *census) Behind(prefix netip.Prefix, relayID []byte, refused func(netip.Addr) bool) (leases uint64) {
 	if a := prefix.Addr(); a.Is4() && refused(a) {
-		for _, id := range c.ipv4.selected(a) {
+		for _, id := range c.ipv4.selectedLinks(a) {
 			leases += cmp.Or(c.ipv4.links[id], &linkCount{}).leases
 		}
-		return max(leases, c.ipv4.on(c.ipv4.byRelayID[string(relayID)]))
+		return max(leases, c.ipv4.leasesOn(c.ipv4.byRelayID[string(relayID)]))
 	}
 	var paths []int
 	if refused(prefix.Addr()) {
 		paths = slices.Clone(c.byRelayID[string(relayID)])
 	}
-	for _, s := range c.within(prefix) {
+	for _, s := range c.addressesIn(prefix) {
 		if refused(s.address) {
 			paths = append(paths, s.path)
 		}
 	}
 	slices.Sort(paths)
-	return c.on(slices.Compact(paths))
+	return c.leasesOn(slices.Compact(paths))
 }
 
 // Hidden implements policy.Leases.
 func (c *census) Hidden(who *adminv1.AnsweredRequestor, old, next *leasequery.Restriction) (all, own uint64, links []string) {
-	c = c.of(who.GetIpv4())
+	c = c.ofFamily(who.GetIpv4())
 	from, _ := netip.ParseAddr(who.GetAddress()) // a node wrote it
 	its := c.visible(&leasequery.Restriction{Addresses: []netip.Addr{from}, RelayIDs: [][]byte{who.GetRelayId()}}, from)
 	for _, b := range append(slices.Clip(who.GetLinks()), from.AsSlice()) {
 		if a, ok := netip.AddrFromSlice(b); ok {
-			for _, id := range c.selected(a) {
+			for _, id := range c.selectedLinks(a) {
 				its.links[id] = true
 			}
 		}
@@ -98,7 +98,7 @@ func (c *census) visible(r *leasequery.Restriction, from netip.Addr) visibility 
 	return c.visibleOn(maps.Keys(c.links), r, from)
 }
 
-// visibleOn is visible for some of the links.
+// visibleOn is like visible, but checks only the given links.
 func (c *census) visibleOn(links iter.Seq[binding.LinkID], r *leasequery.Restriction, from netip.Addr) visibility {
 	v := visibility{map[binding.LinkID]bool{}, map[int]bool{}}
 	for id := range links {
@@ -114,7 +114,7 @@ func (c *census) visibleOn(links iter.Seq[binding.LinkID], r *leasequery.Restric
 		addresses = []netip.Addr{from}
 	}
 	for _, a := range addresses {
-		for _, s := range c.within(netip.PrefixFrom(a, a.BitLen())) {
+		for _, s := range c.addressesIn(netip.PrefixFrom(a, a.BitLen())) {
 			v.paths[s.path] = true
 		}
 	}
