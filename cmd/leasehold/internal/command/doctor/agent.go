@@ -9,20 +9,20 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 )
 
-// agent checks this machine's agent, if it has one.
-func (e *examination) agent(ctx context.Context, file string) {
+// checkAgent checks this machine's agent, if it has one.
+func (e *examination) checkAgent(ctx context.Context, file string) {
 	cfg, warnings, err := agent.CheckConfig(ctx, file, cli.FindSets("feed", file))
-	if !e.file(file, warnings, err) {
+	if !e.addConfigFindings(file, warnings, err) {
 		return
 	}
 	address, err := config.FromHere(cfg.HTTP.Listen)
 	if err != nil {
-		e.skip(file, "whether this machine's agent runs", "it has no http.listen; `systemctl status leasehold-feed` says it")
+		e.addNotChecked(file, "whether this machine's agent runs", "it has no http.listen; `systemctl status leasehold-feed` says it")
 		return
 	}
 	if err := cli.Refusal(ctx, address); err != nil {
-		e.notRunning("agent", "leasehold-feed", err)
-	} else if err := cli.CheckReady(ctx, address, patience); err != nil {
+		e.addNotRunning("agent", "leasehold-feed", err)
+	} else if err := cli.CheckReady(ctx, address, checkTimeout); err != nil {
 		e.add(diagnose.AgentNotReady, &diagnose.Finding{Subject: "leasehold-feed", Title: "This machine's agent is not ready", Evidence: err.Error()})
 	}
 }

@@ -43,7 +43,7 @@ func Command() *cobra.Command {
 			for {
 				last := !time.Now().Before(until)
 				e := examine(cmd.Context(), &call, last)
-				if code := e.status(strict); code == 0 || last || cmd.Context().Err() != nil {
+				if code := e.exitStatus(strict); code == 0 || last || cmd.Context().Err() != nil {
 					if err := e.print(cmd.OutOrStdout(), call.JSON); err != nil || code == 0 {
 						return err
 					}
@@ -65,62 +65,62 @@ func Command() *cobra.Command {
 
 // examination is what one run of all checks has found.
 type examination struct {
-	last       bool              // no further run follows: nobody waits for a node that is starting
+	last       bool              // this is the last run: --wait does not wait any longer for a starting node
 	overview   *adminv1.Overview // nil: no node answered
 	routerOnly bool              // this machine was checked as a router, and has no cluster to ask
 	findings   []*diagnose.Finding
-	checked    []string // what was checked, for people
+	checked    []string // what was checked, as printed in the summary
 }
 
 func (e *examination) add(id string, f *diagnose.Finding) {
 	e.findings = append(e.findings, diagnose.New(id, f))
 }
 
-func (e *examination) skip(subject, what, why string) {
+func (e *examination) addNotChecked(subject, what, why string) {
 	e.add(diagnose.NotChecked, &diagnose.Finding{Subject: subject, Title: "Not checked: " + what, Evidence: why})
 }
 
 func examine(ctx context.Context, call *cli.AdminCall, last bool) *examination {
 	e := examination{last: last}
-	router := e.router(ctx, router.ConfigFile())
-	example := router && isExample(cli.NodeFile()) // it comes with the package, and a router does not need it
+	router := e.checkRouter(ctx, router.ConfigFile())
+	example := router && isPackagedExample(cli.NodeFile()) // the package installs this file, and a router does not need it
 	e.routerOnly = router && (call.Flag.Unnamed() != "" || example && call.Flag.OwnNode())
 	var err error
 	if !e.routerOnly {
 		e.overview, err = nodeclient.GetOverview(ctx, call, 0)
 	}
 	if !example {
-		e.node(ctx, cli.NodeFile())
+		e.checkNode(ctx, cli.NodeFile())
 	}
-	e.agent(ctx, cli.AgentFile())
+	e.checkAgent(ctx, cli.AgentFile())
 	if err != nil {
 		e.add(diagnose.ClusterUnreachable, &diagnose.Finding{Title: "No node of the cluster answers", Evidence: err.Error()})
 	} else if !e.routerOnly {
-		e.cluster()
+		e.addClusterFindings()
 	}
 	diagnose.Sort(e.findings)
 	return &e
 }
 
-// cluster adds the findings of the cluster, and what they leave out.
-func (e *examination) cluster() {
+// addClusterFindings adds the findings that the cluster has reported, and a note for each check that it could not do.
+func (e *examination) addClusterFindings() {
 	o := e.overview
 	e.findings = append(e.findings, o.GetFindings()...)
 	e.checked = append(e.checked, binding.FormatCount(len(o.GetStatus().GetNodes()), "node", "nodes"))
 	if o.GetNode() == "" {
-		e.skip(diagnose.Cluster, "relays, disks and certificates", "the node runs an older version, or this machine has only an agent's certificate")
+		e.addNotChecked(diagnose.Cluster, "relays, disks and certificates", "the node runs an older version, or this machine has only an agent's certificate")
 		return
 	}
 	e.checked = append(e.checked, binding.FormatCount(len(o.GetSources().GetSources()), "source", "sources"), "the relays")
 	if why := o.GetSources().GetAgentsMissing(); why != "" {
-		e.skip(diagnose.Cluster, "the agents", why)
+		e.addNotChecked(diagnose.Cluster, "the agents", why)
 	}
 	if len(o.GetStopping()) > 0 {
-		e.skip(diagnose.Cluster, strings.Join(o.GetStopping(), ", "), "stopped in order less than a minute ago, as for a restart")
+		e.addNotChecked(diagnose.Cluster, strings.Join(o.GetStopping(), ", "), "stopped in order less than a minute ago, as for a restart")
 	}
 }
 
-func (e *examination) status(strict bool) int {
+func (e *examination) exitStatus(strict bool) int {
 	bad := slices.ContainsFunc(e.findings, func(f *diagnose.Finding) bool {
 		return f.GetId() != diagnose.ClusterUnreachable && (f.GetSeverity() == diagnose.Critical || strict && f.GetSeverity() == diagnose.Warning)
 	})

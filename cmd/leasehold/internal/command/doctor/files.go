@@ -10,14 +10,14 @@ import (
 	"github.com/leasehold/leasehold/internal/shell"
 )
 
-// file adds the warnings and the error from loading a configuration file as findings. It reports whether the configuration can be used for
+// addConfigFindings adds the warnings and the error from loading a configuration file as findings. It reports whether the configuration can be used for
 // further checks.
-func (e *examination) file(file string, warnings []config.Problem, err error) bool {
+func (e *examination) addConfigFindings(file string, warnings []config.Problem, err error) bool {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return false
 	case config.Denied(err): // the service runs as another user, and may be able to read the files
-		e.skip(file, file, err.Error())
+		e.addNotChecked(file, file, err.Error())
 		return false
 	case err != nil:
 		e.add(diagnose.ConfigError, &diagnose.Finding{Subject: file, Title: file + " cannot be used", Evidence: err.Error()})
@@ -29,8 +29,8 @@ func (e *examination) file(file string, warnings []config.Problem, err error) bo
 	return err == nil
 }
 
-// notRunning adds the finding that a configured service does not answer.
-func (e *examination) notRunning(what, unit string, err error) {
+// addNotRunning adds the finding that a configured service does not answer.
+func (e *examination) addNotRunning(what, unit string, err error) {
 	e.add(diagnose.NotRunning, &diagnose.Finding{Subject: unit, Title: "This machine's " + what + " does not run", Evidence: err.Error(),
 		Commands: []string{shell.Command("systemctl start %s", unit), shell.Command("journalctl -u %s -n 20", unit)}})
 }

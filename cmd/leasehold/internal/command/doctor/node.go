@@ -19,35 +19,35 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// patience is how long a program may take to answer, or a disk to write.
-const patience = 2 * time.Second
+// checkTimeout is how long a program may take to answer, or a disk to write.
+const checkTimeout = 2 * time.Second
 
-// node checks this machine's node, if it has one.
-func (e *examination) node(ctx context.Context, file string) {
+// checkNode checks this machine's node, if it has one.
+func (e *examination) checkNode(ctx context.Context, file string) {
 	sets := cli.FindSets("server", file)
 	cfg, warnings, err := config.Load(file, sets)
-	if !e.file(file, append(warnings, cfg.Certificates(time.Now())...), err) {
+	if !e.addConfigFindings(file, append(warnings, cfg.Certificates(time.Now())...), err) {
 		return
 	}
 	own, err := config.LocalNode(file, sets...)
 	if err != nil {
-		e.skip(file, "whether this machine's node runs", err.Error())
+		e.addNotChecked(file, "whether this machine's node runs", err.Error())
 		return
 	}
 	if err := errors.Join(cli.Refusal(ctx, own.HTTP), cli.Refusal(ctx, own.GRPC)); err != nil {
-		e.notRunning("node", "leasehold", err)
+		e.addNotRunning("node", "leasehold", err)
 		if e.last { // a node that starts meanwhile would find its port taken
-			e.ports(&cfg)
+			e.checkPorts(&cfg)
 		}
-	} else if cli.CheckReady(ctx, own.HTTP, patience) == nil {
-		return // the cluster's findings have the rest, and other nodes would log our connections
+	} else if cli.CheckReady(ctx, own.HTTP, checkTimeout) == nil {
+		return // the cluster reports the other problems, and other nodes would log our test connections
 	}
-	e.disk(&cfg)
-	e.peers(ctx, &cfg)
+	e.checkDisk(&cfg)
+	e.checkPeers(ctx, &cfg)
 }
 
-// ports tries the addresses of a node that does not run.
-func (e *examination) ports(cfg *config.Config) {
+// checkPorts checks that a stopped node could listen at its addresses.
+func (e *examination) checkPorts(cfg *config.Config) {
 	type port struct{ key, network, address string }
 	relays := cfg.Leasequery.Listen.String()
 	ports := []port{{"raft", "tcp", cfg.Raft.Listen}, {"grpc", "tcp", cfg.GRPC.Listen}, {"http", "tcp", cfg.HTTP.Listen}, {"leasequery", "tcp", relays}}
@@ -69,15 +69,15 @@ func (e *examination) ports(cfg *config.Config) {
 		case err == nil:
 			_ = socket.Close() // it was never used
 		case errors.Is(err, fs.ErrPermission):
-			e.skip(key, "whether "+key+" is free", err.Error())
-		case p.key != "leasequery" || !errors.Is(err, syscall.EADDRNOTAVAIL): // a virtual address comes later
+			e.addNotChecked(key, "whether "+key+" is free", err.Error())
+		case p.key != "leasequery" || !errors.Is(err, syscall.EADDRNOTAVAIL): // a virtual address may be assigned later
 			e.add(diagnose.PortTaken, &diagnose.Finding{Subject: key, Title: "The node cannot listen at " + key, Evidence: err.Error()})
 		}
 	}
 }
 
-// disk checks the room in the data directory, and one write to it.
-func (e *examination) disk(cfg *config.Config) {
+// checkDisk checks the free space in the data directory, and the time of one write to it.
+func (e *examination) checkDisk(cfg *config.Config) {
 	facts := &adminv1.NodeFacts{Name: cfg.Name}
 	facts.DiskFree, facts.SnapshotSize = diskspace.Measure(cfg.DataDir)
 	if !slices.ContainsFunc(e.overview.GetFacts(), func(f *adminv1.NodeFacts) bool { return f.GetName() == cfg.Name }) {
@@ -87,18 +87,18 @@ func (e *examination) disk(cfg *config.Config) {
 			}
 		}
 	}
-	switch took, err := writeOnce(cfg.DataDir); {
-	case errors.Is(err, fs.ErrNotExist): // the node makes it
+	switch took, err := timeOneWrite(cfg.DataDir); {
+	case errors.Is(err, fs.ErrNotExist): // the node creates the directory when it starts
 	case errors.Is(err, fs.ErrPermission):
-		e.skip(cfg.DataDir, "a write to the data directory", err.Error())
+		e.addNotChecked(cfg.DataDir, "a write to the data directory", err.Error())
 	case err != nil:
 		e.add(diagnose.Disk, &diagnose.Finding{Subject: cfg.Name, Severity: diagnose.Critical, Title: "The data directory cannot be written", Evidence: err.Error()})
-	case took > patience:
+	case took > checkTimeout:
 		e.add(diagnose.Disk, &diagnose.Finding{Subject: cfg.Name, Title: "The disk of " + cfg.Name + " is slow", Evidence: fmt.Sprintf("one write took %v", took.Round(time.Millisecond))})
 	}
 }
 
-func writeOnce(dir string) (time.Duration, error) {
+func timeOneWrite(dir string) (time.Duration, error) {
 	f, err := os.CreateTemp(dir, "doctor")
 	if err != nil {
 		return 0, err
@@ -110,8 +110,8 @@ func writeOnce(dir string) (time.Duration, error) {
 	return time.Since(begin), err
 }
 
-// peers connects to the ports of the other nodes, for a node that is not ready.
-func (e *examination) peers(ctx context.Context, cfg *config.Config) {
+// checkPeers checks that this machine can connect to the other nodes. It is called if the local node is not ready.
+func (e *examination) checkPeers(ctx context.Context, cfg *config.Config) {
 	addresses := slices.Clone(cfg.Cluster.Join)
 	for _, n := range e.overview.GetStatus().GetNodes() {
 		if n.GetName() != cfg.Name {
@@ -122,7 +122,7 @@ func (e *examination) peers(ctx context.Context, cfg *config.Config) {
 	for i, address := range addresses {
 		errs[i] = make(chan error, 1)
 		go func() {
-			conn, err := (&net.Dialer{Timeout: patience}).DialContext(ctx, "tcp", address)
+			conn, err := (&net.Dialer{Timeout: checkTimeout}).DialContext(ctx, "tcp", address)
 			if err == nil {
 				err = conn.Close()
 			}

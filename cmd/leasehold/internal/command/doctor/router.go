@@ -19,33 +19,34 @@ import (
 
 const routesUnit = "leasehold-routes"
 
-// router checks this machine's routes, if it has the file of `leasehold routes`. It returns whether it could read that file.
-func (e *examination) router(ctx context.Context, file string) bool {
+// checkRouter checks this machine's routes, if it has the configuration file of `leasehold routes`. It reports whether it could read that
+// file.
+func (e *examination) checkRouter(ctx context.Context, file string) bool {
 	if _, err := os.Stat(file); err != nil {
-		return false // also if the folder is closed, as that of a node is: a router's is not
+		return false // also if access to the folder is denied: a node's folder is private, but a router's is not
 	}
 	checked := len(e.checked)
 	cfg, warnings, err := config.LoadRoutes(file, cli.FindSets("routes", file))
-	if !e.file(file, warnings, err) {
+	if !e.addConfigFindings(file, warnings, err) {
 		return len(e.checked) > checked
 	}
-	state := output(ctx, "systemctl", "is-active", routesUnit)
-	if state != "active" && output(ctx, "systemctl", "is-enabled", routesUnit) == "enabled" && state != "" {
-		e.notRunning("`leasehold routes`", routesUnit, fmt.Errorf("the unit is enabled, and %s", state))
+	state := commandOutput(ctx, "systemctl", "is-active", routesUnit)
+	if state != "active" && commandOutput(ctx, "systemctl", "is-enabled", routesUnit) == "enabled" && state != "" {
+		e.addNotRunning("`leasehold routes`", routesUnit, fmt.Errorf("the unit is enabled, and %s", state))
 	}
 	report, err := router.Examine(ctx, cfg)
 	if err != nil {
 		e.add(diagnose.ConfigError, &diagnose.Finding{Subject: file, Title: file + " cannot be used", Evidence: err.Error()})
 	} else {
-		e.routes(&report, state == "active")
+		e.addRouteFindings(&report, state == "active")
 	}
-	e.kernelSettings(os.DirFS("/proc/sys"), report.Routes)
-	e.networkd(ctx, cfg.Interfaces)
+	e.checkKernelSettings(os.DirFS("/proc/sys"), report.Routes)
+	e.checkNetworkd(ctx, cfg.Interfaces)
 	return true
 }
 
-// routes adds what the comparison of leases and routes has shown.
-func (e *examination) routes(r *router.Report, running bool) {
+// addRouteFindings adds a finding for each difference between the leases and the routes.
+func (e *examination) addRouteFindings(r *router.Report, running bool) {
 	add := func(id, severity, title, evidence string) {
 		e.add(id, &diagnose.Finding{Subject: routesUnit, Severity: severity, Title: title, Evidence: evidence})
 	}
@@ -54,7 +55,7 @@ func (e *examination) routes(r *router.Report, running bool) {
 	if r.Unanswered != nil {
 		add(diagnose.RoutesUnanswered, "", "No server answers this router", r.Unanswered.Error())
 	}
-	switch unknown := some(r.Unknown, netip.Prefix.String); {
+	switch unknown := formatFirstPrefixes(r.Unknown, netip.Prefix.String); {
 	case r.Links == 0:
 		add(diagnose.RoutesLinkUnknown, diagnose.Critical, "This router has no customer link", "no interface that matches has a global IPv6 address")
 	case len(r.Unknown) >= r.Links:
@@ -71,23 +72,23 @@ func (e *examination) routes(r *router.Report, running bool) {
 	}
 	if len(r.Unplaced) > 0 {
 		add(diagnose.RoutesUnplaced, "", count(len(r.Unplaced), "prefix has", "prefixes have")+" no route",
-			some(slices.Collect(maps.Keys(r.Unplaced)), func(p netip.Prefix) string { return p.String() + ": " + r.Unplaced[p] }))
+			formatFirstPrefixes(slices.Collect(maps.Keys(r.Unplaced)), func(p netip.Prefix) string { return p.String() + ": " + r.Unplaced[p] }))
 	}
 	if len(r.Kept) > 0 {
 		add(diagnose.RoutesKept, "", "No lease confirms "+count(len(r.Kept), "route", "routes"),
-			some(slices.Collect(maps.Keys(r.Kept)), func(p netip.Prefix) string { return p.String() + ": " + r.Kept[p] }))
+			formatFirstPrefixes(slices.Collect(maps.Keys(r.Kept)), func(p netip.Prefix) string { return p.String() + ": " + r.Kept[p] }))
 	}
 	if len(r.Overdue) > 0 {
 		add(diagnose.RoutesOverdue, "", count(len(r.Overdue), "route stays for an overdue lease", "routes stay for overdue leases"),
-			some(r.Overdue, netip.Prefix.String))
+			formatFirstPrefixes(r.Overdue, netip.Prefix.String))
 	}
 	if len(r.Silent) > 0 {
-		add(diagnose.RoutesSilent, "", "The next hop of "+count(len(r.Silent), "route", "routes")+" does not answer", some(r.Silent, netip.Prefix.String))
+		add(diagnose.RoutesSilent, "", "The next hop of "+count(len(r.Silent), "route", "routes")+" does not answer", formatFirstPrefixes(r.Silent, netip.Prefix.String))
 	}
 }
 
-// some writes a line for each of the first few prefixes.
-func some(prefixes []netip.Prefix, line func(netip.Prefix) string) string {
+// formatFirstPrefixes returns a line for each of the first few prefixes, and the number of the others.
+func formatFirstPrefixes(prefixes []netip.Prefix, line func(netip.Prefix) string) string {
 	const shown = 5
 	var lines []string
 	for i, p := range slices.SortedFunc(slices.Values(prefixes), netip.Prefix.Compare) {
@@ -100,8 +101,8 @@ func some(prefixes []netip.Prefix, line func(netip.Prefix) string) string {
 	return strings.Join(lines, "\n")
 }
 
-// isExample reports whether a node's file is still the example that the package has put there.
-func isExample(file string) bool {
+// isPackagedExample reports whether a node's configuration file is still the example that the package has installed.
+func isPackagedExample(file string) bool {
 	example, err := os.ReadFile("/usr/share/leasehold/leasehold.yaml")
 	own, ownErr := os.ReadFile(file)
 	return err == nil && ownErr == nil && bytes.Equal(own, example)

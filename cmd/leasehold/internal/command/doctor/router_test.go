@@ -45,7 +45,7 @@ func TestFindingsOfRoutes(t *testing.T) {
 		{router.Report{Links: 1, Silent: seven}, true, "2001:db8:1::/62\nand 2 more"},
 	} {
 		var e examination
-		e.routes(&tc.report, tc.running)
+		e.addRouteFindings(&tc.report, tc.running)
 		e.require(t, tc.want)
 	}
 }
@@ -64,7 +64,7 @@ func TestKernelSettings(t *testing.T) {
 			sys["net/ipv6/"+name] = &fstest.MapFile{Data: []byte(value + "\n")}
 		}
 		var e examination
-		e.kernelSettings(sys, 512)
+		e.checkKernelSettings(sys, 512)
 		e.require(t, want)
 	}
 }

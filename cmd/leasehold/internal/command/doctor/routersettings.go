@@ -15,8 +15,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 )
 
-// kernelSettings checks the settings in /proc/sys of a router with so many routes.
-func (e *examination) kernelSettings(sys fs.FS, routes int) {
+// checkKernelSettings checks that the settings in /proc/sys suit a router with the given number of routes.
+func (e *examination) checkKernelSettings(sys fs.FS, routes int) {
 	number := func(name string) int { // -1: there is no such setting
 		text, _ := fs.ReadFile(sys, name)
 		n, err := strconv.Atoi(strings.TrimSpace(string(text)))
@@ -39,13 +39,13 @@ func (e *examination) kernelSettings(sys fs.FS, routes int) {
 	}
 }
 
-// networkd checks that systemd-networkd leaves the routes on the interfaces that match the patterns alone.
-func (e *examination) networkd(ctx context.Context, patterns []string) {
-	if output(ctx, "systemctl", "is-active", "systemd-networkd") != "active" ||
-		!managesForeignRoutes(output(ctx, "systemd-analyze", "cat-config", "systemd/networkd.conf")) {
+// checkNetworkd checks that systemd-networkd does not remove routes from the interfaces that match the patterns.
+func (e *examination) checkNetworkd(ctx context.Context, patterns []string) {
+	if commandOutput(ctx, "systemctl", "is-active", "systemd-networkd") != "active" ||
+		!managesForeignRoutes(commandOutput(ctx, "systemd-analyze", "cat-config", "systemd/networkd.conf")) {
 		return
 	}
-	interfaces, _ := net.Interfaces() // routes.Examine has reported it if they cannot be listed
+	interfaces, _ := net.Interfaces() // router.Examine has already reported this error
 	for _, i := range interfaces {
 		state, _ := os.ReadFile("/run/systemd/netif/links/" + strconv.Itoa(i.Index))
 		matches := func(pattern string) bool { ok, _ := path.Match(pattern, i.Name); return ok }
@@ -58,7 +58,8 @@ func (e *examination) networkd(ctx context.Context, patterns []string) {
 	}
 }
 
-// managesForeignRoutes reads networkd.conf followed by its drop-ins: the last setting counts.
+// managesForeignRoutes reports whether ManageForeignRoutes is on. conf is networkd.conf followed by its drop-ins, and the last setting
+// wins.
 func managesForeignRoutes(conf string) bool {
 	manages := true
 	for line := range strings.Lines(conf) {
@@ -69,9 +70,9 @@ func managesForeignRoutes(conf string) bool {
 	return manages
 }
 
-// output returns what a program of systemd prints, whatever its exit status; nothing on a machine without systemd.
-func output(ctx context.Context, program string, args ...string) string {
-	ctx, cancel := context.WithTimeout(ctx, 5*patience)
+// commandOutput runs a systemd tool and returns its output, whatever its exit status. The output is empty on a machine without systemd.
+func commandOutput(ctx context.Context, program string, args ...string) string {
+	ctx, cancel := context.WithTimeout(ctx, 5*checkTimeout)
 	defer cancel()
 	out, _ := exec.CommandContext(ctx, program, args...).Output()
 	return strings.TrimSpace(string(out))
