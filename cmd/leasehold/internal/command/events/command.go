@@ -48,7 +48,7 @@ func (o Object) print(w io.Writer, asJSON bool) error {
 	terminal.Fprintf(w, "%s  %-5s  %s", time.Unix(o.Time, 0).UTC().Format(time.RFC3339), o.Event, strings.TrimSpace(o.Address+o.Prefix+"  "+o.Reason))
 	for _, f := range o.Fields() {
 		if f[1] != "" {
-			fmt.Fprintf(w, "  %s %s", f[0], shell.Word(f[1])) // so that a host name cannot pass for further fields
+			fmt.Fprintf(w, "  %s %s", f[0], shell.Word(f[1])) // quoted, so that a host name cannot look like several fields
 		}
 	}
 	_, err := terminal.Fprintf(w, "  position %s\n", o.Position)
