@@ -40,19 +40,19 @@ func Command() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return report(cmd, r, call.JSON)
+			return printAnswer(cmd, r, call.JSON)
 		},
 	}
 	call.Flags(c)
 	return c
 }
 
-// report prints the clients of an answer, and on standard error how they were found.
-func report(cmd *cobra.Command, r *adminv1.FindResponse, asJSON bool) error {
-	said, clients := cmd.ErrOrStderr(), clientinfo.Present(r)
-	terminal.Fprintf(said, "leasehold: read as %s\n", strings.Join(r.GetReadAs(), "; or "))
+// printAnswer prints the clients of an answer, and on standard error how they were found.
+func printAnswer(cmd *cobra.Command, r *adminv1.FindResponse, asJSON bool) error {
+	stderr, clients := cmd.ErrOrStderr(), clientinfo.Present(r)
+	terminal.Fprintf(stderr, "leasehold: read as %s\n", strings.Join(r.GetReadAs(), "; or "))
 	if r.GetStale() {
-		terminal.Fprintf(said, "leasehold: no leader has confirmed this answer: it is from the copy of %s, which is %v old\n", r.GetNode(),
+		terminal.Fprintf(stderr, "leasehold: no leader has confirmed this answer: it is from the copy of %s, which is %v old\n", r.GetNode(),
 			(time.Duration(r.GetAgeMs()) * time.Millisecond).Round(time.Second))
 	}
 	switch {
@@ -73,7 +73,7 @@ func report(cmd *cobra.Command, r *adminv1.FindResponse, asJSON bool) error {
 		}
 	}
 	if r.GetCutShort() != "" {
-		terminal.Fprintf(said, "leasehold: the search was cut short: %s\n", r.GetCutShort())
+		terminal.Fprintf(stderr, "leasehold: the search was cut short: %s\n", r.GetCutShort())
 	}
 	return nil
 }
