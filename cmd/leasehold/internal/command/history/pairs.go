@@ -34,7 +34,7 @@ func parsePair(line string) (netip.Prefix, time.Time, error) {
 	return netip.Prefix{}, time.Time{}, fmt.Errorf("%.80q: want an address and a time", line)
 }
 
-// answerPairs answers each line of a file. A line that cannot be read or answered costs only itself.
+// answerPairs answers each line of a file. If a line cannot be read or answered, it prints the error and continues.
 func answerPairs(cmd *cobra.Command, file *archive.File, path string, p *printer) error {
 	in := cmd.InOrStdin()
 	if path != "-" {

@@ -16,10 +16,10 @@ import (
 
 // printer prints answers as text, JSON or CSV.
 type printer struct {
-	json, csv bool
-	w         *bufio.Writer
-	table     *cli.CSV
-	begun     bool
+	json, csv  bool
+	w          *bufio.Writer
+	table      *cli.CSV
+	printedAny bool
 }
 
 func (p *printer) begin(w io.Writer) {
@@ -30,7 +30,7 @@ func (p *printer) begin(w io.Writer) {
 func (p *printer) flush() error { return cmp.Or(p.table.Flush(), p.w.Flush()) }
 
 func (p *printer) print(o *archive.AnswerObject) error {
-	defer func() { p.begun = true }()
+	defer func() { p.printedAny = true }()
 	at := ""
 	if o.At != 0 {
 		at = archive.FormatTime(o.At)
@@ -40,7 +40,7 @@ func (p *printer) print(o *archive.AnswerObject) error {
 		return cli.PrintJSON(p.w, o)
 	case p.csv:
 		return p.printRows(o, at)
-	case p.begun:
+	case p.printedAny:
 		fmt.Fprintln(p.w)
 	}
 	terminal.Fprintf(p.w, "%s: %s\n\n", strings.TrimSuffix(o.Asked+" at "+at, " at "), o.Summary())
@@ -59,7 +59,7 @@ func (p *printer) print(o *archive.AnswerObject) error {
 	return nil
 }
 
-// printRows prints a row for each holder, or one without a holder.
+// printRows prints a CSV row for each holder. If there is no holder, it prints one row with empty lease columns.
 func (p *printer) printRows(o *archive.AnswerObject, at string) (err error) {
 	write := func(l clientinfo.EventLease, part int, last string, row ...string) {
 		for _, f := range l.Fields() {
@@ -67,7 +67,7 @@ func (p *printer) printRows(o *archive.AnswerObject, at string) (err error) {
 		}
 		err = cmp.Or(err, p.table.Write(append(row, last)...))
 	}
-	if !p.begun {
+	if !p.printedAny {
 		write(clientinfo.EventLease{}, 0, "remarks", "asked", "at", "verdict", "uncertain", "lease", "from", "until", "end")
 	}
 	remarks, uncertain, holders := strings.Join(o.Remarks(), " "), cli.YesNo(o.Uncertain), slices.Concat(o.Holders, o.Near)
