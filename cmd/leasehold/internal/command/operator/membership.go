@@ -65,7 +65,7 @@ func LeaveCommand() *cobra.Command {
 		},
 	}
 	call.Flags(c)
-	call.Flag.Local = true // LEASEHOLD_CLUSTER is for asking any node, not for losing one
+	call.Flag.Local = true // ignore LEASEHOLD_CLUSTER: it names nodes to ask, not a node to remove
 	return c
 }
 

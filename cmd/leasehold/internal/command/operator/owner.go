@@ -11,11 +11,11 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 )
 
-// keepOwner notes whom a node's data directory belongs to before root works on it, as with `leasehold recover`: the node,
-// which runs as a user of its own, could not read what root wrote. One that is not there yet belongs to whom the folder
-// belongs to that it will be made in. The function that it returns gives everything in the directory to that user. Links in
-// it are not followed: what is outside is not the node's.
-func keepOwner(dir string) (giveBack func() error, err error) {
+// rememberOwner records the owner of a node's data directory before root writes to it, as in `leasehold recover`. The node runs as its own
+// user, and could not read files that belong to root. If the directory does not exist yet, the owner of its nearest existing parent is
+// used. The returned function gives everything in the directory to that owner. It does not follow symbolic links in the directory, because
+// their targets may not belong to the node.
+func rememberOwner(dir string) (restoreOwner func() error, err error) {
 	if os.Geteuid() != 0 {
 		return func() error { return nil }, nil
 	}
@@ -34,16 +34,16 @@ func keepOwner(dir string) (giveBack func() error, err error) {
 		return func() error { return nil }, nil
 	}
 	return func() error {
-		if err := giveTo(made, int(owner.Uid), int(owner.Gid)); err != nil {
+		if err := chownTree(made, int(owner.Uid), int(owner.Gid)); err != nil {
 			return fmt.Errorf("give the data directory back to its owner: %w", err)
 		}
 		return nil
 	}, nil
 }
 
-// giveTo makes a node's data directory, if it is there, and everything in it belong to a user and a group.
-func giveTo(dir string, uid, gid int) (err error) {
-	root, err := os.OpenRoot(dir) // goes through links: with DynamicUser=yes systemd has /var/lib/leasehold lead to private/leasehold
+// chownTree sets the user and the group of a data directory and of everything in it. A missing directory is no error.
+func chownTree(dir string, uid, gid int) (err error) {
+	root, err := os.OpenRoot(dir) // follows symbolic links: with DynamicUser=yes, /var/lib/leasehold is a link to private/leasehold
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -58,9 +58,10 @@ func giveTo(dir string, uid, gid int) (err error) {
 	})
 }
 
-// behindLink is where a node's data directory is to be made: people who remove /var/lib/private/leasehold leave systemd's
-// link to it, and those who remove /var/lib/leasehold remove only the link. With a folder in the link's place systemd does not start the node.
-func behindLink(dir string) string {
+// resolveDataDir returns the path at which to create a node's data directory. systemd makes /var/lib/leasehold a link to
+// /var/lib/private/leasehold, and a user may have removed either the link or its target. In both cases the result is the target, because
+// systemd does not start the node if a directory is in the place of the link.
+func resolveDataDir(dir string) string {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return dir
 	}

@@ -37,14 +37,14 @@ func TestRestoredFilesBelongToTheService(t *testing.T) {
 					errtest.Must(t, os.MkdirAll(filepath.Join(state, step), 0o755))
 				}
 			}
-			errtest.Must(t, giveTo(state, serviceUser, serviceUser))
-			dir := behindLink(filepath.Join(state, tc.dataDir))
-			giveBack, err := keepOwner(dir)
+			errtest.Must(t, chownTree(state, serviceUser, serviceUser))
+			dir := resolveDataDir(filepath.Join(state, tc.dataDir))
+			restoreOwner, err := rememberOwner(dir)
 			errtest.Must(t, err)
 			errtest.Must(t, os.MkdirAll(filepath.Join(dir, "snapshots/1"), 0o700))
 			errtest.Must(t, os.Symlink(outside, filepath.Join(dir, "link")))
 			errtest.Must(t, os.WriteFile(filepath.Join(dir, "snapshots/1/state.bin"), nil, 0o600))
-			errtest.Must(t, giveBack())
+			errtest.Must(t, restoreOwner())
 			if _, err := os.Stat(filepath.Join(state, tc.dataDir, "snapshots/1/state.bin")); err != nil {
 				t.Error(err)
 			}
@@ -60,7 +60,7 @@ func TestRemovedLinkKeepsItsFolder(t *testing.T) {
 	private := filepath.Join(state, "private", "node")
 	errtest.Must(t, os.MkdirAll(private, 0o700))
 	for name, want := range map[string]string{"node": private, "other": filepath.Join(state, "other")} {
-		if got := behindLink(filepath.Join(state, name)); got != want {
+		if got := resolveDataDir(filepath.Join(state, name)); got != want {
 			t.Errorf("%s is made at %s, want %s", name, got, want)
 		}
 	}

@@ -40,19 +40,19 @@ func RecoverCommand() *cobra.Command {
 			"former member can disturb it. Repeat the revocations and the changes of the policy that this node has missed.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			cfg, log, err := stoppedNode(cmd, file, sets)
+			cfg, log, err := loadStoppedNode(cmd, file, sets)
 			if err != nil {
 				return err
 			}
 			if cfg.Cluster.NonVoter {
 				return fmt.Errorf("%s has cluster.non_voter: true, but the surviving node must be a voter: set it to false first", file)
 			}
-			giveBack, err := keepOwner(cfg.DataDir)
+			restoreOwner, err := rememberOwner(cfg.DataDir)
 			if err != nil {
 				return err
 			}
-			defer func() { err = errors.Join(err, giveBack()) }()
-			pool, err := poolOf(cfg, log)
+			defer func() { err = errors.Join(err, restoreOwner()) }()
+			pool, err := newPeerPool(cfg, log)
 			if err != nil {
 				return err
 			}
@@ -61,13 +61,13 @@ func RecoverCommand() *cobra.Command {
 			r.RaftAddress, r.GRPCAddress = cmp.Or(cfg.Raft.Advertise, cfg.Raft.Listen), cmp.Or(cfg.GRPC.Advertise, cfg.GRPC.Listen)
 			done, err := cluster.Recover(cmd.Context(), r, log)
 			if err != nil {
-				return recoverError(err, cfg.DataDir, log)
+				return explainRecoverError(err, cfg.DataDir, log)
 			}
 			if err := resetRevocations(cfg.DataDir, done.Documents[fsm.DocumentRevocations]); err != nil {
 				return fmt.Errorf("the node is recovered, but remove its %s before you start it: %w", revocation.File, err)
 			}
 			if asJSON {
-				printKeptRules(cmd.ErrOrStderr(), done.Documents)
+				printDocumentVersions(cmd.ErrOrStderr(), done.Documents)
 				return cli.PrintJSON(cmd.OutOrStdout(), RecoveredJSON(done))
 			}
 			return printRecovered(cmd.OutOrStdout(), done)
@@ -80,8 +80,8 @@ func RecoverCommand() *cobra.Command {
 	return c
 }
 
-// poolOf connects to the other nodes as the node itself does. If they require TLS, they would not answer otherwise.
-func poolOf(cfg config.Config, log *slog.Logger) (*rpc.Pool, error) {
+// newPeerPool returns a connection pool with the node's own credentials. Nodes that require TLS would not answer without them.
+func newPeerPool(cfg config.Config, log *slog.Logger) (*rpc.Pool, error) {
 	if !cfg.Cluster.TLS.Mode.TakesTLS() {
 		return rpc.NewPool(), nil
 	}
@@ -100,15 +100,15 @@ func inspectCommand(file *string, sets *[]string, asJSON *bool) *cobra.Command {
 		Short: "Show what a stopped node has on disk",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			cfg, log, err := stoppedNode(cmd, *file, *sets)
+			cfg, log, err := loadStoppedNode(cmd, *file, *sets)
 			if err != nil {
 				return err
 			}
-			giveBack, err := keepOwner(cfg.DataDir)
+			restoreOwner, err := rememberOwner(cfg.DataDir)
 			if err != nil {
 				return err
 			}
-			defer func() { err = errors.Join(err, giveBack()) }()
+			defer func() { err = errors.Join(err, restoreOwner()) }()
 			i, err := cluster.Inspect(cfg.DataDir, log)
 			if err != nil {
 				return err
@@ -121,9 +121,9 @@ func inspectCommand(file *string, sets *[]string, asJSON *bool) *cobra.Command {
 	}
 }
 
-// stoppedNode is the configuration of a node that does not run, and a log for what is done to its files: only trouble is
-// told. `leasehold recover` and `snapshot restore` need it.
-func stoppedNode(cmd *cobra.Command, file string, sets []string) (config.Config, *slog.Logger, error) {
+// loadStoppedNode loads the configuration of a stopped node, for `leasehold recover` and `snapshot restore`. It also returns a logger that
+// prints only warnings and errors.
+func loadStoppedNode(cmd *cobra.Command, file string, sets []string) (config.Config, *slog.Logger, error) {
 	cfg, _, err := config.Load(file, sets)
 	if wrong := (*config.Error)(nil); errors.As(err, &wrong) && len(sets) == 0 {
 		err = fmt.Errorf("%w\nIf `leasehold server` has --set here, as in containers, give this command the same", err)
@@ -131,8 +131,8 @@ func stoppedNode(cmd *cobra.Command, file string, sets []string) (config.Config,
 	return cfg, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn})), err
 }
 
-// recoverError is why `leasehold recover` is refused, with the members that this node knows.
-func recoverError(err error, dir string, log *slog.Logger) error {
+// explainRecoverError adds the members that this node knows to the error of a refused `leasehold recover`.
+func explainRecoverError(err error, dir string, log *slog.Logger) error {
 	if !errors.Is(err, cluster.ErrInvalid) && !errors.Is(err, cluster.ErrNoMember) {
 		return err
 	}
@@ -171,8 +171,8 @@ func printMembership(w io.Writer, members []cluster.Member) error {
 func printRecovered(w io.Writer, r cluster.Recovered) error {
 	terminal.Fprintf(w, "node %s is now %s; everything up to entry %d counts as committed\n", r.OldID, r.NewID, r.LastIndex)
 	terminal.Fprintf(w, "copy of what was before: %s\n", r.Backup)
-	terminal.Fprintf(w, "history begins at %s; feeders and subscribers are told, and read or send everything again\n", formatClock(r.HistorySince))
-	printKeptRules(w, r.Documents)
+	terminal.Fprintf(w, "history begins at %s; feeders and subscribers are told, and read or send everything again\n", formatTime(r.HistorySince))
+	printDocumentVersions(w, r.Documents)
 	fmt.Fprintln(w, "start this node, then the others, each with an empty data directory. The cluster from now on:")
 	fmt.Fprintln(w)
 	return printMembership(w, r.Members)
@@ -195,7 +195,7 @@ type inspectionObject struct {
 // InspectionJSON returns what --json prints.
 func InspectionJSON(i cluster.Inspection) inspectionObject {
 	return inspectionObject{NodeID: i.NodeID, ClusterID: i.ClusterID, Term: i.Term, LastIndex: i.LastIndex, LastTerm: i.LastTerm,
-		SnapshotIndex: i.SnapshotIndex, MembersIndex: i.MembersIndex, Members: offlineObjects(i.Members), BrokenOff: i.BrokenOff, Diverged: i.Diverged}
+		SnapshotIndex: i.SnapshotIndex, MembersIndex: i.MembersIndex, Members: storedMembersJSON(i.Members), BrokenOff: i.BrokenOff, Diverged: i.Diverged}
 }
 
 // recoveredObject is what `recover --json` prints.
@@ -211,10 +211,10 @@ type recoveredObject struct {
 // RecoveredJSON returns what --json prints.
 func RecoveredJSON(r cluster.Recovered) recoveredObject {
 	return recoveredObject{OldID: r.OldID, NewID: r.NewID, Backup: r.Backup, LastIndex: r.LastIndex, HistorySinceMS: int64(r.HistorySince),
-		Members: offlineObjects(r.Members)}
+		Members: storedMembersJSON(r.Members)}
 }
 
-func offlineObjects(members []cluster.Member) []memberObject {
+func storedMembersJSON(members []cluster.Member) []memberObject {
 	out := []memberObject{}
 	for _, m := range members {
 		out = append(out, memberObject{ID: m.ID, Name: m.Name, RaftAddress: m.RaftAddress, GRPCAddress: m.GRPCAddress, Voter: m.Voter, Gossip: "unknown"})

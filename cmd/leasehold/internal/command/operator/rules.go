@@ -13,20 +13,21 @@ import (
 	"github.com/leasehold/leasehold/internal/revocation"
 )
 
-// printKeptRules names the policy and the revocations that a recovered or restored cluster has. No agent sends later changes of them again.
-func printKeptRules(w io.Writer, documents [fsm.DocumentKinds]fsm.Document) {
+// printDocumentVersions prints which policy and which revocations a recovered or restored cluster has. Unlike leases, later changes of
+// these documents are not sent again by any agent.
+func printDocumentVersions(w io.Writer, documents [fsm.DocumentKinds]fsm.Document) {
 	for kind, name := range [fsm.DocumentKinds]string{fsm.DocumentPolicy: "policy", fsm.DocumentRevocations: "list of revoked certificates"} {
 		if d := documents[kind]; d.Version == 0 {
 			terminal.Fprintf(w, "%s: none\n", name)
 		} else {
-			terminal.Fprintf(w, "%s: version %d, changed by %s at %s\n", name, d.Version, d.Author, formatClock(d.Time))
+			terminal.Fprintf(w, "%s: version %d, changed by %s at %s\n", name, d.Version, d.Author, formatTime(d.Time))
 		}
 	}
 	fmt.Fprintln(w, "later revocations and changes of the policy are missing: see `leasehold tls revoked` and `leasehold policy get`, and repeat them")
 }
 
-// resetRevocations makes a recovered node's copy of the list that of its log. The node may have fetched a newer list from a lost member.
-// It would show those certificates as revoked, while the nodes that join accept them.
+// resetRevocations replaces a recovered node's revocation file with the list from its Raft log. The node may have fetched a newer list from
+// a lost member. It would then show certificates as revoked that the joining nodes accept.
 func resetRevocations(dataDir string, d fsm.Document) error {
 	list, err := revocation.Decode(d.Data)
 	if err != nil {

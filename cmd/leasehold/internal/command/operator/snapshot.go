@@ -20,7 +20,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// standardStream is what stands for standard input or output in place of a file's name.
+// standardStream is the file name that means standard input or standard output.
 const standardStream = "-"
 
 // SnapshotCommand returns the command `leasehold snapshot`.
@@ -77,7 +77,7 @@ func snapshotRestoreCommand() *cobra.Command {
 			"The file is verified before anything is written. After an error no new files remain.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			cfg, log, err := stoppedNode(cmd, file, sets)
+			cfg, log, err := loadStoppedNode(cmd, file, sets)
 			if err != nil {
 				return err
 			}
@@ -89,12 +89,12 @@ func snapshotRestoreCommand() *cobra.Command {
 				return err
 			}
 			defer in.Close()
-			cfg.DataDir = behindLink(cfg.DataDir)
-			giveBack, err := keepOwner(cfg.DataDir)
+			cfg.DataDir = resolveDataDir(cfg.DataDir)
+			restoreOwner, err := rememberOwner(cfg.DataDir)
 			if err != nil {
 				return err
 			}
-			defer func() { err = errors.Join(err, giveBack()) }()
+			defer func() { err = errors.Join(err, restoreOwner()) }()
 			r := cluster.Restoration{DataDir: cfg.DataDir, Name: cfg.Name, RaftAddress: cmp.Or(cfg.Raft.Advertise, cfg.Raft.Listen),
 				GRPCAddress: cmp.Or(cfg.GRPC.Advertise, cfg.GRPC.Listen)}
 			done, err := cluster.Restore(cmd.Context(), r, bufio.NewReaderSize(in, 1<<16), log)
@@ -102,7 +102,7 @@ func snapshotRestoreCommand() *cobra.Command {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
 			if asJSON {
-				printKeptRules(cmd.ErrOrStderr(), done.Documents)
+				printDocumentVersions(cmd.ErrOrStderr(), done.Documents)
 				return cli.PrintJSON(cmd.OutOrStdout(), RestoredJSON(done))
 			}
 			return printRestored(cmd.OutOrStdout(), done)
@@ -126,7 +126,7 @@ func openInput(cmd *cobra.Command, name string) (io.ReadCloser, error) {
 		return nil, errors.Join(err, f.Close())
 	} else if info.IsDir() {
 		var list string
-		if backups, _ := fs.Glob(os.DirFS(name), "leasehold-*Z"); len(backups) > 0 { // the image has no ls
+		if backups, _ := fs.Glob(os.DirFS(name), "leasehold-*Z"); len(backups) > 0 { // the container image has no ls
 			list = "; name one of its backups:\n" + strings.Join(backups, "\n")
 		}
 		return nil, errors.Join(fmt.Errorf("%s is a directory%s", name, list), f.Close())
@@ -152,7 +152,7 @@ func SnapshotJSON(file string, i fsm.SnapshotInfo) snapshotObject {
 
 func printSnapshot(w io.Writer, what string, i fsm.SnapshotInfo) error {
 	_, err := terminal.Fprintf(w, "%s: cluster %s, entry %d of term %d, of %s, format level %d, %d octets\n", what, cmp.Or(i.ClusterID, "none"), i.Index, i.Term,
-		formatClock(i.Clock), i.Level, i.Size)
+		formatTime(i.Clock), i.Level, i.Size)
 	return err
 }
 
@@ -172,17 +172,17 @@ type restoredObject struct {
 // RestoredJSON returns what --json prints.
 func RestoredJSON(r cluster.Restored) restoredObject {
 	return restoredObject{NodeID: r.NodeID, ClusterID: r.ClusterID, SavedCluster: r.SavedCluster, Index: r.Index, Level: r.Level, SavedMS: int64(r.Saved),
-		HistorySinceMS: int64(r.HistorySince), Bindings: r.Bindings, Members: offlineObjects(r.Members)}
+		HistorySinceMS: int64(r.HistorySince), Bindings: r.Bindings, Members: storedMembersJSON(r.Members)}
 }
 
 func printRestored(w io.Writer, r cluster.Restored) error {
-	terminal.Fprintf(w, "restored %s of cluster %s, entry %d, of %s\n", binding.FormatCount(r.Bindings, "binding", "bindings"), r.SavedCluster, r.Index, formatClock(r.Saved))
-	terminal.Fprintf(w, "node %s creates cluster %s; its history begins at %s\n", r.NodeID, r.ClusterID, formatClock(r.HistorySince))
-	printKeptRules(w, r.Documents)
+	terminal.Fprintf(w, "restored %s of cluster %s, entry %d, of %s\n", binding.FormatCount(r.Bindings, "binding", "bindings"), r.SavedCluster, r.Index, formatTime(r.Saved))
+	terminal.Fprintf(w, "node %s creates cluster %s; its history begins at %s\n", r.NodeID, r.ClusterID, formatTime(r.HistorySince))
+	printDocumentVersions(w, r.Documents)
 	fmt.Fprintln(w, "start this node, then the others, each with an empty data directory. The cluster from now on:")
 	fmt.Fprintln(w)
 	return printMembership(w, r.Members)
 }
 
-// formatClock writes the time of a snapshot, or of a recovery, for people.
-func formatClock(t binding.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339) }
+// formatTime formats a cluster time as RFC 3339 in UTC.
+func formatTime(t binding.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339) }

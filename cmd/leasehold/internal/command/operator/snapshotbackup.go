@@ -21,7 +21,7 @@ type backupRun struct {
 	call    cli.AdminCall
 	keep    int
 	every   time.Duration
-	dataDir string // of this machine's node; empty: not known
+	dataDir string // the data directory of this machine's node; empty if it is not known
 }
 
 func snapshotBackupCommand() *cobra.Command {
@@ -46,7 +46,7 @@ func snapshotBackupCommand() *cobra.Command {
 				}
 				b.dataDir = cfg.DataDir
 			}
-			file, info, err := b.add(cmd, args[0])
+			file, info, err := b.addBackup(cmd, args[0])
 			if b.every > 0 {
 				err = errors.Join(err, backup.Note(b.dataDir, b.every, time.Now(), err))
 			}
@@ -68,12 +68,12 @@ func snapshotBackupCommand() *cobra.Command {
 	return c
 }
 
-func (b *backupRun) add(cmd *cobra.Command, folder string) (string, fsm.SnapshotInfo, error) {
+func (b *backupRun) addBackup(cmd *cobra.Command, folder string) (string, fsm.SnapshotInfo, error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return "", fsm.SnapshotInfo{}, fmt.Errorf("make the folder of the backups: %w", err)
 	}
 	return backup.Add(folder, b.keep, time.Now(), func(file string) error {
-		if err := b.checkRoom(folder); err != nil {
+		if err := b.checkFreeSpace(folder); err != nil {
 			return err
 		}
 		_, err := (&saver{file: file, consistent: true}).save(cmd, &b.call)
@@ -81,9 +81,9 @@ func (b *backupRun) add(cmd *cobra.Command, folder string) (string, fsm.Snapshot
 	})
 }
 
-// checkRoom refuses a backup that would leave no room for two snapshots: the folder is often on the node's disk, and a node whose disk is
-// full stops.
-func (b *backupRun) checkRoom(folder string) error {
+// checkFreeSpace returns an error if less than the size of two snapshots would be free after the backup. The folder is often on the node's
+// disk, and a node stops if its disk is full.
+func (b *backupRun) checkFreeSpace(folder string) error {
 	if b.dataDir == "" {
 		return nil
 	}

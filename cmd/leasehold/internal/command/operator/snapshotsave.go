@@ -64,19 +64,19 @@ func (s *saver) save(cmd *cobra.Command, call *cli.AdminCall) (fsm.SnapshotInfo,
 	if s.file == standardStream {
 		return s.fetch(cmd.Context(), call, cmd.OutOrStdout(), nil)
 	}
-	if err := s.checkFree(); err != nil {
+	if err := s.checkTarget(); err != nil {
 		return fsm.SnapshotInfo{}, err
 	}
 	temporary, err := os.CreateTemp(filepath.Dir(s.file), "."+filepath.Base(s.file)+".new-*") // 0600: it has every client's lease
 	if err != nil {
 		return fsm.SnapshotInfo{}, err
 	}
-	info, err := s.fetch(cmd.Context(), call, temporary, func() error { return empty(temporary) })
+	info, err := s.fetch(cmd.Context(), call, temporary, func() error { return truncateFile(temporary) })
 	if err == nil {
 		err = temporary.Sync()
 	}
 	if err = errors.Join(err, temporary.Close()); err == nil {
-		err = s.name(temporary.Name())
+		err = s.renameToTarget(temporary.Name())
 	}
 	if err != nil {
 		if rerr := os.Remove(temporary.Name()); !errors.Is(rerr, fs.ErrNotExist) {
@@ -87,8 +87,8 @@ func (s *saver) save(cmd *cobra.Command, call *cli.AdminCall) (fsm.SnapshotInfo,
 	return info, nil
 }
 
-// checkFree returns an error if the target file exists and may not be replaced.
-func (s *saver) checkFree() error {
+// checkTarget returns an error if the target file exists and may not be replaced.
+func (s *saver) checkTarget() error {
 	info, err := os.Lstat(s.file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -103,26 +103,26 @@ func (s *saver) checkFree() error {
 	return nil
 }
 
-// name renames the temporary file to the target, and syncs the folder.
-func (s *saver) name(temporary string) error {
-	if err := s.checkFree(); err != nil { // another process may have created the file meanwhile
+// renameToTarget renames the temporary file to the target, and syncs the folder.
+func (s *saver) renameToTarget(temporary string) error {
+	if err := s.checkTarget(); err != nil { // another process may have created the file meanwhile
 		return err
 	}
 	return atomicfile.RenameSynced(temporary, s.file)
 }
 
-// empty truncates the temporary file, so that the snapshot can be fetched again.
-func empty(f *os.File) error {
+// truncateFile truncates the temporary file, so that the snapshot can be fetched again.
+func truncateFile(f *os.File) error {
 	_, err := f.Seek(0, io.SeekStart)
 	return errors.Join(err, f.Truncate(0))
 }
 
-// fetch streams a snapshot from a node to out, and verifies it. The callback again resets out before another node is asked. If again is nil,
-// another node is asked only while nothing has been written.
-func (s *saver) fetch(ctx context.Context, call *cli.AdminCall, out io.Writer, again func() error) (info fsm.SnapshotInfo, err error) {
+// fetch streams a snapshot from a node to out, and verifies it. It calls reset to empty out before it asks a node. If reset is nil, another
+// node is asked only while nothing has been written.
+func (s *saver) fetch(ctx context.Context, call *cli.AdminCall, out io.Writer, reset func() error) (info fsm.SnapshotInfo, err error) {
 	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
-		if again != nil {
-			if err := again(); err != nil {
+		if reset != nil {
+			if err := reset(); err != nil {
 				return err
 			}
 		}
@@ -130,11 +130,11 @@ func (s *saver) fetch(ctx context.Context, call *cli.AdminCall, out io.Writer, a
 		if err != nil {
 			return err
 		}
-		r := &pieceReader{stream: stream}
+		r := &snapshotReader{stream: stream}
 		info, err = fsm.VerifySnapshot(io.TeeReader(r, out))
 		s.noLeader = cli.NoLeader(r.err)
 		switch {
-		case r.err != nil && again == nil && r.begun:
+		case r.err != nil && reset == nil && r.begun:
 			return fmt.Errorf("%w: %w", cli.ErrInterrupted, cli.CallError{Err: r.err})
 		case r.err != nil:
 			return r.err
@@ -144,18 +144,18 @@ func (s *saver) fetch(ctx context.Context, call *cli.AdminCall, out io.Writer, a
 	return info, err
 }
 
-// pieceReader reads what SaveSnapshot streams.
-type pieceReader struct {
+// snapshotReader is an io.Reader for the stream of a SaveSnapshot call.
+type snapshotReader struct {
 	stream interface {
 		Recv() (*adminv1.SaveSnapshotResponse, error)
 	}
 	piece []byte
-	begun bool
-	err   error // of the call
+	begun bool  // at least one message has arrived
+	err   error // the error that ended the stream
 }
 
-// Read reads on in the snapshot that a node sends.
-func (p *pieceReader) Read(b []byte) (int, error) {
+// Read implements io.Reader.
+func (p *snapshotReader) Read(b []byte) (int, error) {
 	for len(p.piece) == 0 {
 		r, err := p.stream.Recv()
 		if errors.Is(err, io.EOF) {
