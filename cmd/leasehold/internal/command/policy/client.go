@@ -20,29 +20,30 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// level is the format level that the commands of this package need.
-const level = fsm.DocumentLevel
+// requiredLevel is the format level that the commands of this package need.
+const requiredLevel = fsm.DocumentLevel
 
-// get asks for the cluster's policy.
-func get(ctx context.Context, call *cli.AdminCall, request *adminv1.GetPolicyRequest) (p config.Policy, r *adminv1.GetPolicyResponse, err error) {
-	err = call.AskAtLevel(ctx, level, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+func fetchPolicy(ctx context.Context, call *cli.AdminCall, request *adminv1.GetPolicyRequest) (p config.Policy, r *adminv1.GetPolicyResponse, err error) {
+	err = call.AskAtLevel(ctx, requiredLevel, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 		if r, err = adminv1.NewPolicyClient(conn).Get(ctx, request); err == nil {
 			p, err = policydoc.FromJSON(r.GetPolicy())
 		}
 		return err
 	})
-	if err == nil && (request.GetHistory() && len(r.GetHistory()) == 0 || request.Version != nil && request.GetVersion() != p.Version) {
+	historyMissing := request.GetHistory() && len(r.GetHistory()) == 0
+	wrongVersion := request.Version != nil && request.GetVersion() != p.Version
+	if err == nil && (historyMissing || wrongVersion) {
 		err = errNoHistory
 	}
 	return p, r, err
 }
 
-// send sends a new policy: to be previewed if dryRun is set, else to replace the cluster's.
-func send(ctx context.Context, call *cli.AdminCall, p config.Policy, r *adminv1.ChangePolicyRequest, dryRun bool) (out *adminv1.ChangePolicyResponse, err error) {
+// sendPolicy sends a new policy to the cluster. If dryRun is set, the cluster only returns a preview of the change.
+func sendPolicy(ctx context.Context, call *cli.AdminCall, p config.Policy, r *adminv1.ChangePolicyRequest, dryRun bool) (out *adminv1.ChangePolicyResponse, err error) {
 	if r.Policy, err = json.Marshal(p); err != nil {
 		return nil, fmt.Errorf("encode the policy: %w", err)
 	}
-	err = call.AskAtLevel(ctx, level, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+	err = call.AskAtLevel(ctx, requiredLevel, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 		if client := adminv1.NewPolicyClient(conn); dryRun {
 			out, err = client.Preview(ctx, r)
 		} else {
@@ -53,20 +54,21 @@ func send(ctx context.Context, call *cli.AdminCall, p config.Policy, r *adminv1.
 	return out, err
 }
 
-// replace sends a whole policy, prints the outcome, and returns the cluster's version. A dry run fails if the change would.
-func replace(cmd *cobra.Command, call *cli.AdminCall, p config.Policy, request *adminv1.ChangePolicyRequest, dryRun bool) (uint64, error) {
-	r, err := send(cmd.Context(), call, p, request, dryRun)
+// replacePolicy sends a whole policy, prints the outcome, and returns the version that the cluster now has. A dry run fails if the real
+// change would fail.
+func replacePolicy(cmd *cobra.Command, call *cli.AdminCall, p config.Policy, request *adminv1.ChangePolicyRequest, dryRun bool) (uint64, error) {
+	r, err := sendPolicy(cmd.Context(), call, p, request, dryRun)
 	if err != nil {
 		return 0, err
 	}
-	if err := report(cmd, call, r, dryRun); err != nil {
+	if err := printChange(cmd, call, r, dryRun); err != nil {
 		return 0, err
 	}
 	if why := policydoc.ExplainRefusal(r); dryRun && !request.GetForce() && why != "" {
 		return 0, errors.New(why)
 	}
 	if !dryRun && !call.JSON && !request.GetRollback() && len(r.GetChanges()) > 0 {
-		if _, _, err := get(cmd.Context(), call, &adminv1.GetPolicyRequest{Version: new(r.GetVersion() - 1)}); err != nil {
+		if _, _, err := fetchPolicy(cmd.Context(), call, &adminv1.GetPolicyRequest{Version: new(r.GetVersion() - 1)}); err != nil {
 			terminal.Fprintf(cmd.OutOrStdout(), "note: a rollback may not be possible: %v\n", err)
 			return r.GetVersion(), nil
 		}
@@ -75,18 +77,18 @@ func replace(cmd *cobra.Command, call *cli.AdminCall, p config.Policy, request *
 	return r.GetVersion(), nil
 }
 
-// Edit lets edit change the cluster's policy, and stores the result. If somebody else changes the policy meanwhile, it begins again:
-// each time another change has succeeded, so all get their turn.
+// Edit applies edit to the cluster's policy, and stores the result. If somebody else changes the policy meanwhile, Edit starts again. The
+// retries need no limit, because each one means that another change has succeeded.
 func Edit(ctx context.Context, call *cli.AdminCall, dryRun bool, edit func(*config.Policy) error) (*adminv1.ChangePolicyResponse, error) {
 	for {
-		p, _, err := get(ctx, call, &adminv1.GetPolicyRequest{})
+		p, _, err := fetchPolicy(ctx, call, &adminv1.GetPolicyRequest{})
 		if err != nil {
 			return nil, err
 		}
 		if err := edit(&p); err != nil {
 			return nil, err
 		}
-		out, err := send(ctx, call, p, &adminv1.ChangePolicyRequest{Force: true}, dryRun)
+		out, err := sendPolicy(ctx, call, p, &adminv1.ChangePolicyRequest{Force: true}, dryRun)
 		if status.Code(err) != codes.Aborted {
 			return out, err
 		}
@@ -102,8 +104,8 @@ type ChangeObject struct {
 	Notes   []string `json:"notes,omitempty"`
 }
 
-// report prints the outcome of a change.
-func report(cmd *cobra.Command, call *cli.AdminCall, r *adminv1.ChangePolicyResponse, dryRun bool) error {
+// printChange prints the outcome of a change.
+func printChange(cmd *cobra.Command, call *cli.AdminCall, r *adminv1.ChangePolicyResponse, dryRun bool) error {
 	w := cmd.OutOrStdout()
 	if call.JSON {
 		return cli.PrintJSON(w, ChangeObject{r.GetVersion(), dryRun, append([]string{}, r.GetChanges()...), r.GetShutOut(), r.GetNotes()})
@@ -129,7 +131,7 @@ func report(cmd *cobra.Command, call *cli.AdminCall, r *adminv1.ChangePolicyResp
 
 // AskFiles asks a node what the files of all members add to the policy.
 func AskFiles(ctx context.Context, call *cli.AdminCall) (files []*adminv1.PolicyFile, err error) {
-	err = call.AskAtLevel(ctx, level, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+	err = call.AskAtLevel(ctx, requiredLevel, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		r, err := adminv1.NewPolicyClient(conn).Files(ctx, &adminv1.PolicyFilesRequest{})
 		if files = r.GetFiles(); err == nil && len(files) == 0 {
 			return cli.ErrAskNext

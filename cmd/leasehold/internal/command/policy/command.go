@@ -42,7 +42,7 @@ func getCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			p, r, err := get(cmd.Context(), &call, request)
+			p, r, err := fetchPolicy(cmd.Context(), &call, request)
 			if err != nil {
 				return err
 			}
@@ -76,7 +76,7 @@ func applyCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			version, err := replace(cmd, &call, p, &adminv1.ChangePolicyRequest{AnyVersion: force, Force: force}, dryRun)
+			version, err := replacePolicy(cmd, &call, p, &adminv1.ChangePolicyRequest{AnyVersion: force, Force: force}, dryRun)
 			if err != nil {
 				return err
 			}
@@ -117,7 +117,7 @@ func importCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := report(cmd, &call, r, dryRun); err != nil || dryRun || call.JSON || len(policydoc.Diff(config.Policy{}, all)) == 0 {
+			if err := printChange(cmd, &call, r, dryRun); err != nil || dryRun || call.JSON || len(policydoc.Diff(config.Policy{}, all)) == 0 {
 				return err
 			}
 			_, err = io.WriteString(cmd.OutOrStdout(), "now delete requestors, relay_data and sensitive_options from each node's file, and run there: systemctl reload leasehold\n")

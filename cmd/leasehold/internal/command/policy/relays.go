@@ -44,7 +44,7 @@ func AddCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return report(cmd, &call, r, false)
+			return printChange(cmd, &call, r, false)
 		},
 	}
 	call.ChangeFlags(c)
@@ -80,22 +80,22 @@ func RemoveCommand() *cobra.Command {
 			r, err := Edit(cmd.Context(), &call, false, func(p *config.Policy) error {
 				n := len(p.Relays)
 				if p.Relays = slices.DeleteFunc(p.Relays, func(r config.Relay) bool { return r.Name == args[0] }); len(p.Relays) == n {
-					return fmt.Errorf("the cluster's policy has no relay called %q%s", args[0], stanzaCalled(cmd, &call, p, args[0]))
+					return fmt.Errorf("the cluster's policy has no relay called %q%s", args[0], stanzaHint(cmd, &call, p, args[0]))
 				}
 				return nil
 			})
 			if err != nil {
 				return err
 			}
-			return report(cmd, &call, r, false)
+			return printChange(cmd, &call, r, false)
 		},
 	}
 	call.ChangeFlags(c)
 	return c
 }
 
-// stanzaCalled says where there is a stanza with the name that was taken for a relay's.
-func stanzaCalled(cmd *cobra.Command, call *cli.AdminCall, p *config.Policy, name string) string {
+// stanzaHint returns a hint for a user who gave the name of a stanza instead of a relay. The hint says where that stanza is defined.
+func stanzaHint(cmd *cobra.Command, call *cli.AdminCall, p *config.Policy, name string) string {
 	has := func(p config.Policy) bool {
 		return slices.ContainsFunc(p.Requestors, func(r config.Requestor) bool { return r.Name == name })
 	}

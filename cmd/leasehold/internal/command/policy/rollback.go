@@ -21,7 +21,7 @@ type VersionObject struct {
 	Summary   string `json:"summary"`
 }
 
-// errNoHistory is the error if the leader has ignored the request for former versions.
+// errNoHistory means that the leader has ignored the request for former versions.
 var errNoHistory = errors.New("the leader is too old to keep former versions of the policy: upgrade all nodes")
 
 func historyCommand() *cobra.Command {
@@ -31,7 +31,7 @@ func historyCommand() *cobra.Command {
 		Short: "List the last versions of the policy, with author and time",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, r, err := get(cmd.Context(), &call, &adminv1.GetPolicyRequest{History: true})
+			_, r, err := fetchPolicy(cmd.Context(), &call, &adminv1.GetPolicyRequest{History: true})
 			if err != nil {
 				return err
 			}
@@ -71,19 +71,19 @@ func rollbackCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			current, _, err := get(cmd.Context(), &call, &adminv1.GetPolicyRequest{})
+			current, _, err := fetchPolicy(cmd.Context(), &call, &adminv1.GetPolicyRequest{})
 			if err != nil {
 				return err
 			}
 			if request.Version == nil {
 				request.Version = new(max(current.Version, 1) - 1)
 			}
-			p, _, err := get(cmd.Context(), &call, request)
+			p, _, err := fetchPolicy(cmd.Context(), &call, request)
 			if err != nil {
 				return err
 			}
 			p.Version = current.Version
-			_, err = replace(cmd, &call, p, &adminv1.ChangePolicyRequest{Force: force, Rollback: true}, dryRun)
+			_, err = replacePolicy(cmd, &call, p, &adminv1.ChangePolicyRequest{Force: force, Rollback: true}, dryRun)
 			return err
 		},
 	}
