@@ -20,33 +20,33 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// explainTimeout is all that an empty answer waits for its cause. Where nothing listens, the wait ends at once.
+// explainTimeout limits the time spent on finding out why an answer is empty. If no node listens, the attempt fails at once.
 const explainTimeout = 300 * time.Millisecond
 
-// answeredBy keeps the DUID of the server that answered last.
-type answeredBy struct{ duid atomic.Pointer[[]byte] }
+// lastServer holds the DUID of the server that answered last.
+type lastServer struct{ duid atomic.Pointer[[]byte] }
 
-func (a *answeredBy) note(duid []byte) error {
+func (a *lastServer) setDUID(duid []byte) error {
 	duid = slices.Clone(duid)
 	a.duid.Store(&duid)
 	return nil
 }
 
-// whyEmpty says why a query has found nothing, to stand behind "nothing found". It asks the nodes that other commands would ask, and
-// believes them only if their cluster has given the answer.
-func (f *QueryFlags) whyEmpty(cmd *cobra.Command, q requestor.Query, server *answeredBy) string {
-	if !f.knowsNodes(cmd) {
-		return unrelayed(q.Type)
+// explainEmptyAnswer returns the text after "nothing found". It asks the nodes that the admin commands would use for their lease counts. It
+// uses the counts only if the same cluster has answered the query.
+func (f *QueryFlags) explainEmptyAnswer(cmd *cobra.Command, q requestor.Query, server *lastServer) string {
+	if !f.mayReachAdminAPI(cmd) {
+		return relayDataHint(q.Type)
 	}
 	counts, duid := countLeases(cmd.Context(), q.RelayID), server.duid.Load()
 	if counts.GetCounts() == nil || duid == nil || !bytes.Equal(counts.GetServerDuid(), *duid) {
-		return unrelayed(q.Type)
+		return relayDataHint(q.Type)
 	}
-	return cause(q, counts.GetCounts())
+	return explainFromCounts(q, counts.GetCounts())
 }
 
-// knowsNodes reports whether there is a reason to think that other commands would find the cluster that was asked.
-func (f *QueryFlags) knowsNodes(cmd *cobra.Command) bool {
+// mayReachAdminAPI reports whether the admin commands would probably find the cluster that was queried.
+func (f *QueryFlags) mayReachAdminAPI(cmd *cobra.Command) bool {
 	if !cmd.Flags().Changed("server") || slices.Contains(cli.UsualLeasequery, f.servers[0]) {
 		return true
 	}
@@ -65,15 +65,15 @@ func countLeases(ctx context.Context, relayID []byte) (counts *adminv1.CountLeas
 	if cli.FindNodes(&withoutFlags, nil) != nil {
 		return nil
 	}
-	_ = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) { // the answer stands without its cause
+	_ = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) { // after an error, only the explanation is missing
 		counts, err = adminv1.NewRelaysClient(conn).CountLeases(ctx, &adminv1.CountLeasesRequest{RelayId: relayID})
 		return err
 	})
 	return counts
 }
 
-// cause is whyEmpty for a cluster whose counts are known.
-func cause(q requestor.Query, c *adminv1.LeaseCounts) (text string) {
+// explainFromCounts uses the cluster's lease counts to explain why a query has found nothing.
+func explainFromCounts(q requestor.Query, c *adminv1.LeaseCounts) (text string) {
 	has := slices.ContainsFunc(c.GetRelayIds(), func(id *adminv1.RelayIDCount) bool { return bytes.Equal(id.GetRelayId(), q.RelayID) })
 	switch {
 	case c.GetLeases() == 0 && c.GetIpv4() != nil:

@@ -24,7 +24,7 @@ func TestRefusedPortIsExplained(t *testing.T) {
 		{"[2001:db8::1]:5473", syscall.ECONNREFUSED, "leasequery.listen, port 547 unless it was changed"},
 		{"[::1]:547", requestor.ErrSilent, ""},
 	} {
-		got := elsewhere(&requestor.AttemptsError{Attempts: []requestor.Attempt{{Server: tc.server, Err: tc.err}}})
+		got := usualPortHint(&requestor.AttemptsError{Attempts: []requestor.Attempt{{Server: tc.server, Err: tc.err}}})
 		if !strings.HasSuffix(got, tc.want) || (got == "") != (tc.want == "") {
 			t.Errorf("%s: %q, want %q", tc.server, got, tc.want)
 		}
@@ -45,10 +45,10 @@ func TestHintsFitWhatFailed(t *testing.T) {
 		"another, anything": {errors.New("look up"), false, false, false},
 	} {
 		failed := &requestor.AttemptsError{Attempts: []requestor.Attempt{{Err: tc.failed}}}
-		if status, silent := unready(failed) != "", silentOverUDP(failed) != ""; status != tc.status || silent != tc.silent {
+		if status, silent := notReadyHint(failed) != "", udpSilenceHint(failed) != ""; status != tc.status || silent != tc.silent {
 			t.Errorf("%s: points to status: %v, explains silence: %v; want %v, %v", name, status, silent, tc.status, tc.silent)
 		}
-		if byUDP := strings.Contains(onlyUDP(failed, dhcpv6.QueryByAddress), "--udp"); byUDP != tc.byUDP {
+		if byUDP := strings.Contains(tryUDPHint(failed, dhcpv6.QueryByAddress), "--udp"); byUDP != tc.byUDP {
 			t.Errorf("%s: points to --udp: %v, want %v", name, byUDP, tc.byUDP)
 		}
 	}
@@ -62,7 +62,7 @@ func TestTheAddressToAllowIsNamed(t *testing.T) {
 		netip.MustParseAddr("::1"):         "\n  leasehold relays add this-machine ::1\n",
 		{}:                                 "\n  leasehold relays add NAME ADDRESS\n",
 	} {
-		if got := allow(from); !strings.Contains(got, want) {
+		if got := addToPolicyHint(from); !strings.Contains(got, want) {
 			t.Errorf("%v: %s, want %s", from, got, want)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// ipv4Question returns the type and value of a DHCPv4 query, if the command asks for one.
-func (f *QueryFlags) ipv4Question(args []string) (kind, value string, ok bool) {
+// parseIPv4Args returns the type and the value of a DHCPv4 query. ok reports whether the command line asks for such a query.
+func (f *QueryFlags) parseIPv4Args(args []string) (kind, value string, ok bool) {
 	value = args[len(args)-1]
 	place, _ := typed.AddressOrPrefix(value)
 	switch a := place.Addr(); {
@@ -35,8 +35,8 @@ func (f *QueryFlags) ipv4Question(args []string) (kind, value string, ok bool) {
 	return "", value, f.ipv4
 }
 
-// queryIPv4 makes the query that the arguments mean.
-func (f *QueryFlags) queryIPv4(cmd *cobra.Command, kind, value string) (q requestor4.Query, err error) {
+// buildQueryIPv4 builds a DHCPv4 query from its type, its value and the flags.
+func (f *QueryFlags) buildQueryIPv4(cmd *cobra.Command, kind, value string) (q requestor4.Query, err error) {
 	switch kind {
 	case "address":
 		if q.Address, err = typed.Address(value); err == nil && (!q.Address.Is4() || q.Address.IsUnspecified()) {
@@ -47,14 +47,14 @@ func (f *QueryFlags) queryIPv4(cmd *cobra.Command, kind, value string) (q reques
 			err = fmt.Errorf("%q: want a MAC address, such as 02:00:5e:00:53:01", value)
 		}
 	case "client-id":
-		q.ClientID, err = idIPv4(value)
+		q.ClientID, err = parseIDIPv4(value)
 	case "remote-id":
-		q.RemoteID, err = idIPv4(value)
+		q.RemoteID, err = parseIDIPv4(value)
 	case "relay-id":
-		q.RelayID, err = idIPv4(value)
+		q.RelayID, err = parseIDIPv4(value)
 	case "all":
 		if value != "" {
-			err = fmt.Errorf("%q is one argument too many%s", value, behindServer(cmd, value, "all"))
+			err = fmt.Errorf("%q is one argument too many%s", value, suggestServerFlag(cmd, value, "all"))
 		}
 	default:
 		return q, errors.New("for IPv4 want an address, all, or one of mac, client-id, remote-id and relay-id with a value")
@@ -78,8 +78,8 @@ func (f *QueryFlags) queryIPv4(cmd *cobra.Command, kind, value string) (q reques
 	return q, nil
 }
 
-// idIPv4 reads an id that fits into an option of DHCPv4.
-func idIPv4(value string) ([]byte, error) {
+// parseIDIPv4 parses an id, and checks that it fits into a DHCPv4 option.
+func parseIDIPv4(value string) ([]byte, error) {
 	id, err := typed.ID(value)
 	if err == nil && (len(id) == 0 || len(id) > binding.MaxOption4) {
 		return nil, fmt.Errorf("has %d octets, want 1 to %d", len(id), binding.MaxOption4)
@@ -87,8 +87,8 @@ func idIPv4(value string) ([]byte, error) {
 	return id, err
 }
 
-// checkIPv4 chooses the transport, and returns why the flags do not fit it.
-func (f *QueryFlags) checkIPv4(cmd *cobra.Command, kind string) error {
+// checkFlagsIPv4 chooses UDP or TCP, and returns an error if a flag does not fit that transport.
+func (f *QueryFlags) checkFlagsIPv4(cmd *cobra.Command, kind string) error {
 	bulkOnly := kind == "relay-id" || kind == "all"
 	switch {
 	case f.udp && bulkOnly:
@@ -136,9 +136,10 @@ func (f *QueryFlags) findServerIPv4(cmd *cobra.Command) error {
 	return nil
 }
 
-// askIPv4 is ask for DHCPv4. Many ids are text, and some of those look like hex, as a telephone number does: these are asked both ways.
-func (f *QueryFlags) askIPv4(cmd *cobra.Command, kind, value string) error {
-	if err := f.checkIPv4(cmd, kind); err != nil {
+// runQueryIPv4 sends a DHCPv4 query and prints the answer. Many ids are text, and some text looks like hex, such as a telephone number.
+// Such an id is tried as hex first, and then as text.
+func (f *QueryFlags) runQueryIPv4(cmd *cobra.Command, kind, value string) error {
+	if err := f.checkFlagsIPv4(cmd, kind); err != nil {
 		return err
 	}
 	if !strings.HasSuffix(kind, "-id") {
@@ -163,20 +164,20 @@ func (f *QueryFlags) askIPv4(cmd *cobra.Command, kind, value string) error {
 
 // exchangeIPv4 sends one query, and prints its answer.
 func (f *QueryFlags) exchangeIPv4(cmd *cobra.Command, kind, value string) error {
-	q, err := f.queryIPv4(cmd, kind, value)
+	q, err := f.buildQueryIPv4(cmd, kind, value)
 	if err == nil {
 		err = f.findServerIPv4(cmd)
 	}
 	if err != nil {
 		return err
 	}
-	cfg := requestor.Config{DataTimeout: f.timeout, Patience: f.patience, Rounds: f.rounds, Stream: f.stream, ReceiveBuffer: f.receive,
+	cfg := requestor.Config{DataTimeout: f.timeout, Patience: f.patience, Rounds: f.rounds, Stream: f.stream, ReceiveBuffer: f.receiveBuffer,
 		SourcePort: f.sourcePort, Report: cli.NewAttemptTeller(cmd.ErrOrStderr()).Report}
-	out, exchange := newOutput(cmd.OutOrStdout(), f.stream), requestor4.QueryUDP
+	out, exchange := newBufferedOutput(cmd.OutOrStdout(), f.stream), requestor4.QueryUDP
 	if f.tcp {
 		exchange = requestor4.QueryTCP
 	}
-	p := leasePrinter{w: out, json: f.json, free: f.tcp, options: f.options}
+	p := leasePrinter{w: out, json: f.json, printFree: f.tcp, options: f.options}
 	err = exchange(cmd.Context(), f.servers, cfg, q, p.print)
 	if flushErr := out.Flush(); err == nil {
 		err = flushErr
@@ -184,9 +185,9 @@ func (f *QueryFlags) exchangeIPv4(cmd *cobra.Command, kind, value string) error 
 	attempts, _ := errors.AsType[*requestor.AttemptsError](err)
 	switch count := binding.FormatCount(p.printed, "address", "addresses"); {
 	case attempts != nil && attempts.Refused():
-		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + strangers(attempts)}
+		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + unknownRequestorHint(attempts)}
 	case attempts != nil:
-		return cli.ExitStatus{Code: 1, Message: "no complete answer" + f.adviseIPv4(attempts)}
+		return cli.ExitStatus{Code: 1, Message: "no complete answer" + f.noAnswerHintIPv4(attempts)}
 	case err != nil && p.printed > 0:
 		return fmt.Errorf("incomplete after %s: %w", count, err)
 	case err != nil:
@@ -195,13 +196,13 @@ func (f *QueryFlags) exchangeIPv4(cmd *cobra.Command, kind, value string) error 
 		fmt.Fprintf(cmd.ErrOrStderr(), "complete: %s\n", count)
 	}
 	if p.printed == 0 {
-		return cli.ExitStatus{Code: ExitNothing, Message: "nothing found" + meaning(p.negative, kind)}
+		return cli.ExitStatus{Code: ExitNothing, Message: "nothing found" + explainNegativeAnswer(p.negative, kind)}
 	}
 	return nil
 }
 
-// meaning explains a negative answer over UDP.
-func meaning(answer dhcpv4.MessageType, kind string) string {
+// explainNegativeAnswer explains a negative answer over UDP.
+func explainNegativeAnswer(answer dhcpv4.MessageType, kind string) string {
 	switch {
 	case answer == 0:
 		return ""
@@ -213,8 +214,8 @@ func meaning(answer dhcpv4.MessageType, kind string) string {
 	return fmt.Sprintf(": %v: the address is in no pool that the server knows, or its policy hides it from this machine", answer)
 }
 
-// adviseIPv4 says what may be the cause if no server has answered.
-func (f *QueryFlags) adviseIPv4(failed *requestor.AttemptsError) (advice string) {
+// noAnswerHintIPv4 returns the possible causes if no server has answered.
+func (f *QueryFlags) noAnswerHintIPv4(failed *requestor.AttemptsError) (advice string) {
 	switch {
 	case errors.Is(failed, syscall.ECONNREFUSED) && f.tcp:
 		advice = "\nA node answers only if leasequery.listen_ipv4 is set. ISC dhcpd answers only over UDP"
@@ -232,5 +233,5 @@ func (f *QueryFlags) adviseIPv4(failed *requestor.AttemptsError) (advice string)
 	default:
 		advice += "\nISC dhcpd answers only to port 67: to listen there, run this command as root or with CAP_NET_BIND_SERVICE"
 	}
-	return advice + unready(failed)
+	return advice + notReadyHint(failed)
 }

@@ -82,7 +82,7 @@ func readLease(m *dhcpv4.Message, options []uint) leaseIPv4 {
 	return l
 }
 
-// appendText writes the lease for people.
+// appendText appends the lease as readable text.
 func (l *leaseIPv4) appendText(b []byte) []byte {
 	b = fmt.Appendf(b, "address %v  %s", l.Address, l.State)
 	if l.Valid != nil {
@@ -129,16 +129,16 @@ func subOptionName(code dhcpv4.SubOptionCode) string {
 
 // leasePrinter prints the messages of a DHCPv4 answer.
 type leasePrinter struct {
-	w        io.Writer
-	json     bool
-	free     bool // whether addresses without a lease are printed
-	options  []uint
-	printed  int
-	negative dhcpv4.MessageType // the answer that was not printed
+	w         io.Writer
+	json      bool
+	printFree bool // whether addresses without a lease are printed
+	options   []uint
+	printed   int
+	negative  dhcpv4.MessageType // the answer that was not printed
 }
 
 func (p *leasePrinter) print(m *dhcpv4.Message) (err error) {
-	if m.Type != dhcpv4.MessageLeaseActive && !p.free {
+	if m.Type != dhcpv4.MessageLeaseActive && !p.printFree {
 		p.negative = m.Type
 		return nil
 	}

@@ -9,53 +9,53 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// maxLeftOut is how many things that were left out are told one by one.
-const maxLeftOut = 20
+// maxSkipWarnings is how many skipped messages and clients get a warning of their own.
+const maxSkipWarnings = 20
 
-// leftOut tells people what could not be used of what servers said, for those that get some of their messages wrong.
-type leftOut struct {
-	told io.Writer
+// skipReporter warns of the parts of an answer that are skipped because the server sent them malformed.
+type skipReporter struct {
+	stderr io.Writer
 
 	mu      sync.Mutex
 	count   int
-	clients int // of which nothing was printed
+	clients int // how many clients were skipped completely
 }
 
-// message tells, for `leasehold query`, of a server's message that was discarded.
-func (l *leftOut) message(server string, why error) {
-	l.tell("discarded a message of %s: %v", server, why)
+// reportMessage warns that a server's message was discarded.
+func (l *skipReporter) reportMessage(server string, why error) {
+	l.warnf("discarded a message of %s: %v", server, why)
 }
 
-// client tells, for `leasehold query`, what of a client cannot be read. It is true if that is everything.
-func (l *leftOut) client(c *requestor.Client) bool {
+// reportClient warns if some of a client's data cannot be read. It reports whether the whole client must be skipped.
+func (l *skipReporter) reportClient(c *requestor.Client) bool {
 	switch {
 	case c.Flaw == nil:
 		return false
 	case !c.Unreadable:
-		l.tell("left out of client %s: %v", binding.FormatDUID(c.DUID), c.Flaw)
+		l.warnf("left out of client %s: %v", binding.FormatDUID(c.DUID), c.Flaw)
 		return false
 	case len(c.DUID) == 0:
-		l.tell("left out a client: %v", c.Flaw)
+		l.warnf("left out a client: %v", c.Flaw)
 	default:
-		l.tell("left out client %s: %v", binding.FormatDUID(c.DUID), c.Flaw)
+		l.warnf("left out client %s: %v", binding.FormatDUID(c.DUID), c.Flaw)
 	}
 	l.clients++
 	return true
 }
 
-func (l *leftOut) tell(format string, args ...any) {
+func (l *skipReporter) warnf(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.count++; l.count <= maxLeftOut {
-		terminal.Fprintf(l.told, "leasehold: "+format+"\n", args...)
+	if l.count++; l.count <= maxSkipWarnings {
+		terminal.Fprintf(l.stderr, "leasehold: "+format+"\n", args...)
 	}
 }
 
-// end tells how much more there was in the answer that could not be read.
-func (l *leftOut) end() {
+// printSummary prints how many warnings were suppressed after the first maxSkipWarnings.
+func (l *skipReporter) printSummary() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if more := l.count - maxLeftOut; more > 0 {
-		terminal.Fprintf(l.told, "leasehold: %s left out\n", binding.FormatCount(more, "more message or client was", "more messages or clients were"))
+	if more := l.count - maxSkipWarnings; more > 0 {
+		terminal.Fprintf(l.stderr, "leasehold: %s left out\n", binding.FormatCount(more, "more message or client was", "more messages or clients were"))
 	}
 }

@@ -7,29 +7,29 @@ import (
 	"time"
 )
 
-// promptly is how long `leasehold query --stream` collects clients before it writes them.
-const promptly = 50 * time.Millisecond
+// streamFlushDelay is how long `leasehold query --stream` buffers clients before it writes them.
+const streamFlushDelay = 50 * time.Millisecond
 
-// output collects what `leasehold query` prints, so that a million clients do not need a million system calls.
-type output struct {
-	prompt bool // clients are written soon, not only when the buffer is full
+// bufferedOutput buffers what `leasehold query` prints, so that a million clients do not need a million system calls.
+type bufferedOutput struct {
+	streaming bool // flush after streamFlushDelay, not only when the buffer is full
 
-	mu  sync.Mutex
-	w   *bufio.Writer
-	due bool // whether a flush is due
+	mu             sync.Mutex
+	w              *bufio.Writer
+	flushScheduled bool // a timer will call Flush
 }
 
-func newOutput(w io.Writer, prompt bool) *output {
-	return &output{w: bufio.NewWriterSize(w, 1<<16), prompt: prompt}
+func newBufferedOutput(w io.Writer, streaming bool) *bufferedOutput {
+	return &bufferedOutput{w: bufio.NewWriterSize(w, 1<<16), streaming: streaming}
 }
 
 // Write adds a client to the output. Its error may be about an earlier client.
-func (o *output) Write(b []byte) (int, error) {
+func (o *bufferedOutput) Write(b []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.prompt && !o.due {
-		o.due = true
-		time.AfterFunc(promptly, func() {
+	if o.streaming && !o.flushScheduled {
+		o.flushScheduled = true
+		time.AfterFunc(streamFlushDelay, func() {
 			// The next Write or Flush returns the same error.
 			_ = o.Flush()
 		})
@@ -38,9 +38,9 @@ func (o *output) Write(b []byte) (int, error) {
 }
 
 // Flush writes everything that was collected.
-func (o *output) Flush() error {
+func (o *bufferedOutput) Flush() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.due = false
+	o.flushScheduled = false
 	return o.w.Flush()
 }

@@ -18,20 +18,20 @@ import (
 type clientPrinter struct {
 	w       io.Writer
 	json    bool
-	left    *leftOut
+	skipped *skipReporter
 	clients int
 	line    []byte
 
-	asked netip.Prefix // what was asked for by its first address; the zero value: no prefix
-	part  string       // says that the answer is only about a part of it
+	askedPrefix netip.Prefix // the prefix whose first address was queried; zero if the user gave no prefix
+	partialHint string       // a warning that the answer covers only a part of askedPrefix
 }
 
 func (p *clientPrinter) print(c *requestor.Client) error {
-	if p.left.client(c) {
+	if p.skipped.reportClient(c) {
 		return nil
 	}
 	p.clients++
-	p.part = partOf(p.asked, c)
+	p.partialHint = partialAnswerHint(p.askedPrefix, c)
 	p.line = p.line[:0]
 	if p.json {
 		var err error
@@ -46,9 +46,9 @@ func (p *clientPrinter) print(c *requestor.Client) error {
 	return err
 }
 
-// partOf tells a user who asked for a prefix that the answer has only the lease at its first address, and how to get the others; empty if
-// the client has the whole prefix.
-func partOf(asked netip.Prefix, c *requestor.Client) string {
+// partialAnswerHint warns a user who asked for a prefix that the answer has only the lease at its first address, and says how to get the
+// others. It returns "" if the client has the whole prefix.
+func partialAnswerHint(asked netip.Prefix, c *requestor.Client) string {
 	if !asked.IsValid() || asked.IsSingleIP() || slices.ContainsFunc(c.Prefixes, func(d requestor.Prefix) bool {
 		return d.Prefix.Bits() <= asked.Bits() && d.Prefix.Contains(asked.Addr())
 	}) {
@@ -61,7 +61,7 @@ func partOf(asked netip.Prefix, c *requestor.Client) string {
 	return fmt.Sprintf("this is only the lease at %v, not all leases in %v. For all leases on its link: %s", asked.Addr(), asked, link)
 }
 
-// appendClient writes a client of a server's answer for people: a line for the client, then one for each binding and relay.
+// appendClient appends a client as readable text: a line for the client, then one for each binding and relay.
 func appendClient(b []byte, c *requestor.Client) []byte {
 	b = fmt.Appendf(b, "client %s  last heard of %v ago\n", binding.FormatDUID(c.DUID), time.Duration(c.LastTransaction)*time.Second)
 	for _, a := range c.Addresses {
@@ -73,7 +73,7 @@ func appendClient(b []byte, c *requestor.Client) []byte {
 	return appendDetails(b, c)
 }
 
-// appendDetails writes the options and relays of a client in a server's answer for people, a line each.
+// appendDetails appends a line of text for each option and each relay of a client.
 func appendDetails(b []byte, c *requestor.Client) []byte {
 	for _, o := range c.Options {
 		b = fmt.Appendf(b, "  option  %d  %s\n", o.Code, hex.EncodeToString(o.Data))

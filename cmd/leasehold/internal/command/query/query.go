@@ -27,23 +27,23 @@ const (
 
 // QueryFlags holds the flags of the query command.
 type QueryFlags struct {
-	servers     []string
-	found       bool   // findServer has looked for them
-	given       string // the value as the user typed it
-	Link        string
-	relayData   bool
-	json        bool
-	stream      bool
-	requestorID string
-	options     []uint
-	timeout     time.Duration
-	patience    time.Duration
-	rounds      int
-	receive     int
-	udp, tcp    bool
-	ipv4        bool
-	sourcePort  int
-	tls         cli.TLSFlags
+	servers       []string
+	serverChosen  bool   // findServer has already run
+	given         string // the value as the user typed it
+	Link          string
+	relayData     bool
+	json          bool
+	stream        bool
+	requestorID   string
+	options       []uint
+	timeout       time.Duration
+	patience      time.Duration
+	rounds        int
+	receiveBuffer int
+	udp, tcp      bool
+	ipv4          bool
+	sourcePort    int
+	tls           cli.TLSFlags
 }
 
 // QueryCommand is `leasehold query`.
@@ -82,7 +82,7 @@ func QueryCommand() *cobra.Command {
 			"  leasehold query 198.51.100.7 --server 192.0.2.67\n" +
 			"  leasehold query mac 02:00:5e:00:53:01 --server 192.0.2.67\n" +
 			"  leasehold query all -4 --json --server 192.0.2.67",
-		Args:      arguments(1),
+		Args:      checkArgCount(1),
 		ValidArgs: slices.Concat(queryTypes, []string{"mac", "all"}),
 		RunE:      func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}
@@ -102,12 +102,12 @@ func QueryCommand() *cobra.Command {
 	fl.DurationVar(&f.patience, "patience", requestor.DefaultPatience, "how long a server may be silent before the next one is asked, too")
 	fl.IntVar(&f.rounds, "rounds", requestor.DefaultRounds, "how many times to go through the servers")
 	f.tls.Add(c)
-	fl.IntVar(&f.receive, "receive-buffer", 0, "octets of socket receive buffer; 0 leaves it to the system")
+	fl.IntVar(&f.receiveBuffer, "receive-buffer", 0, "octets of socket receive buffer; 0 leaves it to the system")
 	return c
 }
 
-func (f *QueryFlags) ask(cmd *cobra.Command, kind, value string) error {
-	q, err := f.query(kind, value)
+func (f *QueryFlags) runQuery(cmd *cobra.Command, kind, value string) error {
+	q, err := f.buildQuery(kind, value)
 	if err != nil {
 		return err
 	}
@@ -115,13 +115,13 @@ func (f *QueryFlags) ask(cmd *cobra.Command, kind, value string) error {
 		TellOneLink(cmd, value)
 	}
 	if f.udp {
-		if err := f.checkUDP(cmd, kind, q); err != nil {
+		if err := f.checkFlagsUDP(cmd, kind, q); err != nil {
 			return err
 		}
 	} else if cmd.Flags().Changed("source-port") {
 		return errors.New("--source-port goes with --udp")
 	}
-	id, err := f.duid()
+	id, err := f.requestorDUID()
 	if err != nil {
 		return err
 	}
@@ -132,35 +132,35 @@ func (f *QueryFlags) ask(cmd *cobra.Command, kind, value string) error {
 	if err != nil {
 		return err
 	}
-	cfg := requestor.Config{TLS: secure, ClientID: id, DataTimeout: f.timeout, Patience: f.patience, Rounds: f.rounds, Stream: f.stream, ReceiveBuffer: f.receive,
+	cfg := requestor.Config{TLS: secure, ClientID: id, DataTimeout: f.timeout, Patience: f.patience, Rounds: f.rounds, Stream: f.stream, ReceiveBuffer: f.receiveBuffer,
 		SourcePort: f.sourcePort}
-	if err := f.findServer(cmd, overUDP(q.Type) && !f.tls.Use); err != nil {
+	if err := f.findServer(cmd, worksOverUDP(q.Type) && !f.tls.Use); err != nil {
 		return err
 	}
 	cfg.Report = cli.NewAttemptTeller(cmd.ErrOrStderr()).Report
-	left := leftOut{told: cmd.ErrOrStderr()}
-	var server answeredBy
-	cfg.Tolerant, cfg.Discarded, cfg.Server = true, left.message, server.note
-	out := newOutput(cmd.OutOrStdout(), f.stream)
-	p := clientPrinter{w: out, json: f.json, left: &left}
+	skipped := skipReporter{stderr: cmd.ErrOrStderr()}
+	var server lastServer
+	cfg.Tolerant, cfg.Discarded, cfg.Server = true, skipped.reportMessage, server.setDUID
+	out := newBufferedOutput(cmd.OutOrStdout(), f.stream)
+	p := clientPrinter{w: out, json: f.json, skipped: &skipped}
 	if q.Type == dhcpv6.QueryByAddress {
-		p.asked, _ = typed.Prefix(f.given) // an address is none
+		p.askedPrefix, _ = typed.Prefix(f.given) // stays zero for a plain address
 	}
 	err = f.exchange(cmd.Context(), cfg, q, p.print)
-	left.end()
+	skipped.printSummary()
 	if flushErr := out.Flush(); err == nil {
 		err = flushErr
 	}
 	var attempts *requestor.AttemptsError
 	switch {
 	case errors.As(err, &attempts) && attempts.Refused(): // each was reported when it failed
-		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + strangers(attempts) + unready(attempts) + unknown(attempts, q)}
+		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + unknownRequestorHint(attempts) + notReadyHint(attempts) + notConfiguredHint(attempts, q)}
 	case attempts != nil:
-		hints := cli.MeantPorts(f.servers) + cmp.Or(cli.WrongPort(f.servers), elsewhere(attempts)) + unready(attempts)
+		hints := cli.MeantPorts(f.servers) + cmp.Or(cli.WrongPort(f.servers), usualPortHint(attempts)) + notReadyHint(attempts)
 		if f.udp {
-			hints += silentOverUDP(attempts)
+			hints += udpSilenceHint(attempts)
 		} else if !f.tls.Use {
-			hints += onlyUDP(attempts, q.Type)
+			hints += tryUDPHint(attempts, q.Type)
 		}
 		if len(attempts.Attempts) == 1 {
 			return cli.ExitStatus{Code: 1, Message: "no complete answer" + hints}
@@ -173,21 +173,21 @@ func (f *QueryFlags) ask(cmd *cobra.Command, kind, value string) error {
 	case f.stream:
 		fmt.Fprintf(cmd.ErrOrStderr(), "complete: %s\n", binding.FormatCount(p.clients, "client", "clients"))
 	}
-	if p.clients == 0 && left.clients > 0 {
+	if p.clients == 0 && skipped.clients > 0 {
 		return cli.ExitStatus{Code: 1, Message: "nothing found that can be read"}
 	}
 	if p.clients == 0 {
-		return cli.ExitStatus{Code: ExitNothing, Message: "nothing found" + f.whyEmpty(cmd, q, &server)}
+		return cli.ExitStatus{Code: ExitNothing, Message: "nothing found" + f.explainEmptyAnswer(cmd, q, &server)}
 	}
-	if p.part != "" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: %s\n", p.part)
+	if p.partialHint != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: %s\n", p.partialHint)
 	}
 	return nil
 }
 
-// query makes the query that the arguments of `leasehold query` mean.
-func (f *QueryFlags) query(kind, value string) (q requestor.Query, err error) {
-	if q, err = f.everything(); err != nil {
+// buildQuery builds a DHCPv6 query from its type, its value and the flags.
+func (f *QueryFlags) buildQuery(kind, value string) (q requestor.Query, err error) {
+	if q, err = f.baseQuery(); err != nil {
 		return q, err
 	}
 	if f.Link != "" {
@@ -221,13 +221,13 @@ func (f *QueryFlags) query(kind, value string) (q requestor.Query, err error) {
 		return q, fmt.Errorf("query type %q: want address, client-id, relay-id, link-address or remote-id", kind)
 	}
 	if err != nil {
-		return q, fmt.Errorf("%s: %w%s", kind, err, otherType(kind, value))
+		return q, fmt.Errorf("%s: %w%s", kind, err, suggestOtherType(kind, value))
 	}
 	return q, nil
 }
 
-// everything is what `leasehold query` asks for of each client, without a type.
-func (f *QueryFlags) everything() (q requestor.Query, err error) {
+// baseQuery returns a query without a type that requests the options and the relay data named by the flags.
+func (f *QueryFlags) baseQuery() (q requestor.Query, err error) {
 	q.RelayData = f.relayData
 	for _, o := range f.options {
 		if o == 0 || o > 65535 {
@@ -238,8 +238,8 @@ func (f *QueryFlags) everything() (q requestor.Query, err error) {
 	return q, nil
 }
 
-// duid is the DUID with which `leasehold query` asks: unless one was given, one by which nodes know that a person tries something.
-func (f *QueryFlags) duid() ([]byte, error) {
+// requestorDUID returns the DUID of --requestor-id. The default is a trial DUID, which nodes recognize as a person's test query.
+func (f *QueryFlags) requestorDUID() ([]byte, error) {
 	if f.requestorID != "" {
 		b, err := typed.ID(f.requestorID)
 		if err != nil {
@@ -250,14 +250,14 @@ func (f *QueryFlags) duid() ([]byte, error) {
 	return querylog.TrialDUID(), nil
 }
 
-// findServer finds the server for `leasehold query` without --server: this machine's node, or else the cluster of `leasehold dev`. With
-// --udp it may also be another DHCP server, whose absence a TCP connection does not show. udpMayDo says that the command could use --udp
-// for this query; then the error proposes it.
-func (f *QueryFlags) findServer(cmd *cobra.Command, udpMayDo bool) error {
-	if f.found || cmd.Flags().Changed("server") {
+// findServer chooses the server if --server is not set: this machine's node, or else the cluster of `leasehold dev`. With --udp it is no
+// error if neither accepts a TCP connection, because another DHCP server may listen on UDP only. If suggestUDP is set, the error suggests
+// --udp.
+func (f *QueryFlags) findServer(cmd *cobra.Command, suggestUDP bool) error {
+	if f.serverChosen || cmd.Flags().Changed("server") {
 		return nil
 	}
-	f.found = true
+	f.serverChosen = true
 	own, err := cli.OwnNode()
 	if err != nil {
 		return err
@@ -282,7 +282,7 @@ func (f *QueryFlags) findServer(cmd *cobra.Command, udpMayDo bool) error {
 		return nil
 	}
 	dhcpd := ""
-	if udpMayDo {
+	if suggestUDP {
 		dhcpd = " To ask ISC dhcpd on this machine: --udp."
 	}
 	return fmt.Errorf("no node answers on this machine: %s: %s\nTo ask another: --server %s.%s To try a cluster on this machine: leasehold dev",

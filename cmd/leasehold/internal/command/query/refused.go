@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// unsubscribed returns advice for the user of `leasehold watch` if a node refuses the subscription because of its settings; else it is empty.
-func unsubscribed(err error, tls bool) string {
+// subscriptionRefusedHint returns advice for `leasehold watch` if a node's settings forbid the subscription, or else "".
+func subscriptionRefusedHint(err error, tls bool) string {
 	status, ok := errors.AsType[*requestor.StatusError](err)
 	switch {
 	case !ok:
@@ -26,9 +26,9 @@ func unsubscribed(err error, tls bool) string {
 		return "; to allow subscriptions, set active.enabled: true in the configuration of each node, and restart it"
 	case status.Status == dhcpv6.StatusNotSupported:
 		return "; to allow subscriptions, set active.enabled: true in the configuration of each node, and active.insecure: true to allow them without TLS; then restart it"
-	case stranger(status):
+	case isUnknownRequestor(status):
 		if failed, ok := errors.AsType[*requestor.AttemptsError](err); ok {
-			return strangers(failed)
+			return unknownRequestorHint(failed)
 		}
 	case status.Status == dhcpv6.StatusNotAllowed && !tls && wording.IsActiveNeedsTLS(status.Text):
 		return "; nodes allow subscriptions without TLS only if active.insecure: true is set in their configuration: set it and restart them, or use --tls"
@@ -36,25 +36,25 @@ func unsubscribed(err error, tls bool) string {
 	return ""
 }
 
-// stranger reports whether a node refuses a query because it does not know this machine.
-func stranger(refusal *requestor.StatusError) bool {
+// isUnknownRequestor reports whether a node refuses a query because it does not know this machine.
+func isUnknownRequestor(refusal *requestor.StatusError) bool {
 	return refusal.Status == dhcpv6.StatusNotAllowed && wording.IsUnknownRequestor(refusal.Text)
 }
 
-// strangers returns advice for the user of `leasehold query` if a node does not know this machine. A known requestor gets NotAllowed too,
+// unknownRequestorHint returns advice for the user of `leasehold query` if a node does not know this machine. A known requestor gets NotAllowed too,
 // for a query type that it may not use: only the text of the status shows the difference.
-func strangers(failed *requestor.AttemptsError) string {
+func unknownRequestorHint(failed *requestor.AttemptsError) string {
 	for _, a := range failed.Attempts {
-		if status, ok := errors.AsType[*requestor.StatusError](a.Err); ok && stranger(status) {
-			return allow(source(a.Server[strings.LastIndexByte(a.Server, ' ')+1:])) // the name of the server may come before the address
+		if status, ok := errors.AsType[*requestor.StatusError](a.Err); ok && isUnknownRequestor(status) {
+			return addToPolicyHint(sourceAddress(a.Server[strings.LastIndexByte(a.Server, ' ')+1:])) // the name of the server may come before the address
 		}
 	}
 	return ""
 }
 
-// allow returns advice on how to add this machine to the policy; from is its source address. `leasehold init` does not allow a node's own
-// machine, because every user of that machine could then read all leases without a certificate.
-func allow(from netip.Addr) string {
+// addToPolicyHint returns advice on how to add this machine, with the source address from, to the policy. `leasehold init` does not allow a
+// node's own machine, because every user of that machine could then read all leases without a certificate.
+func addToPolicyHint(from netip.Addr) string {
 	who, add := "Nodes do not answer this machine. To allow it", "leasehold relays add NAME ADDRESS"
 	switch {
 	case from.IsLoopback():
@@ -66,8 +66,9 @@ func allow(from netip.Addr) string {
 	return fmt.Sprintf("\n%s, an operator runs:\n  %s\n`leasehold bindings` shows operators all leases", who, add)
 }
 
-// source is the address from which this machine asks a server, the zero value if unknown. A UDP socket that is only connected sends nothing.
-func source(server string) netip.Addr {
+// sourceAddress returns the local address for packets to server, or the zero value if it is unknown. Connecting a UDP socket sends no
+// packet.
+func sourceAddress(server string) netip.Addr {
 	c, err := net.Dial("udp", server)
 	if err != nil {
 		return netip.Addr{}
@@ -76,9 +77,8 @@ func source(server string) netip.Addr {
 	return c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().WithZone("")
 }
 
-// unready returns advice for the user of `leasehold query` if nodes do not answer because their cluster does not exist yet, or has no
-// majority.
-func unready(failed *requestor.AttemptsError) string {
+// notReadyHint returns advice if nodes do not answer because their cluster does not exist yet, or has no majority.
+func notReadyHint(failed *requestor.AttemptsError) string {
 	for _, a := range failed.Attempts {
 		status, ok := errors.AsType[*requestor.StatusError](a.Err)
 		if errors.Is(a.Err, requestor.ErrTurnedAway) || ok && status.Status == dhcpv6.StatusQueryTerminated {
@@ -88,8 +88,8 @@ func unready(failed *requestor.AttemptsError) string {
 	return ""
 }
 
-// unknown returns an explanation for the user of `leasehold query` if all servers have answered NotConfigured; else it is empty.
-func unknown(failed *requestor.AttemptsError, q requestor.Query) string {
+// notConfiguredHint returns an explanation if all servers have answered NotConfigured, or else "".
+func notConfiguredHint(failed *requestor.AttemptsError, q requestor.Query) string {
 	for _, a := range failed.Attempts {
 		if status, ok := errors.AsType[*requestor.StatusError](a.Err); !ok || status.Status != dhcpv6.StatusNotConfigured {
 			return ""
@@ -104,10 +104,10 @@ func unknown(failed *requestor.AttemptsError, q requestor.Query) string {
 	return ""
 }
 
-// silentOverUDP explains to the user of `leasehold query --udp` why a server may not answer, if the network gave no reason.
-func silentOverUDP(failed *requestor.AttemptsError) string {
+// udpSilenceHint explains why a server may not answer over UDP, if the network has reported no error.
+func udpSilenceHint(failed *requestor.AttemptsError) string {
 	for _, a := range failed.Attempts {
-		if _, told := errors.AsType[syscall.Errno](a.Err); !told && errors.Is(a.Err, requestor.ErrSilent) {
+		if _, isErrno := errors.AsType[syscall.Errno](a.Err); !isErrno && errors.Is(a.Err, requestor.ErrSilent) {
 			return "\nOver UDP servers do not say why they refuse. A node does not answer addresses that are not in the policy (its log names them),\n" +
 				"and it answers nobody while it is not ready (`leasehold status`). A firewall may also drop the query or the answer. Without --udp, nodes give the reason"
 		}
@@ -115,9 +115,9 @@ func silentOverUDP(failed *requestor.AttemptsError) string {
 	return ""
 }
 
-// onlyUDP returns advice for the user of `leasehold query` if the server may answer only over UDP. Such a server refuses TCP connections,
-// or closes them without an answer.
-func onlyUDP(failed *requestor.AttemptsError, by dhcpv6.QueryType) string {
+// tryUDPHint suggests --udp if the server may answer only over UDP. Such a server refuses TCP connections, or closes them without an
+// answer.
+func tryUDPHint(failed *requestor.AttemptsError, by dhcpv6.QueryType) string {
 	for _, a := range failed.Attempts {
 		switch {
 		case !errors.Is(a.Err, syscall.ECONNREFUSED) && !errors.Is(a.Err, requestor.ErrTurnedAway):
@@ -130,8 +130,8 @@ func onlyUDP(failed *requestor.AttemptsError, by dhcpv6.QueryType) string {
 	return ""
 }
 
-// elsewhere returns advice about the nodes' usual port if a connection was refused; else it is empty.
-func elsewhere(failed *requestor.AttemptsError) string {
+// usualPortHint names the nodes' usual port if a connection was refused. Otherwise it returns "".
+func usualPortHint(failed *requestor.AttemptsError) string {
 	for _, a := range failed.Attempts {
 		if !errors.Is(a.Err, syscall.ECONNREFUSED) {
 			continue
@@ -146,8 +146,8 @@ func elsewhere(failed *requestor.AttemptsError) string {
 	return ""
 }
 
-// unrelayed returns why a query by relay-id or remote-id may not find all leases. It is empty for other queries.
-func unrelayed(by dhcpv6.QueryType) string {
+// relayDataHint explains why a query by relay-id or remote-id may not find all leases. It returns "" for other queries.
+func relayDataHint(by dhcpv6.QueryType) string {
 	if by != dhcpv6.QueryByRelayID && by != dhcpv6.QueryByRemoteID {
 		return ""
 	}

@@ -11,15 +11,15 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// overUDP reports whether a query of this type can be sent over UDP (RFC 5460 section 4).
-func overUDP(by dhcpv6.QueryType) bool {
+// worksOverUDP reports whether a query of this type can be sent over UDP (RFC 5460 section 4).
+func worksOverUDP(by dhcpv6.QueryType) bool {
 	return by == dhcpv6.QueryByAddress || by == dhcpv6.QueryByClientID
 }
 
-// checkUDP tells why a query cannot be asked over UDP as the flags want it, or nil.
-func (f *QueryFlags) checkUDP(cmd *cobra.Command, kind string, q requestor.Query) error {
+// checkFlagsUDP returns an error if the query type or a flag does not work over UDP.
+func (f *QueryFlags) checkFlagsUDP(cmd *cobra.Command, kind string, q requestor.Query) error {
 	switch {
-	case !overUDP(q.Type):
+	case !worksOverUDP(q.Type):
 		return fmt.Errorf("%s needs TCP: over UDP there are only queries by address and by client-id (RFC 5460 4); leave --udp out", kind)
 	case f.tls.Use:
 		return errors.New("--tls goes with TCP: leave --udp out")
@@ -37,7 +37,7 @@ func (f *QueryFlags) checkUDP(cmd *cobra.Command, kind string, q requestor.Query
 	return nil
 }
 
-// exchange asks the servers of `leasehold query` over the transport that the flags name.
+// exchange sends the query over UDP or TCP, as the flags say, and calls each for every client in the answer.
 func (f *QueryFlags) exchange(ctx context.Context, cfg requestor.Config, q requestor.Query, each func(*requestor.Client) error) error {
 	if f.udp {
 		return requestor.QueryUDP(ctx, f.servers, cfg, q, each)

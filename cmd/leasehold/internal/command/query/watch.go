@@ -56,7 +56,7 @@ func WatchCommand() *cobra.Command {
 			"  leasehold watch relay-id 000200007ed9626e672d612d3031 --relay-data --full\n" +
 			"  leasehold watch link-address 2001:db8:1000::1 --since 849123456\n" +
 			"  leasehold watch --recover link-address=2001:db8:1::1 --recover link-address=2001:db8:2::1",
-		Args:      arguments(0),
+		Args:      checkArgCount(0),
 		ValidArgs: queryTypes,
 		RunE:      func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}
@@ -77,17 +77,17 @@ func WatchCommand() *cobra.Command {
 }
 
 func (f *WatchFlags) run(cmd *cobra.Command, args []string) error {
-	var questions []guessed
+	var questions []queryGuess
 	given := args
 	if len(args) == 1 {
 		var err error
 		if questions, err = Guess(args[0]); err != nil {
-			return notValue(cmd, args[0], err)
+			return withServerHint(cmd, args[0], err)
 		}
 		args = []string{questions[0].Kind, questions[0].Value}
 	}
 	if len(args) == 2 {
-		if err := mistyped(cmd, args[0], args[1]); err != nil {
+		if err := checkQueryType(cmd, args[0], args[1]); err != nil {
 			return err
 		}
 	}
@@ -95,7 +95,7 @@ func (f *WatchFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	id, err := f.duid()
+	id, err := f.requestorDUID()
 	if err != nil {
 		return err
 	}
@@ -107,49 +107,49 @@ func (f *WatchFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	q.Table = requestor.NewReplica(f.bindings)
-	told := cmd.ErrOrStderr()
-	left := leftOut{told: told}
-	defer left.end()
-	p := eventPrinter{w: bufio.NewWriterSize(cmd.OutOrStdout(), 1<<16), told: told, left: &left, json: f.json}
-	cfg := requestor.Config{ClientID: id, Silence: f.silence, TLS: secure, Tolerant: true, Discarded: left.message}
+	stderr := cmd.ErrOrStderr()
+	skipped := skipReporter{stderr: stderr}
+	defer skipped.printSummary()
+	p := eventPrinter{w: bufio.NewWriterSize(cmd.OutOrStdout(), 1<<16), stderr: stderr, skipped: &skipped, json: f.json}
+	cfg := requestor.Config{ClientID: id, Silence: f.silence, TLS: secure, Tolerant: true, Discarded: skipped.reportMessage}
 	if err := f.findServer(cmd, false); err != nil {
 		return err
 	}
 	if len(questions) > 0 {
-		if q.Query, err = f.choose(cmd, cfg, given[0], questions); err != nil {
+		if q.Query, err = f.chooseSubscription(cmd, cfg, given[0], questions); err != nil {
 			return err
 		}
 	}
 	hint, refused := cli.MeantPorts(f.servers)+cli.WrongPort(f.servers), false
 	cfg.Report = func(a requestor.Attempt) {
-		if where := elsewhere(&requestor.AttemptsError{Attempts: []requestor.Attempt{a}}); where != "" && !refused {
+		if where := usualPortHint(&requestor.AttemptsError{Attempts: []requestor.Attempt{a}}); where != "" && !refused {
 			hint, refused = cmp.Or(hint, where), true
 		}
-		terminal.Fprintf(told, "leasehold: %s: %s%s\n", a.Server, terminal.WithoutAddress(a.Server, a.Err.Error()), hint)
+		terminal.Fprintf(stderr, "leasehold: %s: %s%s\n", a.Server, terminal.WithoutAddress(a.Server, a.Err.Error()), hint)
 		hint = "" // once is enough
 	}
 	err = requestor.Watch(cmd.Context(), f.servers, cfg, q, p.print)
 	if p.resumable {
-		terminal.Fprintf(told, "leasehold: to miss no change next time, go on with --since %d\n", p.resume)
+		terminal.Fprintf(stderr, "leasehold: to miss no change next time, go on with --since %d\n", p.resume)
 	}
 	var attempts *requestor.AttemptsError
 	switch {
 	case cmd.Context().Err() != nil && errors.Is(err, context.Canceled):
 		return nil
 	case errors.As(err, &attempts): // each was reported when it failed
-		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + unsubscribed(err, f.tls.Use)}
+		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + subscriptionRefusedHint(err, f.tls.Use)}
 	}
 	return err
 }
 
-// Active makes the subscription that the arguments of `leasehold watch` mean.
+// Active builds the active leasequery from the arguments and flags of `leasehold watch`.
 func (f *WatchFlags) Active(args []string) (q requestor.ActiveQuery, err error) {
 	if len(args) == 2 {
-		q.Query, err = f.query(args[0], args[1])
+		q.Query, err = f.buildQuery(args[0], args[1])
 	} else if f.Link != "" {
 		err = errors.New("--link needs a type other than link-address")
 	} else {
-		q.Query, err = f.everything()
+		q.Query, err = f.baseQuery()
 	}
 	if err != nil {
 		return q, err
@@ -165,7 +165,7 @@ func (f *WatchFlags) Active(args []string) (q requestor.ActiveQuery, err error) 
 	if q.Full = f.Full; q.Full && q.StartTime != nil {
 		return q, errors.New("--full goes with --since now only")
 	}
-	if err := f.recoverable(len(args) == 2); err != nil {
+	if err := f.checkRecoveryFlags(len(args) == 2); err != nil {
 		return q, err
 	}
 	for _, r := range f.Recover {
@@ -174,7 +174,7 @@ func (f *WatchFlags) Active(args []string) (q requestor.ActiveQuery, err error) 
 			return q, fmt.Errorf("--recover %q: want TYPE=VALUE", r)
 		}
 		one := QueryFlags{relayData: f.relayData, options: f.options}
-		bulk, err := one.query(kind, value)
+		bulk, err := one.buildQuery(kind, value)
 		if err != nil {
 			return q, fmt.Errorf("--recover %q: %w", r, err)
 		}
@@ -183,8 +183,8 @@ func (f *WatchFlags) Active(args []string) (q requestor.ActiveQuery, err error) 
 	return q, nil
 }
 
-// recoverable tells why --full and --recover of `leasehold watch` do not go with a type, or without one, or nil.
-func (f *WatchFlags) recoverable(typed bool) error {
+// checkRecoveryFlags returns an error if --full and --recover do not fit the subscription. typed is true if it has a query type.
+func (f *WatchFlags) checkRecoveryFlags(typed bool) error {
 	switch {
 	case typed && len(f.Recover) > 0:
 		return errors.New("--recover is only for a subscription without a type: with a type, missing data comes from the same bulk query")
@@ -197,8 +197,8 @@ func (f *WatchFlags) recoverable(typed bool) error {
 // eventPrinter prints events as they come.
 type eventPrinter struct {
 	w         *bufio.Writer
-	told      io.Writer
-	left      *leftOut
+	stderr    io.Writer
+	skipped   *skipReporter
 	json      bool
 	line      []byte
 	resumable bool
@@ -207,9 +207,9 @@ type eventPrinter struct {
 
 func (p *eventPrinter) print(e *requestor.Event) error {
 	if e.Kind == requestor.EventSubscribed {
-		terminal.Fprintf(p.told, "leasehold: following %s\n", e.Server)
-	} else if e.Client != nil && p.left.client(e.Client) {
-		// The others go on.
+		terminal.Fprintf(p.stderr, "leasehold: following %s\n", e.Server)
+	} else if e.Client != nil && p.skipped.reportClient(e.Client) {
+		// Skip this client, and continue with the next event.
 	} else if err := p.write(e); err != nil {
 		return err
 	}
@@ -234,7 +234,7 @@ func (p *eventPrinter) write(e *requestor.Event) error {
 	return p.w.Flush()
 }
 
-// appendEvent writes an event of a subscription for people.
+// appendEvent appends an event of a subscription as readable text.
 func appendEvent(b []byte, e *requestor.Event) []byte {
 	if e.HasBaseTime {
 		b = fmt.Appendf(b, "%d  ", e.BaseTime)
