@@ -27,22 +27,21 @@ const (
 	isGone   readiness = 3 // never use this node: it is draining, hangs or does not run
 )
 
-// announcement is where readiness is announced.
-type announcement struct {
+// announceTarget is the file and the commands by which readiness is announced.
+type announceTarget struct {
 	file     string // holds the number of the readiness; empty: none
-	up, down string // shell commands, for ready and not; empty: none
+	up, down string // shell commands to run when the node is ready, and when it is not; empty: none
 }
 
-// publish announces to the programs beside the node, such as keepalived, whether it is ready. If the file or the command fails, the
-// other is still used.
-func (a announcement) publish(ctx context.Context, r readiness) error {
+// publish announces the node's readiness to other programs, such as keepalived. It runs the command even if it cannot write the file.
+func (a announceTarget) publish(ctx context.Context, r readiness) error {
 	command := a.down
 	if r == isReady {
 		command = a.up
 	}
 	var errs []error
 	if a.file != "" {
-		errs = append(errs, writeAtOnce(a.file, fmt.Sprintf("%d\n", r)))
+		errs = append(errs, writeTrackFile(a.file, fmt.Sprintf("%d\n", r)))
 	}
 	if command != "" {
 		errs = append(errs, runHook(ctx, command))
@@ -50,8 +49,8 @@ func (a announcement) publish(ctx context.Context, r readiness) error {
 	return errors.Join(errs...)
 }
 
-// writeAtOnce atomically replaces the track file.
-func writeAtOnce(path, text string) error {
+// writeTrackFile atomically replaces the track file.
+func writeTrackFile(path, text string) error {
 	if err := atomicfile.Write(path, []byte(text), 0o644); err != nil {
 		return fmt.Errorf("write track file: %w", err)
 	}
@@ -69,28 +68,27 @@ func runHook(ctx context.Context, command string) error {
 	return nil
 }
 
-// announcer announces a node's readiness as it changes. A slow command holds up the next announcement, never the caller of want: of several
-// changes in the meantime only the last is announced.
+// announcer announces a node's readiness when it changes. A slow command delays the next announcement, but never blocks setReadiness. If
+// there are several changes meanwhile, only the last one is announced.
 type announcer struct {
-	to     announcement
+	to     announceTarget
 	repeat time.Duration
 	log    *slog.Logger
 	wake   chan struct{}
 
 	mu    sync.Mutex
-	known bool // whether want was called
+	known bool // whether setReadiness was called
 	is    readiness
 	why   string
 }
 
-// newAnnouncer returns an announcer of a node's readiness, at each change and again every repeat, if that is not 0. It starts
-// nothing.
-func newAnnouncer(to announcement, repeat time.Duration, log *slog.Logger) *announcer {
+// newAnnouncer returns an announcer that is not running yet. Unless repeat is 0, it repeats its announcement at that interval.
+func newAnnouncer(to announceTarget, repeat time.Duration, log *slog.Logger) *announcer {
 	return &announcer{to: to, repeat: repeat, log: log, wake: make(chan struct{}, 1)}
 }
 
-// want sets the readiness to announce.
-func (a *announcer) want(is readiness, why string) {
+// setReadiness sets the readiness to announce.
+func (a *announcer) setReadiness(is readiness, why string) {
 	a.mu.Lock()
 	changed := !a.known || is != a.is
 	a.known, a.is, a.why = true, is, why
@@ -98,19 +96,19 @@ func (a *announcer) want(is readiness, why string) {
 	if changed {
 		select {
 		case a.wake <- struct{}{}:
-		default: // it will look anyway
+		default: // a wake-up is already pending
 		}
 	}
 }
 
-func (a *announcer) wanted() (known bool, is readiness, why string) {
+func (a *announcer) currentReadiness() (known bool, is readiness, why string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.known, a.is, a.why
 }
 
-// run announces whether the node is ready until ctx ends; then it announces that the node is gone. Before want was first called
-// nothing is announced: the former announcement stands until the node was asked.
+// run announces the node's readiness until ctx ends, and then announces that the node is gone. It announces nothing before the first call
+// of setReadiness, so an earlier announcement stays valid until the node was asked.
 func (a *announcer) run(ctx context.Context) {
 	again := time.NewTimer(0)
 	defer again.Stop()
@@ -121,12 +119,12 @@ func (a *announcer) run(ctx context.Context) {
 		case <-a.wake:
 		case <-again.C:
 		case <-ctx.Done():
-			_ = a.publishChange(context.WithoutCancel(ctx), isGone, "the agent ends", !announced || last != isGone) // it was logged
+			_ = a.publishAndLog(context.WithoutCancel(ctx), isGone, "the agent ends", !announced || last != isGone) // it was logged
 			return
 		}
 		next := a.repeat
-		if known, is, why := a.wanted(); known {
-			err := a.publishChange(ctx, is, why, !announced || is != last)
+		if known, is, why := a.currentReadiness(); known {
+			err := a.publishAndLog(ctx, is, why, !announced || is != last)
 			if err != nil {
 				next = announceRetry
 			}
@@ -138,16 +136,16 @@ func (a *announcer) run(ctx context.Context) {
 	}
 }
 
-// publishChange makes the announcement of a node's readiness, and logs it if it is news or fails.
-func (a *announcer) publishChange(ctx context.Context, is readiness, why string, news bool) error {
+// publishAndLog announces the readiness. It logs a failure, and also a success if changed is set.
+func (a *announcer) publishAndLog(ctx context.Context, is readiness, why string, changed bool) error {
 	err := a.to.publish(ctx, is)
 	switch {
-	case err != nil && ctx.Err() != nil: // broken off; the end is announced next
+	case err != nil && ctx.Err() != nil: // interrupted: run announces isGone next
 	case err != nil:
 		a.log.Error("cannot announce readiness", "error", err)
-	case news && is == isReady:
+	case changed && is == isReady:
 		a.log.Info("ready")
-	case news:
+	case changed:
 		a.log.Warn("not ready", "gone", is == isGone, "why", why)
 	}
 	return err

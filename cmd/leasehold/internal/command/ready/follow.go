@@ -16,12 +16,13 @@ import (
 )
 
 const (
-	beat        = health.Heartbeat
+	heartbeat   = health.Heartbeat
 	followPause = 50 * time.Millisecond // between attempts to reach the node
 
-	// A node hangs when it is late for longer than a leader may be. Its last line came up to a beat before the delay.
-	beyondLease    = beat
-	defaultSilence = 600*time.Millisecond + beyondLease // for a node that has not said its lease
+	// A node counts as hanging if it is delayed for longer than the leader's lease. Its last line may have come up to one heartbeat before the
+	// delay began, so that margin is added.
+	leaseMargin    = heartbeat
+	defaultSilence = 600*time.Millisecond + leaseMargin // for a node that has not reported its leader lease
 )
 
 // errSilent means that the node's process hangs: its connection is open, but no line arrives.
@@ -29,13 +30,13 @@ var errSilent = errors.New("the node is silent")
 
 // follower reads a node's /readyz/watch stream, and reconnects when the stream ends.
 type follower struct {
-	url     string
-	silence time.Duration
-	byLease bool                           // silence follows the leader's lease of the node
-	tell    func(is readiness, why string) // must not block
+	url              string
+	silence          time.Duration
+	silenceFromLease bool                           // derive silence from the leader lease that the node reports
+	report           func(is readiness, why string) // must not block
 }
 
-// run reports each line of the stream to f.tell until ctx ends. A node counts as gone if it cannot be reached, closes the connection or sends
+// run reports each line of the stream to f.report until ctx ends. A node counts as gone if it cannot be reached, closes the connection or sends
 // nothing.
 func (f *follower) run(ctx context.Context) {
 	transport := &http.Transport{DisableKeepAlives: true}
@@ -43,8 +44,8 @@ func (f *follower) run(ctx context.Context) {
 	again := time.NewTicker(followPause)
 	defer again.Stop()
 	for ctx.Err() == nil {
-		if err := f.stream(ctx, client); ctx.Err() == nil {
-			f.tell(isGone, err.Error())
+		if err := f.readStream(ctx, client); ctx.Err() == nil {
+			f.report(isGone, err.Error())
 		}
 		select {
 		case <-again.C:
@@ -53,8 +54,8 @@ func (f *follower) run(ctx context.Context) {
 	}
 }
 
-// stream reads the lines of one connection, and returns the reason why the connection ended.
-func (f *follower) stream(ctx context.Context, client *http.Client) error {
+// readStream reads the lines of one connection, and returns the reason why the connection ended.
+func (f *follower) readStream(ctx context.Context, client *http.Client) error {
 	var counting sync.WaitGroup
 	defer counting.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -77,8 +78,8 @@ func (f *follower) stream(ctx context.Context, client *http.Client) error {
 	if r.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s: %s", f.url, r.Status)
 	}
-	if lease, err := time.ParseDuration(r.Header.Get(notready.LeaseHeader)); err == nil && f.byLease {
-		f.silence = lease + beyondLease
+	if lease, err := time.ParseDuration(r.Header.Get(notready.LeaseHeader)); err == nil && f.silenceFromLease {
+		f.silence = lease + leaseMargin
 	}
 	lines := bufio.NewScanner(r.Body)
 	lines.Buffer(nil, cli.MaxReadyLine)
@@ -88,11 +89,11 @@ func (f *follower) stream(ctx context.Context, client *http.Client) error {
 		case !ok:
 			return fmt.Errorf("%s: unknown line %q", f.url, lines.Text())
 		case len(reasons) == 0:
-			f.tell(isReady, "")
+			f.report(isReady, "")
 		case notready.Has(reasons, notready.Diverged, notready.Draining, notready.Stopping, notready.Removed): // these do not end by themselves
-			f.tell(isGone, notready.Join(reasons))
+			f.report(isGone, notready.Join(reasons))
 		default:
-			f.tell(notReady, notready.Join(reasons))
+			f.report(notReady, notready.Join(reasons))
 		}
 	}
 	if err := lines.Err(); err != nil {
@@ -101,15 +102,15 @@ func (f *follower) stream(ctx context.Context, client *http.Client) error {
 	return errors.New("the node has closed the stream")
 }
 
-// countDown takes a beat from the nanoseconds in left at each tick, and returns when they are overdrawn or ctx ends. Like the probes of a
-// leader it counts ticks: if this process was late too, as in a pause of the whole machine, the node has missed only one beat.
+// countDown subtracts one heartbeat from left, in nanoseconds, at each tick. It returns when left is negative or ctx ends. Like the probes
+// of a leader, it counts ticks and not wall time. So if the whole machine pauses, the node has missed only one heartbeat.
 func countDown(ctx context.Context, left *atomic.Int64) {
-	tick := time.NewTicker(beat)
+	tick := time.NewTicker(heartbeat)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			if left.Add(-int64(beat)) < 0 {
+			if left.Add(-int64(heartbeat)) < 0 {
 				return
 			}
 		case <-ctx.Done():

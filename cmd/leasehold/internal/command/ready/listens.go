@@ -29,13 +29,13 @@ func (f *readyFlags) checkListens(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	if err := listensAt(ctx, f.http, wanted); err != nil {
+	if err := checkListenAddresses(ctx, f.http, wanted); err != nil {
 		return cli.ExitStatus{Code: StatusNotListening, Message: err.Error()}
 	}
 	return nil
 }
 
-func listensAt(ctx context.Context, node string, wanted []netip.Addr) error {
+func checkListenAddresses(ctx context.Context, node string, wanted []netip.Addr) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+node+"/readyz", nil)
 	if err != nil {
 		return fmt.Errorf("--http %q: %w", node, err)

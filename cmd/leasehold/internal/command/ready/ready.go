@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 )
 
-// httpPort is the port of a node's HTTP where --http names none.
+// httpPort is the default port for --http.
 const httpPort = "5473"
 
 // readyFlags holds the flags of the ready command.
@@ -29,7 +29,7 @@ type readyFlags struct {
 	follow  bool
 	silence time.Duration
 	repeat  time.Duration
-	tell    announcement
+	target  announceTarget
 }
 
 // Command returns the command `leasehold ready`.
@@ -66,16 +66,16 @@ func Command() *cobra.Command {
 	fl.DurationVar(&f.timeout, "timeout", time.Second, "a node that has not answered for this long is not ready")
 	fl.BoolVar(&f.follow, "follow", false, "keep running, and report each change")
 	fl.DurationVar(&f.silence, "silence", defaultSilence, "with --follow: a node that is silent for this long is not ready; it speaks every 100ms. If not set, 100ms more than its raft.leader_lease")
-	fl.StringVar(&f.tell.file, "track-file", "", "with --follow: file to write 0 (ready), 1 (not ready) or 3 (gone) to")
-	fl.StringVar(&f.tell.up, "up", "", "with --follow: shell command to run when the node is ready")
-	fl.StringVar(&f.tell.down, "down", "", "with --follow: shell command to run when the node is not ready")
+	fl.StringVar(&f.target.file, "track-file", "", "with --follow: file to write 0 (ready), 1 (not ready) or 3 (gone) to")
+	fl.StringVar(&f.target.up, "up", "", "with --follow: shell command to run when the node is ready")
+	fl.StringVar(&f.target.down, "down", "", "with --follow: shell command to run when the node is not ready")
 	fl.DurationVar(&f.repeat, "repeat", 10*time.Second, "with --follow: run --up or --down again this often, because the program that they control may restart; 0: never")
 	fl.StringArrayVar(&f.listens, "listens", nil, "ask whether the node listens at this virtual or anycast address; if repeated, at all of them")
 	c.MarkFlagsMutuallyExclusive("listens", "follow")
 	return c
 }
 
-// httpAddress is what --http means, as host:port. It may be a URL, or have no port.
+// httpAddress converts the value of --http to host:port. The value may be a URL, or have no port.
 func httpAddress(given string) string {
 	s, _, _ := strings.Cut(strings.TrimPrefix(given, "http://"), "/")
 	if _, _, err := net.SplitHostPort(s); err == nil || s == "" {
@@ -108,24 +108,24 @@ func (f *readyFlags) run(cmd *cobra.Command) error {
 		return fmt.Errorf("not ready: no node answers at %s. For an agent add --http 127.0.0.1:5474; for other machines use `leasehold status`", f.http)
 	}
 	switch {
-	case f.tell.file == "" && f.tell.up == "" && f.tell.down == "":
+	case f.target.file == "" && f.target.up == "" && f.target.down == "":
 		return errors.New("--follow needs --track-file, or --up and --down")
-	case (f.tell.up == "") != (f.tell.down == ""):
+	case (f.target.up == "") != (f.target.down == ""):
 		return errors.New("--up and --down go together")
-	case f.silence < 2*beat:
-		return fmt.Errorf("--silence %v: the node sends a message every %v; want at least twice that", f.silence, beat)
+	case f.silence < 2*heartbeat:
+		return fmt.Errorf("--silence %v: the node sends a message every %v; want at least twice that", f.silence, heartbeat)
 	case f.repeat < 0:
 		return fmt.Errorf("--repeat %v: want 0 or more", f.repeat)
 	}
 	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
-	a := newAnnouncer(f.tell, f.repeat, log)
-	told := make(chan struct{})
+	a := newAnnouncer(f.target, f.repeat, log)
+	done := make(chan struct{})
 	go func() {
-		defer close(told)
+		defer close(done)
 		a.run(cmd.Context())
 	}()
-	follower := &follower{url: "http://" + f.http + "/readyz/watch", silence: f.silence, byLease: !cmd.Flags().Changed("silence"), tell: a.want}
+	follower := &follower{url: "http://" + f.http + "/readyz/watch", silence: f.silence, silenceFromLease: !cmd.Flags().Changed("silence"), report: a.setReadiness}
 	follower.run(cmd.Context())
-	<-told
+	<-done
 	return nil
 }

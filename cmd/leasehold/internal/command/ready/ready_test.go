@@ -134,11 +134,11 @@ func TestReadyFollows(t *testing.T) {
 	at, stop := serveHealth(t, s, held.Nodes[0].HTTP)
 	track, hooks := filepath.Join(dir, "track"), filepath.Join(dir, "hooks")
 	ctx, cancel := context.WithCancel(t.Context())
-	a := newAnnouncer(announcement{file: track, up: "echo up >>" + hooks, down: "echo down >>" + hooks}, 0, slog.New(slog.DiscardHandler))
+	a := newAnnouncer(announceTarget{file: track, up: "echo up >>" + hooks, down: "echo down >>" + hooks}, 0, slog.New(slog.DiscardHandler))
 	var both sync.WaitGroup
 	both.Go(func() { a.run(ctx) })
 	both.Go(func() {
-		(&follower{url: "http://" + at + "/readyz/watch", silence: 5 * time.Second, tell: a.want}).run(ctx)
+		(&follower{url: "http://" + at + "/readyz/watch", silence: 5 * time.Second, report: a.setReadiness}).run(ctx)
 	})
 	defer both.Wait()
 	defer cancel()
@@ -189,7 +189,7 @@ func TestFollowerNoticesSilence(t *testing.T) {
 	told := make(chan word, 1000)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	f := &follower{url: server.URL, silence: 250 * time.Millisecond, tell: func(is readiness, why string) { told <- word{is, why} }}
+	f := &follower{url: server.URL, silence: 250 * time.Millisecond, report: func(is readiness, why string) { told <- word{is, why} }}
 	done := make(chan struct{})
 	go func() { defer close(done); f.run(ctx) }()
 	first := <-told
