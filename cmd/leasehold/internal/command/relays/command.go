@@ -44,7 +44,7 @@ func showAll(cmd *cobra.Command, call *cli.AdminCall) error {
 	if err != nil {
 		return err
 	}
-	printSilent(cmd.ErrOrStderr(), report)
+	printUnreachableNodes(cmd.ErrOrStderr(), report)
 	if !call.JSON {
 		return PrintAll(cmd.OutOrStdout(), report, relays)
 	}
@@ -61,10 +61,10 @@ func showOne(cmd *cobra.Command, call *cli.AdminCall, name string) error {
 	if err != nil {
 		return err
 	}
-	printSilent(cmd.ErrOrStderr(), report)
+	printUnreachableNodes(cmd.ErrOrStderr(), report)
 	if len(relays) == 0 {
 		return fmt.Errorf("the policy has no relay %q, and no node remembers a query of one in the last %s.\n`leasehold relays` lists all that have asked, also those that were refused. %s",
-			name, ago(report, report.GetSinceMs()), diagnose.NeverAsked)
+			name, formatAge(report, report.GetSinceMs()), diagnose.NeverAsked)
 	}
 	overview, err := nodeclient.GetOverview(cmd.Context(), call, 0)
 	if err != nil {
@@ -75,7 +75,7 @@ func showOne(cmd *cobra.Command, call *cli.AdminCall, name string) error {
 		if call.JSON {
 			err = cli.PrintJSON(cmd.OutOrStdout(), objectOf(r, steps))
 		} else {
-			err = printOne(cmd.OutOrStdout(), report, r, steps)
+			err = printRelay(cmd.OutOrStdout(), report, r, steps)
 		}
 		if err != nil {
 			return err
@@ -84,7 +84,7 @@ func showOne(cmd *cobra.Command, call *cli.AdminCall, name string) error {
 	return nil
 }
 
-// ago returns how long before the report a time of the contract was.
-func ago(report *adminv1.RelayReport, ms int64) string {
+// formatAge formats how long before the report an event happened. ms is the event's time in milliseconds since 1970.
+func formatAge(report *adminv1.RelayReport, ms int64) string {
 	return diagnose.Span(max(time.UnixMilli(report.GetNowMs()).Sub(time.UnixMilli(ms)), 0))
 }

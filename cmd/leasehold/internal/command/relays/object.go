@@ -16,19 +16,19 @@ type Object struct {
 	Configured       bool            `json:"configured"`
 	Stranger         bool            `json:"stranger"`
 	Leases           uint64          `json:"leases"`
-	WithoutRelayData uint64          `json:"without_relay_data"` // leases on its links
+	WithoutRelayData uint64          `json:"without_relay_data"` // counts the leases on the relay's links that lack relay data
 	LeasesIPv4       uint64          `json:"leases_ipv4"`        // the part of Leases that is IPv4
-	Trial            bool            `json:"trial,omitempty"`    // only people's trials came from this address
+	Trial            bool            `json:"trial,omitempty"`    // this address has sent only test queries, as from `leasehold query`
 	Sources          []string        `json:"sources,omitempty"`
 	Trouble          []string        `json:"trouble,omitempty"` // ids of findings
 	Queries          []QueryObject   `json:"queries"`           // the newest first
-	Steps            []diagnose.Step `json:"steps,omitempty"`   // where one relay was asked for
+	Steps            []diagnose.Step `json:"steps,omitempty"`   // only if the command names one relay
 }
 
 // QueryObject is a query of a relay, with its repeats.
 type QueryObject struct {
-	Time     int64  `json:"time"`  // of the newest, in seconds since 1970
-	First    int64  `json:"first"` // of the oldest
+	Time     int64  `json:"time"`  // of the newest repeat, in seconds since 1970
+	First    int64  `json:"first"` // of the oldest repeat
 	Count    uint64 `json:"count"`
 	Node     string `json:"node"`
 	From     string `json:"from"`

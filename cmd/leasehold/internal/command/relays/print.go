@@ -15,8 +15,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// printSilent names the nodes whose memory is missing.
-func printSilent(w io.Writer, report *adminv1.RelayReport) {
+// printUnreachableNodes names the nodes that did not answer. The queries that they received are missing from the report.
+func printUnreachableNodes(w io.Writer, report *adminv1.RelayReport) {
 	for _, n := range report.GetNodes() {
 		if n.GetError() != "" {
 			terminal.Fprintf(w, "leasehold: %s does not answer, so what it was asked is missing: %s\n", n.GetName(), n.GetError())
@@ -30,7 +30,7 @@ func PrintAll(w io.Writer, report *adminv1.RelayReport, relays []*adminv1.Relay)
 	for _, r := range relays {
 		when, asked, got, subscription := "-", "-", "-", "-"
 		if queries := diagnose.OwnQueries(r.GetQueries()); len(queries) > 0 {
-			when, asked, got = ago(report, queries[0].GetLastMs())+" ago", diagnose.Asked(queries[0]), diagnose.Got(queries[0])
+			when, asked, got = formatAge(report, queries[0].GetLastMs())+" ago", diagnose.Asked(queries[0]), diagnose.Got(queries[0])
 		}
 		if a := r.GetAnswers(); len(a) > 1 || len(a) == 1 && a[0].GetSent() > a[0].GetQuery().GetLeases() {
 			got = diagnose.Results(r)
@@ -40,7 +40,7 @@ func PrintAll(w io.Writer, report *adminv1.RelayReport, relays []*adminv1.Relay)
 				subscription = fmt.Sprintf("%s, delay %s", q.GetNode(), diagnose.Span(time.Duration(q.GetDelayMs())*time.Millisecond))
 			}
 		}
-		rows = append(rows, []string{r.GetName(), addresses(r), diagnose.RelayLeases(r), when, asked, got, subscription, trouble(r)})
+		rows = append(rows, []string{r.GetName(), formatAddresses(r), diagnose.RelayLeases(r), when, asked, got, subscription, describeTrouble(r)})
 	}
 	if len(rows) == 0 {
 		fmt.Fprintln(w, "The policy names no relay, and none has asked. To add one: leasehold relays add NAME ADDRESS")
@@ -50,11 +50,11 @@ func PrintAll(w io.Writer, report *adminv1.RelayReport, relays []*adminv1.Relay)
 	if err := printCounts(w, report.GetCounts()); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "The nodes remember all queries of the last %s. For the cause of a relay's trouble: leasehold relays NAME\n", ago(report, report.GetSinceMs()))
+	_, err := fmt.Fprintf(w, "The nodes remember all queries of the last %s. For the cause of a relay's trouble: leasehold relays NAME\n", formatAge(report, report.GetSinceMs()))
 	return err
 }
 
-func addresses(r *adminv1.Relay) string {
+func formatAddresses(r *adminv1.Relay) string {
 	all := r.GetAddresses()
 	if len(all) > 2 {
 		return fmt.Sprintf("%s and %d more", all[0], len(all)-1)
@@ -62,8 +62,8 @@ func addresses(r *adminv1.Relay) string {
 	return strings.Join(all, ",")
 }
 
-// trouble says in a few words what is wrong with a relay.
-func trouble(r *adminv1.Relay) string {
+// describeTrouble returns a few words about what is wrong with a relay.
+func describeTrouble(r *adminv1.Relay) string {
 	var all []string
 	switch {
 	case r.GetStranger():
@@ -129,7 +129,7 @@ func printRelayIDs(w io.Writer, c *adminv1.LeaseCounts, title string) error {
 	return err
 }
 
-func printOne(w io.Writer, report *adminv1.RelayReport, r *adminv1.Relay, steps []diagnose.Step) error {
+func printRelay(w io.Writer, report *adminv1.RelayReport, r *adminv1.Relay, steps []diagnose.Step) error {
 	cause := slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.State == diagnose.Failed })
 	if cause >= 0 {
 		terminal.Fprintf(w, "%s: step %d fails [%s]\n", r.GetName(), cause+1, cmp.Or(steps[cause].Finding, steps[cause].ID))
@@ -164,7 +164,7 @@ func printOne(w io.Writer, report *adminv1.RelayReport, r *adminv1.Relay, steps 
 	var queries, links [][]string
 	for _, q := range r.GetQueries() {
 		took := (time.Duration(q.GetTookUs()) * time.Microsecond).Round(time.Millisecond)
-		queries = append(queries, []string{ago(report, q.GetLastMs()) + " ago", diagnose.Asked(q), q.GetFrom(), q.GetNode(), diagnose.Got(q), took.String(), q.GetReason()})
+		queries = append(queries, []string{formatAge(report, q.GetLastMs()) + " ago", diagnose.Asked(q), q.GetFrom(), q.GetNode(), diagnose.Got(q), took.String(), q.GetReason()})
 	}
 	for _, l := range r.GetLinks() {
 		links = append(links, []string{l.GetPrefix(), strings.Join(l.GetLabels(), ","), fmt.Sprint(l.GetLeases()), fmt.Sprint(l.GetWithoutRelayData()), fmt.Sprintf("%d %%", int(100*l.GetPoolUsed()))})
