@@ -54,7 +54,7 @@ func revokeCommand() *cobra.Command {
 			case (len(args) == 1) == (r.before != ""):
 				return cli.WithUsage(cmd, errors.New("set what to revoke: either CERTIFICATE-FILE, NAME, or --before FILE"))
 			case r.before != "":
-				t, err = olderThan(r.before)
+				t, err = targetOlderThan(r.before)
 			default:
 				t, err = parseTarget(args[0], time.Now())
 			}
@@ -80,14 +80,14 @@ func (r *revoker) run(cmd *cobra.Command, t *adminv1.RevocationTarget) error {
 		return err
 	}
 	var plan *adminv1.PlanRevocationResponse
-	if err := ask(ctx, &r.call, func(ctx context.Context, c adminv1.RevocationsClient) (err error) {
+	if err := callRevocations(ctx, &r.call, func(ctx context.Context, c adminv1.RevocationsClient) (err error) {
 		plan, err = c.PlanRevocation(ctx, &adminv1.PlanRevocationRequest{Target: t})
 		return err
 	}); err != nil {
 		return err
 	}
 	own := r.call.As != nil && e.Covers(r.call.As.Certificate(), string(mtls.Operator))
-	shutOut := namesOf(plan, (*adminv1.AffectedNode).GetShutOut)
+	shutOut := nodeNames(plan, (*adminv1.AffectedNode).GetShutOut)
 	if own {
 		if err := r.confirm(cmd, "this revokes the certificate that you use now; only another certificate of an operator can take it back"); err != nil {
 			return err
@@ -98,7 +98,7 @@ func (r *revoker) run(cmd *cobra.Command, t *adminv1.RevocationTarget) error {
 			return err
 		}
 	} else if shutOut != "" {
-		if err := r.avoidShutOut(ctx, plan.GetNodes()); err != nil {
+		if err := r.moveToRemainingNodes(ctx, plan.GetNodes()); err != nil {
 			return err
 		}
 	}
@@ -108,14 +108,14 @@ func (r *revoker) run(cmd *cobra.Command, t *adminv1.RevocationTarget) error {
 	if shutOut != "" {
 		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: this shuts out %s: stop it. Then install a new certificate there, or use `leasehold remove`\n", shutOut)
 	}
-	if open := namesOf(plan, (*adminv1.AffectedNode).GetClearText); open != "" && e.Role != revocation.Relay {
+	if open := nodeNames(plan, (*adminv1.AffectedNode).GetClearText); open != "" && e.Role != revocation.Relay {
 		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: cluster.tls.mode is not required on %s: the cluster's own ports there need no certificate\n", open)
 	}
 	return r.call.Done(cmd, e, "revoked "+e.String())
 }
 
-// send makes the call, and returns the entry. A revocation may end the connection that was to carry its own answer. Then it is repeated:
-// that the nodes have begun to refuse the own certificate is an answer, too.
+// send revokes a certificate, and returns the stored entry. Revoking the caller's own certificate may close the connection before the
+// answer arrives, so a failed call is repeated. If the nodes then refuse the certificate, the revocation has succeeded.
 func (r *revoker) send(ctx context.Context, request *adminv1.RevokeRequest, e revocation.Entry, own bool) (revocation.Entry, error) {
 	revoke := func(ctx context.Context, c adminv1.RevocationsClient) error {
 		out, err := c.Revoke(ctx, request)
@@ -124,9 +124,9 @@ func (r *revoker) send(ctx context.Context, request *adminv1.RevokeRequest, e re
 		}
 		return err
 	}
-	err := ask(ctx, &r.call, revoke)
+	err := callRevocations(ctx, &r.call, revoke)
 	if err != nil && own {
-		if err = ask(ctx, &r.call, revoke); cli.RefusesCertificate(err) {
+		if err = callRevocations(ctx, &r.call, revoke); cli.RefusesCertificate(err) {
 			self, _ := r.call.As.Own() // without a role in the certificate, only the nodes know the name
 			e.Author, e.Time, err = self.Name, time.Now().UTC(), nil
 		}
@@ -137,8 +137,9 @@ func (r *revoker) send(ctx context.Context, request *adminv1.RevokeRequest, e re
 	return e, err
 }
 
-// avoidShutOut moves leadership, and this command, to nodes that stay in the cluster. So there is no election, and the answer arrives.
-func (r *revoker) avoidShutOut(ctx context.Context, nodes []*adminv1.AffectedNode) error {
+// moveToRemainingNodes moves the leadership, and this command's connection, to nodes that stay in the cluster. This avoids an election, and
+// lets the answer arrive.
+func (r *revoker) moveToRemainingNodes(ctx context.Context, nodes []*adminv1.AffectedNode) error {
 	staying := slices.DeleteFunc(slices.Clone(nodes), func(n *adminv1.AffectedNode) bool { return n.GetShutOut() || !n.GetAnswers() || !n.GetVoter() })
 	if len(staying) > 0 && !slices.ContainsFunc(staying, (*adminv1.AffectedNode).GetLeader) {
 		if err := r.call.Do(ctx, func(ctx context.Context, c adminv1.AdminClient) error {
@@ -152,11 +153,11 @@ func (r *revoker) avoidShutOut(ctx context.Context, nodes []*adminv1.AffectedNod
 	for _, n := range staying {
 		addresses = append(addresses, n.GetGrpcAddress())
 	}
-	r.call.Cluster = append(addresses, r.call.Cluster...) // this machine may reach only the latter
+	r.call.Cluster = append(addresses, r.call.Cluster...) // the given addresses stay: this machine may reach no others
 	return nil
 }
 
-// confirm returns nil if the user accepts a danger.
+// confirm warns the user of a danger, and returns nil if the user accepts it.
 func (r *revoker) confirm(cmd *cobra.Command, danger string) error {
 	if r.yes {
 		return nil
@@ -180,8 +181,8 @@ func (r *revoker) confirm(cmd *cobra.Command, danger string) error {
 	return errors.New("nothing is revoked")
 }
 
-// namesOf lists the members of a plan for which has is true.
-func namesOf(plan *adminv1.PlanRevocationResponse, has func(*adminv1.AffectedNode) bool) string {
+// nodeNames lists the nodes of a plan for which has returns true.
+func nodeNames(plan *adminv1.PlanRevocationResponse, has func(*adminv1.AffectedNode) bool) string {
 	var names []string
 	for _, n := range plan.GetNodes() {
 		if has(n) {
@@ -192,8 +193,8 @@ func namesOf(plan *adminv1.PlanRevocationResponse, has func(*adminv1.AffectedNod
 	return strings.Join(names, ", ")
 }
 
-// ask is cli.AdminCall.Ask for the service Revocations.
-func ask(ctx context.Context, call *cli.AdminCall, f func(context.Context, adminv1.RevocationsClient) error) error {
+// callRevocations calls f with a client of the Revocations service, as cli.AdminCall.Ask does with a connection.
+func callRevocations(ctx context.Context, call *cli.AdminCall, f func(context.Context, adminv1.RevocationsClient) error) error {
 	return call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		err := f(ctx, adminv1.NewRevocationsClient(conn))
 		if status.Code(err) == codes.Unimplemented {

@@ -23,7 +23,7 @@ func revokedCommand() *cobra.Command {
 			"says so. Certificates in CRL files are not listed. --json prints one object a line.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			r, err := newestList(cmd.Context(), &call)
+			r, err := fetchNewestList(cmd.Context(), &call)
 			if err != nil {
 				return err
 			}
@@ -41,14 +41,14 @@ func revokedCommand() *cobra.Command {
 	return c
 }
 
-// newestList returns the list of the first ready node, or else the newest one that a node has.
-func newestList(ctx context.Context, call *cli.AdminCall) (best *adminv1.ListRevocationsResponse, err error) {
-	err = ask(ctx, call, func(ctx context.Context, c adminv1.RevocationsClient) error {
+// fetchNewestList returns the list of the first ready node, or else the newest one that a node has.
+func fetchNewestList(ctx context.Context, call *cli.AdminCall) (best *adminv1.ListRevocationsResponse, err error) {
+	err = callRevocations(ctx, call, func(ctx context.Context, c adminv1.RevocationsClient) error {
 		r, err := c.ListRevocations(ctx, &adminv1.ListRevocationsRequest{})
 		if err != nil {
 			return err
 		}
-		ready := !r.GetBehind() && r.GetNode() != "" // version 0.3.0 does not say
+		ready := !r.GetBehind() && r.GetNode() != "" // version 0.3.0 does not report whether it is behind
 		if best == nil || ready || r.GetChangedMs() > best.GetChangedMs() {
 			best = r
 		}
@@ -108,7 +108,7 @@ func unrevokeCommand() *cobra.Command {
 				return err
 			}
 			var done Unrevoked
-			if err := ask(cmd.Context(), &call, func(ctx context.Context, c adminv1.RevocationsClient) error {
+			if err := callRevocations(cmd.Context(), &call, func(ctx context.Context, c adminv1.RevocationsClient) error {
 				r, err := c.Unrevoke(ctx, &adminv1.UnrevokeRequest{Target: t})
 				if cli.MayHaveRun(err) { // a second attempt would take back an earlier revocation too
 					return fmt.Errorf("%w: see in `leasehold tls revoked` whether it was taken back: %w", cli.ErrInterrupted, cli.CallError{Err: err})

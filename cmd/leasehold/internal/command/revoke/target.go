@@ -18,17 +18,19 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// parseTarget reads a command's argument: a certificate's file, NAME, ROLE/NAME, or the URI of a role. What looks like a file must be one:
-// a mistyped path must not pass as a name that nobody has.
+// parseTarget parses a command's argument: a certificate file, NAME, ROLE/NAME, or the URI of a role. An argument that looks like a path
+// must be a readable file. Otherwise a mistyped path would revoke a name that nobody has.
 //
 // now is this machine's time, not the leader's: certificates are usually made here, too.
 func parseTarget(arg string, now time.Time) (*adminv1.RevocationTarget, error) {
 	t := &adminv1.RevocationTarget{Name: arg, IssuedBeforeUs: now.UnixMicro()}
 	info, err := os.Stat(arg)
 	role, name, hasSlash := strings.Cut(arg, "/")
+	isFile := err == nil && !info.IsDir()
+	hasFileExtension := slices.Contains([]string{".pem", ".crt", ".cer", ".key"}, strings.ToLower(filepath.Ext(arg)))
+	looksLikePath := hasSlash && !revocation.IsRole(role) && certificate.KindOf(arg) != certificate.URIName
 	switch {
-	case err == nil && !info.IsDir(), slices.Contains([]string{".pem", ".crt", ".cer", ".key"}, strings.ToLower(filepath.Ext(arg))),
-		hasSlash && !revocation.IsRole(role) && certificate.KindOf(arg) != certificate.URIName:
+	case isFile, hasFileExtension, looksLikePath:
 		c, err := readLeaf(arg)
 		if err != nil {
 			return nil, fmt.Errorf("%w\nwant the file of a certificate, NAME, or ROLE/NAME with the role node, feeder, operator, reader, support or relay", err)
@@ -54,8 +56,8 @@ func parseTarget(arg string, now time.Time) (*adminv1.RevocationTarget, error) {
 	return t, nil
 }
 
-// olderThan returns the target of all certificates that the holder of a file's certificate got before it.
-func olderThan(file string) (*adminv1.RevocationTarget, error) {
+// targetOlderThan returns a target for all certificates of the same holder that were issued before the certificate in file.
+func targetOlderThan(file string) (*adminv1.RevocationTarget, error) {
 	c, err := readLeaf(file)
 	if err != nil {
 		return nil, err
@@ -70,7 +72,7 @@ func olderThan(file string) (*adminv1.RevocationTarget, error) {
 	return &adminv1.RevocationTarget{Role: e.Role, Name: e.Name, IssuedBeforeUs: certificate.Issued(c).UnixMicro()}, nil
 }
 
-// readLeaf returns the certificate of a file's holder; authorities may stand beside it.
+// readLeaf returns the leaf certificate of a file. The file may also contain CA certificates.
 func readLeaf(file string) (*x509.Certificate, error) {
 	list, err := keyfile.ReadCertificates(file)
 	if err != nil {
