@@ -10,7 +10,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// agentObject is what an agent reports, in milliseconds where it is a time; what was never so, or is not measured, is null.
+// agentObject is an agent's report in JSON. Times are in milliseconds. A value is null if the event never happened, or is not measured.
 type agentObject struct {
 	Instance       string  `json:"instance"`
 	Connected      bool    `json:"connected"`
@@ -38,7 +38,7 @@ func agentsJSON(s *adminv1.Source) []agentObject {
 	return out
 }
 
-// printAgents writes what agents report, as a second table, if there is anything to say.
+// printAgents prints the agents' reports as a second table, if there are any.
 func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 	var rows [][]string
 	missing := false
@@ -50,11 +50,11 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 				rows = append(rows, []string{s.GetName(), a.GetInstance(), state, "-", "-", "-", "-", "-", "-", "-"})
 				continue
 			}
-			if awaited(a, r.GetLeadingMs()) {
+			if mayStillReconnect(a, r.GetLeadingMs()) {
 				missing, state = true, "not back yet"
 			}
-			rows = append(rows, []string{s.GetName(), a.GetInstance(), state, formatDuration(a.GetLagMs()), ago(a.ChangeAgeMs, a), ago(a.ResyncAgeMs, a),
-				fmt.Sprintf("%d+%d", a.GetRefusedChanges(), a.GetRefusedRecords()), signed(&a.AgentSkewMs), signed(a.ServerSkewMs), orDash(a.GetTrouble())})
+			rows = append(rows, []string{s.GetName(), a.GetInstance(), state, formatDuration(a.GetLagMs()), formatEventAge(a.ChangeAgeMs, a), formatEventAge(a.ResyncAgeMs, a),
+				fmt.Sprintf("%d+%d", a.GetRefusedChanges(), a.GetRefusedRecords()), formatSkew(&a.AgentSkewMs), formatSkew(a.ServerSkewMs), orDash(a.GetTrouble())})
 		}
 	}
 	if len(rows) > 0 {
@@ -64,7 +64,7 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 			return err
 		}
 	}
-	if led := r.GetLeadingMs(); missing && led > 0 && led < agentsReturn {
+	if led := r.GetLeadingMs(); missing && led > 0 && led < agentReconnectMS {
 		terminal.Fprintf(w, "\nThe cluster has had its leader for only %s: agents that are missing here may still reconnect\n", formatDuration(led))
 	}
 	if why := r.GetAgentsMissing(); why != "" {
@@ -73,43 +73,43 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 	return nil
 }
 
-// agentsReturn is how long agents may take to reconnect to a new leader, in milliseconds. They try again at least every five seconds,
-// and may need five more to notice that a machine is off.
-const agentsReturn = 15_000
+// agentReconnectMS is how long agents may take to reconnect to a new leader. They retry at least every five seconds, and may need five more
+// to notice that a machine is off.
+const agentReconnectMS = 15_000
 
-// awaited reports whether an agent may still reconnect to the new leader, which has led for leading milliseconds. Such an agent may be
+// mayStillReconnect reports whether an agent may still reconnect to the new leader, which has led for leading milliseconds. Such an agent may be
 // working normally.
-func awaited(a *adminv1.Agent, leading uint64) bool {
-	return !a.GetConnected() && leading > 0 && leading < agentsReturn && a.GetReportAgeMs() >= leading
+func mayStillReconnect(a *adminv1.Agent, leading uint64) bool {
+	return !a.GetConnected() && leading > 0 && leading < agentReconnectMS && a.GetReportAgeMs() >= leading
 }
 
-// agentSilent is how old a report may be of an agent that works, in milliseconds: several times what lies between two.
-const agentSilent = 30_000
+// agentSilentMS is the age of its last report at which an agent counts as silent. It is several times the interval between reports.
+const agentSilentMS = 30_000
 
-// agentState is, for `leasehold sources`, whether an agent has a session, and if not, or if it says nothing, for how long
-// nothing was heard of it.
+// agentState returns an agent's STATE in `leasehold sources`. For a gone or silent agent it includes the age of the last report.
 func agentState(a *adminv1.Agent) string {
 	switch heard := formatDuration(a.GetReportAgeMs()); {
 	case a.GetMaintenanceMs() != 0:
 		return "in maintenance"
 	case !a.GetConnected():
 		return "gone for " + heard
-	case a.GetReportAgeMs() > agentSilent:
+	case a.GetReportAgeMs() > agentSilentMS:
 		return "silent for " + heard
 	default:
 		return "connected"
 	}
 }
 
-// ago is how long ago something of an agent was by now that was so long ago when the agent reported.
-func ago(ms *uint64, a *adminv1.Agent) string {
+// formatEventAge formats how long ago an event happened at an agent. ms is the event's age in the agent's report, so the age of the report
+// is added.
+func formatEventAge(ms *uint64, a *adminv1.Agent) string {
 	if ms == nil {
 		return "never"
 	}
 	return formatDuration(*ms+a.GetReportAgeMs()) + " ago"
 }
 
-// formatDuration writes a time in milliseconds for the table of agents below `leasehold sources`.
+// formatDuration formats a duration in milliseconds for the table of agents.
 func formatDuration(ms uint64) string {
 	d := time.Duration(min(ms, 1<<52)) * time.Millisecond
 	if d >= 10*time.Second {
@@ -118,8 +118,8 @@ func formatDuration(ms uint64) string {
 	return d.String()
 }
 
-// signed writes a difference between clocks in milliseconds for the table of agents; a dash for one that is not measured.
-func signed(ms *int64) string {
+// formatSkew formats a clock difference in milliseconds. It returns a dash if the difference is not measured.
+func formatSkew(ms *int64) string {
 	if ms == nil {
 		return "-"
 	}

@@ -34,7 +34,7 @@ func noBindingArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	if a, err := parsePlace(args[0]); err == nil && a.Is4() {
+	if a, err := parseAddressOrPrefix(args[0]); err == nil && a.Is4() {
 		return fmt.Errorf("a value needs its flag: %s --address %v", cmd.CommandPath(), a)
 	}
 	meant, err := query.Guess(args[0])
@@ -64,7 +64,7 @@ func BindingsCommand() *cobra.Command {
 		Args:       noBindingArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var requests []*adminv1.ListBindingsRequest
-			for _, reading := range f.readings() {
+			for _, reading := range f.interpretations() {
 				req, err := reading.request()
 				if err != nil {
 					return err
@@ -90,7 +90,7 @@ func BindingsCommand() *cobra.Command {
 					if strings.Contains(f.address, "/") {
 						terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), shell.Word(f.address))
 					}
-					noteUnknownSource(ctx, admin, f.source, cmd.ErrOrStderr())
+					warnOfUnknownSource(ctx, admin, f.source, cmd.ErrOrStderr())
 				}
 				return err
 			})
@@ -122,14 +122,14 @@ func BindingsCommand() *cobra.Command {
 func (f *bindingFilter) request() (*adminv1.ListBindingsRequest, error) {
 	req := &adminv1.ListBindingsRequest{Source: f.source, Consistent: f.consistent}
 	if f.link != "" {
-		a, err := parsePlace(f.link)
+		a, err := parseAddressOrPrefix(f.link)
 		if err != nil {
 			return nil, fmt.Errorf("--link: %w", err)
 		}
 		req.Link = a.String()
 	}
 	if f.address != "" {
-		a, err := parsePlace(f.address)
+		a, err := parseAddressOrPrefix(f.address)
 		if err != nil {
 			return nil, fmt.Errorf("--address: %w", err)
 		}
@@ -159,8 +159,8 @@ func (f *bindingFilter) request() (*adminv1.ListBindingsRequest, error) {
 	return req, nil
 }
 
-// parsePlace is query.ParsePlace for both families.
-func parsePlace(s string) (netip.Addr, error) {
+// parseAddressOrPrefix is like query.ParsePlace, but also accepts IPv4.
+func parseAddressOrPrefix(s string) (netip.Addr, error) {
 	address, _, _ := strings.Cut(s, "/")
 	if a, err := typed.Address(address); err == nil && a.Is4() {
 		return a, nil
@@ -168,8 +168,9 @@ func parsePlace(s string) (netip.Addr, error) {
 	return query.ParsePlace(s)
 }
 
-// readings returns what the flags may mean, the likelier first: an id of DHCPv4 may be hex or text. A node takes only one id.
-func (f bindingFilter) readings() (all []bindingFilter) {
+// interpretations returns the filters that the flags may mean, the most likely first: a DHCPv4 id may be hex or text. A node accepts only
+// one id in a request.
+func (f bindingFilter) interpretations() (all []bindingFilter) {
 	for _, id := range []*string{&f.clientID, &f.relayID, &f.remoteID} {
 		if *id != "" && f.ipv4 {
 			for _, *id = range typed.Readings(*id) {
@@ -181,8 +182,8 @@ func (f bindingFilter) readings() (all []bindingFilter) {
 	return []bindingFilter{f}
 }
 
-// mostSorted is how many bindings are sorted by address, which costs some 50 MB. A longer list is printed as it comes.
-const mostSorted = 100_000
+// maxSorted is the most bindings that are sorted by address, which takes about 50 MB. A longer list is printed as it arrives.
+const maxSorted = 100_000
 
 // listBindings prints the bindings that a node returns, and returns their number.
 func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.ListBindingsRequest, p *bindingPrinter) (listed int, err error) {
@@ -194,13 +195,13 @@ func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.L
 	for {
 		r, err := stream.Recv()
 		switch ended := errors.Is(err, io.EOF); {
-		case ended && listed <= mostSorted:
-			slices.SortStableFunc(held, func(a, b *adminv1.Binding) int { return placeOf(a).Compare(placeOf(b)) })
+		case ended && listed <= maxSorted:
+			slices.SortStableFunc(held, func(a, b *adminv1.Binding) int { return prefixOf(a).Compare(prefixOf(b)) })
 			return listed, cmp.Or(p.print(held), p.flush())
 		case ended:
 			return listed, p.flush()
-		case err != nil && listed > mostSorted: // another node would begin again, behind what is printed
-			if p.json { // a line without its end, so that no program takes the list for complete
+		case err != nil && listed > maxSorted: // do not ask another node: it would repeat what is already printed
+			if p.json { // print invalid JSON, so that no program takes the list for complete
 				_, _ = p.w.WriteString("{")
 			}
 			_ = p.flush() // the interruption is reported
@@ -212,7 +213,7 @@ func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.L
 			return listed, status.Error(codes.Unavailable, "its version has no IPv4 leases: upgrade it")
 		}
 		listed += len(r.GetBindings())
-		if held = append(held, r.GetBindings()...); listed <= mostSorted {
+		if held = append(held, r.GetBindings()...); listed <= maxSorted {
 			continue
 		}
 		if err := p.print(held); err != nil {
@@ -222,18 +223,18 @@ func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.L
 	}
 }
 
-// placeOf is the prefix of a binding; an address is one by itself.
-func placeOf(b *adminv1.Binding) netip.Prefix {
+// prefixOf returns the prefix of a binding. An address becomes a prefix of full length.
+func prefixOf(b *adminv1.Binding) netip.Prefix {
 	if b.GetPrefix() != "" {
-		p, _ := netip.ParsePrefix(b.GetPrefix()) // a node writes only good ones
+		p, _ := netip.ParsePrefix(b.GetPrefix()) // nodes send only valid prefixes
 		return p
 	}
 	a, _ := netip.ParseAddr(b.GetAddress())
 	return netip.PrefixFrom(a, a.BitLen())
 }
 
-// noteUnknownSource explains an empty list: if no source has the requested name, it says so, and names the existing sources.
-func noteUnknownSource(ctx context.Context, admin adminv1.AdminClient, name string, to io.Writer) {
+// warnOfUnknownSource explains an empty list: if no source has the requested name, it says so, and names the existing sources.
+func warnOfUnknownSource(ctx context.Context, admin adminv1.AdminClient, name string, to io.Writer) {
 	if name == "" {
 		return
 	}

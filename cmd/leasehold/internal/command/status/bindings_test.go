@@ -46,7 +46,7 @@ func TestBindingsAreSorted(t *testing.T) {
 		t.Errorf("%v, %v, want %v", got, err, want)
 	}
 
-	many := slices.Repeat(few, mostSorted/len(few)+1)
+	many := slices.Repeat(few, maxSorted/len(few)+1)
 	breaks := &clitest.StatusServer{Bindings: many, Breaks: status.Error(codes.Unavailable, "the node is gone")}
 	for _, tc := range []struct {
 		at   string

@@ -23,7 +23,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// bindingPrinter prints a list of bindings for people, as JSON or as CSV.
+// bindingPrinter prints a list of bindings as text, JSON or CSV.
 type bindingPrinter struct {
 	json, asCSV, relayData bool
 
@@ -32,16 +32,17 @@ type bindingPrinter struct {
 	names *clientinfo.RelayNames
 }
 
-// policyWait is how long a list waits for the names of relays. Only a leader has the policy, and a list needs none.
-const policyWait = time.Second
+// policyTimeout limits the wait for the policy, which has the names of relays. Reading the policy needs a leader, but listing bindings must
+// work without one.
+const policyTimeout = time.Second
 
-// begin prepares for the list of one node.
+// begin prepares to print the list from one node. Unless the output is JSON, it fetches the names of the relays.
 func (p *bindingPrinter) begin(ctx context.Context, conn grpc.ClientConnInterface, out io.Writer) {
 	p.w, p.names = bufio.NewWriterSize(out, 1<<16), &clientinfo.RelayNames{}
 	if p.json {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, policyWait)
+	ctx, cancel := context.WithTimeout(ctx, policyTimeout)
 	defer cancel()
 	var policy config.Policy
 	if r, err := adminv1.NewPolicyClient(conn).Get(ctx, &adminv1.GetPolicyRequest{}); err == nil && json.Unmarshal(r.GetPolicy(), &policy) == nil {
@@ -60,7 +61,7 @@ func (p *bindingPrinter) print(list []*adminv1.Binding) (err error) {
 		switch b := list[i]; {
 		case !p.json:
 			err = p.printOne(b)
-		case placeOf(b).Addr().Is4():
+		case prefixOf(b).Addr().Is4():
 			err = enc.Encode(binding4JSON(b))
 		default:
 			err = enc.Encode(bindingJSON(b))
@@ -79,7 +80,7 @@ func (p *bindingPrinter) printOne(b *adminv1.Binding) error {
 	duid, since := binding.FormatDUID(b.GetDuid()), time.UnixMilli(b.GetLastTransactionMs()).UTC().Format(time.RFC3339)
 	client := fmt.Sprintf("client %s  iaid %d", duid, b.GetIaid())
 	if l := b.GetIpv4(); l != nil {
-		duid = clientinfo.NameOf(l) // the columns stay as they are
+		duid = clientinfo.NameOf(l) // IPv4 uses the same CSV columns as IPv6
 		client = "client " + duid
 	}
 	if p.asCSV {
@@ -106,8 +107,8 @@ func (p *bindingPrinter) flush() error {
 	return p.w.Flush()
 }
 
-// bindingObject is a line of `bindings --json`. `feed push` reads such lines and refuses keys that it does not know, also in the
-// versions that are released: so only its keys may be added.
+// bindingObject is a line of `bindings --json`. `feed push` reads such lines, and its released versions refuse unknown keys. So add only
+// keys that `feed push` already knows.
 type bindingObject struct {
 	Address         string `json:"address,omitempty"`
 	Prefix          string `json:"prefix,omitempty"`

@@ -33,7 +33,7 @@ type conflictObject struct {
 	Won     claimObject `json:"won"`
 }
 
-// claimObject is what a source says.
+// claimObject is one source's version of a binding in a conflict.
 type claimObject struct {
 	Source          string `json:"source"`
 	DUID            string `json:"duid"`
@@ -44,9 +44,11 @@ type claimObject struct {
 	State           string `json:"state"`
 }
 
-// listConflicts prints what lost. The asked node does the listing, the filters are applied here: there are few rows.
+// listConflicts prints the conflicts between sources. The node returns all of them and the filters are applied here, because there are few.
 func (f *bindingFilter) listConflicts(cmd *cobra.Command, call *cli.AdminCall) error {
-	if f.relayID != "" || f.remoteID != "" || f.link != "" || f.mac != "" || f.ipv4 || f.ipv6 {
+	byLocation := f.relayID != "" || f.remoteID != "" || f.link != ""
+	byFamily := f.mac != "" || f.ipv4 || f.ipv6 // --mac implies IPv4
+	if byLocation || byFamily {
 		return errors.New("--conflicts goes with --address, --client-id and --source only")
 	}
 	return call.Do(cmd.Context(), func(ctx context.Context, admin adminv1.AdminClient) error {
@@ -57,8 +59,8 @@ func (f *bindingFilter) listConflicts(cmd *cobra.Command, call *cli.AdminCall) e
 		if err := f.printConflicts(cmd.OutOrStdout(), r, call.JSON); err != nil {
 			return fmt.Errorf("write conflicts: %w", err)
 		}
-		noteUnknownSource(ctx, admin, f.source, cmd.ErrOrStderr())
-		return noteConflicts(cmd.ErrOrStderr(), r)
+		warnOfUnknownSource(ctx, admin, f.source, cmd.ErrOrStderr())
+		return warnOfMissingConflicts(cmd.ErrOrStderr(), r)
 	})
 }
 
@@ -84,10 +86,10 @@ func (f *bindingFilter) printConflicts(out io.Writer, r *adminv1.ListConflictsRe
 	return w.Flush()
 }
 
-// noteConflicts prints which conflicts may be missing from the output of `leasehold bindings --conflicts`.
-func noteConflicts(w io.Writer, r *adminv1.ListConflictsResponse) error {
+// warnOfMissingConflicts prints which conflicts may be missing from the output of `leasehold bindings --conflicts`.
+func warnOfMissingConflicts(w io.Writer, r *adminv1.ListConflictsResponse) error {
 	if since := r.GetSinceMs(); since > 0 {
-		if _, err := terminal.Fprintf(w, "Conflicts from before %s, when this node started or took a snapshot, appear after each source has sent all leases again.\n", atMS(since)); err != nil {
+		if _, err := terminal.Fprintf(w, "Conflicts from before %s, when this node started or took a snapshot, appear after each source has sent all leases again.\n", formatUnixMilli(since)); err != nil {
 			return err
 		}
 	}
@@ -113,7 +115,7 @@ func (f *bindingFilter) matchesConflict(c *adminv1.Conflict) (bool, error) {
 	if f.address == "" {
 		return true, nil
 	}
-	a, err := parsePlace(f.address)
+	a, err := parseAddressOrPrefix(f.address)
 	if err != nil {
 		return false, err
 	}
@@ -133,9 +135,9 @@ func conflictJSON(c *adminv1.Conflict) conflictObject {
 		First: binding.Time(c.GetFirstMs()).Seconds(), Last: binding.Time(c.GetLastMs()).Seconds()}
 }
 
-func atMS(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+func formatUnixMilli(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
-// printConflict writes a conflict for people, in three lines.
+// printConflict prints a conflict as three lines of text.
 func printConflict(w io.Writer, c *adminv1.Conflict) error {
 	why := "its transaction is older"
 	switch {
@@ -155,10 +157,10 @@ func printConflict(w io.Writer, c *adminv1.Conflict) error {
 		word  string
 		claim *adminv1.Claim
 		more  string
-	}{{"lost", c.GetLost(), fmt.Sprintf("seen from %s to %s: %s", atMS(c.GetFirstMs()), atMS(c.GetLastMs()), why)}, {"won ", c.GetWon(), ""}} {
+	}{{"lost", c.GetLost(), fmt.Sprintf("seen from %s to %s: %s", formatUnixMilli(c.GetFirstMs()), formatUnixMilli(c.GetLastMs()), why)}, {"won ", c.GetWon(), ""}} {
 		x := side.claim
 		if _, err := terminal.Fprintf(w, "  %s  %s  client %s  iaid %d  valid %s since %s  %s  %s\n", side.word, x.GetSource(), clientinfo.ClaimantOf(x),
-			x.GetIaid(), terminal.Seconds(x.GetValid()), atMS(x.GetLastTransactionMs()), x.GetState(), side.more); err != nil {
+			x.GetIaid(), terminal.Seconds(x.GetValid()), formatUnixMilli(x.GetLastTransactionMs()), x.GetState(), side.more); err != nil {
 			return err
 		}
 	}

@@ -15,12 +15,12 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// findingsPatience is how long `leasehold status`, which has printed its table, waits for the findings.
-const findingsPatience = 5 * time.Second
+// findingsTimeout is how long `leasehold status` waits for the findings after it has printed its table.
+const findingsTimeout = 5 * time.Second
 
-// printFindings ends `leasehold status` with the findings, without notes. If no node sends them, they follow from the status alone.
+// printFindings prints the warnings and critical findings. If no node sends them, it derives them from the status r.
 func printFindings(ctx context.Context, w io.Writer, call *cli.AdminCall, r *adminv1.StatusResponse) {
-	ctx, cancel := context.WithTimeout(ctx, findingsPatience)
+	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)
 	defer cancel()
 	o, err := nodeclient.GetOverview(ctx, call, 0)
 	if err != nil {
@@ -29,8 +29,8 @@ func printFindings(ctx context.Context, w io.Writer, call *cli.AdminCall, r *adm
 	diagnose.Print(w, slices.DeleteFunc(o.GetFindings(), func(f *diagnose.Finding) bool { return f.GetSeverity() == diagnose.Note }))
 }
 
-// ownRemoved reports whether this machine's node was removed from its cluster. The answer to Status cannot show that: it lists only members.
-func ownRemoved(ctx context.Context) bool {
+// localNodeRemoved reports whether this machine's node was removed from its cluster. The answer to Status cannot show that: it lists only members.
+func localNodeRemoved(ctx context.Context) bool {
 	own, err := cli.OwnNode()
 	if err != nil || own.HTTP == "" {
 		return false
@@ -42,8 +42,8 @@ func ownRemoved(ctx context.Context) bool {
 // usesTLS reports whether a node accepts TLS on the cluster's own ports.
 func usesTLS(n *adminv1.NodeStatus) bool { return n.GetTlsNotAfter() != 0 }
 
-// printFirstEnd prints, below the table, which node's certificate expires next. A finding says when it is time to renew it.
-func printFirstEnd(w io.Writer, nodes []*adminv1.NodeStatus) {
+// printNextCertificateExpiry prints, below the table, which node's certificate expires next. A finding says when it is time to renew it.
+func printNextCertificateExpiry(w io.Writer, nodes []*adminv1.NodeStatus) {
 	var first *adminv1.NodeStatus
 	for _, n := range nodes {
 		if usesTLS(n) && (first == nil || n.GetTlsNotAfter() < first.GetTlsNotAfter()) {

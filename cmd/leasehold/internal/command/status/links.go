@@ -63,7 +63,7 @@ type linkObject struct {
 	Name     string       `json:"name,omitempty"`
 	PoolUse  []poolObject `json:"pool_use,omitempty"`
 
-	used []string // PoolUse in words
+	used []string // PoolUse as text, for the table
 }
 
 type poolObject struct {

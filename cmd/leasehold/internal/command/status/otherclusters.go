@@ -2,8 +2,8 @@ package status
 
 import adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 
-// otherObject is a cluster whose nodes are in the gossip of the one that was asked for its status.
-type otherObject struct {
+// otherClusterObject is another cluster whose nodes appear in this cluster's gossip.
+type otherClusterObject struct {
 	ClusterID string      `json:"cluster_id"`
 	Nodes     []otherNode `json:"nodes"`
 }
@@ -15,10 +15,10 @@ type otherNode struct {
 	GRPCAddress string `json:"grpc_address,omitempty"`
 }
 
-func otherClusters(clusters []*adminv1.OtherCluster) []otherObject {
-	var out []otherObject
+func otherClustersJSON(clusters []*adminv1.OtherCluster) []otherClusterObject {
+	var out []otherClusterObject
 	for _, c := range clusters {
-		o := otherObject{ClusterID: c.GetClusterId(), Nodes: []otherNode{}}
+		o := otherClusterObject{ClusterID: c.GetClusterId(), Nodes: []otherNode{}}
 		for _, m := range c.GetNodes() {
 			o.Nodes = append(o.Nodes, otherNode{ID: m.GetId(), Name: m.GetName(), RaftAddress: m.GetRaftAddress(), GRPCAddress: m.GetGrpcAddress()})
 		}

@@ -67,7 +67,7 @@ func SourcesCommand() *cobra.Command {
 	return c
 }
 
-// printWarnings writes a line for each source with overdue or stale leases, or with a server that nobody looks at.
+// printWarnings prints a line for each source with overdue or stale leases, or with a DHCP server that no agent watches.
 func printWarnings(w io.Writer, r *adminv1.SourcesResponse) {
 	for _, s := range r.GetSources() {
 		if s.GetOverdue() > 0 && s.GetIncomplete() != "" {
@@ -132,7 +132,7 @@ func familyOf(s *adminv1.Source) binding.Family {
 	return binding.IPv6
 }
 
-// formatTime writes milliseconds since 1970 for the table of `leasehold sources`; 0 is never.
+// formatTime formats milliseconds since 1970 for the table of `leasehold sources`. 0 becomes "never".
 func formatTime(ms int64) string {
 	if ms == 0 {
 		return "never"

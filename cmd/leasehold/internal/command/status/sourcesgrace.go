@@ -39,7 +39,7 @@ func graceCommand() *cobra.Command {
 				set = &adminv1.SetGraceRequest{GraceMs: uint64(grace.Milliseconds())}
 			}
 			return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
-				ms, err := grace(ctx, conn, set)
+				ms, err := getOrSetGrace(ctx, conn, set)
 				if err != nil {
 					return err
 				}
@@ -55,8 +55,8 @@ func graceCommand() *cobra.Command {
 	return c
 }
 
-// grace sets the cluster's grace time unless set is nil, and returns it in milliseconds.
-func grace(ctx context.Context, conn grpc.ClientConnInterface, set *adminv1.SetGraceRequest) (uint64, error) {
+// getOrSetGrace sets the cluster's grace time unless set is nil, and returns it in milliseconds.
+func getOrSetGrace(ctx context.Context, conn grpc.ClientConnInterface, set *adminv1.SetGraceRequest) (uint64, error) {
 	if set != nil {
 		_, err := adminv1.NewGraceClient(conn).SetGrace(ctx, set)
 		return set.GetGraceMs(), err

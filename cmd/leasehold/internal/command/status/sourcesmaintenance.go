@@ -35,7 +35,7 @@ func maintenanceCommand() *cobra.Command {
 			if partner == (len(args) == 2) {
 				return cli.WithUsage(cmd, errors.New("name the server that is down, as below AGENT in `leasehold sources`, or use --partner"))
 			}
-			return stopCounting(cmd, &call, args, adminv1.Absence_ABSENCE_MAINTENANCE)
+			return markServerAbsent(cmd, &call, args, adminv1.Absence_ABSENCE_MAINTENANCE)
 		},
 	}
 	call.Flags(c)
@@ -55,15 +55,15 @@ func retireCommand() *cobra.Command {
 		Example: "  leasehold sources retire old-kea\n  leasehold sources retire kea server2",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stopCounting(cmd, &call, args, adminv1.Absence_ABSENCE_RETIRED)
+			return markServerAbsent(cmd, &call, args, adminv1.Absence_ABSENCE_RETIRED)
 		},
 	}
 	call.Flags(c)
 	return c
 }
 
-// stopCounting runs one of the two commands. args has the source, and may have the server.
-func stopCounting(cmd *cobra.Command, call *cli.AdminCall, args []string, absence adminv1.Absence) error {
+// markServerAbsent runs `sources maintenance` or `sources retire`. args is the source and, optionally, the server.
+func markServerAbsent(cmd *cobra.Command, call *cli.AdminCall, args []string, absence adminv1.Absence) error {
 	r, who, result := &adminv1.ForgetRequest{Source: args[0], KeepLeases: true, Absence: absence}, args[0], "is retired; its leases stay until they run out"
 	if absence == adminv1.Absence_ABSENCE_MAINTENANCE {
 		who, result = "the partner in "+args[0], "is in maintenance; it counts again when it returns"

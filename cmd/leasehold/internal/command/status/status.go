@@ -31,18 +31,18 @@ func Command() *cobra.Command {
 			"whether a node has answered: for scripts, use doctor.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			r, err := askStatus(cmd.Context(), call, hash)
+			r, err := fetchStatus(cmd.Context(), call, hash)
 			if err != nil {
 				return err
 			}
 			if r.GetLeader() == "" && r.GetFounding() == nil { // also with --json: the exit status only says whether a node has answered
 				why := "no node that was asked knows a leader. The cluster has one only while a majority of its voters run and reach each other"
-				if call.Flag.OwnNode() && ownRemoved(cmd.Context()) {
+				if call.Flag.OwnNode() && localNodeRemoved(cmd.Context()) {
 					why = "this machine's node was removed from the cluster. To ask another: --cluster HOST"
 				}
 				fmt.Fprintln(cmd.ErrOrStderr(), "leasehold: "+why)
 			}
-			if unnamed := call.Flag.Unnamed(); unnamed != "" && term.IsTerminal(int(os.Stderr.Fd())) { // scripts may take what is said there for an error
+			if unnamed := call.Flag.Unnamed(); unnamed != "" && term.IsTerminal(int(os.Stderr.Fd())) { // scripts may take any text on standard error for a failure
 				fmt.Fprintln(cmd.ErrOrStderr(), "leasehold: "+unnamed)
 			}
 			if call.JSON {
@@ -56,20 +56,20 @@ func Command() *cobra.Command {
 		},
 	}
 	call.Flags(c)
-	call.Flag.Agent = true // its certificate is good for this
+	call.Flag.Agent = true // an agent's certificate may read the status
 	c.Flags().BoolVar(&hash, "state-hash", false, "compute a hash of each node's whole state; equal states have equal hashes")
 	return c
 }
 
-// askStatus asks the nodes in turn, for `leasehold status`, until one knows a leader: a node that has only just started
-// knows of no member yet. Where none knows a leader, the answer that tells of the most nodes counts.
-func askStatus(ctx context.Context, call cli.AdminCall, hash bool) (best *adminv1.StatusResponse, err error) {
+// fetchStatus asks the nodes in turn until one knows a leader, because a node that has just started knows no members yet. If none knows a
+// leader, it returns the answer that lists the most nodes.
+func fetchStatus(ctx context.Context, call cli.AdminCall, hash bool) (best *adminv1.StatusResponse, err error) {
 	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
 		r, err := admin.Status(ctx, &adminv1.StatusRequest{StateHash: hash})
 		if err != nil {
 			return err
 		}
-		if best == nil || r.GetLeader() != "" || told(r) > told(best) {
+		if best == nil || r.GetLeader() != "" || countListedNodes(r) > countListedNodes(best) {
 			best = r
 		}
 		if r.GetLeader() == "" {
@@ -83,21 +83,20 @@ func askStatus(ctx context.Context, call cli.AdminCall, hash bool) (best *adminv
 	return nil, err
 }
 
-// told is of how many nodes an answer to `leasehold status` tells.
-func told(r *adminv1.StatusResponse) int {
+func countListedNodes(r *adminv1.StatusResponse) int {
 	return len(r.GetNodes()) + len(r.GetFounding().GetNodes())
 }
 
 // statusObject is what `status --json` prints.
 type statusObject struct {
-	ClusterID  string        `json:"cluster_id"`
-	Leader     string        `json:"leader"`
-	Term       uint64        `json:"term"`
-	ServerDUID string        `json:"server_duid"`
-	ClockMS    int64         `json:"clock_ms"`
-	SinceMS    int64         `json:"history_since_ms"`
-	Nodes      []nodeObject  `json:"nodes"`
-	Others     []otherObject `json:"other_clusters,omitempty"`
+	ClusterID  string               `json:"cluster_id"`
+	Leader     string               `json:"leader"`
+	Term       uint64               `json:"term"`
+	ServerDUID string               `json:"server_duid"`
+	ClockMS    int64                `json:"clock_ms"`
+	SinceMS    int64                `json:"history_since_ms"`
+	Nodes      []nodeObject         `json:"nodes"`
+	Others     []otherClusterObject `json:"other_clusters,omitempty"`
 
 	SurvivesNodeLoss bool            `json:"survives_node_loss"` // whether the next node may be stopped
 	Founding         *foundingObject `json:"founding,omitempty"` // only before there is a cluster
@@ -127,13 +126,13 @@ type nodeObject struct {
 	WallOffsetMS int64    `json:"wall_offset_ms"`
 	TLSMode      string   `json:"tls_mode,omitempty"`
 	TLSNotAfter  int64    `json:"tls_not_after,omitempty"` // seconds since 1970
-	Policy       string   `json:"policy,omitempty"`        // equal where requestors can move to another node
+	Policy       string   `json:"policy,omitempty"`        // requestors can move between nodes on which this value is equal
 }
 
 func statusJSON(r *adminv1.StatusResponse) statusObject {
 	o := statusObject{ClusterID: r.GetClusterId(), Leader: r.GetLeader(), Term: r.GetTerm(), ServerDUID: fmt.Sprintf("%x", r.GetServerDuid()),
 		ClockMS: r.GetClockMs(), SinceMS: r.GetHistorySinceMs(), Nodes: nodesJSON(r.GetNodes())}
-	o.Others, o.SurvivesNodeLoss = otherClusters(r.GetOtherClusters()), diagnose.CheckRedundancy(r) == nil
+	o.Others, o.SurvivesNodeLoss = otherClustersJSON(r.GetOtherClusters()), diagnose.CheckRedundancy(r) == nil
 	if f := r.GetFounding(); f != nil {
 		o.Founding = &foundingObject{Expected: f.GetExpected(), Nodes: nodesJSON(f.GetNodes())}
 	}
@@ -170,8 +169,8 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse) error {
 	}
 	rows := make([][]string, 0, len(r.GetNodes()))
 	for _, n := range r.GetNodes() {
-		row := []string{n.GetName(), n.GetState(), cli.YesNo(n.GetVoter()), fmt.Sprint(n.GetAppliedIndex()), freshness(n.GetFreshMs()),
-			fmt.Sprint(n.GetBindings()), cmp.Or(n.GetVersion(), "-"), readyOrWhy(n)}
+		row := []string{n.GetName(), n.GetState(), cli.YesNo(n.GetVoter()), fmt.Sprint(n.GetAppliedIndex()), formatFreshness(n.GetFreshMs()),
+			fmt.Sprint(n.GetBindings()), cmp.Or(n.GetVersion(), "-"), formatReadiness(n)}
 		if n.GetState() == "unreachable" { // what it has is not known
 			row[3], row[4], row[5] = "-", "-", "-"
 		}
@@ -191,11 +190,11 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse) error {
 	} else {
 		fmt.Fprint(w, "\nthe cluster survives the loss of any one node\n")
 	}
-	printFirstEnd(w, r.GetNodes())
+	printNextCertificateExpiry(w, r.GetNodes())
 	return nil
 }
 
-// printFounding says below `leasehold status` what a node waits for that is in no cluster yet.
+// printFounding prints what a node is waiting for before its cluster exists.
 func printFounding(w io.Writer, f *adminv1.Founding) error {
 	rows := make([][]string, 0, len(f.GetNodes()))
 	founders := 0
@@ -203,7 +202,7 @@ func printFounding(w io.Writer, f *adminv1.Founding) error {
 		if n.GetVoter() {
 			founders++
 		}
-		rows = append(rows, []string{n.GetName(), n.GetState(), n.GetGrpcAddress(), cmp.Or(n.GetVersion(), "-"), readyOrWhy(n)})
+		rows = append(rows, []string{n.GetName(), n.GetState(), n.GetGrpcAddress(), cmp.Or(n.GetVersion(), "-"), formatReadiness(n)})
 	}
 	switch {
 	case f.GetExpected() == 0:
@@ -216,8 +215,8 @@ func printFounding(w io.Writer, f *adminv1.Founding) error {
 	return cli.PrintTable(w, []string{"NODE", "STATE", "GRPC", "VERSION", "READY"}, rows)
 }
 
-// readyOrWhy is, for `leasehold status`, whether a node is ready, and if not why.
-func readyOrWhy(n *adminv1.NodeStatus) string {
+// formatReadiness returns a node's READY column: yes or no, with the reasons.
+func formatReadiness(n *adminv1.NodeStatus) string {
 	if n.GetState() == "unreachable" { // a finding has the reason
 		return "does not answer"
 	}
@@ -227,8 +226,8 @@ func readyOrWhy(n *adminv1.NodeStatus) string {
 	return cli.YesNo(n.GetReady()) + " (" + strings.Join(n.GetReasons(), "; ") + ")"
 }
 
-// freshness writes, for `leasehold status`, the age of the newest proof that a node was up to date.
-func freshness(ms uint64) string {
+// formatFreshness formats the age of the newest proof that a node was up to date.
+func formatFreshness(ms uint64) string {
 	if ms == math.MaxUint64 {
 		return "never"
 	}

@@ -76,7 +76,7 @@ func TestStatusAsksOnWhereNoLeaderIsKnown(t *testing.T) {
 		{[]string{member, started}, "node2"},
 		{[]string{started}, ""},
 	} {
-		r, err := askStatus(t.Context(), cli.AdminCall{Cluster: c.cluster, Timeout: time.Minute}, false)
+		r, err := fetchStatus(t.Context(), cli.AdminCall{Cluster: c.cluster, Timeout: time.Minute}, false)
 		if err != nil {
 			t.Fatalf("status: %v", err)
 		}
@@ -93,7 +93,7 @@ func TestStatusAsksOnWhereNobodySpeaks(t *testing.T) {
 	defer silent.Close()
 	member := (&clitest.StatusServer{Leader: "node2"}).Start(t)
 	call := cli.AdminCall{Cluster: []string{silent.Addr().String(), member}, Timeout: 10 * time.Second}
-	r, err := askStatus(t.Context(), call, false)
+	r, err := fetchStatus(t.Context(), call, false)
 	if err != nil || r.GetLeader() != "node2" {
 		t.Errorf("leader %q, error %v", r.GetLeader(), err)
 	}
