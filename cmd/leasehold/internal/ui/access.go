@@ -14,30 +14,34 @@ import (
 // cookieName is the cookie of a browser that has used the one-time address.
 const cookieName = "leasehold"
 
-// desk lets in the browser that first opens the page's address. Cookies ignore ports, so the cookie is bound to the random path of that
-// address: other programs on loopback do not get it.
-type desk struct {
+// desktopAuth admits the first browser that opens the page's address. Browsers send a cookie to all ports of a host, so the cookie is
+// limited to the random path of that address. Other programs on loopback then do not get it.
+type desktopAuth struct {
 	base    string // "/RANDOM/"
 	session string // the cookie's value
 
 	mu    sync.Mutex
 	used  bool   // the address has been opened
-	spare string // lets one more browser in; empty: none was printed
+	spare string // a token that admits one more browser; empty if none was printed
 }
 
-func newDesk() *desk { return &desk{base: "/" + rand.Text() + "/", session: rand.Text()} }
+func newDesktopAuth() *desktopAuth {
+	return &desktopAuth{base: "/" + rand.Text() + "/", session: rand.Text()}
+}
 
-func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
+func constantTimeEqual(a, b string) bool {
+	return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1
+}
 
-// admit reports whether a request below base may pass. If not, spare is a new token to print, or empty if one is printed already.
-func (d *desk) admit(w http.ResponseWriter, r *http.Request) (ok bool, spare string) {
-	if slices.ContainsFunc(r.CookiesNamed(cookieName), func(c *http.Cookie) bool { return equal(c.Value, d.session) }) {
+// admit reports whether a request below base is allowed. If not, spare is a new token to print, or empty if one was already printed.
+func (d *desktopAuth) admit(w http.ResponseWriter, r *http.Request) (ok bool, spare string) {
+	if slices.ContainsFunc(r.CookiesNamed(cookieName), func(c *http.Cookie) bool { return constantTimeEqual(c.Value, d.session) }) {
 		return true, ""
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case !d.used || d.spare != "" && equal(r.URL.Query().Get("token"), d.spare):
+	case !d.used || d.spare != "" && constantTimeEqual(r.URL.Query().Get("token"), d.spare):
 		d.used, d.spare = true, ""
 		http.SetCookie(w, &http.Cookie{Name: cookieName, Value: d.session, Path: d.base, HttpOnly: true, SameSite: http.SameSiteStrictMode})
 		return true, ""
@@ -48,8 +52,9 @@ func (d *desk) admit(w http.ResponseWriter, r *http.Request) (ok bool, spare str
 	return false, ""
 }
 
-// knownHost reports whether the page is meant by a request's Host. Else a foreign site could give its own name our address (DNS rebinding).
-func (s *Server) knownHost(hostPort string) bool {
+// isAllowedHost reports whether a request's Host header names this server. Without this check, a foreign site could point its own name to
+// our address (DNS rebinding).
+func (s *Server) isAllowedHost(hostPort string) bool {
 	host, _, err := net.SplitHostPort(hostPort)
 	if err != nil {
 		host = strings.Trim(hostPort, "[]")
@@ -58,11 +63,11 @@ func (s *Server) knownHost(hostPort string) bool {
 		s.cfg.Certificate != nil && s.cfg.Certificate.VerifyHostname(host) == nil
 }
 
-// admit returns which page a request asks for, and for whom. If ok is false, it has answered with a refusal.
+// admit checks access, and returns the requested page and the person who asks. If ok is false, it has already sent a refusal.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request) (path, person string, ok bool) {
 	path = strings.TrimLeft(r.URL.Path, "/")
 	switch {
-	case !s.knownHost(r.Host):
+	case !s.isAllowedHost(r.Host):
 		http.Error(w, "This page does not answer under that name. To allow it, start leasehold ui with --host.", http.StatusMisdirectedRequest)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		w.Header().Set("Allow", "GET, HEAD")
@@ -73,26 +78,26 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) (path, person str
 		}
 		http.Error(w, "The reverse proxy has not named you in the header "+s.cfg.UserHeader+".", http.StatusForbidden)
 	case s.cfg.Token != "":
-		if person, password, _ := r.BasicAuth(); equal(password, s.cfg.Token) && person != "" {
+		if person, password, _ := r.BasicAuth(); constantTimeEqual(password, s.cfg.Token) && person != "" {
 			return path, strings.ToValidUTF8(person, "?"), true
 		}
 		w.Header().Set("WWW-Authenticate", `Basic realm="Leasehold", charset="UTF-8"`)
 		http.Error(w, "Sign in with your name, and the page's token as the password.", http.StatusUnauthorized)
 	default:
-		return s.admitAtDesk(w, r, path)
+		return s.admitDesktop(w, r, path)
 	}
 	return "", "", false
 }
 
-func (s *Server) admitAtDesk(w http.ResponseWriter, r *http.Request, path string) (_, _ string, ok bool) {
+func (s *Server) admitDesktop(w http.ResponseWriter, r *http.Request, path string) (_, _ string, ok bool) {
 	token, path, below := strings.Cut(path, "/")
 	switch {
-	case !equal("/"+token+"/", s.desk.base):
+	case !constantTimeEqual("/"+token+"/", s.desktop.base):
 		http.Error(w, "Open the address that leasehold has printed.", http.StatusForbidden)
 	case !below: // links are relative
-		http.Redirect(w, r, s.desk.base, http.StatusFound)
+		http.Redirect(w, r, s.desktop.base, http.StatusFound)
 	default:
-		ok, spare := s.desk.admit(w, r)
+		ok, spare := s.desktop.admit(w, r)
 		if ok {
 			return strings.TrimLeft(path, "/"), "", true
 		}

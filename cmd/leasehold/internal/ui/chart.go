@@ -11,7 +11,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// chart is a figure and its history. It is drawn in a box of chartWidth by chartHeight, from zero.
+// chart is a current value and its history. It is drawn in a box of chartWidth by chartHeight, and its y axis begins at zero.
 type chart struct {
 	Title  string  `json:"title"`
 	Span   string  `json:"span"`
@@ -33,18 +33,18 @@ const (
 	chartWidth  = 360
 	chartHeight = 60
 	chartBars   = 60
-	shortestBar = 5 * time.Second // samples are no closer
+	shortestBar = 5 * time.Second // the shortest interval between samples
 )
 
-// axis is the time that charts show.
-type axis struct {
+// timeAxis is the time range that the charts show.
+type timeAxis struct {
 	end  int64 // milliseconds since 1970
 	span time.Duration
 }
 
-// axisFor chooses the shortest of some usual spans that has all samples, so that a node that has just started shows something.
-func axisFor(o *adminv1.Overview) axis {
-	a, samples := axis{end: o.GetTimeMs()}, o.GetHistory().GetSamples()
+// axisFor chooses the shortest usual span that contains all samples, so that the chart of a newly started node is readable.
+func axisFor(o *adminv1.Overview) timeAxis {
+	a, samples := timeAxis{end: o.GetTimeMs()}, o.GetHistory().GetSamples()
 	for _, a.span = range []time.Duration{2 * time.Minute, 10 * time.Minute, time.Hour, 6 * time.Hour} {
 		if len(samples) == 0 || a.end-samples[0].GetTimeMs() <= a.span.Milliseconds() {
 			break
@@ -53,12 +53,12 @@ func axisFor(o *adminv1.Overview) axis {
 	return a
 }
 
-// place is how far along the axis a time is, 0 to 1.
-func (a axis) place(ms int64) float64 {
+// position returns where a time is on the axis, from 0 to 1.
+func (a timeAxis) position(ms int64) float64 {
 	return min(max(1-float64(a.end-ms)/float64(a.span.Milliseconds()), 0), 1)
 }
 
-func (a axis) chart(title, figure string, remark cell) chart {
+func (a timeAxis) chart(title, figure string, remark cell) chart {
 	c := chart{Title: title, Figure: figure, Remark: remark, Span: map[time.Duration]string{2 * time.Minute: "2 minutes", 10 * time.Minute: "10 minutes", time.Hour: "1 hour", 6 * time.Hour: "6 hours"}[a.span]}
 	for i := range 2 {
 		c.Times = append(c.Times, time.UnixMilli(a.end).Add(-a.span*time.Duration(2-i)/2).UTC().Format("15:04"))
@@ -67,8 +67,8 @@ func (a axis) chart(title, figure string, remark cell) chart {
 	return c
 }
 
-// top returns a round number above all points, and its label.
-func top(points []point) (float64, string) {
+// axisMax returns a round number above all points, and its label.
+func axisMax(points []point) (float64, string) {
 	most := 1.0
 	for _, p := range points {
 		most = max(most, 1.1*(p.Value+p.Failed))
@@ -78,30 +78,30 @@ func top(points []point) (float64, string) {
 	if most >= 1e6 {
 		return most, strconv.FormatFloat(most/1e6, 'f', -1, 64) + " M"
 	}
-	return most, number(uint64(most))
+	return most, formatNumber(uint64(most))
 }
 
-func (c *chart) drawLine(a axis, unit string) {
-	most, label := top(c.Points)
+func (c *chart) drawLine(a timeAxis, unit string) {
+	most, label := axisMax(c.Points)
 	if c.Top = label + unit; len(c.Points) == 0 {
 		return
 	}
 	var line strings.Builder
 	for _, p := range c.Points {
-		fmt.Fprintf(&line, "L%.1f %.1f", chartWidth*a.place(p.TimeMS), chartHeight*(1-p.Value/most))
+		fmt.Fprintf(&line, "L%.1f %.1f", chartWidth*a.position(p.TimeMS), chartHeight*(1-p.Value/most))
 	}
 	c.Line = "M" + line.String()[1:] + fmt.Sprintf("H%d", chartWidth)
-	c.Area = fmt.Sprintf("%sV%dH%.1fZ", c.Line, chartHeight, chartWidth*a.place(c.Points[0].TimeMS))
+	c.Area = fmt.Sprintf("%sV%dH%.1fZ", c.Line, chartHeight, chartWidth*a.position(c.Points[0].TimeMS))
 }
 
-func (c *chart) drawBars(a axis) {
+func (c *chart) drawBars(a timeAxis) {
 	n := min(chartBars, int(a.span/shortestBar))
 	bars, width := make([]point, n), chartWidth/n-2
 	for _, p := range c.Points {
-		b := &bars[min(int(float64(n)*a.place(p.TimeMS)), n-1)]
+		b := &bars[min(int(float64(n)*a.position(p.TimeMS)), n-1)]
 		b.Value, b.Failed = b.Value+p.Value, b.Failed+p.Failed
 	}
-	most, label := top(bars)
+	most, label := axisMax(bars)
 	c.Top = label + " in " + diagnose.Span(a.span/time.Duration(n))
 	for i, b := range bars {
 		const rectangle = "M%d %.1fv%.1fh%dv-%.1[3]fZ"
@@ -109,14 +109,14 @@ func (c *chart) drawBars(a axis) {
 		if fine > 0 {
 			c.Bars += fmt.Sprintf(rectangle, x, chartHeight-fine, fine, width)
 		}
-		if bad > 0 { // even one is to be seen
+		if bad > 0 { // the bar has a minimum height, so that a single failure is visible
 			c.BadBars += fmt.Sprintf(rectangle, x, chartHeight-fine-max(bad, 2), max(bad, 2), width)
 		}
 	}
 }
 
-// charts are the three of the overview.
-func charts(o *adminv1.Overview) []chart {
+// overviewCharts returns the three charts of the overview: leases, changes and answers.
+func overviewCharts(o *adminv1.Overview) []chart {
 	var leases, answered, failed uint64
 	for _, n := range o.GetStatus().GetNodes() {
 		if n.GetName() == o.GetNode() {
@@ -130,7 +130,7 @@ func charts(o *adminv1.Overview) []chart {
 		points[0] = append(points[0], point{TimeMS: s.GetTimeMs(), Value: float64(s.GetLeases())})
 		points[1] = append(points[1], point{TimeMS: s.GetTimeMs(), Value: perSecond})
 		points[2] = append(points[2], point{s.GetTimeMs(), float64(s.GetAnswers()), float64(s.GetFailures())})
-		answered, failed, rate = answered+s.GetAnswers(), failed+s.GetFailures(), number(uint64(math.Round(perSecond)))
+		answered, failed, rate = answered+s.GetAnswers(), failed+s.GetFailures(), formatNumber(uint64(math.Round(perSecond)))
 		if perSecond < 10 {
 			rate = fmt.Sprintf("%.1f", perSecond)
 		}
@@ -139,9 +139,9 @@ func charts(o *adminv1.Overview) []chart {
 	if len(points[2]) == 0 {
 		outcome = dim("not counted yet")
 	} else if failed > 0 {
-		outcome = state(critical, "whole, "+number(failed)+" refused or cut off")
+		outcome = stateCell(critical, "whole, "+formatNumber(failed)+" refused or cut off")
 	}
-	all := []chart{a.chart("Leases", number(leases), dim("in force")), a.chart("Changes", rate, dim("a second")), a.chart("Answers to relays", number(answered), outcome)}
+	all := []chart{a.chart("Leases", formatNumber(leases), dim("in force")), a.chart("Changes", rate, dim("a second")), a.chart("Answers to relays", formatNumber(answered), outcome)}
 	for i := range all {
 		all[i].Points = points[i]
 	}

@@ -14,32 +14,32 @@ import (
 )
 
 const (
-	callTimeout = 8 * time.Second         // for one node; a search may take 5 s
-	viewAge     = 1500 * time.Millisecond // after which the next request has the nodes asked again
-	viewWait    = 100 * time.Millisecond  // how long that request waits for them, if the last view is recent enough
-	viewTooOld  = 6 * time.Second         // to be shown as current
-	listAge     = 3 * time.Second         // of a list that all tabs share
+	callTimeout  = 8 * time.Second         // for one node; a search may take 5 s
+	refreshAfter = 1500 * time.Millisecond // a request refreshes a view that is older than this
+	refreshWait  = 100 * time.Millisecond  // how long that request waits for the refresh, unless the view is too old
+	maxViewAge   = 6 * time.Second         // an older view is not shown as current
+	maxListAge   = 3 * time.Second         // how long a list is cached for all browser tabs
 )
 
-// view is what the cluster has said of itself at one time. All tabs share it, and it never changes.
+// view is the state of the cluster as the nodes reported it at one time. All browser tabs share it, and it never changes.
 type view struct {
 	overview *adminv1.Overview // nil: no node has answered
-	err      error             // then: why
-	since    time.Time         // and since when
+	err      error             // why no node has answered
+	since    time.Time         // since when no node has answered
 	relays   relayList         // empty if no node has listed them
-	tally    tally
+	counts   relayCounts
 	at       time.Time
-	role     string // of the page's certificate; empty in clear text
-	replaced chan struct{}
+	role     string        // the role in the page's certificate; empty without TLS
+	replaced chan struct{} // closed when there is a newer view
 }
 
-// cluster asks the nodes, but only while somebody looks.
+// cluster fetches and caches the state of the cluster. It calls the nodes only when a page is requested.
 type cluster struct {
-	cfg    Config
-	wanted chan struct{}
-	names  dnscache.Cache
-	relays shared[relayList]
-	links  shared[[]*adminv1.LinkCount]
+	cfg             Config
+	refreshRequests chan struct{}
+	names           dnscache.Cache
+	relays          cachedList[relayList]
+	links           cachedList[[]*adminv1.LinkCount]
 
 	mu     sync.Mutex
 	newest *view
@@ -47,11 +47,10 @@ type cluster struct {
 }
 
 func newCluster(cfg Config) *cluster {
-	return &cluster{cfg: cfg, wanted: make(chan struct{}, 1), nodes: cfg.Nodes, newest: &view{replaced: make(chan struct{})}}
+	return &cluster{cfg: cfg, refreshRequests: make(chan struct{}, 1), nodes: cfg.Nodes, newest: &view{replaced: make(chan struct{})}}
 }
 
-// call prepares a call to the nodes.
-func (c *cluster) call() (_ *cli.AdminCall, err error) {
+func (c *cluster) newCall() (_ *cli.AdminCall, err error) {
 	c.mu.Lock()
 	call := &cli.AdminCall{Cluster: c.nodes, Timeout: callTimeout, Names: &c.names}
 	c.mu.Unlock()
@@ -61,17 +60,17 @@ func (c *cluster) call() (_ *cli.AdminCall, err error) {
 	return call, err
 }
 
-// run makes a new view whenever one is wanted, until ctx ends.
+// run fetches a new view whenever one is requested, until ctx ends.
 func (c *cluster) run(ctx context.Context) {
 	for {
 		select {
-		case <-c.wanted:
+		case <-c.refreshRequests:
 		case <-ctx.Done():
 			return
 		}
-		next := c.ask(ctx)
+		next := c.fetchView(ctx)
 		select {
-		case <-c.wanted: // those requests get this one
+		case <-c.refreshRequests: // the new view also serves the requests that arrived meanwhile
 		default:
 		}
 		c.mu.Lock()
@@ -90,15 +89,15 @@ func (c *cluster) run(ctx context.Context) {
 	}
 }
 
-func (c *cluster) ask(ctx context.Context) *view {
+func (c *cluster) fetchView(ctx context.Context) *view {
 	v := &view{since: time.Now(), replaced: make(chan struct{})}
-	call, err := c.call()
+	call, err := c.newCall()
 	if err == nil {
 		var listing sync.WaitGroup
-		listing.Go(func() { v.relays, _ = c.relays.get(ctx, c, askRelays) }) // then no relay counts as served; the page of relays has the error
+		listing.Go(func() { v.relays, _ = c.relays.get(ctx, c, fetchRelays) }) // after an error no relay counts as served, and the Relays page shows the error
 		v.overview, err = nodeclient.GetOverviewWithHistory(ctx, call)
 		listing.Wait()
-		v.tally = newTally(v.overview, v.relays)
+		v.counts = countRelays(v.overview, v.relays)
 	}
 	if call.As != nil {
 		if own, err := call.As.Own(); err == nil {
@@ -109,7 +108,7 @@ func (c *cluster) ask(ctx context.Context) *view {
 	return v
 }
 
-// nodesOf returns the addresses to ask: the members, so that the page outlives the node that it was given, and last those that it was given.
+// nodesOf returns the addresses to call: first the members, then the given addresses. So the page keeps working if the given node fails.
 // The node that has answered stays first, because each node has its own charts and events.
 func nodesOf(o *adminv1.Overview, given []string) (nodes []string) {
 	for _, n := range o.GetStatus().GetNodes() {
@@ -127,20 +126,20 @@ func nodesOf(o *adminv1.Overview, given []string) (nodes []string) {
 	return nodes
 }
 
-// view returns a current view. If the nodes are slow, the last one serves for a few seconds; after that nothing is known.
+// view returns a current view. If the nodes are slow, it returns the last view for up to maxViewAge, and after that a view with an error.
 func (c *cluster) view(ctx context.Context) *view {
 	c.mu.Lock()
 	last := c.newest
 	c.mu.Unlock()
-	age, wait := time.Since(last.at), viewWait
-	if age < viewAge {
+	age, wait := time.Since(last.at), refreshWait
+	if age < refreshAfter {
 		return last
 	}
 	select {
-	case c.wanted <- struct{}{}:
+	case c.refreshRequests <- struct{}{}:
 	default:
 	}
-	if age > viewTooOld {
+	if age > maxViewAge {
 		wait = callTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
@@ -151,30 +150,30 @@ func (c *cluster) view(ctx context.Context) *view {
 		defer c.mu.Unlock()
 		return c.newest
 	case <-ctx.Done():
-		if age > viewTooOld && last.err == nil {
+		if age > maxViewAge && last.err == nil {
 			return &view{err: errors.New("the nodes do not answer in time"), since: time.Now().Add(-wait), at: time.Now(), role: last.role}
 		}
 		return last
 	}
 }
 
-// shared is a list that one request fetches for all tabs.
-type shared[T any] struct {
+// cachedList is a list that one request fetches for all browser tabs.
+type cachedList[T any] struct {
 	mu    sync.Mutex
 	value T
 	err   error
 	at    time.Time
 }
 
-func (s *shared[T]) get(ctx context.Context, c *cluster, fetch func(context.Context, *cli.AdminCall) (T, error)) (T, error) {
+func (s *cachedList[T]) get(ctx context.Context, c *cluster, fetch func(context.Context, *cli.AdminCall) (T, error)) (T, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Since(s.at) > listAge {
+	if time.Since(s.at) > maxListAge {
 		var call *cli.AdminCall
-		if call, s.err = c.call(); s.err == nil {
+		if call, s.err = c.newCall(); s.err == nil {
 			s.value, s.err = fetch(ctx, call)
 		}
-		if ctx.Err() == nil { // else the error is this tab's own
+		if ctx.Err() == nil { // do not cache the error of a cancelled request
 			s.at = time.Now()
 		}
 	}

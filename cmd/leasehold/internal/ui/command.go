@@ -21,7 +21,7 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// flags are those of the command.
+// flags holds the flags of `leasehold ui`.
 type flags struct {
 	call                                         cli.AdminCall
 	listen, socket, certificate, key, token, who string
@@ -61,7 +61,7 @@ func Command() *cobra.Command {
 	return c
 }
 
-// minToken is how many octets the password of a team's page must have: nothing limits guesses.
+// minToken is the least length of a team page's password, in octets. It must be long, because the number of guesses is not limited.
 const minToken = 20
 
 func (f *flags) run(cmd *cobra.Command) (err error) {
@@ -98,7 +98,7 @@ func (f *flags) run(cmd *cobra.Command) (err error) {
 	return s.Run(ctx)
 }
 
-// checkRole refuses a certificate that cannot be read, or that a page for a team must not hold.
+// checkRole returns an error if the certificate cannot be read, or if its role has too many rights for a team's page.
 func checkRole(cfg Config, team bool) error {
 	as, err := cfg.Credentials()
 	if err != nil || as == nil || !team {
@@ -110,7 +110,7 @@ func checkRole(cfg Config, team bool) error {
 	return nil
 }
 
-// ListenLoopback listens for a page at a desk.
+// ListenLoopback returns the listener for a single user's page. It refuses an address other than loopback.
 func ListenLoopback(address string) (net.Listener, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -127,7 +127,8 @@ func isLoopback(host string) bool {
 	return host == "localhost" || err == nil && a.IsLoopback()
 }
 
-// listenUnix replaces a socket that an earlier run has left. Whoever can connect is believed, so only the owner and the group may.
+// listenUnix listens at a Unix socket, and replaces one that an earlier run has left. The user header of every connection is trusted, so
+// only the owner and the group may connect.
 func listenUnix(path string) (net.Listener, error) {
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == os.ModeSocket {
 		if conn, err := net.Dial("unix", path); err == nil {

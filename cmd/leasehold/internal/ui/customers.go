@@ -15,8 +15,8 @@ type customer struct {
 	leases []string
 }
 
-// customers joins a DHCPv6 and a DHCPv4 client if only these two have a MAC address, and sorts all by name.
-func customers(clients []clientinfo.Client) (out []customer) {
+// groupCustomers joins a DHCPv6 and a DHCPv4 client if they are the only two with the same MAC address. It sorts the result by name.
+func groupCustomers(clients []clientinfo.Client) (out []customer) {
 	byMAC := map[string][]int{}
 	for i, c := range clients {
 		if len(c.MACs) > 0 {
@@ -51,7 +51,7 @@ func compareNames(a, b string) int {
 
 func clientsTable(clients []clientinfo.Client) *table {
 	t := &table{Title: "Clients", Remark: dim("by name"), Head: []string{"Client", "Leases", "Relay", "Port", "Remote-id", "Matched by"}}
-	for _, c := range customers(clients) {
+	for _, c := range groupCustomers(clients) {
 		leases := c.leases
 		held := ident(strings.Join(leases[:min(len(leases), 3)], " "))
 		if len(leases) == 0 {
@@ -60,7 +60,7 @@ func clientsTable(clients []clientinfo.Client) *table {
 			held.Text += fmt.Sprintf(" +%d", len(leases)-3)
 		}
 		port, remoteID := c.Path.Line()
-		t.add(clientLink(nameOf(c.Client), c.ID(), c.Link), held, relayOf(c.Path), ident(port), ident(remoteID), dim(c.Matched))
+		t.add(clientLink(nameOf(c.Client), c.ID(), c.Link), held, relayCell(c.Path), ident(port), ident(remoteID), dim(c.Matched))
 	}
 	return t
 }

@@ -12,7 +12,7 @@ func TestADeviceHasOneRow(t *testing.T) {
 		return clientinfo.Client{HostName: name, MACs: []clientinfo.MAC{{Address: mac}}, Addresses: []clientinfo.Lease{{Address: address}}, IPv4: ipv4}
 	}
 	got := ""
-	for _, c := range customers([]clientinfo.Client{
+	for _, c := range groupCustomers([]clientinfo.Client{
 		client("cpe-10", "a", "192.0.2.1", &clientinfo.Client4{}), client("", "a", "::1", nil), client("cpe-3", "b", "::3", nil), client("cpe-2", "b", "::2", nil),
 	}) {
 		got += fmt.Sprint(c.HostName, c.leases)

@@ -7,9 +7,9 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 )
 
-// refuseExport returns the page that stands for a file which would lack leases; nil if the file has all.
+// refuseExport returns an error page if a CSV export of the clients would lack leases. Otherwise it returns nil.
 func refuseExport(clients []clientinfo.Client, cutShort string) *page {
-	if slices.ContainsFunc(clients, func(c clientinfo.Client) bool { return c.LeftOut > 0 && len(c.Ended) == 0 }) { // ends are left out first
+	if slices.ContainsFunc(clients, func(c clientinfo.Client) bool { return c.LeftOut > 0 && len(c.Ended) == 0 }) { // a search leaves out ended leases first
 		cutShort = "a client has more leases than a search returns"
 	}
 	if cutShort == "" {
@@ -29,7 +29,7 @@ func leasesExport(clients []clientinfo.Client) *table {
 				path = l.Path
 			}
 			port, remoteID := path.Line()
-			t.add(text(l.Address+l.Prefix), count(uint64(l.Valid)), text(c.ID()), text(c.HostName), text(c.Link), text(l.Source), relayOf(path), text(port), text(remoteID))
+			t.add(text(l.Address+l.Prefix), count(uint64(l.Valid)), text(c.ID()), text(c.HostName), text(c.Link), text(l.Source), relayCell(path), text(port), text(remoteID))
 		}
 	}
 	return t

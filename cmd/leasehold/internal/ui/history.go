@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
 )
 
-// askArchive asks about one time, or with the zero time about all. Call it only after a node has answered the same search: the node checks
-// the role, and writes the audit log.
+// askArchive searches the archive at one time, or at all times if at is zero. Call it only after a node has answered the same search,
+// because the node checks the role and writes the audit log.
 func (s *Server) askArchive(ctx context.Context, words string, at time.Time) (out archive.AnswerObject, err error) {
 	file, err := archive.Open(s.cfg.History) // each time: the archive may start after the page, or begin a new file
 	if err != nil {
@@ -22,7 +22,8 @@ func (s *Server) askArchive(ctx context.Context, words string, at time.Time) (ou
 	return archive.Ask(ctx, file, words, at, at)
 }
 
-// searchAt answers: who had this address then? It shows nothing of the present holder, who could be taken for the answer.
+// searchAt returns the page that shows who had an address at the requested time. It omits the present holder, who could be mistaken for the
+// answer.
 func (s *Server) searchAt(r *request, words string) *page {
 	if s.cfg.History == "" {
 		return &page{Verdict: newVerdict(unknown, "This page has no archive", "To search at a time, start leasehold ui with --history."), status: http.StatusNotFound}
@@ -51,7 +52,7 @@ func (s *Server) searchAt(r *request, words string) *page {
 		is, summary = unknown, "nothing was found"
 		remarks = slices.Insert(remarks, 0, "This is no address, so it was read as a whole MAC address, DUID or id of a line.")
 	}
-	p := &page{Verdict: newVerdict(is, found.Asked+": "+summary, "At "+archive.FormatTime(found.At)+". "+sentences(remarks...)), History: &found,
+	p := &page{Verdict: newVerdict(is, found.Asked+": "+summary, "At "+archive.FormatTime(found.At)+". "+joinSentences(remarks...)), History: &found,
 		Actions: []cell{link("Now and all times", r.href("at", ""))}}
 	p.Tables = slices.DeleteFunc([]*table{holdersTable("At that time", found.Holders), holdersTable("Just before or after", found.Near)},
 		func(t *table) bool { return len(t.Rows) == 0 })
@@ -64,7 +65,7 @@ func (s *Server) addHistory(r *request, p *page, words string) {
 		return
 	}
 	questions := []string{words}
-	if len(p.Clients) > 0 && oneCustomer(p.Clients) {
+	if len(p.Clients) > 0 && isOneCustomer(p.Clients) {
 		questions = append(questions, p.Clients[0].ID())
 	}
 	var shown []archive.Holder
@@ -83,7 +84,7 @@ func (s *Server) addHistory(r *request, p *page, words string) {
 			continue
 		}
 		t := holdersTable(map[bool]string{true: "Who has had ", false: "All leases of "}[!found.OfClient]+found.Asked, found.Holders)
-		t.Below = sentences(t.Below, text(sentences(found.Remarks()...)).Text)
+		t.Below = joinSentences(t.Below, text(joinSentences(found.Remarks()...)).Text)
 		p.Tables, shown = append(p.Tables, t), found.Holders[len(found.Holders)-len(t.Rows):]
 	}
 	if len(p.Clients) == 0 && len(shown) > 0 {
@@ -105,11 +106,11 @@ func holdersTable(title string, holders []archive.Holder) *table {
 			until = parts(when(h.Until), "not ended by then")
 		}
 		until.Class = "dim"
-		t.add(searchFor(h.Address+h.Prefix), parts(id, h.HostName).to(searchFor(id).Href), dim(when(h.From)), until,
+		t.add(searchLink(h.Address+h.Prefix), parts(id, h.HostName).withLink(searchLink(id).Href), dim(when(h.From)), until,
 			parts(h.Port, h.RemoteID, h.SubscriberID), parts(cmp.Or(h.Relay, h.RelayID), h.Uplink, h.Source))
 	}
 	if len(holders) > pageRows {
-		t.Below = "These are the newest " + number(pageRows) + " leases: leasehold history lists more."
+		t.Below = "These are the newest " + formatNumber(pageRows) + " leases: leasehold history lists more."
 	}
 	return t
 }

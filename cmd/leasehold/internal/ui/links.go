@@ -10,7 +10,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// poolBar shows the use of pools, in the colour of their finding.
+// poolBar returns a bar for the used share of a pool, in the colour of the pool's finding.
 func poolBar(used float64) cell {
 	c := percent(used)
 	c.Tone = diagnose.PoolSeverity(used)
@@ -44,28 +44,28 @@ func linksTable(links []*adminv1.LinkCount) *table {
 		for _, p := range l.GetPoolUse() {
 			all, use = append(all, strings.Join(p.GetPools(), " ")), append(use, diagnose.PoolUse(p))
 		}
-		if len(all) > 0 { // programs get no pools of IPv6 addresses under the key for those of prefixes
+		if len(all) > 0 { // in JSON and CSV, this column has only the prefix pools
 			pools.Text, pools.value = stacked(all...).Text, pools.Text
 			pools.Stacked = true
 		}
 		if l.GetWithoutRelayData() > 0 {
 			delete(t.labels, "Without relay data")
 		}
-		t.add(ident(l.GetPrefix()).to("search?q="+url.QueryEscape(l.GetPrefix())), text(cmp.Or(l.GetName(), strings.Join(l.GetLabels(), ", "))), count(l.GetLeases()),
+		t.add(ident(l.GetPrefix()).withLink("search?q="+url.QueryEscape(l.GetPrefix())), text(cmp.Or(l.GetName(), strings.Join(l.GetLabels(), ", "))), count(l.GetLeases()),
 			count(l.GetWithoutRelayData()), pools, used, stacked(use...))
 	}
 	return t
 }
 
-// links lists the links, those with the fullest pools first.
-func (s *Server) links(r *request) *page {
+// linksPage lists the links, those with the fullest pools first.
+func (s *Server) linksPage(r *request) *page {
 	links, err := s.cluster.links.get(r.ctx, s.cluster, nodeclient.CountLinks)
 	if err != nil {
-		return unanswered(err)
+		return noAnswerPage(err)
 	}
 	p, t := &page{}, linksTable(links)
 	t.Empty = "Links appear when an agent has sent its server's subnets or leases."
-	p.Verdict = newVerdict(p.show(r, troubling(diagnose.Pool)), some(len(links), "link", "links"), "Those with the fullest pools come first. Counts may be a minute old.")
+	p.Verdict = newVerdict(p.addFindings(r, problemsAbout(diagnose.Pool)), formatCount(len(links), "link", "links"), "Those with the fullest pools come first. Counts may be a minute old.")
 	if len(links) == 0 || p.Verdict.State == good && r.view.overview.GetStatus().GetLeader() == "" {
 		p.Verdict.State = unknown
 	}

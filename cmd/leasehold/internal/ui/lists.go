@@ -10,18 +10,18 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 )
 
-// listVerdict says how many rows of a list are well. Its state is that of the worst.
+// listVerdict sorts a list, worst row first, and returns a verdict that counts the healthy rows. It has the state of the worst row.
 func listVerdict(t *table, one, many, lead string) verdict {
-	if troubleFirst(t.Rows); len(t.Rows) == 0 {
+	if sortWorstFirst(t.Rows); len(t.Rows) == 0 {
 		return newVerdict(unknown, "No "+one+" is known", lead)
 	}
 	well := countFunc(t.Rows, func(row []cell) bool { return row[0].State == good })
-	return newVerdict(t.Rows[0][0].State, soMany(well, len(t.Rows), one, many)+" well", lead)
+	return newVerdict(t.Rows[0][0].State, formatNOfAll(well, len(t.Rows), one, many)+" well", lead)
 }
 
-func (s *Server) sources(r *request) *page {
+func (s *Server) sourcesPage(r *request) *page {
 	o, p := r.view.overview, &page{}
-	p.show(r, func(f *diagnose.Finding) bool { return f.GetAbout() == diagnose.Source })
+	p.addFindings(r, func(f *diagnose.Finding) bool { return f.GetAbout() == diagnose.Source })
 	t := &table{Title: "Sources", Head: []string{"Source", "State", "Leases", "Agents", "Lag", "Last news", "Last full list"}, labels: map[string]string{"Last news": "Last update"},
 		Empty: "No agent has fed this cluster. On a DHCP server's machine, leasehold doctor says why."}
 	if why := o.GetSources().GetAgentsMissing(); why != "" {
@@ -31,7 +31,7 @@ func (s *Server) sources(r *request) *page {
 		if ms == 0 {
 			return dim("never")
 		}
-		return dim(ago(o.GetStatus().GetClockMs() - ms))
+		return dim(formatAge(o.GetStatus().GetClockMs() - ms))
 	}
 	for _, x := range o.GetSources().GetSources() {
 		var agents []string
@@ -50,7 +50,7 @@ func (s *Server) sources(r *request) *page {
 		if is == good {
 			how = map[bool]string{true: "sends all its leases", false: "connected"}[x.GetResyncing()]
 		}
-		t.add(text(x.GetName()).is(is), state(is, how), count(x.GetBindings()), text(strings.Join(agents, ", ")),
+		t.add(text(x.GetName()).withState(is), stateCell(is, how), count(x.GetBindings()), text(strings.Join(agents, ", ")),
 			cell{Text: diagnose.Span(time.Duration(min(lag, math.MaxUint32)) * time.Millisecond), Class: "number"}, since(x.GetLastBatchMs()), since(x.GetLastResyncMs()))
 	}
 	p.Verdict = listVerdict(t, "source", "sources", "A source is a DHCP server, or a pair of them. Its agent sends its leases.")
@@ -58,36 +58,36 @@ func (s *Server) sources(r *request) *page {
 	return p
 }
 
-func (s *Server) nodes(r *request) *page {
+func (s *Server) nodesPage(r *request) *page {
 	o, p := r.view.overview, &page{}
-	p.show(r, func(f *diagnose.Finding) bool {
+	p.addFindings(r, func(f *diagnose.Finding) bool {
 		return f.GetAbout() == diagnose.Node || f.GetAbout() == diagnose.Cluster && f.GetSeverity() != note
 	})
 	t := &table{Title: "Nodes", Head: []string{"Node", "State", "Role", "Address", "Leases", "Applied entries", "Running for", "Disk free", "Version", "Relays"}}
 	for _, n := range slices.Concat(o.GetStatus().GetNodes(), o.GetStatus().GetFounding().GetNodes()) {
 		is, how := nodeState(o, n)
 		none := cell{Class: "number"}
-		row := []cell{text(n.GetName()).is(is), state(is, how), text(strings.TrimSuffix(n.GetState(), "unreachable")), ident(n.GetGrpcAddress()), none, none, none, none, text(n.GetVersion()), none}
-		if answers(n) {
-			row[4], row[5], row[9] = count(n.GetBindings()), count(n.GetAppliedIndex()), count(uint64(r.view.tally.byNode[n.GetName()]))
+		row := []cell{text(n.GetName()).withState(is), stateCell(is, how), text(strings.TrimSuffix(n.GetState(), "unreachable")), ident(n.GetGrpcAddress()), none, none, none, none, text(n.GetVersion()), none}
+		if isReachable(n) {
+			row[4], row[5], row[9] = count(n.GetBindings()), count(n.GetAppliedIndex()), count(uint64(r.view.counts.byNode[n.GetName()]))
 		}
 		for _, f := range o.GetFacts() {
 			if f.GetName() == n.GetName() {
-				row[6].Text, row[7].Text = diagnose.Span(time.Duration(f.GetUptimeMs())*time.Millisecond), space(f.GetDiskFree())
-				row[7].value = number(f.GetDiskFree()>>20) + " MiB" // programs get one unit
+				row[6].Text, row[7].Text = diagnose.Span(time.Duration(f.GetUptimeMs())*time.Millisecond), formatDiskSpace(f.GetDiskFree())
+				row[7].value = formatNumber(f.GetDiskFree()>>20) + " MiB" // JSON and CSV always use MiB
 			}
 		}
 		t.add(row...)
 	}
-	p.Verdict = listVerdict(t, "node", "nodes", "Leader: "+cmp.Or(o.GetStatus().GetLeader(), "none")+" · "+spare(o))
+	p.Verdict = listVerdict(t, "node", "nodes", "Leader: "+cmp.Or(o.GetStatus().GetLeader(), "none")+" · "+describeRedundancy(o))
 	p.addList(r, t)
 	return p
 }
 
-// space writes the free room of a disk.
-func space(octets uint64) string {
+// formatDiskSpace formats a size in MiB or GiB.
+func formatDiskSpace(octets uint64) string {
 	if octets >= 10<<30 {
-		return number(octets>>30) + " GiB"
+		return formatNumber(octets>>30) + " GiB"
 	}
-	return number(octets>>20) + " MiB"
+	return formatNumber(octets>>20) + " MiB"
 }

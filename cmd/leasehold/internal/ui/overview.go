@@ -12,31 +12,32 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// overview answers: is all well?
-func (s *Server) overview(r *request) *page {
+// overviewPage shows whether the whole cluster is healthy.
+func (s *Server) overviewPage(r *request) *page {
 	o, p := r.view.overview, &page{}
-	p.show(r, troubling())
-	p.Verdict = verdictOf(o, r.view.tally)
+	p.addFindings(r, problemsAbout())
+	p.Verdict = verdictOf(o, r.view.counts)
 	if notes := countFunc(o.GetFindings(), func(f *diagnose.Finding) bool { return f.GetSeverity() == note }); notes > 0 && len(p.Actions) == 0 {
-		p.Actions = append(p.Actions, link(some(notes, "note", "notes"), "findings"))
+		p.Actions = append(p.Actions, link(formatCount(notes, "note", "notes"), "findings"))
 	}
-	p.Cards = []card{sourcesCard(o), nodesCard(o, r.view.tally), relaysCard(o, r.view.tally)}
-	p.Charts = charts(o)
+	p.Cards = []card{sourcesCard(o), nodesCard(o, r.view.counts), relaysCard(o, r.view.counts)}
+	p.Charts = overviewCharts(o)
 	recent := eventsTable(o)
 	recent.Title, recent.Remark, recent.Rows = "Recently", link("All events", "events"), recent.Rows[:min(len(recent.Rows), 5)]
 	p.Split = []*table{recent, fullestPools(o.GetRelays().GetCounts())}
 	return p
 }
 
-// verdictOf says the worst finding, or else what is not known yet. Only then is all well.
-func verdictOf(o *adminv1.Overview, t tally) verdict {
-	found, report := slices.DeleteFunc(slices.Clone(o.GetFindings()), func(f *diagnose.Finding) bool { return !troubling()(f) }), o.GetRelays()
+// verdictOf returns the overview's verdict. It names the worst finding, or else what is not known yet. Only without either is it "All is
+// well".
+func verdictOf(o *adminv1.Overview, t relayCounts) verdict {
+	found, report := slices.DeleteFunc(slices.Clone(o.GetFindings()), func(f *diagnose.Finding) bool { return !problemsAbout()(f) }), o.GetRelays()
 	nodes := o.GetStatus().GetNodes()
 	switch {
 	case len(found) > 0:
-		lead := sentences(found[0].GetSize(), t.servedSentence())
+		lead := joinSentences(found[0].GetSize(), t.servedSentence())
 		if lead = cmp.Or(lead, found[0].GetEffect()); len(found) > 1 {
-			lead += " " + some(len(found)-1, "more finding needs", "more findings need") + " your attention."
+			lead += " " + formatCount(len(found)-1, "more finding needs", "more findings need") + " your attention."
 		}
 		return newVerdict(found[0].GetSeverity(), found[0].GetTitle(), lead)
 	case o.GetNode() == "":
@@ -52,11 +53,11 @@ func verdictOf(o *adminv1.Overview, t tally) verdict {
 	case report.GetRelays() == 0:
 		return newVerdict(unknown, "No relay has asked yet", "No check has found trouble. Whether relays reach the nodes is not known.")
 	case t.failing > 0:
-		return newVerdict(unknown, "Not every relay is seen to be served", sentences(t.servedSentence(), "The page Relays has what is known of each."))
-	case t.gaps(report) != "":
-		return newVerdict(unknown, "No trouble is known", sentences(t.servedSentence(), t.gaps(report)))
+		return newVerdict(unknown, "Not every relay is seen to be served", joinSentences(t.servedSentence(), "The page Relays has what is known of each."))
+	case t.unknownSentence(report) != "":
+		return newVerdict(unknown, "No trouble is known", joinSentences(t.servedSentence(), t.unknownSentence(report)))
 	case slices.ContainsFunc(o.GetFindings(), diagnose.MayConcernCustomers):
-		return newVerdict(unknown, "No trouble is proven", sentences(t.servedSentence(), "The notes below may concern customers."))
+		return newVerdict(unknown, "No trouble is proven", joinSentences(t.servedSentence(), "The notes below may concern customers."))
 	}
 	return newVerdict(good, "All is well", t.servedSentence()+" No check has found trouble.")
 }
@@ -64,24 +65,24 @@ func verdictOf(o *adminv1.Overview, t tally) verdict {
 // cardRows is how many rows a card of the overview has at most.
 const cardRows = 5
 
-// newCard keeps the rows in most trouble.
+// newCard returns a card with at most cardRows rows, the worst first.
 func newCard(title, href, remark string, rows [][]cell) card {
-	if troubleFirst(rows); len(rows) > cardRows {
-		rows = append(rows[:cardRows-1], []cell{link(number(len(rows)-cardRows+1)+" more", href), {}, {}})
+	if sortWorstFirst(rows); len(rows) > cardRows {
+		rows = append(rows[:cardRows-1], []cell{link(formatNumber(len(rows)-cardRows+1)+" more", href), {}, {}})
 	}
 	return card{link(title, href), remark, rows}
 }
 
-// state returns a cell with the text how. The cell is coloured only if the state s is a warning or critical.
-func state(s, how string) cell {
+// stateCell returns a cell with the text how. The cell is coloured only if the state s is a warning or critical.
+func stateCell(s, how string) cell {
 	if s == warning || s == critical {
 		return cell{Text: text(how).Text, Class: s}
 	}
 	return dim(how)
 }
 
-// inShort returns a finding in one or two words, to be shown beside its subject.
-func inShort(f *diagnose.Finding) string {
+// summarizeFinding returns a finding in one or two words, to be shown beside its subject.
+func summarizeFinding(f *diagnose.Finding) string {
 	words := map[string]string{
 		diagnose.SourceUnfed: "no agent", diagnose.RelayEmpty: "gets no leases", diagnose.RelayLimit: "refused at a limit",
 		diagnose.RelayGone: "not subscribed",
@@ -92,7 +93,7 @@ func inShort(f *diagnose.Finding) string {
 // sourceState returns the state of a source, and a description of a few words.
 func sourceState(o *adminv1.Overview, s *adminv1.Source) (string, string) {
 	if f := worstAbout(o, diagnose.Source, s.GetName()); f != nil {
-		return f.GetSeverity(), inShort(f)
+		return f.GetSeverity(), summarizeFinding(f)
 	}
 	if o.GetStatus().GetLeader() == "" {
 		return unknown, "waits for a leader"
@@ -103,7 +104,7 @@ func sourceState(o *adminv1.Overview, s *adminv1.Source) (string, string) {
 	if s.GetLastBatchMs() == 0 {
 		return unknown, "nothing sent yet"
 	}
-	return good, ago(o.GetStatus().GetClockMs() - s.GetLastBatchMs())
+	return good, formatAge(o.GetStatus().GetClockMs() - s.GetLastBatchMs())
 }
 
 func sourcesCard(o *adminv1.Overview) card {
@@ -111,13 +112,13 @@ func sourcesCard(o *adminv1.Overview) card {
 	well := 0
 	for _, s := range o.GetSources().GetSources() {
 		is, how := sourceState(o, s)
-		rows = append(rows, []cell{subjectOf(diagnose.Source, s.GetName()).is(is), dim(some(s.GetBindings(), "lease", "leases")), state(is, how)})
+		rows = append(rows, []cell{subjectCell(diagnose.Source, s.GetName()).withState(is), dim(formatCount(s.GetBindings(), "lease", "leases")), stateCell(is, how)})
 		if is == good {
 			well++
 		}
 	}
 	if len(rows) == 0 {
-		return newCard("Sources", "sources", "none", [][]cell{{text("No DHCP server feeds the cluster").is(unknown), {}, {}}})
+		return newCard("Sources", "sources", "none", [][]cell{{text("No DHCP server feeds the cluster").withState(unknown), {}, {}}})
 	}
 	return newCard("Sources", "sources", fmt.Sprintf("%d of %d well", well, len(rows)), rows)
 }
@@ -125,7 +126,7 @@ func sourcesCard(o *adminv1.Overview) card {
 // nodeState returns the state of a node, and a description of a few words.
 func nodeState(o *adminv1.Overview, n *adminv1.NodeStatus) (string, string) {
 	how := "ready"
-	if !answers(n) {
+	if !isReachable(n) {
 		how = "does not answer"
 	} else if len(n.GetReasons()) > 0 {
 		how = string(notready.KindOf(n.GetReasons()[0]))
@@ -136,7 +137,7 @@ func nodeState(o *adminv1.Overview, n *adminv1.NodeStatus) (string, string) {
 	}
 	switch {
 	case f != nil && n.GetReady():
-		return f.GetSeverity(), inShort(f)
+		return f.GetSeverity(), summarizeFinding(f)
 	case f != nil:
 		return f.GetSeverity(), how
 	case !n.GetReady():
@@ -145,8 +146,8 @@ func nodeState(o *adminv1.Overview, n *adminv1.NodeStatus) (string, string) {
 	return good, how
 }
 
-// spare returns a sentence about how many more voters may fail.
-func spare(o *adminv1.Overview) string {
+// describeRedundancy returns a few words about how many more voters may fail.
+func describeRedundancy(o *adminv1.Overview) string {
 	nodes := o.GetStatus().GetNodes()
 	voters := countFunc(nodes, (*adminv1.NodeStatus).GetVoter)
 	switch n := countFunc(nodes, func(n *adminv1.NodeStatus) bool { return n.GetVoter() && n.GetReady() }) - voters/2 - 1; {
@@ -161,73 +162,73 @@ func spare(o *adminv1.Overview) string {
 	}
 }
 
-func nodesCard(o *adminv1.Overview, t tally) card {
+func nodesCard(o *adminv1.Overview, t relayCounts) card {
 	var rows [][]cell
 	for _, n := range slices.Concat(o.GetStatus().GetNodes(), o.GetStatus().GetFounding().GetNodes()) {
 		is, how := nodeState(o, n)
 		if is == good && len(t.byNode) > 0 {
-			how = some(t.byNode[n.GetName()], "relay", "relays")
+			how = formatCount(t.byNode[n.GetName()], "relay", "relays")
 		}
-		rows = append(rows, []cell{subjectOf(diagnose.Node, n.GetName()).is(is), dim(strings.TrimSuffix(n.GetState(), "unreachable")), state(is, how)})
+		rows = append(rows, []cell{subjectCell(diagnose.Node, n.GetName()).withState(is), dim(strings.TrimSuffix(n.GetState(), "unreachable")), stateCell(is, how)})
 	}
-	return newCard("Nodes", "nodes", spare(o), rows)
+	return newCard("Nodes", "nodes", describeRedundancy(o), rows)
 }
 
-// relaysCard lists the relays in trouble, and counts the others.
-func relaysCard(o *adminv1.Overview, t tally) card {
+// relaysCard lists the relays that have findings, and counts the others.
+func relaysCard(o *adminv1.Overview, t relayCounts) card {
 	report, seen := o.GetRelays(), map[string]bool{}
 	var rows [][]cell
 	for _, f := range o.GetFindings() {
-		if troubling(diagnose.Relay)(f) && !seen[f.GetSubject()] {
+		if problemsAbout(diagnose.Relay)(f) && !seen[f.GetSubject()] {
 			seen[f.GetSubject()] = true
-			rows = append(rows, []cell{subjectOf(diagnose.Relay, f.GetSubject()).is(f.GetSeverity()), {}, state(f.GetSeverity(), inShort(f))})
+			rows = append(rows, []cell{subjectCell(diagnose.Relay, f.GetSubject()).withState(f.GetSeverity()), {}, stateCell(f.GetSeverity(), summarizeFinding(f))})
 		}
 	}
 	group := func(n int, is, href, what, how string) {
 		if n > 0 {
-			rows = append(rows, []cell{link(some(n, "relay", "relays"), href).is(is), dim(what), dim(how)})
+			rows = append(rows, []cell{link(formatCount(n, "relay", "relays"), href).withState(is), dim(what), dim(how)})
 		}
 	}
 	unproven := "not seen to be served"
 	if slices.ContainsFunc(o.GetFindings(), diagnose.ConcernsRelays) {
 		unproven = "may be affected"
 	}
-	group(t.following, good, "relays", "subscribed", "served")
-	group(t.served-t.following, good, "relays", "asking when needed", "served")
+	group(t.subscribed, good, "relays", "subscribed", "served")
+	group(t.served-t.subscribed, good, "relays", "asking when needed", "served")
 	group(t.unproven, unknown, "relays", "", unproven)
-	group(t.silent, unknown, "relays?filter=not+asked", "", "no query since "+clockTime(t.since))
+	group(t.silent, unknown, "relays?filter=not+asked", "", "no query since "+formatClockTime(t.since))
 	if n := report.GetStrangers(); n > 0 {
-		rows = append(rows, []cell{link(some(n, "address", "addresses"), "relays?filter=not+in+the+policy").is(note), dim("not in the policy"), dim("refused")})
-	} else if report != nil && silentNodes(report) == "" {
-		rows = append(rows, []cell{text("No unknown relay has asked").is(good), {}, dim("in " + diagnose.Span(time.Duration(report.GetNowMs()-report.GetSinceMs())*time.Millisecond))})
+		rows = append(rows, []cell{link(formatCount(n, "address", "addresses"), "relays?filter=not+in+the+policy").withState(note), dim("not in the policy"), dim("refused")})
+	} else if report != nil && unreachableNodesNote(report) == "" {
+		rows = append(rows, []cell{text("No unknown relay has asked").withState(good), {}, dim("in " + diagnose.Span(time.Duration(report.GetNowMs()-report.GetSinceMs())*time.Millisecond))})
 	}
-	return newCard("Relays", "relays", some(report.GetRelays(), "is known", "are known"), rows)
+	return newCard("Relays", "relays", formatCount(report.GetRelays(), "is known", "are known"), rows)
 }
 
 func eventsTable(o *adminv1.Overview) *table {
 	t := &table{Title: "Events", Head: []string{"Time", "Event"}, Plain: true, Empty: "Nothing has happened since " + cmp.Or(text(o.GetNode()).Text, "the node") + " started."}
 	for _, e := range o.GetHistory().GetEvents() {
-		what := text(e.GetText()).to(subjectOf(e.GetAbout(), e.GetSubject()).Href)
+		what := text(e.GetText()).withLink(subjectCell(e.GetAbout(), e.GetSubject()).Href)
 		if what.Class = "sentence"; e.GetSeverity() != note {
 			what.State = e.GetSeverity()
 		}
-		t.add(dim(clockTime(time.UnixMilli(e.GetTimeMs()))), what)
+		t.add(dim(formatClockTime(time.UnixMilli(e.GetTimeMs()))), what)
 	}
 	return t
 }
 
-func (s *Server) events(r *request) *page {
+func (s *Server) eventsPage(r *request) *page {
 	t := eventsTable(r.view.overview)
-	p := &page{Verdict: newVerdict(note, some(len(t.Rows), "event", "events"), "As "+r.view.overview.GetNode()+" has seen them since it started. It keeps the newest 200. Times are UTC.")}
+	p := &page{Verdict: newVerdict(note, formatCount(len(t.Rows), "event", "events"), "As "+r.view.overview.GetNode()+" has seen them since it started. It keeps the newest 200. Times are UTC.")}
 	p.addList(r, t)
 	return p
 }
 
-// findings lists all findings, also the notes.
-func (s *Server) findings(r *request) *page {
-	p := &page{Verdict: verdictOf(r.view.overview, r.view.tally)}
+// findingsPage lists all findings, including notes.
+func (s *Server) findingsPage(r *request) *page {
+	p := &page{Verdict: verdictOf(r.view.overview, r.view.counts)}
 	for _, f := range r.view.overview.GetFindings() {
-		p.Findings = append(p.Findings, showFinding(f))
+		p.Findings = append(p.Findings, newFinding(f))
 	}
 	return p
 }

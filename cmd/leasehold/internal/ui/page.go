@@ -30,7 +30,8 @@ func stateWord(state string) string {
 	return cmp.Or(map[string]string{good: "good", unknown: "not known"}[state], state)
 }
 
-// page is all that one page shows. Its JSON form is what ?format=json gives. Others' text enters it only through cli.Text.
+// page is the content of one page. ?format=json returns it as JSON. Untrusted text must pass through terminal.Text before it is stored
+// here.
 type page struct {
 	Verdict  verdict   `json:"verdict"`
 	Time     time.Time `json:"time"`
@@ -48,11 +49,11 @@ type page struct {
 	Actions []cell `json:"-"`
 	Ticket  string `json:"-"` // text to copy
 	Frame   frame  `json:"-"`
-	Still   bool   `json:"-"` // it is not fetched again: each search is in the audit log
-	status  int    // of HTTP; 0: OK
+	Still   bool   `json:"-"` // the browser does not reload the page, because each search is written to the audit log
+	status  int    // the HTTP status; 0 means 200
 }
 
-// verdict answers the question of a page.
+// verdict is the summary at the top of a page.
 type verdict struct {
 	State    string `json:"state"`
 	Headline string `json:"headline"`
@@ -70,7 +71,7 @@ type card struct {
 	Rows   [][]cell `json:"rows"`
 }
 
-// step is one of the five from the DHCP server to a relay.
+// step is one of the five checks on the way from the DHCP server to a relay.
 type step struct {
 	State    string   `json:"state"`
 	Title    string   `json:"title"`
@@ -91,18 +92,18 @@ type finding struct {
 	Remark   string   `json:"remark,omitempty"`
 }
 
-func lines(text string) (out []string) {
+func safeLines(text string) (out []string) {
 	for line := range strings.Lines(text) {
 		out = append(out, terminal.Text(strings.TrimSuffix(line, "\n")))
 	}
 	return out
 }
 
-func showFinding(f *diagnose.Finding) finding {
-	out := finding{ID: f.GetId(), State: f.GetSeverity(), Subject: subjectOf(f.GetAbout(), f.GetSubject()), Title: terminal.Text(f.GetTitle()), Effect: terminal.Text(f.GetEffect()),
-		Size: terminal.Text(f.GetSize()), Evidence: lines(f.GetEvidence()), Cure: terminal.Text(f.GetCure()), Commands: terminal.Lines(strings.Join(f.GetCommands(), "\n"))}
+func newFinding(f *diagnose.Finding) finding {
+	out := finding{ID: f.GetId(), State: f.GetSeverity(), Subject: subjectCell(f.GetAbout(), f.GetSubject()), Title: terminal.Text(f.GetTitle()), Effect: terminal.Text(f.GetEffect()),
+		Size: terminal.Text(f.GetSize()), Evidence: safeLines(f.GetEvidence()), Cure: terminal.Text(f.GetCure()), Commands: terminal.Lines(strings.Join(f.GetCommands(), "\n"))}
 	if f.GetSinceMs() != 0 {
-		out.Remark = "seen since " + clockTime(time.UnixMilli(f.GetSinceMs()))
+		out.Remark = "seen since " + formatClockTime(time.UnixMilli(f.GetSinceMs()))
 	}
 	if f.GetSilenced() != "" {
 		out.Remark += " · silenced: " + terminal.Text(f.GetSilenced())
@@ -110,17 +111,17 @@ func showFinding(f *diagnose.Finding) finding {
 	return out
 }
 
-// maxFindings is how many findings stand above the rest of a page.
+// maxFindings is how many findings are shown at the top of a page.
 const maxFindings = 6
 
-// show adds the findings for which keep is true, and returns the worst state among them; good if there is none.
-func (p *page) show(r *request, keep func(*diagnose.Finding) bool) (state string) {
+// addFindings adds the findings for which keep returns true. It returns the worst state among them, or good if there is none.
+func (p *page) addFindings(r *request, keep func(*diagnose.Finding) bool) (state string) {
 	found := slices.DeleteFunc(slices.Clone(r.view.overview.GetFindings()), func(f *diagnose.Finding) bool { return !keep(f) })
 	for _, f := range found[:min(len(found), maxFindings)] {
-		p.Findings = append(p.Findings, showFinding(f))
+		p.Findings = append(p.Findings, newFinding(f))
 	}
 	if len(found) > maxFindings {
-		p.Actions = append(p.Actions, link(fmt.Sprintf("All %s findings", number(len(found))), "findings"))
+		p.Actions = append(p.Actions, link(fmt.Sprintf("All %s findings", formatNumber(len(found))), "findings"))
 	}
 	if len(found) == 0 {
 		return good
@@ -128,8 +129,8 @@ func (p *page) show(r *request, keep func(*diagnose.Finding) bool) (state string
 	return found[0].GetSeverity()
 }
 
-// troubling selects the warnings and critical findings about these kinds of subject; about all if none is named.
-func troubling(about ...string) func(*diagnose.Finding) bool {
+// problemsAbout returns a filter for the warnings and critical findings about these kinds of subject. Without arguments, all kinds match.
+func problemsAbout(about ...string) func(*diagnose.Finding) bool {
 	return func(f *diagnose.Finding) bool {
 		return f.GetSeverity() != note && (len(about) == 0 || slices.Contains(about, f.GetAbout()))
 	}
@@ -137,15 +138,15 @@ func troubling(about ...string) func(*diagnose.Finding) bool {
 
 // worstAbout returns the worst warning or critical finding about a subject; nil if there is none.
 func worstAbout(o *adminv1.Overview, about, subject string) *diagnose.Finding {
-	i := slices.IndexFunc(o.GetFindings(), func(f *diagnose.Finding) bool { return troubling(about)(f) && f.GetSubject() == subject })
+	i := slices.IndexFunc(o.GetFindings(), func(f *diagnose.Finding) bool { return problemsAbout(about)(f) && f.GetSubject() == subject })
 	if i < 0 {
 		return nil
 	}
 	return o.GetFindings()[i]
 }
 
-// subjectOf links to the page of a subject, if it has one.
-func subjectOf(about, name string) cell {
+// subjectCell returns the name of a finding's subject, with a link to its page if it has one.
+func subjectCell(about, name string) cell {
 	switch about {
 	case diagnose.Relay:
 		return link(name, "relay?name="+url.QueryEscape(name))
@@ -159,18 +160,18 @@ func subjectOf(about, name string) cell {
 	return text(name)
 }
 
-// unanswered is the page for a question that no node has answered.
-func unanswered(err error) *page {
-	f := showFinding(diagnose.New(diagnose.ClusterUnreachable, &diagnose.Finding{Title: "No node has answered", Evidence: err.Error()}))
+// noAnswerPage returns the page that is shown if no node has answered.
+func noAnswerPage(err error) *page {
+	f := newFinding(diagnose.New(diagnose.ClusterUnreachable, &diagnose.Finding{Title: "No node has answered", Evidence: err.Error()}))
 	return &page{Verdict: newVerdict(unknown, "The cluster does not answer", "Nothing is known about it now."), Findings: []finding{f}, status: http.StatusServiceUnavailable}
 }
 
-// frame is what all pages have around them.
+// frame is the header and the footer that all pages have.
 type frame struct {
 	Cluster, Query, Clock, Footer, JSON string
 	Self                                string // the address at which the page is fetched again
 	At                                  string // the time beside the search
-	Archive                             bool   // whether the search takes one
+	Archive                             bool   // whether the search form has a field for a time
 	Tabs                                []tab
 }
 
@@ -179,7 +180,7 @@ type tab struct {
 	Current            bool
 }
 
-func (s *Server) frame(r *request, p *page) {
+func (s *Server) setFrame(r *request, p *page) {
 	o := r.view.overview
 	p.Time = r.view.at.UTC().Truncate(time.Second)
 	p.Frame = frame{Cluster: terminal.Text(o.GetClusterName()), Query: r.query.Get("q"), Clock: p.Time.Format("15:04:05 MST"), JSON: r.href("format", "json"),
@@ -187,7 +188,7 @@ func (s *Server) frame(r *request, p *page) {
 	for _, t := range [][]string{{"Overview", ""}, {"Relays", "relays", diagnose.Relay}, {"Links", "links", diagnose.Pool}, {"Sources", "sources", diagnose.Source},
 		{"Nodes", "nodes", diagnose.Node, diagnose.Cluster}} {
 		shown := tab{Title: t[0], Href: "./" + t[1], Current: r.path == t[1] || r.path+"s" == t[1]}
-		if i := slices.IndexFunc(o.GetFindings(), troubling(t[2:]...)); i >= 0 && t[1] != "" {
+		if i := slices.IndexFunc(o.GetFindings(), problemsAbout(t[2:]...)); i >= 0 && t[1] != "" {
 			shown.State = o.GetFindings()[i].GetSeverity()
 		}
 		p.Frame.Tabs = append(p.Frame.Tabs, shown)
@@ -196,7 +197,7 @@ func (s *Server) frame(r *request, p *page) {
 		p.Frame.Cluster = ""
 	}
 	nodes := o.GetStatus().GetNodes()
-	parts := []string{fmt.Sprintf("%d of %d nodes answered", countFunc(nodes, answers), len(nodes)), "as " + terminal.Text(cmp.Or(o.GetNode(), "one of them")) + " sees it"}
+	parts := []string{fmt.Sprintf("%d of %d nodes answered", countFunc(nodes, isReachable), len(nodes)), "as " + terminal.Text(cmp.Or(o.GetNode(), "one of them")) + " sees it"}
 	if o == nil {
 		parts = []string{"No node answered"}
 	}
@@ -206,7 +207,7 @@ func (s *Server) frame(r *request, p *page) {
 	p.Frame.Footer = strings.Join(append(parts, "this page changes nothing"), " · ")
 }
 
-func answers(n *adminv1.NodeStatus) bool { return n.GetState() != "unreachable" }
+func isReachable(n *adminv1.NodeStatus) bool { return n.GetState() != "unreachable" }
 
 func countFunc[T any](list []T, is func(T) bool) (n int) {
 	for _, x := range list {
@@ -217,8 +218,8 @@ func countFunc[T any](list []T, is func(T) bool) (n int) {
 	return n
 }
 
-// number writes a count with commas between the thousands.
-func number[T int | uint32 | uint64](n T) string {
+// formatNumber formats a number with commas between the thousands.
+func formatNumber[T int | uint32 | uint64](n T) string {
 	s := strconv.FormatUint(uint64(n), 10)
 	for i := len(s) - 3; i > 0; i -= 3 {
 		s = s[:i] + "," + s[i:]
@@ -226,44 +227,44 @@ func number[T int | uint32 | uint64](n T) string {
 	return s
 }
 
-// some writes a count with its noun.
-func some[T int | uint32 | uint64](n T, one, many string) string {
+// formatCount formats a count with the singular or the plural of its noun.
+func formatCount[T int | uint32 | uint64](n T, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}
-	return number(n) + " " + many
+	return formatNumber(n) + " " + many
 }
 
-// soMany begins a sentence about n of all things, up to its verb.
-func soMany(n, all int, one, many string) string {
+// formatNOfAll returns the subject and the verb of a sentence, such as "2 of 3 relays are".
+func formatNOfAll(n, all int, one, many string) string {
 	switch {
 	case n == 0:
 		return "No " + one + " is"
 	case all == 1:
 		return "The " + one + " is"
 	case n == all:
-		return "All " + number(n) + " " + many + " are"
+		return "All " + formatNumber(n) + " " + many + " are"
 	case n == 1:
-		return "1 of " + number(all) + " " + many + " is"
+		return "1 of " + formatNumber(all) + " " + many + " is"
 	}
-	return number(n) + " of " + number(all) + " " + many + " are"
+	return formatNumber(n) + " of " + formatNumber(all) + " " + many + " are"
 }
 
-// sentences joins those that are not empty.
-func sentences(all ...string) string {
+// joinSentences joins the sentences that are not empty.
+func joinSentences(all ...string) string {
 	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
 }
 
-// clockTime writes a time in UTC, with its day unless that is today.
-func clockTime(t time.Time) string {
+// formatClockTime formats a time in UTC, with its day unless that is today.
+func formatClockTime(t time.Time) string {
 	if t = t.UTC(); t.Format(time.DateOnly) != time.Now().UTC().Format(time.DateOnly) {
 		return t.Format("2 Jan 15:04:05")
 	}
 	return t.Format(time.TimeOnly)
 }
 
-// ago writes an age in milliseconds.
-func ago(ms int64) string {
+// formatAge formats an age in milliseconds.
+func formatAge(ms int64) string {
 	if ms < 2000 {
 		return "just now"
 	}

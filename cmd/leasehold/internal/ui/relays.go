@@ -23,7 +23,7 @@ type relayList struct {
 	relays []*adminv1.Relay
 }
 
-// stepState is the state in which a step is shown. One that fails has the severity of its finding; a rule that only makes notes leaves it open.
+// stepState returns the state in which a step is shown. A failed step is critical if its finding is critical, and otherwise a warning.
 func stepState(o *adminv1.Overview, r *adminv1.Relay, s diagnose.Step) string {
 	switch {
 	case s.State == diagnose.Passed:
@@ -51,8 +51,8 @@ func firstFailed(steps []diagnose.Step) int {
 	return slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.State == diagnose.Failed })
 }
 
-// failure describes a failed step in a few words.
-func failure(s diagnose.Step) string {
+// describeFailure describes a failed step in a few words.
+func describeFailure(s diagnose.Step) string {
 	byFinding := map[string]string{
 		diagnose.RelayEmpty: "gets no leases", diagnose.RelayGone: "is no longer subscribed", diagnose.RelayLimit: "is refused at a limit",
 		"pool-full": "has a link whose pools are full", diagnose.NoQuorum: "gets no answer", diagnose.RelayUnanswered: "gets no answer for some IPv4 addresses",
@@ -73,9 +73,9 @@ func relayState(o *adminv1.Overview, r *adminv1.Relay, steps []diagnose.Step) (s
 	case r.GetTrial() && !r.GetConfigured():
 		return note, "has sent only trials"
 	case i >= 0:
-		return stepState(o, r, steps[i]), failure(steps[i])
+		return stepState(o, r, steps[i]), describeFailure(steps[i])
 	case own != nil:
-		return own.GetSeverity(), "has trouble: " + inShort(own)
+		return own.GetSeverity(), "has trouble: " + summarizeFinding(own)
 	case len(r.GetQueries()) == 0, r.GetQuiet():
 		return unknown, "has not asked lately"
 	case steps[len(steps)-1].State != diagnose.Passed:
@@ -84,7 +84,7 @@ func relayState(o *adminv1.Overview, r *adminv1.Relay, steps []diagnose.Step) (s
 	return good, "is served"
 }
 
-func askRelays(ctx context.Context, call *cli.AdminCall) (l relayList, err error) {
+func fetchRelays(ctx context.Context, call *cli.AdminCall) (l relayList, err error) {
 	if l.report, l.relays, err = nodeclient.ListRelays(ctx, call, &adminv1.ListRelaysRequest{Brief: true, RecentCounts: true}); err != nil {
 		return relayList{}, err
 	}
@@ -92,14 +92,14 @@ func askRelays(ctx context.Context, call *cli.AdminCall) (l relayList, err error
 	return l, nil
 }
 
-// relays lists all relays, those in trouble first.
-func (s *Server) relays(r *request) *page {
-	list, err := s.cluster.relays.get(r.ctx, s.cluster, askRelays)
+// relaysPage lists all relays, those with problems first.
+func (s *Server) relaysPage(r *request) *page {
+	list, err := s.cluster.relays.get(r.ctx, s.cluster, fetchRelays)
 	if err != nil {
-		return unanswered(err)
+		return noAnswerPage(err)
 	}
-	p, t, n := &page{}, relaysTable(r.view.overview, list), newTally(r.view.overview, list)
-	p.Verdict = newVerdict(good, cmp.Or(strings.TrimSuffix(n.servedSentence(), "."), "No relay is seen to be served"), cmp.Or(n.silentSentence(), onlySent))
+	p, t, n := &page{}, relaysTable(r.view.overview, list), countRelays(r.view.overview, list)
+	p.Verdict = newVerdict(good, cmp.Or(strings.TrimSuffix(n.servedSentence(), "."), "No relay is seen to be served"), cmp.Or(n.silentSentence(), routesUnknownNote))
 	switch {
 	case n.known == 0:
 		p.Verdict = newVerdict(unknown, "No relay is known", "Relays appear here when they are in the policy, or have asked.")
@@ -113,9 +113,9 @@ func (s *Server) relays(r *request) *page {
 	return p
 }
 
-const onlySent = "Nodes know what a relay has received, not whether it made routes from it."
+const routesUnknownNote = "Nodes know what a relay has received, not whether it made routes from it."
 
-// newestResults says how a relay's newest query has ended; for each family, if it asks in both.
+// newestResults returns the result of a relay's newest query. A relay that asks for both IPv4 and IPv6 has one result for each.
 func newestResults(x *adminv1.Relay) cell {
 	if len(x.GetAnswers()) > 1 {
 		return stacked(strings.Split(diagnose.Results(x), "; ")...)
@@ -129,7 +129,7 @@ func newestResults(x *adminv1.Relay) cell {
 }
 
 func relaysTable(o *adminv1.Overview, list relayList) *table {
-	t := &table{Title: "Relays", Head: []string{"Relay", "State", "Addresses", "Leases", "Last query", "Result", "Subscription"}, Below: silentNodes(list.report),
+	t := &table{Title: "Relays", Head: []string{"Relay", "State", "Addresses", "Leases", "Last query", "Result", "Subscription"}, Below: unreachableNodesNote(list.report),
 		Empty: "The policy names no relay, and none has asked. To add one: leasehold relays add NAME ADDRESS"}
 	for _, x := range list.relays {
 		is, how := relayState(o, x, diagnose.Steps(list.report, x, o.GetFindings()))
@@ -138,18 +138,18 @@ func relaysTable(o *adminv1.Overview, list relayList) *table {
 			if q.GetEnd() == adminv1.RelayQuery_RUNNING {
 				subscription = "at " + q.GetNode() + ", delay " + diagnose.Span(time.Duration(q.GetDelayMs())*time.Millisecond)
 			}
-			when = dim(ago(list.report.GetNowMs() - q.GetLastMs()))
+			when = dim(formatAge(list.report.GetNowMs() - q.GetLastMs()))
 		}
 		leases := count(x.GetLeases())
-		leases.Text, leases.Stacked = strings.ReplaceAll(diagnose.RelayLeases(x), ", ", partMark), true
-		t.add(subjectOf(diagnose.Relay, x.GetName()).is(is), state(is, strings.TrimPrefix(how, "is ")), ident(strings.Join(x.GetAddresses(), " ")), leases, when, newestResults(x), dim(subscription))
+		leases.Text, leases.Stacked = strings.ReplaceAll(diagnose.RelayLeases(x), ", ", partSeparator), true
+		t.add(subjectCell(diagnose.Relay, x.GetName()).withState(is), stateCell(is, strings.TrimPrefix(how, "is ")), ident(strings.Join(x.GetAddresses(), " ")), leases, when, newestResults(x), dim(subscription))
 	}
-	troubleFirst(t.Rows)
+	sortWorstFirst(t.Rows)
 	return t
 }
 
-// silentNodes says whose records are missing.
-func silentNodes(report *adminv1.RelayReport) string {
+// unreachableNodesNote returns a sentence that names the nodes whose query records are missing, or "" if all have answered.
+func unreachableNodesNote(report *adminv1.RelayReport) string {
 	var names []string
 	for _, n := range report.GetNodes() {
 		if n.GetError() != "" {
@@ -162,59 +162,59 @@ func silentNodes(report *adminv1.RelayReport) string {
 	return "No answer from " + strings.Join(names, ", ") + ": what was asked there is missing here."
 }
 
-// relay answers: why are the customers behind this relay offline?
-func (s *Server) relay(r *request) *page {
+// relayPage shows one relay, and why its customers may be offline.
+func (s *Server) relayPage(r *request) *page {
 	name := r.query.Get("name")
 	report, found, err := s.findRelay(r.ctx, name)
 	if err != nil {
-		return unanswered(err)
+		return noAnswerPage(err)
 	}
 	if len(found) == 0 {
 		return &page{Verdict: newVerdict(unknown, "No relay is called "+name, "The policy has none, and no node remembers a query of one."),
 			Actions: []cell{link("All relays", "relays")}, status: http.StatusNotFound}
 	}
-	return relayPage(r, report, found[0])
+	return buildRelayPage(r, report, found[0])
 }
 
 func (s *Server) findRelay(ctx context.Context, name string) (*adminv1.RelayReport, []*adminv1.Relay, error) {
-	call, err := s.cluster.call()
+	call, err := s.cluster.newCall()
 	if err != nil || name == "" {
 		return nil, nil, err
 	}
 	return nodeclient.ListRelays(ctx, call, &adminv1.ListRelaysRequest{Name: name, RecentCounts: true})
 }
 
-func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page {
+func buildRelayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page {
 	o, p := r.view.overview, &page{}
 	for _, q := range x.GetQueries() {
-		diagnose.HideCustomer(q) // only a search shows one, because that is in the audit log
+		diagnose.HideCustomer(q) // only a search may show a customer, because searches are in the audit log
 	}
 	steps := diagnose.Steps(report, x, o.GetFindings())
 	is, how := relayState(o, x, steps)
-	lead := onlySent
+	lead := routesUnknownNote
 	if len(x.GetQueries()) == 0 {
-		lead = "Some relays ask only when they start. If this one has asked since " + clockTime(time.UnixMilli(report.GetSinceMs())) + ", look for a firewall on port " + diagnose.Port(x) + "."
+		lead = "Some relays ask only when they start. If this one has asked since " + formatClockTime(time.UnixMilli(report.GetSinceMs())) + ", look for a firewall on port " + diagnose.Port(x) + "."
 	}
 	for _, s := range steps {
-		shown := step{stepState(o, x, s), s.Title, lines(cmp.Or(s.Short, s.Evidence))}
+		shown := step{stepState(o, x, s), s.Title, safeLines(cmp.Or(s.Short, s.Evidence))}
 		if s.State == diagnose.Failed {
-			f := &diagnose.Finding{Severity: shown.State, About: diagnose.Cluster, Title: x.GetName() + " " + failure(s), Evidence: s.Evidence, Cure: s.Cure, Commands: s.Commands}
+			f := &diagnose.Finding{Severity: shown.State, About: diagnose.Cluster, Title: x.GetName() + " " + describeFailure(s), Evidence: s.Evidence, Cure: s.Cure, Commands: s.Commands}
 			if s.Finding != "" {
 				f = diagnose.New(s.Finding, f)
 			}
 			if len(p.Findings) == 0 {
 				lead = "The first step that fails is the cause."
 				if own := findingOf(o, x, s); own.GetAbout() == diagnose.Relay {
-					lead = sentences(own.GetSize(), lead)
+					lead = joinSentences(own.GetSize(), lead)
 				}
 			}
-			p.Findings = append(p.Findings, showFinding(f))
+			p.Findings = append(p.Findings, newFinding(f))
 		}
 		p.Steps = append(p.Steps, shown)
 	}
-	p.show(r, func(f *diagnose.Finding) bool {
-		own := troubling(diagnose.Relay)(f) && f.GetSubject() == x.GetName() ||
-			troubling(diagnose.Pool)(f) && slices.ContainsFunc(x.GetLinks(), func(l *adminv1.LinkCount) bool { return l.GetPrefix() == f.GetSubject() })
+	p.addFindings(r, func(f *diagnose.Finding) bool {
+		own := problemsAbout(diagnose.Relay)(f) && f.GetSubject() == x.GetName() ||
+			problemsAbout(diagnose.Pool)(f) && slices.ContainsFunc(x.GetLinks(), func(l *adminv1.LinkCount) bool { return l.GetPrefix() == f.GetSubject() })
 		return own && !slices.ContainsFunc(steps, func(s diagnose.Step) bool { return s.Finding == f.GetId() })
 	})
 	p.Verdict = newVerdict(is, x.GetName()+" "+how, lead)
@@ -238,15 +238,15 @@ func relayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *page 
 }
 
 func queriesTable(report *adminv1.RelayReport, x *adminv1.Relay) *table {
-	t := &table{Title: "What it asked, and what it got", Remark: dim("repeats are folded"), Head: []string{"When", "Query", "For", "From", "Node", "Result", "Took"}, Below: silentNodes(report),
-		Empty: "No query has arrived since " + clockTime(time.UnixMilli(report.GetSinceMs())) + "."}
+	t := &table{Title: "What it asked, and what it got", Remark: dim("repeats are folded"), Head: []string{"When", "Query", "For", "From", "Node", "Result", "Took"}, Below: unreachableNodesNote(report),
+		Empty: "No query has arrived since " + formatClockTime(time.UnixMilli(report.GetSinceMs())) + "."}
 	t.export = t
 	for _, q := range x.GetQueries() {
 		value := ident(q.GetValue())
 		q.Value = "" // it has its own column
-		when, is, took := clockTime(time.UnixMilli(q.GetLastMs())), warning, fmt.Sprintf("%d ms", q.GetTookUs()/1000)
+		when, is, took := formatClockTime(time.UnixMilli(q.GetLastMs())), warning, fmt.Sprintf("%d ms", q.GetTookUs()/1000)
 		if q.GetCount() > 1 {
-			when = clockTime(time.UnixMilli(q.GetFirstMs())) + " – " + when
+			when = formatClockTime(time.UnixMilli(q.GetFirstMs())) + " – " + when
 		}
 		switch end := q.GetEnd(); {
 		case end == adminv1.RelayQuery_RUNNING:
@@ -256,7 +256,7 @@ func queriesTable(report *adminv1.RelayReport, x *adminv1.Relay) *table {
 		case end == adminv1.RelayQuery_COMPLETE, q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION && end == adminv1.RelayQuery_CUT_OFF:
 			is = unknown
 		}
-		t.add(dim(when), text(diagnose.Asked(q)), value, ident(q.GetFrom()), text(q.GetNode()), text(strings.TrimSuffix(diagnose.Got(q)+": "+q.GetReason(), ": ")).is(is), cell{Text: took, Class: "number"})
+		t.add(dim(when), text(diagnose.Asked(q)), value, ident(q.GetFrom()), text(q.GetNode()), text(strings.TrimSuffix(diagnose.Got(q)+": "+q.GetReason(), ": ")).withState(is), cell{Text: took, Class: "number"})
 	}
 	return t
 }

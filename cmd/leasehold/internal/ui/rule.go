@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 )
 
-// rule explains the id of a finding.
-func (s *Server) rule(r *request) *page {
+// rulePage explains the id of a finding.
+func (s *Server) rulePage(r *request) *page {
 	for _, rule := range diagnose.Rules() {
 		if rule.ID != r.query.Get("id") {
 			continue
@@ -24,7 +24,7 @@ func (s *Server) rule(r *request) *page {
 			t.add(dim("Alert"), text(rule.AlertName()+", after "+diagnose.Span(rule.Alert)))
 		}
 		p := &page{Verdict: newVerdict(note, rule.ID, rule.Means), Tables: []*table{t}}
-		p.show(r, func(f *diagnose.Finding) bool { return f.GetId() == rule.ID })
+		p.addFindings(r, func(f *diagnose.Finding) bool { return f.GetId() == rule.ID })
 		return p
 	}
 	return &page{Verdict: newVerdict(unknown, "This page knows no such finding", "The nodes may run a newer version."), status: http.StatusNotFound}

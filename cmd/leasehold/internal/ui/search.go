@@ -21,25 +21,25 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// search answers: what does this customer have? One hit opens the client, and the name of a relay that relay.
-func (s *Server) search(r *request) *page {
+// searchPage searches for clients and relays. A single matching client is shown in full, and a relay's name leads to that relay's page.
+func (s *Server) searchPage(r *request) *page {
 	words := cmp.Or(r.query.Get("duid"), r.query.Get("q"))
 	if _, err := searchtext.Read(words); err != nil {
 		return &page{Verdict: newVerdict(unknown, "Search for a client or a relay", "Type an address, a prefix, a MAC address, a DUID, the name of a relay, or part of a host name or of a line. Now "+err.Error()+"."), Still: true}
 	}
 	name := typed.Trim(words)
-	like := relaysLike(r.view.relays.relays, name)
+	like := matchingRelays(r.view.relays.relays, name)
 	if i := slices.IndexFunc(like, func(x *adminv1.Relay) bool { return strings.EqualFold(x.GetName(), name) }); i >= 0 &&
 		!slices.ContainsFunc(like, func(x *adminv1.Relay) bool { return x.GetName() == name }) {
 		name = like[i].GetName()
 	}
 	if !strings.Contains(name, ":") { // addresses and DUIDs need not wait for the records of all nodes
 		if report, found, _ := s.findRelay(r.ctx, name); len(found) > 0 && found[0].GetName() == name && found[0].GetConfigured() { // an error shows below
-			r.turnToRelay(name)
-			return relayPage(r, report, found[0])
+			r.rewriteToRelay(name)
+			return buildRelayPage(r, report, found[0])
 		}
 	}
-	call, err := s.cluster.call()
+	call, err := s.cluster.newCall()
 	var answer *adminv1.FindResponse
 	if err == nil {
 		answer, err = nodeclient.Find(r.ctx, call, &adminv1.FindRequest{Text: words, Person: r.person, Export: r.format() == "csv"})
@@ -49,38 +49,39 @@ func (s *Server) search(r *request) *page {
 	case status.Code(err) == codes.PermissionDenied:
 		p = &page{Verdict: newVerdict(unknown, "This page may not show customers", "To search, leasehold ui needs a certificate with the role support."), status: http.StatusForbidden}
 	case err != nil:
-		p = unanswered(err)
+		p = noAnswerPage(err)
 	case r.at() != "":
 		p = s.searchAt(r, words)
 	default:
-		p = results(r, answer)
+		p = resultsPage(r, answer)
 		s.addHistory(r, p, words)
 	}
 	archived := r.at() != "" || slices.ContainsFunc(p.Tables, func(t *table) bool { return len(t.Rows) > 0 })
-	noClient := err == nil && len(answer.GetClients()) == 0 && !archived && answer.GetCutShort() == "" || p.status == http.StatusForbidden
+	emptyAnswer := err == nil && len(answer.GetClients()) == 0 && answer.GetCutShort() == ""
+	noClient := emptyAnswer && !archived || p.status == http.StatusForbidden
 	switch {
 	case noClient && len(like) == 1:
-		r.turnToRelay(like[0].GetName())
-		return s.relay(r)
+		r.rewriteToRelay(like[0].GetName())
+		return s.relayPage(r)
 	case noClient && len(like) > 1:
-		p = &page{Verdict: newVerdict(note, number(len(like))+" relays match", p.Verdict.Headline+".")}
+		p = &page{Verdict: newVerdict(note, formatNumber(len(like))+" relays match", p.Verdict.Headline+".")}
 		p.addList(r, relaysTable(r.view.overview, relayList{r.view.relays.report, like}))
 	default:
 		for _, x := range like[:min(len(like), cardRows)] {
-			p.Actions = append(p.Actions, link("Relay "+x.GetName(), subjectOf(diagnose.Relay, x.GetName()).Href))
+			p.Actions = append(p.Actions, link("Relay "+x.GetName(), subjectCell(diagnose.Relay, x.GetName()).Href))
 		}
 	}
 	p.Still = true
 	return p
 }
 
-// turnToRelay makes the request one for a relay's page, which is then what the browser keeps current.
-func (r *request) turnToRelay(name string) {
+// rewriteToRelay changes the request into one for a relay's page, so that the browser reloads that page and not the search.
+func (r *request) rewriteToRelay(name string) {
 	r.path, r.query = "relay", url.Values{"name": {name}, "format": r.query["format"]}
 }
 
-// relaysLike returns the relays that have the words as their address, or in their name.
-func relaysLike(all []*adminv1.Relay, words string) []*adminv1.Relay {
+// matchingRelays returns the relays that have the words as their address, or in their name.
+func matchingRelays(all []*adminv1.Relay, words string) []*adminv1.Relay {
 	address, err := typed.Address(words)
 	return slices.DeleteFunc(slices.Clone(all), func(x *adminv1.Relay) bool {
 		if err != nil {
@@ -94,7 +95,7 @@ func relaysLike(all []*adminv1.Relay, words string) []*adminv1.Relay {
 	})
 }
 
-func results(r *request, answer *adminv1.FindResponse) *page {
+func resultsPage(r *request, answer *adminv1.FindResponse) *page {
 	p := &page{Clients: clientinfo.Present(answer)}
 	if duid, on := r.query.Get("duid"), r.query.Get("link"); on != "" { // a client has a page for each link
 		p.Clients = slices.DeleteFunc(p.Clients, func(c clientinfo.Client) bool { return c.ID() != duid || c.Link != on })
@@ -106,12 +107,12 @@ func results(r *request, answer *adminv1.FindResponse) *page {
 	switch {
 	case len(p.Clients) == 0:
 		p.Verdict = newVerdict(unknown, "No client was found", lead+" No lease matches, and none that has ended lately.")
-		p.show(r, troubling(diagnose.Source)) // their leases may be missing
-	case oneCustomer(p.Clients):
-		p.client(r, p.Clients[0])
+		p.addFindings(r, problemsAbout(diagnose.Source)) // their leases may be missing
+	case isOneCustomer(p.Clients):
+		p.addClient(r, p.Clients[0])
 	default:
 		p.Tables = []*table{clientsTable(p.Clients)}
-		p.Verdict = newVerdict(note, some(len(p.Tables[0].Rows), "client matches", "clients match"), lead)
+		p.Verdict = newVerdict(note, formatCount(len(p.Tables[0].Rows), "client matches", "clients match"), lead)
 	}
 	if len(p.Clients) > 0 {
 		p.Tables[0].export = leasesExport(p.Clients)
@@ -127,8 +128,8 @@ func results(r *request, answer *adminv1.FindResponse) *page {
 	return p
 }
 
-// oneCustomer reports whether all clients but the first belong to the first, whose page then shows them.
-func oneCustomer(clients []clientinfo.Client) bool {
+// isOneCustomer reports whether all clients but the first belong to the first, whose page then shows them.
+func isOneCustomer(clients []clientinfo.Client) bool {
 	return len(clients[0].Related) == len(clients)-1
 }
 
@@ -143,57 +144,57 @@ func nameOf(c clientinfo.Client) string {
 	return cmp.Or(c.HostName, c.ID())
 }
 
-func searchFor(s string) cell {
+func searchLink(s string) cell {
 	if s == "" {
 		return cell{}
 	}
-	return ident(s).to("search?q=" + url.QueryEscape(s))
+	return ident(s).withLink("search?q=" + url.QueryEscape(s))
 }
 
-func relayOf(path clientinfo.Path) cell {
+func relayCell(path clientinfo.Path) cell {
 	name, address := path.Relay()
 	if name == "" {
 		return ident(address)
 	}
-	return subjectOf(diagnose.Relay, name)
+	return subjectCell(diagnose.Relay, name)
 }
 
-// client shows one client.
-func (p *page) client(r *request, c clientinfo.Client) {
+// addClient fills the page with the details of one client.
+func (p *page) addClient(r *request, c clientinfo.Client) {
 	leases := &table{Title: "Leases", Remark: link("on link "+cmp.Or(c.LinkName, strings.Join(c.LinkLabels, ", "), c.Link), "links?filter="+url.QueryEscape(c.Link)),
 		Head: []string{"Address or prefix", "Kind", "Valid for", "Renewed", "IAID", "Source"}, Empty: "None is in force."}
 	var sources []string
 	for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
 		left := text("ever")
 		if valid := time.Duration(l.Valid) * time.Second; l.Valid != binding.Infinity {
-			left = bar(float64(valid)/float64(valid+max(time.Since(time.Unix(l.Renewed, 0)), time.Second)), lifetime(valid)+" left")
+			left = bar(float64(valid)/float64(valid+max(time.Since(time.Unix(l.Renewed, 0)), time.Second)), formatLifetime(valid)+" left")
 			left.Class = ""
 		}
 		if l.Overdue {
-			left = state(warning, "overdue")
+			left = stateCell(warning, "overdue")
 		}
-		leases.add(ident(l.Address+l.Prefix), dim(map[bool]string{true: "delegated prefix", false: "address"}[l.Prefix != ""]), left, dim(clockTime(time.Unix(l.Renewed, 0))),
-			dim(map[bool]string{true: fmt.Sprint(l.IAID)}[c.IPv4 == nil]), subjectOf(diagnose.Source, l.Source))
+		leases.add(ident(l.Address+l.Prefix), dim(map[bool]string{true: "delegated prefix", false: "address"}[l.Prefix != ""]), left, dim(formatClockTime(time.Unix(l.Renewed, 0))),
+			dim(map[bool]string{true: fmt.Sprint(l.IAID)}[c.IPv4 == nil]), subjectCell(diagnose.Source, l.Source))
 		sources = append(sources, l.Source)
 	}
 	p.Tables, p.Ticket, p.Path = []*table{leases}, c.String(), pathCards(c, sources)
-	p.Verdict = newVerdict(good, nameOf(c)+" has "+held(c), fmt.Sprintf("Matched by %s. Its last exchange with a DHCP server was %s.", c.Matched, ago(1000*c.LastTransaction)))
+	p.Verdict = newVerdict(good, nameOf(c)+" has "+describeLeaseCount(c), fmt.Sprintf("Matched by %s. Its last exchange with a DHCP server was %s.", c.Matched, formatAge(1000*c.LastTransaction)))
 	relay, _ := c.Path.Relay()
-	if is := p.show(r, func(f *diagnose.Finding) bool {
-		return troubling(diagnose.Relay)(f) && f.GetSubject() == relay || troubling(diagnose.Source)(f) && slices.Contains(sources, f.GetSubject())
+	if is := p.addFindings(r, func(f *diagnose.Finding) bool {
+		return problemsAbout(diagnose.Relay)(f) && f.GetSubject() == relay || problemsAbout(diagnose.Source)(f) && slices.Contains(sources, f.GetSubject())
 	}); is != good {
 		p.Verdict.State, p.Verdict.Lead = is, p.Verdict.Lead+" Its relay or its source has trouble."
 	}
 	if len(leases.Rows) == 0 && len(c.Ended) > 0 {
-		p.Verdict = newVerdict(warning, nameOf(c)+" has no lease now", fmt.Sprintf("Its last one ended at %s: %s.", clockTime(time.Unix(c.Ended[0].Time, 0)), c.Ended[0].Why()))
+		p.Verdict = newVerdict(warning, nameOf(c)+" has no lease now", fmt.Sprintf("Its last one ended at %s: %s.", formatClockTime(time.Unix(c.Ended[0].Time, 0)), c.Ended[0].Why()))
 	}
 	ended := &table{Title: "Ended lately", Head: []string{"Address or prefix", "Ended", "Reason", "Source"}}
 	for _, e := range c.Ended {
-		ended.add(ident(e.Address+e.Prefix), dim(clockTime(time.Unix(e.Time, 0))), text(e.Reason+": "+e.Why()), subjectOf(diagnose.Source, e.Source))
+		ended.add(ident(e.Address+e.Prefix), dim(formatClockTime(time.Unix(e.Time, 0))), text(e.Reason+": "+e.Why()), subjectCell(diagnose.Source, e.Source))
 	}
 	conflicts := &table{Title: "Conflicts", Head: []string{"Address or prefix", "Kind", "Source that won", "Its client", "Source that lost", "The other client"}}
 	for _, x := range c.Conflicts {
-		conflicts.add(ident(x.Address+x.Prefix).is(warning), text(x.Kind), text(x.WonSource), searchFor(x.WonDUID), text(x.LostSource), searchFor(x.LostDUID))
+		conflicts.add(ident(x.Address+x.Prefix).withState(warning), text(x.Kind), text(x.WonSource), searchLink(x.WonDUID), text(x.LostSource), searchLink(x.LostDUID))
 	}
 	related := &table{Title: "The same customer over " + map[bool]string{true: "IPv4", false: "IPv6"}[c.IPv4 == nil], Head: []string{"Client", "Leases", "Why they belong together"}}
 	for _, x := range c.Related {
@@ -201,12 +202,12 @@ func (p *page) client(r *request, c clientinfo.Client) {
 	}
 	p.Tables = append(p.Tables, slices.DeleteFunc([]*table{related, conflicts, ended}, func(t *table) bool { return len(t.Rows) == 0 })...)
 	if c.LeftOut > 0 {
-		leases.Below = some(c.LeftOut, "older lease or end is", "older leases and ends are") + " left out."
+		leases.Below = formatCount(c.LeftOut, "older lease or end is", "older leases and ends are") + " left out."
 	}
 }
 
-// held counts a client's leases, and those of the same customer in the other family.
-func held(c clientinfo.Client) string {
+// describeLeaseCount returns, as text, how many leases a client has, and how many the same customer has in the other address family.
+func describeLeaseCount(c clientinfo.Client) string {
 	own, other, n := "IPv6", "IPv4", 0
 	if c.IPv4 != nil {
 		own, other = other, own
@@ -215,20 +216,20 @@ func held(c clientinfo.Client) string {
 		n += len(x.Leases)
 	}
 	if n == 0 {
-		return some(len(c.Leases()), "lease", "leases")
+		return formatCount(len(c.Leases()), "lease", "leases")
 	}
-	return some(len(c.Leases()), own+" lease", own+" leases") + " and " + some(n, other+" lease", other+" leases")
+	return formatCount(len(c.Leases()), own+" lease", own+" leases") + " and " + formatCount(n, other+" lease", other+" leases")
 }
 
-// lifetime is exact to the minute, where that matters.
-func lifetime(d time.Duration) string {
+// formatLifetime formats a remaining lifetime. Between one hour and two days it includes the minutes.
+func formatLifetime(d time.Duration) string {
 	if d < time.Hour || d >= 48*time.Hour {
 		return diagnose.Span(d)
 	}
 	return fmt.Sprintf("%d h %d min", d/time.Hour, d%time.Hour/time.Minute)
 }
 
-// pathCards go from a client through its relays to its DHCP server.
+// pathCards returns a card for each hop from a client through its relays to its DHCP server.
 func pathCards(c clientinfo.Client, sources []string) []card {
 	add := func(to *card, label string, value cell) {
 		if value.Text != "" {
@@ -251,12 +252,12 @@ func pathCards(c clientinfo.Client, sources []string) []card {
 	for _, h := range c.Path {
 		hop := card{Title: text(map[bool]string{true: "Relay", false: "Access node"}[h.Link.IsValid() || c.IPv4 != nil])}
 		if h.Name != "" {
-			hop.Title, hop.Remark = subjectOf(diagnose.Relay, h.Name), strings.ToLower(hop.Title.Text)
+			hop.Title, hop.Remark = subjectCell(diagnose.Relay, h.Name), strings.ToLower(hop.Title.Text)
 		}
-		add(&hop, "Interface-id", searchFor(h.InterfaceID))
-		add(&hop, "Circuit-id", searchFor(h.CircuitID))
-		add(&hop, "Remote-id", searchFor(h.RemoteID))
-		add(&hop, "Subscriber-id", searchFor(h.SubscriberID))
+		add(&hop, "Interface-id", searchLink(h.InterfaceID))
+		add(&hop, "Circuit-id", searchLink(h.CircuitID))
+		add(&hop, "Remote-id", searchLink(h.RemoteID))
+		add(&hop, "Subscriber-id", searchLink(h.SubscriberID))
 		if h.Link.IsValid() {
 			add(&hop, "Link-address", ident(h.Link.String()))
 		}
@@ -264,10 +265,10 @@ func pathCards(c clientinfo.Client, sources []string) []card {
 		cards = append(cards, hop)
 	}
 	if len(c.Path) == 0 {
-		cards = append(cards, card{Title: text("No relay data").is(unknown), Rows: [][]cell{{dim("Why"), text("It is on the server's own link, or the server has not stored its relay.")}}})
+		cards = append(cards, card{Title: text("No relay data").withState(unknown), Rows: [][]cell{{dim("Why"), text("It is on the server's own link, or the server has not stored its relay.")}}})
 	}
 	if len(sources) > 0 {
-		cards = append(cards, card{Title: subjectOf(diagnose.Source, sources[0]), Remark: "DHCP server", Rows: [][]cell{{dim("Link"), ident(c.Link)}}})
+		cards = append(cards, card{Title: subjectCell(diagnose.Source, sources[0]), Remark: "DHCP server", Rows: [][]cell{{dim("Link"), ident(c.Link)}}})
 	}
 	return cards
 }

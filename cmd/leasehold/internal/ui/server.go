@@ -27,7 +27,7 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// Config says which cluster a Server shows, and to whom. Without UserHeader and Token it is a page at a desk.
+// Config says which cluster a Server shows, and to whom. Without UserHeader and Token the page is for a single user on this machine.
 type Config struct {
 	Nodes       []string                          // gRPC addresses; the other members are learned from them
 	Credentials func() (*mtls.Credentials, error) // called for each call, so that a renewed certificate counts; nil: clear text
@@ -36,8 +36,8 @@ type Config struct {
 
 	UserHeader  string            // a reverse proxy signs people in, and names them in this header
 	Token       string            // people sign in with this password
-	Certificate *x509.Certificate // of the listener: its names are accepted as Host
-	Hosts       []string          // more names that are
+	Certificate *x509.Certificate // the listener's certificate; its names are accepted as Host
+	Hosts       []string          // more names that are accepted as Host
 
 	Out io.Writer // gets further one-time addresses
 	Log *slog.Logger
@@ -46,7 +46,7 @@ type Config struct {
 // Server serves the pages. Make one with New.
 type Server struct {
 	cfg      Config
-	desk     *desk
+	desktop  *desktopAuth
 	cluster  *cluster
 	template *template.Template
 	ready    chan struct{}
@@ -55,10 +55,10 @@ type Server struct {
 // New makes a server. It starts nothing.
 func New(cfg Config) *Server {
 	t := template.New("page.html").Funcs(template.FuncMap{"word": stateWord, "split": strings.Split, "odd": func(i int) bool { return i%2 == 1 }})
-	return &Server{cfg: cfg, desk: newDesk(), cluster: newCluster(cfg), ready: make(chan struct{}), template: template.Must(t.ParseFS(assets, "assets/page.html"))}
+	return &Server{cfg: cfg, desktop: newDesktopAuth(), cluster: newCluster(cfg), ready: make(chan struct{}), template: template.Must(t.ParseFS(assets, "assets/page.html"))}
 }
 
-// URL is the address to open. At a desk its path is the one-time token.
+// URL returns the address to open. For a single user's page, its path is the one-time token.
 func (s *Server) URL() string {
 	switch at := s.cfg.Listener.Addr().String(); {
 	case s.cfg.UserHeader != "":
@@ -66,7 +66,7 @@ func (s *Server) URL() string {
 	case s.cfg.Token != "":
 		return "https://" + at + "/"
 	default:
-		return "http://" + at + s.desk.base
+		return "http://" + at + s.desktop.base
 	}
 }
 
@@ -108,7 +108,7 @@ type request struct {
 
 func (r *request) format() string { return r.query.Get("format") }
 
-// at is the time that is typed beside the search; empty: now.
+// at returns the time that the user has typed beside the search. Empty means now.
 func (r *request) at() string { return typed.Trim(r.query.Get("at")) }
 
 // href returns the address of this page with some of its parameters changed; an empty value removes one.
@@ -153,20 +153,20 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // build makes the page that is asked for.
 func (s *Server) build(r *request) *page {
 	build, known := map[string]func(*request) *page{
-		"": s.overview, "findings": s.findings, "events": s.events, "relays": s.relays, "relay": s.relay, "links": s.links, "sources": s.sources, "nodes": s.nodes,
-		"search": s.search, "client": s.search, "rule": s.rule,
+		"": s.overviewPage, "findings": s.findingsPage, "events": s.eventsPage, "relays": s.relaysPage, "relay": s.relayPage,
+		"links": s.linksPage, "sources": s.sourcesPage, "nodes": s.nodesPage, "search": s.searchPage, "client": s.searchPage, "rule": s.rulePage,
 	}[r.path]
 	var p *page
 	switch {
 	case !known:
 		p = &page{Verdict: newVerdict(unknown, "There is no such page", "Begin at the overview."), status: http.StatusNotFound}
 	case r.view.overview == nil && r.path != "rule":
-		p = unanswered(r.view.err)
-		p.Verdict.Lead = "No node has answered since " + clockTime(r.view.since) + ". Whether relays get answers is not known."
+		p = noAnswerPage(r.view.err)
+		p.Verdict.Lead = "No node has answered since " + formatClockTime(r.view.since) + ". Whether relays get answers is not known."
 	default:
 		p = build(r)
 	}
-	s.frame(r, p)
+	s.setFrame(r, p)
 	return p
 }
 
@@ -174,7 +174,7 @@ func (s *Server) build(r *request) *page {
 func (s *Server) write(w http.ResponseWriter, r *request, p *page) error {
 	var body bytes.Buffer
 	var err error
-	switch kind, list := r.format(), p.list(); {
+	switch kind, list := r.format(), p.exportTable(); {
 	case kind == "json":
 		w.Header().Set("Content-Type", "application/json")
 		err = safejson.NewEncoder(&body).Encode(p)

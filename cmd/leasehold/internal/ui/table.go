@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 )
 
-// cell is a piece of text on a page, with how it is shown. Make one with the functions below, which make others' text safe to show.
+// cell is a piece of text on a page, with its style. Make one with the functions below, which make untrusted text safe to show.
 type cell struct {
 	Text    string
 	Href    string
@@ -28,16 +28,16 @@ type cell struct {
 func text(s string) cell       { return cell{Text: terminal.Text(s)} }
 func dim(s string) cell        { return cell{Text: terminal.Text(s), Class: "dim"} }
 func ident(s string) cell      { return cell{Text: terminal.Text(s), Class: "id"} }
-func link(s, href string) cell { return text(s).to(href) }
+func link(s, href string) cell { return text(s).withLink(href) }
 
-// partMark stands between the parts of a stacked text.
-const partMark = " · "
+// partSeparator separates the parts of a stacked text.
+const partSeparator = " · "
 
 func stacked(parts ...string) cell {
-	return cell{Text: terminal.Text(strings.Join(parts, partMark)), Stacked: true}
+	return cell{Text: terminal.Text(strings.Join(parts, partSeparator)), Stacked: true}
 }
 
-func count(n uint64) cell { return cell{Text: number(n), Class: "number", value: n} }
+func count(n uint64) cell { return cell{Text: formatNumber(n), Class: "number", value: n} }
 
 // bar shows a share, 0 to 1.
 func bar(share float64, s string) cell {
@@ -46,22 +46,22 @@ func bar(share float64, s string) cell {
 
 func percent(share float64) cell { return bar(share, fmt.Sprintf("%d %%", int(100*share))) }
 
-func (c cell) to(href string) cell {
+func (c cell) withLink(href string) cell {
 	c.Href = href
 	return c
 }
 
-func (c cell) is(state string) cell {
+func (c cell) withState(state string) cell {
 	c.State = state
 	return c
 }
 
-// longWord is how many characters a word may have and still fit beside its label on a phone.
-const longWord = 28
+// maxWordLength is how many characters a word may have and still fit beside its label on a phone.
+const maxWordLength = 28
 
 // Long reports whether the text has a word that would push other columns off the screen.
 func (c cell) Long() bool {
-	return slices.ContainsFunc(strings.Fields(c.Text), func(word string) bool { return len(word) > longWord })
+	return slices.ContainsFunc(strings.Fields(c.Text), func(word string) bool { return len(word) > maxWordLength })
 }
 
 // Lines returns the parts of the text that each begin a line.
@@ -69,13 +69,13 @@ func (c cell) Lines() (out []cell) {
 	if !c.Stacked {
 		return []cell{c}
 	}
-	for part := range strings.SplitSeq(c.Text, partMark) {
+	for part := range strings.SplitSeq(c.Text, partSeparator) {
 		out = append(out, cell{Text: part, Class: c.Class})
 	}
 	return out
 }
 
-// Pieces returns the text in the parts between which a line may also break: a long identifier breaks between its octets.
+// Pieces splits the text where a line may break. A long identifier may break between its octets.
 func (c cell) Pieces() []string {
 	if c.Long() {
 		return strings.SplitAfter(c.Text, ":")
@@ -97,13 +97,13 @@ type table struct {
 	Remark cell // beside the title
 	Head   []string
 	Rows   [][]cell
-	Empty  string // stands instead of the rows if there are none
+	Empty  string // shown if there are no rows
 	Below  string
-	Pager  *pager // of the page's main list, which has a filter and can be exported
+	Pager  *pager // set only for the page's main list, which has a filter and can be exported
 	Plain  bool   // the head is only for screen readers
 
-	labels map[string]string // what people read instead of a head: JSON and CSV have their keys from the heads, so those never change
-	export *table            // what CSV has instead, if anything
+	labels map[string]string // labels to show instead of some heads; the heads are the keys of JSON and CSV, so they must not change
+	export *table            // the table to export as CSV; nil if there is none
 }
 
 func (t *table) add(row ...cell) { t.Rows = append(t.Rows, row) }
@@ -124,8 +124,8 @@ func (t *table) Numeric(column int) bool {
 	return slices.ContainsFunc(t.Rows, func(row []cell) bool { return row[column].Class == "number" })
 }
 
-// key is the name of a column in JSON and CSV.
-func key(head string) string {
+// columnKey returns the name of a column in JSON and CSV.
+func columnKey(head string) string {
 	return strings.NewReplacer(" ", "_", "-", "_").Replace(strings.ToLower(head))
 }
 
@@ -135,7 +135,7 @@ func (t *table) MarshalJSON() ([]byte, error) {
 	for i, row := range t.Rows {
 		rows[i] = map[string]cell{}
 		for column, c := range row {
-			rows[i][key(t.Head[column])] = c
+			rows[i][columnKey(t.Head[column])] = c
 		}
 	}
 	return json.Marshal(map[string]any{"title": t.Title, "rows": rows})
@@ -144,7 +144,7 @@ func (t *table) MarshalJSON() ([]byte, error) {
 func (t *table) writeCSV(w io.Writer) error {
 	out, line := cli.NewCSV(w), make([]string, len(t.Head))
 	for i, head := range t.Head {
-		line[i] = key(head)
+		line[i] = columnKey(head)
 	}
 	err := out.Write(line...)
 	for _, row := range t.Rows {
@@ -162,7 +162,7 @@ const pageRows = 100
 // pager says which rows of a list are shown.
 type pager struct {
 	Filter, Shown, Previous, Next string
-	Query                         string // of the search that has made the list
+	Query                         string // the search that has produced the list
 }
 
 // addList adds the page's main list: filtered and cut to one page as the request says.
@@ -181,7 +181,7 @@ func (p *page) addList(r *request, t *table) {
 	at, _ := strconv.Atoi(r.query.Get("page"))
 	at = min(max(at, 1), max(len(t.Rows)-1, 0)/pageRows+1)
 	from, to := (at-1)*pageRows, min(at*pageRows, len(t.Rows))
-	t.Pager = &pager{Query: r.query.Get("q"), Filter: r.query.Get("filter"), Shown: fmt.Sprintf("%s to %s of %s", number(min(from+1, to)), number(to), number(len(t.Rows)))}
+	t.Pager = &pager{Query: r.query.Get("q"), Filter: r.query.Get("filter"), Shown: fmt.Sprintf("%s to %s of %s", formatNumber(min(from+1, to)), formatNumber(to), formatNumber(len(t.Rows)))}
 	if at > 1 {
 		t.Pager.Previous = r.href("page", strconv.Itoa(at-1))
 	}
@@ -191,8 +191,8 @@ func (p *page) addList(r *request, t *table) {
 	t.Rows = t.Rows[from:to]
 }
 
-// list returns what the page has as CSV; nil if it has no list.
-func (p *page) list() *table {
+// exportTable returns the table that the page exports as CSV, or nil.
+func (p *page) exportTable() *table {
 	for _, t := range p.Tables {
 		if t.export != nil {
 			return t.export
@@ -201,8 +201,8 @@ func (p *page) list() *table {
 	return nil
 }
 
-// troubleFirst sorts rows by the state of their first cell, and else keeps their order.
-func troubleFirst(rows [][]cell) {
+// sortWorstFirst sorts rows by the state of their first cell. Rows with the same state keep their order.
+func sortWorstFirst(rows [][]cell) {
 	rank := func(row []cell) int {
 		return slices.Index([]string{good, "", note, unknown, warning, critical}, row[0].State)
 	}

@@ -52,7 +52,7 @@ func TestOnlyWhatIsKnownIsGreen(t *testing.T) {
 		errtest.Must(t, errors.Join(prototext.Unmarshal([]byte(well), &o), prototext.Unmarshal([]byte(change), &more)))
 		proto.Merge(&o, &more)
 		silent := int(o.GetRelays().GetNeverAsked())
-		if got := verdictOf(&o, tally{known: 2, served: 2 - silent, silent: silent}); got.State != want {
+		if got := verdictOf(&o, relayCounts{known: 2, served: 2 - silent, silent: silent}); got.State != want {
 			t.Errorf("%s: %+v, want %s", change, got, want)
 		}
 	}

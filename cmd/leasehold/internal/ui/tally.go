@@ -8,20 +8,20 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// tally counts the relays by what has been seen of them. Strangers are no relays.
-type tally struct {
-	known     int
-	served    int
-	following int            // of the served ones
-	silent    int            // no node remembers a query of theirs
-	unproven  int            // they have asked, are not seen to be served, and have no finding of their own
-	failing   int            // of those, how many have a step that fails
-	byNode    map[string]int // where they are subscribed, or else have asked last
-	since     time.Time      // from when the nodes remember
+// relayCounts counts the relays by state. Addresses that are not in the policy are not counted.
+type relayCounts struct {
+	known      int
+	served     int
+	subscribed int            // served relays that have a subscription
+	silent     int            // relays of which no node remembers a query
+	unproven   int            // relays that have asked, are not seen to be served, and have no finding of their own
+	failing    int            // unproven relays that have a failed step
+	byNode     map[string]int // relays by the node at which they are subscribed, or else have asked last
+	since      time.Time      // when the nodes' query records begin
 }
 
-func newTally(o *adminv1.Overview, list relayList) tally {
-	t := tally{byNode: map[string]int{}, since: time.UnixMilli(list.report.GetSinceMs())}
+func countRelays(o *adminv1.Overview, list relayList) relayCounts {
+	t := relayCounts{byNode: map[string]int{}, since: time.UnixMilli(list.report.GetSinceMs())}
 	for _, x := range list.relays {
 		if x.GetStranger() {
 			continue
@@ -36,7 +36,7 @@ func newTally(o *adminv1.Overview, list relayList) tally {
 		case worstAbout(o, diagnose.Relay, x.GetName()) != nil:
 		case is == good:
 			if t.served++; running >= 0 {
-				t.following++
+				t.subscribed++
 			}
 		case is != unknown:
 			t.unproven++
@@ -50,31 +50,31 @@ func newTally(o *adminv1.Overview, list relayList) tally {
 	return t
 }
 
-// servedSentence says how many relays are served; nothing if none is seen to be.
-func (t tally) servedSentence() string {
+// servedSentence says how many relays are served. It returns "" if none is seen to be served.
+func (t relayCounts) servedSentence() string {
 	if t.served == 0 {
 		return ""
 	}
-	return soMany(t.served, t.known, "relay", "relays") + " served."
+	return formatNOfAll(t.served, t.known, "relay", "relays") + " served."
 }
 
-// silentSentence says why nothing is known of some relays, if that is so.
-func (t tally) silentSentence() string {
+// silentSentence says how many relays have not asked. It returns "" if all have.
+func (t relayCounts) silentSentence() string {
 	if t.silent == 0 {
 		return ""
 	}
-	return some(t.silent, "relay has", "relays have") + " not asked since " + clockTime(t.since) + ", when the nodes' records begin. Some relays ask only when they start."
+	return formatCount(t.silent, "relay has", "relays have") + " not asked since " + formatClockTime(t.since) + ", when the nodes' records begin. Some relays ask only when they start."
 }
 
-// gaps says of which relays too little has been seen; nothing if all are served.
-func (t tally) gaps(report *adminv1.RelayReport) string {
+// unknownSentence says about which relays too little is known. It returns "" if all are served.
+func (t relayCounts) unknownSentence(report *adminv1.RelayReport) string {
 	switch {
 	case t.known == 0:
 		return "The nodes have not listed the relays."
 	case t.unproven > 0:
-		return sentences("For "+some(t.unproven, "relay", "relays")+" the nodes have seen no whole answer arrive lately.", t.silentSentence())
+		return joinSentences("For "+formatCount(t.unproven, "relay", "relays")+" the nodes have seen no whole answer arrive lately.", t.silentSentence())
 	case t.silent == 0 && report.GetUnaskedLeases() > 0:
-		return some(report.GetUnaskedLeases(), "lease", "leases") + " came through other relays, which have not asked since " + clockTime(t.since) + "."
+		return formatCount(report.GetUnaskedLeases(), "lease", "leases") + " came through other relays, which have not asked since " + formatClockTime(t.since) + "."
 	}
 	return t.silentSentence()
 }

@@ -9,13 +9,14 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// readToken returns the one token of a file. Nobody would type the spaces, empty lines and comments around it. Errors never have the token.
+// readToken returns the only token in a file. It ignores spaces, empty lines and comments, which nobody would type as part of a password.
+// Its errors never contain the token.
 func readToken(file string) (token string, err error) {
 	text, err := keyfile.ReadPassword(file)
 	if err != nil {
 		return "", err
 	}
-	alone := !strings.Contains(typed.Trim(text), "\n") // then it is the token, even if it begins with #
+	alone := !strings.Contains(typed.Trim(text), "\n") // a single line is the token, even if it begins with #
 	for i, line := range strings.Split(text, "\n") {
 		line = typed.Trim(line)
 		switch words := strings.Fields(line); {
