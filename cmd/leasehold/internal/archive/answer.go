@@ -15,14 +15,14 @@ import (
 const (
 	Held        = "held"
 	Nobody      = "nobody"
-	NotRecorded = "not-recorded" // for a span: not all of it is
+	NotRecorded = "not-recorded" // for a span: a part of it is not recorded
 )
 
 // Answer says who had an address, or what a client had. Times are in seconds since 1970.
 type Answer struct {
 	Verdict      string   `json:"verdict"`
-	Holders      []Holder `json:"holders"`        // the oldest first; near a change of hands, both
-	Near         []Holder `json:"near,omitempty"` // with Nobody: who had it within Exactness
+	Holders      []Holder `json:"holders"`        // the oldest first; close to a change of the holder, both are listed
+	Near         []Holder `json:"near,omitempty"` // only with the verdict Nobody: who had the address within Exactness of the time
 	Gaps         []Gap    `json:"gaps,omitempty"`
 	Uncertain    bool     `json:"uncertain"`      // a lease began or ended within Exactness of the time
 	More         bool     `json:"more,omitempty"` // there are more than MaxHolders
@@ -35,8 +35,8 @@ type Answer struct {
 type Holder struct {
 	clientinfo.EventLease
 	From   int64  `json:"from"`
-	Until  int64  `json:"until"` // if it is open: the end of the file
-	Open   bool   `json:"open"`  // it had not ended by then
+	Until  int64  `json:"until"` // if Open is set: the newest time in the file
+	Open   bool   `json:"open"`  // the lease had not ended at Until
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -47,7 +47,7 @@ type Gap struct {
 	Reason string `json:"reason"`
 }
 
-// FormatTime writes seconds since 1970 for people.
+// FormatTime formats seconds since 1970 as RFC 3339 in UTC.
 func FormatTime(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(time.RFC3339) }
 
 // Summary is the verdict in a few words.
@@ -80,7 +80,7 @@ func (a Answer) Summary() string {
 // maxRemarks is how many gaps Remarks names.
 const maxRemarks = 10
 
-// Remarks says in sentences how far the answer can be trusted.
+// Remarks returns sentences about how far the answer can be trusted.
 func (a Answer) Remarks() (out []string) {
 	if a.Uncertain {
 		out = append(out, "UNCERTAIN: a lease began or ended so near to this time that the record cannot decide.")

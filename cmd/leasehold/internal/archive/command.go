@@ -37,9 +37,9 @@ type archiver struct {
 	log        *slog.Logger
 	report     atomic.Pointer[adminv1.Archive]
 
-	heard   time.Time // when the file's time was last that of the cluster
-	purged  time.Time // when the last purge ended
-	purging int64     // where the purge goes on
+	lastWrite   time.Time // the local time at which the cluster's time was last written to the file
+	lastPurge   time.Time // when the last purge ended
+	purgeCursor int64     // the row id after which the current purge continues
 }
 
 // Command returns the command `leasehold archive`.
@@ -61,7 +61,7 @@ func Command() *cobra.Command {
 				return err
 			}
 			if a.name == "" {
-				host, _ := os.Hostname() // the path alone will do
+				host, _ := os.Hostname() // without a host name, the path is enough
 				a.name = strings.ToValidUTF8(host+":"+a.path, "?")
 			}
 			if _, err := a.call.Flag.Credentials(nil); err != nil {
@@ -88,7 +88,7 @@ func forgetCommand() *cobra.Command {
 		Short: "End the finding about an archive that is gone for good",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := send(cmd.Context(), call, &adminv1.Archive{Name: args[0], Forgotten: true}); err != nil {
+			if err := sendReport(cmd.Context(), call, &adminv1.Archive{Name: args[0], Forgotten: true}); err != nil {
 				return err
 			}
 			return call.Done(cmd, nil, "the cluster no longer expects the archive "+args[0])
@@ -98,14 +98,14 @@ func forgetCommand() *cobra.Command {
 	return c
 }
 
-func send(ctx context.Context, call cli.AdminCall, report *adminv1.Archive) error {
+func sendReport(ctx context.Context, call cli.AdminCall, report *adminv1.Archive) error {
 	return call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		_, err := adminv1.NewEventsClient(conn).ReportArchive(ctx, report)
 		return err
 	})
 }
 
-// run writes the file until ctx ends. It outlasts a full disk, but writes nothing more to a damaged file.
+// run writes the file until ctx ends. It retries after errors such as a full disk, but stops if the file is damaged.
 func (a *archiver) run(ctx context.Context) error {
 	lock, err := os.OpenFile(a.path+".lock", os.O_CREATE|os.O_RDONLY, 0o640)
 	if err != nil {
@@ -123,27 +123,28 @@ func (a *archiver) run(ctx context.Context) error {
 	reporting.Go(func() {
 		call, flag := a.call, *a.call.Flag // a call may change its flag
 		call.Flag = &flag
-		for wait := time.Second; pause(ctx, wait); wait = reportEvery {
+		for wait := time.Second; sleep(ctx, wait); wait = reportEvery {
 			if r := a.report.Load(); r != nil {
-				_ = send(ctx, call, r) // follow logs that no node answers
+				_ = sendReport(ctx, call, r) // recordEvents already logs if no node answers
 			}
 		}
 	})
 	for {
-		err := a.follow(ctx)
+		err := a.recordEvents(ctx)
 		if _, ofFile := errors.AsType[*sqlite.Error](err); !ofFile || errors.Is(err, errDamaged) {
 			return err
 		}
 		if a.report.Swap(&adminv1.Archive{Name: a.name, Error: err.Error()}).GetError() == "" {
 			a.log.Error("cannot write the archive; trying again", "error", err)
 		}
-		if !pause(ctx, reportEvery) {
+		if !sleep(ctx, reportEvery) {
 			return nil
 		}
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) bool {
+// sleep waits for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true
@@ -152,8 +153,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// follow opens the file, and goes on from its position.
-func (a *archiver) follow(ctx context.Context) (err error) {
+// recordEvents opens the file, and writes the cluster's events to it, starting at the position stored in the file.
+func (a *archiver) recordEvents(ctx context.Context) (err error) {
 	w, err := openWriter(a.path)
 	if err != nil {
 		return err
@@ -163,7 +164,7 @@ func (a *archiver) follow(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	a.heard = time.Now()
+	a.lastWrite = time.Now()
 	writes, warned := false, false
 	return nodeclient.FollowEvents(ctx, a.call, &adminv1.FollowRequest{From: w.position, Proofs: true}, func(m *adminv1.FollowResponse) error {
 		if now, _ := os.Stat(a.path); !os.SameFile(opened, now) {
@@ -178,33 +179,34 @@ func (a *archiver) follow(ctx context.Context) (err error) {
 		if !writes {
 			a.log.Info("writing the archive", "file", a.path, "keep", a.keep)
 		}
-		writes, warned, a.heard = true, false, time.Now()
-		a.report.Store(&adminv1.Archive{Name: a.name, WrittenMs: w.until, Unproven: w.unproven()})
-		return a.expire(ctx, w)
+		writes, warned, a.lastWrite = true, false, time.Now()
+		a.report.Store(&adminv1.Archive{Name: a.name, WrittenMs: w.until, Unproven: w.describeUnprovenSource()})
+		return a.applyRetention(ctx, w)
 	}, func(err error) error {
 		if !warned {
 			a.log.Warn("no node sends events; trying again", "error", err)
 		}
 		writes, warned = false, true
-		return a.expire(ctx, w)
+		return a.applyRetention(ctx, w)
 	})
 }
 
-// expire does the next steps of deleting what is past the retention. The earlier of two clocks counts, so that a wrong one deletes nothing.
-func (a *archiver) expire(ctx context.Context, w *writer) (err error) {
-	if time.Since(a.purged) < min(a.keep/10, time.Hour) || w.until == 0 {
+// applyRetention deletes the next batch of rows that are older than --keep. It uses the earlier of the local time and the cluster's time,
+// so that one wrong clock cannot delete rows too early.
+func (a *archiver) applyRetention(ctx context.Context, w *writer) (err error) {
+	if time.Since(a.lastPurge) < min(a.keep/10, time.Hour) || w.until == 0 {
 		return nil
 	}
 	began := time.Now()
-	now := min(began.UnixMilli(), w.until+began.Sub(a.heard).Milliseconds())
+	now := min(began.UnixMilli(), w.until+began.Sub(a.lastWrite).Milliseconds())
 	for {
-		if a.purging, err = w.purge(now-a.keep.Milliseconds(), a.purging); a.purging == 0 && err == nil {
+		if a.purgeCursor, err = w.purge(now-a.keep.Milliseconds(), a.purgeCursor); a.purgeCursor == 0 && err == nil {
 			break
 		} else if err != nil || time.Since(began) > 100*time.Millisecond {
 			return err
 		}
 	}
-	a.purged = began
+	a.lastPurge = began
 	if err := w.compact(ctx, now, min(a.keep/10, day)); errors.Is(err, errDamaged) {
 		return err
 	} else if err != nil && ctx.Err() == nil {

@@ -13,15 +13,15 @@ import (
 	codes "modernc.org/sqlite/lib"
 )
 
-// Exactness is how far a recorded time may be from the true one. It is the longest time between two proofs that is no gap.
+// Exactness is how far a recorded time may be from the true one. If two proofs are further apart, the time between them is a gap.
 const Exactness = 3 * time.Second
 
-// DefaultFile is the file of the package's unit.
+// DefaultFile is the file that the packaged systemd unit writes.
 const DefaultFile = "/var/lib/leasehold-archive/history.db"
 
 const (
 	exactMS       = int64(Exactness / time.Millisecond)
-	never         = int64(1) << 60 // a time in milliseconds
+	never         = int64(1) << 60 // a time in milliseconds that is later than all real times
 	applicationID = 0x4c484152     // "LHAR"
 	version       = 1
 )
@@ -29,11 +29,11 @@ const (
 //go:embed schema.sql
 var schema string
 
-// errDamaged is wrapped if the file is not what an archive wrote.
+// errDamaged means that the file is corrupt, or was not written by `leasehold archive`.
 var errDamaged = errors.New("the file is damaged, or no archive (see docs/history.md)")
 
-// explain adds the file's name and the cause to an error.
-func explain(path string, err error) error {
+// wrapFileError adds the file's name and the probable cause to an error.
+func wrapFileError(path string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -48,7 +48,7 @@ func explain(path string, err error) error {
 	return fmt.Errorf("%s: %w", path, err)
 }
 
-// database is one connection to a file. After an error it does nothing, until the transaction ends with that error.
+// database is one connection to an SQLite file. After an error its methods do nothing, until transaction or takeError returns that error.
 type database struct {
 	path       string
 	db         *sql.DB
@@ -59,7 +59,7 @@ type database struct {
 func openDatabase(path, parameters string) (*database, error) {
 	db, err := sql.Open("sqlite", "file:"+url.PathEscape(path)+"?_pragma=busy_timeout(5000)&_pragma=cell_size_check(on)&"+parameters)
 	if err != nil {
-		return nil, explain(path, err)
+		return nil, wrapFileError(path, err)
 	}
 	db.SetMaxOpenConns(1)
 	return &database{path: path, db: db, statements: map[string]*sql.Stmt{}}, nil
@@ -84,8 +84,8 @@ func (d *database) exec(query string, args ...any) (id, changed int64) {
 	return id, changed
 }
 
-// each scans one row after the other into the targets. The loop must not use the database.
-func (d *database) each(targets []any, query string, args ...any) func(yield func() bool) {
+// scanEach runs a query, and scans one row into targets for each iteration. The loop body must not use the database.
+func (d *database) scanEach(targets []any, query string, args ...any) func(yield func() bool) {
 	return func(yield func() bool) {
 		s, ok := d.prepare(query)
 		if !ok {
@@ -107,15 +107,15 @@ func (d *database) each(targets []any, query string, args ...any) func(yield fun
 	}
 }
 
-// one scans the first row, and reports whether there is one.
-func (d *database) one(targets []any, query string, args ...any) bool {
-	for range d.each(targets, query, args...) {
+// scanOne scans the first row of a query into targets, and reports whether there is a row.
+func (d *database) scanOne(targets []any, query string, args ...any) bool {
+	for range d.scanEach(targets, query, args...) {
 		return true
 	}
 	return false
 }
 
-// transaction runs work, all or nothing.
+// transaction runs work in a transaction, and rolls it back after an error.
 func (d *database) transaction(work func()) error {
 	d.exec("BEGIN")
 	work()
@@ -127,19 +127,19 @@ func (d *database) transaction(work func()) error {
 
 func (d *database) takeError() (err error) {
 	err, d.err = d.err, nil
-	return explain(d.path, err)
+	return wrapFileError(d.path, err)
 }
 
-// check fails for the file of another program or of a later version, and if gaps may be lost.
-func (d *database) check() {
+// checkFile sets d.err if the file belongs to another program, has another schema version, or has a damaged table of gaps.
+func (d *database) checkFile() {
 	var application, have int
-	switch d.one([]any{&application, &have}, "SELECT * FROM pragma_application_id, pragma_user_version"); {
+	switch d.scanOne([]any{&application, &have}, "SELECT * FROM pragma_application_id, pragma_user_version"); {
 	case d.err != nil:
 	case application != applicationID:
 		d.err = errDamaged
 	case have != version:
 		d.err = fmt.Errorf("its tables have version %d, and this program knows version %d: use a newer one", have, version)
-	case !d.one([]any{new(int)}, "SELECT 1 FROM pragma_integrity_check('gaps') WHERE integrity_check = 'ok'"):
+	case !d.scanOne([]any{new(int)}, "SELECT 1 FROM pragma_integrity_check('gaps') WHERE integrity_check = 'ok'"):
 		d.err = cmp.Or(d.err, errDamaged)
 	}
 }

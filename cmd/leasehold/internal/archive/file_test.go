@@ -107,13 +107,13 @@ func TestReleasedFileOpensWhole(t *testing.T) {
 		w, err := openWriter(filepath.Join(dir, "history.db"))
 		errtest.Must(t, err)
 		errtest.Must(t, w.write(&adminv1.FollowResponse{Position: w.position, TimeMs: w.until + 1000}))
-		rows := slices.Collect(w.rows(""))
+		rows := slices.Collect(w.selectRows(""))
 		if len(rows) != want {
 			t.Errorf("%s: %d rows, want %d", release, len(rows), want)
 		}
 		for _, r := range rows {
 			for _, key := range keysOf(r.lease, r.id) {
-				if !w.one([]any{new(int)}, "SELECT 1 FROM keys WHERE key = ?", key) {
+				if !w.scanOne([]any{new(int)}, "SELECT 1 FROM keys WHERE key = ?", key) {
 					t.Errorf("%s: a search does not find %v", release, r.lease)
 				}
 			}

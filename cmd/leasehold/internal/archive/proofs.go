@@ -15,12 +15,12 @@ type source struct {
 	id                  int64
 	name, reason        string
 	ipVersion           uint32
-	from, proven, until int64 // until is never unless it was forgotten
+	from, proven, until int64 // in milliseconds; until is the constant never, unless the source was forgotten
 }
 
-func (d *database) sources() (all []source) {
+func (d *database) loadSources() (all []source) {
 	var s source
-	for range d.each([]any{&s.id, &s.name, &s.reason, &s.ipVersion, &s.from, &s.proven, &s.until},
+	for range d.scanEach([]any{&s.id, &s.name, &s.reason, &s.ipVersion, &s.from, &s.proven, &s.until},
 		"SELECT rowid, name, reason, ip_version, from_ms, proven_ms, ifnull(until_ms, 1<<60) FROM sources ORDER BY from_ms") {
 		all = append(all, s)
 	}
@@ -31,8 +31,8 @@ func (s *source) whyUnproven() string {
 	return "source " + s.name + ": " + cmp.Or(s.reason, "an agent was away or gave no proof, or the cluster had no leader")
 }
 
-// prove records how complete a source is.
-func (w *writer) prove(e *adminv1.LeaseEvent) {
+// recordProof stores up to which time a source is complete, and adds gaps for the times that the proof does not cover.
+func (w *writer) recordProof(e *adminv1.LeaseEvent) {
 	p := e.GetProof()
 	s := w.sources[p.GetSource()]
 	if s != nil && s.ipVersion != p.GetIpVersion() {
@@ -49,7 +49,7 @@ func (w *writer) prove(e *adminv1.LeaseEvent) {
 		w.sources[s.name] = s
 	}
 	if s.reason = cmp.Or(e.GetReason(), s.reason); p.GetCompleteMs() > s.proven {
-		if e.GetTimeMs()-s.proven > exactMS || s.proven == s.from || s.proven <= w.settled {
+		if e.GetTimeMs()-s.proven > exactMS || s.proven == s.from || s.proven <= w.lastGapStart {
 			w.addGap(s.name, "", s.proven, e.GetTimeMs(), s.whyUnproven())
 		}
 		for _, prefix := range p.GetLeftOut() {
@@ -62,8 +62,8 @@ func (w *writer) prove(e *adminv1.LeaseEvent) {
 	w.exec("UPDATE sources SET proven_ms = ?, reason = ? WHERE rowid = ?", s.proven, s.reason, s.id)
 }
 
-// doubt records that nobody knows who uses an address.
-func (w *writer) doubt(e *adminv1.LeaseEvent) {
+// recordDoubt records the time in which it is unknown who used an address.
+func (w *writer) recordDoubt(e *adminv1.LeaseEvent) {
 	const missing = "its lease was missing at the server, and nobody had seen the end"
 	address, from, until := e.GetLease().GetAddress(), e.GetLastTransactionMs(), cmp.Or(e.GetExpiresMs(), never)
 	switch e.GetReason() {
@@ -89,12 +89,12 @@ func (w *writer) addGap(source, prefix string, from, until int64, reason string)
 	}
 }
 
-// unproven describes the first source of which nothing is recorded in the last minute; empty if there is none.
-func (w *writer) unproven() string {
+// describeUnprovenSource describes the first source for which nothing was recorded in the last minute. It returns "" if all are recorded.
+func (w *writer) describeUnprovenSource() string {
 	since := w.until - time.Minute.Milliseconds()
 	for _, name := range slices.Sorted(maps.Keys(w.sources)) {
 		s := w.sources[name]
-		if s.proven < since || w.one([]any{new(int)}, "SELECT 1 FROM gaps WHERE prefix = '' AND source = ? AND until_ms >= ? AND from_ms < ?", name, s.proven, since) {
+		if s.proven < since || w.scanOne([]any{new(int)}, "SELECT 1 FROM gaps WHERE prefix = '' AND source = ? AND until_ms >= ? AND from_ms < ?", name, s.proven, since) {
 			return s.whyUnproven()
 		}
 	}

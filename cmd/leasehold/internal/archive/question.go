@@ -19,7 +19,7 @@ type AnswerObject struct {
 	Answer
 }
 
-// ErrNoAddress is wrapped for a mistyped address, which must not pass as a line that has had nothing.
+// ErrNoAddress is the error for a mistyped address. Without it, the text would be taken as the id of a line that has had no leases.
 var ErrNoAddress = errors.New("is no address, and no line of the archive")
 
 var addressLike = regexp.MustCompile(`\d\W*\.\W*\d{1,3}\W*\.|::|[[:xdigit:]]{4}:.*:|^\s*$`)

@@ -25,10 +25,10 @@ func Open(path string) (*File, error) {
 	if err := unix.Access(path, unix.R_OK); err != nil {
 		return nil, fmt.Errorf("open the archive %s: %w", path, err)
 	}
-	const readOnly = "mode=ro&_pragma=writable_schema(on)" // the latter lets SQLite read what is left of a file that was cut short
+	const readOnly = "mode=ro&_pragma=writable_schema(on)" // writable_schema lets SQLite read the rest of a truncated file
 	f, err := open(path, readOnly)
 	if log, noLog := os.Stat(path + "-wal"); err != nil && (noLog != nil || log.Size() == 0) {
-		return open(path, readOnly+"&immutable=1") // no archive runs, and this user or a full disk cannot make the files that readers share
+		return open(path, readOnly+"&immutable=1") // no archive is writing, and SQLite cannot create its shared files (no permission, or a full disk)
 	}
 	return f, err
 }
@@ -38,7 +38,7 @@ func open(path, parameters string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.transaction(d.check); err != nil {
+	if err := d.transaction(d.checkFile); err != nil {
 		return nil, errors.Join(err, d.db.Close())
 	}
 	return &File{d: d, now: time.Now}, nil

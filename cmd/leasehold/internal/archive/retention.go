@@ -15,7 +15,7 @@ const (
 	purgeStep = 4096 // rows that one transaction looks at
 )
 
-// parseKeep reads a retention: days, or a duration of Go.
+// parseKeep parses --keep: a number of days such as 180d, or a Go duration.
 func parseKeep(s string) (time.Duration, error) {
 	keep, err := time.ParseDuration(s)
 	if number, ok := strings.CutSuffix(s, "d"); ok {
@@ -23,17 +23,18 @@ func parseKeep(s string) (time.Duration, error) {
 		days, err = strconv.ParseUint(number, 10, 16)
 		keep = time.Duration(days) * day
 	}
-	if err != nil || keep < time.Second || strings.Trim(s, "0123456789") == "m" { // who writes 6m may mean months, and would lose all
+	if err != nil || keep < time.Second || strings.Trim(s, "0123456789") == "m" { // 6m may be meant as months, and would delete almost everything
 		return 0, fmt.Errorf("--keep %q: want days or hours, such as 180d or 48h; write minutes as 30m0s", s)
 	}
 	return keep, nil
 }
 
-// purge deletes what ended before the cutoff, among the next rows after an id. It returns where to go on; 0 when it has finished.
+// purge looks at the next purgeStep rows after the given id, and deletes those that ended before cutoff. It returns the id to continue
+// after, or 0 when it has finished.
 func (w *writer) purge(cutoff, after int64) (next int64, err error) {
 	err = w.transaction(func() {
-		w.one([]any{&next}, "SELECT ifnull(max(id), 0) FROM (SELECT id FROM leases WHERE id > ? ORDER BY id LIMIT ?)", after, purgeStep)
-		old := slices.Collect(w.rows("WHERE l.id > ? AND l.id <= ? AND until_ms < ?", after, next, cutoff))
+		w.scanOne([]any{&next}, "SELECT ifnull(max(id), 0) FROM (SELECT id FROM leases WHERE id > ? ORDER BY id LIMIT ?)", after, purgeStep)
+		old := slices.Collect(w.selectRows("WHERE l.id > ? AND l.id <= ? AND until_ms < ?", after, next, cutoff))
 		for _, r := range old {
 			w.exec("DELETE FROM leases WHERE id = ?", r.id)
 			w.exec("DELETE FROM keys WHERE key IN (?, ?, ?, ?, ?, ?)", keysOf(r.lease, r.id)...)
@@ -48,10 +49,10 @@ func (w *writer) purge(cutoff, after int64) (next int64, err error) {
 	return next, err
 }
 
-// compact removes the remains of deleted rows. SQLite overwrites a deleted row, but older copies of it stay in the write-ahead log, and in
-// pages from which it was once moved. Only writing the file anew removes the latter, which is done at most once in the given time.
+// compact removes the remains of deleted rows. SQLite overwrites a deleted row, but older copies stay in the write-ahead log, and in pages
+// from which the row was once moved. Only VACUUM clears those pages. It runs at most once in the interval every.
 func (w *writer) compact(ctx context.Context, now int64, every time.Duration) error {
-	if w.one([]any{new(int)}, "SELECT 1 FROM archive WHERE deleted > 0 AND compacted_ms <= ?", now-every.Milliseconds()) {
+	if w.scanOne([]any{new(int)}, "SELECT 1 FROM archive WHERE deleted > 0 AND compacted_ms <= ?", now-every.Milliseconds()) {
 		clear(w.places)
 		w.exec("DELETE FROM places WHERE id NOT IN (SELECT place FROM leases)")
 		if w.err == nil {

@@ -18,9 +18,9 @@ func TestWhatIsPastTheRetentionIsGone(t *testing.T) {
 	r.send(r.crowd(ends, "dead", purgeStep+1)...)
 	r.at(50, ends, two, "bob")
 	r.runTo(60)
-	for a := (&archiver{keep: 30 * time.Second, log: slog.New(slog.DiscardHandler)}); a.purged.IsZero(); {
-		a.heard = time.Now()
-		errtest.Must(t, a.expire(t.Context(), r.writer))
+	for a := (&archiver{keep: 30 * time.Second, log: slog.New(slog.DiscardHandler)}); a.lastPurge.IsZero(); {
+		a.lastWrite = time.Now()
+		errtest.Must(t, a.applyRetention(t.Context(), r.writer))
 	}
 	for _, path := range []string{r.path, r.path + "-wal"} {
 		if raw, err := os.ReadFile(path); err != nil || bytes.Contains(raw, []byte("dead")) {
@@ -28,7 +28,7 @@ func TestWhatIsPastTheRetentionIsGone(t *testing.T) {
 		}
 	}
 	var keys int
-	if r.one([]any{&keys}, "SELECT count(*) FROM keys"); keys != 4 {
+	if r.scanOne([]any{&keys}, "SELECT count(*) FROM keys"); keys != 4 {
 		t.Errorf("%d keys, want those of two addresses and two clients", keys)
 	}
 	r.want(one, answers{20: NotRecorded, 45: "held ann"})

@@ -12,21 +12,21 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// The reasons of a row whose lease goes on in the next row: "new" and the reason of the move.
+// The end reasons of a row whose lease continues in the next row. Each is "new" and the reason of the move.
 const newLine, newSource = "new line", "new source"
 
-// row is a row of the table leases, with its place.
+// row is a row of the table leases, joined with its row of the table places.
 type row struct {
-	id, from, until int64 // until is never while it is open
+	id, from, until int64 // times in milliseconds; until is the constant never while the lease has not ended
 	reason          string
 	lease           *adminv1.EventLease
 }
 
-// rows reads the rows that the end of a query selects. The loop must not use the database.
-func (d *database) rows(rest string, args ...any) iter.Seq[row] {
+// selectRows iterates over the lease rows that rest selects. rest is the SQL from WHERE on. The loop body must not use the database.
+func (d *database) selectRows(rest string, args ...any) iter.Seq[row] {
 	return func(yield func(row) bool) {
 		r, l, sum := row{}, &adminv1.EventLease{}, int32(0)
-		for range d.each([]any{&r.id, &r.from, &r.until, &r.reason, &l.Address, &l.Client, &l.Mac, &l.HostName, &l.Port, &l.Uplink, &l.RemoteId, &l.SubscriberId,
+		for range d.scanEach([]any{&r.id, &r.from, &r.until, &r.reason, &l.Address, &l.Client, &l.Mac, &l.HostName, &l.Port, &l.Uplink, &l.RemoteId, &l.SubscriberId,
 			&l.Source, &l.Link, &l.Relay, &l.RelayId, &sum}, `SELECT l.id, from_ms, ifnull(until_ms, 1<<60), ifnull(reason, ''), address, client, mac, host_name, port, uplink,
 			remote_id, subscriber_id, source, link, relay, relay_id, checksum FROM leases l LEFT JOIN places p ON p.id = place `+rest, args...) {
 			if sum != checksumOf(l, r.from) {
@@ -39,7 +39,7 @@ func (d *database) rows(rest string, args ...any) iter.Seq[row] {
 	}
 }
 
-// checksumOf covers what never changes in a row. SQLite notices a lost page, but not wrong octets within one.
+// checksumOf returns a checksum of the columns that never change. SQLite notices a lost page, but not wrong octets within a page.
 func checksumOf(l *adminv1.EventLease, from int64) int32 {
 	b := binary.AppendVarint(make([]byte, 0, 512), from)
 	for _, text := range [...]string{l.GetAddress(), l.GetSource(), l.GetLink(), l.GetRelay()} {
@@ -51,8 +51,8 @@ func checksumOf(l *adminv1.EventLease, from int64) int32 {
 	return int32(xxhash.Sum64(b))
 }
 
-// before selects the rows of an address that began before a time, the newest first.
-const before = "WHERE address = ? AND from_ms < ? ORDER BY from_ms DESC, l.id DESC"
+// whereBeganBefore selects the rows of an address that began before a time, the newest first.
+const whereBeganBefore = "WHERE address = ? AND from_ms < ? ORDER BY from_ms DESC, l.id DESC"
 
 // sameHolding reports whether two leases of one address belong in one row.
 func sameHolding(a, b *adminv1.EventLease) bool {
@@ -63,23 +63,23 @@ func sameHolding(a, b *adminv1.EventLease) bool {
 	return proto.Equal(a, b)
 }
 
-// termsOf returns the ids by which a lease is found. Some relays end a text with a zero octet.
-func termsOf(l *adminv1.EventLease) [5][]byte {
+// searchTermsOf returns the ids by which a lease can be found. It removes the zero octet with which some relays end a text.
+func searchTermsOf(l *adminv1.EventLease) [5][]byte {
 	text := func(id []byte) []byte { return bytes.TrimSuffix(id, []byte{0}) }
 	return [...][]byte{text(l.GetClient()), text(l.GetMac()), text(l.GetPort()), text(l.GetRemoteId()), text(l.GetSubscriberId())}
 }
 
-// keyOf returns the entry of the table keys that leads from a term to a row: the row's id without its low 16 bits, 24 bits of the term's
-// hash, and these 16 bits. So new rows touch only the last pages of the table, and a search needs one step for each 65,536 rows. Five
-// ordinary indexes would double the file, and write five pages for each row.
+// keyOf returns the entry of the table keys that leads from a search term to a row. From high to low, its bits are: the row id without its
+// low 16 bits, 24 bits of the term's hash, and the low 16 bits of the row id. So new rows touch only the last pages of the table, and a
+// search needs one step for each 65,536 rows. Five ordinary indexes would double the file, and write five pages for each row.
 func keyOf(term []byte, id int64) int64 {
 	return id>>16<<40 | int64(xxhash.Sum64(term)>>40)<<16 | id&0xffff
 }
 
-// keysOf returns six keys of a row. That of its address is repeated for the terms that it lacks.
+// keysOf returns the six keys of a row: one for each search term, and one for the address. The address's key also replaces each empty term.
 func keysOf(l *adminv1.EventLease, id int64) []any {
 	keys := slices.Repeat([]any{keyOf([]byte(l.GetAddress()), id)}, 6)
-	for i, term := range termsOf(l) {
+	for i, term := range searchTermsOf(l) {
 		if len(term) > 0 {
 			keys[i] = keyOf(term, id)
 		}
@@ -87,8 +87,8 @@ func keysOf(l *adminv1.EventLease, id int64) []any {
 	return keys
 }
 
-// byTerm selects the rows that may have a term, the newest first. Its argument is keyOf(term, 0).
-const byTerm = `WHERE l.id IN (
+// whereSearchTerm selects the rows that may have a term, the newest first. Its argument is keyOf(term, 0).
+const whereSearchTerm = `WHERE l.id IN (
 	WITH RECURSIVE part(n) AS (SELECT (SELECT min(key) FROM keys) >> 40 UNION ALL
 		SELECT (SELECT min(key) FROM keys WHERE key >= (n+1) << 40) >> 40 FROM part WHERE n IS NOT NULL)
 	SELECT (n << 16) | (key & 65535) FROM part CROSS JOIN keys WHERE key BETWEEN (n << 40) + ?1 AND (n << 40) + ?1 + 65535

@@ -16,24 +16,24 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// search is one question to a file.
+// search holds the state of one question to the archive. Its times are in milliseconds since 1970.
 type search struct {
 	*database
 	Answer
-	from, until    int64 // what was asked for
-	early, late    int64 // the same, widened by Exactness
-	since, written int64 // what the file has
+	from, until    int64 // the time range of the question
+	early, late    int64 // that range, widened by Exactness
+	since, written int64 // the time range that the file covers
 	known          []source
 	found          []row
 }
 
-// ask answers from one state of the file. A zero from is the beginning of the file, and a zero until is now.
-func (f *File) ask(ctx context.Context, from, until time.Time, work func(*search)) (Answer, error) {
+// runSearch runs work in one transaction, and returns the answer. A zero from is the beginning of the file, and a zero until is now.
+func (f *File) runSearch(ctx context.Context, from, until time.Time, work func(*search)) (Answer, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := &search{database: f.d, from: from.UnixMilli(), until: until.UnixMilli(), Answer: Answer{Holders: []Holder{}, ExactSeconds: int(Exactness.Seconds())}}
 	if err := s.transaction(func() {
-		s.one([]any{&s.since, &s.written}, "SELECT since_ms, until_ms FROM archive")
+		s.scanOne([]any{&s.since, &s.written}, "SELECT since_ms, until_ms FROM archive")
 		s.early, s.late = s.from-exactMS, s.until+exactMS
 		if from.IsZero() {
 			if s.from, s.early = 0, s.since; !until.IsZero() {
@@ -48,8 +48,8 @@ func (f *File) ask(ctx context.Context, from, until time.Time, work func(*search
 		}
 		s.addGap(0, s.since, "the archive had not begun, or this is past its retention")
 		s.addGap(s.written, never, "the archive has nothing of this time yet")
-		s.addGaps("", "")
-		s.known = s.sources()
+		s.addStoredGaps("", "")
+		s.known = s.loadSources()
 		work(s)
 	}); err != nil {
 		return Answer{}, err
@@ -59,7 +59,7 @@ func (f *File) ask(ctx context.Context, from, until time.Time, work func(*search
 	return s.Answer, ctx.Err()
 }
 
-// addGap adds a gap, as far as it concerns the question.
+// addGap adds a gap to the answer, if it overlaps the time range of the question.
 func (s *search) addGap(from, until int64, reason string) {
 	if from <= until && from < s.late && until > s.early && len(s.Gaps) < MaxHolders {
 		if from == 0 {
@@ -72,11 +72,11 @@ func (s *search) addGap(from, until int64, reason string) {
 	}
 }
 
-// addGaps adds the rows of the table gaps for a source and some prefixes.
-func (s *search) addGaps(source string, prefixes ...string) {
+// addStoredGaps adds the rows of the table gaps that match a source and one of the prefixes.
+func (s *search) addStoredGaps(source string, prefixes ...string) {
 	var from, until int64
 	var reason string
-	for range s.each([]any{&from, &until, &reason}, "SELECT from_ms, until_ms, reason FROM gaps WHERE prefix IN (SELECT value FROM json_each(?)) AND source = ? AND until_ms > ? AND from_ms < ?",
+	for range s.scanEach([]any{&from, &until, &reason}, "SELECT from_ms, until_ms, reason FROM gaps WHERE prefix IN (SELECT value FROM json_each(?)) AND source = ? AND until_ms > ? AND from_ms < ?",
 		jsonList(prefixes), source, s.early, s.late) {
 		s.addGap(from, until, reason)
 	}
@@ -85,9 +85,10 @@ func (s *search) addGaps(source string, prefixes ...string) {
 // jsonList returns addresses as an argument for json_each.
 func jsonList(addresses []string) string { return `["` + strings.Join(addresses, `","`) + `"]` }
 
-// require adds the times for which a source has no proof. Unless always is set, only the time counts in which it was a source.
-func (s *search) require(name string, always bool) {
-	s.addGaps(name, "")
+// addUnprovenGaps adds a gap for each time in which a source has no proof. If always is set, this includes the times before the source was
+// added and after it was forgotten.
+func (s *search) addUnprovenGaps(name string, always bool) {
+	s.addStoredGaps(name, "")
 	unwatched, since := "source "+name+": no agent looked at its server", s.since
 	for _, x := range s.known {
 		if x.name != name {
@@ -107,7 +108,7 @@ func (s *search) require(name string, always bool) {
 	}
 }
 
-// Address says who had an address or a prefix, or a prefix that contains it, at one time or in a span.
+// Address returns who had an address or a prefix, or a prefix that contains it, at one time or in a span.
 func (f *File) Address(ctx context.Context, asked netip.Prefix, from, until time.Time) (Answer, error) {
 	a := asked.Addr()
 	names := []string{a.String()}
@@ -115,11 +116,11 @@ func (f *File) Address(ctx context.Context, asked netip.Prefix, from, until time
 		p, _ := a.Prefix(bits) // the length is valid
 		names = append(names, p.String())
 	}
-	return f.ask(ctx, from, until, func(s *search) {
-		s.addGaps("", names...)
-		// The sources that must be proved: true for those of the holders, false for others that may have given the address.
+	return f.runSearch(ctx, from, until, func(s *search) {
+		s.addStoredGaps("", names...)
+		// The sources that need proofs. The value is true for the sources of the holders, and false for others that may have leased the address.
 		sources, around := map[string]bool{}, s.findRows(names)
-		s.confirmRows(a)
+		s.crossCheckRows(a)
 		for _, r := range around {
 			sources[r.lease.GetSource()] = false
 		}
@@ -129,14 +130,14 @@ func (f *File) Address(ctx context.Context, asked netip.Prefix, from, until time
 			s.found = slices.DeleteFunc(s.found, smaller)
 		}
 		if i := slices.IndexFunc(s.found, func(r row) bool { return r.from <= s.from && s.until < r.until }); i < 0 {
-			s.requireVacancy(a, around, sources)
+			s.checkNobodyHeld(a, around, sources)
 		} else {
 			var name string
-			for range s.each([]any{&name}, "SELECT source FROM places WHERE link = ?", s.found[i].lease.GetLink()) {
+			for range s.scanEach([]any{&name}, "SELECT source FROM places WHERE link = ?", s.found[i].lease.GetLink()) {
 				sources[name] = false
 			}
 		}
-		s.judge(sources)
+		s.setVerdict(sources)
 	})
 }
 
@@ -146,15 +147,15 @@ func prefixOf(name string) netip.Prefix {
 	return p
 }
 
-// requireVacancy adds the sources and the gaps that matter for the claim that nobody had an address.
-func (s *search) requireVacancy(a netip.Addr, around []row, sources map[string]bool) {
+// checkNobodyHeld adds the sources and the gaps that matter for the claim that nobody had an address.
+func (s *search) checkNobodyHeld(a netip.Addr, around []row, sources map[string]bool) {
 	watched := false
 	for _, x := range s.known {
 		if x.ipVersion == clientinfo.IPVersion(a) {
 			sources[x.name], watched = false, watched || x.from <= s.late && x.until > s.early
 		}
 	}
-	if !s.requirePool(a, len(around)+len(s.found) > 0) {
+	if !s.addPoolGaps(a, len(around)+len(s.found) > 0) {
 		for _, r := range around {
 			sources[r.lease.GetSource()] = true
 		}
@@ -163,33 +164,34 @@ func (s *search) requireVacancy(a netip.Addr, around []row, sources map[string]b
 	}
 }
 
-// findRows finds the rows of some addresses and prefixes in the time of the question, and returns the ones before and after these.
+// findRows adds to s.found the rows of the named addresses and prefixes in the time range of the question. It returns the nearest rows
+// before and after that range.
 func (s *search) findRows(names []string) (around []row) {
 	var name string
 	var leased []string
-	for range s.each([]any{&name}, "SELECT value FROM json_each(?) WHERE EXISTS (SELECT 1 FROM leases WHERE address = value)", jsonList(names)) {
+	for range s.scanEach([]any{&name}, "SELECT value FROM json_each(?) WHERE EXISTS (SELECT 1 FROM leases WHERE address = value)", jsonList(names)) {
 		leased = append(leased, name)
 	}
 	for _, name := range leased {
-		for r := range s.rows(before, name, s.until+exactMS) {
-			if r.until <= s.early || !s.keep(r) {
+		for r := range s.selectRows(whereBeganBefore, name, s.until+exactMS) {
+			if r.until <= s.early || !s.addRow(r) {
 				around = append(around, r)
 				break
 			}
 		}
-		around = slices.AppendSeq(around, s.rows("WHERE address = ? AND from_ms >= ? ORDER BY from_ms LIMIT 1", name, s.until+exactMS))
+		around = slices.AppendSeq(around, s.selectRows("WHERE address = ? AND from_ms >= ? ORDER BY from_ms LIMIT 1", name, s.until+exactMS))
 	}
 	return around
 }
 
-// confirmRows looks for the rows of an address again, by the table keys: a damaged index can hide a row without an error.
-func (s *search) confirmRows(a netip.Addr) {
+// crossCheckRows searches for the rows of an address again, through the table keys. A damaged index can hide a row without an error.
+func (s *search) crossCheckRows(a netip.Addr) {
 	names, bits, count := []string{a.String()}, 0, 0
-	for range s.each([]any{&bits}, "SELECT bits FROM lengths WHERE bits <= ?", a.BitLen()) {
+	for range s.scanEach([]any{&bits}, "SELECT bits FROM lengths WHERE bits <= ?", a.BitLen()) {
 		names = append(names, netip.PrefixFrom(a, bits).Masked().String())
 	}
 	for _, name := range names {
-		for r := range s.rows(byTerm, keyOf([]byte(name), 0), s.until+exactMS, s.early) {
+		for r := range s.selectRows(whereSearchTerm, keyOf([]byte(name), 0), s.until+exactMS, s.early) {
 			if r.lease.GetAddress() == name {
 				count++
 			}
@@ -200,20 +202,22 @@ func (s *search) confirmRows(a netip.Addr) {
 	}
 }
 
-func (s *search) keep(r row) bool {
+// addRow adds a row to s.found. It returns false, and sets s.More, if there are already MaxHolders rows.
+func (s *search) addRow(r row) bool {
 	if s.More = len(s.found) == MaxHolders; !s.More {
 		s.found = append(s.found, r)
 	}
 	return !s.More
 }
 
-// requirePool adds the times in which an address was in no pool, and reports whether it ever was in one. Outside of pools, a server without
-// an agent may have given it, or a host may have it without DHCP. If it was leased and never in a pool, its server's pools are not known.
-func (s *search) requirePool(a netip.Addr, leased bool) (pooled bool) {
+// addPoolGaps adds a gap for each time in which an address was in no pool, and reports whether it ever was in one. Outside of pools, a
+// server without an agent may have leased the address, or a host may use it without DHCP. No gap is added for an address that was leased
+// but never in a pool: then the pools of its server are not known.
+func (s *search) addPoolGaps(a netip.Addr, leased bool) (pooled bool) {
 	const reason = "the address was in no known pool"
 	var from, until int64
 	since := s.since
-	for range s.each([]any{&from, &until}, "SELECT from_ms, ifnull(until_ms, 1<<60) FROM pools WHERE length(first) = length(?1) AND ?1 BETWEEN first AND last ORDER BY from_ms", a.AsSlice()) {
+	for range s.scanEach([]any{&from, &until}, "SELECT from_ms, ifnull(until_ms, 1<<60) FROM pools WHERE length(first) = length(?1) AND ?1 BETWEEN first AND last ORDER BY from_ms", a.AsSlice()) {
 		s.addGap(since, from, reason)
 		since, pooled = max(since, until), true
 	}
@@ -223,21 +227,22 @@ func (s *search) requirePool(a netip.Addr, leased bool) (pooled bool) {
 	return pooled
 }
 
-// Client returns what a MAC address, a DUID, or the port, remote-id or subscriber-id of a line has had. The text is tried as it is, and as hex.
+// Client returns the leases of a MAC address, a DUID, or the port, remote-id or subscriber-id of a line. The text is tried as it is, and as
+// hex.
 func (f *File) Client(ctx context.Context, text string, from, until time.Time) (Answer, error) {
 	text, onlyText := strings.CutPrefix(typed.Trim(text), typed.TextMark)
 	terms := [][]byte{[]byte(text)}
 	if !onlyText {
 		terms = append(terms, bytes.TrimSuffix(typed.MaybeHex(text), []byte{0}))
 	}
-	return f.ask(ctx, from, until, func(s *search) {
+	return f.runSearch(ctx, from, until, func(s *search) {
 		seen, sources := map[int64]bool{}, map[string]bool{}
 		for _, term := range terms {
-			for r := range s.rows(byTerm, keyOf(term, 0), s.until+exactMS, s.early) {
-				if has := termsOf(r.lease); len(term) == 0 || seen[r.id] || !slices.ContainsFunc(has[:], func(t []byte) bool { return bytes.Equal(t, term) }) {
+			for r := range s.selectRows(whereSearchTerm, keyOf(term, 0), s.until+exactMS, s.early) {
+				if has := searchTermsOf(r.lease); len(term) == 0 || seen[r.id] || !slices.ContainsFunc(has[:], func(t []byte) bool { return bytes.Equal(t, term) }) {
 					continue
 				}
-				if seen[r.id] = true; !s.keep(r) {
+				if seen[r.id] = true; !s.addRow(r) {
 					break
 				}
 			}
@@ -250,11 +255,12 @@ func (f *File) Client(ctx context.Context, text string, from, until time.Time) (
 			sources[x.name] = false
 		}
 		s.OfClient = true
-		s.judge(sources)
+		s.setVerdict(sources)
 	})
 }
 
-// addGapsOfClient adds the gaps at the addresses that were found. If there are none, any address that is not recorded may have been the client's.
+// addGapsOfClient adds the gaps of the addresses that were found. If none was found, it adds the gaps of all addresses, because the client
+// may have had any of them.
 func (s *search) addGapsOfClient() {
 	var from, until int64
 	var name, reason string
@@ -262,31 +268,32 @@ func (s *search) addGapsOfClient() {
 	for _, r := range s.found {
 		found.Insert(prefixOf(r.lease.GetAddress()))
 	}
-	for range s.each([]any{&name, &from, &until, &reason}, "SELECT prefix, from_ms, until_ms, reason FROM gaps WHERE prefix != '' AND until_ms > ? AND from_ms < ?", s.early, s.late) {
+	for range s.scanEach([]any{&name, &from, &until, &reason}, "SELECT prefix, from_ms, until_ms, reason FROM gaps WHERE prefix != '' AND until_ms > ? AND from_ms < ?", s.early, s.late) {
 		if len(s.found) == 0 || found.OverlapsPrefix(prefixOf(name)) {
 			s.addGap(from, until, name+": "+reason)
 		}
 	}
 }
 
-// judge gives the verdict. The sources of the rows that were found must be proved, and the given ones: see require.
-func (s *search) judge(sources map[string]bool) {
+// setVerdict sets the verdict and the holders. It needs proofs from the given sources and from those of the found rows. The map's values
+// are the argument always of addUnprovenGaps.
+func (s *search) setVerdict(sources map[string]bool) {
 	slices.SortFunc(s.found, func(a, b row) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.id, b.id)) })
 	instant, inside := s.from == s.until, false
 	var holders []Holder
-	goesOn := map[string]bool{} // by address: whether the next row is of the same lease
+	continues := map[string]bool{} // by address: whether the next row is of the same lease
 	for _, r := range s.found {
 		sources[r.lease.GetSource()] = true
 		holders = append(holders, Holder{clientinfo.EventLeaseOf(r.lease), r.from / 1000, max(min(r.until, s.written), r.from) / 1000, r.until == never, r.reason})
 		// Reports and servers have whole seconds, so a lease counts in all of its first and its last second.
 		inside = inside || r.from/1000 <= s.until/1000 && s.from/1000 <= r.until/1000
 		address := r.lease.GetAddress()
-		began := !goesOn[address] && r.from > s.until-exactMS
-		goesOn[address] = r.reason == newLine || r.reason == newSource
-		s.Uncertain = s.Uncertain || began || !goesOn[address] && r.until < s.from+exactMS
+		began := !continues[address] && r.from > s.until-exactMS
+		continues[address] = r.reason == newLine || r.reason == newSource
+		s.Uncertain = s.Uncertain || began || !continues[address] && r.until < s.from+exactMS
 	}
 	for _, name := range slices.Sorted(maps.Keys(sources)) {
-		s.require(name, sources[name])
+		s.addUnprovenGaps(name, sources[name])
 	}
 	switch {
 	case len(s.Gaps) > 0 && (instant || !inside):

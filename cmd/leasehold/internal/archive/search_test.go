@@ -117,7 +117,7 @@ func TestNoAnswerWithoutProof(t *testing.T) {
 		delete(r.proving, silent)
 		r.runTo(90)
 		r.want(free, answers{15: Nobody, 30: NotRecorded})
-		if got := r.unproven(); !strings.Contains(got, silent) {
+		if got := r.describeUnprovenSource(); !strings.Contains(got, silent) {
 			t.Errorf("the report says %q of the silent source %s", got, silent)
 		}
 		r.restart()

@@ -35,7 +35,7 @@ func ParseTime(text string) (time.Time, error) {
 	}
 	for _, date := range []string{"2006-01-02T", "2006-01-02 ", "Mon, 2 Jan 2006 ", "2 Jan 2006 ", "2/Jan/2006:"} {
 		switch t, err := time.Parse(date+"15:04:05 -0700", s+" "+offset); {
-		case err != nil || t.Unix() <= 0: // a program's empty time
+		case err != nil || t.Unix() <= 0: // 1970 or earlier is a program's zero value, not a real time
 		case parts != nil:
 			return t.UTC(), nil
 		default:

@@ -12,27 +12,27 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// checkpointEvery is how often the write-ahead log is emptied. A limit of its size would be too slow for a busy archive, or too large for a
-// quiet one.
+// checkpointEvery is how often the write-ahead log is emptied. A size limit instead would be too slow for a busy archive, or too large for
+// a quiet one.
 const checkpointEvery = 2 * time.Second
 
-// halfSecond is added to a time from a server, in milliseconds. Servers round down to whole seconds, and the middle of that second stays in
-// it if the clocks differ a little.
+// halfSecond is added to a time from a DHCP server, in milliseconds. Servers round down to whole seconds. The middle of a second stays
+// within that second even if the clocks differ a little.
 const halfSecond = 500
 
-// maxPlaces is how many places a writer keeps in memory.
+// maxPlaces is how many rows of the table places a writer caches.
 const maxPlaces = 1 << 16
 
-// writer writes events to a file. After an error it must be closed: what it remembers may not be in the file.
+// writer writes events to a file. After an error it must be closed, because its cached state may differ from the file.
 type writer struct {
 	*database
-	position string
-	until    int64           // the file has all events before
-	settled  int64           // when events were last missed. The state after that may be an old backup, whose times must not change what is recorded
-	emptied  time.Time       // the write-ahead log
-	lengths  map[string]bool // those that it has written
-	places   map[[4]string]int64
-	sources  map[string]*source // those that are not forgotten
+	position       string
+	until          int64           // the file has all events before this time, in milliseconds
+	lastGapStart   int64           // when events were last missed; later leases may come from an old backup, and must not change what is recorded before
+	lastCheckpoint time.Time       // when the write-ahead log was last emptied
+	lengths        map[string]bool // the prefix lengths that this writer has added to the table lengths
+	places         map[[4]string]int64
+	sources        map[string]*source // by name, without the forgotten sources
 }
 
 // openWriter opens a file, and makes it if it is missing or empty.
@@ -46,13 +46,13 @@ func openWriter(path string) (*writer, error) {
 	}
 	w := &writer{database: d, lengths: map[string]bool{}, places: map[[4]string]int64{}, sources: map[string]*source{}}
 	err = d.transaction(func() {
-		if !d.one([]any{new(int)}, "SELECT 1 FROM sqlite_schema") {
+		if !d.scanOne([]any{new(int)}, "SELECT 1 FROM sqlite_schema") {
 			d.exec(fmt.Sprintf("%s PRAGMA application_id = %d; PRAGMA user_version = %d", schema, applicationID, version))
 		}
-		d.check()
-		d.one([]any{&w.position, &w.until}, "SELECT position, until_ms FROM archive")
-		d.one([]any{&w.settled}, "SELECT from_ms FROM gaps WHERE prefix = '' AND source = '' ORDER BY until_ms DESC")
-		for _, s := range d.sources() {
+		d.checkFile()
+		d.scanOne([]any{&w.position, &w.until}, "SELECT position, until_ms FROM archive")
+		d.scanOne([]any{&w.lastGapStart}, "SELECT from_ms FROM gaps WHERE prefix = '' AND source = '' ORDER BY until_ms DESC")
+		for _, s := range d.loadSources() {
 			if s.until == never {
 				w.sources[s.name] = &s
 			}
@@ -71,14 +71,14 @@ func openWriter(path string) (*writer, error) {
 // close moves the write-ahead log into the file. SQLite would not do that for a file that was renamed.
 func (w *writer) close() error {
 	w.exec("PRAGMA main.wal_checkpoint(truncate)")
-	return cmp.Or(w.takeError(), explain(w.path, w.db.Close()))
+	return cmp.Or(w.takeError(), wrapFileError(w.path, w.db.Close()))
 }
 
 // write stores the events of a message and its position, in one transaction.
 func (w *writer) write(m *adminv1.FollowResponse) error {
-	if time.Since(w.emptied) > checkpointEvery {
+	if time.Since(w.lastCheckpoint) > checkpointEvery {
 		w.exec("PRAGMA main.wal_checkpoint")
-		w.emptied = time.Now()
+		w.lastCheckpoint = time.Now()
 	}
 	return w.transaction(func() {
 		for _, e := range m.GetEvents() {
@@ -96,21 +96,21 @@ func (w *writer) apply(e *adminv1.LeaseEvent) {
 	now := e.GetTimeMs()
 	switch e.GetKind() {
 	case adminv1.LeaseEvent_BEGIN, adminv1.LeaseEvent_MOVE:
-		w.begin(e)
+		w.beginLease(e)
 	case adminv1.LeaseEvent_PRESENT:
-		w.exec("INSERT OR IGNORE INTO present VALUES (?)", w.begin(e))
+		w.exec("INSERT OR IGNORE INTO present VALUES (?)", w.beginLease(e))
 	case adminv1.LeaseEvent_END:
-		w.exec("UPDATE leases SET until_ms = max(from_ms, ?), reason = ? WHERE until_ms IS NULL AND id = (SELECT id FROM leases l "+before+")",
-			min(now, max(w.settled, cmp.Or(e.GetExpiresMs(), never)+halfSecond)), e.GetReason(), e.GetLease().GetAddress(), never)
+		w.exec("UPDATE leases SET until_ms = max(from_ms, ?), reason = ? WHERE until_ms IS NULL AND id = (SELECT id FROM leases l "+whereBeganBefore+")",
+			min(now, max(w.lastGapStart, cmp.Or(e.GetExpiresMs(), never)+halfSecond)), e.GetReason(), e.GetLease().GetAddress(), never)
 		if e.GetExpiresMs() == 0 {
 			w.exec("UPDATE gaps SET until_ms = ? WHERE prefix = ? AND source = '' AND until_ms = ?", now, e.GetLease().GetAddress(), never)
 		}
 	case adminv1.LeaseEvent_DOUBT:
-		w.doubt(e)
+		w.recordDoubt(e)
 	case adminv1.LeaseEvent_PROOF:
-		w.prove(e)
+		w.recordProof(e)
 	case adminv1.LeaseEvent_GAP:
-		w.settled = min(w.until, now)
+		w.lastGapStart = min(w.until, now)
 		w.exec("DELETE FROM present")
 	case adminv1.LeaseEvent_GAP_END:
 		w.exec("UPDATE leases SET until_ms = max(from_ms, ?), reason = 'gap' WHERE until_ms IS NULL AND id NOT IN present", w.until)
@@ -123,23 +123,23 @@ func (w *writer) apply(e *adminv1.LeaseEvent) {
 	}
 }
 
-// last returns the newest row of an address; zeros if it has none.
-func (w *writer) last(address string) (id, from, until int64) {
-	w.one([]any{&id, &from, &until}, "SELECT id, from_ms, ifnull(until_ms, 1<<60) FROM leases l "+before, address, never)
+// newestRow returns the newest row of an address, or zeros if it has none.
+func (w *writer) newestRow(address string) (id, from, until int64) {
+	w.scanOne([]any{&id, &from, &until}, "SELECT id, from_ms, ifnull(until_ms, 1<<60) FROM leases l "+whereBeganBefore, address, never)
 	return id, from, until
 }
 
-func (w *writer) end(id, at int64, reason string) {
+func (w *writer) endLease(id, at int64, reason string) {
 	w.exec("UPDATE leases SET until_ms = max(from_ms, ?), reason = ? WHERE id = ?", at, reason, id)
 }
 
-// begin returns the open row for the lease of an event. It adds one unless the client has it already, on this line.
+// beginLease returns the id of the open row for the lease of an event. It adds a row, unless the client already has the lease on this line.
 //
-// The time is the one at which the cluster learned of it, or the second of the client's last transaction if that is earlier.
-func (w *writer) begin(e *adminv1.LeaseEvent) int64 {
+// A new row begins when the cluster learned of the lease, or in the second of the client's last transaction if that is earlier.
+func (w *writer) beginLease(e *adminv1.LeaseEvent) int64 {
 	l, from, present := e.GetLease(), e.GetTimeMs(), e.GetKind() == adminv1.LeaseEvent_PRESENT
-	id, lastFrom, until := w.last(l.GetAddress())
-	if at := max(e.GetLastTransactionMs(), w.settled); at < from-exactMS && e.GetKind() != adminv1.LeaseEvent_MOVE {
+	id, lastFrom, until := w.newestRow(l.GetAddress())
+	if at := max(e.GetLastTransactionMs(), w.lastGapStart); at < from-exactMS && e.GetKind() != adminv1.LeaseEvent_MOVE {
 		switch s := w.sources[l.GetSource()]; {
 		case present || s == nil || s.proven == s.from || at >= s.proven-exactMS: // no proof says otherwise
 		case at < until-exactMS:
@@ -152,21 +152,21 @@ func (w *writer) begin(e *adminv1.LeaseEvent) int64 {
 		from = min(from, at+halfSecond)
 	}
 	if until == never {
-		for r := range w.rows("WHERE l.id = ?", id) {
+		for r := range w.selectRows("WHERE l.id = ?", id) {
 			if sameHolding(r.lease, l) {
 				return id
 			}
 		}
 		if present {
 			until = w.until
-			w.end(id, until, "gap")
+			w.endLease(id, until, "gap")
 		} else {
 			until = from
-			w.end(id, until, "new "+cmp.Or(e.GetReason(), "lease"))
+			w.endLease(id, until, "new "+cmp.Or(e.GetReason(), "lease"))
 		}
 	}
 	from = max(from, lastFrom, until)
-	id, _ = w.exec("INSERT INTO leases VALUES (NULL, ?, ?, NULL, NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?)", l.GetAddress(), from, w.place(l),
+	id, _ = w.exec("INSERT INTO leases VALUES (NULL, ?, ?, NULL, NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?)", l.GetAddress(), from, w.placeID(l),
 		l.GetClient(), l.GetMac(), l.GetHostName(), l.GetPort(), l.GetUplink(), l.GetRemoteId(), l.GetSubscriberId(), checksumOf(l, from))
 	w.exec("INSERT OR IGNORE INTO keys VALUES (?), (?), (?), (?), (?), (?)", keysOf(l, id)...)
 	if _, bits, ok := strings.Cut(l.GetAddress(), "/"); ok && !w.lengths[bits] {
@@ -176,13 +176,14 @@ func (w *writer) begin(e *adminv1.LeaseEvent) int64 {
 	return id
 }
 
-func (w *writer) place(l *adminv1.EventLease) int64 {
+// placeID returns the id of the lease's source, link and relay in the table places. It adds the row if it is missing.
+func (w *writer) placeID(l *adminv1.EventLease) int64 {
 	key := [...]string{l.GetSource(), l.GetLink(), l.GetRelay(), string(l.GetRelayId())}
 	id, known := w.places[key]
 	if known {
 		return id
 	}
-	if values := []any{key[0], key[1], key[2], l.GetRelayId()}; !w.one([]any{&id}, "SELECT id FROM places WHERE source = ? AND link = ? AND relay = ? AND relay_id IS ?", values...) {
+	if values := []any{key[0], key[1], key[2], l.GetRelayId()}; !w.scanOne([]any{&id}, "SELECT id FROM places WHERE source = ? AND link = ? AND relay = ? AND relay_id IS ?", values...) {
 		id, _ = w.exec("INSERT INTO places VALUES (NULL, ?, ?, ?, ?)", values...)
 	}
 	if len(w.places) == maxPlaces {
@@ -192,12 +193,13 @@ func (w *writer) place(l *adminv1.EventLease) int64 {
 	return id
 }
 
-// setPools ends the pools that are gone, and adds the new ones. When in its absence they changed, the archive does not know.
+// setPools ends the pools that are gone, and adds the new ones. If they changed while the archive did not run, the time of the change is
+// unknown.
 func (w *writer) setPools(pools *adminv1.Pools) {
 	gone := map[[2]string]int64{}
 	var id int64
 	var bounds [2]string
-	for range w.each([]any{&id, &bounds[0], &bounds[1]}, "SELECT rowid, first, last FROM pools WHERE until_ms IS NULL") {
+	for range w.scanEach([]any{&id, &bounds[0], &bounds[1]}, "SELECT rowid, first, last FROM pools WHERE until_ms IS NULL") {
 		gone[bounds] = id
 	}
 	for pool := range slices.Chunk(pools.GetBounds(), 2) {
