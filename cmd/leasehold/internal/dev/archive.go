@@ -9,7 +9,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
 )
 
-// runArchive records the sample's leases in a file, until ctx ends. Without its parent the command looks for no certificate of the user's.
+// runArchive records the sample's leases in a file, until ctx ends. The command runs without its parent command, so it does not look for the
+// user's certificate.
 func runArchive(ctx context.Context, nodes []string, file string) error {
 	c := archive.Command()
 	c.SetArgs([]string{"--file", file, "--keep", "7d", "--name", "sample", "--cluster", strings.Join(nodes, ",")})

@@ -56,8 +56,8 @@ type demo struct {
 	start   time.Time
 	cluster *localcluster.Cluster
 
-	follower *demoFollower
-	killed   string // where the node that was killed answered
+	follower     *demoFollower
+	killedServer string // leasequery address of the killed node
 }
 
 func (f *demoFlags) run(ctx context.Context, out io.Writer) (err error) {
@@ -90,7 +90,7 @@ func (f *demoFlags) run(ctx context.Context, out io.Writer) (err error) {
 	f.leases, f.keaConfig = cmp.Or(f.leases, leases), cmp.Or(f.keaConfig, keaConfig)
 	d := &demo{demoFlags: *f, ctx: ctx, out: out, start: time.Now(), cluster: cluster}
 	defer func() { d.follower.close() }()
-	for _, step := range []func() error{d.startCluster, d.feedKea, d.askEverything, d.follow, d.feedGenerated, d.killTheLeader, d.followOn} {
+	for _, step := range []func() error{d.startCluster, d.feedKea, d.queryAllNodes, d.subscribe, d.feedGenerated, d.killTheLeader, d.checkSubscriptionResumes} {
 		if err := step(); err != nil {
 			if interrupted.Err() != nil {
 				return errors.New("interrupted; the nodes are stopped")
@@ -98,13 +98,13 @@ func (f *demoFlags) run(ctx context.Context, out io.Writer) (err error) {
 			return err
 		}
 	}
-	d.say("everything worked")
+	d.logf("everything worked")
 	fmt.Fprintf(out, "\nTo look at such a cluster yourself: %s dev --sample\n", shell.Word(os.Args[0]))
 	return nil
 }
 
-// say tells who watches the demo what happened, and when.
-func (d *demo) say(format string, args ...any) {
+// logf prints a line of the demo, with the time since its start.
+func (d *demo) logf(format string, args ...any) {
 	fmt.Fprintf(d.out, "%6.2f s  %s\n", time.Since(d.start).Seconds(), fmt.Sprintf(format, args...))
 }
 
@@ -112,6 +112,6 @@ func (d *demo) startCluster() error {
 	if err := d.cluster.Start(d.ctx); err != nil {
 		return err
 	}
-	d.say("three nodes are ready: %s", d.cluster.Describe())
+	d.logf("three nodes are ready: %s", d.cluster.Describe())
 	return nil
 }

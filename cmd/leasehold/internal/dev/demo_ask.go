@@ -20,7 +20,7 @@ func (d *demo) feedKea() error {
 	if err != nil {
 		return err
 	}
-	d.say("%d leases and %d links of a real Kea are committed by a majority", read.Leases, read.Links)
+	d.logf("%d leases and %d links of a real Kea are committed by a majority", read.Leases, read.Links)
 	return nil
 }
 
@@ -37,12 +37,12 @@ func DemoQueries() []requestor.Query {
 	}
 }
 
-// askEverything asks every node of the demo by every query type. All must tell of the same clients in the same order.
-func (d *demo) askEverything() error {
+// queryAllNodes sends a query of each type to every node. All nodes must return the same clients in the same order.
+func (d *demo) queryAllNodes() error {
 	for _, q := range DemoQueries() {
 		var first []string
 		for i, n := range d.cluster.Nodes {
-			answer, err := d.ask(n.LeasequeryTCP, q)
+			answer, err := d.queryFingerprints(n.LeasequeryTCP, q)
 			switch {
 			case err != nil:
 				return fmt.Errorf("%v at %s: %w", q.Type, n.Name, err)
@@ -53,27 +53,27 @@ func (d *demo) askEverything() error {
 			case !slices.Equal(first, answer):
 				return fmt.Errorf("%v: %s tells of other clients than %s, or in another order", q.Type, n.Name, d.cluster.Nodes[0].Name)
 			}
-			if err := d.askUDP(n, q, first); err != nil {
+			if err := d.checkUDPAnswer(n, q, first); err != nil {
 				return err
 			}
 		}
 		over := ""
-		if overUDP(q) {
+		if worksOverUDP(q) {
 			over = ", over UDP too"
 		}
-		d.say("%-21v %3d clients, the same in the same order from all three nodes%s", q.Type, len(first), over)
+		d.logf("%-21v %3d clients, the same in the same order from all three nodes%s", q.Type, len(first), over)
 	}
 	return nil
 }
 
-// overUDP tells whether there is such a query of the demo over UDP (RFC 5007).
-func overUDP(q requestor.Query) bool {
+// worksOverUDP reports whether the query's type exists over UDP (RFC 5007).
+func worksOverUDP(q requestor.Query) bool {
 	return q.Type == dhcpv6.QueryByAddress || q.Type == dhcpv6.QueryByClientID
 }
 
-// askUDP asks a node of the demo over UDP, if that can be: it must tell the same.
-func (d *demo) askUDP(n *localcluster.Node, q requestor.Query, want []string) error {
-	if !overUDP(q) {
+// checkUDPAnswer repeats a query over UDP, if its type allows that. It returns an error if the answer differs from want.
+func (d *demo) checkUDPAnswer(n *localcluster.Node, q requestor.Query, want []string) error {
+	if !worksOverUDP(q) {
 		return nil
 	}
 	var got []string
@@ -90,8 +90,8 @@ func (d *demo) askUDP(n *localcluster.Node, q requestor.Query, want []string) er
 	return nil
 }
 
-// ask collects, for the demo, what one server says of each client, but for what passes with time.
-func (d *demo) ask(server string, q requestor.Query) ([]string, error) {
+// queryFingerprints sends a query to one server, and returns the fingerprint of each client in the answer.
+func (d *demo) queryFingerprints(server string, q requestor.Query) ([]string, error) {
 	var out []string
 	err := requestor.QueryAny(d.ctx, []string{server}, requestor.Config{ClientID: cli.NewDUID(), Rounds: 1}, q, func(c *requestor.Client) error {
 		out = append(out, fingerprint(c))
@@ -100,7 +100,8 @@ func (d *demo) ask(server string, q requestor.Query) ([]string, error) {
 	return out, err
 }
 
-// fingerprint is what a client has, without lifetimes, by which the demo compares answers.
+// fingerprint returns a client's DUID, leases and relay links as text, so that answers can be compared. It leaves out the lifetimes, which
+// change with time.
 func fingerprint(c *requestor.Client) string {
 	b := fmt.Appendf(nil, "%x", c.DUID)
 	for _, a := range c.Addresses {

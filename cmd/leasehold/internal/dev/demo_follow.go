@@ -16,36 +16,38 @@ import (
 
 // demoFollower is a relay that follows a link of the recorded Kea by active leasequery.
 type demoFollower struct {
-	stop    context.CancelFunc
-	running sync.WaitGroup
-	ended   chan error
-	at      atomic.Pointer[string] // the server that has accepted the subscription
-	changes atomic.Int64
-	told    chan struct{} // a token behind each event
-	missing atomic.Bool
+	stop      context.CancelFunc
+	running   sync.WaitGroup
+	ended     chan error
+	at        atomic.Pointer[string] // the server that has accepted the subscription
+	changes   atomic.Int64
+	eventSeen chan struct{} // is signalled after each event
+	missing   atomic.Bool
 }
 
-// follow subscribes at the leader of the demo's cluster.
-func (d *demo) follow() error {
-	leader, others, err := d.leaderFirst()
+// subscribe starts an active leasequery at the leader.
+func (d *demo) subscribe() error {
+	leader, others, err := d.findLeader()
 	if err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(d.ctx)
-	f := &demoFollower{stop: stop, ended: make(chan error, 1), told: make(chan struct{}, 1)}
+	f := &demoFollower{stop: stop, ended: make(chan error, 1), eventSeen: make(chan struct{}, 1)}
 	q := requestor.ActiveQuery{Query: requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:1003::1")}}
 	servers := append([]string{leader.LeasequeryTCP}, others...)
-	f.running.Go(func() { f.ended <- requestor.Watch(ctx, servers, requestor.Config{ClientID: cli.NewDUID()}, q, f.hear) })
+	f.running.Go(func() {
+		f.ended <- requestor.Watch(ctx, servers, requestor.Config{ClientID: cli.NewDUID()}, q, f.handleEvent)
+	})
 	d.follower = f
-	server, err := f.subscribed(d.ctx, "")
+	server, err := f.awaitSubscription(d.ctx, "")
 	if err != nil {
 		return err
 	}
-	d.say("a relay subscribes to the changes of a link, at %s", server)
+	d.logf("a relay subscribes to the changes of a link, at %s", server)
 	return nil
 }
 
-func (f *demoFollower) hear(e *requestor.Event) error {
+func (f *demoFollower) handleEvent(e *requestor.Event) error {
 	switch e.Kind {
 	case requestor.EventSubscribed:
 		server := e.Server
@@ -56,17 +58,17 @@ func (f *demoFollower) hear(e *requestor.Event) error {
 		f.changes.Add(1)
 	}
 	select {
-	case f.told <- struct{}{}:
+	case f.eventSeen <- struct{}{}:
 	default:
 	}
 	return nil
 }
 
-// await waits for a condition that events of the demo's subscription may bring about.
+// await checks the condition after each event of the subscription, and returns when it is true.
 func (f *demoFollower) await(ctx context.Context, condition func() bool) error {
 	for !condition() {
 		select {
-		case <-f.told:
+		case <-f.eventSeen:
 		case err := <-f.ended:
 			return fmt.Errorf("follow a link: %w", err)
 		case <-ctx.Done():
@@ -76,8 +78,8 @@ func (f *demoFollower) await(ctx context.Context, condition func() bool) error {
 	return nil
 }
 
-// subscribed waits until a server that is not gone has accepted the demo's subscription.
-func (f *demoFollower) subscribed(ctx context.Context, gone string) (server string, err error) {
+// awaitSubscription waits until a server has accepted the subscription, and returns its address. It ignores the server whose address is gone.
+func (f *demoFollower) awaitSubscription(ctx context.Context, gone string) (server string, err error) {
 	err = f.await(ctx, func() bool {
 		if at := f.at.Load(); at != nil {
 			server = *at
@@ -87,10 +89,11 @@ func (f *demoFollower) subscribed(ctx context.Context, gone string) (server stri
 	return server, err
 }
 
-// followOn shows that the subscription goes on elsewhere: the leases of the recorded Kea are renewed, and the relay is told.
-func (d *demo) followOn() error {
+// checkSubscriptionResumes shows that the subscription continues at another node. It renews the leases of the recorded Kea, and waits until
+// the relay has received the changes.
+func (d *demo) checkSubscriptionResumes() error {
 	f := d.follower
-	server, err := f.subscribed(d.ctx, d.killed)
+	server, err := f.awaitSubscription(d.ctx, d.killedServer)
 	if err != nil {
 		return err
 	}
@@ -98,7 +101,7 @@ func (d *demo) followOn() error {
 	if err := d.feedKea(); err != nil {
 		return err
 	}
-	clients, err := d.ask(server, requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:1003::1")})
+	clients, err := d.queryFingerprints(server, requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:1003::1")})
 	if err != nil {
 		return err
 	}
@@ -108,7 +111,7 @@ func (d *demo) followOn() error {
 	if f.missing.Load() {
 		return errors.New("the relay was told that data is missing")
 	}
-	d.say("the relay's subscription continues at %s: all leases of Kea are renewed, and within %.2f s the relay is told of the %d clients on its link",
+	d.logf("the relay's subscription continues at %s: all leases of Kea are renewed, and within %.2f s the relay is told of the %d clients on its link",
 		server, time.Since(begin).Seconds(), len(clients))
 	return nil
 }

@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	demoReceiveBuffer = 64 << 10        // octets: a relay that is slow to read
-	demoCompletion    = 5 * time.Second // from the death of the leader to the complete answer
+	demoReceiveBuffer = 64 << 10        // octets; small, to simulate a relay that reads slowly
+	maxCompletionTime = 5 * time.Second // from the death of the leader to the complete answer
 )
 
-// generatedSource makes up leases for the demo, more than the recorded ones.
+// generatedSource returns a source of synthetic leases, all behind one relay.
 func (d *demo) generatedSource() (*synthetic.Source, error) {
 	return synthetic.New(synthetic.Config{Leases: d.generated, Relays: 1, Seed: 1})
 }
@@ -41,57 +41,57 @@ func (d *demo) feedGenerated() error {
 		return err
 	}
 	took := time.Since(begin)
-	d.say("%d generated leases behind one relay are acknowledged, %.0f a second", agent.Totals().Leases, float64(agent.Totals().Leases)/took.Seconds())
+	d.logf("%d generated leases behind one relay are acknowledged, %.0f a second", agent.Totals().Leases, float64(agent.Totals().Leases)/took.Seconds())
 	return nil
 }
 
-// killTheLeader asks the leader of the demo's cluster for everything behind the relay, reads slowly, kills the leader when
-// half of the answer has come, and goes on at the other nodes.
+// killTheLeader asks the leader for all leases behind the relay, and reads the answer slowly. When half of the answer has come, it kills the
+// leader and continues at the other nodes.
 func (d *demo) killTheLeader() error {
 	source, err := d.generatedSource()
 	if err != nil {
 		return err
 	}
-	leader, others, err := d.leaderFirst()
+	leader, others, err := d.findLeader()
 	if err != nil {
 		return err
 	}
 	q := requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: source.Relay(0).ID, RelayData: true}
-	whole := &tally{}
+	whole := &answerCounter{}
 	if err := requestor.QueryAny(d.ctx, others[:1], whole.config(nil), q, whole.add); err != nil {
 		return fmt.Errorf("ask %s for everything: %w", others[0], err)
 	}
-	d.say("a complete answer is %d clients with %d bindings in %d octets", len(whole.clients), whole.bindings, whole.octets.Load())
+	d.logf("a complete answer is %d clients with %d bindings in %d octets", len(whole.clients), whole.bindings, whole.octets.Load())
 	var died time.Time
-	broken := &tally{killAt: whole.octets.Load() / 2, kill: func() {
-		d.say("half of the answer has come from the leader, %s: kill -9 %d", leader.Name, leader.PID)
+	broken := &answerCounter{killAt: whole.octets.Load() / 2, kill: func() {
+		d.logf("half of the answer has come from the leader, %s: kill -9 %d", leader.Name, leader.PID)
 		if err := leader.Kill(); err != nil {
-			d.say("%v", err)
+			d.logf("%v", err)
 		}
-		died, d.killed = time.Now(), leader.LeasequeryTCP
+		died, d.killedServer = time.Now(), leader.LeasequeryTCP
 	}}
 	servers := append([]string{leader.LeasequeryTCP}, others...)
 	if err := requestor.QueryAny(d.ctx, servers, broken.config(&leader.LeasequeryTCP), q, broken.add); err != nil {
 		return fmt.Errorf("ask again after the leader's death: %w", err)
 	}
 	took := time.Since(died)
-	switch first := broken.first.Load(); {
+	switch first := broken.leaderOctets.Load(); {
 	case died.IsZero() || first >= whole.octets.Load():
 		return errors.New("the whole answer had come before the leader was killed")
-	case took > demoCompletion:
-		return fmt.Errorf("the answer was complete %v after the leader's death, want within %v", took, demoCompletion)
+	case took > maxCompletionTime:
+		return fmt.Errorf("the answer was complete %v after the leader's death, want within %v", took, maxCompletionTime)
 	default:
-		d.say("the leader's answer ended after %d octets, before LEASEQUERY-DONE", first)
+		d.logf("the leader's answer ended after %d octets, before LEASEQUERY-DONE", first)
 	}
 	if err := broken.check(source); err != nil {
 		return fmt.Errorf("the answer after the leader's death: %w", err)
 	}
-	d.say("the answer is complete elsewhere %.2f s after the leader's death: %d clients, each once", took.Seconds(), len(broken.clients))
+	d.logf("the answer is complete elsewhere %.2f s after the leader's death: %d clients, each once", took.Seconds(), len(broken.clients))
 	return nil
 }
 
-// leaderFirst finds the leader of the demo's cluster, and where the others answer.
-func (d *demo) leaderFirst() (leader *localcluster.Node, others []string, err error) {
+// findLeader returns the leader, and the leasequery addresses of the other nodes.
+func (d *demo) findLeader() (leader *localcluster.Node, others []string, err error) {
 	call := cli.AdminCall{Cluster: d.cluster.GRPC(), Timeout: 10 * time.Second}
 	name := ""
 	err = call.Do(d.ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
@@ -115,18 +115,19 @@ func (d *demo) leaderFirst() (leader *localcluster.Node, others []string, err er
 	return leader, others, nil
 }
 
-// tally counts an answer: its octets as they come, its clients when it is complete.
-type tally struct {
-	clients  []string // DUIDs, as told
-	bindings int
-	octets   atomic.Int64 // of all connections
-	first    atomic.Int64 // of the connections to the server that is to die
-	killAt   int64        // of these, when to kill
-	kill     func()
+// answerCounter counts the octets of an answer as they arrive, and its clients when it is complete.
+type answerCounter struct {
+	clients      []string // DUIDs, in the order of the answer
+	bindings     int
+	octets       atomic.Int64 // read from all connections
+	leaderOctets atomic.Int64 // read from the leader that will be killed
+	killAt       int64        // kill is called when leaderOctets reaches this value
+	kill         func()
 }
 
-// config is the demo's requestor, which reads slowly and whose octets are counted; first is the server that is to die.
-func (t *tally) config(first *string) requestor.Config {
+// config returns the configuration of a requestor that reads slowly and counts the octets. first is the address of the server that will be
+// killed, or nil.
+func (t *answerCounter) config(first *string) requestor.Config {
 	return requestor.Config{ClientID: cli.NewDUID(), ReceiveBuffer: demoReceiveBuffer, Dial: func(ctx context.Context, server string) (net.Conn, error) {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", server)
 		if err != nil {
@@ -135,18 +136,18 @@ func (t *tally) config(first *string) requestor.Config {
 		if err := conn.(*net.TCPConn).SetReadBuffer(demoReceiveBuffer); err != nil {
 			return nil, errors.Join(err, conn.Close())
 		}
-		return &countedConn{Conn: conn, tally: t, doomed: first != nil && server == *first}, nil
+		return &countedConn{Conn: conn, answerCounter: t, toLeader: first != nil && server == *first}, nil
 	}}
 }
 
-func (t *tally) add(c *requestor.Client) error {
+func (t *answerCounter) add(c *requestor.Client) error {
 	t.clients = append(t.clients, string(c.DUID))
 	t.bindings += len(c.Addresses) + len(c.Prefixes)
 	return nil
 }
 
-// check compares the answer with the leases that the demo has made up: every client, each once, with all it has.
-func (t *tally) check(source *synthetic.Source) error {
+// check returns an error unless the answer has every generated client exactly once.
+func (t *answerCounter) check(source *synthetic.Source) error {
 	want := make([]string, 0, source.Clients())
 	for i := range source.Clients() {
 		want = append(want, string(source.Client(i).DUID))
@@ -162,23 +163,23 @@ func (t *tally) check(source *synthetic.Source) error {
 	return nil
 }
 
-// countedConn counts what is read and kills the server in the middle of it.
+// countedConn counts the octets that are read, and kills the leader in the middle of its answer.
 type countedConn struct {
 	net.Conn
-	tally  *tally
-	doomed bool
+	answerCounter *answerCounter
+	toLeader      bool
 }
 
 // Read reads an answer, counts its octets, and kills the demo's leader once enough has come.
 func (c *countedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	c.tally.octets.Add(int64(n))
-	if !c.doomed {
+	c.answerCounter.octets.Add(int64(n))
+	if !c.toLeader {
 		return n, err
 	}
-	if read := c.tally.first.Add(int64(n)); c.tally.kill != nil && read >= c.tally.killAt {
-		kill := c.tally.kill
-		c.tally.kill = nil
+	if read := c.answerCounter.leaderOctets.Add(int64(n)); c.answerCounter.kill != nil && read >= c.answerCounter.killAt {
+		kill := c.answerCounter.kill
+		c.answerCounter.kill = nil
 		kill()
 	}
 	return n, err

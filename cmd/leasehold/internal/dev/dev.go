@@ -34,9 +34,9 @@ type devFlags struct {
 
 	sample, ipv4 bool
 
-	shiftSaid bool // whether the command line says anything about shift
-	temporary bool // whether dir was made for this run
-	set       []string
+	shiftGiven bool // whether the command line has --shift-times
+	temporary  bool // whether dir was made for this run
+	set        []string
 }
 
 // Command returns the command `leasehold dev`.
@@ -61,7 +61,7 @@ func Command() *cobra.Command {
 			"  leasehold dev --data-dir /tmp/leasehold --set bulk.max_connections=200",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			f.shiftSaid = cmd.Flags().Changed("shift-times")
+			f.shiftGiven = cmd.Flags().Changed("shift-times")
 			return f.run(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
@@ -85,7 +85,7 @@ func (f *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 		}
 	}
 	for _, file := range f.kea {
-		if err := readable(file); err != nil {
+		if err := checkReadable(file); err != nil {
 			return fmt.Errorf("--kea-leases: %w", err)
 		}
 	}
@@ -113,25 +113,26 @@ func (f *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 	ready, cancel := context.WithTimeoutCause(ctx, devReadyTimeout, fmt.Errorf("not ready within %v", devReadyTimeout))
 	defer cancel()
 	if err := cluster.Start(ready); err != nil {
-		return stopped(ctx, err)
+		return ignoreIfInterrupted(ctx, err)
 	}
 	if err := f.feed(ctx, cluster, out); err != nil {
-		return stopped(ctx, err)
+		return ignoreIfInterrupted(ctx, err)
 	}
-	return stopped(ctx, f.serve(ctx, cluster, out, func() { started = true }))
+	return ignoreIfInterrupted(ctx, f.serve(ctx, cluster, out, func() { started = true }))
 }
 
 // settings returns the configuration of all nodes, as key=value.
 func (f *devFlags) settings() []string {
 	// A trial that is started again feeds its sources only when the nodes are ready, so they must not wait long for agents.
 	set := []string{"active.enabled=true", "active.insecure=true", "cluster.await_agents=30s"}
-	if f.sample { // the user keeps the usual ten, also when all relays have moved to one node
+	if f.sample { // add the sample's connections to the default of ten, because all its relays may move to one node
 		set = append(set, fmt.Sprint("bulk.max_connections=", 10+sample.MaxConnections))
 	}
 	return append(set, f.set...)
 }
 
-// serve runs the sample and the page beside a cluster that is ready, and prints where all is. It returns when ctx ends or one of them fails.
+// serve runs the sample and the page beside a ready cluster, and prints their addresses. It returns when ctx ends, or when the sample or the
+// page fails.
 func (f *devFlags) serve(ctx context.Context, cluster *localcluster.Cluster, out io.Writer, started func()) error {
 	lease, err := anyLease(ctx, cluster)
 	if err != nil {
@@ -185,8 +186,8 @@ func (f *devFlags) serve(ctx context.Context, cluster *localcluster.Cluster, out
 	return context.Cause(ctx)
 }
 
-// readable returns why `leasehold dev` cannot read a lease file. It only opens regular files: a pipe can be opened only once.
-func readable(file string) error {
+// checkReadable returns an error if a lease file cannot be read. It only opens regular files, because a pipe can be opened only once.
+func checkReadable(file string) error {
 	info, err := os.Stat(file)
 	if err != nil || !info.Mode().IsRegular() {
 		return err
@@ -198,19 +199,18 @@ func readable(file string) error {
 	return opened.Close()
 }
 
-// staleRatio is how many leases of a file must have run out for each in force before the file counts as an old one.
+// staleRatio decides when a lease file counts as old: it has more than this many expired leases for each active lease.
 const staleRatio = 9
 
-// feed feeds the cluster of `leasehold dev` with the lease files, if there are any. Files in which hardly anything is in
-// force any more are old ones: unless that was forbidden they are replayed as if they were new, because on a laptop nobody
-// wants an empty cluster.
+// feed sends the lease files, if there are any, to the cluster. If nearly all leases have expired, it sends them again with their times
+// shifted to now, because an empty cluster is of no use for a trial. --shift-times=false prevents this.
 func (f *devFlags) feed(ctx context.Context, cluster *localcluster.Cluster, out io.Writer) error {
 	job := agent.KeaImport{Files: f.kea, Once: true, Shift: f.shift, Source: "dev", Cluster: cluster.GRPC(), Out: out, Quiet: true}
 	if len(job.Files) == 0 {
 		return nil
 	}
 	read, err := job.Run(ctx)
-	if err != nil || job.Shift || f.shiftSaid || read.Expired <= staleRatio*read.Leases {
+	if err != nil || job.Shift || f.shiftGiven || read.Expired <= staleRatio*read.Leases {
 		return err
 	}
 	fmt.Fprintln(out, "nearly all of these leases have run out: they are fed again as if the newest transaction were now (--shift-times=false keeps the times)")
@@ -219,8 +219,8 @@ func (f *devFlags) feed(ctx context.Context, cluster *localcluster.Cluster, out 
 	return err
 }
 
-// stopped is the error with which `leasehold dev` ends: none when an interrupt was the reason.
-func stopped(ctx context.Context, err error) error {
+// ignoreIfInterrupted returns err, or nil if an interrupt has ended ctx.
+func ignoreIfInterrupted(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil
 	}

@@ -17,9 +17,9 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// printHints prints commands that look at a cluster on this machine, to be typed as they are. lease is from anyLease.
+// printHints prints commands that the user can copy to inspect the cluster. lease is the result of anyLease.
 func printHints(out io.Writer, cluster *localcluster.Cluster, lease string) {
-	asked := askedUnnamed()
+	asked := defaultNodes()
 	unnamed := asked[0] == cluster.GRPC()[0]
 	section := func(title string, commands ...string) {
 		fmt.Fprintf(out, "\n%s:\n", title)
@@ -53,7 +53,7 @@ func printHints(out io.Writer, cluster *localcluster.Cluster, lease string) {
 	fmt.Fprintln(out)
 }
 
-// reportExits prints which nodes of a cluster on this machine end, and how to start them again, until ctx ends.
+// reportExits prints a message for each node that exits, with the command that starts it again. It returns when ctx ends.
 func reportExits(ctx context.Context, out io.Writer, cluster *localcluster.Cluster) {
 	var waiting sync.WaitGroup
 	for _, n := range cluster.Nodes {
@@ -69,14 +69,14 @@ func reportExits(ctx context.Context, out io.Writer, cluster *localcluster.Clust
 	waiting.Wait()
 }
 
-// hasIdentity reports whether commands show nodes a certificate by default.
+// hasIdentity reports whether commands present a client certificate by default.
 func hasIdentity() bool {
 	f := cli.NodesFlag{Nodes: new([]string)}
 	return f.IdentityFromUser() == nil && f.Identity != (config.Identity{})
 }
 
-// askedUnnamed returns the nodes that commands such as `leasehold status` ask by default.
-func askedUnnamed() []string {
+// defaultNodes returns the nodes that commands such as `leasehold status` ask by default.
+func defaultNodes() []string {
 	f := cli.NodesFlag{Nodes: new([]string), Agent: true}
 	if err := f.FromUser(); err != nil {
 		return []string{""}
@@ -87,8 +87,7 @@ func askedUnnamed() []string {
 	return *f.Nodes
 }
 
-// anyLease is the address of a lease that the cluster of `leasehold dev` has, or of a delegated prefix; empty if it has
-// none.
+// anyLease returns the address of any one lease or delegated prefix in the cluster, or "" if there is none.
 func anyLease(ctx context.Context, cluster *localcluster.Cluster) (lease string, err error) {
 	call := cli.AdminCall{Cluster: cluster.GRPC()}
 	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
