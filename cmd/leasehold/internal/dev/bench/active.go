@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	followers      = 100  // over all nodes in turn
-	followedRelays = 90   // of whose leases a subscriber each is told; the other subscribers are told of all
-	windowBatches  = 1000 // in a window: 10 s
+	followers      = 100  // subscribers, spread evenly over the nodes
+	followedRelays = 90   // this many subscribers follow one relay each; the others follow all leases
+	windowBatches  = 1000 // batches in one window, which lasts 10 s
 	followName     = "active leasequery, 100 subscribers on three nodes, 5,000 changes/s, "
 	// followPatience is how long subscribers may take to get the last change, after the cluster has acknowledged it.
 	followPatience = 2 * time.Minute
@@ -20,14 +20,14 @@ const (
 
 var errTooLate = errors.New("it takes too long")
 
-// window is what subscribers saw in one part of a run.
+// window holds the latencies that subscribers measured in one period of a run.
 type window struct {
 	took     []time.Duration // from the acknowledgement of a change to each subscriber's socket, sorted
 	sent     []time.Duration // the same from when the feeder sent the change, sorted
 	acks     []time.Duration // from when the feeder sent a batch to its acknowledgement, sorted
 	slowest  time.Duration
-	at       time.Time // of the slowest
-	server   string    // of the slowest
+	at       time.Time // when the slowest change arrived
+	server   string    // the node that sent the slowest change
 	from, to time.Time // when its first batch was sent, and its last one acknowledged
 }
 
@@ -39,9 +39,9 @@ func (w *window) sort() {
 	slices.Sort(w.acks)
 }
 
-// active has subscribers on every node follow new leases at 5,000 a second, and measures how long after the acknowledgement of its
-// ingest each of them is told of a lease.
-func (m *benchRun) active() error {
+// measureSubscriptions feeds 5,000 new leases a second, with subscribers on every node. It measures the time from the acknowledgement of a
+// lease to its arrival at each subscriber.
+func (m *benchRun) measureSubscriptions() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (m *benchRun) active() error {
 	if err != nil {
 		return err
 	}
-	all := together(windows)
+	all := mergeWindows(windows)
 	for _, r := range all.figures(echo) {
 		m.note(r)
 	}
@@ -62,8 +62,9 @@ func (m *benchRun) active() error {
 	return nil
 }
 
-// figures has two medians. About half of the subscribers are told before the feeder has its acknowledgement, so the median from the
-// acknowledgement is near 0 and differs by factors between runs. The median from the sending is steady.
+// figures returns the rows of the window, with two medians. About half of the subscribers get a change before the feeder gets its
+// acknowledgement. So the median from the acknowledgement is near 0, and differs by factors between runs. The median from the sending is
+// steady.
 func (w *window) figures(echo quantiles) []Row {
 	return []Row{
 		row("subscriptions.p50", followName+"acknowledgement to socket, p50", ms(w.quantile(50)), "ms", ms(echo.p50), "loopback echo, p50"),
@@ -92,16 +93,16 @@ func (w *window) describe(beside timeline) string {
 		beside.during(w.at.Add(-w.slowest), w.at), ms(percentile(w.acks, 100)))
 }
 
-// followRecorded is follow, with what the nodes and the machine did meanwhile.
+// followRecorded calls follow, and also returns a timeline of what the nodes and the machine did meanwhile.
 func (m *benchRun) followRecorded(windows, batchesEach int) (told []window, resumed int, beside timeline, err error) {
-	beside, err = record(m.ctx, m.cluster.Nodes, func(ctx context.Context) (err error) {
+	beside, err = recordTimeline(m.ctx, m.cluster.Nodes, func(ctx context.Context) (err error) {
 		told, resumed, err = m.follow(ctx, windows, batchesEach)
 		return err
 	})
 	return told, resumed, beside, err
 }
 
-// follow has subscribers of the measured cluster follow so many windows of so many batches.
+// follow starts the subscribers, feeds batchesEach batches in each window, and returns the latencies of each window.
 func (m *benchRun) follow(ctx context.Context, windows, batchesEach int) (_ []window, resumed int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -142,7 +143,7 @@ func (m *benchRun) follow(ctx context.Context, windows, batchesEach int) (_ []wi
 			return nil, 0, err
 		}
 	}
-	return cutWindows(all, batches, begin, windows), sumResumed(all), nil
+	return splitIntoWindows(all, batches, begin, windows), sumResumed(all), nil
 }
 
 func sumResumed(all []*follower) (n int) {
@@ -152,14 +153,14 @@ func sumResumed(all []*follower) (n int) {
 	return n
 }
 
-// cutWindows works out the latencies of all subscribers of the benchmark, by the window in which a change was fed.
-func cutWindows(all []*follower, batches []batchTimes, begin time.Time, n int) []window {
+// splitIntoWindows computes the latencies of all subscribers, and groups them by the window in which the change was fed.
+func splitIntoWindows(all []*follower, batches []batchTimes, begin time.Time, n int) []window {
 	out := make([]window, n)
 	each := len(batches) / n
 	for _, f := range all {
-		for _, t := range f.told {
+		for _, t := range f.arrivals {
 			w := &out[int(t.batch)/each]
-			took := max(0, t.at-time.Duration(batches[t.batch].acknowledged.Load())) // some are told before the feeder is
+			took := max(0, t.at-time.Duration(batches[t.batch].acknowledged.Load())) // a subscriber may get the change before the feeder gets the acknowledgement
 			w.took, w.sent = append(w.took, took), append(w.sent, t.at-time.Duration(batches[t.batch].sent.Load()))
 			if took >= w.slowest {
 				w.slowest, w.at, w.server = took, begin.Add(t.at), f.name
@@ -178,8 +179,8 @@ func cutWindows(all []*follower, batches []batchTimes, begin time.Time, n int) [
 	return out
 }
 
-// together is all windows of the benchmark's subscribers as one.
-func together(windows []window) window {
+// mergeWindows combines several windows into one.
+func mergeWindows(windows []window) window {
 	all := window{}
 	for _, w := range windows {
 		all.took, all.sent, all.acks = append(all.took, w.took...), append(all.sent, w.sent...), append(all.acks, w.acks...)

@@ -17,16 +17,16 @@ func TestWindows(t *testing.T) {
 		batches[i].sent.Store(int64(i) * 100)
 		batches[i].acknowledged.Store(int64(i)*100 + 10)
 	}
-	early := &follower{name: "a", told: []told{{at: 5, batch: 0}, {at: 115, batch: 1}}}
-	late := &follower{name: "b", told: []told{{at: 212, batch: 2}, {at: 390, batch: 3}}}
-	w := cutWindows([]*follower{early, late}, batches, begin, 2)
+	early := &follower{name: "a", arrivals: []arrival{{at: 5, batch: 0}, {at: 115, batch: 1}}}
+	late := &follower{name: "b", arrivals: []arrival{{at: 212, batch: 2}, {at: 390, batch: 3}}}
+	w := splitIntoWindows([]*follower{early, late}, batches, begin, 2)
 	if len(w) != 2 || w[0].slowest != 5 || w[0].took[0] != 0 || w[1].slowest != 80 || w[1].server != "b" || !w[1].at.Equal(begin.Add(390)) || percentile(w[1].acks, 100) != 10 {
 		t.Errorf("%+v", w)
 	}
 	if !w[1].from.Equal(begin.Add(200)) || !w[1].to.Equal(begin.Add(310)) {
 		t.Errorf("the second window is from %v to %v", w[1].from.Sub(begin), w[1].to.Sub(begin))
 	}
-	if all := together(w); all.slowest != 80 || len(all.took) != 4 || all.quantile(50) != 2 {
+	if all := mergeWindows(w); all.slowest != 80 || len(all.took) != 4 || all.quantile(50) != 2 {
 		t.Errorf("together: %+v", all)
 	}
 }
@@ -34,10 +34,10 @@ func TestWindows(t *testing.T) {
 // TestLaterSubscribersAreWorse: the comparison with a baseline finds subscribers that are told later, also if the median from the
 // acknowledgement was 0 and so has no ratio. A slower disk makes the acknowledgement later too, and is not worse.
 func TestLaterSubscribersAreWorse(t *testing.T) {
-	measure := func(acknowledged, heard time.Duration) []Row {
+	measure := func(acknowledged, seen time.Duration) []Row {
 		batches := make([]batchTimes, 1)
 		batches[0].acknowledged.Store(int64(acknowledged))
-		all := cutWindows([]*follower{{told: []told{{at: heard}}}}, batches, time.Now(), 1)[0]
+		all := splitIntoWindows([]*follower{{arrivals: []arrival{{at: seen}}}}, batches, time.Now(), 1)[0]
 		return all.figures(quantiles{p50: 20 * time.Microsecond, p99: 50 * time.Microsecond})
 	}
 	const disk = 2 * time.Millisecond
@@ -77,10 +77,10 @@ func TestHearingAllocatesNothing(t *testing.T) {
 	f.reserve(len(clients))
 	allocs := testing.AllocsPerRun(1, func() { // it runs twice, and counts the second time
 		for _, c := range clients[f.count:][:len(clients)/2] {
-			f.hear(c)
+			f.recordArrival(c)
 		}
 	})
-	if allocs != 0 || len(f.told) != len(clients) {
-		t.Errorf("%v allocations for %d of %d clients", allocs, len(f.told), len(clients))
+	if allocs != 0 || len(f.arrivals) != len(clients) {
+		t.Errorf("%v allocations for %d of %d clients", allocs, len(f.arrivals), len(clients))
 	}
 }

@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	manyAddresses = 16_000     // one client has had so many, like a broken router that asks again and again
-	fewAddresses  = 16         // each client of the reference has had so many
-	churnLink     = 0xace00000 // each measurement has a link after this one
+	manyAddresses = 16_000     // addresses of the one measured client, which acts like a broken router that asks again and again
+	fewAddresses  = 16         // addresses of each client in the reference measurement
+	churnLink     = 0xace00000 // each measurement uses a new link, numbered upward from here
 )
 
-// churn is clients that get one address after the other, and release each.
+// churn is a feed.Source whose clients get one address after the other, and release each.
 type churn struct {
 	link     uint32
 	from, to int // numbers of the addresses
-	each     int // how many of them, in a row, one client gets
+	each     int // how many consecutive addresses one client gets
 }
 
 // Run sends each lease, and then its release.
@@ -41,8 +41,8 @@ func (c churn) Run(ctx context.Context, sink feed.Sink) error {
 	return sink.Flush(ctx)
 }
 
-// addresses measures the changes of a client that has had very many addresses, beside those of clients that have had few.
-func (m *benchRun) addresses() error {
+// measureAddresses measures the rate of changes for a client that has had very many addresses. The reference is clients that have had few.
+func (m *benchRun) measureAddresses() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}

@@ -17,19 +17,19 @@ func Advice(rows []Row) string {
 	return "\n" + strings.Join(tables, "\n")
 }
 
-// sizingTable says which machines operators need, by the benchmark's figures.
+// sizingTable returns a Markdown table of the hardware that a node needs for several numbers of customers.
 func sizingTable(rows []Row) string {
 	memory, _ := series(rows, "growth.bindings.memory")
 	disk, _ := series(rows, "growth.bindings.disk")
 	if len(memory) == 0 || len(disk) == 0 {
 		return ""
 	}
-	costs := growth.Costs{Memory: growth.Fit(memory), Disk: growth.Fit(disk), Renewal: figure(rows, "renewals").Processor / benchNodes, Message: figure(rows, "bulk.octets").Value}
+	costs := growth.Costs{Memory: growth.Fit(memory), Disk: growth.Fit(disk), Renewal: findRow(rows, "renewals").Processor / benchNodes, Message: findRow(rows, "bulk.octets").Value}
 	var b strings.Builder
 	b.WriteString("|customers|memory|disk|cores|network|\n|---|---|---|---|---|\n")
 	for _, customers := range []float64{100_000, 1_000_000, 5_000_000, 10_000_000} {
 		m := costs.Size(customers)
-		fmt.Fprintf(&b, "|%s|%g GB|%g GB|%g|%g Mbit/s|\n", size(customers), m.MemoryGB, m.DiskGB, m.Cores, m.NetworkMbit)
+		fmt.Fprintf(&b, "|%s|%g GB|%g GB|%g|%g Mbit/s|\n", formatCount(customers), m.MemoryGB, m.DiskGB, m.Cores, m.NetworkMbit)
 	}
 	return b.String()
 }

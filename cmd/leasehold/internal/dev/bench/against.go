@@ -12,7 +12,7 @@ import (
 // the reference; other is its file. Both figures are in bindings/s. Each turn has a new cluster, and the feeder is this program's for both.
 // The error names the build whose cluster did not start or could not be fed.
 func Against(ctx context.Context, c Config, other string) ([]Row, error) {
-	var ingest, renewals [2]samples // of this build and of the other
+	var ingest, renewals [2]samples // index 0 is this build, 1 is the other
 	for i := range 2 * turns {
 		which := (i + 1) / 2 % 2 // 0 1 1 0 0 1: neither is always the first
 		build := c
@@ -21,7 +21,7 @@ func Against(ctx context.Context, c Config, other string) ([]Row, error) {
 		if err != nil {
 			return nil, fmt.Errorf("measure %s: %w", build.Binary, err)
 		}
-		c.Say("%s: %s new bindings/s, %s renewals/s", build.Binary, number(fed), number(renewed))
+		c.Say("%s: %s new bindings/s, %s renewals/s", build.Binary, formatNumber(fed), formatNumber(renewed))
 		ingest[which], renewals[which] = append(ingest[which], fed), append(renewals[which], renewed)
 	}
 	beside := func(key, name string, rates [2]samples) Row {
@@ -39,7 +39,7 @@ func (c Config) feedNewCluster(ctx context.Context) (fed, renewed float64, err e
 	if err != nil {
 		return 0, 0, err
 	}
-	defer func() { err = errors.Join(err, m.end(), os.RemoveAll(filepath.Join(c.Dir, folder))) }()
+	defer func() { err = errors.Join(err, m.killCluster(), os.RemoveAll(filepath.Join(c.Dir, folder))) }()
 	n := c.Bindings / 2
 	source, err := m.leases(n)
 	if err != nil {
@@ -49,7 +49,7 @@ func (c Config) feedNewCluster(ctx context.Context) (fed, renewed float64, err e
 	if err != nil {
 		return 0, 0, err
 	}
-	again, err := m.feed(ctx, "ladder", &part{source: source})
+	again, err := m.feed(ctx, "ladder", &leaseRange{source: source})
 	if err != nil {
 		return 0, 0, err
 	}

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	bareEntryBindings = 1024 // bindings that one log entry of the reference stands for
-	bareBindingOctets = 200  // octets of each
+	bareEntryBindings = 1024 // bindings that one log entry of the reference represents
+	bareBindingOctets = 200  // octets of each binding
 	bareInFlight      = 4    // entries proposed and not yet committed
 )
 
@@ -36,9 +36,9 @@ type bareNode struct {
 	store     *raftboltdb.BoltStore
 }
 
-// bareRaft measures what hashicorp/raft does on this machine when nothing is built on it: three nodes, logs in bolt with fsync
-// below dir, an empty state machine. The same entry is written again and again; the result is in bindings a second, bareEntryBindings in each.
-func bareRaft(ctx context.Context, dir string, entry []byte, during time.Duration) (perSecond float64, err error) {
+// measureBareRaft measures the throughput of hashicorp/raft alone: three nodes with an empty state machine, and bolt logs with fsync below
+// dir. It writes the same entry again and again. The result is in bindings a second, and an entry counts as bareEntryBindings.
+func measureBareRaft(ctx context.Context, dir string, entry []byte, during time.Duration) (perSecond float64, err error) {
 	nodes, err := openBare(dir, 3)
 	defer func() { err = errors.Join(err, closeBare(nodes)) }()
 	if err != nil {
@@ -70,8 +70,8 @@ func bareRaft(ctx context.Context, dir string, entry []byte, during time.Duratio
 	return float64(committed*bareEntryBindings) / elapsed.Seconds(), ctx.Err()
 }
 
-// bareStart is how long the reference cluster takes from nothing to its first leader.
-func bareStart(ctx context.Context, dir string) (took time.Duration, err error) {
+// measureBareStart returns how long a new reference cluster takes to elect its first leader.
+func measureBareStart(ctx context.Context, dir string) (took time.Duration, err error) {
 	begin := time.Now()
 	nodes, err := openBare(dir, 3)
 	defer func() { err = errors.Join(err, closeBare(nodes)) }()

@@ -28,16 +28,16 @@ type Worse struct {
 	Row              // as it is now
 	What     string  // which of its ratios
 	Was, Now float64 // the ratio
-	Allowed  float64 // by which share ratios differ without a cause
+	Allowed  float64 // the relative difference that counts as noise
 }
 
-// usualNoise is by which share a ratio usually differs between two runs of the same program on the same machine. Within one run it may
-// differ less.
+// usualNoise is the usual relative difference of a ratio between two runs of the same program on the same machine. Within one run the
+// difference may be smaller.
 const usualNoise = 0.15
 
-// noisy returns the noise of a figure. It is larger if the figure depends on chance, for example on which node first asks for votes, or on
-// the slowest of many.
-func noisy(key string) float64 {
+// expectedNoise returns the relative noise of the figure with this key. The noise is larger if the figure depends on chance, for example on
+// which node first asks for votes, or if it is the slowest of many values.
+func expectedNoise(key string) float64 {
 	for _, n := range []struct {
 		prefix string
 		noise  float64
@@ -51,7 +51,7 @@ func noisy(key string) float64 {
 
 // Comparable returns an error if the baseline was measured with another number of bindings: ratios depend on it.
 func Comparable(bindings int, baseline []Row) error {
-	if was := figure(baseline, "bindings").Value; was != float64(bindings) {
+	if was := findRow(baseline, "bindings").Value; was != float64(bindings) {
 		return fmt.Errorf("the baseline was measured with %.0f bindings, not %d", was, bindings)
 	}
 	return nil
@@ -61,14 +61,14 @@ func Comparable(bindings int, baseline []Row) error {
 // every machine, so it is compared without a reference. Figures that only one side has, and those of growth, are left out.
 func Compare(rows, baseline []Row) (worse []Worse) {
 	for _, r := range rows {
-		b := figure(baseline, r.Key)
+		b := findRow(baseline, r.Key)
 		if r.At != 0 || b.Key == "" {
 			continue
 		}
 		if r.Unit == octetsPerBinding {
 			r.Ratio, b.Ratio = r.Value, b.Value
 		}
-		allowed := max(noisy(r.Key), 2*math.Hypot(r.Noise, b.Noise))
+		allowed := max(expectedNoise(r.Key), 2*math.Hypot(r.Noise, b.Noise))
 		was, now := b.Ratio, r.Ratio
 		if strings.HasSuffix(r.Unit, "/s") { // more is better
 			was, now = now, was

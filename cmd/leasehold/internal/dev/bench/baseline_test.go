@@ -15,7 +15,7 @@ import (
 func TestCompare(t *testing.T) {
 	baseline := []Row{
 		row("bindings", "", 2e6, "bindings", 0, ""),
-		row("udp", "", 50, "queries/s", 100, "").costing(8, 0.1),
+		row("udp", "", 50, "queries/s", 100, "").withProcessorTime(8, 0.1),
 		row("tls", "", 50, "messages/s", 100, ""),
 		row("latency.p50", "", 2, "ms", 1, ""),
 		row("memory.largest", "", 250, "octets a binding", 0, ""),
@@ -31,8 +31,8 @@ func TestCompare(t *testing.T) {
 		{"slower", row("udp", "", 35, "queries/s", 100, ""), "ratio"},
 		{"faster", row("udp", "", 90, "queries/s", 100, ""), ""},
 		{"a little slower", row("udp", "", 46, "queries/s", 100, ""), ""},
-		{"on a machine of half the speed", row("udp", "", 25, "queries/s", 50, "").costing(16, 0.2), ""},
-		{"more processor time", row("udp", "", 50, "queries/s", 100, "").costing(12, 0.1), "processor time"},
+		{"on a machine of half the speed", row("udp", "", 25, "queries/s", 50, "").withProcessorTime(16, 0.2), ""},
+		{"more processor time", row("udp", "", 50, "queries/s", 100, "").withProcessorTime(12, 0.1), "processor time"},
 		{"slower, while the machine was restless", noisyTLS, ""},
 		{"later", row("latency.p50", "", 4, "ms", 1, ""), "ratio"},
 		{"sooner", row("latency.p50", "", 1, "ms", 1, ""), ""},
@@ -51,11 +51,11 @@ func TestCompare(t *testing.T) {
 
 // TestMeansOfTurns: a figure has the means of its turns, and no noise, which would widen its limit.
 func TestMeansOfTurns(t *testing.T) {
-	got := means([][]Row{
-		{row("udp", "", 30, "queries/s", 10, "first").costing(2, 1), row("size", "", 1, "octets", 0, "")},
-		{row("udp", "", 30, "queries/s", 30, "last").costing(4, 1), row("size", "", 3, "octets", 0, "")},
+	got := meanRows([][]Row{
+		{row("udp", "", 30, "queries/s", 10, "first").withProcessorTime(2, 1), row("size", "", 1, "octets", 0, "")},
+		{row("udp", "", 30, "queries/s", 30, "last").withProcessorTime(4, 1), row("size", "", 3, "octets", 0, "")},
 	})
-	want := []Row{row("udp", "", 30, "queries/s", 20, "last").costing(3, 1), row("size", "", 2, "octets", 0, "")}
+	want := []Row{row("udp", "", 30, "queries/s", 20, "last").withProcessorTime(3, 1), row("size", "", 2, "octets", 0, "")}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -67,7 +67,7 @@ func TestBothRuns(t *testing.T) {
 	if parts := Parts(first); !slices.Equal(parts, []string{"udp", "tls"}) {
 		t.Errorf("parts %q", parts)
 	}
-	if _, err := choose(Parts(first)); err != nil {
+	if _, err := chooseParts(Parts(first)); err != nil {
 		t.Error(err)
 	}
 	both := Both(first, []Worse{{Row: Row{Key: "udp"}, What: "ratio"}, {Row: Row{Key: "tls"}, What: "processor time"}})
@@ -83,7 +83,7 @@ func TestPageHasItsFigures(t *testing.T) {
 	errtest.Must(t, err)
 	baseline, err := Read("baseline.json")
 	if err == nil {
-		err = Comparable(int(figure(rows, "bindings").Value), baseline)
+		err = Comparable(int(findRow(rows, "bindings").Value), baseline)
 	}
 	errtest.Must(t, err)
 	page, err := os.ReadFile(filepath.Join(docs, "performance.md"))
@@ -108,10 +108,10 @@ func TestPageHasItsFigures(t *testing.T) {
 // TestAdvice: a cluster that grows by 260 octets a binding gets machines that fit.
 func TestAdvice(t *testing.T) {
 	rows := []Row{
-		row("renewals", "", 1, "bindings/s", 0, "").costing(9, 1),
-		row("bulk", "", 1, "messages/s", 0, "").costing(0.3, 1),
+		row("renewals", "", 1, "bindings/s", 0, "").withProcessorTime(9, 1),
+		row("bulk", "", 1, "messages/s", 0, "").withProcessorTime(0.3, 1),
 		row("bulk.octets", "", 90, "octets", 0, ""),
-		row("relays.last", "", 1, "ms", 0, "").costing(600, 1),
+		row("relays.last", "", 1, "ms", 0, "").withProcessorTime(600, 1),
 		row("latency.p50", "", 0.4, "ms", 0, ""),
 	}
 	for _, n := range []float64{1e6, 4e6, 1e7} {

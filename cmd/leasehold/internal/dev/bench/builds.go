@@ -15,7 +15,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// builds returns what a part measures in turns: this build, and the other one if there is one, with the words for it as a reference.
+// builds returns the builds to measure in turns: this one, and Config.Other if that is set. reference describes the other build for Row.Note.
 func (c Config) builds() (builds []Config, reference string) {
 	if c.Other == "" {
 		return []Config{c}, ""
@@ -25,22 +25,24 @@ func (c Config) builds() (builds []Config, reference string) {
 	return []Config{c, other}, "the nodes of " + filepath.Base(c.Other) + ", in turns"
 }
 
-// takeTurns reports whether only parts are chosen that take turns with the other build themselves. Against is then left out.
-func takeTurns(only []string) bool {
+// partsCompareBuilds reports whether all chosen parts measure the other build themselves. Against is then not needed.
+func partsCompareBuilds(only []string) bool {
 	return len(only) > 0 && !slices.ContainsFunc(only, func(name string) bool {
 		return !slices.Contains([]string{"crowd", "dual-stack", "failover", "rest"}, name)
 	})
 }
 
-// alternate starts a cluster with so many bindings for each build, and calls measure with one after the other, rounds times with each.
-// which is the place in builds. All clusters run until the end.
-func alternate(ctx context.Context, builds []Config, bindings, rounds int, measure func(m *benchRun, which, round int) error) (err error) {
+// alternateBuilds starts a cluster for each build, and fills it with the given number of bindings. In each round it calls measure once for
+// each cluster, with the cluster's index in builds. All clusters run until the last round ends.
+func alternateBuilds(ctx context.Context, builds []Config, bindings, rounds int, measure func(m *benchRun, which, round int) error) (err error) {
 	clusters := make([]*benchRun, len(builds))
 	for i, build := range builds {
 		folder := fmt.Sprint("build", i)
 		build.Bindings = bindings
 		if clusters[i], err = build.start(ctx, folder); err == nil {
-			defer func() { err = errors.Join(err, clusters[i].end(), os.RemoveAll(filepath.Join(build.Dir, folder))) }()
+			defer func() {
+				err = errors.Join(err, clusters[i].killCluster(), os.RemoveAll(filepath.Join(build.Dir, folder)))
+			}()
 			err = clusters[i].fill(bindings)
 		}
 		if err != nil {
@@ -57,22 +59,23 @@ func alternate(ctx context.Context, builds []Config, bindings, rounds int, measu
 	return nil
 }
 
-// medians makes a row of what alternate has measured: the median of the first build, beside that of the second if there is one.
-func medians(key, name, unit string, of [2]samples, reference string) Row {
+// medianRow returns a row with the median of the first samples. Its reference is the median of the second samples, if there are any.
+func medianRow(key, name, unit string, of [2]samples, reference string) Row {
 	if len(of[1]) == 0 {
 		return row(key, name, of[0].median(), unit, 0, "")
 	}
 	return row(key, name, of[0].median(), unit, of[1].median(), reference)
 }
 
-// leadership is the term of the measured cluster's leader, and since when the cluster is whole in it.
+// leadership is a Raft term, and the time at which all nodes were first seen ready in that term.
 type leadership struct {
 	term  uint64
 	since time.Time
 }
 
-// settle waits until all nodes are ready and use their newest format level, and one has led them for so long. It returns that one's place.
-func (m *benchRun) settle(led time.Duration) (leader int, err error) {
+// awaitStableLeader waits until all nodes are ready and use their newest format level, and the leader has not changed for the duration led. It
+// returns the leader's index in the cluster's nodes.
+func (m *benchRun) awaitStableLeader(led time.Duration) (leader int, err error) {
 	conn, err := grpc.NewClient(m.cluster.Nodes[0].GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return 0, fmt.Errorf("ask who leads: %w", err)
@@ -101,7 +104,7 @@ func (m *benchRun) settle(led time.Duration) (leader int, err error) {
 	}
 }
 
-// wait lets time pass, unless ctx ends before.
+// wait sleeps for d, or until ctx ends.
 func wait(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

@@ -13,11 +13,11 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// requestorID is the DUID that the ladder asks as.
+// requestorID returns the DUID with which the benchmark sends queries.
 func requestorID() dhcpv6.ClientID { return dhcpv6.ClientID("\x00\x02\x00\x00\x7e\xd9ladder") }
 
-// frame makes one query of the benchmark as it goes over the wire.
-func frame(id byte, kind dhcpv6.QueryType, subject func([]byte) ([]byte, error)) ([]byte, error) {
+// encodeQuery returns a LEASEQUERY message, framed for TCP. subject appends the query's options.
+func encodeQuery(id byte, kind dhcpv6.QueryType, subject func([]byte) ([]byte, error)) ([]byte, error) {
 	options, err := subject(nil)
 	if err != nil {
 		return nil, err
@@ -32,14 +32,14 @@ func frame(id byte, kind dhcpv6.QueryType, subject func([]byte) ([]byte, error))
 	return dhcpv6.AppendFrame(nil, dhcpv6.Message{Type: dhcpv6.MessageLeasequery, TransactionID: dhcpv6.TransactionID{0, 0, id}, Options: body})
 }
 
-// stream is what bulk answers came to.
-type stream struct {
+// streamTotals holds the size and the duration of a series of bulk answers.
+type streamTotals struct {
 	messages, octets int
 	took             time.Duration
 }
 
-// readAnswer reads an answer for the benchmark, frames until LEASEQUERY-DONE, and counts those with client data.
-func readAnswer(r *bufio.Reader, s *stream) error {
+// readAnswer reads frames until LEASEQUERY-DONE, and adds those with client data to s.
+func readAnswer(r *bufio.Reader, s *streamTotals) error {
 	for {
 		head, err := r.Peek(3)
 		if err != nil {
@@ -68,8 +68,8 @@ func dialClear(ctx context.Context, server string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "tcp", server)
 }
 
-// streamRelays asks the measured server for everything behind each relay in turn, on one connection, for a while.
-func streamRelays(ctx context.Context, dial dialer, server string, relays [][]byte, during time.Duration) (s stream, err error) {
+// streamRelays sends bulk queries on one connection for the given duration, for one relay after the other.
+func streamRelays(ctx context.Context, dial dialer, server string, relays [][]byte, during time.Duration) (s streamTotals, err error) {
 	conn, err := dial(ctx, server)
 	if err != nil {
 		return s, fmt.Errorf("stream: %w", err)
@@ -78,7 +78,7 @@ func streamRelays(ctx context.Context, dial dialer, server string, relays [][]by
 	r := bufio.NewReaderSize(conn, 256<<10)
 	begin := time.Now()
 	for i := 0; time.Since(begin) < during && ctx.Err() == nil; i++ {
-		query, err := frame(byte(i), dhcpv6.QueryByRelayID, dhcpv6.RelayID(relays[i%len(relays)]).AppendBinary)
+		query, err := encodeQuery(byte(i), dhcpv6.QueryByRelayID, dhcpv6.RelayID(relays[i%len(relays)]).AppendBinary)
 		if err != nil {
 			return s, err
 		}
@@ -93,23 +93,23 @@ func streamRelays(ctx context.Context, dial dialer, server string, relays [][]by
 	return s, ctx.Err()
 }
 
-// oneLease measures the latency of queries for one address on an open connection.
-func oneLease(ctx context.Context, server string, address netip.Addr, n int) (quantiles, error) {
+// measureOneLease measures the latency of queries for one address on an open connection.
+func measureOneLease(ctx context.Context, server string, address netip.Addr, n int) (quantiles, error) {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", server)
 	if err != nil {
 		return quantiles{}, fmt.Errorf("ask for one lease: %w", err)
 	}
 	defer conn.Close()
-	query, err := frame(1, dhcpv6.QueryByAddress, dhcpv6.IAAddress{Address: address}.AppendBinary)
+	query, err := encodeQuery(1, dhcpv6.QueryByAddress, dhcpv6.IAAddress{Address: address}.AppendBinary)
 	if err != nil {
 		return quantiles{}, err
 	}
 	r := bufio.NewReader(conn)
-	return measure(n, func() error {
+	return timeCalls(n, func() error {
 		if _, err := conn.Write(query); err != nil {
 			return err
 		}
-		var s stream
+		var s streamTotals
 		if err := readAnswer(r, &s); err != nil {
 			return err
 		}
@@ -120,7 +120,7 @@ func oneLease(ctx context.Context, server string, address netip.Addr, n int) (qu
 	})
 }
 
-// relayIDs are the relay-ids of the relays that the benchmark's generated leases are behind.
+// relayIDs returns the relay-ids of the generated leases.
 func (m *benchRun) relayIDs() ([][]byte, error) {
 	source, err := m.leases(m.Bindings)
 	if err != nil {
@@ -133,8 +133,8 @@ func (m *benchRun) relayIDs() ([][]byte, error) {
 	return ids, nil
 }
 
-// stream measures bulk answers of whole relays on one connection: long ones of few relays, and short ones of many.
-func (m *benchRun) stream() error {
+// measureBulk measures bulk answers by relay-id on one connection: first long answers for a few relays, then short answers for many.
+func (m *benchRun) measureBulk() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
@@ -142,23 +142,23 @@ func (m *benchRun) stream() error {
 	if err != nil {
 		return err
 	}
-	octets, err := m.streamRow(row("bulk", "bulk answer, one connection, messages", 0, "messages/s", 0, "pre-encoded frames of the same size over loopback"), relays,
-		func(s stream) (float64, error) {
+	octets, err := m.measureBulkRow(row("bulk", "bulk answer, one connection, messages", 0, "messages/s", 0, "pre-encoded frames of the same size over loopback"), relays,
+		func(s streamTotals) (float64, error) {
 			return loopbackCeiling(s.octets/max(1, s.messages), referenceTime/turns)
 		})
 	if err != nil {
 		return err
 	}
-	m.note(row("bulk.bindings", "bulk answer, one connection, two bindings a client", 2*figure(m.rows, "bulk").Value, "bindings/s", 0, ""))
+	m.note(row("bulk.bindings", "bulk answer, one connection, two bindings a client", 2*findRow(m.rows, "bulk").Value, "bindings/s", 0, ""))
 	m.note(row("bulk.octets", "size of a message with one client", octets, "octets", 0, ""))
-	if err := m.gather(); err != nil {
+	if err := m.feedCrowd(); err != nil {
 		return err
 	}
 	few := make([][]byte, m.crowd.relays)
 	for i := range few {
 		few[i] = m.crowd.id(i)
 	}
-	query, err := frame(1, dhcpv6.QueryByRelayID, dhcpv6.RelayID(few[0]).AppendBinary)
+	query, err := encodeQuery(1, dhcpv6.QueryByRelayID, dhcpv6.RelayID(few[0]).AppendBinary)
 	if err != nil {
 		return err
 	}
@@ -172,23 +172,23 @@ func (m *benchRun) stream() error {
 	}
 	defer reference.stop()
 	name := fmt.Sprintf("short bulk answers of %d clients, one after the other, messages", m.crowd.clients)
-	_, err = m.streamRow(row("bulk.short", name, 0, "messages/s", 0, "a server that sends a prepared answer"), few, func(stream) (float64, error) {
+	_, err = m.measureBulkRow(row("bulk.short", name, 0, "messages/s", 0, "a server that sends a prepared answer"), few, func(streamTotals) (float64, error) {
 		s, err := streamRelays(m.ctx, dialClear, reference.listener.Addr().String(), few, referenceTime/turns)
 		return float64(s.messages) / s.took.Seconds(), err
 	})
 	return err
 }
 
-// streamRow notes how fast a node answers for one relay after the other, beside a reference that is measured in turns with it, and returns how
-// many octets a message has.
-func (m *benchRun) streamRow(r Row, relays [][]byte, reference func(stream) (float64, error)) (octets float64, err error) {
+// measureBulkRow measures how fast a node answers queries by relay-id, in turns with a reference, and notes the result under the key and name
+// of r. It returns the mean size of a message in octets.
+func (m *benchRun) measureBulkRow(r Row, relays [][]byte, reference func(streamTotals) (float64, error)) (octets float64, err error) {
 	server := m.cluster.Nodes[0]
 	processor, err := newMeter(server)
 	if err != nil {
 		return 0, err
 	}
 	var ours, theirs samples
-	var all stream
+	var all streamTotals
 	for range turns {
 		s, err := streamRelays(m.ctx, dialClear, server.LeasequeryTCP, relays, streamTime/turns)
 		if err != nil {
@@ -201,18 +201,18 @@ func (m *benchRun) streamRow(r Row, relays [][]byte, reference func(stream) (flo
 		ours, theirs = append(ours, float64(s.messages)/s.took.Seconds()), append(theirs, c)
 		all.messages, all.octets = all.messages+s.messages, all.octets+s.octets
 	}
-	each, err := processor.each(float64(all.messages))
+	each, err := processor.microsPerItem(float64(all.messages))
 	if err != nil {
 		return 0, err
 	}
 	r = row(r.Key, r.Name, ours.mean(), r.Unit, theirs.mean(), r.Note)
 	r.Noise = ours.noise(theirs)
-	m.note(r.costing(each, m.step))
+	m.note(r.withProcessorTime(each, m.step))
 	return float64(all.octets) / float64(max(1, all.messages)), nil
 }
 
-// latency measures bulk answers with one lease on an open connection.
-func (m *benchRun) latency() error {
+// measureLatency measures bulk answers with one lease on an open connection.
+func (m *benchRun) measureLatency() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
@@ -233,13 +233,13 @@ func (m *benchRun) latencyTurn(address netip.Addr) ([]Row, error) {
 	if err != nil {
 		return nil, err
 	}
-	q, err := oneLease(m.ctx, server.LeasequeryTCP, address, echoes)
+	q, err := measureOneLease(m.ctx, server.LeasequeryTCP, address, echoes)
 	if err != nil {
 		return nil, err
 	}
-	each, err := processor.each(echoes + echoes/10)
+	each, err := processor.microsPerItem(echoes + echoes/10)
 	return []Row{
-		row("latency.p50", "bulk answer to one lease, connection open, p50", ms(q.p50), "ms", ms(echo.p50), "loopback echo, p50").costing(each, m.step),
+		row("latency.p50", "bulk answer to one lease, connection open, p50", ms(q.p50), "ms", ms(echo.p50), "loopback echo, p50").withProcessorTime(each, m.step),
 		row("latency.p99", "bulk answer to one lease, connection open, p99", ms(q.p99), "ms", ms(echo.p99), "loopback echo, p99"),
 	}, err
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// loopbackCeiling measures how many frames of the given size this machine moves a second over one loopback TCP connection,
-// when the sender has them ready and the receiver only counts them: what no server can beat.
+// loopbackCeiling measures how many frames of the given size pass through one loopback TCP connection in a second. The sender has the frames
+// ready and the receiver only counts them, so no server can be faster.
 func loopbackCeiling(frameOctets int, during time.Duration) (perSecond float64, err error) {
 	l, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {
@@ -34,7 +34,7 @@ func loopbackCeiling(frameOctets int, during time.Duration) (perSecond float64, 
 	return float64(frames) / elapsed.Seconds(), <-sent
 }
 
-// sendFrames accepts one connection and fills it with frames for a while, to find the ceiling of the benchmark.
+// sendFrames accepts one connection, and writes frames to it as fast as possible for the given duration.
 func sendFrames(l net.Listener, frameOctets int, during time.Duration) error {
 	conn, err := l.Accept()
 	if err != nil {

@@ -23,7 +23,7 @@ const exitWorse = 3
 // fullGrowth is the largest number of bindings for --growth if the user gives none.
 const fullGrowth = 10_000_000
 
-// bench is one call of the benchmark.
+// bench holds the flags of the bench command.
 type bench struct {
 	Config
 	out, baseline, plot, page string
@@ -93,7 +93,7 @@ func (b *bench) run(cmd *cobra.Command) error {
 		}
 	}
 	var compared []Row
-	if b.Other != "" && !takeTurns(b.Only) { // first, so that a wrong program costs no other figures
+	if b.Other != "" && !partsCompareBuilds(b.Only) { // first, so that a wrong --against fails before the long measurements
 		if compared, err = Against(cmd.Context(), b.Config, b.Other); err != nil {
 			return err
 		}
@@ -151,7 +151,7 @@ func (b *bench) compare(ctx context.Context, rows, baseline []Row) ([]Worse, err
 	return Both(worse, Compare(second, baseline)), nil
 }
 
-// write writes the figures of the benchmark wherever they are wanted.
+// write writes the figures to the files that --out, --plot and --page name.
 func (b *bench) write(rows []Row) error {
 	if b.out != "" {
 		if err := Write(b.out, rows); err != nil {

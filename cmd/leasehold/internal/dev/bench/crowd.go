@@ -7,12 +7,13 @@ import (
 )
 
 const (
-	crowdClients = 200 // of each relay
+	crowdClients = 200 // clients of each relay
 	crowdRounds  = 9
 )
 
-// crowded measures until the last of many relays that restart at once has its answer, in clusters that have only their leases.
-func (m *benchRun) crowded() error {
+// measureCrowd restarts many relays at once, and measures the time until the last one has its answer. It uses new clusters that hold only the
+// leases of these relays.
+func (m *benchRun) measureCrowd() error {
 	builds, reference := m.builds()
 	relays := crowd{relays: crowdRelays, clients: crowdClients}
 	queries, err := relays.queries()
@@ -20,13 +21,13 @@ func (m *benchRun) crowded() error {
 		return err
 	}
 	var last [2]samples
-	err = alternate(m.ctx, builds, 0, crowdRounds, func(c *benchRun, which, round int) error {
+	err = alternateBuilds(m.ctx, builds, 0, crowdRounds, func(c *benchRun, which, round int) error {
 		if round == 0 {
 			if _, err := c.feed(m.ctx, "ladder-crowd", relays); err != nil {
 				return err
 			}
 		}
-		if _, err := c.settle(restBefore); err != nil {
+		if _, err := c.awaitStableLeader(restBefore); err != nil {
 			return err
 		}
 		r, err := c.restartCrowd(queries, relays.clients)
@@ -40,12 +41,13 @@ func (m *benchRun) crowded() error {
 	if err != nil {
 		return err
 	}
-	m.note(medians("crowd.last", fmt.Sprintf("the last of %d relays that restart at once", crowdRelays), "ms", last, reference))
+	m.note(medianRow("crowd.last", fmt.Sprintf("the last of %d relays that restart at once", crowdRelays), "ms", last, reference))
 	return nil
 }
 
-// restartCrowd lets relays with so many clients each ask the measured cluster at once. It is an error if one gets no answer.
-func (m *benchRun) restartCrowd(queries [][]byte, clients int) (restarted, error) {
+// restartCrowd sends all queries to the cluster at once, one for each relay. Each answer must have the given number of clients. It returns an
+// error if a relay gets no answer.
+func (m *benchRun) restartCrowd(queries [][]byte, clients int) (restartResult, error) {
 	r, err := restartTogether(m.ctx, m.cluster.Leasequery(), queries, clients)
 	if err == nil && r.gaveUp > 0 {
 		err = fmt.Errorf("%d of %d relays had no answer after %d rounds through all nodes", r.gaveUp, len(queries), requestor.DefaultRounds)

@@ -7,21 +7,22 @@ import (
 	"time"
 )
 
-// dualStack measures IPv6 in a cluster that has as many IPv4 leases. The reference has none, and is the other build if there is one.
-func (m *benchRun) dualStack() error {
+// measureDualStack measures IPv6 in a cluster that has as many IPv4 leases as IPv6 leases. The reference cluster has no IPv4 leases, and runs
+// the other build if there is one.
+func (m *benchRun) measureDualStack() error {
 	n, alone := m.Bindings/2, m.Config
 	alone.Binary = cmp.Or(m.Other, m.Binary)
 	_, reference := m.builds()
 	var renewals, bulk, udp [2]samples
-	err := alternate(m.ctx, []Config{m.Config, alone}, n, 1+turns, func(c *benchRun, which, round int) error {
+	err := alternateBuilds(m.ctx, []Config{m.Config, alone}, n, 1+turns, func(c *benchRun, which, round int) error {
 		if round == 0 {
 			if which == 0 {
 				return c.fill4(n)
 			}
 			return nil
 		}
-		r, b, u, err := c.speeds6()
-		c.Say("%s: %s renewals/s, %s messages/s, %s queries/s", []string{"with IPv4", "alone"}[which], number(r), number(b), number(u))
+		r, b, u, err := c.measureRates6()
+		c.Say("%s: %s renewals/s, %s messages/s, %s queries/s", []string{"with IPv4", "alone"}[which], formatNumber(r), formatNumber(b), formatNumber(u))
 		renewals[which], bulk[which], udp[which] = append(renewals[which], r), append(bulk[which], b), append(udp[which], u)
 		return err
 	})
@@ -30,19 +31,19 @@ func (m *benchRun) dualStack() error {
 	}
 	reference = "without IPv4 leases: " + cmp.Or(reference, "this build, in turns")
 	with := fmt.Sprintf(", beside %d IPv4 leases", n)
-	m.note(medians("dual-stack.renewals", "IPv6 renewals"+with, "bindings/s", renewals, reference))
-	m.note(medians("dual-stack.bulk", "IPv6 bulk answer"+with, "messages/s", bulk, reference))
-	m.note(medians("dual-stack.udp", "IPv6 queries over UDP"+with, "queries/s", udp, reference))
+	m.note(medianRow("dual-stack.renewals", "IPv6 renewals"+with, "bindings/s", renewals, reference))
+	m.note(medianRow("dual-stack.bulk", "IPv6 bulk answer"+with, "messages/s", bulk, reference))
+	m.note(medianRow("dual-stack.udp", "IPv6 queries over UDP"+with, "queries/s", udp, reference))
 	return nil
 }
 
-// speeds6 measures once how many renewals, messages of bulk answers and queries over UDP the cluster does in a second.
-func (m *benchRun) speeds6() (renewals, bulk, udp float64, err error) {
+// measureRates6 measures three IPv6 rates once, each per second: renewals, messages of bulk answers, and queries over UDP.
+func (m *benchRun) measureRates6() (renewals, bulk, udp float64, err error) {
 	source, err := m.leases(m.Bindings)
 	if err != nil {
 		return 0, 0, 0, err
 	}
-	took, err := m.feed(m.ctx, "ladder", &part{source: source})
+	took, err := m.feed(m.ctx, "ladder", &leaseRange{source: source})
 	if err != nil {
 		return 0, 0, 0, err
 	}
@@ -63,7 +64,7 @@ func (m *benchRun) speeds6() (renewals, bulk, udp float64, err error) {
 		return 0, 0, 0, err
 	}
 	server := netip.MustParseAddrPort(node.LeasequeryUDP)
-	size, err := udpAnswer(m.ctx, server, queries[0])
+	size, err := udpAnswerSize(m.ctx, server, queries[0])
 	if err == nil {
 		udp, err = udpFlood(m.ctx, server, queries, size, referenceTime)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// echoLatency measures round trips of a few octets over one loopback connection: what no request can beat.
+// echoLatency measures round trips of a few octets over one loopback connection. No request can be faster.
 func echoLatency(n int) (quantiles, error) {
 	l, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {
@@ -30,7 +30,7 @@ func echoLatency(n int) (quantiles, error) {
 		return quantiles{}, fmt.Errorf("loopback echo: %w", err)
 	}
 	b := make([]byte, 64)
-	q, err := measure(n, func() error {
+	q, err := timeCalls(n, func() error {
 		if _, err := conn.Write(b); err != nil {
 			return err
 		}
@@ -40,7 +40,7 @@ func echoLatency(n int) (quantiles, error) {
 	return q, errors.Join(err, conn.Close(), <-echoed)
 }
 
-// quantiles of how long something took.
+// quantiles holds the median and the 99th percentile of a latency.
 type quantiles struct{ p50, p99 time.Duration }
 
 func percentile(sorted []time.Duration, percent int) time.Duration {
@@ -49,8 +49,8 @@ func percentile(sorted []time.Duration, percent int) time.Duration {
 
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// measure times f n times, after as many tenths to warm up, and gives the latencies for the benchmark.
-func measure(n int, f func() error) (quantiles, error) {
+// timeCalls calls f n times and returns the latencies. It first calls f n/10 times to warm up.
+func timeCalls(n int, f func() error) (quantiles, error) {
 	for range n / 10 {
 		if err := f(); err != nil {
 			return quantiles{}, err

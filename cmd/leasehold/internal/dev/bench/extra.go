@@ -9,15 +9,15 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// extraLease is a lease of the benchmark beside the generated ones, behind a relay of its own link.
+// extraLease is a lease that the benchmark adds to the generated leases. Its relay is on a separate link.
 type extraLease struct {
-	link   uint32 // third and fourth group of 2001:db8::/32: not one of a generated relay, which count from 0
-	relay  []byte // its relay-id
+	link   uint32 // third and fourth group of the link's address in 2001:db8::/32; must differ from the generated links, which count from 0
+	relay  []byte // the relay-id
 	duid   []byte
-	number uint32 // of the address on the link
+	number uint32 // index of the address on the link
 }
 
-// change states the address that the client has.
+// change returns the upsert of the lease.
 func (l extraLease) change() (*ingestv1.Change, error) {
 	link := [16]byte{0x20, 1, 0xd, 0xb8}
 	binary.BigEndian.PutUint32(link[4:], l.link)
@@ -36,14 +36,14 @@ func (l extraLease) change() (*ingestv1.Change, error) {
 // crowdLink is the link of the first relay of a crowd.
 const crowdLink = 0xacf10000
 
-// crowd is many relays with few clients each, which the generated leases of the benchmark do not have.
-type crowd struct{ relays, clients int } // clients of each
+// crowd is a feed.Source with many relays that have few clients each. The generated leases have no such relays.
+type crowd struct{ relays, clients int } // clients is the number for each relay
 
 func (crowd) id(relay int) []byte {
 	return binary.BigEndian.AppendUint16([]byte("\x00\x02\x00\x00\x7e\xd9crowd"), uint16(relay))
 }
 
-// Run states the leases of the benchmark's crowd.
+// Run sends the leases of all relays of the crowd.
 func (c crowd) Run(ctx context.Context, sink feed.Sink) error {
 	for i := range c.relays * c.clients {
 		relay := i / c.clients
@@ -60,8 +60,8 @@ func (c crowd) Run(ctx context.Context, sink feed.Sink) error {
 	return sink.Flush(ctx)
 }
 
-// gather brings the crowd's leases into the measured cluster, once: one client of a relay for each 10,000 bindings, but 50 at least.
-func (m *benchRun) gather() error {
+// feedCrowd feeds the crowd's leases, unless the cluster has them already. Each relay gets one client for every 10,000 bindings, but at least 50.
+func (m *benchRun) feedCrowd() error {
 	if m.crowd.relays > 0 {
 		return nil
 	}

@@ -19,13 +19,14 @@ import (
 const (
 	failoverBindings = 2000            // few: the election is measured, and not the answer
 	failoverRounds   = 5               // for each build and each way to lose the leader
-	failoverLed      = 3 * time.Second // before each round: followers are more patient with a leader that they have just elected
+	failoverLed      = 3 * time.Second // how long the leader must have led before a round: followers wait longer for a leader that they have just elected
 	failoverPace     = 5 * time.Millisecond
-	failoverQueries  = 800 // over UDP to each follower, one each failoverPace: for longer than an election by Raft's timeouts takes
+	failoverQueries  = 800 // sent over UDP to each follower, one every failoverPace; this lasts longer than an election by Raft's timeouts
 )
 
-// failover measures what relays notice when the leader is lost. Without another build the reference is this one without probes.
-func (m *benchRun) failover() error {
+// measureFailover measures what relays notice when the leader is lost. The reference is the other build, or else this build with the Raft
+// probes turned off.
+func (m *benchRun) measureFailover() error {
 	builds, reference := m.builds()
 	if len(builds) == 1 {
 		builds, reference = append(builds, m.Config), "the same with raft.probe_misses: 0, in turns"
@@ -33,7 +34,7 @@ func (m *benchRun) failover() error {
 	}
 	var killed, frozen [2]samples
 	var unanswered [2]float64
-	err := alternate(m.ctx, builds, failoverBindings, 2*failoverRounds+turns, func(c *benchRun, which, round int) error {
+	err := alternateBuilds(m.ctx, builds, failoverBindings, 2*failoverRounds+turns, func(c *benchRun, which, round int) error {
 		who := []string{"this build", "the reference"}[which]
 		if round >= 2*failoverRounds {
 			n, err := c.killUnderQueries()
@@ -49,7 +50,7 @@ func (m *benchRun) failover() error {
 		}
 		took, err := c.answerWithoutLeader(lose, round)
 		if err == nil {
-			m.Say("%s: leader %s, an answer after %s ms", who, how, number(ms(took)))
+			m.Say("%s: leader %s, an answer after %s ms", who, how, formatNumber(ms(took)))
 			*times = append(*times, ms(took))
 		}
 		return err
@@ -57,16 +58,16 @@ func (m *benchRun) failover() error {
 	if err != nil {
 		return err
 	}
-	m.note(medians("failover.killed", "leader killed, until a follower has answered completely", "ms", killed, reference))
-	m.note(medians("failover.frozen", "leader frozen, until a follower has answered completely", "ms", frozen, reference))
+	m.note(medianRow("failover.killed", "leader killed, until a follower has answered completely", "ms", killed, reference))
+	m.note(medianRow("failover.frozen", "leader frozen, until a follower has answered completely", "ms", frozen, reference))
 	name := fmt.Sprintf("leader killed %d times, unanswered of %d queries over UDP", turns, turns*(benchNodes-1)*failoverQueries)
 	m.note(row("failover.udp", name, unanswered[0], "queries", unanswered[1], reference))
 	return nil
 }
 
-// roles waits until the measured cluster is whole and has had its leader for a while.
-func (m *benchRun) roles() (leader *localcluster.Node, followers []*localcluster.Node, err error) {
-	i, err := m.settle(failoverLed)
+// awaitRoles waits until all nodes are ready and the leader is stable, and returns the leader and the followers.
+func (m *benchRun) awaitRoles() (leader *localcluster.Node, followers []*localcluster.Node, err error) {
+	i, err := m.awaitStableLeader(failoverLed)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -74,22 +75,24 @@ func (m *benchRun) roles() (leader *localcluster.Node, followers []*localcluster
 	return nodes[i], []*localcluster.Node{nodes[(i+1)%benchNodes], nodes[(i+2)%benchNodes]}, nil
 }
 
-// bringBack starts a node that was killed, or lets a frozen one go on. What follows is over before the other build has its turn.
-func (m *benchRun) bringBack(n *localcluster.Node) (err error) {
+// reviveNode restarts a killed node, or resumes a frozen one. It waits until the cluster is ready again, so that the recovery does not disturb
+// the measurement of the other build.
+func (m *benchRun) reviveNode(n *localcluster.Node) (err error) {
 	if n.Running() {
 		err = n.Signal(syscall.SIGCONT)
 	} else {
 		err = n.Start()
 	}
 	if err == nil {
-		_, err = m.settle(0)
+		_, err = m.awaitStableLeader(0)
 	}
 	return err
 }
 
-// answerWithoutLeader returns the time from the loss of the leader to a complete bulk answer at a follower. Rounds ask the followers in turn.
+// answerWithoutLeader returns the time from the loss of the leader to a complete bulk answer at a follower. Successive rounds ask different
+// followers.
 func (m *benchRun) answerWithoutLeader(lose func(*localcluster.Node) error, round int) (time.Duration, error) {
-	leader, followers, err := m.roles()
+	leader, followers, err := m.awaitRoles()
 	if err != nil {
 		return 0, err
 	}
@@ -110,7 +113,7 @@ func (m *benchRun) answerWithoutLeader(lose func(*localcluster.Node) error, roun
 			requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: relays[0]}, func(*requestor.Client) error { clients++; return nil })
 		if err == nil && clients > 0 {
 			took := time.Since(begin)
-			return took, m.bringBack(leader)
+			return took, m.reviveNode(leader)
 		}
 		if over := wait(ctx, failoverPace); over != nil {
 			return 0, fmt.Errorf("ask %s for a relay's clients after the loss of the leader: %w", asked.Name, errors.Join(over, err))
@@ -120,7 +123,7 @@ func (m *benchRun) answerWithoutLeader(lose func(*localcluster.Node) error, roun
 
 // killUnderQueries kills the leader while the followers get queries over UDP, and returns how many of these were not answered.
 func (m *benchRun) killUnderQueries() (unanswered int, err error) {
-	leader, followers, err := m.roles()
+	leader, followers, err := m.awaitRoles()
 	if err != nil {
 		return 0, err
 	}
@@ -145,10 +148,10 @@ func (m *benchRun) killUnderQueries() (unanswered int, err error) {
 	if err := asking.Wait(); err != nil {
 		return 0, err
 	}
-	return lost[0] + lost[1], m.bringBack(leader)
+	return lost[0] + lost[1], m.reviveNode(leader)
 }
 
-// askOnceEach sends a query each failoverPace, whatever comes back, and returns how many got no answer with a client.
+// askOnceEach sends one query every failoverPace, without waiting for answers. It returns how many queries got no answer with client data.
 func askOnceEach(ctx context.Context, address string, queries [][]byte) (unanswered int, err error) {
 	server, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -163,16 +166,16 @@ func askOnceEach(ctx context.Context, address string, queries [][]byte) (unanswe
 	begin := time.Now()
 	for i, query := range queries {
 		c.send(query)
-		if err := errors.Join(c.flush(), c.collect(answered, len(queries), begin.Add(time.Duration(i+1)*failoverPace)), ctx.Err()); err != nil {
+		if err := errors.Join(c.flush(), c.collectAnswers(answered, len(queries), begin.Add(time.Duration(i+1)*failoverPace)), ctx.Err()); err != nil {
 			return 0, err
 		}
 	}
-	err = c.collect(answered, len(queries), time.Now().Add(time.Second)) // udp.hold: no node keeps a query for longer
+	err = c.collectAnswers(answered, len(queries), time.Now().Add(time.Second)) // udp.hold: no node keeps a query for longer
 	return len(queries) - len(answered), err
 }
 
-// collect notes the answers that have a client, until there are so many or the time has come.
-func (c *udpClient) collect(answered map[dhcpv6.TransactionID]bool, all int, until time.Time) error {
+// collectAnswers adds the transaction-ids of answers with client data to answered. It returns when all answers have come, or at the time until.
+func (c *udpClient) collectAnswers(answered map[dhcpv6.TransactionID]bool, all int, until time.Time) error {
 	for len(answered) < all {
 		n, err := c.read(time.Until(until))
 		if errors.Is(err, os.ErrDeadlineExceeded) {

@@ -16,26 +16,26 @@ const (
 	followPace  = 10 * time.Millisecond // between batches: 5,000 changes/s
 )
 
-// batchTimes are nanoseconds since the begin at which a batch for subscribers was sent, and was acknowledged; 0: not yet.
+// batchTimes holds when a batch was sent and acknowledged, in nanoseconds since the start of the measurement. 0 means not yet.
 type batchTimes struct{ sent, acknowledged atomic.Int64 }
 
-// pacedSource states new leases for subscribers at a steady pace, and notes when each batch was acknowledged. The agent sends again what a
-// change of leaders has interrupted.
+// pacedSource sends new leases for the subscribers at a steady rate, and records when each batch is acknowledged. After a change of leader,
+// the agent sends the interrupted batches again.
 type pacedSource struct {
 	run     uint16
 	begin   time.Time
 	batches []batchTimes
-	done    int // how many are acknowledged
+	done    int // number of acknowledged batches
 }
 
-// Run states the batches of the benchmark that are not acknowledged yet.
+// Run sends the batches that are not acknowledged yet.
 func (p *pacedSource) Run(ctx context.Context, sink feed.Sink) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	receipts := make(chan (<-chan struct{}), len(p.batches))
 	acknowledged := make(chan error, 1)
 	go func() { acknowledged <- p.await(ctx, receipts) }()
-	err := p.state(ctx, sink, receipts)
+	err := p.sendBatches(ctx, sink, receipts)
 	close(receipts)
 	if err != nil {
 		cancel()
@@ -43,7 +43,7 @@ func (p *pacedSource) Run(ctx context.Context, sink feed.Sink) error {
 	return errors.Join(err, <-acknowledged)
 }
 
-// await notes the acknowledgements of the benchmark's batches in order.
+// await waits for each receipt in order, and records the time of the acknowledgement.
 func (p *pacedSource) await(ctx context.Context, receipts <-chan (<-chan struct{})) error {
 	for r := range receipts {
 		select {
@@ -57,7 +57,7 @@ func (p *pacedSource) await(ctx context.Context, receipts <-chan (<-chan struct{
 	return nil
 }
 
-func (p *pacedSource) state(ctx context.Context, sink feed.Sink, receipts chan<- (<-chan struct{})) error {
+func (p *pacedSource) sendBatches(ctx context.Context, sink feed.Sink, receipts chan<- (<-chan struct{})) error {
 	tick := time.NewTicker(followPace)
 	defer tick.Stop()
 	for i := p.done; i < len(p.batches); i++ {
@@ -85,10 +85,10 @@ func (p *pacedSource) state(ctx context.Context, sink feed.Sink, receipts chan<-
 	return nil
 }
 
-// followedLink is the link of the leases that subscribers are told of in the first feeding; each later one has the next.
+// followedLink is the base for the links of the leases that subscribers follow. Each run of follow uses the next link.
 const followedLink = 0xacf00000
 
-// followedChange is a new lease for subscribers, of one relay after the other.
+// followedChange returns a new lease for the subscribers. Consecutive leases belong to different relays.
 func followedChange(run uint16, batch, number int) (*ingestv1.Change, error) {
 	n := batch*followBatch + number
 	return extraLease{link: followedLink | uint32(run), relay: followedRelay(n % followedRelays), duid: followedDUID(run, batch, number), number: uint32(n)}.change()
@@ -98,7 +98,7 @@ func followedRelay(relay int) []byte {
 	return binary.BigEndian.AppendUint16([]byte("\x00\x02\x00\x00\x7e\xd9follow"), uint16(relay))
 }
 
-// followedDUID is a DUID-EN that says where its client stands among those that subscribers are told of:
+// followedDUID returns a DUID-EN that encodes the run, the batch and the client's number in the batch:
 //
 //	0002 00007ed9 "f" number(1) run(2) batch(4)
 func followedDUID(run uint16, batch, number int) []byte {

@@ -14,7 +14,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// leases are the first n generated leases of the measured cluster.
+// leases returns a source of the first n generated leases.
 func (m *benchRun) leases(n int) (*synthetic.Source, error) {
 	return synthetic.New(synthetic.Config{Leases: n, Relays: m.Relays, Seed: 1, Valid: 86400, Preferred: 43200})
 }
@@ -25,7 +25,7 @@ func (m *benchRun) agent(name string, source feed.Source) (*feed.Agent, error) {
 		DialOptions: []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}}, source)
 }
 
-// feed feeds the measured cluster what a source states and returns how long that took.
+// feed sends the leases of a source to the cluster, and returns how long that took.
 func (m *benchRun) feed(ctx context.Context, name string, source feed.Source) (time.Duration, error) {
 	agent, err := m.agent(name, source)
 	if err != nil {
@@ -44,7 +44,7 @@ func (m *benchRun) fill(n int) error {
 	return err
 }
 
-// fillTimed is fill, and tells how long it took to feed what was missing.
+// fillTimed is like fill, but also returns how long it took to feed the missing leases.
 func (m *benchRun) fillTimed(n int) (time.Duration, error) {
 	if m.filled >= n {
 		return 0, nil
@@ -53,7 +53,7 @@ func (m *benchRun) fillTimed(n int) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	p := &part{source: all, from: m.filled}
+	p := &leaseRange{source: all, from: m.filled}
 	if _, err := m.feed(m.ctx, "ladder", p); err != nil {
 		return 0, err
 	}
@@ -63,37 +63,37 @@ func (m *benchRun) fillTimed(n int) (time.Duration, error) {
 	return took, nil
 }
 
-// part states generated leases as single changes, as a server does whose clients come and renew, and not as a whole statement, which
-// would end what it lacks.
-type part struct {
+// leaseRange sends a range of the generated leases as single changes, like a server whose clients arrive and renew. It sends no resync,
+// because a resync would end the leases outside the range.
+type leaseRange struct {
 	source *synthetic.Source
-	from   int       // how many leases to leave out at the beginning
-	to     int       // after how many to leave out the rest; 0: none
-	begun  time.Time // when the first was stated
+	from   int       // number of leases to skip at the beginning
+	to     int       // index at which to stop; 0 means no limit
+	begun  time.Time // when the first lease was sent
 }
 
-// Run states the part's leases to a sink, for the benchmark.
-func (p *part) Run(ctx context.Context, sink feed.Sink) error {
-	return p.source.Run(ctx, &partSink{Sink: sink, part: p})
+// Run sends the leases of the range.
+func (p *leaseRange) Run(ctx context.Context, sink feed.Sink) error {
+	return p.source.Run(ctx, &rangeSink{Sink: sink, part: p})
 }
 
-type partSink struct {
+type rangeSink struct {
 	feed.Sink
-	part *part
+	part *leaseRange
 	seen int
 }
 
-// Expect does nothing: nobody watches the benchmark's feeder.
-func (s *partSink) Expect(int64) {}
+// Expect does nothing, because the benchmark's feeder shows no progress.
+func (s *rangeSink) Expect(int64) {}
 
-// BeginResync does nothing: a part of the benchmark's leases is no whole statement.
-func (s *partSink) BeginResync(context.Context, bool) error { return nil }
+// BeginResync does nothing, because a range of leases is not a resync.
+func (s *rangeSink) BeginResync(context.Context, bool) error { return nil }
 
 // EndResync sends what is left of the benchmark's leases.
-func (s *partSink) EndResync(ctx context.Context) error { return s.Flush(ctx) }
+func (s *rangeSink) EndResync(ctx context.Context) error { return s.Flush(ctx) }
 
-// Change states a lease of the benchmark, unless it is to be left out.
-func (s *partSink) Change(ctx context.Context, c *ingestv1.Change) error {
+// Change sends a lease if it is in the range.
+func (s *rangeSink) Change(ctx context.Context, c *ingestv1.Change) error {
 	if s.seen++; s.seen <= s.part.from || s.part.to > 0 && s.seen > s.part.to {
 		return nil
 	}

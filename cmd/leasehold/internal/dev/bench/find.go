@@ -17,8 +17,8 @@ import (
 // findRate is how many queries a second relays send over UDP while somebody searches.
 const findRate = 5000
 
-// find measures searches that read all leases of one node, and how long that node takes to answer relays meanwhile.
-func (m *benchRun) find() error {
+// measureFind measures searches that read all leases of one node, and how long that node takes to answer relays meanwhile.
+func (m *benchRun) measureFind() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (m *benchRun) search(ctx context.Context, text string) (float64, error) {
 	return ms(time.Since(begin)), err
 }
 
-// udpWhileSearching measures queries over UDP while one search follows the other, in turns with none.
+// udpWhileSearching measures queries over UDP while the node searches continuously. The reference is the same queries without searches.
 func (m *benchRun) udpWhileSearching(text string) error {
 	queries, err := m.udpQueries()
 	if err != nil {

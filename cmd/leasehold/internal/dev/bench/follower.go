@@ -14,36 +14,36 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// follower measures how long after the acknowledgement of a change it is told of it. It reads messages by itself: what it does with them
-// would else weigh on the nodes, which share the machine.
+// follower is a subscriber that records when each change arrives. It parses only what it needs of each message, because more work would slow
+// the nodes, which share the machine.
 type follower struct {
 	server string
-	name   string // of the node
+	name   string // name of the node
 	relay  []byte // relay-id whose leases it follows; nil: all
 	begin  time.Time
-	want   int    // clients that it is to be told of
-	run    uint16 // which feeding of the benchmark they are from
+	want   int    // number of clients that it must receive
+	run    uint16 // the run of benchRun.follow that feeds these clients
 
-	heard   []uint64 // a bit for each client that it was told of
-	count   int
-	told    []told
-	resumed int              // subscriptions that ended before everything was heard
-	ended   error            // why the last of them did
-	base    *dhcpv6.BaseTime // where to go on then
-	caught  bool             // whether the newest subscription has caught up; if it has, and changes are lacking, a server did not send them
+	seen     []uint64 // a bit for each client that has arrived
+	count    int
+	arrivals []arrival
+	resumed  int              // number of subscriptions that ended before all clients had arrived
+	ended    error            // why the last subscription ended
+	base     *dhcpv6.BaseTime // where the next subscription resumes
+	caughtUp bool             // whether the newest subscription has caught up; changes that are missing after that were not sent by the server
 }
 
-// told is one client that a follower of the benchmark was told of.
-type told struct {
-	at    time.Duration // since the begin
+// arrival records when a follower received a client.
+type arrival struct {
+	at    time.Duration // since follower.begin
 	batch int32
 }
 
-// reserve allocates in advance what the follower notes while a number of changes are fed. If that memory grew meanwhile, all followers would
-// copy theirs at the same moment and read nothing for up to a quarter of a second, which would look like a stall of the nodes.
+// reserve allocates the memory for recording the given number of changes. If the slices grew during the measurement, all followers would copy
+// them at the same moment and read nothing for up to a quarter of a second. That would look like a stall of the nodes.
 func (f *follower) reserve(changes int) {
-	f.heard = make([]uint64, changes/64+1)
-	f.told = slices.Repeat([]told{{}}, f.want)[:0] // writing makes the system map the pages now
+	f.seen = make([]uint64, changes/64+1)
+	f.arrivals = slices.Repeat([]arrival{{}}, f.want)[:0] // writing makes the system map the pages now
 }
 
 // readFrame reads one message of the benchmark as it comes over TCP (RFC 5460 5.1), into b if there is room.
@@ -79,8 +79,8 @@ func (f *follower) query() ([]byte, error) {
 	return dhcpv6.AppendFrame(nil, dhcpv6.Message{Type: dhcpv6.MessageActiveLeasequery, TransactionID: dhcpv6.TransactionID{0, 0, 1}, Options: options})
 }
 
-// follow hears of changes until all that are to come have. A subscription that ends meanwhile goes on from its last base time. subscribed
-// is told once.
+// follow receives changes until all expected clients have arrived. If a subscription ends earlier, follow resumes it from the last base time.
+// It calls subscribed once, when the first subscription is accepted.
 func (f *follower) follow(ctx context.Context, subscribed func()) error {
 	for {
 		err := f.subscribe(ctx, subscribed)
@@ -88,7 +88,7 @@ func (f *follower) follow(ctx context.Context, subscribed func()) error {
 			return nil
 		}
 		if f.base == nil || ctx.Err() != nil {
-			return fmt.Errorf("subscriber at %s, has %d of %d clients, resumed %d times (%v), caught up now: %v: %w", f.server, f.count, f.want, f.resumed, f.ended, f.caught, errors.Join(err, context.Cause(ctx)))
+			return fmt.Errorf("subscriber at %s, has %d of %d clients, resumed %d times (%v), caught up now: %v: %w", f.server, f.count, f.want, f.resumed, f.ended, f.caughtUp, errors.Join(err, context.Cause(ctx)))
 		}
 		f.resumed, f.ended = f.resumed+1, err
 		subscribed = func() {}
@@ -101,9 +101,9 @@ func (f *follower) follow(ctx context.Context, subscribed func()) error {
 	}
 }
 
-// subscribe hears of changes on one connection. Its error says why the subscription ended before everything was heard.
+// subscribe receives changes on one connection. It returns an error if the subscription ends before all clients have arrived.
 func (f *follower) subscribe(ctx context.Context, subscribed func()) error {
-	f.caught = f.base == nil // before, a base time says nothing of what is still to come (RFC 7653 8.4.1)
+	f.caughtUp = f.base == nil // a base time is no safe point to resume from until the catch-up is complete (RFC 7653 8.4.1)
 	query, err := f.query()
 	if err != nil {
 		return err
@@ -130,12 +130,12 @@ func (f *follower) subscribe(ctx context.Context, subscribed func()) error {
 			if status, err := dhcpv6.ParseStatusCode(value); err != nil || status.Status != dhcpv6.StatusCatchUpComplete {
 				return errors.Join(fmt.Errorf("%v with status %v: %s", m.Type, status.Status, status.Text), err)
 			}
-			f.caught = true
+			f.caughtUp = true
 		}
 		if m.Type == dhcpv6.MessageLeasequeryReply {
 			subscribed()
 		}
-		if value, ok := m.Options.First(dhcpv6.OptionLQBaseTime); ok && f.caught {
+		if value, ok := m.Options.First(dhcpv6.OptionLQBaseTime); ok && f.caughtUp {
 			base, err := dhcpv6.ParseBaseTime(value)
 			if err != nil {
 				return err
@@ -143,24 +143,24 @@ func (f *follower) subscribe(ctx context.Context, subscribed func()) error {
 			f.base = &base
 		}
 		if data, ok := m.Options.First(dhcpv6.OptionClientData); ok {
-			f.hear(dhcpv6.Options(data))
+			f.recordArrival(dhcpv6.Options(data))
 		}
 	}
 	return nil
 }
 
-// hear notes when a subscriber of the benchmark was told of a client, the first time.
-func (f *follower) hear(client dhcpv6.Options) {
+// recordArrival records the time at which a client first arrives.
+func (f *follower) recordArrival(client dhcpv6.Options) {
 	duid, ok := client.First(dhcpv6.OptionClientID)
 	run, batch, number, ours := parseFollowedDUID(duid)
 	if !ok || !ours || run != f.run {
 		return
 	}
 	place := batch*followBatch + number
-	if f.heard[place/64]&(1<<(place%64)) != 0 {
+	if f.seen[place/64]&(1<<(place%64)) != 0 {
 		return
 	}
-	f.heard[place/64] |= 1 << (place % 64)
+	f.seen[place/64] |= 1 << (place % 64)
 	f.count++
-	f.told = append(f.told, told{time.Since(f.begin), int32(batch)})
+	f.arrivals = append(f.arrivals, arrival{time.Since(f.begin), int32(batch)})
 }

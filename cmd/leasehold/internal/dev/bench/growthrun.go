@@ -25,7 +25,7 @@ func Grow(ctx context.Context, c Config) (rows []Row, err error) {
 		err = m.growRequestors()
 	}
 	rows = m.rows
-	if err = errors.Join(err, m.end()); err != nil {
+	if err = errors.Join(err, m.killCluster()); err != nil {
 		return rows, err
 	}
 	for _, relays := range []int{10, 100, 1000} {
@@ -36,7 +36,7 @@ func Grow(ctx context.Context, c Config) (rows []Row, err error) {
 		}
 		err = m.growRelays()
 		rows = append(rows, m.rows...)
-		if err = errors.Join(err, m.end()); err != nil {
+		if err = errors.Join(err, m.killCluster()); err != nil {
 			return rows, err
 		}
 	}
@@ -52,11 +52,11 @@ func (m *benchRun) noteAt(size int, r Row) {
 func (m *benchRun) growBindings() error {
 	for _, tenths := range []int{1, 4, 10} {
 		n := m.Bindings * tenths / 10
-		m.step = yardstick()
+		m.step = calibrate()
 		if err := m.growIngest(n); err != nil {
 			return err
 		}
-		_, most, err := m.memory()
+		_, most, err := m.residentMemory()
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (m *benchRun) growBindings() error {
 		if err := m.growRestart(n); err != nil {
 			return err
 		}
-		a, err := m.newAsker()
+		a, err := m.newLoadGenerator()
 		if err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func (m *benchRun) growBindings() error {
 		if err != nil {
 			return err
 		}
-		all := together(told)
+		all := mergeWindows(told)
 		m.noteAt(n, row("growth.bindings.subscriptions", "subscribers, p99", ms(all.quantile(99)), "ms", 0, all.describe(beside)))
 		m.noteWindows(told, beside)
 	}
@@ -104,11 +104,11 @@ func (m *benchRun) growIngest(n int) error {
 	if err != nil {
 		return err
 	}
-	each, err := processor.each(float64(n - before))
+	each, err := processor.microsPerItem(float64(n - before))
 	if err != nil {
 		return err
 	}
-	m.noteAt(n, row("growth.bindings.ingest", "ingest of new bindings", float64(n-before)/took.Seconds(), "bindings/s", 0, "").costing(each, m.step))
+	m.noteAt(n, row("growth.bindings.ingest", "ingest of new bindings", float64(n-before)/took.Seconds(), "bindings/s", 0, "").withProcessorTime(each, m.step))
 	return nil
 }
 
@@ -146,14 +146,14 @@ func (m *benchRun) growRestart(n int) error {
 	return nil
 }
 
-// growRequestors measures how much one node answers in total, to a growing number of requestors that read bulk answers at the same time.
+// growRequestors measures the total throughput of one node, for a growing number of requestors that read bulk answers at the same time.
 func (m *benchRun) growRequestors() error {
 	relays, err := m.relayIDs()
 	if err != nil {
 		return err
 	}
 	for _, n := range []int{1, 10, 100} {
-		results, errs := make([]stream, n), make([]error, n)
+		results, errs := make([]streamTotals, n), make([]error, n)
 		var all sync.WaitGroup
 		begin := time.Now()
 		for i := range n {
@@ -180,7 +180,7 @@ func (m *benchRun) growRelays() error {
 	if err != nil {
 		return err
 	}
-	_, most, err := m.memory()
+	_, most, err := m.residentMemory()
 	if err != nil {
 		return err
 	}

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// hostTime counts the time of all processors since the machine began, in clockTick.
+// hostTime holds the time of all processors since the machine booted, in units of clockTick.
 type hostTime struct {
 	all    int64
-	disk   int64 // in which a processor had nothing to do but wait for the disk
-	stolen int64 // in which this virtual machine had work, and its host ran something else
+	disk   int64 // I/O wait: a processor was idle and waited for the disk
+	stolen int64 // CPU steal: this virtual machine had work, but its host ran something else
 }
 
 func readHostTime() (hostTime, error) {
@@ -40,7 +40,7 @@ func parseHostTime(stat string) (h hostTime, err error) {
 	return h, nil
 }
 
-// since returns how much of the processors' time since an earlier reading was stolen, and went in waiting for the disk, in percent.
+// since returns the CPU steal and the I/O wait since an earlier reading, in percent of the processors' time.
 func (h hostTime) since(earlier hostTime) (stolen, disk float64) {
 	percent := float64(max(1, h.all-earlier.all)) / 100
 	return float64(h.stolen-earlier.stolen) / percent, float64(h.disk-earlier.disk) / percent

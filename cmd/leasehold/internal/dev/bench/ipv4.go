@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/internal/dhcpv4"
 )
 
-// comparedLeases is with how many leases DHCPv4 is measured beside other servers, which need minutes to read millions.
+// comparedLeases limits the number of leases when DHCPv4 is compared with other servers, because these need minutes to read millions.
 const comparedLeases = 100_000
 
 // leases4 are n generated IPv4 leases, each with a client-id and an option 82 of 43 octets.
@@ -29,15 +29,15 @@ func (m *benchRun) fill4(n int) error {
 	if err != nil {
 		return err
 	}
-	if _, err := m.settle(0); err != nil { // IPv4 needs the newest format level
+	if _, err := m.awaitStableLeader(0); err != nil { // IPv4 needs the newest format level
 		return err
 	}
 	_, err = m.feed(m.ctx, "ladder4", source)
 	return err
 }
 
-// with4 calls measure with an empty cluster of its own that answers DHCPv4 leasequery.
-func (m *benchRun) with4(measure func(*benchRun) error) (err error) {
+// withIPv4Cluster calls measure with a new, empty cluster that answers DHCPv4 leasequery.
+func (m *benchRun) withIPv4Cluster(measure func(*benchRun) error) (err error) {
 	const folder = "ipv4"
 	config := m.Config
 	config.ipv4 = true
@@ -45,30 +45,30 @@ func (m *benchRun) with4(measure func(*benchRun) error) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, c.end(), os.RemoveAll(filepath.Join(m.Dir, folder))) }()
+	defer func() { err = errors.Join(err, c.killCluster(), os.RemoveAll(filepath.Join(m.Dir, folder))) }()
 	return measure(c)
 }
 
-// footprint4 notes the octets that the largest node of the cluster c needs for a lease. The cluster is filled as the parts before "memory" fill it
-// for IPv6: half, a restart, the rest. It is measured again after a second restart.
-func (m *benchRun) footprint4(c *benchRun) error {
+// measureMemory4 notes the octets that the largest node of the cluster c needs for a lease. It fills the cluster in the same way as for IPv6:
+// it feeds half of the leases, restarts the nodes, and feeds the rest. It measures again after a second restart.
+func (m *benchRun) measureMemory4(c *benchRun) error {
 	source, err := c.leases4(c.Bindings)
 	if err != nil {
 		return err
 	}
 	feed := func(from, to int) func() error {
 		return func() error {
-			_, err := c.feed(c.ctx, "ladder4", &part{source: source, from: from, to: to})
+			_, err := c.feed(c.ctx, "ladder4", &leaseRange{source: source, from: from, to: to})
 			return err
 		}
 	}
 	start := func() error { return c.cluster.Start(c.ctx) }
 	note := func(key, when string) func() error {
 		return func() error {
-			_, most, err := c.memory()
+			_, most, err := c.residentMemory()
 			if err == nil {
 				name := fmt.Sprintf("memory of a whole node, the largest of three, with %d IPv4 leases with option 82, %s", c.Bindings, when)
-				m.note(row(key, name, float64(most-c.before)/float64(c.Bindings), "octets a lease", 0, ""))
+				m.note(row(key, name, float64(most-c.emptyMemory)/float64(c.Bindings), "octets a lease", 0, ""))
 			}
 			return err
 		}
@@ -83,9 +83,9 @@ func (m *benchRun) footprint4(c *benchRun) error {
 	return nil
 }
 
-// dhcpv4 measures the memory of IPv4 leases, and answers beside those of other servers.
-func (m *benchRun) dhcpv4() error {
-	if err := m.with4(m.footprint4); err != nil {
+// measureDHCPv4 measures the memory of IPv4 leases, and compares the speed of answers with that of other servers.
+func (m *benchRun) measureDHCPv4() error {
+	if err := m.withIPv4Cluster(m.measureMemory4); err != nil {
 		return err
 	}
 	n := min(m.Bindings, comparedLeases)
@@ -93,7 +93,7 @@ func (m *benchRun) dhcpv4() error {
 	if err != nil {
 		return err
 	}
-	return m.with4(func(c *benchRun) error {
+	return m.withIPv4Cluster(func(c *benchRun) error {
 		if err := c.fill4(n); err != nil {
 			return err
 		}
@@ -105,8 +105,9 @@ func (m *benchRun) dhcpv4() error {
 	})
 }
 
-// beside notes a figure of DHCPv4 that was measured in turns with another server, or without it if that could not be started.
-func (m *benchRun) beside(r Row, missing error, measure func(which int) (float64, error)) error {
+// compareWithServer measures a node (which is 0) in turns with another server (which is 1), and notes the row. If missing is not nil, the
+// other server could not be started, and the row has no reference.
+func (m *benchRun) compareWithServer(r Row, missing error, measure func(which int) (float64, error)) error {
 	var rates [2]samples
 	for i := range 2 * turns {
 		if which := i % 2; which == 0 || missing == nil {
@@ -120,7 +121,7 @@ func (m *benchRun) beside(r Row, missing error, measure func(which int) (float64
 	if missing != nil {
 		m.Say("%s has no reference: %v", r.Name, missing)
 	}
-	m.note(medians(r.Key, r.Name, r.Unit, rates, r.Note))
+	m.note(medianRow(r.Key, r.Name, r.Unit, rates, r.Note))
 	return nil
 }
 
@@ -141,13 +142,13 @@ func (m *benchRun) udp4(node netip.AddrPort, source *synthetic.Source) error {
 		clients[1] = dhcpd.client
 	}
 	r := Row{Key: "ipv4.udp", Name: "DHCPv4 over UDP, by address, one socket", Unit: "queries/s", Note: "ISC dhcpd with the same leases, behind a veth pair, without its log"}
-	return m.beside(r, missing, func(which int) (float64, error) {
+	return m.compareWithServer(r, missing, func(which int) (float64, error) {
 		answers, err := flood4(m.ctx, clients[which], source, referenceTime)
 		return float64(answers) / referenceTime.Seconds(), err
 	})
 }
 
-// flood4 asks for addresses all over the leases for a while, and returns the number of answers.
+// flood4 sends queries by address for the given duration, spread over all leases. It returns the number of answers.
 func flood4(ctx context.Context, c *udpClient, source *synthetic.Source, during time.Duration) (int64, error) {
 	giaddr, queries := c.conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr(), make([][]byte, min(udpSubjects, source.Clients()))
 	for i := range queries {
@@ -168,7 +169,7 @@ func (m *benchRun) bulk4(node netip.AddrPort, source *synthetic.Source) error {
 		servers[1] = kea.address
 	}
 	r := Row{Key: "ipv4.bulk", Name: "DHCPv4 bulk answer, by relay-id, one connection", Unit: "messages/s", Note: "Kea with the same leases in its memory"}
-	return m.beside(r, missing, func(which int) (float64, error) { return m.stream4(servers[which], source, referenceTime) })
+	return m.compareWithServer(r, missing, func(which int) (float64, error) { return m.stream4(servers[which], source, referenceTime) })
 }
 
 // stream4 asks for the leases of one relay after the other, at least once, and returns how many came in a second.

@@ -20,13 +20,13 @@ import (
 // otherServer is a DHCP server that is the reference for DHCPv4. It has the generated leases, and no client can reach it.
 type otherServer struct {
 	cmd     *exec.Cmd
-	said    bytes.Buffer
+	output  bytes.Buffer
 	ended   chan struct{}
-	client  *udpClient     // of ISC dhcpd
-	address netip.AddrPort // of Kea's bulk leasequery
+	client  *udpClient     // the client that asks ISC dhcpd
+	address netip.AddrPort // where Kea answers bulk leasequery
 }
 
-// newOtherServer writes the files of a server into a new folder, in which it is to run.
+// newOtherServer writes the files of a server into a new folder, and prepares the command that runs the server there.
 func (m *benchRun) newOtherServer(files map[string]string, program string, args ...string) (*otherServer, error) {
 	dir, err := os.MkdirTemp(m.Dir, "server")
 	for name, text := range files {
@@ -35,7 +35,7 @@ func (m *benchRun) newOtherServer(files map[string]string, program string, args 
 		}
 	}
 	s := &otherServer{cmd: exec.CommandContext(m.ctx, program, args...), ended: make(chan struct{})}
-	s.cmd.Dir, s.cmd.Stdout, s.cmd.Stderr = dir, &s.said, &s.said
+	s.cmd.Dir, s.cmd.Stdout, s.cmd.Stderr = dir, &s.output, &s.output
 	return s, err
 }
 
@@ -45,7 +45,7 @@ func (s *otherServer) start() error {
 	}
 	go func() {
 		defer close(s.ended)
-		_ = s.cmd.Wait() // it is killed, or await reports what it said
+		_ = s.cmd.Wait() // either stop has killed the server, or await reports its output
 	}()
 	return nil
 }
@@ -70,7 +70,7 @@ func (s *otherServer) await(ctx context.Context, answers func() bool) error {
 		case <-ctx.Done():
 		}
 		s.stop()
-		return fmt.Errorf("it does not answer; it said: %.600s", s.said.Bytes())
+		return fmt.Errorf("it does not answer; it said: %.600s", s.output.Bytes())
 	}
 	return nil
 }
@@ -95,7 +95,8 @@ func (m *benchRun) startDHCPD(source *synthetic.Source) (*otherServer, error) {
 			"uid %s; option agent.circuit-id %s; option agent.remote-id %s; option agent.unknown-12 %s; }\n", l.Address, now, now+86400, hex(l.HardwareAddress),
 			hex(l.ClientID), hex(binding.SubOption(l.RelayAgentInfo, binding.SubOptionCircuitID)), hex(l.ID(binding.ByRemoteID)), hex(l.ID(binding.ByRelayID)))
 	}
-	// It would log each query to the machine's log. It starts when its input ends: by then it has its interface.
+	// The script hides /dev/log, because dhcpd would log each query there. It starts dhcpd when its standard input is closed. By then the
+	// interface exists.
 	script := "read x; [ ! -e /dev/log ] || mount --bind /dev/null /dev/log; ip address add " + dhcpdAddress + "/24 dev server && ip link set server up && " +
 		"exec dhcpd -4 -f --no-pid -cf dhcpd.conf -lf dhcpd.leases server"
 	s, err := m.newOtherServer(map[string]string{"dhcpd.conf": conf.String(), "dhcpd.leases": leases.String()}, "sh", "-c", script)

@@ -74,17 +74,17 @@ func (s subnets) Run(ctx context.Context, sink feed.Sink) error {
 	return sink.Flush(ctx)
 }
 
-// relinking is what a change of links has cost.
-type relinking struct {
-	took, processor time.Duration // until all nodes have moved all bindings; processor time of all nodes
-	slowest         time.Duration // of the queries meanwhile
+// relinkCost holds the cost of a change of links.
+type relinkCost struct {
+	took, processor time.Duration // time until all nodes have moved all bindings, and the processor time of all nodes
+	slowest         time.Duration // latency of the slowest query during the change
 	unready         int           // how often a node said that it is not ready
 }
 
-// relinks measures changes of links, in clusters of their own: the work depends on all bindings that a cluster has.
-func (m *benchRun) relinks() error {
+// measureLinks measures changes of links. It uses new clusters, because the work depends on the number of all bindings in a cluster.
+func (m *benchRun) measureLinks() error {
 	many, leases := max(20, m.Bindings/1000), m.Bindings/10
-	var worst relinking
+	var worst relinkCost
 	var ours, fewer samples
 	for range turns {
 		for _, count := range []int{many / 10, many} {
@@ -112,14 +112,14 @@ func (m *benchRun) relinks() error {
 	return nil
 }
 
-// relink fills a new cluster with the subnets before, and changes them to those after. All nodes are asked meanwhile.
-func (c Config) relink(ctx context.Context, before, after subnets) (r relinking, err error) {
+// relink fills a new cluster with one set of subnets, and measures the change to a second set. It queries all nodes during the change.
+func (c Config) relink(ctx context.Context, before, after subnets) (r relinkCost, err error) {
 	const folder = "links"
 	m, err := c.start(ctx, folder)
 	if err != nil {
 		return r, err
 	}
-	defer func() { err = errors.Join(err, m.end(), os.RemoveAll(filepath.Join(c.Dir, folder))) }()
+	defer func() { err = errors.Join(err, m.killCluster(), os.RemoveAll(filepath.Join(c.Dir, folder))) }()
 	client := &http.Client{Transport: &http.Transport{DisableCompression: true}}
 	defer client.CloseIdleConnections()
 	change := func(ctx context.Context, to subnets) error {
@@ -137,7 +137,7 @@ func (c Config) relink(ctx context.Context, before, after subnets) (r relinking,
 	}
 	begin, done := time.Now(), make(chan struct{})
 	group, ctx := errgroup.WithContext(ctx)
-	seen := make([]relinking, len(m.cluster.Nodes))
+	seen := make([]relinkCost, len(m.cluster.Nodes))
 	for i, n := range m.cluster.Nodes {
 		group.Go(func() error { return seen[i].watch(ctx, done, client, n, before.address(0, 1)) })
 	}
@@ -159,13 +159,13 @@ func (c Config) relink(ctx context.Context, before, after subnets) (r relinking,
 // relinkEvery is how often each node is asked while links change.
 const relinkEvery = 50 * time.Millisecond
 
-// watch asks a node for a leased address, and whether it is ready, again and again until done is closed.
-func (r *relinking) watch(ctx context.Context, done <-chan struct{}, client *http.Client, n *localcluster.Node, leased netip.Addr) error {
+// watch repeatedly asks a node for a leased address and for its readiness, until done is closed.
+func (r *relinkCost) watch(ctx context.Context, done <-chan struct{}, client *http.Client, n *localcluster.Node, leased netip.Addr) error {
 	tick := time.NewTicker(relinkEvery)
 	defer tick.Stop()
 	for {
 		begin := time.Now()
-		if _, err := oneLease(ctx, n.LeasequeryTCP, leased, 1); err != nil {
+		if _, err := measureOneLease(ctx, n.LeasequeryTCP, leased, 1); err != nil {
 			return fmt.Errorf("ask %s while links change: %w", n.Name, err)
 		}
 		r.slowest = max(r.slowest, time.Since(begin))
@@ -190,7 +190,7 @@ func awaitMoves(ctx context.Context, client *http.Client, nodes []*localcluster.
 	tick := time.NewTicker(4 * relinkEvery)
 	defer tick.Stop()
 	for _, n := range nodes {
-		if _, err := oneLease(ctx, n.LeasequeryTCP, leased, 1); err != nil {
+		if _, err := measureOneLease(ctx, n.LeasequeryTCP, leased, 1); err != nil {
 			return fmt.Errorf("ask %s after links have changed: %w", n.Name, err)
 		}
 		for {

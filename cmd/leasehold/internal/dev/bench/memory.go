@@ -7,23 +7,23 @@ import (
 	"strings"
 )
 
-// footprint fills the measured cluster up and looks at the memory of each node.
-func (m *benchRun) footprint() error {
+// measureMemory fills the cluster, and notes the memory per binding of the smallest and the largest node.
+func (m *benchRun) measureMemory() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
-	least, most, err := m.memory()
+	least, most, err := m.residentMemory()
 	if err != nil {
 		return err
 	}
-	per := func(octets int64) float64 { return float64(octets-m.before) / float64(m.Bindings) }
+	per := func(octets int64) float64 { return float64(octets-m.emptyMemory) / float64(m.Bindings) }
 	m.note(row("memory.largest", fmt.Sprintf("memory of a whole node, the largest of three, with %d bindings", m.Bindings), per(most), octetsPerBinding, 0, ""))
 	m.note(row("memory.smallest", fmt.Sprintf("memory of a whole node, the smallest of three, with %d bindings", m.Bindings), per(least), octetsPerBinding, 0, ""))
 	return nil
 }
 
-// memory is, for the benchmark, the resident memory of the smallest and the largest node, in octets.
-func (m *benchRun) memory() (least, most int64, err error) {
+// residentMemory returns the resident memory of the smallest and the largest node, in octets.
+func (m *benchRun) residentMemory() (least, most int64, err error) {
 	for i, n := range m.cluster.Nodes {
 		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID))
 		if err != nil {

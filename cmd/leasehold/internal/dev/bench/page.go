@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/bench/growth"
 )
 
-// pageTable is where a page has a table that is made from the benchmark's figures.
+// pageTable matches a generated table in a Markdown page, with its two markers.
 var pageTable = regexp.MustCompile(`(?s)(<!-- bench: (\w+) -->\n).*?(<!-- bench end -->)`)
 
 // FillPage writes tables of the benchmark's figures into a Markdown page, each between "<!-- bench: NAME -->" and "<!-- bench end -->". The
@@ -108,26 +108,26 @@ func pageLines() []pageLine {
 // figuresTable shows the figures whose keys begin with prefix, each beside its reference.
 func figuresTable(rows []Row, prefix string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "|%s bindings|Leasehold|processor time each|reference|\n|---|---|---|---|\n", size(figure(rows, "bindings").Value))
+	fmt.Fprintf(&b, "|%s bindings|Leasehold|processor time each|reference|\n|---|---|---|---|\n", formatCount(findRow(rows, "bindings").Value))
 	for _, l := range pageLines() {
-		r := figure(rows, l.key)
+		r := findRow(rows, l.key)
 		if r.Key == "" || !strings.HasPrefix(r.Key, prefix) {
 			continue
 		}
 		processor, reference := "", ""
 		if r.Processor != 0 {
-			processor = number(r.Processor) + " µs"
+			processor = formatNumber(r.Processor) + " µs"
 		}
 		if r.Reference != 0 {
-			reference = number(r.Reference) + ": " + l.reference
+			reference = formatNumber(r.Reference) + ": " + l.reference
 		}
-		fmt.Fprintf(&b, "|%s|%s %s|%s|%s|\n", l.what, number(r.Value), r.Unit, processor, reference)
+		fmt.Fprintf(&b, "|%s|%s %s|%s|%s|\n", l.what, formatNumber(r.Value), r.Unit, processor, reference)
 	}
 	return b.String()
 }
 
-// size writes a number of bindings, relays or customers as short as possible without rounding it.
-func size(n float64) string {
+// formatCount formats a number of bindings, relays or customers as briefly as possible, without rounding it.
+func formatCount(n float64) string {
 	switch {
 	case n >= 1e6:
 		return fmt.Sprintf("%g million", n/1e6)
@@ -137,7 +137,7 @@ func size(n float64) string {
 	return fmt.Sprintf("%g", n)
 }
 
-// series returns one cost of the benchmark at all sizes at which it was measured.
+// series returns the values of one figure at all sizes at which it was measured, and the first of its rows.
 func series(rows []Row, key string) (points []growth.Point, first Row) {
 	for _, r := range rows {
 		if r.At != 0 && r.Key == key {
@@ -150,8 +150,8 @@ func series(rows []Row, key string) (points []growth.Point, first Row) {
 	return points, first
 }
 
-// growthKeys are the keys of the figures that the benchmark measured at several sizes, by what was counted: bindings, requestors or relays; "" for
-// all.
+// growthKeys returns the keys of the figures that were measured at several sizes. The argument selects what was counted: "bindings",
+// "requestors", "relays", or "" for all.
 func growthKeys(rows []Row, of string) (keys []string) {
 	for _, r := range rows {
 		if r.At != 0 && strings.HasPrefix(r.Key, "growth."+of) && !slices.Contains(keys, r.Key) {
@@ -168,7 +168,7 @@ func growthTable(rows []Row, of string) string {
 		points, first := series(rows, key)
 		var sizes, values []string
 		for _, p := range points {
-			sizes, values = append(sizes, size(p.Size)), append(values, number(p.Cost))
+			sizes, values = append(sizes, formatCount(p.Size)), append(values, formatNumber(p.Cost))
 		}
 		if i == 0 {
 			fmt.Fprintf(&b, "|%s|%s|\n|---|%s\n", of, strings.Join(sizes, "|"), strings.Repeat("---|", len(points)))

@@ -26,8 +26,9 @@ func manyRelays(n int) []config.Relay {
 	return relays
 }
 
-// policy measures how long adding a relay to a large policy takes, and queries over UDP in turns with an empty policy.
-func (m *benchRun) policy() error {
+// measurePolicy measures how long it takes to add a relay to a large policy, and the rate of queries over UDP with that policy. The reference
+// is an empty policy.
+func (m *benchRun) measurePolicy() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
@@ -39,7 +40,7 @@ func (m *benchRun) policy() error {
 	if err != nil {
 		return err
 	}
-	size, err := udpAnswer(m.ctx, server, queries[0])
+	size, err := udpAnswerSize(m.ctx, server, queries[0])
 	if err != nil {
 		return err
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 )
 
-// clockTick is the unit of processor time in /proc: USER_HZ, which is 100 on all machines that Go knows.
+// clockTick is the unit of processor time in /proc. USER_HZ is 100 on all machines that Go supports.
 const clockTick = 10 * time.Millisecond
 
-// processorTime is what a process has used so far, of the user's and the system's (proc_pid_stat(5), fields 14 and 15).
+// processorTime returns the user and system time that a process has used so far (proc_pid_stat(5), fields 14 and 15).
 func processorTime(pid int) (time.Duration, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -35,7 +35,7 @@ func processorTime(pid int) (time.Duration, error) {
 	return time.Duration(ticks) * clockTick, nil
 }
 
-// meter measures the processor time of nodes of the measured cluster, from its making on.
+// meter measures the processor time that nodes have used since the meter was created.
 type meter struct {
 	nodes []*localcluster.Node
 	begin time.Duration
@@ -60,20 +60,21 @@ func (m *meter) spent() (time.Duration, error) {
 	return sum, nil
 }
 
-// each is what one of n things has cost the measured nodes, in microseconds of processor time.
-func (m *meter) each(n float64) (float64, error) {
+// microsPerItem returns the processor time used so far, in microseconds, divided by n.
+func (m *meter) microsPerItem(n float64) (float64, error) {
 	spent, err := m.spent()
 	return spent.Seconds() * 1e6 / max(1, n), err
 }
 
-// yardstickTable is the memory that yardstick reads: 64 MiB, more than a processor's cache that other programs use too leaves it.
-const yardstickTable = 16 << 20
+// calibrationEntries is the length of the table that calibrate reads. The table has 64 MiB, so it does not fit into a processor cache that
+// other programs use too.
+const calibrationEntries = 16 << 20
 
-// yardstick is how long one step of a fixed piece of work takes on this machine, in microseconds: a read from anywhere in a large
-// table, whose result says where to read next. This is what nodes mostly do, so processor time of different machines can be compared by
-// its ratio to this. The quickest of several turns counts: others were interrupted.
-func yardstick() float64 {
-	table := make([]uint32, yardstickTable)
+// calibrate returns how long one step of a fixed workload takes on this machine, in microseconds. A step reads a random entry of a large
+// table, and the value decides which entry is read next. Nodes mostly do such work, so processor times of different machines can be compared
+// as multiples of this step. The fastest of several runs counts, because the others were interrupted.
+func calibrate() float64 {
+	table := make([]uint32, calibrationEntries)
 	for i := range table {
 		table[i] = uint32(i) * 2654435761
 	}
@@ -82,7 +83,7 @@ func yardstick() float64 {
 	for range 7 {
 		begin := time.Now()
 		for range steps {
-			at = at*1664525 + 1013904223 + table[at%yardstickTable]
+			at = at*1664525 + 1013904223 + table[at%calibrationEntries]
 		}
 		best = min(best, time.Since(begin))
 	}

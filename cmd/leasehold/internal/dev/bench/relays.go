@@ -17,24 +17,24 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// crowdRelays is how many relays restart at once: more than the nodes take connections, as in a regional outage.
+// crowdRelays is how many relays restart at once, as in a regional outage. It is above the nodes' limit of connections.
 const crowdRelays = 900
 
-// restarted is what a crowd of relays that restarted together saw.
-type restarted struct {
-	took    []time.Duration // until each had its whole answer, sorted
+// restartResult holds the measurements of relays that restarted together.
+type restartResult struct {
+	took    []time.Duration // time until each relay had its whole answer, sorted
 	refused int             // connections that a server closed without an answer, and that the relay tried again
 	gaveUp  int             // relays that had no answer after all their attempts
 }
 
-func (r *restarted) quantile(percent int) time.Duration { return percentile(r.took, percent) }
+func (r *restartResult) quantile(percent int) time.Duration { return percentile(r.took, percent) }
 
-// relays has many relays ask for their leases at the same moment, each on a new connection, and waits until the last has them.
-func (m *benchRun) relays() error {
+// measureRelays lets many relays ask for their leases at the same moment, each on a new connection, and measures how long they wait.
+func (m *benchRun) measureRelays() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
-	if err := m.gather(); err != nil {
+	if err := m.feedCrowd(); err != nil {
 		return err
 	}
 	queries, err := m.crowd.queries()
@@ -57,14 +57,14 @@ func (m *benchRun) relays() error {
 func (c crowd) queries() (queries [][]byte, err error) {
 	queries = make([][]byte, c.relays)
 	for i := range queries {
-		if queries[i], err = frame(1, dhcpv6.QueryByRelayID, dhcpv6.RelayID(c.id(i)).AppendBinary); err != nil {
+		if queries[i], err = encodeQuery(1, dhcpv6.QueryByRelayID, dhcpv6.RelayID(c.id(i)).AppendBinary); err != nil {
 			return nil, err
 		}
 	}
 	return queries, nil
 }
 
-// relaysTurn lets the relays restart once against the reference, a server's address, and once against the nodes.
+// relaysTurn lets the relays restart twice. First they ask the server at the address reference, and then the nodes.
 func (m *benchRun) relaysTurn(reference string, queries [][]byte) ([]Row, error) {
 	theirs, err := restartTogether(m.ctx, []string{reference}, queries, m.crowd.clients)
 	if err != nil {
@@ -78,22 +78,22 @@ func (m *benchRun) relaysTurn(reference string, queries [][]byte) ([]Row, error)
 	if err != nil {
 		return nil, err
 	}
-	each, err := processor.each(float64(len(queries)))
+	each, err := processor.microsPerItem(float64(len(queries)))
 	if err != nil {
 		return nil, err
 	}
 	note := fmt.Sprintf("a server that sends a prepared answer; %d connections to the nodes were closed without an answer and tried again", ours.refused)
 	name := fmt.Sprintf("%d relays of %d clients restart at once", len(queries), m.crowd.clients)
 	return []Row{
-		row("relays.last", name+", until the last has its answer", ms(ours.quantile(100)), "ms", ms(theirs.quantile(100)), note).costing(each, m.step),
+		row("relays.last", name+", until the last has its answer", ms(ours.quantile(100)), "ms", ms(theirs.quantile(100)), note).withProcessorTime(each, m.step),
 		row("relays.p50", name+", p50", ms(ours.quantile(50)), "ms", ms(theirs.quantile(50)), note),
 		row("relays.p99", name+", p99", ms(ours.quantile(99)), "ms", ms(theirs.quantile(99)), note),
 	}, nil
 }
 
-// restartTogether sends each query of the benchmark on a connection of its own, all at the same moment, the first to the first server, the next
-// to the next. Who is refused asks the next server, and waits after a round through all, as requestor.QueryAny does.
-func restartTogether(ctx context.Context, servers []string, queries [][]byte, clients int) (r restarted, err error) {
+// restartTogether sends all queries at the same moment, each on its own connection, spread evenly over the servers. A relay that is refused
+// asks the next server. After it has tried all servers it waits, as requestor.QueryAny does.
+func restartTogether(ctx context.Context, servers []string, queries [][]byte, clients int) (r restartResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	var mu sync.Mutex
@@ -129,7 +129,7 @@ func askUntilAnswered(ctx context.Context, servers []string, first int, query []
 	wait := requestor.DefaultMinBackoff
 	for round := range requestor.DefaultRounds {
 		for i := range servers {
-			var s stream
+			var s streamTotals
 			if err := askOnce(ctx, servers[(first+i)%len(servers)], query, &s); err == nil && s.messages == clients {
 				return refused, true
 			}
@@ -150,7 +150,7 @@ func askUntilAnswered(ctx context.Context, servers []string, first int, query []
 }
 
 // askOnce asks one query of the benchmark on a connection of its own and counts the answer.
-func askOnce(ctx context.Context, server string, query []byte, s *stream) error {
+func askOnce(ctx context.Context, server string, query []byte, s *streamTotals) error {
 	conn, err := dialClear(ctx, server)
 	if err != nil {
 		return err
@@ -163,7 +163,7 @@ func askOnce(ctx context.Context, server string, query []byte, s *stream) error 
 	return readAnswer(bufio.NewReaderSize(conn, 16<<10), s)
 }
 
-// recordAnswer gives the octets of the whole answer to a query, for the benchmark's reference.
+// recordAnswer returns the octets of the whole answer to a query, for a preparedServer.
 func recordAnswer(ctx context.Context, server string, query []byte) ([]byte, error) {
 	conn, err := dialClear(ctx, server)
 	if err != nil {
@@ -174,14 +174,14 @@ func recordAnswer(ctx context.Context, server string, query []byte) ([]byte, err
 		return nil, err
 	}
 	var octets bytes.Buffer
-	var s stream
+	var s streamTotals
 	if err := readAnswer(bufio.NewReader(io.TeeReader(conn, &octets)), &s); err != nil {
 		return nil, err
 	}
 	return octets.Bytes(), nil
 }
 
-// preparedServer answers every query with octets that it has ready: what no server can beat.
+// preparedServer answers every query with the same prepared octets. No real server can be faster.
 type preparedServer struct {
 	listener net.Listener
 	all      sync.WaitGroup

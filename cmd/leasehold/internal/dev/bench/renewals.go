@@ -15,8 +15,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// renewals has all leases stated again with newer transactions, as when every client renews.
-func (m *benchRun) renewals() error {
+// measureRenewals sends all leases again with newer transactions, as when every client renews.
+func (m *benchRun) measureRenewals() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (m *benchRun) renewals() error {
 	if err != nil {
 		return err
 	}
-	bare, err := bareRaft(m.ctx, filepath.Join(m.Dir, "bare-renewals"), entry, referenceTime)
+	bare, err := measureBareRaft(m.ctx, filepath.Join(m.Dir, "bare-renewals"), entry, referenceTime)
 	if err != nil {
 		return err
 	}
@@ -36,21 +36,21 @@ func (m *benchRun) renewals() error {
 	if err != nil {
 		return err
 	}
-	took, err := m.feed(m.ctx, "ladder", &part{source: source})
+	took, err := m.feed(m.ctx, "ladder", &leaseRange{source: source})
 	if err != nil {
 		return err
 	}
-	each, err := processor.each(float64(m.Bindings))
+	each, err := processor.microsPerItem(float64(m.Bindings))
 	if err != nil {
 		return err
 	}
 	r := row("renewals", "renewals, three nodes, fsync, acknowledged by a majority", float64(m.Bindings)/took.Seconds(), "bindings/s", bare,
 		fmt.Sprintf("bare raft with the same entries, of %d octets for %d bindings", len(entry), bareEntryBindings))
-	m.note(r.costing(each, m.step))
+	m.note(r.withProcessorTime(each, m.step))
 	return nil
 }
 
-// logEntry is what the nodes write into their logs for the first n generated leases of the benchmark.
+// logEntry returns the Raft log entry that the nodes would write for the first n generated leases.
 func logEntry(source *synthetic.Source, n int) ([]byte, error) {
 	changes := make([]fsm.Change, 0, n)
 	for i := range n / 2 {
@@ -80,16 +80,16 @@ func logEntry(source *synthetic.Source, n int) ([]byte, error) {
 }
 
 const (
-	renewalRate  = 14_000                // bindings/s: so often ten million bindings renew with lifetimes of 24 minutes
+	renewalRate  = 14_000                // bindings/s: the rate of ten million bindings with lifetimes of 24 minutes
 	renewalPause = 10 * time.Millisecond // between batches
 )
 
-// renewing states the benchmark's leases again and again at renewalRate, until ctx ends.
-type renewing struct{ source *synthetic.Source }
+// renewalSource sends the generated leases again and again at renewalRate, until ctx ends.
+type renewalSource struct{ source *synthetic.Source }
 
 // Run renews the benchmark's leases.
-func (r renewing) Run(ctx context.Context, sink feed.Sink) error {
-	s := &pacedSink{partSink: partSink{Sink: sink}, begin: time.Now()}
+func (r renewalSource) Run(ctx context.Context, sink feed.Sink) error {
+	s := &pacedSink{rangeSink: rangeSink{Sink: sink}, begin: time.Now()}
 	for {
 		if err := r.source.Run(ctx, s); err != nil {
 			return err
@@ -97,26 +97,26 @@ func (r renewing) Run(ctx context.Context, sink feed.Sink) error {
 	}
 }
 
-// pacedSink lets renewalRate changes through a second.
+// pacedSink limits the changes to renewalRate a second.
 type pacedSink struct {
-	partSink
-	begin  time.Time
-	stated int
+	rangeSink
+	begin time.Time
+	sent  int
 }
 
-// Change states a renewal of the benchmark, and waits for the next batch's time after the last of a batch.
+// Change sends a renewal. After the last renewal of a batch, it waits until the next batch is due.
 func (s *pacedSink) Change(ctx context.Context, c *ingestv1.Change) error {
 	if err := s.Sink.Change(ctx, c); err != nil {
 		return err
 	}
-	s.stated++
-	if s.stated%int(renewalRate*renewalPause/time.Second) != 0 {
+	s.sent++
+	if s.sent%int(renewalRate*renewalPause/time.Second) != 0 {
 		return nil
 	}
 	if err := s.Flush(ctx); err != nil {
 		return err
 	}
-	wait := time.NewTimer(time.Until(s.begin.Add(time.Duration(s.stated) * time.Second / renewalRate)))
+	wait := time.NewTimer(time.Until(s.begin.Add(time.Duration(s.sent) * time.Second / renewalRate)))
 	defer wait.Stop()
 	select {
 	case <-wait.C:

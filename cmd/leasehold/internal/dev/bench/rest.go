@@ -6,22 +6,22 @@ import (
 )
 
 const (
-	restBefore = 5 * time.Second  // for the work that follows a start and an ingest
+	restBefore = 5 * time.Second  // time for the nodes to finish the work that follows a start and an ingest
 	restWindow = 10 * time.Second // a clockTick is 0.1 % of it
 )
 
-// rest measures the processor time of nodes that have bindings and nothing to do.
-func (m *benchRun) rest() error {
+// measureIdle measures the processor time of nodes that have bindings and nothing to do.
+func (m *benchRun) measureIdle() error {
 	builds, reference := m.builds()
-	bindings := m.Bindings / 10 * 2 // a client has two
+	bindings := m.Bindings / 10 * 2 // even, because a client has two bindings
 	var leaders, followers [2]samples
-	err := alternate(m.ctx, builds, bindings, turns, func(c *benchRun, which, _ int) error {
-		leader, err := c.settle(restBefore)
+	err := alternateBuilds(m.ctx, builds, bindings, turns, func(c *benchRun, which, _ int) error {
+		leader, err := c.awaitStableLeader(restBefore)
 		if err != nil {
 			return err
 		}
 		var nodes [benchNodes]samples
-		if err := c.share(&nodes, func() error { return wait(m.ctx, restWindow) }); err != nil {
+		if err := c.sampleProcessorUse(&nodes, func() error { return wait(m.ctx, restWindow) }); err != nil {
 			return err
 		}
 		follower := append(nodes[(leader+1)%benchNodes], nodes[(leader+2)%benchNodes]...).mean()
@@ -32,7 +32,7 @@ func (m *benchRun) rest() error {
 	if err != nil {
 		return err
 	}
-	m.note(medians("rest.leader", fmt.Sprintf("the leader at rest, with %d bindings", bindings), "% of a core", leaders, reference))
-	m.note(medians("rest.follower", fmt.Sprintf("a follower at rest, with %d bindings", bindings), "% of a core", followers, reference))
+	m.note(medianRow("rest.leader", fmt.Sprintf("the leader at rest, with %d bindings", bindings), "% of a core", leaders, reference))
+	m.note(medianRow("rest.follower", fmt.Sprintf("a follower at rest, with %d bindings", bindings), "% of a core", followers, reference))
 	return nil
 }

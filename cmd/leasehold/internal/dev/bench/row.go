@@ -11,9 +11,9 @@ import (
 	"text/tabwriter"
 )
 
-// Row is one figure of the ladder. Its JSON form is an element of bench/latest.json.
+// Row is one figure of the benchmark. Its JSON form is an element of bench/latest.json.
 type Row struct {
-	Key       string  `json:"key,omitempty"` // names the figure whatever its sizes are; before a dot: the part of the ladder
+	Key       string  `json:"key,omitempty"` // names the figure at any size; the text before a dot names the part of the benchmark
 	Name      string  `json:"name"`
 	Value     float64 `json:"value"`
 	Unit      string  `json:"unit"`
@@ -21,10 +21,10 @@ type Row struct {
 	Ratio     float64 `json:"ratio"`     // value to reference; 0 when there is none
 	Note      string  `json:"note,omitempty"`
 
-	At             float64 `json:"at,omitempty"`              // the number of bindings, requestors or relays at which costs were measured that grow
-	Noise          float64 `json:"noise,omitempty"`           // how far the ratio went from its mean between turns of this run, as a share
+	At             float64 `json:"at,omitempty"`              // for a figure of Grow: the number of bindings, requestors or relays
+	Noise          float64 `json:"noise,omitempty"`           // relative deviation of the ratio from its mean, between the turns of this run
 	Processor      float64 `json:"processor_us,omitempty"`    // processor time of the nodes' processes for one binding, message or query, in µs
-	ProcessorRatio float64 `json:"processor_ratio,omitempty"` // that, to one step of the fixed piece of work that was timed in the same run
+	ProcessorRatio float64 `json:"processor_ratio,omitempty"` // Processor divided by one step of a fixed workload that was timed in the same run
 	Stolen         float64 `json:"stolen_percent,omitempty"`  // CPU steal during this part, in percent of the processors' time; not set by Against and Grow
 }
 
@@ -37,14 +37,15 @@ func row(key, name string, value float64, unit string, reference float64, note s
 	return r
 }
 
-// costing adds how much processor time each of what is counted costs the measured nodes, and sets it beside a step of yardstick.
-func (r Row) costing(each, step float64) Row {
+// withProcessorTime returns the row with the processor time for each item, and with its ratio to a step of calibrate. Both arguments are in
+// microseconds.
+func (r Row) withProcessorTime(each, step float64) Row {
 	r.Processor, r.ProcessorRatio = each, each/step
 	return r
 }
 
-// figure is the benchmark's row of a key, or an empty one.
-func figure(rows []Row, key string) Row {
+// findRow returns the row with this key, or an empty row.
+func findRow(rows []Row, key string) Row {
 	if i := slices.IndexFunc(rows, func(r Row) bool { return r.Key == key }); i >= 0 {
 		return rows[i]
 	}
@@ -61,22 +62,22 @@ func Print(w io.Writer, rows []Row) error {
 	for _, r := range rows {
 		processor, reference, ratio := "-", "-", "-"
 		if r.Processor != 0 {
-			processor = number(r.Processor) + " µs"
+			processor = formatNumber(r.Processor) + " µs"
 		}
 		if r.Reference != 0 {
-			reference, ratio = number(r.Reference), fmt.Sprintf("%.2f", r.Ratio)
+			reference, ratio = formatNumber(r.Reference), fmt.Sprintf("%.2f", r.Ratio)
 		}
 		note := r.Note
 		if r.Stolen >= muchStolen {
 			note = strings.TrimPrefix(fmt.Sprintf("%s; CPU steal %.0f %% in this part", note, r.Stolen), "; ")
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, number(r.Value), r.Unit, processor, reference, ratio, note)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, formatNumber(r.Value), r.Unit, processor, reference, ratio, note)
 	}
 	return t.Flush()
 }
 
-// number writes a figure of the benchmark with a precision that suits its size.
-func number(v float64) string {
+// formatNumber formats a figure with a precision that suits its size.
+func formatNumber(v float64) string {
 	switch {
 	case v >= 1e6:
 		return fmt.Sprintf("%.2fM", v/1e6)

@@ -16,14 +16,14 @@ type Config struct {
 	Binary   string                           // the leasehold binary
 	Other    string                           // another build, the reference of the parts that can have one; may be empty
 	Dir      string                           // an empty folder on the disk to measure
-	Bindings int                              // with how many to measure memory; half of them for ingest and restart
-	Relays   int                              // behind how many relays they are
-	Windows  int                              // of 10 s in which to measure subscriptions; 0: 1
+	Bindings int                              // number of bindings for measuring memory; ingest and restart use half of them
+	Relays   int                              // number of relays that the bindings are spread over
+	Windows  int                              // number of windows of 10 s in which to measure subscriptions; 0 means 1
 	Only     []string                         // which parts to measure, as Describe names them; none: all
-	Say      func(format string, args ...any) // told of progress
+	Say      func(format string, args ...any) // prints progress
 
 	manyRelays bool     // as in localcluster.Config
-	ipv4       bool     // likewise
+	ipv4       bool     // as in localcluster.Config
 	set        []string // more configuration of the nodes, as in localcluster.Config
 }
 
@@ -33,30 +33,30 @@ const (
 	echoes        = 5000
 )
 
-// benchRun is one run of the ladder.
+// benchRun holds a cluster that is measured, and the figures so far.
 type benchRun struct {
 	Config
-	ctx      context.Context
-	cluster  *localcluster.Cluster
-	tls      string // folder of the certificates
-	rows     []Row
-	before   int64      // octets of resident memory of an empty node
-	filled   int        // how many of the generated leases are in the cluster
-	crowd    crowd      // the many relays that are in it too, if any
-	followed uint16     // how often leases were fed for subscribers
-	step     float64    // yardstick, taken before the part that is measured now
-	led      leadership // as settle has last seen it
+	ctx         context.Context
+	cluster     *localcluster.Cluster
+	tls         string // folder of the certificates
+	rows        []Row
+	emptyMemory int64      // octets of resident memory of an empty node
+	filled      int        // how many of the generated leases are in the cluster
+	crowd       crowd      // the crowd whose leases are in the cluster, if any
+	followed    uint16     // how often follow has run
+	step        float64    // the result of calibrate, taken before the current part
+	led         leadership // as awaitStableLeader last saw it
 }
 
 // The measured cluster.
 const (
 	benchNodes       = 3
-	benchConnections = 200 // that a node takes at a time
+	benchConnections = 200 // bulk.max_connections of each node
 )
 
-// Run takes every rung of the ladder. The cluster that it measures is ended when it returns.
+// Run measures the chosen parts of the benchmark. It stops the cluster before it returns.
 func Run(ctx context.Context, c Config) (rows []Row, err error) {
-	chosen, err := choose(c.Only)
+	chosen, err := chooseParts(c.Only)
 	if err != nil {
 		return nil, err
 	}
@@ -64,19 +64,19 @@ func Run(ctx context.Context, c Config) (rows []Row, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, m.end()) }()
+	defer func() { err = errors.Join(err, m.killCluster()) }()
 	m.note(row("bindings", "number of bindings", float64(c.Bindings), "bindings", 0, ""))
 	for _, r := range chosen {
-		m.step = yardstick()
-		if err := m.take(r); err != nil {
+		m.step = calibrate()
+		if err := m.runPart(r); err != nil {
 			return m.rows, fmt.Errorf("%s: %w", r.name, err)
 		}
 	}
 	return m.rows, nil
 }
 
-// take measures one part, and notes beside its figures how much of the processors the host took meanwhile.
-func (m *benchRun) take(r rung) error {
+// runPart measures one part, and adds the CPU steal during that time to its rows.
+func (m *benchRun) runPart(r benchPart) error {
 	first := len(m.rows)
 	before, err := readHostTime()
 	if err != nil {
@@ -97,7 +97,7 @@ func (m *benchRun) take(r rung) error {
 
 // start starts an empty cluster to measure, in a folder of c.Dir.
 func (c Config) start(ctx context.Context, name string) (*benchRun, error) {
-	settings, err := certificates(filepath.Join(c.Dir, name, "tls"))
+	settings, err := writeCertificates(filepath.Join(c.Dir, name, "tls"))
 	if err != nil {
 		return nil, err
 	}
@@ -108,16 +108,16 @@ func (c Config) start(ctx context.Context, name string) (*benchRun, error) {
 	}
 	m := &benchRun{Config: c, ctx: ctx, cluster: cluster, tls: filepath.Join(c.Dir, name, "tls")}
 	if err := cluster.Start(ctx); err != nil {
-		return nil, errors.Join(err, m.end())
+		return nil, errors.Join(err, m.killCluster())
 	}
-	if m.before, _, err = m.memory(); err != nil {
-		return nil, errors.Join(err, m.end())
+	if m.emptyMemory, _, err = m.residentMemory(); err != nil {
+		return nil, errors.Join(err, m.killCluster())
 	}
 	return m, nil
 }
 
-// end ends the measured cluster at once: nobody needs its data any more.
-func (m *benchRun) end() error {
+// killCluster kills the nodes without a clean shutdown, because their data is not needed any more.
+func (m *benchRun) killCluster() error {
 	var errs []error
 	for _, n := range m.cluster.Nodes {
 		if n.Running() {
@@ -127,7 +127,7 @@ func (m *benchRun) end() error {
 	return errors.Join(append(errs, m.cluster.Close())...)
 }
 
-// stopNodes stops the measured nodes in order, and leaves them the time that a snapshot of ten million bindings needs.
+// stopNodes shuts the nodes down cleanly. It allows enough time for a snapshot of ten million bindings.
 func (m *benchRun) stopNodes() error {
 	errs := make([]error, len(m.cluster.Nodes))
 	var all sync.WaitGroup
@@ -138,15 +138,15 @@ func (m *benchRun) stopNodes() error {
 	return errors.Join(errs...)
 }
 
-// note adds a figure of the benchmark and tells of it.
+// note adds a figure to the results, and prints it as progress.
 func (m *benchRun) note(r Row) {
 	m.rows = append(m.rows, r)
-	m.Say("%s: %s %s", r.Name, number(r.Value), r.Unit)
+	m.Say("%s: %s %s", r.Name, formatNumber(r.Value), r.Unit)
 }
 
-// ingest feeds the empty cluster its first bindings, and takes the reference to that before.
-func (m *benchRun) ingest() error {
-	bare, err := bareRaft(m.ctx, filepath.Join(m.Dir, "bare"), make([]byte, bareEntryBindings*bareBindingOctets), referenceTime)
+// measureIngest first measures bare Raft as the reference, and then feeds the empty cluster its first bindings.
+func (m *benchRun) measureIngest() error {
+	bare, err := measureBareRaft(m.ctx, filepath.Join(m.Dir, "bare"), make([]byte, bareEntryBindings*bareBindingOctets), referenceTime)
 	if err != nil {
 		return err
 	}
@@ -164,25 +164,25 @@ func (m *benchRun) ingest() error {
 		return err
 	}
 	m.filled = m.Bindings / 2
-	each, err := processor.each(float64(m.filled))
+	each, err := processor.microsPerItem(float64(m.filled))
 	if err != nil {
 		return err
 	}
 	r := row("ingest", "ingest, three nodes, fsync, acknowledged by a majority", float64(m.filled)/took.Seconds(), "bindings/s", bare,
 		"bare raft, 1,024 bindings of 200 octets an entry")
-	m.note(r.costing(each, m.step))
+	m.note(r.withProcessorTime(each, m.step))
 	return nil
 }
 
-// restart stops all nodes of the measured cluster in order, starts them, and waits until all are ready.
-func (m *benchRun) restart() error {
+// measureRestart stops all nodes cleanly, starts them again, and measures the time until all are ready.
+func (m *benchRun) measureRestart() error {
 	if err := m.fill(m.Bindings / 2); err != nil {
 		return err
 	}
 	if err := m.stopNodes(); err != nil {
 		return err
 	}
-	bare, err := bareStart(m.ctx, filepath.Join(m.Dir, "bare-restart"))
+	bare, err := measureBareStart(m.ctx, filepath.Join(m.Dir, "bare-restart"))
 	if err != nil {
 		return err
 	}

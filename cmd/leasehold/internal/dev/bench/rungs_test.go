@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// TestChosenParts: parts are measured in the ladder's own order, whatever order they are named in, and a wrong name is told with the right ones.
+// TestChosenParts: parts run in the benchmark's order, whatever order they are named in. The error for a wrong name lists the right ones.
 func TestChosenParts(t *testing.T) {
-	chosen, err := choose([]string{"udp", "ingest"})
+	chosen, err := chooseParts([]string{"udp", "ingest"})
 	if err != nil || len(chosen) != 2 || chosen[0].name != "ingest" || chosen[1].name != "udp" {
 		t.Errorf("%v, %v", chosen, err)
 	}
-	if all, err := choose(nil); err != nil || len(all) != len(rungs()) {
+	if all, err := chooseParts(nil); err != nil || len(all) != len(benchParts()) {
 		t.Errorf("without names: %d parts, %v", len(all), err)
 	}
-	if _, err := choose([]string{"tcp"}); err == nil || !strings.Contains(err.Error(), `"tcp"`) || !strings.Contains(err.Error(), "udp") {
+	if _, err := chooseParts([]string{"tcp"}); err == nil || !strings.Contains(err.Error(), `"tcp"`) || !strings.Contains(err.Error(), "udp") {
 		t.Errorf("error %v, want one that names the wrong part and the right ones", err)
 	}
 }
@@ -28,7 +28,7 @@ func TestProcessorTime(t *testing.T) {
 		t.Skip(err)
 	}
 	for begin := time.Now(); time.Since(begin) < time.Minute; {
-		if yardstick() <= 0 {
+		if calibrate() <= 0 {
 			t.Fatal("a step takes no time")
 		}
 		if now, err := processorTime(os.Getpid()); err != nil {

@@ -16,11 +16,11 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// momentEvery is how often the nodes are looked at. More often would take processor time from what is measured.
+// momentEvery is how often the nodes' metrics are read. Reading more often would take processor time from the measurement.
 const momentEvery = time.Second
 
-// signs are the work of a node that may hold up its answers, each with a metric that changes when the node does such work.
-func signs() []struct{ work, metric string } {
+// stallCauses lists the kinds of work that may delay a node's answers. Each has a metric that changes when the node does that work.
+func stallCauses() []struct{ work, metric string } {
 	return []struct{ work, metric string }{
 		{"garbage collection", "go_gc_duration_seconds_count"},
 		{"state comparison", "leasehold_checkpoint_index"},
@@ -29,7 +29,7 @@ func signs() []struct{ work, metric string } {
 	}
 }
 
-// moment is what the machine and its nodes have done up to a time.
+// moment holds the counters of the machine and of the nodes at one time.
 type moment struct {
 	at    time.Time
 	host  hostTime
@@ -38,21 +38,21 @@ type moment struct {
 
 type nodeMoment struct {
 	name     string
-	metrics  map[string]string // the values of those that signs names
-	snapshot bool              // one is being written
+	metrics  map[string]string // the values of the metrics in stallCauses
+	snapshot bool              // whether the node is writing a snapshot
 }
 
-// timeline is moments in their order. It shows what a slow answer may have waited for.
+// timeline is a list of moments, oldest first. It shows what a slow answer may have waited for.
 type timeline []moment
 
-// record runs measure, and looks at the nodes before, meanwhile and after.
-func record(ctx context.Context, nodes []*localcluster.Node, measure func(context.Context) error) (t timeline, err error) {
+// recordTimeline runs measure, and reads the nodes' metrics before, during and after it.
+func recordTimeline(ctx context.Context, nodes []*localcluster.Node, measure func(context.Context) error) (t timeline, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	client := &http.Client{Transport: &http.Transport{DisableCompression: true}}
 	defer client.CloseIdleConnections()
 	look := func() error {
-		now, err := lookAt(ctx, client, nodes)
+		now, err := readMoment(ctx, client, nodes)
 		t = append(t, now)
 		return err
 	}
@@ -79,13 +79,13 @@ func record(ctx context.Context, nodes []*localcluster.Node, measure func(contex
 	}
 }
 
-func lookAt(ctx context.Context, client *http.Client, nodes []*localcluster.Node) (now moment, err error) {
+func readMoment(ctx context.Context, client *http.Client, nodes []*localcluster.Node) (now moment, err error) {
 	now.at = time.Now()
 	if now.host, err = readHostTime(); err != nil {
 		return now, err
 	}
 	var names []string
-	for _, s := range signs() {
+	for _, s := range stallCauses() {
 		names = append(names, s.metric)
 	}
 	for _, n := range nodes {
@@ -103,7 +103,7 @@ func lookAt(ctx context.Context, client *http.Client, nodes []*localcluster.Node
 	return now, nil
 }
 
-// readMetrics reads the values of a node's metrics with these names. Those of Raft are missing until they have counted something.
+// readMetrics returns the values of a node's metrics with these names. Raft's metrics are missing until they have counted something.
 func readMetrics(ctx context.Context, client *http.Client, address string, names ...string) (map[string]string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
 	if err != nil {
@@ -131,7 +131,8 @@ func readMetrics(ctx context.Context, client *http.Client, address string, names
 	return values, nil
 }
 
-// during says what happened from the last moment before a stretch of time to the first moment after it.
+// during describes what the machine and the nodes did in a period. It covers the time from the last moment before the period to the first
+// moment after it.
 func (t timeline) during(from, to time.Time) string {
 	for len(t) > 2 && t[1].at.Before(from) {
 		t = t[1:]
@@ -147,13 +148,13 @@ func (t timeline) during(from, to time.Time) string {
 		}
 	}
 	say("snapshot", func(before, after nodeMoment) bool { return before.snapshot || after.snapshot })
-	for _, s := range signs() {
+	for _, s := range stallCauses() {
 		say(s.work, func(before, after nodeMoment) bool { return before.metrics[s.metric] != after.metrics[s.metric] })
 	}
 	return strings.Join(said, ", ")
 }
 
-// nodesThat names the nodes that did something between any two moments.
+// nodesThat returns the names of the nodes for which did is true for any two consecutive moments.
 func (t timeline) nodesThat(did func(before, after nodeMoment) bool) (names []string) {
 	for n, node := range t[0].nodes {
 		for i := 1; i < len(t); i++ {

@@ -13,9 +13,9 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
-// certificates makes an authority and certificates in a folder: for the nodes, and for the ladder itself. settings lets the nodes speak
-// TLS beside clear.
-func certificates(dir string) (settings []string, err error) {
+// writeCertificates writes an authority, and certificates for the nodes and for the benchmark, into dir. It returns the settings with which
+// the nodes accept both TLS and clear text.
+func writeCertificates(dir string) (settings []string, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("make a folder for certificates: %w", err)
 	}
@@ -55,8 +55,8 @@ func (m *benchRun) dialTLS(ctx context.Context, server string) (net.Conn, error)
 	return requestor.StartTLS(ctx, conn, server, client)
 }
 
-// tlsThroughput measures bulk answers inside TLS beside bulk answers in clear, in turns, each half of the time.
-func (m *benchRun) tlsThroughput() error {
+// measureTLS measures bulk answers inside TLS in turns with bulk answers in clear text. Each gets half of the time.
+func (m *benchRun) measureTLS() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}

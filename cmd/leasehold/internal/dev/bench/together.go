@@ -16,47 +16,47 @@ import (
 // togetherTime is how long each part is measured alone, and again beside others.
 const togetherTime = 4 * time.Second
 
-// load is what clients of the measured cluster got in one stretch of togetherTime.
-type load struct {
-	bulk float64 // messages/s
-	udp  paced   // at a quarter of what a node can answer: more would only show what overload does
-	told window
-	busy float64 // percent of the machine's processors
+// loadResult holds what clients measured in one period of togetherTime.
+type loadResult struct {
+	bulk        float64     // messages/s
+	udp         pacedResult // at a quarter of a node's highest rate, because a higher rate would only measure overload
+	subscribers window
+	busy        float64 // percent of the machine's processors
 }
 
-// everything measures bulk answers under renewals, and then renewals, bulk answers, queries over UDP and subscriptions all at once: each as a
-// share of what it is alone.
-func (m *benchRun) everything() error {
+// measureTogether measures bulk answers under renewals. Then it measures renewals, bulk answers, queries over UDP and subscriptions all at
+// once. The reference of each figure is the same load alone.
+func (m *benchRun) measureTogether() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
-	asker, err := m.newAsker()
+	generator, err := m.newLoadGenerator()
 	if err != nil {
 		return err
 	}
-	rate, err := udpFlood(m.ctx, asker.server, asker.queries, asker.size, togetherTime)
+	rate, err := udpFlood(m.ctx, generator.server, generator.queries, generator.size, togetherTime)
 	if err != nil {
 		return err
 	}
-	asker.rate = rate / 4
-	m.Say("alone: UDP up to %s queries/s", number(rate))
-	return m.inTurns(asker.turn)
+	generator.rate = rate / 4
+	m.Say("alone: UDP up to %s queries/s", formatNumber(rate))
+	return m.inTurns(generator.turn)
 }
 
-// turn measures each way of asking alone, and then under renewals.
-func (a *asker) turn() (_ []Row, err error) {
-	quiet := load{}
+// turn measures each kind of query alone, and then under renewals.
+func (a *loadGenerator) turn() (_ []Row, err error) {
+	quiet := loadResult{}
 	if quiet.udp, err = a.udp(); err != nil {
 		return nil, err
 	}
-	if quiet.told, err = a.subscriptions(); err != nil {
+	if quiet.subscribers, err = a.subscriptions(); err != nil {
 		return nil, err
 	}
 	if quiet.bulk, err = a.bulk(); err != nil {
 		return nil, err
 	}
-	a.run.Say("alone: bulk answer %s messages/s; subscribers, p99 %s ms; renewals begin", number(quiet.bulk), number(ms(quiet.told.quantile(99))))
-	stop, err := a.run.renew()
+	a.run.Say("alone: bulk answer %s messages/s; subscribers, p99 %s ms; renewals begin", formatNumber(quiet.bulk), formatNumber(ms(quiet.subscribers.quantile(99))))
+	stop, err := a.run.startRenewals()
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (a *asker) turn() (_ []Row, err error) {
 		row("together.bulk", all+"bulk answer on one connection, messages", busy.bulk, "messages/s", quiet.bulk, alone),
 		row("together.udp", all+"UDP, by address, answered", (1-busy.udp.lost)*a.rate, "queries/s", (1-quiet.udp.lost)*a.rate, alone),
 		row("together.udp-p99", all+"UDP, by address, p99", busy.udp.ms(99), "ms", quiet.udp.ms(99), alone),
-		row("together.subscriptions", all+"subscribers, acknowledgement to socket, p99", ms(busy.told.quantile(99)), "ms", ms(quiet.told.quantile(99)), alone),
+		row("together.subscriptions", all+"subscribers, acknowledgement to socket, p99", ms(busy.subscribers.quantile(99)), "ms", ms(quiet.subscribers.quantile(99)), alone),
 		row("together.udp-p99-no-subscribers", "everything but subscribers: UDP, by address, p99", mixed.noSubscribers.udp.ms(99), "ms", quiet.udp.ms(99), alone),
 		row("together.udp-p99-no-bulk", "everything but bulk answers: UDP, by address, p99", mixed.noBulk.udp.ms(99), "ms", quiet.udp.ms(99), alone),
 		row("together.processors", "everything but bulk answers: nodes and clients take", mixed.noBulk.busy, "% of all cores", 0,
@@ -81,13 +81,13 @@ func (a *asker) turn() (_ []Row, err error) {
 	}, nil
 }
 
-// renew has the leases of the measured cluster renewed at renewalRate until stop is called, which tells how many were acknowledged a second.
-func (m *benchRun) renew() (stop func() (perSecond float64, err error), err error) {
+// startRenewals renews the cluster's leases at renewalRate until stop is called. stop returns how many renewals were acknowledged in a second.
+func (m *benchRun) startRenewals() (stop func() (perSecond float64, err error), err error) {
 	source, err := m.leases(m.Bindings)
 	if err != nil {
 		return nil, err
 	}
-	agent, err := m.agent("ladder", renewing{source})
+	agent, err := m.agent("ladder", renewalSource{source})
 	if err != nil {
 		return nil, err
 	}
@@ -104,18 +104,18 @@ func (m *benchRun) renew() (stop func() (perSecond float64, err error), err erro
 	}, nil
 }
 
-// asker asks the measured cluster in each of the ways that stand beside each other.
-type asker struct {
+// loadGenerator sends bulk queries, queries over UDP and subscriptions to the cluster.
+type loadGenerator struct {
 	run     *benchRun
 	relays  [][]byte
 	queries [][]byte
 	server  netip.AddrPort
 	size    int
-	rate    float64 // of queries over UDP
+	rate    float64 // queries a second over UDP
 }
 
-func (m *benchRun) newAsker() (a *asker, err error) {
-	a = &asker{run: m}
+func (m *benchRun) newLoadGenerator() (a *loadGenerator, err error) {
+	a = &loadGenerator{run: m}
 	if a.relays, err = m.relayIDs(); err != nil {
 		return nil, err
 	}
@@ -125,20 +125,20 @@ func (m *benchRun) newAsker() (a *asker, err error) {
 	if a.server, err = netip.ParseAddrPort(m.cluster.Nodes[0].LeasequeryUDP); err != nil {
 		return nil, err
 	}
-	a.size, err = udpAnswer(m.ctx, a.server, a.queries[0])
+	a.size, err = udpAnswerSize(m.ctx, a.server, a.queries[0])
 	return a, err
 }
 
-func (a *asker) bulk() (float64, error) {
+func (a *loadGenerator) bulk() (float64, error) {
 	s, err := streamRelays(a.run.ctx, dialClear, a.run.cluster.Nodes[0].LeasequeryTCP, a.relays, togetherTime)
 	return float64(s.messages) / s.took.Seconds(), err
 }
 
-func (a *asker) udp() (paced, error) {
+func (a *loadGenerator) udp() (pacedResult, error) {
 	return udpPaced(a.run.ctx, a.server, a.queries, a.rate, togetherTime)
 }
 
-func (a *asker) subscriptions() (window, error) {
+func (a *loadGenerator) subscriptions() (window, error) {
 	windows, _, err := a.run.follow(a.run.ctx, 1, int(togetherTime/followPace))
 	if err != nil {
 		return window{}, err
@@ -146,14 +146,14 @@ func (a *asker) subscriptions() (window, error) {
 	return windows[0], nil
 }
 
-// mixes are what clients got while leases were renewed.
+// mixes holds what clients measured while leases were renewed.
 type mixes struct {
-	bulk                       float64 // messages/s, with no other client
-	all, noBulk, noSubscribers load    // leaving one kind of client out shows whose work delays the others
+	bulk                       float64    // messages/s, with no other client
+	all, noBulk, noSubscribers loadResult // leaving one kind of client out shows whose work delays the others
 }
 
 // underRenewals measures, while renewals go on, first bulk answers and then each mix.
-func (a *asker) underRenewals() (m mixes, err error) {
+func (a *loadGenerator) underRenewals() (m mixes, err error) {
 	if m.bulk, err = a.bulk(); err != nil {
 		return m, err
 	}
@@ -168,14 +168,14 @@ func (a *asker) underRenewals() (m mixes, err error) {
 }
 
 // mix measures queries over UDP, at the same time as bulk answers, subscriptions or both.
-func (a *asker) mix(bulk, subscriptions bool) (l load, err error) {
+func (a *loadGenerator) mix(bulk, subscriptions bool) (l loadResult, err error) {
 	var errs [4]error
 	var running sync.WaitGroup
 	if bulk {
 		running.Go(func() { l.bulk, errs[0] = a.bulk() })
 	}
 	if subscriptions {
-		running.Go(func() { l.told, errs[1] = a.subscriptions() })
+		running.Go(func() { l.subscribers, errs[1] = a.subscriptions() })
 	}
 	running.Go(func() { l.udp, errs[2] = a.udp() })
 	l.busy, errs[3] = a.busy()
@@ -184,7 +184,7 @@ func (a *asker) mix(bulk, subscriptions bool) (l load, err error) {
 }
 
 // busy returns how many percent of the machine's processors the nodes and this process take during togetherTime.
-func (a *asker) busy() (percent float64, err error) {
+func (a *loadGenerator) busy() (percent float64, err error) {
 	processor, err := newMeter(append([]*localcluster.Node{{PID: os.Getpid()}}, a.run.cluster.Nodes...)...)
 	if err != nil {
 		return 0, err

@@ -2,11 +2,11 @@ package bench
 
 import "slices"
 
-// turns is how often what is measured and its reference take turns, so that what the machine does besides weighs on both.
+// turns is how often a measurement and its reference alternate, so that other load on the machine affects both.
 const turns = 3
 
-// inTurns repeats a measurement, which gives the same figures each time, and notes their means. They get no Noise: that would
-// widen their limits, and a p99 may differ by factors between turns.
+// inTurns repeats a measurement and notes the mean of each figure. measure must return the same keys each time. The rows get no Noise, because
+// a p99 may differ by factors between turns, and that would widen their limits.
 func (m *benchRun) inTurns(measure func() ([]Row, error)) error {
 	all := make([][]Row, turns)
 	for i := range all {
@@ -15,14 +15,14 @@ func (m *benchRun) inTurns(measure func() ([]Row, error)) error {
 			return err
 		}
 	}
-	for _, r := range means(all) {
+	for _, r := range meanRows(all) {
 		m.note(r)
 	}
 	return nil
 }
 
-// means joins the figures of several turns. The texts are those of the last turn.
-func means(all [][]Row) (out []Row) {
+// meanRows returns the mean of each figure over several turns. Names and notes come from the last turn.
+func meanRows(all [][]Row) (out []Row) {
 	for i, last := range all[len(all)-1] {
 		var values, references, processor, processorRatio samples
 		for _, turn := range all {
@@ -37,7 +37,7 @@ func means(all [][]Row) (out []Row) {
 	return out
 }
 
-// samples are what several turns of one measurement of the benchmark came to.
+// samples holds the results of one measurement, one for each turn.
 type samples []float64
 
 func (s samples) mean() float64 {
@@ -50,7 +50,7 @@ func (s samples) mean() float64 {
 
 func (s samples) median() float64 { return slices.Sorted(slices.Values(s))[len(s)/2] }
 
-// noise is how far the ratio to a reference of the benchmark, taken in the same turns, went from its mean, as a share of that.
+// noise returns the relative deviation of the ratios s[i]/reference[i]: half of their range, divided by their mean.
 func (s samples) noise(reference samples) float64 {
 	ratios := make(samples, len(s))
 	for i := range s {

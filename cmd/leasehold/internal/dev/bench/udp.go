@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	udpSubjects = 4096 // leases that are asked for in turn
-	udpSockets  = 16   // client sockets, each of another port: what spreads them over the server's sockets
-	udpWindow   = 64   // queries of one socket under way
-	udpTries    = 50   // until the first answer: a node that has just been filled may be busy
+	udpSubjects = 4096 // number of different leases that are asked for
+	udpSockets  = 16   // client sockets; their different ports spread the queries over the server's sockets
+	udpWindow   = 64   // queries in flight on one socket
+	udpTries    = 50   // attempts to get the first answer, because a node that was just filled may be busy
 	udpEchoNote = "UDP echo in this run: the same batched I/O, as many server sockets as processors, the same client with 16 sockets, datagrams of the same sizes"
 )
 
-// udp measures queries by address over UDP at one node, beside an echo of datagrams of the same sizes with the same I/O.
-func (m *benchRun) udp() error {
+// measureUDP measures queries by address over UDP at one node. The reference is an echo server with the same I/O and the same datagram sizes.
+func (m *benchRun) measureUDP() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (m *benchRun) udp() error {
 	if err != nil {
 		return err
 	}
-	size, err := udpAnswer(m.ctx, server, queries[0])
+	size, err := udpAnswerSize(m.ctx, server, queries[0])
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (m *benchRun) udp() error {
 		return err
 	}
 	defer echo.stop()
-	// Each is measured twice, in turn, so that what the machine does besides weighs on both.
+	// The node and the echo alternate twice, so that other load on the machine affects both.
 	processor, err := newMeter(m.cluster.Nodes[0])
 	if err != nil {
 		return err
@@ -65,13 +65,13 @@ func (m *benchRun) udp() error {
 		}
 	}
 	ours := rates.mean()
-	each, err := processor.each(2 * ours * referenceTime.Seconds())
+	each, err := processor.microsPerItem(2 * ours * referenceTime.Seconds())
 	if err != nil {
 		return err
 	}
 	r := row("udp", "UDP, by address, one node of three", ours, "queries/s", echoed.mean(), udpEchoNote)
 	r.Noise = rates.noise(echoed)
-	m.note(r.costing(each, m.step))
+	m.note(r.withProcessorTime(each, m.step))
 	return m.udpLatency(server, echo.addr, queries, ours/2)
 }
 
@@ -92,16 +92,16 @@ func (m *benchRun) udpLatency(server, echo netip.AddrPort, queries [][]byte, rat
 	q, e := ours.all(), echoed.all()
 	note := fmt.Sprintf("UDP echo at the same rate; %.2f %% of the queries lost, %.2f %% of the echoes", 100*q.lost, 100*e.lost)
 	for _, percent := range []int{50, 99} {
-		name := fmt.Sprintf("UDP, by address, at half load (%s queries/s), p%d", number(rate), percent)
+		name := fmt.Sprintf("UDP, by address, at half load (%s queries/s), p%d", formatNumber(rate), percent)
 		m.note(row(fmt.Sprint("udp.p", percent), name, q.ms(percent), "ms", e.ms(percent), note))
 	}
 	return nil
 }
 
 // pacedTurns are several measurements of latency at the same rate, each as long as the others.
-type pacedTurns []paced
+type pacedTurns []pacedResult
 
-func (t pacedTurns) all() (all paced) {
+func (t pacedTurns) all() (all pacedResult) {
 	for _, p := range t {
 		all.took, all.lost = append(all.took, p.took...), all.lost+p.lost/float64(len(t))
 	}
@@ -109,7 +109,7 @@ func (t pacedTurns) all() (all paced) {
 	return all
 }
 
-// udpQueries are the benchmark's queries for many of the generated leases, each with a transaction-id of its own: its place.
+// udpQueries returns queries by address for many of the generated leases. The transaction-id of each query is its index.
 func (m *benchRun) udpQueries() ([][]byte, error) {
 	source, err := m.leases(m.Bindings)
 	if err != nil {
@@ -117,7 +117,7 @@ func (m *benchRun) udpQueries() ([][]byte, error) {
 	}
 	queries := make([][]byte, min(udpSubjects, m.Bindings/2))
 	for i := range queries {
-		b, err := frame(0, dhcpv6.QueryByAddress, dhcpv6.IAAddress{Address: source.Client(i).Address}.AppendBinary)
+		b, err := encodeQuery(0, dhcpv6.QueryByAddress, dhcpv6.IAAddress{Address: source.Client(i).Address}.AppendBinary)
 		if err != nil {
 			return nil, err
 		}
@@ -128,8 +128,8 @@ func (m *benchRun) udpQueries() ([][]byte, error) {
 	return queries, nil
 }
 
-// udpAnswer asks the measured server once and tells how long the answer is: one that has a client.
-func udpAnswer(ctx context.Context, server netip.AddrPort, query []byte) (int, error) {
+// udpAnswerSize sends a query and returns the size of the answer. It returns an error if the answer has no client data.
+func udpAnswerSize(ctx context.Context, server netip.AddrPort, query []byte) (int, error) {
 	c, err := newUDPClient(ctx, server)
 	if err != nil {
 		return 0, err
@@ -159,7 +159,7 @@ func udpAnswer(ctx context.Context, server netip.AddrPort, query []byte) (int, e
 	return len(answer), nil
 }
 
-// udpEcho answers every datagram with its first octets, as a datagram of a size.
+// udpEcho answers every datagram with a datagram of a fixed size, which begins with the same four octets.
 type udpEcho struct {
 	addr  netip.AddrPort
 	conns []*net.UDPConn
@@ -203,7 +203,7 @@ func (e *udpEcho) stop() {
 	e.group.Wait()
 }
 
-// lossCount counts what did not come back.
+// lossCount counts queries and answers, to compute the share of lost queries.
 type lossCount struct{ sent, received atomic.Int64 }
 
 func (l *lossCount) share() float64 {

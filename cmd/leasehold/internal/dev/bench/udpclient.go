@@ -15,13 +15,13 @@ import (
 	"github.com/leasehold/leasehold/protocol/udp/datagram"
 )
 
-// udpPatience is how long a client waits for an answer before it counts as lost.
+// udpPatience is how long a client waits for an answer before the query counts as lost.
 const udpPatience = 200 * time.Millisecond
 
-// udpReceiveBuffer is SO_RCVBUF of a client, in octets: what comes while the client is not running must not be lost.
+// udpReceiveBuffer is SO_RCVBUF of a client, in octets. It must hold the answers that arrive while the client is not scheduled.
 const udpReceiveBuffer = 4 << 20
 
-// udpClient asks one server by one socket, many queries with one system call.
+// udpClient sends queries to one server from one socket, many in one system call.
 type udpClient struct {
 	conn *net.UDPConn
 	in   *datagram.Reader
@@ -52,7 +52,7 @@ func udpClientOn(conn *net.UDPConn, server netip.AddrPort) (_ *udpClient, err er
 	return c, nil
 }
 
-// send takes one query of the benchmark, and tells whether there is no room for another before the next flush.
+// send queues a query for the next flush, and reports whether the queue is now full.
 func (c *udpClient) send(query []byte) (full bool) {
 	return c.out.Add(datagram.Outgoing{Octets: query, To: c.to, Local: netip.IPv6Unspecified()})
 }
@@ -71,9 +71,8 @@ func (c *udpClient) read(patience time.Duration) (int, error) {
 	return c.in.Read()
 }
 
-// udpFlood measures throughput: it keeps so many queries under way at a server as fill its sockets, for a while, and returns
-// how many answers came in a second. An answer that is not of the size, which most are, must have another reason than a
-// status.
+// udpFlood measures throughput. For the given duration it keeps enough queries in flight to load all sockets of the server, and it returns the
+// answers per second. size is the usual size of an answer. An answer of less than half that size has only a status, and is an error.
 func udpFlood(ctx context.Context, server netip.AddrPort, queries [][]byte, size int, during time.Duration) (rate float64, err error) {
 	var answers atomic.Int64
 	errs := make(chan error, udpSockets)
@@ -100,7 +99,7 @@ func udpFloodOne(ctx context.Context, server netip.AddrPort, queries [][]byte, s
 	return c.flood(ctx, queries, func(answer []byte) bool { return len(answer) >= size/2 }, end)
 }
 
-// flood keeps udpWindow queries under way until the end. found reports whether an answer has a client, which all must have.
+// flood keeps udpWindow queries in flight until the time end. found reports whether an answer has client data. An answer without it is an error.
 func (c *udpClient) flood(ctx context.Context, queries [][]byte, found func([]byte) bool, end time.Time) (answers int64, err error) {
 	next, empty, more := 0, 0, udpWindow
 	for time.Now().Before(end) && ctx.Err() == nil {
@@ -141,18 +140,17 @@ func (c *udpClient) flood(ctx context.Context, queries [][]byte, found func([]by
 	return answers, nil
 }
 
-// paced is what queries at a steady rate took.
-type paced struct {
+// pacedResult holds the latencies of queries that were sent at a steady rate.
+type pacedResult struct {
 	took []time.Duration // sorted
-	lost float64         // share
+	lost float64         // share of the queries that got no answer
 }
 
-// ms is the time in milliseconds within which so many percent were answered.
-func (p paced) ms(percent int) float64 { return ms(percentile(p.took, percent)) }
+// ms returns a percentile of the latencies, in milliseconds.
+func (p pacedResult) ms(percent int) float64 { return ms(percentile(p.took, percent)) }
 
-// udpPaced measures latency: it sends queries at a steady rate, whatever comes back, and measures each from its sending to
-// the reading of its answer.
-func udpPaced(ctx context.Context, server netip.AddrPort, queries [][]byte, rate float64, during time.Duration) (p paced, err error) {
+// udpPaced measures latency. It sends queries at a steady rate without waiting for answers, and measures the time until each answer is read.
+func udpPaced(ctx context.Context, server netip.AddrPort, queries [][]byte, rate float64, during time.Duration) (p pacedResult, err error) {
 	const sockets = 4
 	var all []time.Duration
 	var mu sync.Mutex
@@ -177,7 +175,7 @@ func udpPaced(ctx context.Context, server netip.AddrPort, queries [][]byte, rate
 		return p, err
 	}
 	slices.Sort(all)
-	return paced{all, lost.share()}, ctx.Err()
+	return pacedResult{all, lost.share()}, ctx.Err()
 }
 
 func udpPacedOne(ctx context.Context, server netip.AddrPort, queries [][]byte, rate float64, during time.Duration, lost *lossCount) (took []time.Duration, err error) {
@@ -185,9 +183,9 @@ func udpPacedOne(ctx context.Context, server netip.AddrPort, queries [][]byte, r
 	if err != nil {
 		return nil, err
 	}
-	took = make([]time.Duration, 0, int(rate*during.Seconds())+udpWindow) // growing it would hold up the reading
+	took = make([]time.Duration, 0, int(rate*during.Seconds())+udpWindow) // growing the slice would delay the reading
 	begin := time.Now()
-	var sentAt [1 << 16]atomic.Int64 // by transaction-id, which is the place among the queries
+	var sentAt [1 << 16]atomic.Int64 // by transaction-id, which is the query's index
 	read := make(chan error, 1)
 	go func() {
 		for {
@@ -215,7 +213,7 @@ func udpPacedOne(ctx context.Context, server netip.AddrPort, queries [][]byte, r
 	return took, err
 }
 
-// udpPace sends the benchmark's queries at the rate, those of a millisecond together.
+// udpPace sends the queries at the given rate, in one burst each millisecond.
 func udpPace(ctx context.Context, c *udpClient, queries [][]byte, rate float64, during time.Duration, begin time.Time, sentAt *[1 << 16]atomic.Int64, lost *lossCount) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()

@@ -27,18 +27,18 @@ import (
 const (
 	uiRelays = 2000
 	uiTabs   = 7
-	uiWindow = 10 * time.Second // nodes gather facts once in this time, also when nobody looks
+	uiWindow = 10 * time.Second // nodes gather facts once in this time, even if no page is open
 )
 
-// ui measures the overview, on a cluster of its own whose leases are behind many relays.
-func (m *benchRun) ui() (err error) {
+// measureUI measures the overview page, on a new cluster whose leases are behind many relays.
+func (m *benchRun) measureUI() (err error) {
 	c := m.Config
 	c.Relays, c.manyRelays = min(uiRelays, c.Bindings/2), true
 	own, err := c.start(m.ctx, "ui")
 	if err != nil {
 		return err
 	}
-	defer func() { m.rows, err = append(m.rows, own.rows...), errors.Join(err, own.end()) }()
+	defer func() { m.rows, err = append(m.rows, own.rows...), errors.Join(err, own.killCluster()) }()
 	if err := own.fill(c.Bindings); err != nil {
 		return err
 	}
@@ -53,12 +53,12 @@ func (m *benchRun) ui() (err error) {
 	ctx, cancel := context.WithCancel(m.ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- page.Run(ctx) }()
-	err = own.overview(page.URL())
+	err = own.measureOverview(page.URL())
 	cancel()
 	return errors.Join(err, <-ended)
 }
 
-// letRelaysAsk names the relays in the policy, and has each fetch its leases from an address of its own.
+// letRelaysAsk adds the relays to the policy. Then each relay fetches its leases from its own source address.
 func (m *benchRun) letRelaysAsk() error {
 	source, err := m.leases(m.filled)
 	if err != nil {
@@ -91,30 +91,30 @@ func (m *benchRun) letRelaysAsk() error {
 	return nil
 }
 
-// overview measures open tabs in turns with none. After a turn with none, the page has to wait for the nodes.
-func (m *benchRun) overview(url string) error {
-	jar, _ := cookiejar.New(nil) // it has no error
+// measureOverview alternates between periods with open tabs and periods without. After a period without tabs, the page has to wait for the nodes.
+func (m *benchRun) measureOverview(url string) error {
+	jar, _ := cookiejar.New(nil) // it never returns an error
 	browser := &http.Client{Jar: jar, Transport: &http.Transport{MaxIdleConnsPerHost: uiTabs}}
 	defer browser.CloseIdleConnections()
-	if _, err := m.load(browser, url); err != nil { // it brings the cookie
+	if _, err := m.timePageLoad(browser, url); err != nil { // the first request gets the cookie
 		return err
 	}
 	var took, style samples
 	var idle, busy [benchNodes]samples
 	for range turns {
-		if err := m.share(&idle, func() error { return m.tabs(0, nil) }); err != nil {
+		if err := m.sampleProcessorUse(&idle, func() error { return m.simulateTabs(0, nil) }); err != nil {
 			return err
 		}
 		var mu sync.Mutex
 		fetch := func() error {
-			t, err := m.load(browser, url)
-			s, styleErr := m.load(browser, url+"page.css")
+			t, err := m.timePageLoad(browser, url)
+			s, styleErr := m.timePageLoad(browser, url+"page.css")
 			mu.Lock()
 			defer mu.Unlock()
 			took, style = append(took, t), append(style, s)
 			return errors.Join(err, styleErr)
 		}
-		if err := m.share(&busy, func() error { return m.tabs(uiTabs, fetch) }); err != nil {
+		if err := m.sampleProcessorUse(&busy, func() error { return m.simulateTabs(uiTabs, fetch) }); err != nil {
 			return err
 		}
 	}
@@ -135,8 +135,8 @@ func (m *benchRun) overview(url string) error {
 	return nil
 }
 
-// share adds to each node's samples how many percent of a core it has used while work ran.
-func (m *benchRun) share(nodes *[benchNodes]samples, work func() error) (err error) {
+// sampleProcessorUse runs work, and appends to each node's samples how many percent of a core the node used meanwhile.
+func (m *benchRun) sampleProcessorUse(nodes *[benchNodes]samples, work func() error) (err error) {
 	var meters [benchNodes]*meter
 	for i, n := range m.cluster.Nodes {
 		if meters[i], err = newMeter(n); err != nil {
@@ -157,8 +157,8 @@ func (m *benchRun) share(nodes *[benchNodes]samples, work func() error) (err err
 	return nil
 }
 
-// tabs has each of n tabs call fetch once a second, one after the other, for uiWindow.
-func (m *benchRun) tabs(n int, fetch func() error) error {
+// simulateTabs runs n browser tabs for uiWindow. Each calls fetch once a second, at a different offset.
+func (m *benchRun) simulateTabs(n int, fetch func() error) error {
 	ctx, cancel := context.WithTimeout(m.ctx, uiWindow)
 	defer cancel()
 	errs := make([]error, n)
@@ -180,8 +180,8 @@ func (m *benchRun) tabs(n int, fetch func() error) error {
 	return errors.Join(append(errs, m.ctx.Err())...)
 }
 
-// load returns how many milliseconds a whole page takes.
-func (m *benchRun) load(browser *http.Client, url string) (float64, error) {
+// timePageLoad fetches a whole page, and returns how many milliseconds that took.
+func (m *benchRun) timePageLoad(browser *http.Client, url string) (float64, error) {
 	request, err := http.NewRequestWithContext(m.ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return 0, err

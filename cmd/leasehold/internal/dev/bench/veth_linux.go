@@ -11,23 +11,24 @@ import (
 	"github.com/leasehold/leasehold/internal/shell"
 )
 
-// startBehindVeth starts the server in new network and mount namespaces, and makes its client in another network namespace. ISC dhcpd needs
-// an Ethernet interface, and takes port 67 of all addresses. The namespaces go with the server and the client's socket.
+// startBehindVeth starts the server in new network and mount namespaces, and creates its client in another network namespace. ISC dhcpd needs
+// an Ethernet interface, and takes port 67 of all addresses. The namespaces disappear when the server has ended and the client's socket is
+// closed.
 func (s *otherServer) startBehindVeth() error {
 	done := make(chan error)
 	go func() {
 		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
 		err := syscall.Unshare(syscall.CLONE_NEWNET)
 		if err == nil {
-			err = s.startFromHere()
+			err = s.startFromClientNamespace()
 		}
 		done <- err
 	}()
 	return <-done
 }
 
-// startFromHere runs on a thread in the client's namespace.
-func (s *otherServer) startFromHere() (err error) {
+// startFromClientNamespace starts the server, and connects it to the client by a veth pair. It must run on a thread in the client's namespace.
+func (s *otherServer) startFromClientNamespace() (err error) {
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS}
 	input, err := s.cmd.StdinPipe()
 	if err != nil {
