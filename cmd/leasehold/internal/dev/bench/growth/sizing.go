@@ -17,11 +17,11 @@ type Machine struct {
 
 // Assumptions of Size.
 const (
-	bindingsEach  = 2    // of a customer: an address and a delegated prefix
+	bindingsEach  = 2    // bindings of a customer: an address and a delegated prefix
 	renewalPeriod = 1800 // seconds: half of a preferred lifetime of an hour
-	busy          = 0.25 // share of the processors that renewals may take
-	memoryRoom    = 1.5  // for the file cache, and for answers under way
-	diskRoom      = 2    // a new snapshot is written beside the old ones
+	renewalShare  = 0.25 // share of the processors that renewals may take
+	memoryRoom    = 1.5  // factor that leaves room for the file cache, and for answers under way
+	diskRoom      = 2    // factor that leaves room to write a new snapshot beside the old ones
 	restoreTime   = 10   // seconds in which one node can send every customer's routes
 )
 
@@ -31,7 +31,7 @@ func (c Costs) Size(customers float64) Machine {
 	return Machine{
 		MemoryGB:    math.Exp2(math.Ceil(math.Log2(max(2, memoryRoom*c.Memory.At(bindings)/1000)))),
 		DiskGB:      10 * math.Ceil(max(1, diskRoom*c.Disk.At(bindings))/10_000),
-		Cores:       max(2, 2*math.Ceil(bindings/renewalPeriod*c.Renewal/1e6/busy/2)),
+		Cores:       max(2, 2*math.Ceil(bindings/renewalPeriod*c.Renewal/1e6/renewalShare/2)),
 		NetworkMbit: math.Pow(10, math.Ceil(math.Log10(max(100, customers*c.Message*8/1e6/restoreTime)))),
 	}
 }
