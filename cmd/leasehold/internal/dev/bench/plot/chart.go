@@ -84,8 +84,8 @@ func (c Chart) draw(b *strings.Builder) {
 		return
 	}
 	x, y := newAxis(xs, c.LogX), newAxis(ys, c.LogY)
-	atX := func(v float64) float64 { return left + x.place(v)*innerWidth }
-	atY := func(v float64) float64 { return top + (1-y.place(v))*innerHeight }
+	atX := func(v float64) float64 { return left + x.position(v)*innerWidth }
+	atY := func(v float64) float64 { return top + (1-y.position(v))*innerHeight }
 	for _, t := range y.ticks {
 		fmt.Fprintf(b, `<path class="grid" d="M%d %.1fH%d"/>`+"\n", left, atY(t), left+innerWidth)
 		text(left-6, int(atY(t))+4, "end", label(t))
@@ -109,7 +109,7 @@ func (c Chart) draw(b *strings.Builder) {
 	}
 }
 
-// axis maps values to places from 0 to 1.
+// axis maps values to positions from 0 to 1.
 type axis struct {
 	low, high float64 // logarithms if log is set
 	log       bool
@@ -144,14 +144,14 @@ func newAxis(values []float64, log bool) axis {
 	return a
 }
 
-func (a axis) place(v float64) float64 {
+func (a axis) position(v float64) float64 {
 	if a.log {
 		v = math.Log10(v)
 	}
 	return (v - a.low) / (a.high - a.low)
 }
 
-// label writes a value of an axis as short as it can be read.
+// label formats a value of an axis briefly, with k, M or G for large values.
 func label(v float64) string {
 	for _, unit := range []struct {
 		size float64
