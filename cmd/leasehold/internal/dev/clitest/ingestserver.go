@@ -12,15 +12,15 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// IngestServer stands for a node that is fed: it acknowledges every batch, and keeps none.
+// IngestServer simulates a node's ingest service. It acknowledges every batch, and keeps none.
 type IngestServer struct {
 	ingestv1.UnimplementedIngestServer
-	Fed chan string // is told, at each batch, who has sent it: "feeder kea-a", or "" in clear text
+	Fed chan string // receives the sender of each batch: "feeder kea-a", or "" without TLS
 
-	Agents atomic.Int64 // counts the sessions of feeders that the cluster would miss: all but commands
+	Agents atomic.Int64 // counts the sessions of agents, and not those of commands that feed once
 }
 
-// Feed is the contract of proto/ingest/v1.
+// Feed implements the service of proto/ingest/v1.
 func (s *IngestServer) Feed(stream ingestv1.Ingest_FeedServer) error {
 	who := ""
 	if c := mtls.FromContext(stream.Context()); c != nil {
@@ -50,7 +50,7 @@ func (s *IngestServer) Feed(stream ingestv1.Ingest_FeedServer) error {
 		}
 		select {
 		case s.Fed <- who:
-		default: // who waits has been told enough
+		default: // the channel is full or nil, so nobody needs this value
 		}
 		ack := &ingestv1.Ack{Sequence: r.GetBatch().GetSequence(), Counts: &ingestv1.Counts{}}
 		if err := stream.Send(&ingestv1.FeedResponse{Response: &ingestv1.FeedResponse_Ack{Ack: ack}}); err != nil {

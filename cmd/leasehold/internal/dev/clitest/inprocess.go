@@ -32,7 +32,7 @@ func Execute(t testing.TB, root *cobra.Command, args ...string) (stdout, stderr 
 // NoIdentity keeps the user's certificate and client.yaml away from the commands of a test.
 func NoIdentity(t *testing.T) {
 	for _, name := range []string{cli.CertificateVariable, cli.KeyVariable, cli.CAVariable} {
-		t.Setenv(name, "") // puts back what is there now
+		t.Setenv(name, "") // restores the present value after the test
 		errtest.Must(t, os.Unsetenv(name))
 	}
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
-// RequireOwner fails the test unless a folder, or file, and everything in it belongs to the user with an id.
+// RequireOwner fails the test unless a file, or a folder with all its contents, belongs to the user with this id.
 func RequireOwner(t testing.TB, dir string, user uint32) {
 	t.Helper()
 	errtest.Must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {

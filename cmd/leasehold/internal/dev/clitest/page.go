@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
-// Repository returns the folder of the module, which has docs and deploy in it: the first above the test's own with a go.mod.
+// Repository returns the module's root folder, which holds docs and deploy. It is the nearest folder with a go.mod above the test.
 func Repository(t testing.TB) string {
 	t.Helper()
 	dir, err := os.Getwd()

@@ -27,8 +27,8 @@ var built struct {
 	err  error
 }
 
-// Main runs the tests of a package, for its TestMain. It keeps them, and the programs that they start, away from a node that this machine may
-// have: a command that names no node asks a port on which nobody listens, without a certificate, and there is no configuration.
+// Main runs the tests of a package, for its TestMain. It isolates the tests, and the programs that they start, from any real node on this
+// machine. A command that names no node then asks a closed port, without a certificate or a configuration.
 func Main(m *testing.M) {
 	for name, value := range map[string]string{cli.ClusterVariable: "127.0.0.1:1", cli.CertificateVariable: "", cli.NodeFileVariable: os.DevNull + "/none"} {
 		if err := os.Setenv(name, value); err != nil {
@@ -70,8 +70,8 @@ func build(file string) error {
 	return nil
 }
 
-// openSources opens each folder of the module that the program is built from. The tests do not import the program, so this is how go test
-// notices that a result in its cache is of an older program.
+// openSources opens each folder of the module that the program is built from. The tests do not import the program, so go test would otherwise
+// reuse a cached result after the program has changed.
 func openSources() error {
 	folders, err := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{if .Main}}{{$.Dir}}{{end}}{{end}}", Program).Output()
 	if err != nil {

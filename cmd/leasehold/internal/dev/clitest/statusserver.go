@@ -24,10 +24,10 @@ type StatusServer struct {
 	AgentsMissing string // why Sources could not ask the leader; empty: it could
 	SaveError     error  // the error that SaveSnapshot returns
 
-	WallOffset time.Duration // of its clock
+	WallOffset time.Duration // offset of the node's clock
 
 	Bindings []*adminv1.Binding // sent in this order
-	Breaks   error              // how the list of them ends
+	Breaks   error              // the error that ListBindings returns after the last binding
 }
 
 // ListBindings returns Bindings in messages of 512, and then Breaks.

@@ -13,8 +13,7 @@ func Deadline(t testing.TB, d time.Duration) context.Context {
 	return ctx
 }
 
-// Until waits, in a test of the program, for a condition. It looks often at first, and less often the longer it has waited:
-// a look may be a process.
+// Until polls a condition until it is true. It polls less often the longer it has waited, because each poll may start a process.
 func Until(t testing.TB, ctx context.Context, what string, condition func() bool) {
 	t.Helper()
 	begun := time.Now()
