@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
-// stopGrace is how long a node may take to stop before it is killed: with a last snapshot on a slow disk it needs a while.
+// stopGrace is how long a node may take to stop before it is killed. The last snapshot takes a while on a slow disk.
 const stopGrace = 45 * time.Second
 
 // Config says what cluster to run.
@@ -23,10 +23,10 @@ type Config struct {
 	Binary string   // the leasehold binary
 	Dir    string   // where everything is kept; made if it does not exist
 	Nodes  int      // at least 1
-	Set    []string // configuration, "key=value", laid over every node's
+	Set    []string // settings, "key=value", that override the configuration of every node
 	Usual  bool     // the first nodes listen at UsualGRPC, UsualLeasequery and UsualHTTP, if these are free
-	// ManyRelays has the nodes also answer over TCP at 127.0.0.1. Nodes tell relays apart by their addresses, and without root only IPv4
-	// has more than one on loopback.
+	// ManyRelays makes the nodes also answer over TCP at 127.0.0.1. Nodes distinguish relays by their addresses, and without root only IPv4 has
+	// several loopback addresses.
 	ManyRelays bool
 	IPv4       bool // the nodes answer DHCPv4 leasequery, too; with Usual, the first ones at UsualLeasequeryIPv4
 }
@@ -52,7 +52,7 @@ func New(c Config) (_ *Cluster, err error) {
 	if _, err := os.Stat(filepath.Join(dir, "node1.yaml")); err == nil {
 		return nil, fmt.Errorf("%s already holds a cluster: choose another folder, or start its nodes, each in a terminal of its own:%s", dir, startCommands(c.Binary, dir))
 	}
-	cluster := &Cluster{dir: dir, made: missing(dir, c.Nodes)}
+	cluster := &Cluster{dir: dir, made: pathsToCreate(dir, c.Nodes)}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, cluster.Discard())
@@ -87,7 +87,7 @@ func writeNode(c Config, dir string, i int, at []ports) (*Node, error) {
 	var ipv4 string
 	if c.ManyRelays {
 		var err error
-		if ipv4, err = at[i].find(netip.AddrFrom4([4]byte{127, 0, 0, 1})); err != nil {
+		if ipv4, err = at[i].reserveAny(netip.AddrFrom4([4]byte{127, 0, 0, 1})); err != nil {
 			return nil, err
 		}
 		c.Set = append([]string{fmt.Sprintf("leasequery.also_tcp=[%q]", ipv4)}, c.Set...)
@@ -223,8 +223,8 @@ func (c *Cluster) LeasequeryIPv4() []string {
 	return out
 }
 
-// RelayAddress returns the address on loopback from which relay number n, from 0, asks LeasequeryIPv4. Linux has all of them; other systems
-// have only the first, unless root adds more.
+// RelayAddress returns the loopback source address of relay number n, counted from 0, for queries to LeasequeryIPv4. Linux has all these
+// addresses. Other systems have only the first, unless root adds more.
 func RelayAddress(n int) netip.Addr {
 	return netip.AddrFrom4([4]byte{127, 0, byte(n / 250), byte(n%250 + 1)})
 }
@@ -242,7 +242,7 @@ func (c *Cluster) Stop() error {
 	return errors.Join(errs...)
 }
 
-// Close stops every node on this machine, and lets others have their ports.
+// Close stops every node, and releases the reserved ports.
 func (c *Cluster) Close() error {
 	errs := []error{c.Stop()}
 	for _, n := range c.Nodes {

@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/shell"
 )
 
-// missing lists the paths that a cluster with so many nodes will create in dir. If dir does not exist, that is only dir.
-func missing(dir string, nodes int) (out []string) {
+// pathsToCreate lists the paths that a cluster with this number of nodes will create in dir. If dir does not exist, it returns only dir.
+func pathsToCreate(dir string, nodes int) (out []string) {
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
 		return []string{dir}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 )
 
-// Add writes the configuration of one more node on this machine, with set laid over it, and starts nothing. The node only
-// ever joins.
+// Add writes the configuration of one more node, with the overrides in set, and starts nothing. The node joins the cluster, and never
+// bootstraps one.
 func (c *Cluster) Add(set ...string) (*Node, error) {
 	at, err := freePorts(1)
 	if err != nil {
@@ -30,7 +30,7 @@ func (c *Cluster) Add(set ...string) (*Node, error) {
 		return nil, fmt.Errorf("write the new node's configuration: %w", err)
 	}
 	i := len(c.Nodes)
-	all := make([]ports, i+1) // writeNode takes the node's ports from its place
+	all := make([]ports, i+1) // writeNode takes the node's ports from index i
 	all[i] = at[0]
 	set = append([]string{"cluster.bootstrap_expect=0", "cluster.join=" + string(list)}, set...)
 	n, err := writeNode(Config{Binary: c.Nodes[0].binary, Set: set}, c.dir, i, all)
@@ -53,7 +53,7 @@ func (n *Node) Log() (string, error) {
 	return string(b), nil
 }
 
-// Wipe removes the data folder of a node that does not run: its disk is lost.
+// Wipe removes the data folder of a stopped node, as if its disk were lost.
 func (n *Node) Wipe() error {
 	if n.Running() {
 		return fmt.Errorf("wipe %s: it runs", n.Name)
@@ -67,7 +67,7 @@ func (n *Node) Wipe() error {
 // Exited is closed when the newest process of a node that was started has ended.
 func (n *Node) Exited() <-chan struct{} { return n.exited }
 
-// Configure lays set over the configuration file of a node on this machine, which reads it at its next start.
+// Configure applies the overrides in set to the node's configuration file. The node reads the file at its next start.
 func (n *Node) Configure(set ...string) error {
 	data, err := os.ReadFile(n.Config)
 	if err != nil {
@@ -96,7 +96,7 @@ func (n *Node) Move() error {
 	}
 	var set []string
 	for key, addr := range map[string]string{"raft": at[0].raft, "gossip": at[0].gossip, "grpc": at[0].grpc, "http": at[0].http, "leasequery": at[0].leasequery} {
-		set = append(set, fmt.Sprintf("%s.listen=%q", key, addr)) // quoted: [::1]:547 is a list else
+		set = append(set, fmt.Sprintf("%s.listen=%q", key, addr)) // quoted, because YAML would read [::1]:547 as a list
 	}
 	if err := n.Configure(set...); err != nil {
 		return errors.Join(err, at[0].release())

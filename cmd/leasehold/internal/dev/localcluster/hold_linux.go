@@ -10,10 +10,10 @@ import (
 	"syscall"
 )
 
-// hold reserves a TCP port for a node on this machine, with a socket that is bound to the port but does not listen. A program that uses
-// SO_REUSEADDR, as Go does, can still listen there. With this option the port can be reserved even if it has connections in TIME-WAIT, as
-// after a restart. But then two programs could reserve the same port. So each also holds an abstract unix socket with the port in its name.
-func hold(a netip.AddrPort) (io.Closer, error) {
+// reservePort reserves a TCP port with a socket that is bound to the port but does not listen. A program that uses SO_REUSEADDR, as Go does,
+// can still listen there. With this option the port can be reserved even if it has connections in TIME-WAIT, as after a restart. But then two
+// programs could reserve the same port. So each also holds an abstract unix socket with the port in its name.
+func reservePort(a netip.AddrPort) (io.Closer, error) {
 	name, err := net.Listen("unix", "@leasehold port "+a.String())
 	if err != nil {
 		return nil, fmt.Errorf("hold port %v: %w", a, err)
@@ -22,7 +22,7 @@ func hold(a netip.AddrPort) (io.Closer, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("hold port %v: %w", a, err), name.Close())
 	}
-	return held{port, name}, nil
+	return reservation{port, name}, nil
 }
 
 func bind(a netip.AddrPort) (io.Closer, error) {
@@ -45,8 +45,8 @@ func bind(a netip.AddrPort) (io.Closer, error) {
 	return port, nil
 }
 
-// held is a reserved port, and the unix socket with its name.
-type held struct{ port, name io.Closer }
+// reservation is a reserved port, and the unix socket that is named after it.
+type reservation struct{ port, name io.Closer }
 
 // Close gives the port up, so that other programs can reserve it.
-func (h held) Close() error { return errors.Join(h.port.Close(), h.name.Close()) }
+func (h reservation) Close() error { return errors.Join(h.port.Close(), h.name.Close()) }

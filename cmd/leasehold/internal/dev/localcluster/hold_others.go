@@ -8,16 +8,16 @@ import (
 	"net/netip"
 )
 
-// nothing is held.
-type nothing struct{}
+// noReservation is an io.Closer that has nothing to release.
+type noReservation struct{}
 
-func (nothing) Close() error { return nil }
+func (noReservation) Close() error { return nil }
 
-// hold looks whether a TCP port is free for a node on this machine. Only Linux lets others listen on a port that is held.
-func hold(a netip.AddrPort) (io.Closer, error) {
+// reservePort only checks that a TCP port is free. On systems other than Linux, the node could not listen on a reserved port.
+func reservePort(a netip.AddrPort) (io.Closer, error) {
 	l, err := net.Listen("tcp", a.String())
 	if err != nil {
 		return nil, err
 	}
-	return nothing{}, l.Close()
+	return noReservation{}, l.Close()
 }

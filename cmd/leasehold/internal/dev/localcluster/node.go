@@ -25,13 +25,13 @@ type Node struct {
 	GRPC          string `json:"grpc"`
 	HTTP          string `json:"http"`
 
-	ipv4   string // where it also answers, with Config.ManyRelays
+	ipv4   string // the additional leasequery address, with Config.ManyRelays
 	binary string
 	log    string
 	ports  ports
 	cmd    *exec.Cmd
 	exited chan struct{} // closed when the process has ended
-	err    error         // how it ended; read after exited is closed
+	err    error         // the result of cmd.Wait; read it only after exited is closed
 }
 
 // Start runs the node's process. It must not be running.
@@ -43,7 +43,7 @@ func (n *Node) Start() error {
 	defer out.Close()
 	cmd := exec.Command(n.binary, "server", "--config", n.Config)
 	cmd.Stdout, cmd.Stderr = out, out
-	// A group of its own: an interrupt at the terminal is ours to pass on, in order.
+	// The node gets its own process group, so that an interrupt at the terminal reaches only this program, which then stops the node cleanly.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", n.Name, err)
@@ -59,7 +59,7 @@ func (n *Node) Start() error {
 // Replace makes the next Start of a node on this machine run another binary.
 func (n *Node) Replace(binary string) { n.binary = binary }
 
-// Running tells whether the node's process runs.
+// Running reports whether the node's process runs.
 func (n *Node) Running() bool {
 	if n.exited == nil {
 		return false
@@ -92,7 +92,7 @@ func (n *Node) Kill() error {
 	return nil
 }
 
-// Freeze stops the node's process where it stands, until it gets SIGCONT. It returns when all of its threads stand.
+// Freeze suspends the node's process until it gets SIGCONT. It returns when all threads have stopped.
 func (n *Node) Freeze() error {
 	if err := n.Signal(syscall.SIGSTOP); err != nil {
 		return err
@@ -103,11 +103,11 @@ func (n *Node) Freeze() error {
 	return nil
 }
 
-// Stop asks the node's process to end and waits; after grace it kills it.
+// Stop sends SIGTERM to the node's process and waits for it. It kills the process if it has not ended after grace.
 func (n *Node) Stop(grace time.Duration) error {
 	if err := n.Signal(syscall.SIGTERM); err != nil {
 		if errors.Is(err, os.ErrProcessDone) {
-			if n.exited != nil { // it may have ended just now: whoever stops it may count on it
+			if n.exited != nil { // the process may have ended just now, and the caller relies on exited being closed
 				<-n.exited
 			}
 			return nil
@@ -138,14 +138,14 @@ func (n *Node) AwaitReady(ctx context.Context) error {
 		select {
 		case <-tick.C:
 		case <-n.exited:
-			return fmt.Errorf("%s ended before it was ready (%w); the end of its log:\n%s", n.Name, errOr(n.err), n.tail())
+			return fmt.Errorf("%s ended before it was ready (%w); the end of its log:\n%s", n.Name, exitError(n.err), n.logTail())
 		case <-ctx.Done():
-			return fmt.Errorf("wait for %s to be ready: %w; the end of its log:\n%s", n.Name, context.Cause(ctx), n.tail())
+			return fmt.Errorf("wait for %s to be ready: %w; the end of its log:\n%s", n.Name, context.Cause(ctx), n.logTail())
 		}
 	}
 }
 
-func errOr(err error) error {
+func exitError(err error) error {
 	if err == nil {
 		return errors.New("exit status 0")
 	}
@@ -168,8 +168,8 @@ func (n *Node) readID() error {
 	return nil
 }
 
-// tail is the last part of the log of a node on this machine, for errors.
-func (n *Node) tail() string {
+// logTail returns the end of the node's log, for error messages.
+func (n *Node) logTail() string {
 	const most = 2000
 	b, err := os.ReadFile(n.log)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 )
 
-// ports are the loopback addresses of one node, and what keeps others away from them.
+// ports holds the loopback addresses of one node, and their reservations.
 type ports struct {
 	leasequery, raft, gossip, grpc, http string
 	dhcpv4                               string // only with Config.IPv4
@@ -19,14 +19,14 @@ type ports struct {
 	held []io.Closer
 }
 
-// Ports are chosen below those that kernels give to whoever connects: a node that is started again must find its own free.
+// The ports are below the kernel's range of ephemeral ports, so that no outgoing connection takes the port of a node while it restarts.
 const (
 	firstPort = 10240
 	lastPort  = 32767
 )
 
-// freePorts finds loopback addresses for nodes on this machine that nobody uses, and holds them where the kernel can do
-// that. Whoever gets them releases them.
+// freePorts finds unused loopback addresses for the given number of nodes, and reserves them if the kernel supports that. The caller must
+// release them.
 func freePorts(nodes int) (_ []ports, err error) {
 	out := make([]ports, nodes)
 	defer func() {
@@ -43,7 +43,7 @@ func freePorts(nodes int) (_ []ports, err error) {
 			addr *string
 			host netip.Addr
 		}{{&p.leasequery, loopback6}, {&p.raft, loopback4}, {&p.gossip, loopback4}, {&p.grpc, loopback4}, {&p.http, loopback4}} {
-			if *want.addr, err = p.find(want.host); err != nil {
+			if *want.addr, err = p.reserveAny(want.host); err != nil {
 				return nil, err
 			}
 		}
@@ -51,21 +51,21 @@ func freePorts(nodes int) (_ []ports, err error) {
 	return out, nil
 }
 
-// find finds and holds a port for a node on this machine that is free for TCP and UDP.
-func (p *ports) find(host netip.Addr) (string, error) {
+// reserveAny reserves a random port of host that is free for TCP and UDP, and returns the address.
+func (p *ports) reserveAny(host netip.Addr) (string, error) {
 	var last error
 	for range 500 {
 		a := netip.AddrPortFrom(host, uint16(firstPort+rand.IntN(lastPort-firstPort+1)))
-		if last = p.take(a); last == nil {
+		if last = p.reserve(a); last == nil {
 			return a.String(), nil
 		}
 	}
 	return "", fmt.Errorf("find a port on %s that is free for TCP and UDP: %w", host, last)
 }
 
-// take holds a port for a node on this machine, if it is free for TCP and UDP.
-func (p *ports) take(a netip.AddrPort) error {
-	held, err := hold(a)
+// reserve reserves the given port, if it is free for TCP and UDP.
+func (p *ports) reserve(a netip.AddrPort) error {
+	held, err := reservePort(a)
 	if err != nil {
 		return err
 	}
@@ -77,8 +77,8 @@ func (p *ports) take(a netip.AddrPort) error {
 	return udp.Close()
 }
 
-// preferUsual gives the first nodes on this machine the usual ports, each if it is free. If somebody else has that of the first node, the
-// others do not get theirs: commands would ask two clusters.
+// preferUsual gives the first nodes the default ports, where these are free. If the default port of the first node is in use, the other nodes
+// do not get their default ports either. Otherwise commands would ask two different clusters.
 func preferUsual(at []ports) {
 	at[0].prefer(&at[0].http, cli.UsualHTTP)
 	for i := range min(len(at), len(cli.UsualGRPC)) {
@@ -91,26 +91,27 @@ func preferUsual(at []ports) {
 	}
 }
 
-// findIPv4 finds the port at which node i answers DHCPv4 leasequery: if it may, the usual one, by the rule of preferUsual.
+// findIPv4 chooses the port at which node i answers DHCPv4 leasequery. If usual is true, it tries the default port first, by the rule of
+// preferUsual.
 func findIPv4(at []ports, i int, usual bool) (err error) {
 	p := &at[i]
 	if usual && i < len(cli.UsualLeasequeryIPv4) && (i == 0 || at[0].dhcpv4 == cli.UsualLeasequeryIPv4[0]) {
 		p.prefer(&p.dhcpv4, cli.UsualLeasequeryIPv4[i])
 	}
 	if p.dhcpv4 == "" {
-		p.dhcpv4, err = p.find(netip.AddrFrom4([4]byte{127, 0, 0, 1}))
+		p.dhcpv4, err = p.reserveAny(netip.AddrFrom4([4]byte{127, 0, 0, 1}))
 	}
 	return err
 }
 
-// prefer gives a node on this machine another port, if it is free.
+// prefer sets *addr to usual, if that port can be reserved.
 func (p *ports) prefer(addr *string, usual string) {
-	if p.take(netip.MustParseAddrPort(usual)) == nil {
+	if p.reserve(netip.MustParseAddrPort(usual)) == nil {
 		*addr = usual
 	}
 }
 
-// release lets others have the ports that were held for a node on this machine.
+// release frees all reserved ports of the node.
 func (p *ports) release() error {
 	var errs []error
 	for _, h := range p.held {

@@ -22,7 +22,7 @@ func TestHeldPortIsListenedOnByItsNodeOnly(t *testing.T) {
 				t.Errorf("given: %s", a)
 			}
 			seen[a] = true
-			if held, err := hold(at); err == nil {
+			if held, err := reservePort(at); err == nil {
 				t.Errorf("%s can be held twice: %v", a, held.Close())
 			}
 			for range 2 {
@@ -37,7 +37,7 @@ func TestHeldPortIsListenedOnByItsNodeOnly(t *testing.T) {
 		if err := p.release(); err != nil {
 			t.Error(err)
 		}
-		again, err := hold(netip.MustParseAddrPort(p.grpc))
+		again, err := reservePort(netip.MustParseAddrPort(p.grpc))
 		if err != nil {
 			t.Errorf("after a restart: %v", err)
 		} else if err := again.Close(); err != nil {
