@@ -25,8 +25,8 @@ const (
 // client is a customer's router, behind an access node (an OLT) and a relay.
 type client struct {
 	relay  *relay
-	number int       // on its link
-	last   time.Time // its last transaction; zero while it is away
+	number int       // index on its link
+	last   time.Time // time of its last transaction; zero while it is away
 }
 
 func (c *client) mac() []byte {
@@ -38,10 +38,13 @@ func (c *client) name() string {
 	return fmt.Sprintf("%s-%d", names[c.number%len(names)], c.number/len(names)+1)
 }
 
-// line is its remote-id, and port the name that its access node has for its port.
-func (c *client) line() []byte { return fmt.Appendf(nil, "line-%d%04d", c.relay.number, c.number+1) }
+// remoteID identifies the client's line.
+func (c *client) remoteID() []byte {
+	return fmt.Appendf(nil, "line-%d%04d", c.relay.number, c.number+1)
+}
 
-func (c *client) port() []byte {
+// portName returns the name of the client's port on its access node.
+func (c *client) portName() []byte {
 	return fmt.Appendf(nil, "olt-%s-%d pon 0/%d/%d", c.relay.town, c.number/portsPerOLT+1, c.number%portsPerOLT/16+1, c.number%16+1)
 }
 
@@ -58,17 +61,17 @@ func option(code dhcpv6.OptionCode, value []byte) []byte {
 	return append([]byte{byte(code >> 8), byte(code), 0, byte(len(value))}, value...)
 }
 
-// chain returns the relay's message, and in it that of the access node, which has no link-address (RFC 6221 5.3.1).
+// chain returns two relay levels: first the relay, then the access node. The access node has no link-address (RFC 6221 5.3.1).
 func (c *client) chain() []*ingestv1.RelayLevel {
 	m, olt := c.mac(), c.number/portsPerOLT+1
 	peer := []byte{0xfe, 0x80, 0, 0, 0, 0, 0, 0, m[0] ^ 2, m[1], m[2], 0xff, 0xfe, m[3], m[4], m[5]}
-	line := append(binary.BigEndian.AppendUint32(nil, enterprise), c.line()...)
+	line := append(binary.BigEndian.AppendUint32(nil, enterprise), c.remoteID()...)
 	return []*ingestv1.RelayLevel{
-		{HopCount: 1, LinkAddress: c.relay.onLink(1).AsSlice(), PeerAddress: peer, Options: slices.Concat(
+		{HopCount: 1, LinkAddress: c.relay.address6(1).AsSlice(), PeerAddress: peer, Options: slices.Concat(
 			option(dhcpv6.OptionInterfaceID, fmt.Appendf(nil, "ae0.%d", 100+olt)),
 			option(dhcpv6.OptionRelayID, c.relay.id()))},
 		{PeerAddress: peer, Options: slices.Concat(
-			option(dhcpv6.OptionInterfaceID, c.port()),
+			option(dhcpv6.OptionInterfaceID, c.portName()),
 			option(dhcpv6.OptionRemoteID, line),
 			option(dhcpv6.OptionClientLinkLayer, append([]byte{0, 1}, m...)))},
 	}
@@ -77,7 +80,7 @@ func (c *client) chain() []*ingestv1.RelayLevel {
 // changes returns the client's address and prefix, or their release if it is away.
 func (c *client) changes(now time.Time) (out []*ingestv1.Change) {
 	duid := append([]byte{0, 3, 0, 1}, c.mac()...)
-	for _, p := range []netip.Prefix{netip.PrefixFrom(c.relay.onLink(0x1000+c.number), 128), c.relay.delegated(c.number)} {
+	for _, p := range []netip.Prefix{netip.PrefixFrom(c.relay.address6(0x1000+c.number), 128), c.relay.delegatedPrefix(c.number)} {
 		kind, address, bits := ingestv1.Kind_KIND_PD, p.Addr().AsSlice(), uint32(p.Bits())
 		if p.IsSingleIP() {
 			kind = ingestv1.Kind_KIND_NA
@@ -99,11 +102,11 @@ func (c *client) changes(now time.Time) (out []*ingestv1.Change) {
 
 // changes4 returns the client's IPv4 address, or its release if it is away.
 func (c *client) changes4(now time.Time) []*ingestv1.Change {
-	address := c.relay.inSubnet(firstPooled + c.number).AsSlice()
+	address := c.relay.address4(firstPooled + c.number).AsSlice()
 	if c.last.IsZero() {
 		return []*ingestv1.Change{{Change: &ingestv1.Change_End4{End4: &ingestv1.End4{Address: address, HardwareAddress: c.mac(), Reason: ingestv1.Reason_REASON_RELEASED}}}}
 	}
-	info := dhcpv4.SubOptions(nil).Append(binding.SubOptionCircuitID, c.port()).Append(binding.SubOptionRemoteID, c.line()).Append(binding.SubOptionRelayID, c.relay.id())
+	info := dhcpv4.SubOptions(nil).Append(binding.SubOptionCircuitID, c.portName()).Append(binding.SubOptionRemoteID, c.remoteID()).Append(binding.SubOptionRelayID, c.relay.id())
 	return []*ingestv1.Change{{Change: &ingestv1.Change_Upsert4{Upsert4: &ingestv1.Lease4{
 		Address: address, HardwareAddress: c.mac(), ClientId: append([]byte{1}, c.mac()...), Valid: valid, AgeMs: max(0, now.Sub(c.last).Milliseconds()),
 		Stamp: uint32(c.last.Unix()), LinkName: c.relay.town, RelayAgentInfo: info, HostName: []byte(c.name()),

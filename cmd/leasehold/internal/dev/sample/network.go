@@ -35,7 +35,7 @@ type Network struct {
 	cluster *localcluster.Cluster
 	out     io.Writer
 	servers []*server
-	relays  []*relay // those that have an address to ask from
+	relays  []*relay // only the relays whose source address exists on this machine
 	ready   chan struct{}
 }
 
@@ -51,7 +51,7 @@ func New(cluster *localcluster.Cluster, out io.Writer) *Network {
 	}{{7, "harbour", 212, a}, {1, "old-town", 168, a}, {2, "hillside", 121, a}, {3, "riverside", 187, b}, {4, "airport", 54, b}} {
 		r := &relay{number: site.number, site: i, town: site.town, from: localcluster.RelayAddress(i)}
 		for _, s := range site.servers {
-			s.serve(r, site.clients)
+			s.addLink(r, site.clients)
 		}
 		if r.hasAddress() {
 			n.relays = append(n.relays, r)

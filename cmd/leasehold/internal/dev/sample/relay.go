@@ -21,43 +21,44 @@ const auditEvery = 40 * time.Second
 // relay is a BNG with one link.
 type relay struct {
 	number byte
-	site   int        // from 0; it is in the IPv6 addresses
+	site   int        // index from 0, used in the IPv6 addresses
 	town   string     // the label of its link
-	from   netip.Addr // where it asks from
+	from   netip.Addr // source address of its queries
 }
 
 func (r *relay) name() string { return fmt.Sprint("bng-", r.number) }
 
-// id is its DUID and its relay-id: a DUID-LL with a MAC address for documentation (RFC 7042 2.1.2).
+// id returns the relay's DUID, which is also its relay-id. It is a DUID-LL with a MAC address for documentation (RFC 7042 2.1.2).
 func (r *relay) id() []byte { return []byte{0, 3, 0, 1, 0, 0, 0x5e, 0, 0x53, r.number} }
 
-// onLink returns an address on its link. The relay itself is host 1.
-func (r *relay) onLink(host int) netip.Addr {
+// address6 returns an IPv6 address on the relay's link. The relay itself is host 1.
+func (r *relay) address6(host int) netip.Addr {
 	return netip.MustParseAddr(fmt.Sprintf("2001:db8:10%02d::%x", r.site, host))
 }
 
-// The pool of an IPv4 subnet.
+// The first and the last host number in the pool of an IPv4 subnet.
 const firstPooled, lastPooled = 10, 254
 
-// inSubnet returns an IPv4 address on its link, from the addresses that providers share (RFC 6598): those for documentation are too few.
-func (r *relay) inSubnet(host int) netip.Addr {
+// address4 returns an IPv4 address on the relay's link. It uses the shared address space (RFC 6598), because the ranges for documentation are
+// too small.
+func (r *relay) address4(host int) netip.Addr {
 	return netip.AddrFrom4([4]byte{100, 64, r.number, byte(host)})
 }
 
-// link returns what a DHCP server's configuration says of its link.
+// link returns the relay's link, as a DHCP server's configuration would define it.
 func (r *relay) link(ipv4 bool) *binding.Link {
-	l := &binding.Link{Label: r.town, Names: []string{r.town}, Prefixes: []netip.Prefix{netip.PrefixFrom(r.onLink(0), 64)},
-		Relays: []netip.Addr{r.onLink(1)}, Pools: []netip.Prefix{netip.PrefixFrom(r.delegated(0).Addr(), 48)},
-		Title: r.town, AddressPools: []binding.Range{{First: r.onLink(0x1000), Last: r.onLink(0x13ff)}}}
+	l := &binding.Link{Label: r.town, Names: []string{r.town}, Prefixes: []netip.Prefix{netip.PrefixFrom(r.address6(0), 64)},
+		Relays: []netip.Addr{r.address6(1)}, Pools: []netip.Prefix{netip.PrefixFrom(r.delegatedPrefix(0).Addr(), 48)},
+		Title: r.town, AddressPools: []binding.Range{{First: r.address6(0x1000), Last: r.address6(0x13ff)}}}
 	if ipv4 {
-		l.Prefixes, l.Relays, l.AddressPools = []netip.Prefix{netip.PrefixFrom(r.inSubnet(0), 24)}, nil, nil
-		l.Pools = binding.AppendRange(nil, r.inSubnet(firstPooled), r.inSubnet(lastPooled))
+		l.Prefixes, l.Relays, l.AddressPools = []netip.Prefix{netip.PrefixFrom(r.address4(0), 24)}, nil, nil
+		l.Pools = binding.AppendRange(nil, r.address4(firstPooled), r.address4(lastPooled))
 	}
 	return l
 }
 
-// delegated returns a prefix of its link's pool.
-func (r *relay) delegated(n int) netip.Prefix {
+// delegatedPrefix returns prefix number n from the pool of the relay's link.
+func (r *relay) delegatedPrefix(n int) netip.Prefix {
 	return netip.MustParsePrefix(fmt.Sprintf("2001:db8:a1%02d:%x00::/56", r.site, n))
 }
 
@@ -81,14 +82,14 @@ func (r *relay) query() requestor.Query {
 	return requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: r.id(), RelayData: true}
 }
 
-// subscribe follows the changes of the relay's leases, at another node when its own fails.
+// subscribe follows the changes of the relay's leases. If a node fails, it continues at the next one.
 func (r *relay) subscribe(ctx context.Context, nodes []string) error {
 	return requestor.Watch(ctx, nodes, r.config(), requestor.ActiveQuery{Query: r.query()}, func(*requestor.Event) error { return nil })
 }
 
-// audit asks for all leases of the relay now and then, until ctx ends. nodes4 are the nodes' addresses for DHCPv4.
+// audit periodically asks for all leases of the relay, until ctx ends. nodes4 are the nodes' addresses for DHCPv4.
 func (r *relay) audit(ctx context.Context, nodes, nodes4 []string) {
-	ask := func(ipv4 bool) { // the page shows how each query went
+	ask := func(ipv4 bool) { // errors are ignored here, because the page shows the result of each query
 		if ipv4 {
 			_ = requestor4.QueryTCP(ctx, nodes4, r.config(), requestor4.Query{RelayID: r.id()}, func(*dhcpv4.Message) error { return nil })
 		} else {

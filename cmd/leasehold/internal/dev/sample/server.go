@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	pace      = 700 * time.Millisecond // between two clients of a server
-	oneInAway = 16                     // so many clients renew for one that goes
-	staying   = 4                      // the first clients of a link never go: examples ask for them
+	pace             = 700 * time.Millisecond // time between two transactions of a server
+	leaveOneIn       = 16                     // one of this many clients leaves instead of renewing
+	permanentClients = 4                      // this many clients of each link never leave, because examples ask for them
 )
 
-// server is a DHCP server, as a feed.Source. It has no leases but those that it has flushed, so it needs no method Look.
+// server simulates a DHCP server, as a feed.Source. It flushes every change at once, so it needs no Look method.
 type server struct {
 	name    string
 	ipv4    bool
@@ -23,12 +23,12 @@ type server struct {
 	next    int
 }
 
-// serve gives the server the link of a relay, with its clients.
-func (s *server) serve(r *relay, clients int) {
+// addLink adds the link of a relay, and its clients, to the server.
+func (s *server) addLink(r *relay, clients int) {
 	s.relays = append(s.relays, r)
 	for i := range clients {
 		c := &client{relay: r, number: i}
-		if i%oneInAway != oneInAway-1 {
+		if i%leaveOneIn != leaveOneIn-1 {
 			c.last = time.Now().Add(-rand.N(5 * time.Minute))
 		}
 		s.clients = append(s.clients, c)
@@ -36,9 +36,9 @@ func (s *server) serve(r *relay, clients int) {
 	rand.Shuffle(len(s.clients), func(i, j int) { s.clients[i], s.clients[j] = s.clients[j], s.clients[i] })
 }
 
-// Run states all leases. Then one client after the other renews, goes or comes back, until ctx ends.
+// Run sends a resync of all leases. Then one client after the other renews, leaves or comes back, until ctx ends.
 func (s *server) Run(ctx context.Context, sink feed.Sink) error {
-	if err := s.stateAll(ctx, sink); err != nil {
+	if err := s.sendResync(ctx, sink); err != nil {
 		return err
 	}
 	tick := time.NewTicker(pace)
@@ -51,12 +51,12 @@ func (s *server) Run(ctx context.Context, sink feed.Sink) error {
 		}
 		c := s.clients[s.next]
 		s.next = (s.next + 1) % len(s.clients)
-		if c.last.IsZero() || c.number < staying || rand.N(oneInAway) > 0 {
+		if c.last.IsZero() || c.number < permanentClients || rand.N(leaveOneIn) > 0 {
 			c.last = time.Now()
 		} else {
 			c.last = time.Time{}
 		}
-		if err := s.state(ctx, sink, c); err != nil {
+		if err := s.sendClient(ctx, sink, c); err != nil {
 			return err
 		}
 		if err := sink.Flush(ctx); err != nil {
@@ -65,7 +65,7 @@ func (s *server) Run(ctx context.Context, sink feed.Sink) error {
 	}
 }
 
-func (s *server) stateAll(ctx context.Context, sink feed.Sink) error {
+func (s *server) sendResync(ctx context.Context, sink feed.Sink) error {
 	if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: true, All: true}); err != nil {
 		return err
 	}
@@ -78,14 +78,14 @@ func (s *server) stateAll(ctx context.Context, sink feed.Sink) error {
 		if c.last.IsZero() {
 			continue
 		}
-		if err := s.state(ctx, sink, c); err != nil {
+		if err := s.sendClient(ctx, sink, c); err != nil {
 			return err
 		}
 	}
 	return sink.EndResync(ctx)
 }
 
-func (s *server) state(ctx context.Context, sink feed.Sink, c *client) error {
+func (s *server) sendClient(ctx context.Context, sink feed.Sink, c *client) error {
 	changes := c.changes
 	if s.ipv4 {
 		changes = c.changes4
