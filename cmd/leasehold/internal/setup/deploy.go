@@ -52,12 +52,12 @@ func (f *deployFlags) add(c *cobra.Command) {
 	_ = c.MarkFlagRequired("out") // the flag was defined above
 }
 
-// repeatable are the flags that the files' first lines tell of, beside --node.
-var repeatable = []string{"address", "peer", "as", "router-id", "router-ids", "interface", "advert", "unicast", "bfd", "http", "binary", "track-file",
+// recordedFlags are the flags, other than --node, that appear in the command line at the top of each generated file.
+var recordedFlags = []string{"address", "peer", "as", "router-id", "router-ids", "interface", "advert", "unicast", "bfd", "http", "binary", "track-file",
 	"birdc", "bird-socket"}
 
-// complete finds the nodes and notes the command that makes the same again.
-func (f *deployFlags) complete(cmd *cobra.Command) error {
+// completePlan fills in the plan's nodes, and the command line that generates the same files again.
+func (f *deployFlags) completePlan(cmd *cobra.Command) error {
 	var err error
 	if len(f.nodes) > 0 {
 		f.plan.Nodes, err = parseNodes(f.nodes)
@@ -75,7 +75,7 @@ func (f *deployFlags) complete(cmd *cobra.Command) error {
 		}
 		line = append(line, "--node", shell.Word(n.Name)+"="+shell.Word(strings.Join(addresses, ",")))
 	}
-	for _, name := range repeatable {
+	for _, name := range recordedFlags {
 		fl := cmd.Flags().Lookup(name)
 		if fl == nil || !fl.Changed {
 			continue
@@ -97,7 +97,7 @@ func parseNodes(list []string) ([]deployment.Node, error) {
 	var out []deployment.Node
 	for _, s := range list {
 		name, addresses, _ := strings.Cut(s, "=")
-		n, ok := nodeAt(name, strings.Split(addresses, ",")...)
+		n, ok := parseNodeAddresses(name, strings.Split(addresses, ",")...)
 		if !ok {
 			return nil, fmt.Errorf("--node %q: want name=address, such as node1=2001:db8:547::1, or node1=2001:db8:547::1,192.0.2.1", s)
 		}
@@ -106,8 +106,8 @@ func parseNodes(list []string) ([]deployment.Node, error) {
 	return out, nil
 }
 
-// nodeAt returns a node with these addresses; ok is false unless they are addresses, at most one of each family.
-func nodeAt(name string, addresses ...string) (n deployment.Node, ok bool) {
+// parseNodeAddresses returns a node with these addresses. ok is false if an address is invalid, or if two have the same family.
+func parseNodeAddresses(name string, addresses ...string) (n deployment.Node, ok bool) {
 	n.Name = name
 	for _, s := range addresses {
 		switch a, err := typed.Address(s); {
@@ -122,8 +122,7 @@ func nodeAt(name string, addresses ...string) (n deployment.Node, ok bool) {
 	return n, true
 }
 
-// askNodes takes the members of the cluster, at the addresses by which they know each other. `leasehold deploy` does it
-// where no nodes are given.
+// askNodes sets the plan's nodes to the members of the cluster, with their Raft addresses. It is used if no --node is given.
 func (f *deployFlags) askNodes(ctx context.Context, admin adminv1.AdminClient) error {
 	r, err := admin.Members(ctx, &adminv1.MembersRequest{})
 	if err != nil {
@@ -138,7 +137,7 @@ func (f *deployFlags) askNodes(ctx context.Context, admin adminv1.AdminClient) e
 		if err != nil {
 			return fmt.Errorf("raft address of %s: %w", m.GetName(), err)
 		}
-		n, ok := nodeAt(m.GetName(), host)
+		n, ok := parseNodeAddresses(m.GetName(), host)
 		if !ok || n.IPv4.IsLoopback() {
 			return fmt.Errorf("%s has the address %s, which is none on the network of relays or routers: list all nodes with --node name=address", m.GetName(), host)
 		}
@@ -147,7 +146,7 @@ func (f *deployFlags) askNodes(ctx context.Context, admin adminv1.AdminClient) e
 	return nil
 }
 
-// write writes the files of `leasehold deploy` and says which.
+// write writes the files and prints their paths.
 func (f *deployFlags) write(cmd *cobra.Command, files []deployment.File) error {
 	if err := deployment.Write(f.out, files); err != nil {
 		return err
@@ -178,7 +177,7 @@ func deployKeepalivedCommand() *cobra.Command {
 				}
 				k.Addresses = append(k.Addresses, a)
 			}
-			if err := f.complete(cmd); err != nil {
+			if err := f.completePlan(cmd); err != nil {
 				return err
 			}
 			k.Plan = f.plan

@@ -26,7 +26,7 @@ func deployBirdCommand() *cobra.Command {
 			if err := parseBird(&b, addresses, peers, ids); err != nil {
 				return err
 			}
-			if err := f.complete(cmd); err != nil {
+			if err := f.completePlan(cmd); err != nil {
 				return err
 			}
 			b.Plan = f.plan

@@ -13,7 +13,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// warnIPv4 says which nodes will not get an IPv4 address.
+// warnIPv4 prints a warning for each node that will not get an IPv4 address.
 func (f *deployFlags) warnIPv4(cmd *cobra.Command) {
 	out := cmd.ErrOrStderr()
 	fmt.Fprintln(out, "note: a node gets an IPv4 address only while its leasequery.listen_ipv4 has that address, or 0.0.0.0")

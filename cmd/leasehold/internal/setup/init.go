@@ -21,7 +21,7 @@ import (
 // InitCommand returns the command `leasehold init`.
 func InitCommand() *cobra.Command {
 	var dir string
-	var told clusterfiles.Cluster
+	var requested clusterfiles.Cluster
 	var nonVoters, kea, isc, relays []string
 	c := &cobra.Command{
 		Use:   "init NODE=ADDRESS... --relays PREFIX",
@@ -42,15 +42,15 @@ func InitCommand() *cobra.Command {
 			"  leasehold init --non-voter far1=2001:db8:f::1 --reader prometheus\n" +
 			"  leasehold init --kea pair/kea2=2001:db8::20 --kea pair/kea3=2001:db8::30 --operator alice --support helpdesk",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			told.Operators, told.Support, told.Readers = separate(told.Operators), separate(told.Support), separate(told.Readers)
-			if err := parseMachines(&told, separate(args), separate(nonVoters), separate(kea), separate(isc), separate(relays)); err != nil {
+			requested.Operators, requested.Support, requested.Readers = splitAtCommas(requested.Operators), splitAtCommas(requested.Support), splitAtCommas(requested.Readers)
+			if err := parseMachines(&requested, splitAtCommas(args), splitAtCommas(nonVoters), splitAtCommas(kea), splitAtCommas(isc), splitAtCommas(relays)); err != nil {
 				return cli.WithUsage(cmd, err)
 			}
-			w, err := clusterfiles.Write(dir, &told)
+			w, err := clusterfiles.Write(dir, &requested)
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprint(cmd.OutOrStdout(), w.Next(findsName(cmd.Context(), cmd.OutOrStdout())))
+			_, err = fmt.Fprint(cmd.OutOrStdout(), w.Next(newNameChecker(cmd.Context(), cmd.OutOrStdout())))
 			return err
 		},
 	}
@@ -58,19 +58,19 @@ func InitCommand() *cobra.Command {
 	fl.StringArrayVar(&relays, "relays", nil, "prefix or address from which relays ask; may be repeated, or a list with commas. Other addresses get no answers")
 	fl.StringArrayVar(&kea, "kea", nil, "a DHCP server with ISC Kea, NAME=ADDRESS; may be repeated, or a list with commas")
 	fl.StringArrayVar(&isc, "isc-dhcp", nil, "a DHCP server with ISC dhcpd, NAME=ADDRESS; may be repeated, or a list with commas")
-	fl.StringArrayVar(&told.Operators, "operator", nil, "a person who may administer the cluster; may be repeated, or a list with commas (default: one called "+clusterfiles.Operator+")")
-	fl.StringArrayVar(&told.Support, "support", nil, "a person or a help desk that may search for clients and change nothing; may be repeated, or a list with commas")
+	fl.StringArrayVar(&requested.Operators, "operator", nil, "a person who may administer the cluster; may be repeated, or a list with commas (default: one called "+clusterfiles.Operator+")")
+	fl.StringArrayVar(&requested.Support, "support", nil, "a person or a help desk that may search for clients and change nothing; may be repeated, or a list with commas")
 	fl.StringArrayVar(&nonVoters, "non-voter", nil, "a node without a vote, as for a distant region, NAME=ADDRESS; may be repeated, or a list with commas")
-	fl.StringArrayVar(&told.Readers, "reader", nil, "a program that may read status and metrics, such as Prometheus; may be repeated, or a list with commas")
-	fl.BoolVar(&told.IPv4, "ipv4", false, "also DHCPv4: nodes answer on port 67, and each agent also feeds the DHCPv4 server of its machine, as SOURCE-ipv4")
-	fl.StringVar(&told.Name, "name", "", "the cluster's name (default: leasehold)")
+	fl.StringArrayVar(&requested.Readers, "reader", nil, "a program that may read status and metrics, such as Prometheus; may be repeated, or a list with commas")
+	fl.BoolVar(&requested.IPv4, "ipv4", false, "also DHCPv4: nodes answer on port 67, and each agent also feeds the DHCPv4 server of its machine, as SOURCE-ipv4")
+	fl.StringVar(&requested.Name, "name", "", "the cluster's name (default: leasehold)")
 	fl.StringVar(&dir, "out", "cluster", "folder to write to")
 	return c
 }
 
-// findsName asks DNS for the names of machines, for a few seconds in all. It is for people: a script that writes files does not wait for DNS, and
-// for it every name is found, as is one that was not looked up in time.
-func findsName(ctx context.Context, out io.Writer) func(string) bool {
+// newNameChecker returns a function that reports whether DNS knows a name. All its lookups share a deadline of five seconds, and a name counts
+// as known if its lookup times out. If out is not a terminal, every name counts as known, so that scripts do not wait for DNS.
+func newNameChecker(ctx context.Context, out io.Writer) func(string) bool {
 	end := time.Now().Add(5 * time.Second)
 	return func(name string) bool {
 		if f, ok := out.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
@@ -79,18 +79,18 @@ func findsName(ctx context.Context, out io.Writer) func(string) bool {
 		within, cancel := context.WithDeadline(ctx, end)
 		defer cancel()
 		_, err := net.DefaultResolver.LookupHost(within, name)
-		return !unknownName(err)
+		return !isUnknownName(err)
 	}
 }
 
-// unknownName reports whether DNS has answered that there is no such name. A slow or broken DNS server does not say that.
-func unknownName(err error) bool {
+// isUnknownName reports whether DNS has answered that there is no such name. It is false for a slow or broken DNS server.
+func isUnknownName(err error) bool {
 	answer, ok := errors.AsType[*net.DNSError](err)
 	return ok && answer.IsNotFound
 }
 
-// separate splits values at commas: users may repeat a flag, or give it a list.
-func separate(given []string) (out []string) {
+// splitAtCommas splits each value at commas, so that users can repeat a flag or give it a list.
+func splitAtCommas(given []string) (out []string) {
 	for _, list := range given {
 		for one := range strings.SplitSeq(list, ",") {
 			out = append(out, strings.TrimSpace(one))
@@ -99,15 +99,15 @@ func separate(given []string) (out []string) {
 	return out
 }
 
-// parseMachines reads what `leasehold init` is told.
-func parseMachines(told *clusterfiles.Cluster, voters, nonVoters, kea, isc, relays []string) error {
+// parseMachines parses the nodes, DHCP servers and relays of the command line, and adds them to the cluster.
+func parseMachines(requested *clusterfiles.Cluster, voters, nonVoters, kea, isc, relays []string) error {
 	for i, s := range slices.Concat(voters, nonVoters) {
 		n, err := clusterfiles.ParseNode(s)
 		if err != nil {
 			return err
 		}
 		n.NonVoter = i >= len(voters)
-		told.Nodes = append(told.Nodes, n)
+		requested.Nodes = append(requested.Nodes, n)
 	}
 	for i, s := range slices.Concat(kea, isc) {
 		kind := clusterfiles.Kea
@@ -118,14 +118,14 @@ func parseMachines(told *clusterfiles.Cluster, voters, nonVoters, kea, isc, rela
 		if err != nil {
 			return err
 		}
-		told.Servers = append(told.Servers, server)
+		requested.Servers = append(requested.Servers, server)
 	}
 	for _, s := range relays {
 		p, err := clusterfiles.ParseRelays(s)
 		if err != nil {
 			return err
 		}
-		told.Relays = append(told.Relays, p)
+		requested.Relays = append(requested.Relays, p)
 	}
 	return nil
 }

@@ -189,7 +189,7 @@ func TestInitWarnsOnlyOfUnknownNames(t *testing.T) {
 		"SERVFAIL":   {&net.DNSError{Err: "server misbehaving", IsTemporary: true}, false},
 		"not looked": {context.DeadlineExceeded, false},
 	} {
-		if got := unknownName(tc.err); got != tc.want {
+		if got := isUnknownName(tc.err); got != tc.want {
 			t.Errorf("%s: unknown %v, want %v", name, got, tc.want)
 		}
 	}

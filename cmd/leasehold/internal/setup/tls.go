@@ -42,7 +42,7 @@ func TLSCommand() *cobra.Command {
 	return c
 }
 
-// tlsOutput is where certificates go and how that is told.
+// tlsOutput holds the flags that all certificate commands share: the folder, the lifetime and the output format.
 type tlsOutput struct {
 	dir  string
 	days int
@@ -58,7 +58,7 @@ func (o *tlsOutput) add(c *cobra.Command, days int) {
 
 func (o *tlsOutput) folder() certfolder.Folder { return certfolder.Folder(o.dir) }
 
-func (o *tlsOutput) valid() (time.Duration, error) {
+func (o *tlsOutput) lifetime() (time.Duration, error) {
 	if o.days < 1 || o.days > 36500 {
 		return 0, fmt.Errorf("--days %d: want 1 to 36500", o.days)
 	}
@@ -73,7 +73,7 @@ func tlsCACommand() *cobra.Command {
 		Short: "Make a certificate authority (CA) for relays: ca.pem and ca.key, and their folder",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			valid, err := o.valid()
+			valid, err := o.lifetime()
 			if err != nil {
 				return err
 			}
@@ -88,7 +88,7 @@ func tlsCACommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return o.tell(cmd, w, "ca.pem goes to every node (tls.requestor_ca) and to every requestor (leasehold query --tls-ca).\n"+
+			return o.printFiles(cmd, w, "ca.pem goes to every node (tls.requestor_ca) and to every requestor (leasehold query --tls-ca).\n"+
 				"ca.key stays here, and away from both: `leasehold tls server` and `leasehold tls requestor` sign with it.\n")
 		},
 	}
@@ -112,7 +112,7 @@ func tlsIssueCommand(usage authority.Usage) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return o.tell(cmd, w, describeUse(usage, w, args))
+			return o.printFiles(cmd, w, describeUse(usage, w, args))
 		},
 	}
 	if usage == authority.Requestor {
@@ -128,7 +128,7 @@ func tlsIssueCommand(usage authority.Usage) *cobra.Command {
 
 // issue signs a certificate and writes it.
 func (o *tlsOutput) issue(usage authority.Usage, base string, names []string) (certfolder.Files, error) {
-	valid, err := o.valid()
+	valid, err := o.lifetime()
 	if err != nil {
 		return certfolder.Files{}, err
 	}
@@ -158,7 +158,7 @@ func (o *tlsOutput) issue(usage authority.Usage, base string, names []string) (c
 	return o.folder().Write(base, pair)
 }
 
-// fileName makes a file's name of a name in a certificate.
+// fileName replaces the characters of a certificate's name that are unsafe in a file name.
 func fileName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '/' || r == ':' || r == '@' || r == '*' {
@@ -180,8 +180,8 @@ func describeUse(usage authority.Usage, w certfolder.Files, names []string) stri
 		shell.Word(filepath.Base(w.Certificate)), shell.Word(filepath.Base(w.Key)), names[0], names[0])
 }
 
-// tell prints what was written and what it is for.
-func (o *tlsOutput) tell(cmd *cobra.Command, w certfolder.Files, where string) error {
+// printFiles prints the paths of the written files, and the instructions for their use.
+func (o *tlsOutput) printFiles(cmd *cobra.Command, w certfolder.Files, where string) error {
 	if o.json {
 		return safejson.NewEncoder(cmd.OutOrStdout()).Encode(w)
 	}

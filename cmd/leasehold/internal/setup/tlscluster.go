@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/internal/shell"
 )
 
-// What is to be done after an authority has a new certificate.
+// Instructions that are printed after an authority was renewed or retired.
 const (
 	afterRenewing = "cluster-ca.pem has the new authority and the former one. Take these steps in this order:\n" +
 		"  1. Copy cluster-ca.pem to every node, agent and operator.\n" +
@@ -39,7 +39,7 @@ func tlsClusterCACommand() *cobra.Command {
 		Example: "  leasehold tls cluster-ca --cluster isp --dir tls",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			valid, err := o.valid()
+			valid, err := o.lifetime()
 			if err != nil {
 				return err
 			}
@@ -62,7 +62,7 @@ func tlsClusterCACommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return o.tellMember(cmd, made, next)
+			return o.printIssued(cmd, made, next)
 		},
 	}
 	o.add(c, certfolder.AuthorityDays)
@@ -74,7 +74,7 @@ func tlsClusterCACommand() *cobra.Command {
 	return c
 }
 
-// memberFlags are those of a certificate for somebody in the cluster.
+// memberFlags holds the flags of the commands that issue a certificate for a role in the cluster.
 type memberFlags struct {
 	tlsOutput
 	role    mtls.Role
@@ -123,9 +123,9 @@ func tlsMemberCommand(role mtls.Role) *cobra.Command {
 	return c
 }
 
-// run signs a certificate for who is called name, and writes it.
+// run issues a certificate for the holder with this name, and writes its files.
 func (f *memberFlags) run(cmd *cobra.Command, name string, hosts []string) error {
-	valid, err := f.valid()
+	valid, err := f.lifetime()
 	if err != nil {
 		return err
 	}
@@ -143,15 +143,15 @@ func (f *memberFlags) run(cmd *cobra.Command, name string, hosts []string) error
 	} else if err != nil {
 		return err
 	}
-	return f.tellMember(cmd, made, f.use(&holder))
+	return f.printIssued(cmd, made, f.instructions(&holder))
 }
 
-// tellMember prints what was written, when it ends and what it is for.
-func (o *tlsOutput) tellMember(cmd *cobra.Command, made certfolder.Issued, use string) error {
+// printIssued prints the paths of a certificate, its expiry time, and the instructions for its use.
+func (o *tlsOutput) printIssued(cmd *cobra.Command, made certfolder.Issued, use string) error {
 	if o.json {
 		return safejson.NewEncoder(cmd.OutOrStdout()).Encode(made)
 	}
-	return o.tell(cmd, made.Files, "The certificate ends on "+made.NotAfter.Format("2006-01-02 15:04 MST")+".\n"+use)
+	return o.printFiles(cmd, made.Files, "The certificate ends on "+made.NotAfter.Format("2006-01-02 15:04 MST")+".\n"+use)
 }
 
 func tlsGossipKeyCommand() *cobra.Command {
@@ -180,8 +180,8 @@ func tlsGossipKeyCommand() *cobra.Command {
 	return c
 }
 
-// use says where the files of a certificate belong.
-func (f *memberFlags) use(holder *mtls.Identity) string {
+// instructions returns the text that explains where to copy the files of a certificate, and how to configure them.
+func (f *memberFlags) instructions(holder *mtls.Identity) string {
 	if f.renew {
 		return "Copy both to where the former ones are. They are read within 10 seconds, without a restart.\n" +
 			"The former certificate stays valid until it ends. If its key is lost, revoke it; otherwise do so once the new one is in use:\n" +
