@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
-// AuthorityDays is how many days an authority lasts unless somebody says otherwise.
+// AuthorityDays is the default lifetime of an authority, in days.
 const AuthorityDays = 3650
 
 // Authority signs the certificates of one cluster.
@@ -26,16 +26,16 @@ type Authority struct {
 	*authority.Authority
 	Cluster string              // its name
 	own     *x509.Certificate   // the authority's certificate
-	former  []*x509.Certificate // that of an authority whose place it takes; none most of the time
+	former  []*x509.Certificate // the certificate of the previous authority, until that is retired
 }
 
-// Issued is a certificate that was made, and when it ends. Its JSON form is what commands print.
+// Issued is a new certificate and its expiry time. Its JSON form is what commands print.
 type Issued struct {
 	Files
 	NotAfter time.Time `json:"not_after"`
 }
 
-func issued(at Files, pair authority.Pair) (Issued, error) {
+func newIssued(at Files, pair authority.Pair) (Issued, error) {
 	list, err := certificate.Parse(pair.Certificate)
 	if err != nil {
 		return Issued{}, err
@@ -56,7 +56,7 @@ func (f Folder) NewAuthority(cluster string, valid time.Duration) (Issued, error
 	if err != nil {
 		return Issued{}, err
 	}
-	return issued(at, pair)
+	return newIssued(at, pair)
 }
 
 // Authority reads the cluster's authority from its files.
@@ -80,7 +80,7 @@ func (f Folder) Authority() (*Authority, error) {
 	return &Authority{Authority: a, Cluster: cluster, own: list[0], former: list[1:]}, nil
 }
 
-// EnsureAuthority makes the cluster's authority where there is none. One that is there must be the same cluster's.
+// EnsureAuthority creates the cluster's authority if there is none. An existing authority must belong to the same cluster.
 func (f Folder) EnsureAuthority(cluster string) error {
 	a, err := f.Authority()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -112,7 +112,7 @@ func (f Folder) signedBy(ca *Authority) ([]signedFile, error) {
 		if filepath.Ext(file.Name()) != CertEnding {
 			continue
 		}
-		// What cannot be read is a folder, or another user's.
+		// A file that cannot be read is skipped. It is a folder, or it belongs to another user.
 		if list, err := keyfile.ReadCertificates(filepath.Join(string(f), file.Name())); err == nil && !list[0].IsCA && bytes.Equal(list[0].RawIssuer, ca.own.RawSubject) {
 			out = append(out, signedFile{file.Name(), list[0]})
 		}
@@ -120,8 +120,8 @@ func (f Folder) signedBy(ca *Authority) ([]signedFile, error) {
 	return out, nil
 }
 
-// RenewAuthority makes a new authority for the same cluster, which signs from now on. The former one stands behind it in its file: who
-// has that believes both.
+// RenewAuthority creates a new authority for the same cluster, which signs from now on. The certificate file holds the new authority and then
+// the former one, so that users of this file trust both.
 func (f Folder) RenewAuthority(valid time.Duration) (Issued, error) {
 	ca, err := f.Authority()
 	if err != nil {
@@ -134,14 +134,14 @@ func (f Folder) RenewAuthority(valid time.Duration) (Issued, error) {
 	if err != nil {
 		return Issued{}, err
 	}
-	at, err := f.replace(ClusterCA, authority.Pair{Certificate: slices.Concat(pair.Certificate, encode(ca.own)), Key: pair.Key})
+	at, err := f.replace(ClusterCA, authority.Pair{Certificate: slices.Concat(pair.Certificate, encodePEM(ca.own)), Key: pair.Key})
 	if err != nil {
 		return Issued{}, err
 	}
-	return issued(at, pair)
+	return newIssued(at, pair)
 }
 
-// RetireAuthority takes the former authority away, unless somebody may still show a certificate that it has signed.
+// RetireAuthority removes the former authority. It fails if the folder has an unexpired certificate that the former authority has signed.
 func (f Folder) RetireAuthority() (Issued, error) {
 	ca, err := f.Authority()
 	if err != nil {
@@ -167,14 +167,14 @@ func (f Folder) RetireAuthority() (Issued, error) {
 	if err != nil {
 		return Issued{}, err
 	}
-	pair.Certificate = encode(ca.own)
+	pair.Certificate = encodePEM(ca.own)
 	at, err := f.replace(ClusterCA, pair)
 	if err != nil {
 		return Issued{}, err
 	}
-	return issued(at, pair)
+	return newIssued(at, pair)
 }
 
-func encode(c *x509.Certificate) []byte {
+func encodePEM(c *x509.Certificate) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 }

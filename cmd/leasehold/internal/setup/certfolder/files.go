@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
-// Names of the authorities' files, without ending. Neither can take the place of the other.
+// Names of the authorities' files, without ending. The two authorities are not interchangeable.
 const (
 	RelayCA   = "ca"         // with relays, on the leasequery port
 	ClusterCA = "cluster-ca" // on the cluster's own ports
@@ -34,14 +34,16 @@ type Files struct {
 	Key         string `json:"key"`
 }
 
-// Files are those of a certificate. base is their name without ending.
+// Files returns the paths of a certificate and its key. base is their name without ending.
 func (f Folder) Files(base string) Files {
 	return Files{Certificate: filepath.Join(string(f), base+CertEnding), Key: filepath.Join(string(f), base+KeyEnding)}
 }
 
-// CheckBase refuses the name of a certificate's files that would be in another folder, or those of an authority.
+// CheckBase returns an error if base, a file name without ending, points into another folder or names an authority's files.
 func CheckBase(base string) error {
-	if base != filepath.Base(base) || base == "." || base == ".." || base == RelayCA || base == ClusterCA {
+	isPath := base != filepath.Base(base) || base == "." || base == ".."
+	isAuthority := base == RelayCA || base == ClusterCA
+	if isPath || isAuthority {
 		return fmt.Errorf("%q: want the name of a file without folder, other than %q and %q", base, RelayCA, ClusterCA)
 	}
 	return nil
@@ -59,13 +61,13 @@ func (f Folder) Read(base string) (p authority.Pair, err error) {
 		return p, fmt.Errorf("%s: %w", at.Key, err)
 	}
 	for _, c := range chain {
-		p.Certificate = append(p.Certificate, encode(c)...)
+		p.Certificate = append(p.Certificate, encodePEM(c)...)
 	}
 	p.Key = pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
 	return p, nil
 }
 
-// Write writes both files of a certificate, or neither. Where one is there already the error is fs.ErrExist.
+// Write writes both files of a certificate, or neither. If one exists already, the error is fs.ErrExist.
 func (f Folder) Write(base string, pair authority.Pair) (Files, error) {
 	at := f.Files(base)
 	if err := WriteNew(at.Key, pair.Key, 0o600); err != nil {
@@ -78,7 +80,7 @@ func (f Folder) Write(base string, pair authority.Pair) (Files, error) {
 	return at, nil
 }
 
-// WriteNew writes a file that was not there, whole or not at all.
+// WriteNew creates a file that must not exist yet. It removes the file again if the write fails.
 func WriteNew(path string, b []byte, mode os.FileMode) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
@@ -89,22 +91,22 @@ func WriteNew(path string, b []byte, mode os.FileMode) error {
 		err = closeErr
 	}
 	if err != nil {
-		_ = os.Remove(path) // half of it, and the error says why
+		_ = os.Remove(path) // the file is incomplete, and err has the cause
 		return fmt.Errorf("write a file: %w", err)
 	}
 	return nil
 }
 
-// replace puts both files in the place of former ones. A node that reads them meanwhile finds whole files; in the moment between the two it
-// finds a key that is not the certificate's, and goes on with what it has.
+// replace replaces an existing certificate and its key. A node that reads them meanwhile always finds complete files. Between the two renames
+// the key does not match the certificate, and the node then keeps the pair that it has loaded.
 func (f Folder) replace(base string, pair authority.Pair) (Files, error) {
 	at := f.Files(base)
-	key, err := writeBeside(at.Key, pair.Key)
+	key, err := writeReplacement(at.Key, pair.Key)
 	if err != nil {
 		return at, err
 	}
-	defer os.Remove(key) // it has its name by then, unless there is an error
-	certificate, err := writeBeside(at.Certificate, pair.Certificate)
+	defer os.Remove(key) // only has an effect if the rename has not happened
+	certificate, err := writeReplacement(at.Certificate, pair.Certificate)
 	if err != nil {
 		return at, err
 	}
@@ -115,8 +117,8 @@ func (f Folder) replace(base string, pair authority.Pair) (Files, error) {
 	return at, nil
 }
 
-// writeBeside writes what will take the place of a file into a new one beside it, which whoever could read the former can read.
-func writeBeside(path string, b []byte) (name string, err error) {
+// writeReplacement writes b to a temporary file in the folder of path, and returns its name. The new file gets the owner and the mode of path.
+func writeReplacement(path string, b []byte) (name string, err error) {
 	former, err := os.Stat(path)
 	if err != nil {
 		return "", fmt.Errorf("renew a certificate: %w", err)

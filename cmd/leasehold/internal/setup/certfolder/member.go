@@ -15,21 +15,22 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
-// MemberDays is how many days a certificate lasts unless somebody says otherwise.
+// MemberDays is the default lifetime of a certificate, in days.
 const MemberDays = 398
 
 // Order says which certificate of the cluster to make.
 type Order struct {
-	// Holder is who shows it. The authority knows the cluster, and a feeder without sources may feed that of its name.
+	// Holder is the identity in the certificate. Its cluster is taken from the authority. A feeder without sources may feed the source that has
+	// the feeder's name.
 	Holder mtls.Identity
 	Base   string        // name of the files, without ending
 	Hosts  []string      // DNS names and addresses, for programs that compare names
-	Valid  time.Duration // it ends a little earlier where others end on that day, and with the authority at the latest
-	// Renew puts it in the place of a former one of the same holder, whose sources and hosts count where none are given.
+	Valid  time.Duration // lifetime; it is shortened to avoid the expiry of other certificates, and never exceeds that of the authority
+	// Renew replaces an existing certificate of the same holder. Sources and hosts that are not given are copied from that certificate.
 	Renew bool
 }
 
-// Issue makes a certificate, and says whose it is.
+// Issue creates a certificate, and returns the holder's complete identity.
 func (f Folder) Issue(o Order) (Issued, mtls.Identity, error) {
 	none := mtls.Identity{}
 	for _, h := range o.Hosts {
@@ -47,18 +48,18 @@ func (f Folder) Issue(o Order) (Issued, mtls.Identity, error) {
 		return Issued{}, none, errors.New("the name is empty")
 	}
 	if o.Renew {
-		if o.Hosts, err = f.former(o.Base, &holder, o.Hosts); err != nil {
+		if o.Hosts, err = f.inheritFromFormer(o.Base, &holder, o.Hosts); err != nil {
 			return Issued{}, none, err
 		}
 	}
 	if holder.Role == mtls.Feeder && len(holder.Sources) == 0 {
 		holder.Sources = []string{holder.Name}
 	}
-	valid, err := f.valid(ca, o)
+	valid, err := f.chooseLifetime(ca, o)
 	if err != nil {
 		return Issued{}, none, err
 	}
-	pair, err := ca.Issue(authority.Order{Usage: authority.Member, Names: names(holder, o.Hosts), Valid: valid})
+	pair, err := ca.Issue(authority.Order{Usage: authority.Member, Names: subjectNames(holder, o.Hosts), Valid: valid})
 	if err != nil {
 		return Issued{}, none, err
 	}
@@ -70,16 +71,17 @@ func (f Folder) Issue(o Order) (Issued, mtls.Identity, error) {
 	if err != nil {
 		return Issued{}, none, err
 	}
-	made, err := issued(at, pair)
+	made, err := newIssued(at, pair)
 	return made, holder, err
 }
 
 // hostName matches what other programs accept as a DNS name in a certificate.
 var hostName = regexp.MustCompile(`^\w[\w-]{0,62}(\.\w[\w-]{0,62})*$`)
 
-// names returns the names of a certificate; the first is also its common name. A node's name is always among them if it can be a host:
-// Prometheus and curl refuse a server without one. Where it is not one of hosts it comes first, so that Hosts can tell.
-func names(holder mtls.Identity, hosts []string) []string {
+// subjectNames returns the names for a certificate. The first is also its common name. A node's name is always included if it is a valid host
+// name, because Prometheus and curl refuse a server without one. If the node's name is not in hosts, it comes first, so that Hosts can
+// recognize it and leave it out.
+func subjectNames(holder mtls.Identity, hosts []string) []string {
 	all := append([]string{holder.URI()}, hosts...)
 	isHost := hostName.MatchString(holder.Name) || certificate.KindOf(holder.Name) == certificate.AddressName
 	given := slices.ContainsFunc(hosts, func(h string) bool { return certificate.Fold(h) == certificate.Fold(holder.Name) })
@@ -96,7 +98,8 @@ func Hosts(leaf *x509.Certificate) []string {
 	})
 }
 
-// Ensure makes a certificate where there is none that lasts. One that is there must be the same holder's.
+// Ensure creates a certificate if there is none, and renews one that is no longer valid or expires soon. An existing certificate must belong
+// to the same holder.
 func (f Folder) Ensure(o Order) error {
 	_, _, err := f.Issue(o)
 	if !errors.Is(err, fs.ErrExist) {
@@ -106,7 +109,7 @@ func (f Folder) Ensure(o Order) error {
 	if err != nil {
 		return err
 	}
-	was, leaf, err := f.holder(o.Base)
+	was, leaf, err := f.readHolder(o.Base)
 	if err != nil {
 		return err
 	}
@@ -114,26 +117,26 @@ func (f Folder) Ensure(o Order) error {
 	if was.URI() != o.Holder.URI() {
 		return fmt.Errorf("%s is the certificate of %q, not of %s", f.Files(o.Base).Certificate, certificate.Names(leaf), o.Holder)
 	}
-	if ca.lasts(leaf) {
+	if ca.staysValid(leaf) {
 		return nil
 	}
-	o.Renew, o.Hosts = true, nil // it keeps the hosts: they tell for which address it was made
+	o.Renew, o.Hosts = true, nil // keep the old hosts: they record the address for which the certificate was made
 	_, _, err = f.Issue(o)
 	return err
 }
 
-// lasts tells whether the cluster believes a certificate, also for the next weeks. One that the former authority has signed counts until it ends:
-// a machine may still show it, and RetireAuthority must find it.
-func (a *Authority) lasts(leaf *x509.Certificate) bool {
+// staysValid reports whether the cluster trusts a certificate now and in the next weeks. A certificate of the former authority counts as valid
+// until it expires, because a machine may still use it, and RetireAuthority must find it.
+func (a *Authority) staysValid(leaf *x509.Certificate) bool {
 	left := time.Until(leaf.NotAfter)
 	if leaf.CheckSignatureFrom(a.own) == nil {
-		return left > min(certificate.Soon, time.Until(a.NotAfter())/2) // a new one lasts longer than that
+		return left > min(certificate.Soon, time.Until(a.NotAfter())/2) // a new certificate always lasts longer than this
 	}
 	return left > 0 && slices.ContainsFunc(a.former, func(former *x509.Certificate) bool { return leaf.CheckSignatureFrom(former) == nil })
 }
 
-// valid is how long a certificate is to last, so that it ends apart from the others.
-func (f Folder) valid(ca *Authority, o Order) (time.Duration, error) {
+// chooseLifetime returns the lifetime of a new certificate, so that it does not expire together with the others.
+func (f Folder) chooseLifetime(ca *Authority, o Order) (time.Duration, error) {
 	signed, err := f.signedBy(ca)
 	if err != nil {
 		return 0, err
@@ -149,11 +152,11 @@ func (f Folder) valid(ca *Authority, o Order) (time.Duration, error) {
 	if end.After(ca.NotAfter()) {
 		end = ca.NotAfter()
 	}
-	return apart(now, end, others).Sub(now), nil
+	return spreadExpiry(now, end, others).Sub(now), nil
 }
 
-// holder is whom the certificate of the files is for; nobody where it names no role.
-func (f Folder) holder(base string) (i mtls.Identity, leaf *x509.Certificate, err error) {
+// readHolder reads a certificate, and returns the identity in it. The identity is empty if the certificate names no role.
+func (f Folder) readHolder(base string) (i mtls.Identity, leaf *x509.Certificate, err error) {
 	list, err := keyfile.ReadCertificates(f.Files(base).Certificate)
 	if err != nil {
 		return i, nil, fmt.Errorf("read the former certificate: %w", err)
@@ -166,9 +169,10 @@ func (f Folder) holder(base string) (i mtls.Identity, leaf *x509.Certificate, er
 	return i, list[0], nil
 }
 
-// former looks at the certificate that is to be renewed: it must be the same holder's, whose hosts and sources count where none are given.
-func (f Folder) former(base string, holder *mtls.Identity, hosts []string) ([]string, error) {
-	was, leaf, err := f.holder(base)
+// inheritFromFormer checks that the certificate to be renewed belongs to holder. If holder has no sources, it gets those of that certificate.
+// The result is hosts, or the certificate's hosts if none are given.
+func (f Folder) inheritFromFormer(base string, holder *mtls.Identity, hosts []string) ([]string, error) {
+	was, leaf, err := f.readHolder(base)
 	if err != nil {
 		return nil, err
 	}
@@ -184,14 +188,14 @@ func (f Folder) former(base string, holder *mtls.Identity, hosts []string) ([]st
 	return hosts, nil
 }
 
-// endsApart is how far apart certificates of one cluster end at least.
-const endsApart = 8 * 24 * time.Hour
+// expirySpacing is the desired minimum time between the expiry of two certificates of a cluster.
+const expirySpacing = 8 * 24 * time.Hour
 
-// apart moves an end to an earlier time that is far enough from others. Where there are too many, the certificate lasts at least half as long
-// as it was to, and its end is as far from others as that allows.
-func apart(now, end time.Time, others []time.Time) time.Time {
+// spreadExpiry moves the expiry time end earlier, until it is expirySpacing away from all others. The certificate keeps at least half of its
+// lifetime. If that is not possible, the spacing is reduced.
+func spreadExpiry(now, end time.Time, others []time.Time) time.Time {
 	others = slices.SortedFunc(slices.Values(others), func(a, b time.Time) int { return b.Compare(a) })
-	for distance := endsApart; distance > time.Minute; distance /= 2 {
+	for distance := expirySpacing; distance > time.Minute; distance /= 2 {
 		at := end
 		for _, other := range others { // the latest first
 			if at.Sub(other).Abs() < distance {

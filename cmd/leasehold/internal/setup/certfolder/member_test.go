@@ -35,7 +35,7 @@ func TestEnsuredCertificateLasts(t *testing.T) {
 			must(f.NewAuthority("isp", tc.authority))
 			o := Order{Holder: mtls.Identity{Role: mtls.Node, Name: "n"}, Base: "n", Hosts: []string{"n.example"}, Valid: tc.valid}
 			must(nil, f.Ensure(o))
-			_, former, err := f.holder("n")
+			_, former, err := f.readHolder("n")
 			must(nil, err)
 			if tc.renewed {
 				must(f.RenewAuthority(tc.authority))
@@ -45,13 +45,13 @@ func TestEnsuredCertificateLasts(t *testing.T) {
 				must(nil, err)
 				list, err := certificate.Parse(ca.Certificate)
 				must(nil, err)
-				ca.Certificate = encode(list[0])
+				ca.Certificate = encodePEM(list[0])
 				must(f.replace(ClusterCA, ca))
 			}
 			o.Valid, o.Hosts = MemberDays*day, []string{"moved.example"}
 			for range 2 { // the second time it stays
 				must(nil, f.Ensure(o))
-				_, now, err := f.holder("n")
+				_, now, err := f.readHolder("n")
 				must(nil, err)
 				if now.Equal(former) != tc.stays || !slices.Equal(now.DNSNames, former.DNSNames) || time.Until(now.NotAfter) <= 0 {
 					t.Errorf("the same certificate: %v, want %v; for %v until %v", now.Equal(former), tc.stays, now.DNSNames, now.NotAfter)
@@ -67,12 +67,12 @@ func TestApart(t *testing.T) {
 	days := func(n int) time.Time { return now.AddDate(0, 0, n) }
 	var many []time.Time
 	for range 100 {
-		end := apart(now, days(398), many)
+		end := spreadExpiry(now, days(398), many)
 		if end.After(days(398)) || end.Before(days(199)) {
 			t.Fatalf("certificate %d ends on %v", len(many), end)
 		}
 		for _, other := range many {
-			if gap := end.Sub(other).Abs(); len(many) < 24 && gap < endsApart || gap < 24*time.Hour {
+			if gap := end.Sub(other).Abs(); len(many) < 24 && gap < expirySpacing || gap < 24*time.Hour {
 				t.Fatalf("certificate %d ends %v from another", len(many), gap)
 			}
 		}
@@ -84,7 +84,7 @@ func TestApart(t *testing.T) {
 	}{
 		{nil, days(398)}, {[]time.Time{days(300), days(500)}, days(398)}, {[]time.Time{days(401), days(396)}, days(388).Add(-time.Minute)},
 	} {
-		if got := apart(now, days(398), tc.others); !got.Equal(tc.want) {
+		if got := spreadExpiry(now, days(398), tc.others); !got.Equal(tc.want) {
 			t.Errorf("beside %v: %v, want %v", tc.others, got, tc.want)
 		}
 	}
@@ -100,7 +100,7 @@ func TestNodeIsValidForItsName(t *testing.T) {
 			if _, _, err := f.Issue(o); err != nil {
 				t.Fatal(err)
 			}
-			_, leaf, err := f.holder(name)
+			_, leaf, err := f.readHolder(name)
 			errtest.Must(t, err)
 			if err := leaf.VerifyHostname(name); (err == nil) != (name != "rack 5") || !slices.Equal(Hosts(leaf), hosts) {
 				t.Errorf("%s, renewed %v: hosts %q, %v", name, o.Renew, Hosts(leaf), err)
