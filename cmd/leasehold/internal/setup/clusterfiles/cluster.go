@@ -19,9 +19,10 @@ import (
 // Cluster holds the arguments of `leasehold init`, which it saves for its later runs.
 type Cluster struct {
 	Name     string         `yaml:"name"`
-	Founders int            `yaml:"founders"` // so many of the first voters found the cluster together; the others join them
-	Relays   []netip.Prefix `yaml:"relays"`   // who gets answers on the first day
-	// RelaysInPolicy says that the relays are in the cluster's policy. Version 0.2.0 wrote them into each node's file, and so its clusters go on.
+	Founders int            `yaml:"founders"` // this many of the first voters bootstrap the cluster together; the others join them
+	Relays   []netip.Prefix `yaml:"relays"`   // the relays that may ask when the cluster first starts
+	// RelaysInPolicy says that the relays are in the cluster's policy. Version 0.2.0 wrote them into each node's file, and clusters from that
+	// version keep this layout.
 	RelaysInPolicy bool `yaml:"relays_in_policy"`
 	// IPv4 says that nodes answer DHCPv4 leasequery too, and that each DHCP server has a DHCPv4 server beside it.
 	IPv4 bool `yaml:"ipv4,omitempty"`
@@ -33,16 +34,16 @@ type Cluster struct {
 	Readers   []string `yaml:"readers,omitempty"`
 }
 
-// empty reports whether there is nobody who gets files.
+// empty reports whether the cluster has no machines and no users.
 func (c *Cluster) empty() bool {
 	return len(c.Nodes)+len(c.Servers)+len(c.Operators)+len(c.Support)+len(c.Readers) == 0
 }
 
-// desks are those who use the commands: operators and support.
-func (c *Cluster) desks() []string { return slices.Concat(c.Operators, c.Support) }
+// commandUsers returns the names of the operators and the support users.
+func (c *Cluster) commandUsers() []string { return slices.Concat(c.Operators, c.Support) }
 
-// only returns the machines, operators and readers whose names keep accepts.
-func (c *Cluster) only(keep func(name string) bool) *Cluster {
+// filter returns the machines and users for whose names keep returns true.
+func (c *Cluster) filter(keep func(name string) bool) *Cluster {
 	drop := func(name string) bool { return !keep(name) }
 	return &Cluster{
 		Nodes:     slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return drop(n.Name) }),
@@ -58,20 +59,20 @@ func (c *Cluster) voters() []Node {
 	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return n.NonVoter })
 }
 
-// Operator is who administers a cluster of which no operator is named.
+// Operator is the name of the default operator, which is used if the command line names none.
 const Operator = "operator"
 
 // maxFounders is how many nodes can found a cluster (cluster.bootstrap_expect).
 const maxFounders = 9
 
-// memory is the file that remembers a cluster, in the folder of all machines.
-const memory = "cluster.yaml"
+// clusterFile is the file in the output folder in which the Cluster is saved.
+const clusterFile = "cluster.yaml"
 
-const memoryTitle = "# What `leasehold init` knows of this cluster. It reads this file when it adds a machine.\n"
+const clusterFileTitle = "# What `leasehold init` knows of this cluster. It reads this file when it adds a machine.\n"
 
-// load reads what is known of the cluster of a folder; nothing where there is none yet.
+// load reads cluster.yaml from dir. It returns an empty Cluster if the file does not exist.
 func load(dir string) (c Cluster, err error) {
-	path := filepath.Join(dir, memory)
+	path := filepath.Join(dir, clusterFile)
 	c, err = config.LoadInto(path, c)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
@@ -82,13 +83,13 @@ func load(dir string) (c Cluster, err error) {
 	return c, nil
 }
 
-// save remembers the cluster in the folder.
+// save writes cluster.yaml into dir.
 func (c *Cluster) save(dir string) error {
 	data, err := yaml.Dump(c)
 	if err != nil {
 		return fmt.Errorf("write down what the cluster has: %w", err)
 	}
-	if err := atomicfile.Write(filepath.Join(dir, memory), append([]byte(memoryTitle), data...), 0o644); err != nil {
+	if err := atomicfile.Write(filepath.Join(dir, clusterFile), append([]byte(clusterFileTitle), data...), 0o644); err != nil {
 		return fmt.Errorf("write down what the cluster has: %w", err)
 	}
 	return nil
@@ -96,39 +97,39 @@ func (c *Cluster) save(dir string) error {
 
 // add adds the new arguments to the cluster saved in a folder. Known settings may be repeated but not changed, because their files are already
 // written and copied.
-func (c *Cluster) add(told *Cluster, dir string) error {
+func (c *Cluster) add(requested *Cluster, dir string) error {
 	var errs []error
 	wrong := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if c.Name == "" {
-		c.Name = cmp.Or(told.Name, config.Default().Cluster.Name)
-	} else if told.Name != "" && told.Name != c.Name {
-		wrong("--name %s: the cluster is called %s", told.Name, c.Name)
+		c.Name = cmp.Or(requested.Name, config.Default().Cluster.Name)
+	} else if requested.Name != "" && requested.Name != c.Name {
+		wrong("--name %s: the cluster is called %s", requested.Name, c.Name)
 	}
 	if len(c.Relays) == 0 {
-		c.Relays = told.Relays
-	} else if len(told.Relays) > 0 && !slices.Equal(c.Relays, told.Relays) {
+		c.Relays = requested.Relays
+	} else if len(requested.Relays) > 0 && !slices.Equal(c.Relays, requested.Relays) {
 		wrong("--relays: the cluster began with %v. To add a relay to the running cluster: leasehold relays add NAME PREFIX", c.Relays)
 	}
-	c.IPv4 = c.IPv4 || told.IPv4
+	c.IPv4 = c.IPv4 || requested.IPv4
 	has, saved := c.names(), *c
-	isNew := func(name, what string, same bool) bool { // same: what has the name already is of the same kind, and has files
+	isNew := func(name, what string, same bool) bool { // same: the name belongs to a saved machine of the same kind
 		is, known := has[name]
 		if known && is != what {
 			change := ""
 			if same {
-				change = fmt.Sprintf("; to change it, edit %s, delete %s, and run leasehold init again", filepath.Join(dir, memory), filepath.Join(dir, name))
+				change = fmt.Sprintf("; to change it, edit %s, delete %s, and run leasehold init again", filepath.Join(dir, clusterFile), filepath.Join(dir, name))
 			}
 			wrong("%s: there is %s already%s", what, is, change)
 		}
 		has[name] = what
 		return !known
 	}
-	for _, n := range told.Nodes {
+	for _, n := range requested.Nodes {
 		if isNew(n.Name, n.String(), slices.ContainsFunc(saved.Nodes, func(o Node) bool { return o.Name == n.Name })) {
 			c.Nodes = append(c.Nodes, n)
 		}
 	}
-	for _, s := range told.Servers {
+	for _, s := range requested.Servers {
 		same := func(o Server) bool { return o.Name == s.Name && o.Source == s.Source } // a certificate is for one source
 		if isNew(s.Name, s.String(), slices.ContainsFunc(saved.Servers, same)) {
 			c.Servers = append(c.Servers, s)
@@ -143,15 +144,15 @@ func (c *Cluster) add(told *Cluster, dir string) error {
 			}
 		}
 	}
-	addHolders("--operator", &c.Operators, told.Operators)
-	addHolders("--support", &c.Support, told.Support)
-	addHolders("--reader", &c.Readers, told.Readers)
+	addHolders("--operator", &c.Operators, requested.Operators)
+	addHolders("--support", &c.Support, requested.Support)
+	addHolders("--reader", &c.Readers, requested.Readers)
 	return errors.Join(append(errs, c.check(dir))...)
 }
 
-// names says what has which name. Each is that of a folder, and of a certificate.
+// names maps each name in use to a description of its owner. Names must be unique, because each names a folder and a certificate.
 func (c *Cluster) names() map[string]string {
-	out := map[string]string{certificates: "the folder of certificates", memory: "the file of that name", "ca": "an authority", "cluster-ca": "an authority"}
+	out := map[string]string{certificateDir: "the folder of certificates", clusterFile: "the file of that name", "ca": "an authority", "cluster-ca": "an authority"}
 	for _, n := range c.Nodes {
 		out[n.Name] = n.String()
 	}
@@ -170,9 +171,9 @@ func (c *Cluster) names() map[string]string {
 	return out
 }
 
-// check looks at the cluster as a whole, and chooses the founders of a new one.
+// check validates the cluster as a whole, and sets Founders for a new cluster.
 func (c *Cluster) check(dir string) error {
-	elsewhere := "" // who wants to add a machine may be in the wrong folder
+	elsewhere := "" // a user who wants to add a machine may be in the wrong folder
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		elsewhere = fmt.Sprintf("there is no `%s` folder here; to add a machine to a cluster, go to the folder of the first init; for a new cluster ", dir)
 	}
@@ -192,14 +193,14 @@ func (c *Cluster) check(dir string) error {
 		}
 		at[n.Address] = n.Name
 	}
-	if c.Founders == 0 { // an odd number: one more could not be missing any more than without it
+	if c.Founders == 0 { // an odd number, because one more voter would not tolerate more failures
 		c.Founders = (min(len(c.voters()), maxFounders)-1)/2*2 + 1
 	}
 	return nil
 }
 
-// beside names the DHCP server on the machine of a node; empty: none.
-func (c *Cluster) beside(n Node) string {
+// serverOnMachine returns the name of the DHCP server that shares the node's machine, or "" if there is none.
+func (c *Cluster) serverOnMachine(n Node) string {
 	for _, s := range c.Servers {
 		if s.Address == n.Address {
 			return s.Name

@@ -12,7 +12,7 @@ import (
 
 // Node is a machine with a node of the cluster.
 type Node struct {
-	Name    string `yaml:"name"`    // in the cluster; its folder has the same
+	Name    string `yaml:"name"`    // name of the node, and of its folder
 	Address string `yaml:"address"` // IP address or DNS name, by which other machines reach it
 
 	NonVoter bool `yaml:"non_voter,omitempty"` // it answers relays, but has no vote
@@ -20,9 +20,9 @@ type Node struct {
 
 // Server is a DHCP server. An agent on its machine feeds the cluster.
 type Server struct {
-	Name    string `yaml:"name"` // of the agent; its folder has the same
+	Name    string `yaml:"name"` // name of the agent, and of its folder
 	Address string `yaml:"address"`
-	Source  string `yaml:"source"` // under which the cluster has its leases; a pair that shares them has one
+	Source  string `yaml:"source"` // the source of its leases; a pair that shares leases has one source
 	Kind    Kind   `yaml:"kind"`
 }
 
@@ -99,7 +99,7 @@ func parseMachine(s string) (name, address string, err error) {
 	return name, address, err
 }
 
-// checkName checks a name of which a folder, and files of certificates, get theirs.
+// checkName returns an error unless name can be used for a folder and for certificate files.
 func checkName(name string) error {
 	if !nameForm.MatchString(name) {
 		return fmt.Errorf("the name %q: want up to 63 letters, digits, dots and dashes", name)

@@ -20,16 +20,17 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// listOfNodes is the line of a configuration that names the nodes, as the templates have it.
+// listOfNodes matches the line of a configuration that lists the nodes, as the templates write it.
 var listOfNodes = regexp.MustCompile(`(?m)^ *(cluster|join): \[.*$`)
 
-// move corrects the addresses that the user has changed in cluster.yaml, for nodes that are to get new files: in their certificates, and in the
-// files of all others. From these it also takes the nodes that are gone from cluster.yaml, and agents get the new ones. It returns the agents and
-// desks whose files have changed. Other nodes need no change: a node that runs remembers where the others are.
-func (w *writer) move(nodes []Node, begun bool) (agents []Server, desks []string, err error) {
+// updateAddresses applies the user's edits of cluster.yaml to the generated files. If a node has a new address and its folder was deleted, the
+// address is corrected in the node's certificate and in the files of all others. Removed nodes are deleted from these files, and new nodes are
+// added to the files of agents and command users. It returns the agents and the command users whose files have changed. Running nodes need no
+// new files, because they remember where the other nodes are.
+func (w *writer) updateAddresses(nodes []Node, begun bool) (agents []Server, users []string, err error) {
 	var moved []Node
 	formerly := map[string]string{} // their former addresses, by name
-	for _, n := range (&Cluster{Nodes: nodes}).absent(w.dir).Nodes {
+	for _, n := range (&Cluster{Nodes: nodes}).withoutFolder(w.dir).Nodes {
 		former, err := w.formerAddress(n)
 		if err == nil && former != n.Address {
 			_, err = parseHost(n.Address)
@@ -50,17 +51,17 @@ func (w *writer) move(nodes []Node, begun bool) (agents []Server, desks []string
 		}) {
 			continue // it was removed, and another node has its address now
 		}
-		pairs = append(pairs, quote(former), quote(n.Address), at("gossip", Node{Name: n.Name, Address: former}), at("gossip", n))
+		pairs = append(pairs, quote(former), quote(n.Address), nodeEndpoint("gossip", Node{Name: n.Name, Address: former}), nodeEndpoint("gossip", n))
 	}
 	var gone []Node
-	if begun { // else cluster.yaml itself may be lost, and all nodes run
-		if gone, err = w.gone(); err != nil {
+	if begun { // otherwise cluster.yaml itself may have been lost, and all nodes may still run
+		if gone, err = w.removedNodes(); err != nil {
 			return nil, nil, fmt.Errorf("look which nodes were removed: %w", err)
 		}
 	}
 	steps := []*strings.Replacer{strings.NewReplacer(pairs...)}
-	for _, n := range gone { // one after the other: a list may have none but these, and then gets all that are there
-		name, gossip := quote(n.Address), at("gossip", n)
+	for _, n := range gone { // one step for each node: a list that has only removed nodes is replaced by the list of all current nodes
+		name, gossip := quote(n.Address), nodeEndpoint("gossip", n)
 		steps = append(steps, strings.NewReplacer("["+name+"]", addresses(w.Nodes), ", "+name, "", name+", ", "", ", "+gossip, "", gossip+", ", ""))
 	}
 	present := func(line string) string {
@@ -71,7 +72,7 @@ func (w *writer) move(nodes []Node, begun bool) (agents []Server, desks []string
 	}
 	var errs []error
 	correct := func(to, file string, line func(string) string) bool {
-		changed, err := correctNodes(w.configuration(to, file), line)
+		changed, err := rewriteNodeLists(w.configPath(to, file), line)
 		errs = append(errs, err)
 		return changed
 	}
@@ -79,37 +80,37 @@ func (w *writer) move(nodes []Node, begun bool) (agents []Server, desks []string
 		correct(n.Name, nodeFile, present)
 	}
 	for _, s := range w.Servers {
-		if correct(s.Name, agentFile, func(line string) string { return w.withNew(present(line)) }) {
+		if correct(s.Name, agentFile, func(line string) string { return w.addNewNodes(present(line)) }) {
 			agents = append(agents, s)
 		}
 	}
-	for _, o := range w.desks() {
-		if correct(o, clientFile, func(line string) string { return w.withNew(present(line)) }) {
-			desks = append(desks, o)
+	for _, o := range w.commandUsers() {
+		if correct(o, clientFile, func(line string) string { return w.addNewNodes(present(line)) }) {
+			users = append(users, o)
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, nil, fmt.Errorf("correct the addresses of nodes: %w", err)
 	}
-	for _, n := range moved { // last: only the certificates know the former addresses
+	for _, n := range moved { // this comes last, because only the certificates record the former addresses
 		_, _, err := w.keys.Issue(certfolder.Order{Holder: mtls.Identity{Role: mtls.Node, Name: n.Name}, Base: n.Name, Hosts: n.hosts(),
 			Valid: certfolder.MemberDays * 24 * time.Hour, Renew: true})
 		if err != nil {
 			return nil, nil, fmt.Errorf("make a certificate for the new address of %s: %w", n.Name, err)
 		}
 	}
-	return agents, desks, nil
+	return agents, users, nil
 }
 
-// refuseFormer refuses new nodes whose folders have another configuration than they are to get: that of a node which was removed.
-func (w *writer) refuseFormer(nodes []Node) error {
+// checkNoStaleFiles returns an error if the folder of a new node already has a different configuration. A removed node has left it there.
+func (w *writer) checkNoStaleFiles(nodes []Node) error {
 	for _, n := range nodes {
 		folder := filepath.Join(w.dir, n.Name)
-		former, err := os.ReadFile(w.configuration(n.Name, nodeFile))
+		former, err := os.ReadFile(w.configPath(n.Name, nodeFile))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		text, fillErr := fill("node.yaml.tmpl", w.nodeData(n))
+		text, fillErr := executeTemplate("node.yaml.tmpl", w.nodeData(n))
 		if err := errors.Join(err, fillErr); err != nil {
 			return fmt.Errorf("look whether %s has files already: %w", n.Name, err)
 		}
@@ -120,9 +121,9 @@ func (w *writer) refuseFormer(nodes []Node) error {
 	return nil
 }
 
-// gone returns the nodes that have a certificate of `leasehold init`, but are not in cluster.yaml any more. One whose address another node has
-// now is left out.
-func (w *writer) gone() (nodes []Node, err error) {
+// removedNodes returns the nodes that have a certificate from `leasehold init`, but are no longer in cluster.yaml. It leaves out a node whose
+// address now belongs to another node.
+func (w *writer) removedNodes() (nodes []Node, err error) {
 	files, err := os.ReadDir(string(w.keys))
 	if err != nil {
 		return nil, err
@@ -140,7 +141,7 @@ func (w *writer) gone() (nodes []Node, err error) {
 			i, err := mtls.ParseIdentity(u)
 			return err == nil && i.Role == mtls.Node && i.Name == name
 		}) {
-			continue // it is not one of a node, or somebody has made it by hand
+			continue // the certificate is not a node's, or was made by hand
 		}
 		address, err := w.formerAddress(Node{Name: name})
 		if err != nil {
@@ -153,8 +154,8 @@ func (w *writer) gone() (nodes []Node, err error) {
 	return nodes, nil
 }
 
-// formerAddress is the address for which a node's certificate was made. It is the present one where there is no certificate, or one that
-// `leasehold init` has not made.
+// formerAddress returns the address for which a node's certificate was made. It returns the current address if there is no certificate, or if
+// `leasehold init` did not make it.
 func (w *writer) formerAddress(n Node) (string, error) {
 	list, err := keyfile.ReadCertificates(w.keys.Files(n.Name).Certificate)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -175,9 +176,9 @@ func (w *writer) formerAddress(n Node) (string, error) {
 	return former[0], nil
 }
 
-// withNew adds new nodes to the line of an agent's or operator's file that lists them. One that is not as it was written for fewer nodes stays: somebody
-// has changed it.
-func (w *writer) withNew(line string) string {
+// addNewNodes adds new nodes to the "cluster:" line of an agent's or operator's file. If the line differs from what an earlier run would have
+// written, the user has edited it, and it stays unchanged.
+func (w *writer) addNewNodes(line string) string {
 	for n := range w.Nodes {
 		if line == "cluster: "+addresses(w.Nodes[:n]) {
 			return "cluster: " + addresses(w.Nodes)
@@ -186,8 +187,8 @@ func (w *writer) withNew(line string) string {
 	return line
 }
 
-// correctNodes changes the lines of a file that list the nodes. It leaves a file that is not there.
-func correctNodes(path string, line func(string) string) (changed bool, err error) {
+// rewriteNodeLists applies the function line to each line of a file that lists the nodes. It does nothing if the file does not exist.
+func rewriteNodeLists(path string, line func(string) string) (changed bool, err error) {
 	old, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil

@@ -17,43 +17,43 @@ import (
 // Written is what Write has done.
 type Written struct {
 	Dir   string   // the folder of all machines
-	All   *Cluster // with what it had before
+	All   *Cluster // the whole cluster, including what earlier runs added
 	Begun bool     // the cluster was there before
 
-	GotIPv4 bool // it was there without IPv4
+	GotIPv4 bool // the cluster existed without IPv4, and this run has added IPv4
 
-	New       *Cluster // who needs all files
-	Rewritten *Cluster // those of New whose former files somebody has deleted
-	Keys      *Cluster // who needs only certificates and keys
-	Lists     *Cluster // who has other nodes in the configuration than the cluster has now
+	New       *Cluster // the machines and users that need all files
+	Rewritten *Cluster // the part of New whose former files were deleted
+	Keys      *Cluster // the machines and users that need only certificates and keys
+	Lists     *Cluster // the machines and users whose list of nodes is out of date
 
 	Successors []string // the files of the certificates that have replaced others
-	Unchanged  bool     // this run has written nothing, and Keys is who was told
+	Unchanged  bool     // this run has written nothing, and Keys holds the arguments of Write
 }
 
 // printer adds a line to what is printed.
 type printer func(format string, args ...any)
 
-// Next says where to copy the files, and which ports must be open, in as few lines as the text of a terminal has room for. found reports whether
-// this computer finds the address of a DNS name.
+// Next returns brief instructions: where to copy the files, and which ports must be open. found reports whether this computer can resolve a
+// DNS name.
 func (w *Written) Next(found func(name string) bool) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	w.byDNS(say, found)
-	w.install(say)
-	w.renewal(say)
-	w.operators(say)
-	w.readers(say)
-	w.lists(say)
-	w.ipv4(say)
+	w.printDNSNotes(say, found)
+	w.printInstall(say)
+	w.printRenewal(say)
+	w.printOperators(say)
+	w.printReaders(say)
+	w.printNodeLists(say)
+	w.printIPv4(say)
 	if len(w.New.Nodes)+len(w.New.Servers)+len(w.New.Readers) > 0 {
-		w.ports(say)
+		w.printPorts(say)
 	}
-	w.warn(say)
+	w.printWarnings(say)
 	return b.String()
 }
 
-// machines returns the names of the machines as a list for people, and with their addresses as words for the shell.
+// machines returns two lists of the machines: their names for people to read, and NAME=ADDRESS words for the shell.
 func (c *Cluster) machines() (names, words string) {
 	var list, quoted []string
 	add := func(name, address string) {
@@ -73,8 +73,8 @@ func (c *Cluster) machines() (names, words string) {
 	return strings.Join(list, ", "), strings.Join(quoted, " ")
 }
 
-// install says how new machines get their files.
-func (w *Written) install(say printer) {
+// printInstall explains how new machines get their files.
+func (w *Written) printInstall(say printer) {
 	names, words := w.New.machines()
 	if names == "" {
 		return
@@ -95,8 +95,8 @@ func (w *Written) install(say printer) {
 	say("  apt install --reinstall /leasehold_*_amd64.deb    # starts the node, or beside a DHCP server the agent")
 }
 
-// renewal says how machines that have their configuration get certificates and keys.
-func (w *Written) renewal(say printer) {
+// printRenewal explains how installed machines get new certificates and keys.
+func (w *Written) printRenewal(say printer) {
 	if w.Unchanged {
 		say("Nothing has changed. For a machine that has no files yet, see docs/install.md.")
 	}
@@ -109,25 +109,25 @@ func (w *Written) renewal(say printer) {
 	}
 }
 
-// operators says where operators copy their files.
-func (w *Written) operators(say printer) {
-	operators := slices.Concat(w.New.desks(), w.Keys.desks())
+// printOperators explains where operators and support users copy their files.
+func (w *Written) printOperators(say printer) {
+	operators := slices.Concat(w.New.commandUsers(), w.Keys.commandUsers())
 	if len(operators) == 0 {
 		return
 	}
 	say("On the computer of %s, for `leasehold status` and all other commands:", strings.Join(operators, ", "))
-	replaces := w.replaces()
+	replaces := w.userHasOtherCluster()
 	if replaces {
 		say("  ~/.config/leasehold has the files of another cluster. Move it away first to keep them: cp asks before it replaces one.")
 	}
 	for i, o := range operators {
-		from, how := filepath.Join(w.Dir, o, desk), "-r"
-		if replaces || slices.Contains(w.Rewritten.desks(), o) {
+		from, how := filepath.Join(w.Dir, o, userConfigDir), "-r"
+		if replaces || slices.Contains(w.Rewritten.commandUsers(), o) {
 			how = "-ri"
 		}
 		line := shell.Command("  mkdir -p ~/.config && cp "+how+" %s ~/.config", from)
-		if i >= len(w.New.desks()) {
-			line = shell.Command("  cp "+how+" %s/*.pem %s/*.key ~/%s/", from, from, desk)
+		if i >= len(w.New.commandUsers()) {
+			line = shell.Command("  cp "+how+" %s/*.pem %s/*.key ~/%s/", from, from, userConfigDir)
 		}
 		if len(operators) > 1 {
 			line += "    # " + o
@@ -136,8 +136,8 @@ func (w *Written) operators(say printer) {
 	}
 }
 
-// readers says what Prometheus needs.
-func (w *Written) readers(say printer) {
+// printReaders explains what Prometheus needs.
+func (w *Written) printReaders(say printer) {
 	for i, r := range slices.Concat(w.New.Readers, w.Keys.Readers) {
 		job := ""
 		if i < len(w.New.Readers) {
@@ -149,23 +149,24 @@ func (w *Written) readers(say printer) {
 		return
 	}
 	added := w.New.names()
-	running := w.All.only(func(name string) bool { return added[name] == "" })
+	running := w.All.filter(func(name string) bool { return added[name] == "" })
 	if nodes, _ := (&Cluster{Nodes: running.Nodes}).machines(); nodes != "" {
-		say("On %s, /%s needs the line `http: {listen: %s}`. If you add it, restart the node.", nodes, nodeFile, everywhere("http"))
+		say("On %s, /%s needs the line `http: {listen: %s}`. If you add it, restart the node.", nodes, nodeFile, wildcardEndpoint("http"))
 	}
 	if agents, _ := (&Cluster{Servers: running.Servers}).machines(); agents != "" {
-		say("On %s, /%s needs the line `http: {listen: %s}`. If you add it, restart leasehold-feed.", agents, agentFile, agentAt("::"))
+		say("On %s, /%s needs the line `http: {listen: %s}`. If you add it, restart leasehold-feed.", agents, agentFile, agentEndpoint("::"))
 	}
 }
 
-// lists gives the line that names the nodes now. People change it themselves, because a copy of the file would undo their other changes.
-func (w *Written) lists(say printer) {
+// printNodeLists prints the configuration line with the current nodes. Users edit that line by hand, because a copy of the file would undo
+// their other changes.
+func (w *Written) printNodeLists(say printer) {
 	var files []string
 	if agents, _ := w.Lists.machines(); agents != "" {
 		files = append(files, fmt.Sprintf("/%s on %s (then restart leasehold-feed)", agentFile, agents))
 	}
-	if len(w.Lists.desks()) > 0 {
-		files = append(files, fmt.Sprintf("~/%s of %s", clientFile, strings.Join(w.Lists.desks(), ", ")))
+	if len(w.Lists.commandUsers()) > 0 {
+		files = append(files, fmt.Sprintf("~/%s of %s", clientFile, strings.Join(w.Lists.commandUsers(), ", ")))
 	}
 	if len(files) > 0 {
 		say("Agents and commands work as long as they reach one node that they know. So that they know all, change this line in %s:", strings.Join(files, ", and in "))
@@ -176,24 +177,24 @@ func (w *Written) lists(say printer) {
 	}
 }
 
-// replaces reports whether the user who runs this has files for the commands that are not this cluster's.
-func (w *Written) replaces() bool {
+// userHasOtherCluster reports whether the current user's ~/.config/leasehold belongs to another cluster.
+func (w *Written) userHasOtherCluster() bool {
 	home, err := os.UserHomeDir()
 	if err != nil {
 		return false
 	}
-	there := filepath.Join(home, filepath.FromSlash(desk))
+	there := filepath.Join(home, filepath.FromSlash(userConfigDir))
 	if _, err := os.Stat(there); err != nil {
 		return false
 	}
 	const ca = certfolder.ClusterCA + certfolder.CertEnding
-	theirs, _ := keyfile.ReadCertificates(filepath.Join(there, ca)) // none: the other cluster has no TLS, or its files have other names
-	ours, _ := keyfile.ReadCertificates(filepath.Join(w.Dir, certificates, ca))
+	theirs, _ := keyfile.ReadCertificates(filepath.Join(there, ca)) // empty if the other cluster has no TLS, or its files have other names
+	ours, _ := keyfile.ReadCertificates(filepath.Join(w.Dir, certificateDir, ca))
 	return !slices.ContainsFunc(theirs, func(c *x509.Certificate) bool { return slices.ContainsFunc(ours, c.Equal) })
 }
 
-// ports says who must reach which ports of the nodes.
-func (w *Written) ports(say printer) {
+// printPorts lists the ports that must be open, and for whom.
+func (w *Written) printPorts(say printer) {
 	p := ports()
 	var relays, feeders []string
 	for _, r := range w.All.Relays {
@@ -221,9 +222,9 @@ func (w *Written) ports(say printer) {
 	}
 }
 
-// byDNS names the nodes that were given without an address, which may be an oversight, and says how to give one now that the files are there.
-// It warns of names that DNS does not have here; the machines may have another DNS.
-func (w *Written) byDNS(say printer, found func(name string) bool) {
+// printDNSNotes lists the nodes that were given without an address, which may be an oversight, and explains how to add one afterwards. It also
+// warns of names that this computer cannot resolve. That is no error, because the machines may use another DNS server.
+func (w *Written) printDNSNotes(say printer, found func(name string) bool) {
 	var bare, lost []string
 	for _, n := range w.New.Nodes {
 		if n.Name == n.Address {
@@ -235,8 +236,8 @@ func (w *Written) byDNS(say printer, found func(name string) bool) {
 	}
 	if len(bare) > 0 {
 		how := fmt.Sprintf("delete the new files in %s, and run the same command again with %s=ADDRESS", w.Dir, bare[0])
-		if w.Begun { // it has the keys of machines that run
-			how = fmt.Sprintf("write it into %s, delete %s, and type leasehold init --out %s", filepath.Join(w.Dir, memory), filepath.Join(w.Dir, bare[0]), shell.Word(w.Dir))
+		if w.Begun { // the folder has the keys of running machines, so it must stay
+			how = fmt.Sprintf("write it into %s, delete %s, and type leasehold init --out %s", filepath.Join(w.Dir, clusterFile), filepath.Join(w.Dir, bare[0]), shell.Word(w.Dir))
 		}
 		say("%s: no address was given, so all machines will look up the name by DNS. To give an address instead, %s.", strings.Join(bare, ", "), how)
 	}
@@ -245,10 +246,10 @@ func (w *Written) byDNS(say printer, found func(name string) bool) {
 	}
 }
 
-// warn says what deserves a thought.
-func (w *Written) warn(say printer) {
+// printWarnings prints the risks and conflicts of this configuration.
+func (w *Written) printWarnings(say printer) {
 	if !w.All.RelaysInPolicy && len(w.New.Nodes) > 0 {
-		say("New nodes get the first day's relays in their files. After `leasehold policy import`, set relays_in_policy: true in %s to end this.", filepath.Join(w.Dir, memory))
+		say("New nodes get the first day's relays in their files. After `leasehold policy import`, set relays_in_policy: true in %s to end this.", filepath.Join(w.Dir, clusterFile))
 	}
 	if n := len(w.All.voters()); n%2 == 0 && len(w.New.voters()) > 0 {
 		say("%d nodes are no safer than %d: use an odd number.", n, n-1)
@@ -260,15 +261,17 @@ func (w *Written) warn(say printer) {
 	}
 	for _, server := range w.New.Servers {
 		for _, n := range w.All.Nodes {
-			if n.Address == server.Address && !slices.Contains(w.New.Nodes, n) { // whose files were there
+			if n.Address == server.Address && !slices.Contains(w.New.Nodes, n) { // an earlier run wrote this node's files
 				say("%s and %s have the same address. If that is right, set udp.enabled: false in /etc/leasehold/leasehold.yaml there: %s has UDP port 547.", server.Name, n.Name, server.Name)
 			}
 		}
 	}
-	if first := w.All.voters()[0]; w.Begun && w.All.Founders == 1 && len(w.New.Nodes) < len(w.All.Nodes) && slices.Contains(w.New.Nodes, first) {
+	first := w.All.voters()[0]
+	soleFounderIsNew := w.All.Founders == 1 && slices.Contains(w.New.Nodes, first)
+	if w.Begun && soleFounderIsNew && len(w.New.Nodes) < len(w.All.Nodes) {
 		say("If this cluster has never started, set cluster.bootstrap_expect to 1 in %s.", filepath.Join(w.Dir, first.Name, nodeFile))
 	}
 	if !w.Begun {
-		say("Whoever has %s can pose as a node: do not copy it to the nodes.", filepath.Join(w.Dir, certificates, "cluster-ca.key"))
+		say("Whoever has %s can pose as a node: do not copy it to the nodes.", filepath.Join(w.Dir, certificateDir, "cluster-ca.key"))
 	}
 }

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// ipv4 says what DHCPv4 leasequery still needs. Machines that have their configuration keep it, so people add the lines themselves.
-func (w *Written) ipv4(say printer) {
+// printIPv4 explains what DHCPv4 leasequery still needs. Installed machines keep their configuration, so users add the lines by hand.
+func (w *Written) printIPv4(say printer) {
 	if !w.All.IPv4 {
 		return
 	}
 	added := w.New.names()
 	var running []string
 	for _, n := range w.All.Nodes {
-		switch server := w.All.beside(n); {
+		switch server := w.All.serverOnMachine(n); {
 		case added[n.Name] == "" && !w.GotIPv4:
 		case server != "":
 			say("%s does not answer over IPv4, because %s has port 67 of that machine (docs/ipv4.md).", n.Name, server)
@@ -28,7 +28,7 @@ func (w *Written) ipv4(say printer) {
 	}
 	for _, s := range w.All.Servers {
 		if w.GotIPv4 && added[s.Name] == "" {
-			lines, _ := fill(source4Template, s) // the template is good
+			lines, _ := executeTemplate(source4Template, s) // the embedded template is valid
 			say("On %s, add this to the sources in /%s, and restart leasehold-feed:\n%s", s.Name, agentFile, strings.TrimRight(string(lines), "\n"))
 		}
 	}

@@ -17,7 +17,7 @@ import (
 //go:embed *.tmpl
 var templates embed.FS
 
-// source4Template is the source of a DHCPv4 server in an agent's configuration.
+// source4Template is the template for the DHCPv4 entry among an agent's sources.
 const source4Template = "source4.yaml.tmpl"
 
 // nodeData is what the template of a node's configuration is given.
@@ -40,15 +40,15 @@ type holderData struct {
 	Holder string
 }
 
-// render writes a file for a machine, unless it is there. What check refuses is not written.
+// render writes a file for a machine from a template, unless the file exists. If check returns an error, nothing is written.
 func (w *writer) render(to, file, source string, data any, check func(path string, text []byte) error) error {
-	if exists(w.configuration(to, file)) {
+	if exists(w.configPath(to, file)) {
 		return nil
 	}
 	if file != policyFile && file != userFile { // only its main configuration makes a machine count as new
-		w.whole[to] = true
+		w.configured[to] = true
 	}
-	text, err := fill(source, data)
+	text, err := executeTemplate(source, data)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", file, err)
 	}
@@ -57,12 +57,12 @@ func (w *writer) render(to, file, source string, data any, check func(path strin
 			return err
 		}
 	}
-	return w.add(to, file, text, 0o644)
+	return w.writeIfMissing(to, file, text, 0o644)
 }
 
-// fill returns the text of a template with its data.
-func fill(source string, data any) ([]byte, error) {
-	t, err := template.New(source).Funcs(template.FuncMap{"quote": quote, "addresses": addresses, "at": at, "agentAt": agentAt, "listen": listen, "everywhere": everywhere, "prefixes": prefixes}).ParseFS(templates, source, source4Template)
+// executeTemplate returns the text of the template named source, filled with data.
+func executeTemplate(source string, data any) ([]byte, error) {
+	t, err := template.New(source).Funcs(template.FuncMap{"quote": quote, "addresses": addresses, "at": nodeEndpoint, "agentAt": agentEndpoint, "listen": listenSettings, "everywhere": wildcardEndpoint, "prefixes": prefixes}).ParseFS(templates, source, source4Template)
 	if err != nil {
 		return nil, fmt.Errorf("read template %s: %w", source, err)
 	}
@@ -74,7 +74,7 @@ func fill(source string, data any) ([]byte, error) {
 // quote writes a name, an address or a prefix in YAML.
 func quote(v any) string { return fmt.Sprintf("%q", fmt.Sprint(v)) }
 
-// addresses lists nodes as agents and operators find them.
+// addresses returns the addresses of the nodes as a YAML list.
 func addresses(nodes []Node) string {
 	var out []string
 	for _, n := range nodes {
@@ -94,35 +94,38 @@ func prefixes(relays []netip.Prefix) string {
 	return "[" + strings.Join(out, ", ") + "]"
 }
 
-// ports are those that a node listens on for other machines of the cluster.
+// ports returns a node's default ports by listener: raft, gossip, grpc and http.
 func ports() map[string]string {
 	c := config.Default()
 	out := map[string]string{}
 	for name, address := range map[string]string{"raft": c.Raft.Listen, "gossip": c.Gossip.Listen, "grpc": c.GRPC.Listen, "http": c.HTTP.Listen} {
-		_, out[name], _ = net.SplitHostPort(address) // the defaults are good
+		_, out[name], _ = net.SplitHostPort(address) // the defaults are valid
 	}
 	return out
 }
 
-// at is where a node's part, such as gossip, is reached.
-func at(part string, n Node) string { return quote(net.JoinHostPort(n.Address, ports()[part])) }
+// nodeEndpoint returns the quoted host:port of one of a node's listeners, such as gossip.
+func nodeEndpoint(part string, n Node) string {
+	return quote(net.JoinHostPort(n.Address, ports()[part]))
+}
 
 // agentPort is where an agent serves its metrics.
 func agentPort() string {
-	_, port, _ := net.SplitHostPort(config.DefaultFeeder().HTTP.Listen) // the default is good
+	_, port, _ := net.SplitHostPort(config.DefaultFeeder().HTTP.Listen) // the default is valid
 	return port
 }
 
-// agentAt is that port of a host.
-func agentAt(host string) string { return quote(net.JoinHostPort(host, agentPort())) }
+// agentEndpoint returns the quoted host:port of an agent's metrics.
+func agentEndpoint(host string) string { return quote(net.JoinHostPort(host, agentPort())) }
 
-// everywhere is the port of a node's part on every address.
-func everywhere(part string) string { return quote(net.JoinHostPort("::", ports()[part])) }
+// wildcardEndpoint returns the quoted [::]:port of one of a node's listeners.
+func wildcardEndpoint(part string) string { return quote(net.JoinHostPort("::", ports()[part])) }
 
-// listen is what a node's configuration says of where a part listens. A name may change its address, so then it is every one.
-func listen(part string, n Node) string {
+// listenSettings returns the YAML settings of one of a node's listeners. A node with a DNS name listens on all addresses, because the name may
+// get another address.
+func listenSettings(part string, n Node) string {
 	if _, err := netip.ParseAddr(n.Address); err == nil {
-		return "listen: " + at(part, n)
+		return "listen: " + nodeEndpoint(part, n)
 	}
-	return "listen: " + everywhere(part) + ", advertise: " + at(part, n)
+	return "listen: " + wildcardEndpoint(part) + ", advertise: " + nodeEndpoint(part, n)
 }

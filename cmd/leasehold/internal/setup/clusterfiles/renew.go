@@ -11,27 +11,27 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/certfolder"
 )
 
-// firstInstall is the folder, in that of a machine, to which its configuration moves at the first renewal. People copy etc out of habit, and by
-// then the machine's own configuration has changes that this one lacks.
+// firstInstall is the subfolder to which a machine's configuration moves at the first renewal. Users copy the whole folder etc out of habit,
+// and that would overwrite the changes made on the machine.
 const firstInstall = "first-install"
 
-// configuration is the path of a file of a machine's configuration, before or after a renewal.
-func (w *writer) configuration(to, file string) string {
+// configPath returns the path of a machine's configuration file. After a renewal the file is in firstInstall.
+func (w *writer) configPath(to, file string) string {
 	if path := filepath.Join(w.dir, to, firstInstall, filepath.FromSlash(file)); exists(path) {
 		return path
 	}
 	return filepath.Join(w.dir, to, filepath.FromSlash(file))
 }
 
-// renew writes what the folder of certificates has into that of a machine, whose own may be former ones.
-func (w *writer) renew(to, file string, data []byte, mode fs.FileMode) error {
+// installCredential writes a certificate or a key into the folder of a machine. It replaces an older version, and records that as a renewal.
+func (w *writer) installCredential(to, file string, data []byte, mode fs.FileMode) error {
 	path := filepath.Join(w.dir, to, filepath.FromSlash(file))
 	old, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) || bytes.Equal(old, data) {
-		return w.add(to, file, data, mode)
+		return w.writeIfMissing(to, file, data, mode)
 	}
 	w.renewed[to] = true
-	if err := w.setAside(to); err != nil { // first: after an interruption the next run may find nothing to renew
+	if err := w.moveToFirstInstall(to); err != nil { // this comes first, because after an interruption the next run may find nothing to renew
 		return fmt.Errorf("move the configuration to %s: %w", firstInstall, err)
 	}
 	if filepath.Base(path) == to+certfolder.CertEnding {
@@ -40,11 +40,11 @@ func (w *writer) renew(to, file string, data []byte, mode fs.FileMode) error {
 	if err := os.Remove(path); err != nil {
 		return fmt.Errorf("remove a former file: %w", err)
 	}
-	return w.add(to, file, data, mode)
+	return w.writeIfMissing(to, file, data, mode)
 }
 
-// setAside leaves only certificates and keys in the folder etc of a machine that has got its files in an earlier run.
-func (w *writer) setAside(to string) error {
+// moveToFirstInstall moves the configuration of a machine from an earlier run to firstInstall. Only certificates and keys stay in etc.
+func (w *writer) moveToFirstInstall(to string) error {
 	for _, file := range []string{nodeFile, policyFile, agentFile, userFile} {
 		from := filepath.Join(w.dir, to, filepath.FromSlash(file))
 		if w.known[to] == "" || !exists(from) {
