@@ -14,7 +14,7 @@ const (
 	DefaultRouterIDs = "10.254.0.0"
 )
 
-// Peer is a router that the nodes tell their routes to.
+// Peer is a router to which the nodes announce their routes.
 type Peer struct {
 	Addr netip.Addr // it gets the routes of this family
 	AS   uint32
@@ -26,7 +26,7 @@ type Bird struct {
 	Addresses []netip.Addr // the anycast addresses
 	Peers     []Peer       // the routers that each node has a session with
 	AS        uint32       // the nodes' own
-	RouterIDs netip.Addr   // IPv4: node i has the router id i above it
+	RouterIDs netip.Addr   // IPv4 base address: node i, counted from 1, has this address plus i as its router id
 	BFD       bool         // whether dead neighbours are found by BFD (RFC 5880), in a third of a second
 	Birdc     string       // absolute path of birdc on the nodes
 	Socket    string       // bird's control socket; empty: its default
@@ -39,7 +39,7 @@ type birdNode struct {
 	RouterID netip.Addr
 	Agent    string
 	AfterAll string
-	User     string // of the agent; empty: root without capabilities
+	User     string // the user that the agent runs as; empty: root without capabilities
 	Before   string // the unit that starts after the agent; empty: none
 	Writes   string // a folder to which the agent must be able to write; empty: none but its own
 }
@@ -85,9 +85,9 @@ func (b Bird) check() error {
 	if err := b.Plan.check(); err != nil {
 		return err
 	}
-	seen := b.taken()
+	seen := b.nodeAddresses()
 	for _, a := range b.Addresses {
-		if !usable(a) || seen[a] {
+		if !isUsable(a) || seen[a] {
 			return fmt.Errorf("%w: anycast address %v: want a global address, not a node's, and not twice", ErrPlan, a)
 		}
 		seen[a] = true
@@ -96,11 +96,12 @@ func (b Bird) check() error {
 		}
 	}
 	for _, p := range b.Peers {
-		if !p.Addr.IsValid() || p.Addr.Is4In6() || p.Addr.Zone() != "" || p.AS == 0 || seen[p.Addr] {
+		plainAddress := p.Addr.IsValid() && !p.Addr.Is4In6() && p.Addr.Zone() == ""
+		if !plainAddress || p.AS == 0 || seen[p.Addr] {
 			return fmt.Errorf("%w: router %v of AS %d: want its address and AS number, not twice", ErrPlan, p.Addr, p.AS)
 		}
 		seen[p.Addr] = true
-		if err := b.reaches(p.Addr); err != nil {
+		if err := b.checkNodesHaveFamily(p.Addr); err != nil {
 			return err
 		}
 		if len(b.Addresses) > 0 && len(b.Of(p.Addr.Is4())) == 0 {

@@ -14,17 +14,18 @@ const (
 	TrackFile       = "/run/leasehold-ready/keepalived" // as the agent's unit writes it
 )
 
-// VRRP's priorities. When the holder gives up, a backup waits (256 - priority)/256 of an advertisement's interval (RFC 5798 6.1), so
-// backups of one priority would all take the address. The holder has the highest, so that a node that returns does not take it back.
+// VRRP priorities. When the holder of an address gives it up, a backup waits (256 - priority)/256 of the advertisement interval (RFC 5798
+// 6.1). Backups with equal priorities would all take the address, so each node has its own. The holder has the highest priority, so that a
+// returning node does not take the address back.
 const (
 	holderPriority = 254
 	firstPriority  = 253
 	lastPriority   = 121 // above a node that is not ready and has the files of an older release
-	priorityStep   = 50  // 20 ms by default
+	priorityStep   = 50  // makes the next backup wait 20 ms longer, with the default interval
 )
 
-// priority returns that of node i of n while it is ready and does not hold the address.
-func priority(i, n int) int {
+// backupPriority returns the priority of node i of n while it is ready and does not hold the address.
+func backupPriority(i, n int) int {
 	return firstPriority - min(i*priorityStep, i*(firstPriority-lastPriority)/max(n-1, 1))
 }
 
@@ -64,7 +65,7 @@ func (k Keepalived) Files() ([]File, error) {
 	}
 	var files []File
 	for i, n := range k.Nodes {
-		own := priority(i, len(k.Nodes))
+		own := backupPriority(i, len(k.Nodes))
 		var peers []Node
 		for _, other := range k.Nodes {
 			if other != n {
@@ -84,7 +85,7 @@ func (k Keepalived) Files() ([]File, error) {
 			User     string
 			Before   string
 			Writes   string
-		}{k, n, peers, routers, own, holderPriority - own, seconds(k.Advert),
+		}{k, n, peers, routers, own, holderPriority - own, formatSeconds(k.Advert),
 			"--track-file " + k.TrackFile, "echo 3 >" + k.TrackFile, "", "keepalived.service", writes}
 		for _, f := range [][2]string{{"keepalived.conf", "keepalived.conf.tmpl"}, {"leasehold-ready.service", "ready.service.tmpl"}} {
 			file, err := render(n.Name, f[0], f[1], data)
@@ -101,16 +102,16 @@ func (k Keepalived) check() error {
 	if err := k.Plan.check(); err != nil {
 		return err
 	}
-	seen := k.taken()
+	seen := k.nodeAddresses()
 	for _, a := range k.Addresses {
 		switch {
-		case !usable(a.Addr()):
+		case !isUsable(a.Addr()):
 			return fmt.Errorf("%w: virtual address %v: want an address with its prefix length", ErrPlan, a)
 		case seen[a.Addr()]:
 			return fmt.Errorf("%w: virtual address %v is a node's, or given twice", ErrPlan, a.Addr())
 		}
 		seen[a.Addr()] = true
-		if err := k.reaches(a.Addr()); err != nil && k.Unicast {
+		if err := k.checkNodesHaveFamily(a.Addr()); err != nil && k.Unicast {
 			return err
 		}
 	}
@@ -127,5 +128,5 @@ func (k Keepalived) check() error {
 	return nil
 }
 
-// seconds writes a duration as keepalived's configuration wants it.
-func seconds(d time.Duration) string { return fmt.Sprintf("%.2f", d.Seconds()) }
+// formatSeconds formats a duration for keepalived's configuration.
+func formatSeconds(d time.Duration) string { return fmt.Sprintf("%.2f", d.Seconds()) }

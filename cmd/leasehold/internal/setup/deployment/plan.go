@@ -40,14 +40,14 @@ func (n Node) On(a netip.Addr) netip.Addr {
 	return n.Addr
 }
 
-// Addresses returns those that the node has, IPv6 first.
+// Addresses returns the node's addresses, IPv6 first.
 func (n Node) Addresses() []netip.Addr {
 	return slices.DeleteFunc([]netip.Addr{n.Addr, n.IPv4}, func(a netip.Addr) bool { return !a.IsValid() })
 }
 
 // Plan is what both kinds of deployment have in common.
 type Plan struct {
-	Command   string // how the files are made again; for their comments
+	Command   string // the command line that generates the files again, for their comments
 	Nodes     []Node // in the order of the cluster; at least one
 	Interface string // the nodes' interface to relays or routers
 	HTTP      string // host:port of a node's HTTP, on its own machine
@@ -86,7 +86,7 @@ func (p Plan) check() error {
 			switch {
 			case seen[a.String()]:
 				return fmt.Errorf("%w: two nodes have the address %v", ErrPlan, a)
-			case !usable(a) || n.On(a) != a:
+			case !isUsable(a) || n.On(a) != a:
 				return fmt.Errorf("%w: node %s has address %v: want its %s address on the network of relays or routers", ErrPlan, n.Name, a, family(a))
 			}
 			seen[a.String()] = true
@@ -107,8 +107,8 @@ func (p Plan) check() error {
 	return nil
 }
 
-// usable tells whether an address can be a node's or a virtual one of keepalived or bird.
-func usable(a netip.Addr) bool {
+// isUsable reports whether an address can be a node's address, or a virtual or anycast address.
+func isUsable(a netip.Addr) bool {
 	return !a.Is4In6() && a.Zone() == "" && a.IsGlobalUnicast()
 }
 
@@ -119,8 +119,8 @@ func family(a netip.Addr) string {
 	return "IPv6"
 }
 
-// taken returns the addresses of all nodes.
-func (p Plan) taken() map[netip.Addr]bool {
+// nodeAddresses returns the set of the addresses of all nodes.
+func (p Plan) nodeAddresses() map[netip.Addr]bool {
 	taken := map[netip.Addr]bool{}
 	for _, n := range p.Nodes {
 		for _, a := range n.Addresses() {
@@ -130,8 +130,8 @@ func (p Plan) taken() map[netip.Addr]bool {
 	return taken
 }
 
-// reaches returns an error unless every node has an address of the family of a.
-func (p Plan) reaches(a netip.Addr) error {
+// checkNodesHaveFamily returns an error unless every node has an address of the same family as a.
+func (p Plan) checkNodesHaveFamily(a netip.Addr) error {
 	for _, n := range p.Nodes {
 		if !n.On(a).IsValid() {
 			return fmt.Errorf("%w: for %v, node %s needs an %s address: list all nodes with --node name=address; both families with a comma between them",
