@@ -11,9 +11,10 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// named returns the paths of a configuration and of the files that it names, without symbolic links. It looks at every value, not at known keys:
-// a mistake elsewhere in the file must not take a running service's keys away. A configuration that does not exist names nothing.
-func named(configuration string) (map[string]bool, error) {
+// referencedFiles returns the paths of a configuration file and of the files that it names, with symbolic links resolved. It checks every
+// value instead of known keys, so that a mistake elsewhere in the file cannot take the keys away from a running service. The result is empty
+// if the configuration does not exist.
+func referencedFiles(configuration string) (map[string]bool, error) {
 	files := map[string]bool{}
 	add := func(path string) {
 		path, err := filepath.EvalSymlinks(path)
@@ -54,8 +55,8 @@ func named(configuration string) (map[string]bool, error) {
 	return files, nil
 }
 
-// public reports whether a file has certificates and no key. Their holders show them to everybody who connects.
-func public(path string) bool {
+// isPublicCertificate reports whether a file has certificates and no key. Such a file is no secret, because TLS sends certificates to every peer.
+func isPublicCertificate(path string) bool {
 	text, err := os.ReadFile(path)
 	text = bytes.ReplaceAll(text, []byte{0}, nil) // UTF-16
 	return err == nil && bytes.Contains(text, []byte("-----BEGIN CERTIFICATE-----")) && !bytes.Contains(text, []byte("PRIVATE KEY"))

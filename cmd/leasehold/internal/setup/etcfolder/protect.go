@@ -17,10 +17,10 @@ const (
 	nodeFile   = "leasehold.yaml"
 	agentFile  = "feed.yaml"
 	routesFile = "routes.yaml"
-	agentKeys  = "feed-tls" // of `leasehold init`
+	agentKeys  = "feed-tls" // the folder in which `leasehold init` puts an agent's keys
 )
 
-// Owners are the numbers of those who get the files.
+// Owners holds the numeric ids of the users and groups that get the files.
 type Owners struct {
 	NodeUser, NodeGroup, AgentGroup int
 	RoutesUser, RoutesGroup         int // 0: the machine does not have them, and routes.yaml is a file like any other
@@ -31,12 +31,13 @@ type folder struct {
 	Owners
 	dir                 string
 	root                *os.Root
-	node, agent, routes map[string]bool // the paths that each one's configuration names
+	node, agent, routes map[string]bool // the paths that each service's configuration names
 }
 
-// Protect gives all that is in a folder to root, and lets one group read it: the agent's for feed.yaml, the files that it names and those in
-// feed-tls; that of `leasehold routes` for routes.yaml and the files that it names; the node's for all others. It changes nothing outside the
-// folder, and goes on after an error. A service never loses access to a file of its own meanwhile, so all may run it at once.
+// Protect makes root the owner of everything in a folder, and lets one group read each file. The agent's group gets feed.yaml, the files that
+// it names, and the files in feed-tls. The group of `leasehold routes` gets routes.yaml and the files that it names. The node's group gets all
+// other files. Protect changes nothing outside the folder, and continues after an error. A service never loses access to its own files
+// meanwhile, so all services may run Protect at once.
 func Protect(dir string, o Owners) error {
 	dir, err := filepath.Abs(dir)
 	if err == nil {
@@ -51,10 +52,10 @@ func Protect(dir string, o Owners) error {
 	}
 	defer f.root.Close()
 	var nodeErr, agentErr, routesErr error
-	f.node, nodeErr = named(filepath.Join(dir, nodeFile))
-	f.agent, agentErr = named(filepath.Join(dir, agentFile))
+	f.node, nodeErr = referencedFiles(filepath.Join(dir, nodeFile))
+	f.agent, agentErr = referencedFiles(filepath.Join(dir, agentFile))
 	if o.RoutesGroup != 0 {
-		f.routes, routesErr = named(filepath.Join(dir, routesFile))
+		f.routes, routesErr = referencedFiles(filepath.Join(dir, routesFile))
 	}
 	errs := []error{nodeErr, agentErr, routesErr}
 	found := map[string]fs.FileInfo{}
@@ -72,7 +73,7 @@ func Protect(dir string, o Owners) error {
 			found[path] = info
 			// While a configuration cannot be read, each service keeps what it has.
 			user, group := owner(info)
-			if below(filepath.Join(dir, agentKeys), path) || agentErr != nil && group == o.AgentGroup {
+			if isBelow(filepath.Join(dir, agentKeys), path) || agentErr != nil && group == o.AgentGroup {
 				f.agent[path] = true
 			}
 			if nodeErr != nil && user == o.NodeUser {
@@ -84,14 +85,14 @@ func Protect(dir string, o Owners) error {
 		}
 		return nil
 	})
-	for _, path := range slices.Backward(slices.Sorted(maps.Keys(found))) { // files are closed before their folder opens
-		errs = append(errs, f.set(path, found[path]))
+	for _, path := range slices.Backward(slices.Sorted(maps.Keys(found))) { // restrict the files before their folder becomes accessible
+		errs = append(errs, f.setOwnerAndMode(path, found[path]))
 	}
-	return errors.Join(append(errs, f.outside())...)
+	return errors.Join(append(errs, f.checkOutsideFiles())...)
 }
 
-// set gives a file or a folder its owner and mode.
-func (f *folder) set(path string, info fs.FileInfo) error {
+// setOwnerAndMode sets the owner, the group and the mode of a file or a folder.
+func (f *folder) setOwnerAndMode(path string, info fs.FileInfo) error {
 	user, group, mode := 0, f.NodeGroup, 0o640|info.Mode()&0o100|info.Mode()&0o100>>3
 	var conflict error
 	switch {
@@ -99,13 +100,13 @@ func (f *folder) set(path string, info fs.FileInfo) error {
 		mode = 0o750
 		for _, files := range []map[string]bool{f.agent, f.routes} {
 			for file := range files {
-				if below(path, file) {
-					mode = 0o751 // their service passes through
+				if isBelow(path, file) {
+					mode = 0o751 // the agent or the router must be able to reach its file
 				}
 			}
 		}
 	case !f.agent[path] && !f.routes[path]:
-	case public(path): // such as the authority's certificate, which the node may need too
+	case isPublicCertificate(path): // such as the authority's certificate, which the node may need too
 		mode = 0o644
 	case f.node[path] && f.agent[path]: // one key for two services: one is its owner, the other its group
 		user, group, mode = f.NodeUser, f.AgentGroup, 0o440
@@ -134,11 +135,11 @@ func (f *folder) set(path string, info fs.FileInfo) error {
 	return conflict
 }
 
-// outside reports the agent's files in other folders that it could read only as a member of the node's group.
-func (f *folder) outside() error {
+// checkOutsideFiles returns an error for each of the agent's files outside the folder that only the node's group can read.
+func (f *folder) checkOutsideFiles() error {
 	var errs []error
 	for _, file := range slices.Sorted(maps.Keys(f.agent)) {
-		for path, need := file, fs.FileMode(0o004); !below(f.dir, file) && path != filepath.Dir(path); path, need = filepath.Dir(path), 0o001 {
+		for path, need := file, fs.FileMode(0o004); !isBelow(f.dir, file) && path != filepath.Dir(path); path, need = filepath.Dir(path), 0o001 {
 			info, err := os.Stat(path)
 			if err != nil {
 				continue // the agent reports it
@@ -151,7 +152,7 @@ func (f *folder) outside() error {
 	return errors.Join(errs...)
 }
 
-func below(dir, path string) bool { return strings.HasPrefix(path, dir+string(filepath.Separator)) }
+func isBelow(dir, path string) bool { return strings.HasPrefix(path, dir+string(filepath.Separator)) }
 
 func owner(info fs.FileInfo) (user, group int) {
 	s := info.Sys().(*syscall.Stat_t)
