@@ -32,10 +32,10 @@ var (
 // errEpochLost is wrapped when the cluster has forgotten the session, and the source must start again.
 var errEpochLost = errors.New("the cluster no longer has this session")
 
-// oftenLost: a session that is lost within this time after the previous one is logged as a warning.
-const oftenLost = 10 * time.Minute
+// frequentLossInterval selects the log level for a lost session. A loss within this time after the previous one is a warning.
+const frequentLossInterval = 10 * time.Minute
 
-// errClockSet is why a resync is not ended: it may lack leases that only seem to have expired.
+// errClockSet aborts a resync during which a clock was set. Such a resync may lack leases that only seem to have expired.
 var errClockSet = errors.New("somebody set the clock of this machine or of the DHCP server while all leases were sent")
 
 // Agent sends the changes of one Source to a cluster.
@@ -54,12 +54,12 @@ type Agent struct {
 
 	leftOut look.LeftOut // the leases that the cluster has refused
 
-	complaints *rate.Limiter // limits the log lines about refused changes
+	refusalLogLimit *rate.Limiter // limits the log lines about refused changes
 
-	at      int       // index of the address in use
-	failed  int       // sessions that have failed since the cluster last accepted everything
-	failing time.Time // when the first of these failed
-	causes  causes    // why they failed
+	nodeIndex      int       // index in Config.Cluster of the address in use
+	failedSessions int       // number of sessions that have failed since the cluster last accepted everything
+	failingSince   time.Time // when the first of these sessions failed
+	causes         causes    // why these sessions failed
 }
 
 // New returns an agent that sends the changes of source to the cluster. It starts nothing. The error wraps ErrConfig.
@@ -70,7 +70,7 @@ func New(config Config, source Source) (*Agent, error) {
 		return nil, err
 	}
 	return &Agent{config: config, source: source, now: time.Now, clock: newClockCheck(), status: agentStatus{due: make(chan struct{}, 1)},
-		outage: outageLog{advice: config.Advice}, complaints: loglimit.New(), hasInstance: hasInstance}, nil
+		outage: outageLog{advice: config.Advice}, refusalLogLimit: loglimit.New(), hasInstance: hasInstance}, nil
 }
 
 // log returns the logger, with the source's name as an attribute.
@@ -107,13 +107,13 @@ func (a *Agent) Run(ctx context.Context) error {
 		case !errors.Is(err, errEpochLost):
 			return err
 		}
-		if now := a.now(); now.Sub(lost) >= oftenLost { // the operator need not act. The other nodes may be lost
+		if now := a.now(); now.Sub(lost) >= frequentLossInterval { // the operator need not act. The other nodes may be lost
 			lost = now
-			a.log().Info("starting the source again", "error", plain(err.Error()))
+			a.log().Info("starting the source again", "error", trimGRPCPrefix(err.Error()))
 			continue
 		}
-		a.log().Warn("starting the source again", "error", plain(err.Error()))
-		if err := a.pause(ctx, err); err != nil {
+		a.log().Warn("starting the source again", "error", trimGRPCPrefix(err.Error()))
+		if err := a.nextNode(ctx, err); err != nil {
 			return err
 		}
 	}
@@ -122,12 +122,12 @@ func (a *Agent) Run(ctx context.Context) error {
 // deliver runs sessions, one after the other, until everything in the window is acknowledged.
 func (a *Agent) deliver(ctx context.Context, w *window, epoch uint64) error {
 	for {
-		node := a.config.Cluster[a.at]
+		node := a.config.Cluster[a.nodeIndex]
 		s := &session{config: a.config, window: w, agent: a, node: node, epoch: epoch, now: a.now,
 			looks: make(chan *ingestv1.Look, 1), looked: make(chan *ingestv1.Looked, 1)}
 		a.status.connecting(node)
 		err := s.run(ctx, node)
-		if errors.Is(err, errGreetAgain) && ctx.Err() == nil {
+		if errors.Is(err, errNewHandshake) && ctx.Err() == nil {
 			a.status.disconnected(nil)
 			continue
 		}
@@ -145,9 +145,9 @@ func (a *Agent) deliver(ctx context.Context, w *window, epoch uint64) error {
 			continue
 		}
 		if s.acked || (s.welcomed && w.idle()) {
-			a.failed = 0
+			a.failedSessions = 0
 		}
-		if err := a.recover(ctx, w, err, s.welcomed); err != nil {
+		if err := a.handleSessionError(ctx, w, err, s.welcomed); err != nil {
 			return err
 		}
 	}
@@ -159,12 +159,12 @@ func (a *Agent) awaitUpgrade(ctx context.Context, epoch uint64) error {
 	if ingestv1.OfCommand(epoch) {
 		return ErrNeedsUpgrade
 	}
-	a.outage.upgrade(a.log(), a.now())
-	return a.pause(ctx, ErrNeedsUpgrade)
+	a.outage.logNeedsUpgrade(a.log(), a.now())
+	return a.nextNode(ctx, ErrNeedsUpgrade)
 }
 
-// recover handles the error that ended a session. It returns nil if the next session is to start.
-func (a *Agent) recover(ctx context.Context, w *window, err error, welcomed bool) error {
+// handleSessionError handles the error that ended a session. It returns nil if the next session is to start.
+func (a *Agent) handleSessionError(ctx context.Context, w *window, err error, welcomed bool) error {
 	code := status.Code(err)
 	switch {
 	case errors.Is(err, errEpochLost):
@@ -172,7 +172,7 @@ func (a *Agent) recover(ctx context.Context, w *window, err error, welcomed bool
 	case code == codes.FailedPrecondition:
 		return fmt.Errorf("%w: %w", errEpochLost, err)
 	case refusedFor(err, ingestv1.RefusalOtherFamily):
-		return fmt.Errorf("%w: %w: %s", ErrRefused, ErrOtherFamily, plain(plain(err.Error()))) // the node wraps a status in another
+		return fmt.Errorf("%w: %w: %s", ErrRefused, ErrOtherFamily, trimGRPCPrefix(trimGRPCPrefix(err.Error()))) // the node wraps a status in another
 	case code == codes.InvalidArgument && !welcomed:
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	case code == codes.InvalidArgument && w.inFlight() > 0:
@@ -185,8 +185,8 @@ func (a *Agent) recover(ctx context.Context, w *window, err error, welcomed bool
 		}
 		return nil
 	}
-	a.outage.failed(a.log(), a.failed+1 >= len(a.config.Cluster), w, err, a.now())
-	return a.pause(ctx, err)
+	a.outage.logFailure(a.log(), a.failedSessions+1 >= len(a.config.Cluster), w, err, a.now())
+	return a.nextNode(ctx, err)
 }
 
 // refuse counts and logs a change that will not reach the cluster.
@@ -194,25 +194,25 @@ func (a *Agent) refuse(c *ingestv1.Change, err error) {
 	a.leaveOut(c)
 	var refused uint64
 	a.totals.add(func(t *Totals) { t.Refused++; refused = t.Refused })
-	if a.complaints.Allow() {
+	if a.refusalLogLimit.Allow() {
 		a.log().Error("a change was refused; skipping it", "change", describe(c), "error", err, "refused", refused)
 	}
 }
 
-// pause selects the next address of the cluster. After each round over all addresses it waits, with exponential backoff. The wait is randomly
-// shortened by up to half, so that many agents do not reconnect at once.
-func (a *Agent) pause(ctx context.Context, last error) error {
-	if a.failed == 0 {
-		a.failing, a.causes = a.now(), make(causes, len(a.config.Cluster))
+// nextNode selects the next address of the cluster. After each round over all addresses it waits, with exponential backoff. The wait is
+// randomly shortened by up to half, so that many agents do not reconnect at once.
+func (a *Agent) nextNode(ctx context.Context, last error) error {
+	if a.failedSessions == 0 {
+		a.failingSince, a.causes = a.now(), make(causes, len(a.config.Cluster))
 	}
-	a.failed++
-	a.causes[a.at] = last
-	if quiet := a.now().Sub(a.failing); a.config.GiveUp > 0 && quiet >= a.config.GiveUp {
+	a.failedSessions++
+	a.causes[a.nodeIndex] = last
+	if quiet := a.now().Sub(a.failingSince); a.config.GiveUp > 0 && quiet >= a.config.GiveUp {
 		return fmt.Errorf("%w for %v:\n%w", ErrGaveUp, quiet.Round(time.Millisecond), a.causes)
 	}
-	a.at = (a.at + 1) % len(a.config.Cluster)
-	rounds := a.failed / len(a.config.Cluster)
-	if a.failed%len(a.config.Cluster) != 0 {
+	a.nodeIndex = (a.nodeIndex + 1) % len(a.config.Cluster)
+	rounds := a.failedSessions / len(a.config.Cluster)
+	if a.failedSessions%len(a.config.Cluster) != 0 {
 		return nil
 	}
 	wait := min(a.config.BackoffMax, a.config.BackoffMin<<min(rounds-1, 20))

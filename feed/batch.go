@@ -12,8 +12,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Field numbers of proto/ingest/v1, for what is encoded by hand: a batch is encoded once, when its changes are stated, and only
-// its number and the age of its ages are put before it each time it is sent.
+// Field numbers of proto/ingest/v1, for the messages that are encoded by hand. The body of a batch is encoded only once, when the source sends
+// the changes. Each transmission adds a header with the batch's sequence number and age.
 const (
 	fieldRequestBatch  = 2 // FeedRequest.batch
 	fieldBatchSequence = 1 // Batch.sequence
@@ -32,13 +32,14 @@ const (
 	fieldEndLost       = 4 // ResyncEnd.lost
 )
 
-// What is counted for each batch beside its body, in octets: on the wire, headers and framing; in memory, bookkeeping too.
+// The octets that are counted for each batch in addition to its body. wireOverhead covers headers and framing. memoryOverhead also covers
+// bookkeeping.
 const (
 	wireOverhead   = 64
 	memoryOverhead = 256
 )
 
-// content is what a batch holds.
+// content is the kind of a batch: changes, or the begin or the end of a resync.
 type content uint8
 
 const (
@@ -47,17 +48,17 @@ const (
 	resyncEnd
 )
 
-// batch is one numbered piece of a session. Its number is its place in the window.
+// batch is the unit that the cluster acknowledges. Its sequence number follows from its position in the window.
 type batch struct {
 	content content
-	body    mem.Buffer // of changes: the encoded message Changes; of a resync's begin or end: the encoded ResyncBegin or ResyncEnd
+	body    mem.Buffer // the encoded message Changes, ResyncBegin or ResyncEnd
 	tally   tally
-	taken   time.Time // when its ages were taken
+	taken   time.Time // the reference time of the ages in the body
 
 	receipts []chan struct{} // to be closed when this batch and all before it are acknowledged
 }
 
-// tally counts the changes of a batch, and whether it is the end of a resync.
+// tally counts the changes and the ends of resyncs in one or more batches.
 type tally struct{ leases, ends, links, resyncs int }
 
 func (t tally) changes() int { return t.leases + t.ends + t.links }
@@ -73,20 +74,20 @@ func (t *tally) count(c *ingestv1.Change) {
 	}
 }
 
-// wire is how many octets the batch b counts while it is in flight to a node, memory while the cluster has not acknowledged
-// it.
-func (b *batch) wire() int   { return b.body.Len() + wireOverhead }
-func (b *batch) memory() int { return b.body.Len() + memoryOverhead }
+// wireSize returns the octets that count against the limit for batches in flight. memorySize returns those that count against
+// Config.MaxPending.
+func (b *batch) wireSize() int   { return b.body.Len() + wireOverhead }
+func (b *batch) memorySize() int { return b.body.Len() + memoryOverhead }
 
-// acknowledged tells those who wait for it that the cluster has the batch b.
-func (b *batch) acknowledged() {
+// closeReceipts wakes the goroutines that wait for the acknowledgement of b.
+func (b *batch) closeReceipts() {
 	for _, c := range b.receipts {
 		close(c)
 	}
 	b.receipts = nil
 }
 
-// appendHeader appends the encoding of the FeedRequest that carries b, all but its body:
+// appendHeader appends the encoded FeedRequest that carries b, without the body of b:
 //
 //	batch (2)  length  { sequence (1)  varint,  held_ms (2)  varint,  content (3, 4 or 5)  length  [body follows] }
 func (b *batch) appendHeader(dst []byte, sequence uint64, now time.Time) []byte {
@@ -105,7 +106,7 @@ func (b *batch) appendHeader(dst []byte, sequence uint64, now time.Time) []byte 
 	return protowire.AppendVarint(dst, uint64(b.body.Len()))
 }
 
-// records iterates over the encoded changes of the batch b, each with the tag before it.
+// records iterates over the encoded changes of b. Each record includes its protobuf tag.
 func (b *batch) records(yield func(record []byte) bool) {
 	for rest := b.body.ReadOnlyData(); len(rest) > 0; {
 		_, _, n := protowire.ConsumeField(rest)
@@ -116,8 +117,8 @@ func (b *batch) records(yield func(record []byte) bool) {
 	}
 }
 
-// pick makes a batch of the changes of b, from 0, for which keep is true. Its ages are those of b.
-func (b *batch) pick(keep func(i int) bool) *batch {
+// filter returns a new batch with the changes of b for which keep returns true. The index i starts at 0. The ages stay the same.
+func (b *batch) filter(keep func(i int) bool) *batch {
 	var body []byte
 	out := &batch{content: changes, taken: b.taken}
 	i := 0
@@ -132,7 +133,7 @@ func (b *batch) pick(keep func(i int) bool) *batch {
 	return out
 }
 
-// decodeRecord reads what Sink.Change has encoded.
+// decodeRecord decodes a change that Sink.Change has encoded.
 func decodeRecord(record []byte) *ingestv1.Change {
 	c := new(ingestv1.Change)
 	_, _, tag := protowire.ConsumeTag(record)
@@ -144,7 +145,7 @@ func decodeRecord(record []byte) *ingestv1.Change {
 	return c
 }
 
-// describe names a change that the cluster refused, for the agent's log: its kind and key.
+// describe returns the kind and the key of a refused change, for the log.
 func describe(c *ingestv1.Change) string {
 	switch c := c.GetChange().(type) {
 	case *ingestv1.Change_Upsert:

@@ -23,7 +23,7 @@ func fill(t *testing.T, config Config, now func() time.Time, state func(*sink)) 
 	config, err := config.complete()
 	errtest.Must(t, err)
 	w := newWindow(1 << 30)
-	s := &sink{config: config, window: w, bodies: newBufferPool(config.BatchOctets), now: now, refused: func(*ingestv1.Change, error) {}, stated: func(time.Time) {}, family: new(sourceFamily)}
+	s := &sink{config: config, window: w, bodies: newBufferPool(config.BatchOctets), now: now, onRefused: func(*ingestv1.Change, error) {}, onChanges: func(time.Time) {}, family: new(sourceFamily)}
 	state(s)
 	errtest.Must(t, s.Flush(t.Context()))
 	return w.pending
@@ -112,7 +112,7 @@ func TestChangeThatCannotBeSent(t *testing.T) {
 	large.GetUpsert().Options = make([]byte, MaxBatchOctets)
 	text := &ingestv1.Change{Change: &ingestv1.Change_RemoveLink{RemoveLink: "\xff"}}
 	got := fill(t, Config{}, time.Now, func(s *sink) {
-		s.refused = func(_ *ingestv1.Change, err error) { refused = append(refused, err) }
+		s.onRefused = func(_ *ingestv1.Change, err error) { refused = append(refused, err) }
 		for _, c := range []*ingestv1.Change{leaseOf(0), large, text, leaseOf(2)} {
 			errtest.Must(t, s.Change(t.Context(), c))
 		}
@@ -240,7 +240,7 @@ func TestNumbersOfRefusedBatchesAreGivenAgain(t *testing.T) {
 	refused := func() *window {
 		w := newWindow(1 << 20)
 		for i := range 3 {
-			s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, stated: func(time.Time) {}, family: new(sourceFamily)}
+			s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily)}
 			errtest.Must(t, errors.Join(s.Change(t.Context(), leaseOf(i)), s.Flush(t.Context())))
 		}
 		if _, err := w.resume(0, 1<<20); err != nil {

@@ -10,7 +10,7 @@ func (c causes) Error() string {
 	var lines []string
 	for _, err := range c {
 		if err != nil {
-			lines = append(lines, plain(err.Error()))
+			lines = append(lines, trimGRPCPrefix(err.Error()))
 		}
 	}
 	return strings.Join(lines, "\n")
@@ -31,8 +31,8 @@ func (c causes) Unwrap() (out []error) {
 // isNotGRPC reports whether the peer did not answer as a gRPC server does.
 func isNotGRPC(err error) bool { return strings.Contains(err.Error(), "error reading server preface") }
 
-// plain removes the prefixes that gRPC adds to the text of an error. The operator needs only the message of the node or of the network.
-func plain(text string) string {
+// trimGRPCPrefix removes the prefixes that gRPC adds to the text of an error. The operator needs only the message of the node or of the network.
+func trimGRPCPrefix(text string) string {
 	before, status, found := strings.Cut(text, "rpc error: ")
 	if !found {
 		return text

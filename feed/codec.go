@@ -6,18 +6,18 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// request is a FeedRequest that is encoded already: a batch's header and its body, which is not copied.
+// request is a FeedRequest that is already encoded. It refers to the body of a batch without copying it.
 type request struct {
 	header []byte
 	body   mem.Buffer
 }
 
-// codec is gRPC's protobuf codec, except that a *request goes out as it is.
+// codec is gRPC's protobuf codec, except that it sends a *request without encoding it again.
 type codec struct{ encoding.CodecV2 }
 
 func newCodec() codec { return codec{encoding.GetCodecV2(proto.Name)} }
 
-// Marshal gives gRPC a reference of its own to the body of a batch, which it frees when the octets are on their way.
+// Marshal gives gRPC its own reference to the body of a batch. gRPC frees the reference when it has sent the body.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	r, ok := v.(*request)
 	if !ok {

@@ -17,7 +17,7 @@ import (
 const (
 	MaxBatchChanges = 1024      // the maximum number of changes in a batch
 	MaxBatchOctets  = 192 << 10 // the maximum size of the encoded changes in a batch, in octets
-	maxSourceName   = 255       // the most octets of a source's name
+	maxSourceName   = 255       // the maximum length of a source's name, in octets
 )
 
 // ErrConfig is wrapped by every error about an invalid configuration.

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// runEpoch runs the source once, with a session number of its own.
+// runEpoch runs the source once, with a new epoch number.
 func (a *Agent) runEpoch(ctx context.Context) error {
 	a.server = a.nameServer(ctx)
 	w := newWindow(a.config.MaxPending)
@@ -15,7 +15,7 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 	defer a.status.begin(nil)
 	sending, stop := context.WithCancelCause(context.WithoutCancel(ctx)) // may outlive ctx by Config.Linger
 	defer stop(nil)
-	stating, cancel := context.WithCancelCause(ctx)
+	sourceCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	delivered := make(chan error, 1)
 	go func() {
@@ -23,27 +23,31 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 		cancel(err) // of no effect when the source has ended
 		delivered <- err
 	}()
-	s := &sink{config: a.config, window: w, bodies: newBufferPool(a.config.BatchOctets), now: a.now, refused: a.refuse, stated: a.status.stated, news: a.status.news,
-		clock: a.clock, family: &a.family, failed: a.status.fellBehind, unlisted: a.status.makesNoResync, leftOut: &a.leftOut}
+	s := &sink{
+		config: a.config, window: w, bodies: newBufferPool(a.config.BatchOctets), now: a.now,
+		clock: a.clock, family: &a.family, leftOut: &a.leftOut,
+		onRefused: a.refuse, onChanges: a.status.recordChange, onLeaseChanges: a.status.recordLeaseChange,
+		onSourceFailure: a.status.recordSourceFailure, onNoResync: a.status.recordNoResync,
+	}
 	s.checkName = func() error {
-		if a.nameServer(stating) == a.server {
+		if a.nameServer(sourceCtx) == a.server {
 			return nil
 		}
 		stop(errRenamed)
 		cancel(errRenamed) // else a PersistentSource would take the error for a failure of its source
 		return errRenamed
 	}
-	err := a.runSource(stating, s)
+	err := a.runSource(sourceCtx, s)
 	switch {
 	case ctx.Err() != nil:
-	case stating.Err() != nil: // delivery has failed, which made the source end
+	case sourceCtx.Err() != nil: // delivery has failed, which made the source end
 		return <-delivered
 	case err != nil:
 		stop(err)
 		<-delivered
 		return err
 	default:
-		a.status.look(a.condition()) // for the last report
+		a.status.setCondition(a.condition()) // for the last report
 		w.close()
 		select {
 		case err := <-delivered:
@@ -57,7 +61,7 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 	return nil
 }
 
-// runSource runs the source, and flushes behind it.
+// runSource runs the source, and then flushes the sink.
 func (a *Agent) runSource(ctx context.Context, s *sink) error {
 	if err := a.source.Run(ctx, s); err != nil {
 		return err
@@ -65,15 +69,14 @@ func (a *Agent) runSource(ctx context.Context, s *sink) error {
 	return s.Flush(ctx)
 }
 
-// drain sends the cluster what the source had stated before the end, for as long as it may take, and waits for the end of
-// the delivery.
+// drain sends the pending changes after the source has stopped, for at most Config.Linger. It returns the result of the delivery.
 func (a *Agent) drain(sending context.Context, stop context.CancelCauseFunc, s *sink, delivered <-chan error, why error) error {
 	defer time.AfterFunc(a.config.Linger, func() { stop(why) }).Stop()
-	// Where there is no room for the last batch in time, it is not sent: the next run states it again.
+	// If the window gets no room for the last batch in time, that batch is dropped. The next run sends its leases again.
 	_ = s.Flush(sending)
 	s.window.close()
 	if s.window.done() {
-		stop(why) // nothing is owed to anybody
+		stop(why) // everything is acknowledged
 	}
 	return <-delivered
 }

@@ -22,8 +22,8 @@ var (
 	ErrNeedsUpgrade = errors.New(ingestv1.NeedsUpgrade)
 )
 
-// errGreetAgain ends a session that began before the source was known to be IPv4. The next session asks whether the cluster supports IPv4.
-var errGreetAgain = errors.New("the source is IPv4")
+// errNewHandshake ends a session that began before the source was known to be IPv4. The next session asks whether the cluster supports IPv4.
+var errNewHandshake = errors.New("the source is IPv4")
 
 // sourceFamily is the address family of an agent's source. The first resync or change that has a family sets it permanently.
 type sourceFamily struct{ value atomic.Int32 }

@@ -66,7 +66,7 @@ func WithoutResync(sink Sink) {
 }
 
 // WithoutResync lets looks begin without a resync.
-func (s *sink) WithoutResync() { s.unlisted() }
+func (s *sink) WithoutResync() { s.onNoResync() }
 
 // answerLooks answers the node's requests for a look, until ctx ends. The sending goroutine takes the answers from s.looked.
 func (s *session) answerLooks(ctx context.Context) {

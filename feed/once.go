@@ -10,8 +10,8 @@ import (
 // troublePoll is how often Once checks the source's condition.
 const troublePoll = 50 * time.Millisecond
 
-// errStated stops a source after its first resync.
-var errStated = errors.New("everything was stated")
+// errResyncDone stops a source after its first resync.
+var errResyncDone = errors.New("everything was stated")
 
 // onceSource runs a source until the end of its first resync.
 type onceSource struct{ Reporter }
@@ -31,7 +31,7 @@ func (o onceSource) Run(ctx context.Context, sink Sink) error {
 	cancel(nil)
 	watching.Wait()
 	switch {
-	case errors.Is(err, errStated):
+	case errors.Is(err, errResyncDone):
 		return nil
 	case why != nil:
 		return why
@@ -61,7 +61,7 @@ type onceSink struct {
 	source Reporter
 }
 
-var _ statementSink = (*onceSink)(nil)
+var _ resyncSink = (*onceSink)(nil)
 
 // BeginStatement begins the source's only resync, or returns Condition.Trouble as an error.
 func (s *onceSink) BeginStatement(ctx context.Context, st Statement) error {
@@ -71,12 +71,12 @@ func (s *onceSink) BeginStatement(ctx context.Context, st Statement) error {
 	return BeginStatement(ctx, s.Sink, st)
 }
 
-// EndResync ends the source's only resync, and returns errStated to stop the source.
+// EndResync ends the source's only resync, and returns errResyncDone to stop the source.
 func (s *onceSink) EndResync(ctx context.Context) error {
 	if err := s.Sink.EndResync(ctx); err != nil {
 		return err
 	}
-	return errStated
+	return errResyncDone
 }
 
 // NameServer returns the name that the wrapped source has for its server: see Namer.

@@ -10,43 +10,42 @@ import (
 const (
 	// outageLogInterval is how often the log repeats that an outage continues.
 	outageLogInterval = time.Minute
-	// outagePatience is how long the agent waits for a node before it logs that it waits. It only knows the reason when it has tried every
-	// node.
-	outagePatience = 5 * time.Second
+	// outageLogDelay is how long the agent waits for a node before it logs that it is waiting. The agent knows the reason only after it has tried
+	// every node.
+	outageLogDelay = 5 * time.Second
 )
 
-// outageLog tells the log of the times in which no node takes anything: when one begins, once in a while that it lasts, and when it is
-// over. What each address answers every few seconds meanwhile is for debugging.
+// outageLog logs the periods in which no node accepts the feed. It logs the start of an outage, a reminder at intervals, and the end. The
+// failed attempts in between are logged at debug level.
 type outageLog struct {
 	advice string // for the operator: what to do about an outage
 
-	mu    sync.Mutex
-	since time.Time // when the outage began: at the first attempt or failure; zero: there is none
-	told  time.Time // when the log was told last; zero: not yet
+	mu         sync.Mutex
+	since      time.Time // time of the first attempt or failure; zero: there is no outage
+	lastLogged time.Time // when the outage was last logged; zero: not yet
 }
 
-// begin notes that the agent begins to look for a node for the first time.
+// begin records the time of the agent's first attempt to reach a node.
 func (o *outageLog) begin(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.since = now
 }
 
-// silent logs that the agent has had no session for some time, unless that was logged already. It is called repeatedly while the agent
+// logWaiting logs that the agent has had no session for some time, unless that was logged already. It is called repeatedly while the agent
 // waits.
-func (o *outageLog) silent(log *slog.Logger, node string, now time.Time) {
+func (o *outageLog) logWaiting(log *slog.Logger, node string, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.since.IsZero() || !o.told.IsZero() || now.Sub(o.since) < outagePatience {
+	if o.since.IsZero() || !o.lastLogged.IsZero() || now.Sub(o.since) < outageLogDelay {
 		return
 	}
 	log.Warn("waiting for a node of the cluster to accept the feed; keeping changes until one does. "+o.advice, "node", node, "for", now.Sub(o.since).Round(time.Millisecond))
-	o.told = now.Add(-outageLogInterval) // so that the reason is logged as soon as it is known
+	o.lastLogged = now.Add(-outageLogInterval) // so that the reason is logged as soon as it is known
 }
 
-// failed logs that the agent's session with a node ended, or did not come about. all says that every address had its turn
-// since something was acknowledged.
-func (o *outageLog) failed(log *slog.Logger, all bool, w *window, err error, now time.Time) {
+// logFailure logs that a session has ended or could not be opened. all means that every address was tried since the last acknowledgement.
+func (o *outageLog) logFailure(log *slog.Logger, all bool, w *window, err error, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.since.IsZero() {
@@ -54,41 +53,42 @@ func (o *outageLog) failed(log *slog.Logger, all bool, w *window, err error, now
 	}
 	level, text := slog.LevelDebug, "no session with this node; trying the next address"
 	switch {
-	case !all && o.told.IsZero():
+	case !all && o.lastLogged.IsZero():
 		level = slog.LevelInfo
-	case !all: // known
-	case o.told.IsZero():
+	case !all: // the outage was already logged
+	case o.lastLogged.IsZero():
 		level, text = slog.LevelWarn, "no node of the cluster accepts the feed; keeping changes until one does. "+o.advice
-	case now.Sub(o.told) >= outageLogInterval:
+	case now.Sub(o.lastLogged) >= outageLogInterval:
 		level, text = slog.LevelWarn, "still no node of the cluster accepts the feed"
 	}
 	if level == slog.LevelWarn {
-		o.told = now
+		o.lastLogged = now
 	}
 	changes, octets := w.waiting()
-	log.Log(context.Background(), level, text, "error", plain(err.Error()), "for", now.Sub(o.since).Round(time.Millisecond), "waiting", changes, "octets", octets, "room", w.limit)
+	log.Log(context.Background(), level, text, "error", trimGRPCPrefix(err.Error()), "for", now.Sub(o.since).Round(time.Millisecond), "waiting", changes, "octets", octets, "room", w.limit)
 }
 
-// upgrade logs that the cluster does not take IPv4.
-func (o *outageLog) upgrade(log *slog.Logger, now time.Time) {
+// logNeedsUpgrade logs that the cluster does not support IPv4.
+func (o *outageLog) logNeedsUpgrade(log *slog.Logger, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.since.IsZero() {
 		o.since = now
 	}
-	if now.Sub(o.told) >= outageLogInterval {
-		o.told = now
+	if now.Sub(o.lastLogged) >= outageLogInterval {
+		o.lastLogged = now
 		log.Warn("keeping the leases until the cluster has been upgraded; the agent then goes on by itself", "error", ErrNeedsUpgrade)
 	}
 }
 
-// over tells that a node has the feed, and whatever it owes is acknowledged or begins to be.
-func (o *outageLog) over(log *slog.Logger, node string, w *window, now time.Time) {
+// end ends the outage, and logs that if the outage was logged. It is called when a node acknowledges a batch, or accepts the session while no
+// batch is pending.
+func (o *outageLog) end(log *slog.Logger, node string, w *window, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.told.IsZero() {
+	if !o.lastLogged.IsZero() {
 		changes, _ := w.waiting()
 		log.Info("the cluster accepts the feed again", "node", node, "after", now.Sub(o.since).Round(time.Millisecond), "waiting", changes)
 	}
-	o.since, o.told = time.Time{}, time.Time{}
+	o.since, o.lastLogged = time.Time{}, time.Time{}
 }

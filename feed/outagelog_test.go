@@ -58,10 +58,10 @@ func TestLongOutageIsLoggedSeldom(t *testing.T) {
 	errtest.Must(t, w.push(t.Context(), &batch{content: changes, body: mem.SliceBuffer(nil), tally: tally{leases: 7}}))
 	start := time.Now()
 	for i := range 1200 {
-		o.failed(j.logger(), i >= 2, w, errors.New("refused"), start.Add(time.Duration(i)*3*time.Second))
+		o.logFailure(j.logger(), i >= 2, w, errors.New("refused"), start.Add(time.Duration(i)*3*time.Second))
 	}
-	o.over(j.logger(), "n1:1", w, start.Add(time.Hour))
-	o.over(j.logger(), "n1:1", w, start.Add(time.Hour))
+	o.end(j.logger(), "n1:1", w, start.Add(time.Hour))
+	o.end(j.logger(), "n1:1", w, start.Add(time.Hour))
 	for text, want := range map[string]int{
 		`level=INFO msg="no session with this node`:              2,
 		`level=WARN msg="no node of the cluster accepts`:         1,
@@ -75,7 +75,7 @@ func TestLongOutageIsLoggedSeldom(t *testing.T) {
 			t.Errorf("%d lines with %q, want %d", len(got), text, want)
 		}
 	}
-	o.failed(j.logger(), false, w, errors.New("refused"), start.Add(2*time.Hour))
+	o.logFailure(j.logger(), false, w, errors.New("refused"), start.Add(2*time.Hour))
 	if got := j.lines("for=0s"); len(got) != 2 {
 		t.Errorf("the next outage begins with %q", got)
 	}
@@ -88,11 +88,11 @@ func TestSilentNodesAreLogged(t *testing.T) {
 	start := time.Now()
 	o.begin(start)
 	for i := range 11 {
-		o.silent(j.logger(), "n1:1", start.Add(time.Duration(i)*time.Second))
+		o.logWaiting(j.logger(), "n1:1", start.Add(time.Duration(i)*time.Second))
 	}
-	o.failed(j.logger(), true, w, errors.New("no leader"), start.Add(12*time.Second))
-	o.silent(j.logger(), "n1:1", start.Add(13*time.Second))
-	o.failed(j.logger(), true, w, errors.New("no leader"), start.Add(24*time.Second))
+	o.logFailure(j.logger(), true, w, errors.New("no leader"), start.Add(12*time.Second))
+	o.logWaiting(j.logger(), "n1:1", start.Add(13*time.Second))
+	o.logFailure(j.logger(), true, w, errors.New("no leader"), start.Add(24*time.Second))
 	for text, want := range map[string]int{
 		`level=WARN msg="waiting for a node of the cluster to accept the feed; keeping changes until one does. Start a node" node=n1:1 for=5s`: 1,
 		`level=WARN msg="still no node of the cluster accepts the feed" error="no leader" for=12s`:                                             1,
@@ -102,8 +102,8 @@ func TestSilentNodesAreLogged(t *testing.T) {
 			t.Errorf("%d lines with %q, want %d: %q", len(got), text, want, j.lines(""))
 		}
 	}
-	o.over(j.logger(), "n1:1", w, start.Add(time.Minute))
-	o.silent(j.logger(), "n1:1", start.Add(time.Hour))
+	o.end(j.logger(), "n1:1", w, start.Add(time.Minute))
+	o.logWaiting(j.logger(), "n1:1", start.Add(time.Hour))
 	if got := j.lines("waiting for"); len(got) != 1 {
 		t.Errorf("after the outage: %q", got)
 	}

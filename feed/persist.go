@@ -48,22 +48,22 @@ func Persistent(source Source, log *slog.Logger) *PersistentSource {
 func (p *PersistentSource) Again() {
 	select {
 	case p.again <- struct{}{}:
-	default: // asked for already
+	default: // a request is already pending
 	}
 }
 
 // Run runs the wrapped source, and restarts the source after each failure. Run returns when the source returns nil, or when ctx ends.
 func (p *PersistentSource) Run(ctx context.Context, sink Sink) error {
 	for wait := persistMin; ; wait = min(2*wait, persistMax) {
-		p.set("")
+		p.setTrouble("")
 		began := time.Now()
-		err := p.once(ctx, sink)
+		err := p.runOnce(ctx, sink)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
 		again := errors.Is(err, errAgain)
 		if !again {
-			p.set(err.Error())
+			p.setTrouble(err.Error())
 			if s, ok := sink.(failureSink); ok {
 				s.sourceFailed()
 			}
@@ -78,14 +78,14 @@ func (p *PersistentSource) Run(ctx context.Context, sink Sink) error {
 			continue
 		}
 		p.log.Error("the source failed; starting it again after a pause", "error", err, "wait", wait)
-		if err := p.rest(ctx, retry.Spread(wait)); err != nil {
+		if err := p.waitForRestart(ctx, retry.Spread(wait)); err != nil {
 			return err
 		}
 	}
 }
 
-// once runs the wrapped source once. The error wraps errAgain if Again has canceled the run.
-func (p *PersistentSource) once(ctx context.Context, sink Sink) error {
+// runOnce runs the wrapped source once. The error wraps errAgain if Again has canceled the run.
+func (p *PersistentSource) runOnce(ctx context.Context, sink Sink) error {
 	inner, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
@@ -104,8 +104,8 @@ func (p *PersistentSource) once(ctx context.Context, sink Sink) error {
 	return err
 }
 
-// rest waits for d after a failure, or until Again is called. It returns an error only when ctx ends.
-func (p *PersistentSource) rest(ctx context.Context, d time.Duration) error {
+// waitForRestart waits for d after a failure, or until Again is called. It returns an error only when ctx ends.
+func (p *PersistentSource) waitForRestart(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -117,7 +117,7 @@ func (p *PersistentSource) rest(ctx context.Context, d time.Duration) error {
 	return nil
 }
 
-func (p *PersistentSource) set(trouble string) {
+func (p *PersistentSource) setTrouble(trouble string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.trouble = trouble

@@ -24,7 +24,7 @@ func (f *failing) Run(ctx context.Context, sink Sink) error {
 
 // persisting is a sink into a window without bounds.
 func persisting() *sink {
-	return &sink{config: DefaultConfig(), window: newWindow(1 << 40), bodies: newBufferPool(1000), now: time.Now, stated: func(time.Time) {}, family: new(sourceFamily), failed: func() {}}
+	return &sink{config: DefaultConfig(), window: newWindow(1 << 40), bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), onSourceFailure: func() {}}
 }
 
 func TestPersistentSourceBeginsAgain(t *testing.T) {

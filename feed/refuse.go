@@ -9,20 +9,19 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// A node that refuses a change ends the stream with INVALID_ARGUMENT. If it says which change that was, the change is taken out
-// of its batch. If not, the batches that were in flight are suspects and go one at a time; the one that is refused alone is
-// halved, until it is one change, which is taken out. Batches behind it were not applied, so that taking a batch out or putting
-// one in only shifts their numbers. Each refusal narrows the search, so it ends.
+// A node that refuses a change ends the stream with INVALID_ARGUMENT. If the node names the change, the agent removes it from its batch.
+// Otherwise the batches that were in flight are suspects, and are sent one at a time. The batch that is refused again is halved until only
+// one change is left, which is removed. Later batches were not applied, so removing or inserting a batch only shifts their sequence numbers.
+// Each refusal narrows the search, so the search ends.
 
-// refusedChange is which change a node refused, as far as it said so.
+// refusedChange identifies the change that a node has refused. known is false if the node has not named it.
 type refusedChange struct {
 	sequence uint64
 	change   int // index in the batch, from 0
 	known    bool
 }
 
-// refusedChangeOf tells which change of a batch a node has refused: it reads the ErrorInfo that ingest puts beside
-// INVALID_ARGUMENT.
+// refusedChangeOf returns which change a node has refused. It reads the ErrorInfo that the ingest service attaches to INVALID_ARGUMENT.
 func refusedChangeOf(err error) refusedChange {
 	for _, detail := range status.Convert(err).Details() {
 		info, ok := detail.(*errdetails.ErrorInfo)
@@ -38,8 +37,8 @@ func refusedChangeOf(err error) refusedChange {
 	return refusedChange{}
 }
 
-// isolate takes the change that a node refused out of its batch and gives it, or narrows the search for it: nil. Something
-// is in flight. The error is ErrRefused when what is refused is not a change.
+// isolate removes the refused change from its batch, and returns it. If the change is not identified yet, isolate narrows the search and
+// returns nil. At least one batch must be in flight. The error is ErrRefused if the node has refused the begin or the end of a resync.
 func (w *window) isolate(c refusedChange) (refused *ingestv1.Change, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -60,13 +59,13 @@ func (w *window) isolate(c refusedChange) (refused *ingestv1.Change, err error) 
 	case 1:
 		return w.remove(0, 0), nil
 	default:
-		w.replace(0, b.pick(func(i int) bool { return i < n/2 }), b.pick(func(i int) bool { return i >= n/2 }))
+		w.replace(0, b.filter(func(i int) bool { return i < n/2 }), b.filter(func(i int) bool { return i >= n/2 }))
 		w.suspects = max(w.suspects+1, 2)
 		return nil, nil
 	}
 }
 
-// remove takes one change out of a batch.
+// remove removes one change from the batch at the index at, and returns that change.
 func (w *window) remove(at, change int) (removed *ingestv1.Change) {
 	i := 0
 	for record := range w.pending[at].records {
@@ -75,7 +74,7 @@ func (w *window) remove(at, change int) (removed *ingestv1.Change) {
 		}
 		i++
 	}
-	if rest := w.pending[at].pick(func(i int) bool { return i != change }); rest.tally.changes() > 0 {
+	if rest := w.pending[at].filter(func(i int) bool { return i != change }); rest.tally.changes() > 0 {
 		w.replace(at, rest)
 	} else {
 		w.replace(at)
@@ -84,24 +83,24 @@ func (w *window) remove(at, change int) (removed *ingestv1.Change) {
 	return removed
 }
 
-// replace puts others in the place of a batch. No session is running, or the running one has ended.
+// replace replaces the batch at the index at with others. The session must have ended.
 func (w *window) replace(at int, others ...*batch) {
 	old := w.pending[at]
-	w.octets -= old.memory()
+	w.octets -= old.memorySize()
 	for _, b := range others {
-		w.octets += b.memory()
+		w.octets += b.memorySize()
 	}
 	switch {
 	case len(others) > 0:
 		others[len(others)-1].receipts = old.receipts
 	case at > 0:
 		w.pending[at-1].receipts = append(w.pending[at-1].receipts, old.receipts...)
-	default: // all before it is acknowledged, and itself will never be
-		old.acknowledged()
+	default: // all earlier batches are acknowledged, and this one never will be
+		old.closeReceipts()
 	}
 	w.pending = append(w.pending[:at:at], append(others, w.pending[at+1:]...)...)
-	w.next, w.flight = 0, 0
-	w.sent = min(w.sent, w.base+uint64(at)-1) // from there on numbers are given again
+	w.next, w.octetsInFlight = 0, 0
+	w.sent = min(w.sent, w.base+uint64(at)-1) // the sequence numbers from here on will refer to other batches
 	old.body.Free()
 	signal(w.room)
 	signal(w.ready)

@@ -10,14 +10,14 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// lookEvery is how often a source is asked for its condition.
-const lookEvery = time.Second
+// conditionInterval is how often the agent polls the source's condition.
+const conditionInterval = time.Second
 
-// An IPv4 source is asked more often, and a report is sent at every reportLooks4-th time. The cluster doubts the source after a few seconds
-// without a report.
+// An IPv4 source is polled more often, and a report is sent after every pollsPerReport4 polls. The cluster doubts the source after a few
+// seconds without a report.
 const (
-	lookEvery4   = lookEvery / reportLooks4
-	reportLooks4 = 5
+	conditionInterval4 = conditionInterval / pollsPerReport4
+	pollsPerReport4    = 5
 )
 
 // maxTrouble limits each text in a report, in octets.
@@ -46,29 +46,29 @@ func (a *Agent) condition() Condition {
 // observe polls the source's condition and requests reports, until ctx ends. It has its own goroutine, so that a slow Condition method blocks
 // nothing else.
 func (a *Agent) observe(ctx context.Context) {
-	look := time.NewTicker(min(lookEvery, a.config.ReportEvery))
-	defer look.Stop()
-	told, change := a.now(), time.Time{} // when the last report was requested, and the time of the newest change then
-	for looks4 := 0; ; {
-		if node := a.status.awaited(); node != "" {
-			a.outage.silent(a.log(), node, a.now())
+	ticker := time.NewTicker(min(conditionInterval, a.config.ReportEvery))
+	defer ticker.Stop()
+	lastReport, change := a.now(), time.Time{} // when the last report was requested, and the time of the newest change then
+	for polls4 := 0; ; {
+		if node := a.status.connectingTo(); node != "" {
+			a.outage.logWaiting(a.log(), node, a.now())
 		}
-		a.status.look(a.condition())
-		a.clock.look()
+		a.status.setCondition(a.condition())
+		a.clock.poll()
 		// Report the first change after a quiet time immediately: until the next report, the cluster shows the time of the change before.
-		if now, newest := a.now(), a.Status().LastChange; now.Sub(told) >= a.config.ReportEvery || newest.Sub(change) >= a.config.ReportEvery {
-			told, change = now, newest
+		if now, newest := a.now(), a.Status().LastChange; now.Sub(lastReport) >= a.config.ReportEvery || newest.Sub(change) >= a.config.ReportEvery {
+			lastReport, change = now, newest
 			signal(a.status.due)
 		}
 		if a.family.ipv4() {
-			if looks4%reportLooks4 == 0 {
-				look.Reset(min(lookEvery4, a.config.ReportEvery))
+			if polls4%pollsPerReport4 == 0 {
+				ticker.Reset(min(conditionInterval4, a.config.ReportEvery))
 				signal(a.status.due)
 			}
-			looks4++
+			polls4++
 		}
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return
 		}
@@ -96,7 +96,7 @@ func (a *Agent) report() *ingestv1.Report {
 	return out
 }
 
-// joinTexts returns all that the operator should read, the gravest first.
+// joinTexts returns all texts for the operator, the most serious first.
 func (c Condition) joinTexts() string {
 	return strings.Join(slices.DeleteFunc([]string{c.Trouble, c.Unstored, c.Notice}, func(s string) bool { return s == "" }), "; ")
 }

@@ -343,7 +343,7 @@ func gather(t *testing.T, registry *prometheus.Registry) map[string]float64 {
 
 // TestReasonIsTheNewest: an outage is one change of readiness, and who asks is told what keeps the agent from the cluster now.
 func TestReasonIsTheNewest(t *testing.T) {
-	s := &agentStatus{complete: true}
+	s := &agentStatus{resynced: true}
 	s.disconnected(errors.New("the leader changed"))
 	changed := s.watch()
 	s.disconnected(errors.New("connection refused"))

@@ -35,7 +35,7 @@ type session struct {
 	now    func() time.Time
 	stream grpc.ClientStream
 	watch  *watchdog
-	node   string // the address
+	node   string // the node's address
 
 	looks  chan *ingestv1.Look   // capacity 1: the node's request for a look
 	looked chan *ingestv1.Looked // capacity 1: the answer to send
@@ -46,8 +46,8 @@ type session struct {
 	acked    bool // whether the node has acknowledged anything, in its welcome or later
 }
 
-// run feeds the node at the address until everything is acknowledged (nil) or the stream breaks. The error is a gRPC status, or
-// wraps errEpochLost, errProtocol, errSilent, errGreetAgain or ErrNeedsUpgrade.
+// run sends batches to the node at the address. It returns nil when everything is acknowledged. Otherwise the error is a gRPC status, or wraps
+// errEpochLost, errProtocol, errSilent, errNewHandshake or ErrNeedsUpgrade.
 func (s *session) run(ctx context.Context, address string) error {
 	conn, err := grpc.NewClient(address, append(dialOptions(), s.config.DialOptions...)...)
 	if err != nil {
@@ -73,7 +73,7 @@ func (s *session) run(ctx context.Context, address string) error {
 	return nil
 }
 
-// feed runs the stream: hello, welcome, then batches one way and answers the other.
+// feed opens the stream and does the handshake. Then it sends batches and receives answers concurrently.
 func (s *session) feed(ctx context.Context, cancel context.CancelCauseFunc, conn *grpc.ClientConn) error {
 	var err error
 	s.stream, err = conn.NewStream(ctx, &ingestv1.Ingest_ServiceDesc.Streams[0], ingestv1.Ingest_Feed_FullMethodName, grpc.ForceCodecV2(newCodec()))
@@ -101,7 +101,7 @@ func (s *session) feed(ctx context.Context, cancel context.CancelCauseFunc, conn
 		cancel(errSend)
 	}
 	errReceive := <-answered
-	if errors.Is(errSend, errGreetAgain) {
+	if errors.Is(errSend, errNewHandshake) {
 		return errSend
 	}
 	if errSend == nil {
@@ -141,9 +141,9 @@ func (s *session) handshake() error {
 	s.acked = done != tally{}
 	s.recordAck(done, nil)
 	if s.acked || s.window.idle() {
-		s.agent.outage.over(s.agent.log(), s.node, s.window, s.now())
+		s.agent.outage.end(s.agent.log(), s.node, s.window, s.now())
 	}
-	s.watch.look()
+	s.watch.update()
 	return nil
 }
 
@@ -151,7 +151,7 @@ func (s *session) handshake() error {
 func (s *session) recordAck(done tally, ack *ingestv1.Ack) {
 	s.agent.totals.acknowledge(done, ack)
 	if ack.GetCounts().GetChanged() > 0 {
-		s.agent.status.stored()
+		s.agent.status.recordStored()
 	}
 	s.agent.status.acknowledged(done, s.now())
 	if done.leases > 0 {
@@ -175,7 +175,7 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 			if b != nil {
 				b.body.Free()
 			}
-			return errGreetAgain
+			return errNewHandshake
 		}
 		if b == nil {
 			if s.window.done() {
@@ -195,11 +195,11 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 			}
 		}
 		if s.window.inFlight() <= 1 {
-			s.watch.look()
+			s.watch.update()
 		}
 		r := &request{header: b.appendHeader(make([]byte, 0, 32), sequence, s.now()), body: b.body}
 		octets := uint64(len(r.header) + r.body.Len())
-		// Counted before it goes: its acknowledgement may be counted before SendMsg returns.
+		// Count the batch before it is sent, because its acknowledgement may be counted before SendMsg returns.
 		s.agent.totals.add(func(t *Totals) { t.Batches++; t.Octets += octets })
 		err := s.stream.SendMsg(r)
 		b.body.Free()
@@ -211,7 +211,7 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 
 // closeSend sends a last report, and closes the sending side of the stream. If the stream is broken, the receiver gets the error.
 func (s *session) closeSend() error {
-	s.watch.look()
+	s.watch.update()
 	signal(s.agent.status.due)
 	if err := s.report(); err != nil {
 		return err
@@ -255,17 +255,17 @@ func (s *session) receive() error {
 		case err != nil:
 			return err
 		}
-		if err := s.take(answer); err != nil {
+		if err := s.handleAnswer(answer); err != nil {
 			return err
 		}
 		if answer.GetLook() == nil { // a node that asks for looks may still fail to acknowledge
-			s.watch.look()
+			s.watch.update()
 		}
 	}
 }
 
-// take handles one answer of the node: an acknowledgement, or a request to send batches again or to look at the server.
-func (s *session) take(answer *ingestv1.FeedResponse) error {
+// handleAnswer handles one answer of the node: an acknowledgement, or a request to send batches again or to look at the server.
+func (s *session) handleAnswer(answer *ingestv1.FeedResponse) error {
 	switch r := answer.GetResponse().(type) {
 	case *ingestv1.FeedResponse_Ack:
 		done, err := s.window.acknowledge(r.Ack.GetSequence())
@@ -273,7 +273,7 @@ func (s *session) take(answer *ingestv1.FeedResponse) error {
 			return err
 		}
 		if !s.acked {
-			s.agent.outage.over(s.agent.log(), s.node, s.window, s.now())
+			s.agent.outage.end(s.agent.log(), s.node, s.window, s.now())
 		}
 		s.acked = true
 		s.recordAck(done, r.Ack)

@@ -17,7 +17,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// errTooLarge is why a change is refused that is larger than a batch may be.
+// errTooLarge is the reason for refusing a change that is larger than MaxBatchOctets.
 var errTooLarge = errors.New("too large for a batch")
 
 // bufferPool reuses the buffers of acknowledged batches. It is their mem.BufferPool, so a buffer returns only when neither the window nor gRPC
@@ -49,7 +49,7 @@ func (p *bufferPool) Put(b *[]byte) {
 // The optional methods of a Sink. Sink is released and cannot grow, so they are found by type assertion. A wrapper around a sink hides each
 // method that it does not forward.
 type (
-	statementSink interface {
+	resyncSink interface {
 		BeginStatement(ctx context.Context, s Statement) error
 	}
 	dataAgeSink interface{ DataSince(oldest int64) }
@@ -58,45 +58,45 @@ type (
 )
 
 var (
-	_ statementSink = (*sink)(nil)
-	_ dataAgeSink   = (*sink)(nil)
-	_ clockSink     = (*sink)(nil)
-	_ failureSink   = (*sink)(nil)
+	_ resyncSink  = (*sink)(nil)
+	_ dataAgeSink = (*sink)(nil)
+	_ clockSink   = (*sink)(nil)
+	_ failureSink = (*sink)(nil)
 )
 
 // sink encodes the changes of a source and groups them into batches.
 type sink struct {
-	config   Config
-	window   *window
-	bodies   *bufferPool
-	now      func() time.Time
-	refused  func(c *ingestv1.Change, err error)
-	stated   func(at time.Time) // called for each batch of changes
-	news     func()             // called for each batch with leases that is no part of a resync; nil: none, in tests
-	expected bool
-	clock    *clockCheck // nil: none, in tests
-	family   *sourceFamily
-	failed   func()        // called when the source has failed and will be restarted
-	unlisted func()        // called when the source says that it makes no resync
-	leftOut  *look.LeftOut // nil: none, in tests
+	config          Config
+	window          *window
+	bodies          *bufferPool
+	now             func() time.Time
+	onRefused       func(c *ingestv1.Change, err error)
+	onChanges       func(at time.Time) // called for each batch of changes
+	onLeaseChanges  func()             // called for each batch with leases that is no part of a resync; nil: none, in tests
+	expectCalled    bool
+	clock           *clockCheck // nil: none, in tests
+	family          *sourceFamily
+	onSourceFailure func()        // called when the source has failed and will be restarted
+	onNoResync      func()        // called when the source announces that it makes no resync
+	leftOut         *look.LeftOut // nil: none, in tests
 
-	checkName func() error // ends the epoch if the server has another name by now; nil: none, in tests
+	checkName func() error // ends the epoch if the server's name has changed; nil: none, in tests
 
-	body  *[]byte // the batch being filled; nil before its first change
-	taken time.Time
-	tally tally
-	open  bool // whether taken counts for the next change
+	body       *[]byte   // the batch being filled; nil before its first change
+	taken      time.Time // the reference time of the ages in the current batch
+	tally      tally
+	takenIsSet bool // whether taken is valid for the next change
 
-	statement Statement // the newest
-	oldest    *int64    // see DataSince; nil: not known
-	mixed     error     // why the current resync must not end: the source has sent a change of the other family
-	resyncing bool
-	trusting  bool // whether the current resync relies on the clock not having been set, to end the leases that it lacks
+	resync      Statement // the description of the newest resync
+	oldest      *int64    // see DataSince; nil: not known
+	familyErr   error     // set if the source has sent a change of the other family; the current resync must then not end
+	resyncing   bool
+	trustsClock bool // whether the current resync may end missing leases only if no clock was set
 }
 
 // Expect begins the progress stage that counts acknowledged leases, with their expected number.
 func (s *sink) Expect(changes int64) {
-	s.expected = true
+	s.expectCalled = true
 	s.config.Progress.Stage("feed "+s.config.Source, "leases", changes)
 }
 
@@ -111,22 +111,22 @@ func (s *sink) EndResync(ctx context.Context) error {
 	if err := s.Flush(ctx); err != nil {
 		return err
 	}
-	s.expected = false
-	if s.mixed != nil {
-		return s.mixed
+	s.expectCalled = false
+	if s.familyErr != nil {
+		return s.familyErr
 	}
-	if s.trusting && s.clock.doubtful() {
+	if s.trustsClock && s.clock.doubtful() {
 		return errClockSet
 	}
 	now, oldest := s.now(), s.oldest
 	s.oldest, s.resyncing = nil, false
-	return s.window.push(ctx, &batch{content: resyncEnd, body: mem.SliceBuffer(s.statement.encodeEnd(now, oldest)), taken: now, tally: tally{resyncs: 1}})
+	return s.window.push(ctx, &batch{content: resyncEnd, body: mem.SliceBuffer(s.resync.encodeEnd(now, oldest)), taken: now, tally: tally{resyncs: 1}})
 }
 
 // Now returns when the current batch was begun.
 func (s *sink) Now() time.Time {
-	if !s.open {
-		s.taken, s.open = s.now(), true
+	if !s.takenIsSet {
+		s.taken, s.takenIsSet = s.now(), true
 	}
 	return s.taken
 }
@@ -134,7 +134,7 @@ func (s *sink) Now() time.Time {
 // Change appends c to the batch being filled, and pushes the batch when it is full.
 func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
 	if err := s.family.claim(FamilyOf(c)); err != nil {
-		s.mixed = err
+		s.familyErr = err
 		return err
 	}
 	if s.leftOut != nil && s.leftOut.Any() {
@@ -145,24 +145,24 @@ func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
 	var size int
 	switch {
 	case lease != nil && utf8.ValidString(lease.LinkName):
-		s.clock.granted(lease.Valid)
+		s.clock.recordLifetime(lease.Valid)
 		size = ingestv1.UpsertSize(lease)
 	case lease4 != nil && utf8.ValidString(lease4.LinkName):
-		s.clock.granted(lease4.Valid)
+		s.clock.recordLifetime(lease4.Valid)
 		size = ingestv1.Upsert4Size(lease4)
 	default: // the generated code returns the error for a name that is not UTF-8
 		lease, lease4, size = nil, nil, proto.Size(c)
 	}
 	need := protowire.SizeTag(fieldChanges) + protowire.SizeBytes(size)
 	if need > MaxBatchOctets {
-		s.refused(c, fmt.Errorf("%d octets encoded, the limit is %d: %w", need, MaxBatchOctets, errTooLarge))
+		s.onRefused(c, fmt.Errorf("%d octets encoded, the limit is %d: %w", need, MaxBatchOctets, errTooLarge))
 		return nil
 	}
 	if s.body != nil && len(*s.body)+need > s.config.BatchOctets {
 		if err := s.Flush(ctx); err != nil {
 			return err
 		}
-		s.taken, s.open = taken, true // the age in c was taken before the flush
+		s.taken, s.takenIsSet = taken, true // the age in c was taken before the flush
 	}
 	if s.body == nil {
 		s.body = s.bodies.Get(0)
@@ -177,7 +177,7 @@ func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
 	default:
 		var err error
 		if body, err = (proto.MarshalOptions{UseCachedSize: true}).MarshalAppend(body, c); err != nil {
-			s.refused(c, err)
+			s.onRefused(c, err)
 			return nil
 		}
 	}
@@ -191,15 +191,15 @@ func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
 
 // Flush pushes the batch being filled, if there is anything in it.
 func (s *sink) Flush(ctx context.Context) error {
-	s.open = false
+	s.takenIsSet = false
 	if s.body == nil || len(*s.body) == 0 {
 		return nil
 	}
 	b := &batch{content: changes, body: s.takeBody(), tally: s.tally, taken: s.taken}
 	s.tally = tally{}
-	s.stated(s.taken)
-	if s.news != nil && !s.resyncing && b.tally.leases+b.tally.ends > 0 {
-		s.news()
+	s.onChanges(s.taken)
+	if s.onLeaseChanges != nil && !s.resyncing && b.tally.leases+b.tally.ends > 0 {
+		s.onLeaseChanges()
 	}
 	return s.window.push(ctx, b)
 }
@@ -226,4 +226,4 @@ func (s *sink) Receipt(ctx context.Context) (<-chan struct{}, error) {
 }
 
 // sourceFailed records that the cluster may lack leases until the end of the next resync.
-func (s *sink) sourceFailed() { s.failed() }
+func (s *sink) sourceFailed() { s.onSourceFailure() }

@@ -56,7 +56,7 @@ func NewMemory() uint64 { return randomEpoch() }
 // BeginStatement begins a resync, as Sink.BeginResync does, and passes the description s to the sink. If the sink has no method BeginStatement,
 // Sink.BeginResync is called instead, and only s.Links is used.
 func BeginStatement(ctx context.Context, sink Sink, s Statement) error {
-	if to, ok := sink.(statementSink); ok {
+	if to, ok := sink.(resyncSink); ok {
 		return to.BeginStatement(ctx, s)
 	}
 	return sink.BeginResync(ctx, s.Links)
@@ -72,17 +72,17 @@ func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 			return err
 		}
 	}
-	if s.mixed = s.family.claim(st.Family); s.mixed != nil {
-		return s.mixed
+	if s.familyErr = s.family.claim(st.Family); s.familyErr != nil {
+		return s.familyErr
 	}
-	if !s.expected {
+	if !s.expectCalled {
 		s.Expect(-1)
 	}
 	doubtful := s.clock.doubtful()
 	if doubtful && !st.All {
 		st.Memory = NewMemory()
 	}
-	s.trusting, s.statement = !doubtful && !st.All, st
+	s.trustsClock, s.resync = !doubtful && !st.All, st
 	s.resyncing = true
 	return s.window.push(ctx, &batch{content: resyncBegin, body: mem.SliceBuffer(st.encode()), taken: s.now()})
 }
@@ -117,37 +117,37 @@ func (s *sink) ClockSetForward() { s.clock.setForward() }
 //
 // The same applies when the clock is set back: it may have been ahead before this agent started, and the server may have dropped leases then.
 type clockCheck struct {
-	mu      sync.Mutex
-	wall    func() time.Time
-	running func() time.Duration // the monotonic time since the agent started
-	ahead   time.Duration        // wall minus running, when look was called last
-	longest time.Duration        // the longest lifetime of a lease that was sent
-	until   time.Duration        // the value of running at which all leases from before the clock step have expired
+	mu         sync.Mutex
+	wall       func() time.Time
+	uptime     func() time.Duration // the monotonic time since the agent started
+	lastOffset time.Duration        // the result of offset at the last call of poll
+	longest    time.Duration        // the longest lifetime of a lease that was sent
+	until      time.Duration        // the uptime at which all leases from before the clock step have expired
 }
 
 func newClockCheck() *clockCheck {
 	began := time.Now()
-	c := &clockCheck{wall: func() time.Time { return time.Now().Round(0) }, running: func() time.Duration { return time.Since(began) }}
-	c.ahead = c.lead()
+	c := &clockCheck{wall: func() time.Time { return time.Now().Round(0) }, uptime: func() time.Duration { return time.Since(began) }}
+	c.lastOffset = c.offset()
 	return c
 }
 
-// lead returns the wall clock minus the monotonic clock. It changes only when the clock is set.
-func (c *clockCheck) lead() time.Duration { return time.Duration(c.wall().UnixNano()) - c.running() }
+// offset returns the wall clock minus the monotonic clock. It changes only when the clock is set.
+func (c *clockCheck) offset() time.Duration { return time.Duration(c.wall().UnixNano()) - c.uptime() }
 
-// look checks whether the clock was set since the last call. It is called often, because a clock may be set forward and back again.
-func (c *clockCheck) look() {
+// poll checks whether the clock was set since the last call. It is called often, because a clock may be set forward and back again.
+func (c *clockCheck) poll() {
 	const least = 5 * time.Second
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before := c.ahead
-	if c.ahead = c.lead(); (c.ahead - before).Abs() > least {
-		c.doubt()
+	before := c.lastOffset
+	if c.lastOffset = c.offset(); (c.lastOffset - before).Abs() > least {
+		c.beginDoubt()
 	}
 }
 
-// granted notes the lifetime of a lease, in seconds.
-func (c *clockCheck) granted(valid uint32) {
+// recordLifetime records the lifetime of a lease, in seconds.
+func (c *clockCheck) recordLifetime(valid uint32) {
 	if c != nil && valid != binding.Infinity {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -159,14 +159,14 @@ func (c *clockCheck) setForward() {
 	if c != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.doubt()
+		c.beginDoubt()
 	}
 }
 
-// doubt begins the period in which leases may only seem to have expired. The caller holds mu.
-func (c *clockCheck) doubt() {
+// beginDoubt begins the period in which leases may only seem to have expired. The caller holds mu.
+func (c *clockCheck) beginDoubt() {
 	const usual = 24 * time.Hour // the longest lifetime, while none is known
-	c.until = c.running() + cmp.Or(c.longest, usual)
+	c.until = c.uptime() + cmp.Or(c.longest, usual)
 }
 
 // doubtful reports whether a resync may lack leases that only seem to have expired.
@@ -174,10 +174,10 @@ func (c *clockCheck) doubtful() bool {
 	if c == nil {
 		return false
 	}
-	c.look()
+	c.poll()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.running() < c.until
+	return c.uptime() < c.until
 }
 
 // encodeEnd encodes the message ResyncEnd for the time now. oldest is from DataSince, or nil if unknown.

@@ -23,7 +23,7 @@ func TestEndTellsTheServersClock(t *testing.T) {
 		{Statement{Clock: true, All: true}, 0},
 	} {
 		w := newWindow(1 << 20)
-		s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: func() time.Time { return time.Unix(1_795_000_000, 0) }, stated: func(time.Time) {}, family: new(sourceFamily)}
+		s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: func() time.Time { return time.Unix(1_795_000_000, 0) }, onChanges: func(time.Time) {}, family: new(sourceFamily)}
 		ended := new(ingestv1.ResyncEnd)
 		err := errors.Join(s.BeginStatement(t.Context(), tc.Statement), s.EndResync(t.Context()), proto.Unmarshal(w.pending[1].body.ReadOnlyData(), ended))
 		if err != nil || ended.GetNow() != tc.want {
@@ -36,11 +36,11 @@ func TestEndTellsTheServersClock(t *testing.T) {
 // each full statement has a memory of its own, and ends nothing by what it lacks. One that had begun before has no end, and the source begins again.
 func TestClockPutForward(t *testing.T) {
 	wall, running := time.Unix(1_795_000_000, 0), time.Duration(0)
-	clock := &clockCheck{wall: func() time.Time { return wall }, running: func() time.Duration { return running }}
-	clock.ahead = clock.lead()
-	clock.granted(5400)
+	clock := &clockCheck{wall: func() time.Time { return wall }, uptime: func() time.Duration { return running }}
+	clock.lastOffset = clock.offset()
+	clock.recordLifetime(5400)
 	w := newWindow(1 << 20)
-	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, stated: func(time.Time) {}, family: new(sourceFamily), clock: clock}
+	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), clock: clock}
 	begin := func(st Statement) uint64 {
 		t.Helper()
 		errtest.Must(t, s.BeginStatement(t.Context(), st))

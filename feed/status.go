@@ -17,20 +17,20 @@ type Status struct {
 
 // agentStatus holds the data of Status for several goroutines, and notifies watchers of changes.
 type agentStatus struct {
-	mu          sync.Mutex
-	window      *window // of the present epoch; nil before the first and after the last
-	node        string
-	asked       string // the address of the node that the agent has a session with, or tries to reach
-	lost        string // why there is no session
-	complete    bool   // whether a resync of the present epoch is acknowledged
-	unlisted    bool   // whether the source makes no resync
-	behind      bool   // whether the source has failed since a resync was acknowledged
-	lastChange  time.Time
-	lastResync  time.Time
-	firstResync time.Time
-	alive       bool      // whether the source has sent anything but the leases of its first resync
-	condition   Condition // the source's condition at the last poll
-	changed     chan struct{}
+	mu           sync.Mutex
+	window       *window // the window of the current epoch; nil before the first epoch and after the last
+	node         string
+	dialedNode   string // the address of the node that the agent is connected to, or is trying to reach
+	sessionError string // why there is no session
+	resynced     bool   // whether a resync of the present epoch is acknowledged
+	noResync     bool   // whether the source makes no resync
+	behind       bool   // whether the source has failed since a resync was acknowledged
+	lastChange   time.Time
+	lastResync   time.Time
+	firstResync  time.Time
+	sawChanges   bool      // whether the source has sent more than the leases of its first resync
+	condition    Condition // the source's condition at the last poll
+	changed      chan struct{}
 
 	due chan struct{} // capacity 1: signalled when a report is to be sent
 }
@@ -43,7 +43,7 @@ func (s *agentStatus) notify() {
 	}
 }
 
-// watch gives a channel that is closed at the next change of the agent's status.
+// watch returns a channel that is closed at the next change of the agent's status.
 func (s *agentStatus) watch() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,79 +53,79 @@ func (s *agentStatus) watch() <-chan struct{} {
 	return s.changed
 }
 
-// begin notes that the agent begins an epoch; nil ends the last one.
+// begin records the window of a new epoch. A nil window means that the epoch has ended.
 func (s *agentStatus) begin(w *window) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.window, s.complete = w, false
+	s.window, s.resynced = w, false
 	s.notify()
 }
 
-// connecting notes the address at which the agent tries to begin a session.
+// connecting records the address of the node that the agent is trying to reach.
 func (s *agentStatus) connecting(node string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asked = node
+	s.dialedNode = node
 }
 
-// awaited is the address at which the agent tries to begin a session; empty while it has one.
-func (s *agentStatus) awaited() string {
+// connectingTo returns the address of the node that the agent is trying to reach, or "" while it has a session.
+func (s *agentStatus) connectingTo() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.node != "" {
 		return ""
 	}
-	return s.asked
+	return s.dialedNode
 }
 
-// connected notes that the agent has a session with a node.
+// connected records that the agent has a session with a node.
 func (s *agentStatus) connected(node string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.node, s.lost = node, ""
+	s.node, s.sessionError = node, ""
 	s.notify()
 }
 
-// disconnected notes why the agent's session ended, or did not come about.
+// disconnected records why the session has ended or could not be opened.
 func (s *agentStatus) disconnected(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	known := s.node == "" && s.lost != "" // repeated failures do not wake the watchers
+	known := s.node == "" && s.sessionError != "" // repeated failures do not wake the watchers
 	s.node = ""
 	if err != nil {
-		s.lost = plain(err.Error())
+		s.sessionError = trimGRPCPrefix(err.Error())
 	}
 	if !known {
 		s.notify()
 	}
 }
 
-// stated records the time of the source's newest change.
-func (s *agentStatus) stated(at time.Time) {
+// recordChange records the time of the source's newest change.
+func (s *agentStatus) recordChange(at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lastChange = at
 }
 
-// news records that the source has sent a lease outside a resync.
-func (s *agentStatus) news() {
+// recordLeaseChange records that the source has sent a lease outside a resync.
+func (s *agentStatus) recordLeaseChange() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.alive = true
+	s.sawChanges = true
 }
 
-// stored records that a batch has changed leases in the cluster. Some sources send their news only in resyncs.
-func (s *agentStatus) stored() {
+// recordStored records that a batch has changed leases in the cluster. It is needed because some sources send changes only in resyncs.
+func (s *agentStatus) recordStored() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.alive = s.alive || !s.firstResync.IsZero()
+	s.sawChanges = s.sawChanges || !s.firstResync.IsZero()
 }
 
 // unchangedSince returns when the first resync ended, if the source has sent nothing new since; otherwise the zero time.
 func (s *agentStatus) unchangedSince() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.alive {
+	if s.sawChanges {
 		return time.Time{}
 	}
 	return s.firstResync
@@ -143,14 +143,14 @@ func (s *agentStatus) acknowledged(t tally, now time.Time) {
 		s.firstResync = now
 	}
 	signal(s.due)
-	if !s.complete {
-		s.complete = true
+	if !s.resynced {
+		s.resynced = true
 		s.notify()
 	}
 }
 
-// fellBehind notes that the source has failed, and may have missed changes.
-func (s *agentStatus) fellBehind() {
+// recordSourceFailure records that the source has failed, and may have missed changes.
+func (s *agentStatus) recordSourceFailure() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.behind = true
@@ -163,11 +163,11 @@ func (s *agentStatus) isBehind() bool {
 	return s.behind
 }
 
-// makesNoResync notes that looks must not wait for a resync.
-func (s *agentStatus) makesNoResync() {
+// recordNoResync records that the source makes no resync, so looks must not wait for one.
+func (s *agentStatus) recordNoResync() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unlisted = true
+	s.noResync = true
 }
 
 // hasResynced reports whether the cluster has acknowledged a resync of this epoch, and the source has not failed since. It is also true for a
@@ -175,11 +175,11 @@ func (s *agentStatus) makesNoResync() {
 func (s *agentStatus) hasResynced() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.unlisted || s.complete && !s.behind
+	return s.noResync || s.resynced && !s.behind
 }
 
-// look stores the source's condition. If a text or Away has changed, it wakes the watchers and requests a report.
-func (s *agentStatus) look(c Condition) {
+// setCondition stores the source's condition. If a text or Away has changed, it wakes the watchers and requests a report.
+func (s *agentStatus) setCondition(c Condition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	changed := s.condition.Trouble != c.Trouble || s.condition.Notice != c.Notice || s.condition.Unstored != c.Unstored || s.condition.Away != c.Away
@@ -206,12 +206,12 @@ func (s *agentStatus) reasons() (out []string) {
 	defer s.mu.Unlock()
 	if s.node == "" {
 		reason := "no node of the cluster has accepted the feed yet"
-		if s.lost != "" {
-			reason = "no session with the cluster: " + s.lost
+		if s.sessionError != "" {
+			reason = "no session with the cluster: " + s.sessionError
 		}
 		out = append(out, reason)
 	}
-	if !s.complete {
+	if !s.resynced {
 		out = append(out, "the cluster has not acknowledged everything that the server has")
 	}
 	if s.condition.Trouble != "" {

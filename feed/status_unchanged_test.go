@@ -6,9 +6,9 @@ import (
 )
 
 func TestOnlyNewsEndTheTimeWithoutChange(t *testing.T) {
-	for name, news := range map[string]func(*agentStatus){"outside a resync": (*agentStatus).news, "in a later resync": (*agentStatus).stored} {
-		s, first := &agentStatus{complete: true}, time.Unix(1000, 0)
-		s.stored()
+	for name, news := range map[string]func(*agentStatus){"outside a resync": (*agentStatus).recordLeaseChange, "in a later resync": (*agentStatus).recordStored} {
+		s, first := &agentStatus{resynced: true}, time.Unix(1000, 0)
+		s.recordStored()
 		s.acknowledged(tally{resyncs: 1}, first)
 		s.acknowledged(tally{resyncs: 1}, first.Add(time.Hour))
 		if got := s.unchangedSince(); !got.Equal(first) {

@@ -18,7 +18,7 @@ type Totals struct {
 	Batches  uint64 // batches sent, including retransmissions
 	Octets   uint64 // octets of the batches sent
 	Sessions uint64 // sessions that a node has accepted
-	Epochs   uint64 // total size of the sent batches, in octets
+	Epochs   uint64 // starts of the source: the first one, and each restart with a new epoch
 	Rewinds  uint64 // times that a node asked the agent to send batches again
 
 	Counts   Counts        // results of the changes, from the acknowledgements
@@ -51,7 +51,7 @@ type totalsCounter struct {
 	ended   time.Time
 }
 
-// add changes the agent's totals.
+// add calls f to update the totals, with the lock held.
 func (l *totalsCounter) add(f func(t *Totals)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,14 +74,14 @@ func (l *totalsCounter) acknowledge(t tally, ack *ingestv1.Ack) {
 	l.totals.Counts.Swept += c.GetSwept()
 }
 
-// start begins the agent's totals anew, when it begins to feed.
+// start resets the totals when Run begins.
 func (l *totalsCounter) start(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.totals, l.started, l.ended = Totals{}, now, time.Time{}
 }
 
-// end notes when the agent stopped feeding.
+// end records when Run has ended.
 func (l *totalsCounter) end(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -5,34 +5,34 @@ import (
 	"time"
 )
 
-// watchdog ends a session when an answer is owed for too long. It begins with one owed: the welcome.
+// watchdog ends a session when the node takes too long to answer. The timer starts at once, because the node must first send its welcome.
 type watchdog struct {
-	mu    sync.Mutex
-	after time.Duration
-	owed  func() bool
-	timer *time.Timer
+	mu             sync.Mutex
+	after          time.Duration
+	awaitingAnswer func() bool
+	timer          *time.Timer
 }
 
-func newWatchdog(after time.Duration, owed func() bool, bite func()) *watchdog {
-	return &watchdog{after: after, owed: owed, timer: time.AfterFunc(after, bite)}
+func newWatchdog(after time.Duration, awaitingAnswer func() bool, onTimeout func()) *watchdog {
+	return &watchdog{after: after, awaitingAnswer: awaitingAnswer, timer: time.AfterFunc(after, onTimeout)}
 }
 
-// look begins the wait for the node's answer anew if the node owes one, and ends it if not. What is owed is looked up under
-// the lock: else a sender and a receiver that look at the same time could leave the wait ended with something owed.
-func (d *watchdog) look() {
+// update restarts the timer if an answer is outstanding, and stops the timer otherwise. It calls awaitingAnswer with the lock held. Without
+// the lock, concurrent calls from the sender and the receiver could stop the timer while an answer is outstanding.
+func (d *watchdog) update() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.owed() {
+	if d.awaitingAnswer() {
 		d.timer.Reset(d.after)
 	} else {
 		d.timer.Stop()
 	}
 }
 
-// stop ends the wait for the node's answers for good.
+// stop stops the timer permanently.
 func (d *watchdog) stop() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.owed = func() bool { return false }
+	d.awaitingAnswer = func() bool { return false }
 	d.timer.Stop()
 }

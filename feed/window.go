@@ -11,27 +11,27 @@ import (
 // errProtocol is wrapped when a node's answers contradict what was sent.
 var errProtocol = errors.New("answer out of order")
 
-// window holds the batches of one epoch that are not acknowledged, in order. The first has the number base. The source's
-// goroutine pushes, a session takes and is answered.
+// window holds the unacknowledged batches of one epoch, in order. The first batch has the sequence number base. The source's goroutine pushes
+// batches. A session sends them, and removes them when they are acknowledged.
 //
 //	acknowledged │ sent in this session │ not sent │
 //	        base ┘                 next ┘
 type window struct {
 	limit int // octets
 
-	mu       sync.Mutex
-	pending  []*batch
-	base     uint64 // number of pending[0]
-	next     int    // index in pending of what is sent next
-	sent     uint64 // the highest number ever sent, of those that stand for what they stood for then
-	octets   int    // of memory, of all pending
-	flight   int    // octets of pending[:next]
-	allowed  int    // octets that may be in flight
-	suspects int    // batches from base on that go one at a time, to find one that is refused
-	closed   bool   // whether the source has said everything
+	mu             sync.Mutex
+	pending        []*batch
+	base           uint64 // sequence number of pending[0]
+	next           int    // index in pending of the next batch to send
+	sent           uint64 // the highest sequence number that was sent and still refers to the same batch
+	octets         int    // memory size of all pending batches
+	octetsInFlight int    // wire size of pending[:next]
+	maxInFlight    int    // the node's limit for octetsInFlight
+	suspects       int    // number of batches, from base on, that are sent one at a time to find the refused one
+	closed         bool   // whether the source has pushed its last batch
 
-	room  chan struct{} // capacity 1: signalled when octets fell
-	ready chan struct{} // capacity 1: signalled when take may have something, or done may be true
+	room  chan struct{} // capacity 1: signalled when octets has decreased
+	ready chan struct{} // capacity 1: signalled when take may return a batch, or done may return true
 }
 
 func newWindow(limit int) *window {
@@ -45,13 +45,13 @@ func signal(c chan struct{}) {
 	}
 }
 
-// push adds a batch at the end. It waits while more than the limit is pending, so that at most the limit and one batch are.
+// push appends a batch. It blocks while the batch would exceed the limit. An empty window accepts a batch of any size.
 func (w *window) push(ctx context.Context, b *batch) error {
 	for {
 		w.mu.Lock()
-		if w.octets == 0 || w.octets+b.memory() <= w.limit {
+		if w.octets == 0 || w.octets+b.memorySize() <= w.limit {
 			w.pending = append(w.pending, b)
-			w.octets += b.memory()
+			w.octets += b.memorySize()
 			w.mu.Unlock()
 			signal(w.ready)
 			return nil
@@ -65,7 +65,7 @@ func (w *window) push(ctx context.Context, b *batch) error {
 	}
 }
 
-// receipt gives a channel that is closed when everything pushed so far is acknowledged.
+// receipt returns a channel that is closed when all batches pushed so far are acknowledged.
 func (w *window) receipt() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -79,7 +79,7 @@ func (w *window) receipt() <-chan struct{} {
 	return c
 }
 
-// close tells that nothing more will be pushed.
+// close records that no more batches will be pushed.
 func (w *window) close() {
 	w.mu.Lock()
 	w.closed = true
@@ -87,23 +87,23 @@ func (w *window) close() {
 	signal(w.ready)
 }
 
-// done tells whether everything that will ever be pushed is acknowledged.
+// done reports whether the window is closed and all batches are acknowledged.
 func (w *window) done() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.closed && len(w.pending) == 0
 }
 
-// idle tells whether nothing waits for an acknowledgement.
+// idle reports whether no batch waits for an acknowledgement.
 func (w *window) idle() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.pending) == 0
 }
 
-// take gives the next batch to send and its number, or nil while there is none or enough is in flight. A batch larger than all
-// that is allowed in flight goes alone. The caller frees the body when it has sent it: a batch that is sent again may be
-// acknowledged, for the first time that it was sent, meanwhile.
+// take returns the next batch to send and its sequence number. It returns nil if there is no batch, or if enough is in flight. A batch that is
+// larger than maxInFlight is sent alone. The caller gets its own reference to the body, and frees it after sending. The reference is needed
+// because an earlier transmission of the batch may be acknowledged meanwhile.
 func (w *window) take() (*batch, uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,32 +111,32 @@ func (w *window) take() (*batch, uint64) {
 		return nil, 0
 	}
 	b := w.pending[w.next]
-	if w.next > 0 && w.flight+b.wire() > w.allowed {
+	if w.next > 0 && w.octetsInFlight+b.wireSize() > w.maxInFlight {
 		return nil, 0
 	}
 	sequence := w.base + uint64(w.next)
 	w.next++
-	w.flight += b.wire()
+	w.octetsInFlight += b.wireSize()
 	w.sent = max(w.sent, sequence)
 	b.body.Ref()
 	return b, sequence
 }
 
-// resume begins a session in which the node says that everything up to applied was applied, and how much may be in flight. It
-// gives what that acknowledges. The error is errEpochLost when the node knows less than it had acknowledged, or more than was
-// sent: then these are not the numbers of this epoch any more.
+// resume starts a session with the values from the node's welcome: the last applied batch, and the limit for octets in flight. It returns the
+// tally of the batches that this acknowledges. The error wraps errEpochLost if applied is lower than an earlier acknowledgement, or higher
+// than any batch that was sent. The node's numbers then do not belong to this epoch.
 func (w *window) resume(applied uint64, allowed int) (tally, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if applied+1 < w.base || applied > w.sent {
 		return tally{}, fmt.Errorf("the node says that its newest batch is %d, which is not between %d and %d: %w", applied, w.base-1, w.sent, errEpochLost)
 	}
-	w.next, w.flight, w.allowed = 0, 0, allowed
+	w.next, w.octetsInFlight, w.maxInFlight = 0, 0, allowed
 	return w.drop(int(applied + 1 - w.base)), nil
 }
 
-// acknowledge forgets everything up to a number, and gives what that was: nothing, when a batch that was sent twice is
-// acknowledged again.
+// acknowledge removes the batches up to the sequence number, and returns their tally. The tally is empty for the second acknowledgement of a
+// batch that was sent twice.
 func (w *window) acknowledge(sequence uint64) (tally, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -149,18 +149,18 @@ func (w *window) acknowledge(sequence uint64) (tally, error) {
 	return w.drop(int(sequence + 1 - w.base)), nil
 }
 
-// drop forgets the first n batches.
+// drop removes the first n batches, and returns their tally. The caller holds mu.
 func (w *window) drop(n int) (sum tally) {
 	for i, b := range w.pending[:n] {
 		sum.leases += b.tally.leases
 		sum.ends += b.tally.ends
 		sum.links += b.tally.links
 		sum.resyncs += b.tally.resyncs
-		w.octets -= b.memory()
+		w.octets -= b.memorySize()
 		if i < w.next {
-			w.flight -= b.wire()
+			w.octetsInFlight -= b.wireSize()
 		}
-		b.acknowledged()
+		b.closeReceipts()
 		b.body.Free()
 	}
 	clear(w.pending[:n])
@@ -173,7 +173,7 @@ func (w *window) drop(n int) (sum tally) {
 	return sum
 }
 
-// rewind makes the batch of this number the next to be sent.
+// rewind makes the batch with this sequence number the next one to send.
 func (w *window) rewind(sequence uint64) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -181,14 +181,14 @@ func (w *window) rewind(sequence uint64) error {
 		return fmt.Errorf("the node asks for batch %d again, and only %d to %d are unacknowledged: %w", sequence, w.base, w.base+uint64(w.next)-1, errProtocol)
 	}
 	for _, b := range w.pending[int(sequence-w.base):w.next] {
-		w.flight -= b.wire()
+		w.octetsInFlight -= b.wireSize()
 	}
 	w.next = int(sequence - w.base)
 	signal(w.ready)
 	return nil
 }
 
-// lag is the age of the oldest change that is not acknowledged; 0 when all are.
+// lag returns the age of the oldest unacknowledged change, or 0 if there is none.
 func (w *window) lag(now time.Time) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -198,7 +198,7 @@ func (w *window) lag(now time.Time) time.Duration {
 	return max(0, now.Sub(w.pending[0].taken))
 }
 
-// waiting is how many changes are not acknowledged, and the octets of memory that they take.
+// waiting returns the number of unacknowledged changes, and their memory size in octets.
 func (w *window) waiting() (changes, octets int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -208,14 +208,14 @@ func (w *window) waiting() (changes, octets int) {
 	return changes, w.octets
 }
 
-// awaitingAnswer tells whether the node is to answer: an acknowledgement or, when all is acknowledged, the end of the stream.
+// awaitingAnswer reports whether the agent waits for the node: for an acknowledgement or, after the last one, for the end of the stream.
 func (w *window) awaitingAnswer() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.next > 0 || (w.closed && len(w.pending) == 0)
 }
 
-// inFlight is how many batches are sent and not acknowledged.
+// inFlight returns the number of batches that are sent and not yet acknowledged.
 func (w *window) inFlight() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
