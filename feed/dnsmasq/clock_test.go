@@ -26,14 +26,14 @@ func believing(t *testing.T, path string, sink feed.Sink) (*follower, func()) {
 	t.Helper()
 	source, err := New(Config{Leases: path})
 	errtest.Must(t, err)
-	f := &follower{source: source, sink: sink, due: true}
-	t.Cleanup(f.release)
+	f := &follower{source: source, sink: sink, resyncDue: true}
+	t.Cleanup(f.closeFile)
 	return f, func() {
 		t.Helper()
 		errtest.Must(t, f.checkFile(t.Context()))
-		f.asked = f.asked.Add(-settleTime)
+		f.readAt = f.readAt.Add(-settleTime)
 		errtest.Must(t, f.checkFile(t.Context()))
-		errtest.Must(t, f.statement(t.Context()))
+		errtest.Must(t, f.resync(t.Context()))
 	}
 }
 

@@ -18,14 +18,14 @@ var ErrOrphan = errors.New("dnsmasq does not write the lease file that the sourc
 // means that the configuration cannot be read.
 func CheckLeases(leases, config string) error {
 	r, err := readConfig(config)
-	if orphan := r.follows(leases); orphan != nil {
+	if orphan := r.checkLeasePath(leases); orphan != nil {
 		return orphan
 	}
 	return err
 }
 
-// follows returns an error that wraps ErrOrphan if dnsmasq does not write this lease file.
-func (r *configReader) follows(leases string) error {
+// checkLeasePath returns an error that wraps ErrOrphan if dnsmasq does not write this lease file.
+func (r *configReader) checkLeasePath(leases string) error {
 	switch {
 	case r.readOnly:
 		return fmt.Errorf("%w: the source follows %s, but with leasefile-ro dnsmasq writes no lease file (remove that line)", ErrOrphan, leases)
@@ -35,7 +35,7 @@ func (r *configReader) follows(leases string) error {
 	return nil
 }
 
-// configuration is what a follower knows of dnsmasq's configuration.
+// configuration is the part of dnsmasq's configuration that a follower uses.
 type configuration struct {
 	read  *configReader // nil: not read
 	links []binding.Link
@@ -54,22 +54,22 @@ func (f *follower) checkConfig() {
 		return
 	}
 	read, err := readConfig(s.config.Config)
-	s.note(confFile, err)
+	s.setProblem(confFile, err)
 	if err != nil {
 		*c = configuration{read: read, links: s.config.Links, retry: time.Now().Add(configRetry)}
 		return
 	}
 	links := slices.Concat(s.config.Links, read.Links())
 	if !c.known || !reflect.DeepEqual(links, c.links) || read.longest > c.read.longest {
-		f.due, f.announced = true, false
+		f.resyncDue, f.linksSent = true, false
 	}
 	*c = configuration{read: read, links: links, known: true}
 }
 
-// orphan returns an error if dnsmasq's configuration shows that dnsmasq does not write the source's lease file.
-func (f *follower) orphan() error {
+// checkOrphan returns an error if dnsmasq's configuration shows that dnsmasq does not write the source's lease file.
+func (f *follower) checkOrphan() error {
 	if f.config.read == nil {
 		return nil
 	}
-	return f.config.read.follows(f.source.config.Leases)
+	return f.config.read.checkLeasePath(f.source.config.Leases)
 }

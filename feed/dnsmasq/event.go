@@ -16,16 +16,16 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/retry"
 )
 
-// maxEvent bounds an event, and the memory for it.
+// maxEvent is the maximum size of an event, in octets. It limits memory use.
 const maxEvent = 64 << 10
 
-// message is an event on its way: a line of JSON, answered by a line that is "ok" or tells what is wrong.
+// message is an event as it is sent over the socket: one line of JSON. The answer is one line, with "ok" or an error text.
 type message struct {
 	Args        []string          `json:"args"` // add, old or del; the DUID; the address; perhaps the name
 	Environment map[string]string `json:"environment"`
 }
 
-// answerOK is the answer to an event that is remembered.
+// answerOK is the answer to an event that the agent has stored.
 const answerOK = "ok"
 
 // ErrEvent is wrapped when the agent has refused an event.
@@ -40,7 +40,7 @@ var ErrEvent = errors.New("event refused")
 // no agent for IPv4.
 func SendEvent(ctx context.Context, socket string, args, environment []string) error {
 	switch {
-	case !ofLease(args):
+	case !isLeaseEvent(args):
 	case !isIPv4(args[2]):
 		return send(ctx, socket, args, environment, true)
 	default:
@@ -51,7 +51,7 @@ func SendEvent(ctx context.Context, socket string, args, environment []string) e
 
 // SendEvent4 is like SendEvent, for an agent with Config.IPv4: it sends only the events of DHCPv4 leases, and retries until ctx ends.
 func SendEvent4(ctx context.Context, socket string, args, environment []string) error {
-	if !ofLease(args) || !isIPv4(args[2]) {
+	if !isLeaseEvent(args) || !isIPv4(args[2]) {
 		return nil
 	}
 	return send(ctx, socket, args, environment, true)
@@ -82,8 +82,8 @@ func send(ctx context.Context, socket string, args, environment []string, again 
 	}
 }
 
-// ofLease tells whether dnsmasq ran its dhcp-script, with these arguments, for a lease.
-func ofLease(args []string) bool {
+// isLeaseEvent reports whether the arguments of dnsmasq's dhcp-script describe a lease.
+func isLeaseEvent(args []string) bool {
 	return len(args) > 2 && (args[0] == "add" || args[0] == "old" || args[0] == "del")
 }
 
@@ -110,20 +110,19 @@ func deliver(ctx context.Context, socket string, line []byte) error {
 	return nil
 }
 
-// event is what dnsmasq tells its script about a lease.
+// event is what dnsmasq reports to its script about a lease.
 type event struct {
 	lease lease
-	gone  bool // the lease is over
-	added bool // the lease is new, and what is said of the relay is the truth
-	// remaining is for how many seconds the lease goes on; 0: not told, or for ever.
+	gone  bool // the lease has ended
+	added bool // the lease is new, so the event's relay data is authoritative
+	// remaining is the lease's remaining time, in seconds. It is 0 if the time is not reported or is infinite.
 	remaining int64
 }
 
-// locates reports whether the event says where the client is. A renewal of IPv4 does if it has passed a relay.
-func (e *event) locates() bool { return e.added || e.lease.info != "" }
+// hasRelayData reports whether the event shows where the client is. That is true for a new lease, and for an IPv4 renewal through a relay.
+func (e *event) hasRelayData() bool { return e.added || e.lease.info != "" }
 
-// ends reports whether the event of dnsmasq's script says that the lease l is over. An event may be late, and be about an earlier lease of
-// the same client.
+// ends reports whether the event is the end of the lease l. An event may arrive late, and refer to an earlier lease of the same client.
 func (e *event) ends(l *lease) bool {
 	return e.gone && e.lease.sameClient(l) && (e.lease.expires == 0 || l.expires != 0 && l.expires <= e.lease.expires)
 }
@@ -134,14 +133,14 @@ func parseEvent(line []byte) (event, error) {
 	if err := json.Unmarshal(line, &m); err != nil {
 		return event{}, fmt.Errorf("read event: %w", err)
 	}
-	if !ofLease(m.Args) {
+	if !isLeaseEvent(m.Args) {
 		return event{}, fmt.Errorf("%w: %d arguments", ErrFields, len(m.Args))
 	}
 	e := event{gone: m.Args[0] == "del", added: m.Args[0] == "add"}
 	var problems [5]error
 	l := &e.lease
 	if isIPv4(m.Args[2]) {
-		problems[0] = l.read4(&m)
+		problems[0] = l.parseEvent4(&m)
 	} else {
 		l.duid, problems[0] = parseDUID(m.Args[1])
 		l.address, problems[1] = parseAddress(m.Args[2])

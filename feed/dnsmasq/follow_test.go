@@ -99,8 +99,8 @@ func TestAFileThatChangesAllTheTime(t *testing.T) {
 			errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 		}
 		now := time.Now()
-		f.waiting = now.Add(-waited)
-		f.asked = now.Add(-since)
+		f.waitingSince = now.Add(-waited)
+		f.readAt = now.Add(-since)
 		before := len(sink.Seen().Steps)
 		errtest.Must(t, f.checkFile(t.Context()))
 		if got := sink.Seen().Steps[before:]; fmt.Sprint(got) != fmt.Sprint(want) {
@@ -111,11 +111,11 @@ func TestAFileThatChangesAllTheTime(t *testing.T) {
 	look("duid 00:01\n"+one+two, 0, 0)
 	look("duid 00:01\n"+two+one, busyFileTimeout+1, 0, "upsert 2001:db8::1/128", "upsert 2001:db8::2/128") // it has changed since, and is believed
 	look("duid 00:01\n"+one, busyFileTimeout+1, 0)                                                         // but not for what it lacks
-	if f.again <= 0 {
+	if f.rereadDelay <= 0 {
 		t.Error("it is not read again")
 	}
 	look("", 0, time.Hour, "REASON_RELEASED 2001:db8::2/128") // until it has settled
-	if f.again != 0 || f.candidate != nil {
+	if f.rereadDelay != 0 || f.candidate != nil {
 		t.Errorf("it is read again and again: %+v", f)
 	}
 }
@@ -133,7 +133,7 @@ func TestNoDUIDNoLeases(t *testing.T) {
 		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 		before := len(sink.Seen().Steps)
 		errtest.Must(t, f.checkFile(t.Context()))
-		f.asked, f.waiting = f.asked.Add(-time.Hour), f.waiting.Add(-time.Hour)
+		f.readAt, f.waitingSince = f.readAt.Add(-time.Hour), f.waitingSince.Add(-time.Hour)
 		errtest.Must(t, f.checkFile(t.Context()))
 		if got := sink.Seen().Steps[before:]; fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%q, want %q", got, want)
@@ -203,12 +203,12 @@ func TestAHastyLookIsNoStatement(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "leases")
 	source, err := New(Config{Leases: path})
 	errtest.Must(t, err)
-	f := &follower{source: source, sink: leasetest.NewSink(time.Time{}), due: true}
+	f := &follower{source: source, sink: leasetest.NewSink(time.Time{}), resyncDue: true}
 	for i, want := range []bool{false, true} {
 		errtest.Must(t, os.WriteFile(path, []byte("duid 00:01\n"+line(i+1)), 0o600))
-		f.waiting = time.Now().Add(-busyFileTimeout - 1)
+		f.waitingSince = time.Now().Add(-busyFileTimeout - 1)
 		errtest.Must(t, f.checkFile(t.Context()))
-		if f.believed == nil || f.canResync() != want {
+		if f.accepted == nil || f.canResync() != want {
 			t.Errorf("look %d: sure %v", i, f.canResync())
 		}
 	}
@@ -234,11 +234,11 @@ func TestAFileWrittenTwiceWithinASecond(t *testing.T) {
 	}
 	write(second.Unix() + 3600)
 	look()
-	f.asked = second.Add(300 * time.Millisecond)
+	f.readAt = second.Add(300 * time.Millisecond)
 	look()
 	write(second.Unix() + 3601)
 	look()
-	f.asked = f.asked.Add(-settleTime)
+	f.readAt = f.readAt.Add(-settleTime)
 	look()
 	if got := len(sink.Seen().Steps); got != 2 || f.candidate != nil {
 		t.Errorf("%d changes, want the lease and its renewal: %q", got, sink.Seen().Steps)
@@ -254,7 +254,7 @@ func TestAFileWrittenTwiceWithinASecond(t *testing.T) {
 // TestAHastyLookIsFollowedWithRest: nothing is due before the file has settled.
 func TestAHastyLookIsFollowedWithRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &follower{source: &Source{}, believed: &content{}, hurried: true, again: settleTime}
+		f := &follower{source: &Source{}, accepted: &content{}, mayBeIncomplete: true, rereadDelay: settleTime}
 		began := time.Now()
 		errtest.Must(t, f.wait(t.Context(), nil, nil))
 		if d := time.Since(began); d != settleTime {

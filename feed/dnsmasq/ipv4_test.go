@@ -76,15 +76,15 @@ func TestIPv4LostFile(t *testing.T) {
 	}
 	apply(1, 2, 3, 4, 5)
 	first = true
-	if d := apply(1, 3, 5); len(d.ended) != 0 || !d.forgot {
+	if d := apply(1, 3, 5); len(d.ended) != 0 || !d.mayHaveLost {
 		t.Errorf("the first file of another Run, in which some clients have renewed: %+v", d)
 	}
 	first, k = false, newLeaseTable(func(error) {})
 	apply(1, 2, 3, 4)
-	if d := apply(1, 3, 4); len(d.ended) != 1 || d.forgot || len(d.ended[0].end(0, 0).GetEnd4().GetHardwareAddress()) != 6 {
+	if d := apply(1, 3, 4); len(d.ended) != 1 || d.mayHaveLost || len(d.ended[0].end(0, 0).GetEnd4().GetHardwareAddress()) != 6 {
 		t.Errorf("a release: %+v", d)
 	}
-	if d := apply(); len(d.ended) != 0 || !d.forgot {
+	if d := apply(); len(d.ended) != 0 || !d.mayHaveLost {
 		t.Errorf("an empty file: %+v", d)
 	}
 }

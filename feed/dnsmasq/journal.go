@@ -17,16 +17,16 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// journal keeps on disk what is known of leases beyond the lease file: a journal of lines of JSON, of which the last of an address
-// counts. It is written anew at its opening, when most of its lines are superseded, and when a line could not be written. A whole
-// journal is synced before it takes the old one's place; the lines behind that are not, so that a crash of the machine costs the last
-// seconds' leases their relays, until these clients get new leases.
+// journal stores what the agent knows about leases in addition to the lease file. Each line is a JSON entry, and the last entry of an address
+// is valid. The journal is rewritten when it is opened, when most lines are obsolete, and after a failed write. A rewritten journal is synced
+// before it replaces the old one. Appended lines are not synced. So after a crash of the machine, the leases of the last seconds lack their
+// relay data until these clients get new leases.
 type journal struct {
-	path   string
-	server serverFacts
-	noted  serverFacts // those that are in the journal
-	file   *os.File
-	lines  int
+	path          string
+	server        serverFacts
+	writtenServer serverFacts // the facts that the file already has
+	file          *os.File
+	lines         int
 }
 
 // serverFacts are what the journal knows of dnsmasq itself.
@@ -37,8 +37,8 @@ type serverFacts struct {
 
 // entry is a line of the journal.
 type entry struct {
-	Server      string       `json:"server,omitempty"`    // dnsmasq's own DUID from here on
-	KeptOpen    bool         `json:"kept_open,omitempty"` // beside Server
+	Server      string       `json:"server,omitempty"`    // dnsmasq's own DUID, valid from this line on
+	KeptOpen    bool         `json:"kept_open,omitempty"` // written together with Server
 	Address     netip.Addr   `json:"address"`
 	Gone        bool         `json:"gone,omitempty"`
 	Kind        binding.Kind `json:"kind,omitempty"`
@@ -55,8 +55,7 @@ type entry struct {
 	Vendor      string       `json:"vendor_class,omitempty"`
 }
 
-// openJournal opens the journal of dnsmasq's leases, Config.State, and gives what it remembers. Lines that cannot be read
-// are passed over.
+// openJournal opens the journal (Config.State), and returns the leases in it. It skips lines that cannot be read.
 func openJournal(path string) (*journal, map[netip.Addr]lease, error) {
 	m := &journal{path: path}
 	leases, err := m.read()
@@ -69,12 +68,12 @@ func openJournal(path string) (*journal, map[netip.Addr]lease, error) {
 // Recall loads the state file (Config.State) of another agent, which may be running. It does not write to that file. This source then sends
 // dnsmasq's leases with the relay data and times that the other agent has saved. Call Recall before Run.
 func (s *Source) Recall(state string) error {
-	if _, err := os.Stat(state); err != nil { // for an agent of its own a new file is no error
+	if _, err := os.Stat(state); err != nil { // a missing file is an error here, unlike for the agent that owns the file
 		return fmt.Errorf("read state file: %w", err)
 	}
 	leases, err := (&journal{path: state}).read()
 	for a, l := range leases {
-		s.known.over[a] = missingLease{lease: l, kept: true} // not as held: what the file lacks must not end
+		s.known.missing[a] = missingLease{lease: l, kept: true} // not in known.leases: a lease that the file lacks must not end
 	}
 	return err
 }
@@ -98,14 +97,14 @@ func (m *journal) read() (map[netip.Addr]lease, error) {
 		case err != nil:
 			return nil, fmt.Errorf("read state file: %w", err)
 		case !long && !more:
-			m.remember(line, leases)
+			m.applyLine(line, leases)
 		}
 		long = more
 	}
 }
 
-// remember takes a line of the journal of dnsmasq's leases, unless it cannot be read.
-func (m *journal) remember(line []byte, leases map[netip.Addr]lease) {
+// applyLine applies one line of the journal to leases. It ignores a line that cannot be read.
+func (m *journal) applyLine(line []byte, leases map[netip.Addr]lease) {
 	var e entry
 	if err := json.Unmarshal(line, &e); err != nil {
 		return
@@ -122,7 +121,7 @@ func (m *journal) remember(line []byte, leases map[netip.Addr]lease) {
 	}
 }
 
-// close closes the journal of what dnsmasq has said.
+// close closes the journal's file, if it is open.
 func (m *journal) close() error {
 	if m == nil || m.file == nil {
 		return nil
@@ -132,7 +131,7 @@ func (m *journal) close() error {
 	return err
 }
 
-// rewrite writes the journal anew, with the leases that dnsmasq has now.
+// rewrite replaces the journal with a new one that has the given leases.
 func (m *journal) rewrite(leases map[netip.Addr]lease) error {
 	if err := m.close(); err != nil {
 		return fmt.Errorf("close state file: %w", err)
@@ -142,10 +141,10 @@ func (m *journal) rewrite(leases map[netip.Addr]lease) error {
 		return fmt.Errorf("create state file: %w", err)
 	}
 	w := bufio.NewWriter(next)
-	m.noted = serverFacts{}
+	m.writtenServer = serverFacts{}
 	for _, a := range slices.SortedFunc(maps.Keys(leases), netip.Addr.Compare) {
 		l := leases[a]
-		line, err := m.line(entryOf(&l))
+		line, err := m.encode(entryOf(&l))
 		if err == nil {
 			_, err = w.Write(append(line, '\n'))
 		}
@@ -163,10 +162,10 @@ func (m *journal) rewrite(leases map[netip.Addr]lease) error {
 	return nil
 }
 
-// line is an entry's line in the journal, with the facts of dnsmasq itself if the lines before have others.
-func (m *journal) line(e entry) ([]byte, error) {
-	if m.server != m.noted {
-		e.Server, e.KeptOpen, m.noted = m.server.duid, m.server.keptOpen, m.server
+// encode returns the journal line for e. It adds the server's facts if they have changed since the previous line.
+func (m *journal) encode(e entry) ([]byte, error) {
+	if m.server != m.writtenServer {
+		e.Server, e.KeptOpen, m.writtenServer = m.server.duid, m.server.keptOpen, m.server
 	}
 	return json.Marshal(&e)
 }
@@ -176,20 +175,20 @@ func entryOf(l *lease) entry {
 		Transaction: l.transaction, Valid: l.valid, Guessed: l.guessed, Relay: l.relay, ClientID: []byte(l.clientID), Info: []byte(l.info), Vendor: l.vendor}
 }
 
-// note appends to the journal of dnsmasq's leases. all is what is so now, for when it is written anew.
-func (m *journal) note(e entry, all map[netip.Addr]lease) error {
+// add appends e to the journal. all has the current leases, in case the journal must be rewritten first.
+func (m *journal) add(e entry, all map[netip.Addr]lease) error {
 	if m.file == nil || m.lines > 1024+2*len(all) {
 		if err := m.rewrite(all); err != nil {
 			return err
 		}
 	}
-	line, err := m.line(e)
+	line, err := m.encode(e)
 	if err != nil {
 		return fmt.Errorf("encode for state file: %w", err)
 	}
 	m.lines++
 	if _, err := m.file.Write(append(line, '\n')); err != nil {
-		// What follows a part of a line would be lost too: the next note writes all of it anew.
+		// A line after a partial line would be unreadable too. Closing the file makes the next call rewrite the journal.
 		return fmt.Errorf("write state file: %w", errors.Join(err, m.close()))
 	}
 	return nil

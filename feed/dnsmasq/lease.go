@@ -19,36 +19,36 @@ type lease struct {
 	iaid        uint32
 	name        string     // empty: none
 	expires     int64      // seconds since 1970; 0: never
-	transaction int64      // seconds since 1970, as well as it is known
+	transaction int64      // time of the last transaction in seconds since 1970; may be an estimate
 	valid       uint32     // seconds
-	guessed     bool       // transaction is only the latest that it can have been
+	guessed     bool       // whether transaction is only the latest possible time
 	relay       netip.Addr // link-address of the relay; invalid when not known
 
-	clientID, info, vendor string // of IPv4: the values of options 61, 82 and 60
-	infoFiled, vendorFiled bool   // the lease file has these values: they count over those of the script, which may be cut short
+	clientID, info, vendor       string // of IPv4: the values of options 61, 82 and 60
+	infoFromFile, vendorFromFile bool   // whether the value is from the lease file; it then overrides the script's value, which may be truncated
 }
 
-// locate takes from another lease what only dnsmasq's script tells.
-func (l *lease) locate(o *lease) {
+// copyScriptData copies from o the data that only dnsmasq's script reports.
+func (l *lease) copyScriptData(o *lease) {
 	l.relay = o.relay
-	if !l.infoFiled {
+	if !l.infoFromFile {
 		l.info = o.info
 	}
-	if !l.vendorFiled {
+	if !l.vendorFromFile {
 		l.vendor = o.vendor
 	}
 }
 
-// sameClient reports whether two leases of dnsmasq are of one client's association.
+// sameClient reports whether two leases belong to the same identity association (IA) of one client.
 func (l *lease) sameClient(o *lease) bool {
 	return l.kind == o.kind && l.iaid == o.iaid && l.duid == o.duid
 }
 
-// leased tells whether dnsmasq's lease is in force at a time, in seconds.
-func (l *lease) leased(now int64) bool { return l.expires == 0 || l.expires > now }
+// activeAt reports whether the lease has not expired at the time now, in seconds since 1970.
+func (l *lease) activeAt(now int64) bool { return l.expires == 0 || l.expires > now }
 
-// granted sets when and for how long dnsmasq gave the lease, from the time of the transaction.
-func (l *lease) granted(at int64) {
+// setGrantTime sets the time of the last transaction, and derives the lifetime from it and the expiry.
+func (l *lease) setGrantTime(at int64) {
 	if l.expires == 0 {
 		l.transaction, l.valid = at, binding.Infinity
 		return
@@ -57,7 +57,7 @@ func (l *lease) granted(at int64) {
 	l.transaction = l.expires - int64(l.valid)
 }
 
-// upsert is the message that states dnsmasq's lease to the cluster; now is in milliseconds since 1970.
+// upsert returns the change that sends the lease to the cluster. now is in milliseconds since 1970.
 func (l *lease) upsert(now int64) *ingestv1.Change {
 	if l.address.Is4() {
 		return new(lease4.Upsert).Fill(l.lease4(), l.valid, l.transaction, now)
@@ -72,7 +72,7 @@ func (l *lease) upsert(now int64) *ingestv1.Change {
 	return &ingestv1.Change{Change: &ingestv1.Change_Upsert{Upsert: m}}
 }
 
-// end returns the message that reports that dnsmasq's lease was released at a time, in milliseconds like now.
+// end returns the change that reports the release of the lease at the time at. Both times are in milliseconds since 1970.
 func (l *lease) end(now, at int64) *ingestv1.Change {
 	if l.address.Is4() {
 		return lease4.End(l.lease4(), ingestv1.Reason_REASON_RELEASED, max(now-at, 0))
@@ -83,22 +83,22 @@ func (l *lease) end(now, at int64) *ingestv1.Change {
 	return &ingestv1.Change{Change: &ingestv1.Change_End{End: e}}
 }
 
-// beforeLengths is a time before which no expiry is: a smaller number is the length of a lease (dnsmasq built without a clock).
-const beforeLengths = 1_000_000_000
+// minExpiry is the smallest plausible expiry. A smaller number is the length of a lease, which dnsmasq writes if it was built without a clock.
+const minExpiry = 1_000_000_000
 
-// parseExpiry reads when a lease ends, as dnsmasq's file has it: seconds since 1970, 0 for never.
+// parseExpiry parses the expiry of a lease: seconds since 1970, or 0 for never.
 func parseExpiry(text string) (int64, error) {
 	n, err := strconv.ParseUint(text, 10, 48)
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("expiry: %w: %.40q", ErrNumber, text)
-	case n > 0 && n < beforeLengths:
+	case n > 0 && n < minExpiry:
 		return 0, fmt.Errorf("expiry %d: %w", n, ErrLength)
 	}
 	return int64(n), nil
 }
 
-// parseIAID reads an IAID of dnsmasq's lease file, with a T before it for an IA_TA.
+// parseIAID parses an IAID of dnsmasq's lease file. The prefix T marks an IA_TA.
 func parseIAID(text string) (iaid uint32, kind binding.Kind, err error) {
 	if len(text) > 0 && text[0] == 'T' {
 		text, kind = text[1:], binding.TA
@@ -110,7 +110,7 @@ func parseIAID(text string) (iaid uint32, kind binding.Kind, err error) {
 	return uint32(n), kind, nil
 }
 
-// parseAddress reads an address of dnsmasq's lease file. It is an error if it cannot be leased.
+// parseAddress parses an IPv6 address. It returns an error for an address that cannot be leased.
 func parseAddress(text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(text)
 	if err != nil || !a.Is6() || a.Is4In6() || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a.IsLinkLocalUnicast() || a.IsLoopback() {

@@ -44,9 +44,9 @@ func parseLine4(line string) (l lease, ok bool, err error) {
 	return l, true, nil
 }
 
-// extra reads a line "agent-info ADDRESS HEX" or "vendorclass ADDRESS HEX", with the value of option 82 or 60. dnsmasq writes these lines
+// parseOptionLine reads a line "agent-info ADDRESS HEX" or "vendorclass ADDRESS HEX", with the value of option 82 or 60. dnsmasq writes these lines
 // after all leases, if it has the setting leasequery. Other lines are ignored.
-func (s *survey) extra(line []byte) {
+func (s *parsedFile) parseOptionLine(line []byte) {
 	info := bytes.HasPrefix(line, []byte("agent-info "))
 	if !info && !bytes.HasPrefix(line, []byte("vendorclass ")) {
 		return
@@ -62,9 +62,9 @@ func (s *survey) extra(line []byte) {
 	case !leased || !a.Is4() || !ok:
 		return
 	case !info:
-		l.vendor, l.vendorFiled = string(value), true
+		l.vendor, l.vendorFromFile = string(value), true
 	default:
-		l.info, l.infoFiled = string(wholeSubOptions(value)), true
+		l.info, l.infoFromFile = string(wholeSubOptions(value)), true
 	}
 	s.leases[a] = l
 }
@@ -86,8 +86,8 @@ func parseAddress4(text string) (netip.Addr, error) {
 	return a, nil
 }
 
-// setClient4 reads a hardware address, which has its type in hex and "-" before it unless it is Ethernet's, and a client-id. A client-id that
-// cannot be used is left out.
+// setClient4 parses the hardware address and the client-id. Unless the hardware type is Ethernet, the address begins with the type in hex and
+// "-". An unusable client-id is ignored.
 func (l *lease) setClient4(hardware, clientID string) error {
 	kind, text, typed := strings.Cut(hardware, "-")
 	if !typed {
@@ -106,7 +106,7 @@ func (l *lease) setClient4(hardware, clientID string) error {
 	return nil
 }
 
-// lease4 is the lease as the cluster gets it.
+// lease4 converts the lease to the cluster's type for DHCPv4.
 func (l *lease) lease4() *binding.Lease4 {
 	v := binding.ReadLease4(l.address, []byte(l.duid), nil)
 	v.ClientID, v.HostName, v.VendorClass, v.RelayAgentInfo = []byte(l.clientID), []byte(l.name), []byte(l.vendor), []byte(l.info)
@@ -114,8 +114,8 @@ func (l *lease) lease4() *binding.Lease4 {
 	return &v
 }
 
-// read4 takes from an event of dnsmasq's script what a lease of DHCPv4 has.
-func (l *lease) read4(m *message) (err error) {
+// parseEvent4 sets the DHCPv4 fields of the lease from an event of dnsmasq's script.
+func (l *lease) parseEvent4(m *message) (err error) {
 	if l.address, err = parseAddress4(m.Args[2]); err != nil {
 		return err
 	}

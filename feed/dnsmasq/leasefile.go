@@ -15,18 +15,18 @@ import (
 	"github.com/leasehold/leasehold/feed/text"
 )
 
-// maxFile bounds the lease file, and the memory for it.
+// maxFile is the maximum size of the lease file, in octets. It limits memory use.
 const maxFile = 512 << 20
 
-// content is what the lease file was at a time.
+// content is the result of one read of the lease file.
 type content struct {
 	text     []byte
 	size     int64 // of the file
 	modified time.Time
-	info     fs.FileInfo // which file it was
+	info     fs.FileInfo // identifies the file
 }
 
-// same tells whether nothing was written to dnsmasq's lease file between two reads.
+// same reports whether two reads have found the same text and modification time.
 func (c *content) same(o *content) bool {
 	return c.modified.Equal(o.modified) && bytes.Equal(c.text, o.text)
 }
@@ -34,13 +34,13 @@ func (c *content) same(o *content) bool {
 // writeBlock divides the size of each part in which dnsmasq writes a large file: the C library's buffer has one or more such blocks.
 const writeBlock = 1024
 
-// mayBeCut reports whether the file has a size at which dnsmasq passes while it writes: it has emptied the file, or has written whole blocks.
-// A slow disk or a busy machine can hold dnsmasq there, and by chance a block ends with a line.
+// mayBeCut reports whether the file's size is typical for an unfinished write: zero, or a whole number of blocks. A slow disk or a busy
+// machine can delay dnsmasq at such a size, and a block may end with a newline by chance.
 func (c *content) mayBeCut() bool { return c.size%writeBlock == 0 }
 
-// missingPart is what a file lacks that dnsmasq has written wholly: the end of the last line, or the line of its own DUID, which it writes
-// before any lease as long as it does DHCPv6, and when it starts. nil: nothing.
-func (c *content) missingPart() error {
+// checkComplete returns an error if the file lacks the final newline, or the line with the server's DUID. A dnsmasq that serves DHCPv6 writes
+// that line before any lease, and when it starts.
+func (c *content) checkComplete() error {
 	switch {
 	case len(c.text) > 0 && c.text[len(c.text)-1] != '\n':
 		return ErrTorn
@@ -50,8 +50,8 @@ func (c *content) missingPart() error {
 	return nil
 }
 
-// readFile reads dnsmasq's lease file as it is now, perhaps while it is written. It was last modified not later than content
-// tells, unless it is not the same in the next read.
+// readFile reads the lease file, which dnsmasq may be writing at the same time. The returned modification time is reliable only if the next
+// read has the same result.
 func readFile(path string) (*content, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -82,8 +82,8 @@ func readFile(path string) (*content, error) {
 	return &content{decoded, maxFile + 1 - octets.N, info.ModTime(), info}, nil
 }
 
-// hold keeps dnsmasq's lease file open that is believed, and reports whether it is another than the one before.
-func (f *follower) hold(c *content) (replaced bool) {
+// keepOpen keeps the accepted lease file open, and watches its writes. It reports whether that file has replaced the previous one.
+func (f *follower) keepOpen(c *content) (replaced bool) {
 	before := f.source.file
 	f.source.file = c.info
 	if before != nil && os.SameFile(before, c.info) && f.open != nil {
@@ -91,10 +91,10 @@ func (f *follower) hold(c *content) (replaced bool) {
 	}
 	f.source.former.add(f.writes)
 	f.writes, f.source.former.abandoned = nil, true
-	f.release()
+	f.closeFile()
 	var err error
 	if f.open, err = os.Open(f.source.config.Leases); err != nil {
-		f.open = nil // it was read just now, and is looked for again
+		f.open = nil // the file was just read; the next call tries again
 	}
 	if f.writes, err = filewatch.WatchWrites(f.source.config.Leases); err != nil {
 		f.source.config.Logger.Warn("cannot see who writes dnsmasq's lease file; a backup that lacks one client will look like its release",
@@ -103,7 +103,7 @@ func (f *follower) hold(c *content) (replaced bool) {
 	return before != nil && !os.SameFile(before, c.info)
 }
 
-func (f *follower) release() {
+func (f *follower) closeFile() {
 	f.writes.Close()
 	f.writes = nil
 	if f.open != nil {
@@ -112,29 +112,30 @@ func (f *follower) release() {
 	}
 }
 
-// survey is what a lease file says.
-type survey struct {
+// parsedFile is the parsed content of a lease file.
+type parsedFile struct {
 	leases   map[netip.Addr]lease     // of one family; transaction and valid are not set
 	refused  map[netip.Addr]bool      // addresses of lines that cannot be used
 	unnamed  map[netip.Addr]LineError // leases without DUID: dnsmasq writes * when a client comes back whose lease it has lost
-	problems []LineError              // without the file
+	problems []LineError              // File is not set in these errors
 	server   string                   // the server's DUID, as it is written
-	replaced bool                     // it is another file than the one before, or a copy written over it; parseLeases does not know
-	first    bool                     // the first whole file of a Run: nobody saw who wrote it; parseLeases does not know
+	replaced bool                     // whether the file has replaced the previous one, or was copied over it; set by acceptFile
+	first    bool                     // whether it is the first whole file of a Run, so its writer is unknown; set by acceptFile
 	order    []netip.Addr             // the addresses in the order of the file
 	damage   int                      // how many lines are damaged so much that not even the address can be read
 
-	// foreign4 means that an IPv4 file was replaced. It has no DUID that shows a new beginning, and the file before may have had leases that
-	// were never read. So dnsmasq may have lost leases, whatever the new file lacks.
-	foreign4 bool
+	// replaced4 means that an IPv4 file was replaced. Such a file has no DUID that would show a fresh start, and the previous file may have had
+	// leases that were never read. So dnsmasq may have lost leases, even if the new file lacks no known lease.
+	replaced4 bool
 }
 
-// errNoClient says that a lease has no DUID, and that it is not known from before.
+// errNoClient means that a lease has no DUID in the file, and that the agent does not know its client either.
 var errNoClient = fmt.Errorf("%w: dnsmasq has lost it, and the client is not known from before", ErrDUID)
 
-// parseLeasesBy reads the text of a lease file, for the family whose lines parse reads. Of several lines of one address the last counts, as for dnsmasq.
-func parseLeasesBy(parse func(string) (lease, bool, error), rest []byte) survey {
-	s := survey{leases: map[netip.Addr]lease{}, refused: map[netip.Addr]bool{}, unnamed: map[netip.Addr]LineError{}}
+// parseLeasesBy parses the text of a lease file. The function parse selects the address family. If an address has several lines, the last one
+// is valid, as in dnsmasq.
+func parseLeasesBy(parse func(string) (lease, bool, error), rest []byte) parsedFile {
+	s := parsedFile{leases: map[netip.Addr]lease{}, refused: map[netip.Addr]bool{}, unnamed: map[netip.Addr]LineError{}}
 	for n := 1; len(rest) > 0; n++ {
 		line, after, whole := bytes.Cut(rest, []byte{'\n'})
 		rest = after
@@ -162,14 +163,14 @@ func parseLeasesBy(parse func(string) (lease, bool, error), rest []byte) survey 
 			if duid, is := strings.CutPrefix(string(line), "duid "); is {
 				s.server = strings.TrimSpace(duid)
 			}
-			s.extra(line)
+			s.parseOptionLine(line)
 		}
 	}
 	return s
 }
 
-// parseLine reads a line of dnsmasq's lease file. ok is false when it is not of an IPv6 lease. With an error the lease has
-// its address at most.
+// parseLine parses a line of dnsmasq's lease file. ok is false if the line is not an IPv6 lease. After an error, only the address of the lease
+// may be set.
 func parseLine(line string) (l lease, ok bool, err error) {
 	fields := strings.Fields(line)
 	switch {

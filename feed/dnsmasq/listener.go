@@ -16,29 +16,29 @@ import (
 )
 
 const (
-	maxScripts    = 64              // events that are taken in at once; dnsmasq itself runs one script at a time
-	eventPatience = 5 * time.Second // for a script to say what it has to
+	maxScripts       = 64              // maximum number of events that are received concurrently; dnsmasq itself runs one script at a time
+	eventReadTimeout = 5 * time.Second // how long a script may take to send its event
 )
 
-// delivery is an event that a script has sent, and waits for an answer to.
+// delivery is a received event whose script waits for the answer.
 type delivery struct {
 	event    event
 	received time.Time
 	answer   chan error // of capacity 1
 }
 
-// listener takes events in.
+// listener receives the events of dnsmasq's script on a unix socket.
 type listener struct {
 	socket net.Listener
 	out    chan delivery
-	places chan struct{}
-	bad    func(error) // is told of what cannot be read
+	slots  chan struct{} // semaphore of capacity maxScripts
+	bad    func(error)   // called for each event that cannot be read
 
 	group sync.WaitGroup
 }
 
-// listen opens the unix socket to which dnsmasq's script sends events. One that nobody listens at any more is removed; its
-// group may use it too.
+// listen opens the unix socket for the events of dnsmasq's script. It first removes an old socket that has no listener. The socket's group
+// gets write permission too.
 func listen(path string, bad func(error)) (*listener, error) {
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSocket {
 		if c, err := net.Dial("unix", path); err == nil {
@@ -55,51 +55,51 @@ func listen(path string, bad func(error)) (*listener, error) {
 	if err := os.Chmod(path, 0o660); err != nil {
 		return nil, errors.Join(fmt.Errorf("listen for events: %w", err), socket.Close())
 	}
-	return &listener{socket: socket, out: make(chan delivery), places: make(chan struct{}, maxScripts), bad: bad}, nil
+	return &listener{socket: socket, out: make(chan delivery), slots: make(chan struct{}, maxScripts), bad: bad}, nil
 }
 
-// serve takes the events of dnsmasq's script until ctx ends or the socket fails; then it closes the socket. Events that are
-// not answered by then are sent again by their scripts.
+// serve receives events until ctx ends or the socket fails, and then closes the socket. A script that has got no answer by then sends its
+// event again.
 func (l *listener) serve(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = l.socket.Close() })
 	defer l.group.Wait()
 	defer func() {
 		if stop() {
-			_ = l.socket.Close() // or nobody could listen in its place
+			_ = l.socket.Close() // otherwise no new listener could use the path
 		}
 	}()
 	for {
 		select {
-		case l.places <- struct{}{}:
+		case l.slots <- struct{}{}:
 		case <-ctx.Done():
 			return nil
 		}
 		c, err := l.socket.Accept()
 		if err != nil {
-			<-l.places
+			<-l.slots
 			if ctx.Err() != nil {
 				return nil
 			}
 			return fmt.Errorf("accept event: %w", err)
 		}
 		l.group.Go(func() {
-			defer func() { <-l.places }()
-			l.take(ctx, c)
+			defer func() { <-l.slots }()
+			l.handleConn(ctx, c)
 		})
 	}
 }
 
-// take takes in one event of dnsmasq's script.
-func (l *listener) take(ctx context.Context, c net.Conn) {
+// handleConn reads one event from c, passes it on, and writes the answer.
+func (l *listener) handleConn(ctx context.Context, c net.Conn) {
 	defer c.Close()
 	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	if err := c.SetDeadline(time.Now().Add(eventPatience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(eventReadTimeout)); err != nil {
 		return
 	}
 	line, err := bufio.NewReader(io.LimitReader(c, maxEvent)).ReadBytes('\n')
 	if errors.Is(err, io.EOF) && len(line) == 0 {
-		return // somebody looks whether there is a listener
+		return // the peer only checks whether there is a listener
 	}
 	if err != nil {
 		l.bad(fmt.Errorf("read event: %w", err))
@@ -124,7 +124,7 @@ func (l *listener) take(ctx context.Context, c net.Conn) {
 	}
 }
 
-// answer tells dnsmasq's script whether its event was taken. Whether it hears that is its own concern.
+// answer writes to dnsmasq's script whether its event was accepted. An error in writing is left to the script.
 func answer(c net.Conn, err error) {
 	text := answerOK
 	if err != nil {

@@ -12,14 +12,14 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// lookPatience is how long a look waits for a file that dnsmasq is writing. After that it returns the last proof.
-const lookPatience = 300 * time.Millisecond
+// lookTimeout is how long a look waits for a file that dnsmasq is writing. After that it returns the last proof.
+const lookTimeout = 300 * time.Millisecond
 
 // Look reads the lease file if it may have changed, and returns when its leases were sent: see feed.Looker. A file that may be half written
 // proves nothing.
 func (s *Source) Look(ctx context.Context, _ *ingestv1.Look) feed.Proof { return s.looks.Ask(ctx) }
 
-// takeLooks takes the requests that the next read of the lease file answers.
+// takeLooks collects the pending requests for a look. The next read of the lease file answers them.
 func (f *follower) takeLooks() {
 	if len(f.looks) == 0 {
 		f.looksSince = time.Now()
@@ -34,17 +34,17 @@ func (f *follower) answerLooks(began time.Time, unwritten error) {
 	if unwritten == nil {
 		unwritten = f.checkEvents(began)
 	}
-	s.note(unwrittenFile, unwritten)
+	s.setProblem(unwrittenFile, unwritten)
 	switch {
 	case len(f.looks) == 0:
 	case s.problems.Has(leaseFile) || s.problems.Has(unwrittenFile):
 		f.looks.End(feed.Proof{})
-	case f.complete.Before(began) && began.Sub(f.looksSince) < lookPatience:
-	case !f.canResync() || f.due:
+	case f.completeAt.Before(began) && began.Sub(f.looksSince) < lookTimeout:
+	case !f.canResync() || f.resyncDue:
 		f.looks.End(feed.Proof{})
 	default:
-		p := feed.Proof{Began: f.complete, LeftOut: f.leftOut.Prefixes(began)}
-		for a, g := range s.known.hints {
+		p := feed.Proof{Began: f.completeAt, LeftOut: f.leftOut.Prefixes(began)}
+		for a, g := range s.known.pending {
 			if s.known.lacks(&g) && began.Sub(g.received) < missingLeaseTimeout {
 				p.LeftOut = append(p.LeftOut, netip.PrefixFrom(a, a.BitLen()))
 			}
@@ -53,24 +53,24 @@ func (f *follower) answerLooks(began time.Time, unwritten error) {
 	}
 }
 
-// lacks reports whether dnsmasq's script has told of a lease that lasts longer than what the file has for its address.
+// lacks reports whether the lease of the event g is not in the file, or expires earlier there.
 func (k *leaseTable) lacks(g *pendingEvent) bool {
-	h, held := k.held[g.event.lease.address]
+	h, held := k.leases[g.event.lease.address]
 	return !held || h.expiresBefore(&g.event.lease)
 }
 
-// eventTimeout is how long the lease file may lack a lease of which dnsmasq's script has told. dnsmasq writes the file before it runs the
-// script, but the event may be late, and the end of the lease may follow it.
+// eventTimeout is how long the lease file may lack a lease that dnsmasq's script has reported. dnsmasq writes the file before it runs the
+// script. But the event may be late, and the lease may have ended meanwhile.
 const eventTimeout = 2 * time.Second
 
 // checkEvents returns an error if dnsmasq's script has reported a lease, and the lease file lacks it and was not written since.
 func (f *follower) checkEvents(now time.Time) error {
 	k := f.source.known
-	if f.believed == nil || f.candidate != nil || f.unwritten != nil {
+	if f.accepted == nil || f.candidate != nil || f.unwritten != nil {
 		return f.unwritten
 	}
-	for a, g := range k.hints {
-		if now.Sub(g.received) > eventTimeout && k.lacks(&g) && f.accepted.Before(g.received) {
+	for a, g := range k.pending {
+		if now.Sub(g.received) > eventTimeout && k.lacks(&g) && f.acceptedReadAt.Before(g.received) {
 			f.unwritten = fmt.Errorf("dnsmasq's script reports a lease of %v, but dnsmasq has not written it into %s: "+
 				"check dhcp-leasefile and leasefile-ro in dnsmasq's configuration, and whether the disk is full", a, f.source.config.Leases)
 			return f.unwritten
@@ -79,7 +79,7 @@ func (f *follower) checkEvents(now time.Time) error {
 	return nil
 }
 
-// leaveOut records the leases of the unusable lines of a lease file, in place of those of the file before.
+// leaveOut replaces f.leftOut with the leases of the unusable lines of the new lease file.
 func (f *follower) leaveOut(problems []LineError) {
 	f.leftOut.Clear()
 	var why error
@@ -106,5 +106,5 @@ func (f *follower) leaveOut(problems []LineError) {
 			why = fmt.Errorf("%s: %w", f.source.config.Leases, e.Err)
 		}
 	}
-	f.source.note(unsentLeases, problem.Unsent(f.leftOut.Prefixes(time.Now()), why))
+	f.source.setProblem(unsentLeases, problem.Unsent(f.leftOut.Prefixes(time.Now()), why))
 }

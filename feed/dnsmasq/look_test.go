@@ -150,7 +150,7 @@ func TestScriptReportsWhatTheFileLacks(t *testing.T) {
 		source, err := New(Config{IPv4: true, Leases: filepath.Join(t.TempDir(), "leases")})
 		errtest.Must(t, err)
 		l := looker{source, t, leasetest.NewSink(time.Time{})}
-		f := &follower{source: source, sink: l.sink, due: true}
+		f := &follower{source: source, sink: l.sink, resyncDue: true}
 		look := func() feed.Proof {
 			for range 2 {
 				<-time.After(settleTime)
@@ -161,7 +161,7 @@ func TestScriptReportsWhatTheFileLacks(t *testing.T) {
 			f.answerLooks(time.Now(), nil)
 			return <-answer
 		}
-		defer f.release()
+		defer f.closeFile()
 		l.write(l.config.Leases, line4(8))
 		look()
 		e, err := parseEvent([]byte(`{"args":["add","02:00:5e:00:53:09","192.0.2.9"],"environment":{"DNSMASQ_LEASE_EXPIRES":"0"}}`))
@@ -189,7 +189,7 @@ func TestOption82OfTheFileCountsOverTheScript(t *testing.T) {
 		s := parseLeasesBy(parseLine4, []byte(line4(9)+"agent-info 192.0.2.9 "+hex+"\nvendorclass 192.0.2.9 61:3d:62\n"))
 		d := k.applyFile(&s, true, now, now)
 		k.applyEvent(e, now)
-		if l := k.held[e.lease.address]; len(d.changed) != 1 || l.info != want || l.vendor != "a=b" {
+		if l := k.leases[e.lease.address]; len(d.changed) != 1 || l.info != want || l.vendor != "a=b" {
 			t.Errorf("%s: %+v", hex, l)
 		}
 	}

@@ -7,30 +7,30 @@ import (
 	"github.com/leasehold/leasehold/feed"
 )
 
-// forgot reports whether dnsmasq may have lost the leases that its file lacks, so that they must not end. These are the signs:
+// mayHaveLostLeases reports whether dnsmasq may have lost the leases that its file lacks, so that they must not end. These are the signs:
 //
 //   - dnsmasq has started without its leases, or more lines of the file are damaged than before (doubt).
 //   - The file is an older one: a lease expires earlier than was known, also if another client has it now. Or the newest leases of several
 //     clients are missing at once, although dnsmasq writes the file after each client's message. Newest is by the time of the transaction, or
 //     by the expiry: the leases that the agent found at its start all seem to have the same age.
-//   - The file is a part of one: all missing leases were at its beginning or at its end (see cut). If they are of a single client, this
-//     counts only if the file was replaced or copied over, which dnsmasq itself never does.
+//   - The file is truncated: all missing leases were at its beginning or at its end (see missingAtEdges). If they are of a single
+//     client, this counts only if the file was replaced or copied over, which dnsmasq itself never does.
 //   - The agent has just started, or begun a new Run, so it does not know who wrote the file, and leases of several clients are missing, or
 //     those of the newest.
 //
 // A lease whose end was reported by dnsmasq's script is not missing.
-func (k *leaseTable) forgot(s *survey, now int64) bool {
+func (k *leaseTable) mayHaveLostLeases(s *parsedFile, now int64) bool {
 	lacking, oldest := map[string]bool{}, int64(math.MaxInt64)
 	newest, older := int64(0), false
 	firstLacking, lastLeft := int64(math.MaxInt64), int64(0) // expiries
-	for a, h := range k.held {
+	for a, h := range k.leases {
 		switch n, there := s.leases[a]; {
 		case there && n.sameClient(&h):
 			newest, older = max(newest, h.transaction), older || n.expires != 0 && n.expires < h.expires
 			lastLeft = max(lastLeft, h.expires)
 		case there:
 			older = older || k.displaces(&n, &h, now)
-		case !s.refused[a] && h.leased(now) && !k.released(&h):
+		case !s.refused[a] && h.activeAt(now) && !k.released(&h):
 			lacking[h.duid], oldest, firstLacking = true, min(oldest, h.transaction), min(firstLacking, h.expires)
 		}
 	}
@@ -44,19 +44,20 @@ func (k *leaseTable) forgot(s *survey, now int64) bool {
 		return s.first && lacksNewest
 	}
 	// The order is also unknown after a file in which no lease could be read.
-	return s.first || k.order == nil || lacksNewest || k.cut(s) > 1
+	return s.first || k.order == nil || lacksNewest || k.missingAtEdges(s) > 1
 }
 
-// displaces reports whether dnsmasq's file has the address of a known lease for another client, and with an earlier end, although that lease
-// runs and was not released. Usually this client had the address before, and the file is an older one.
+// displaces reports whether l gives the address of the lease known to another client with an earlier expiry, although known is active and was
+// not released. Usually that client had the address before, and the file is an older version.
 func (k *leaseTable) displaces(l, known *lease, now int64) bool {
-	return !l.sameClient(known) && l.expiresBefore(known) && known.leased(now) && !k.released(known)
+	return !l.sameClient(known) && l.expiresBefore(known) && known.activeAt(now) && !k.released(known)
 }
 
-// newest returns when the newest lease was given that dnsmasq's file has unchanged. The file is not older than that. So a client whose known
-// lease is from before it, and now ends earlier, has renewed since, and gets shorter leases. Else the file may be an older one.
-func (k *leaseTable) newest(s *survey) (given int64) {
-	for a, h := range k.held {
+// newestUnchanged returns the grant time of the newest lease that is unchanged in the file. The file is at least that new. So if an older
+// lease now expires earlier, its client has renewed it and got a shorter lifetime. If a newer lease expires earlier, the file may be an old
+// version.
+func (k *leaseTable) newestUnchanged(s *parsedFile) (given int64) {
+	for a, h := range k.leases {
 		if n, there := s.leases[a]; there && !h.guessed && n.expires == h.expires && n.sameClient(&h) {
 			given = max(given, h.transaction)
 		}
@@ -74,28 +75,28 @@ func (l *lease) expiresBefore(other *lease) bool {
 	return l.expires != 0 && (other.expires == 0 || l.expires < other.expires)
 }
 
-// precede dates a lease of an older file before the known one, so that the cluster keeps that one's end.
-func (l *lease) precede(known *lease) {
-	given := l.expires - int64(known.valid) // if it is as long
+// dateBefore sets the grant time of a lease from an old file to a time before that of known. The cluster then keeps the expiry of known.
+func (l *lease) dateBefore(known *lease) {
+	given := l.expires - int64(known.valid) // assumes the same lifetime
 	if known.expires == 0 {
-		given = known.transaction - int64(sameTime.Seconds())
+		given = known.transaction - int64(unknownEndDelay.Seconds())
 	}
-	l.granted(given)
+	l.setGrantTime(given)
 	l.guessed = known.guessed
 }
 
-// cut returns how many leases are missing in dnsmasq's file, if in the file before they were all at the beginning, or all at the end;
-// otherwise 0. That happens if the file is a part of one, or an old backup: dnsmasq writes new leases first, or last if it has not been
-// restarted since. If a backup has replaced the file, leases may be missing at both ends.
-func (k *leaseTable) cut(s *survey) int {
+// missingAtEdges returns the number of missing leases, if they were all at the beginning or all at the end of the previous file. Otherwise it
+// returns 0. Such a gap indicates a truncated file or an old backup: dnsmasq writes new leases first, or last if it has not been restarted
+// since. If a backup has replaced the file, leases may be missing at both ends.
+func (k *leaseTable) missingAtEdges(s *parsedFile) int {
 	lacks := func(a netip.Addr) bool {
-		h, held := k.held[a]
+		h, held := k.leases[a]
 		n, there := s.leases[a]
 		return held && !(there && n.sameClient(&h))
 	}
 	all, first, last, passed := 0, 0, 0, 0
 	for _, a := range k.order {
-		h := k.held[a]
+		h := k.leases[a]
 		switch {
 		case k.released(&h):
 			continue
@@ -115,15 +116,15 @@ func (k *leaseTable) cut(s *survey) int {
 	return 0
 }
 
-// begin is called when a full statement begins, and returns its feed.Statement.Memory. The memory is a new one if dnsmasq still has a lease that has
-// run out since the last statement: somebody may have set a clock, and the lease may still be in force in the cluster.
-func (k *leaseTable) begin(now int64) uint64 {
-	for _, l := range k.held {
-		if !l.leased(now) && l.expires > k.stated {
-			k.number = feed.NewMemory()
+// memoryForResync records the begin of a resync, and returns its feed.Statement.Memory. It picks a new number if dnsmasq still has a lease
+// that has expired since the last resync. A clock may have been set, so the lease may still be active in the cluster.
+func (k *leaseTable) memoryForResync(now int64) uint64 {
+	for _, l := range k.leases {
+		if !l.activeAt(now) && l.expires > k.lastResync {
+			k.memory = feed.NewMemory()
 			break
 		}
 	}
-	k.stated = now
-	return k.number
+	k.lastResync = now
+	return k.memory
 }

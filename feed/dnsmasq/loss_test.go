@@ -75,15 +75,15 @@ func TestWhatDnsmasqForgot(t *testing.T) {
 			source, err := New(Config{Leases: path})
 			errtest.Must(t, err)
 			sink := leasetest.NewSink(time.Time{})
-			f := &follower{source: source, sink: sink, due: true}
-			defer f.release()
+			f := &follower{source: source, sink: sink, resyncDue: true}
+			defer f.closeFile()
 			believe := func() leasetest.Seen {
 				t.Helper()
 				errtest.Must(t, f.checkFile(t.Context()))
-				f.asked = f.asked.Add(-settleTime)
+				f.readAt = f.readAt.Add(-settleTime)
 				errtest.Must(t, f.checkFile(t.Context()))
-				if f.due {
-					errtest.Must(t, f.statement(t.Context()))
+				if f.resyncDue {
+					errtest.Must(t, f.resync(t.Context()))
 				}
 				return sink.Seen()
 			}
@@ -119,10 +119,10 @@ func TestAgentAndDnsmasqBeginAgain(t *testing.T) {
 		m, held, err := openJournal(path)
 		errtest.Must(t, err)
 		k := newLeaseTable(func(err error) { errtest.Must(t, err) })
-		k.memory, k.held, k.server = m, held, m.server.duid
+		k.journal, k.leases, k.server = m, held, m.server.duid
 		s := parseLeases(fmt.Appendf(nil, "duid %s\n0 7 %v * 00:02\n", server, knownAddress))
 		k.applyFile(&s, true, at(int64(i)), at(int64(i)))
-		if got, want := k.held[knownAddress].transaction, int64(knownStart); (got == want) != same {
+		if got, want := k.leases[knownAddress].transaction, int64(knownStart); (got == want) != same {
 			t.Errorf("run %d: transaction %d", i, got)
 		}
 		errtest.Must(t, m.close())
@@ -132,7 +132,7 @@ func TestAgentAndDnsmasqBeginAgain(t *testing.T) {
 // TestYesterdaysFile: dnsmasq writes after each client's message, so the newest clients do not all leave at once.
 func TestYesterdaysFile(t *testing.T) {
 	text := "duid 00:01\n"
-	files := []survey{}
+	files := []parsedFile{}
 	for n := range 5 {
 		files = append(files, parseLeases([]byte(text)))
 		text += fmt.Sprintf("%d %d 2001:db8::%x * 00:02:00:0%x\n", knownStart+7200+n, n, n+1, n)
@@ -142,7 +142,7 @@ func TestYesterdaysFile(t *testing.T) {
 		for n := range files {
 			k.applyFile(&files[n], true, at(int64(n)), at(int64(n)))
 		}
-		if d := k.applyFile(&files[back], true, at(9), at(9)); d.forgot != forgot || (len(d.ended) > 0) == forgot {
+		if d := k.applyFile(&files[back], true, at(9), at(9)); d.mayHaveLost != forgot || (len(d.ended) > 0) == forgot {
 			t.Errorf("back to %d of %d leases: %+v", back, len(files)-1, d)
 		}
 	}
@@ -152,38 +152,38 @@ func TestYesterdaysFile(t *testing.T) {
 // the client has renewed, and its lease is shorter now.
 func TestLeaseEndsEarlier(t *testing.T) {
 	const hour = 3600
-	file := func(first, second int64) *survey { // when the leases of two clients end
+	file := func(first, second int64) *parsedFile { // when the leases of two clients end
 		s := parseLeases(fmt.Appendf(nil, "duid 00:01\n%d 7 %v * 00:02\n%d 8 2001:db8::2 * 00:03\n", first, knownAddress, second))
 		return &s
 	}
 	none := parseLeases([]byte("duid 00:01\n"))
 	ends := func(hours int64) int64 { return knownStart + hours*hour }
 	for name, tc := range map[string]struct {
-		before []*survey // one an hour
-		after  *survey
+		before []*parsedFile // one an hour
+		after  *parsedFile
 		away   bool // the agent was, before the last file
 		older  bool
 	}{
-		"an older file":                        {[]*survey{&none, file(ends(25), ends(25)), file(ends(26), ends(26))}, file(ends(25), ends(25)), false, true},
-		"after the agent was away":             {[]*survey{&none, file(ends(25), ends(25)), file(ends(26), ends(26))}, file(ends(25), ends(25)), true, true},
-		"after dnsmasq had lost its leases":    {[]*survey{&none, file(ends(25), ends(25)), file(ends(26), ends(26)), &none}, file(ends(25), ends(25)), false, true},
-		"one has not renewed since":            {[]*survey{&none, file(ends(25), ends(25)), file(ends(26), ends(25))}, file(ends(25), ends(25)), false, true},
-		"the agent has just begun":             {[]*survey{file(ends(25), ends(25))}, file(ends(24), ends(25)), false, true},
-		"the lease had no end":                 {[]*survey{&none, file(0, ends(25))}, file(ends(24), ends(25)), false, true},
-		"renewed, and shorter":                 {[]*survey{&none, file(ends(25), ends(25)), file(ends(25), ends(26))}, file(ends(4), ends(26)), false, false},
-		"renewed, and shorter, without agent":  {[]*survey{&none, file(ends(25), ends(25)), file(ends(25), ends(26))}, file(ends(4), ends(26)), true, false},
-		"renewed, and no longer without end":   {[]*survey{&none, file(0, ends(25)), file(0, ends(26))}, file(ends(4), ends(26)), false, false},
-		"renewed, the other one before it too": {[]*survey{&none, file(ends(25), ends(25)), file(ends(25), ends(26)), file(ends(4), ends(26))}, file(ends(4), ends(5)), false, false},
+		"an older file":                        {[]*parsedFile{&none, file(ends(25), ends(25)), file(ends(26), ends(26))}, file(ends(25), ends(25)), false, true},
+		"after the agent was away":             {[]*parsedFile{&none, file(ends(25), ends(25)), file(ends(26), ends(26))}, file(ends(25), ends(25)), true, true},
+		"after dnsmasq had lost its leases":    {[]*parsedFile{&none, file(ends(25), ends(25)), file(ends(26), ends(26)), &none}, file(ends(25), ends(25)), false, true},
+		"one has not renewed since":            {[]*parsedFile{&none, file(ends(25), ends(25)), file(ends(26), ends(25))}, file(ends(25), ends(25)), false, true},
+		"the agent has just begun":             {[]*parsedFile{file(ends(25), ends(25))}, file(ends(24), ends(25)), false, true},
+		"the lease had no end":                 {[]*parsedFile{&none, file(0, ends(25))}, file(ends(24), ends(25)), false, true},
+		"renewed, and shorter":                 {[]*parsedFile{&none, file(ends(25), ends(25)), file(ends(25), ends(26))}, file(ends(4), ends(26)), false, false},
+		"renewed, and shorter, without agent":  {[]*parsedFile{&none, file(ends(25), ends(25)), file(ends(25), ends(26))}, file(ends(4), ends(26)), true, false},
+		"renewed, and no longer without end":   {[]*parsedFile{&none, file(0, ends(25)), file(0, ends(26))}, file(ends(4), ends(26)), false, false},
+		"renewed, the other one before it too": {[]*parsedFile{&none, file(ends(25), ends(25)), file(ends(25), ends(26)), file(ends(4), ends(26))}, file(ends(4), ends(5)), false, false},
 	} {
 		k, known := newLeaseTable(func(err error) { errtest.Must(t, err) }), map[netip.Addr]lease{}
 		for n, s := range tc.before {
 			k.applyFile(s, true, at(int64(n)*hour), at(int64(n)*hour))
-			maps.Copy(known, k.held)
+			maps.Copy(known, k.leases)
 		}
-		k.read = !tc.away
+		k.fileWasRead = !tc.away
 		now := at(int64(len(tc.before)) * hour)
 		d := k.applyFile(tc.after, true, now, now)
-		if d.forgot != tc.older || len(d.changed) == 0 {
+		if d.mayHaveLost != tc.older || len(d.changed) == 0 {
 			t.Errorf("%s: %+v", name, d)
 		}
 		for _, l := range d.changed {
@@ -197,7 +197,7 @@ func TestLeaseEndsEarlier(t *testing.T) {
 // TestWhatIsGuessedProvesNothing: all leases that were there when the agent started seem to have the same age. After dnsmasq got a backup, this must
 // not look as if it still had the newest of them.
 func TestWhatIsGuessedProvesNothing(t *testing.T) {
-	file := func(server string, clients ...int) *survey {
+	file := func(server string, clients ...int) *parsedFile {
 		text := "duid " + server + "\n"
 		for _, n := range clients {
 			text += fmt.Sprintf("%d %d 2001:db8::%x * 00:02:00:0%x\n", knownStart+7200+n, n, n, n)
@@ -207,13 +207,13 @@ func TestWhatIsGuessedProvesNothing(t *testing.T) {
 	}
 	k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 	stamp := func(n int) uint32 {
-		l := k.held[netip.MustParseAddr(fmt.Sprintf("2001:db8::%x", n))]
+		l := k.leases[netip.MustParseAddr(fmt.Sprintf("2001:db8::%x", n))]
 		return k.upsert(&l, 0).GetUpsert().GetStamp()
 	}
 	k.applyFile(file("00:01", 1, 2), true, at(0), at(0))
 	k.applyFile(file("00:01", 1, 2, 3), true, at(5), at(5))
 	guessed, known := stamp(1), stamp(3)
-	if d := k.applyFile(file("00:02", 1, 3), true, at(9), at(9)); !d.forgot || stamp(1) == guessed || stamp(3) != known {
+	if d := k.applyFile(file("00:02", 1, 3), true, at(9), at(9)); !d.mayHaveLost || stamp(1) == guessed || stamp(3) != known {
 		t.Errorf("stamps %d and %d after %d and %d; %+v", stamp(1), stamp(3), guessed, known, d)
 	}
 }
@@ -248,7 +248,7 @@ func TestScriptSaysWhatEnded(t *testing.T) {
 				ends++
 			}
 		}
-		if ends != 2 || d.forgot != (before == 0) {
+		if ends != 2 || d.mayHaveLost != (before == 0) {
 			t.Errorf("%d ends, %d of them told before the file; %+v", ends, before, d)
 		}
 	}
@@ -297,8 +297,8 @@ func TestEndReportedAfterTheFileLackedTheLease(t *testing.T) {
 	errtest.Must(t, err)
 	f := &follower{source: source, sink: leasetest.NewSink(at(600))}
 	e := eventOf(true, knownStart+7200, 7200)
-	l := e.granted(at(0))
-	source.known.over[l.address] = missingLease{lease: l, noticed: at(590), kept: true}
+	l := e.grantedLease(at(0))
+	source.known.missing[l.address] = missingLease{lease: l, noticed: at(590), kept: true}
 	errtest.Must(t, f.handleEvent(t.Context(), delivery{event{lease: l, gone: true}, at(600), make(chan error, 1)}))
 	if ends := f.sink.(*leasetest.Sink).Seen().Ends; len(ends) != 1 || ends[0].GetAgeMs() != 595_000 {
 		t.Errorf("ends %v, want one of 595 s ago", ends)
@@ -309,7 +309,7 @@ func TestEndReportedAfterTheFileLackedTheLease(t *testing.T) {
 // is cut, and lacks two other clients as well.
 func TestScriptReportsAnEndLate(t *testing.T) {
 	const expires = knownStart + 7200
-	file := func(text string, last int64) *survey {
+	file := func(text string, last int64) *parsedFile {
 		for n := 2; n < 4; n++ {
 			text += fmt.Sprintf("%d %d 2001:db8::%x * 00:02:0%x\n", expires, n, n+1, n)
 		}
@@ -341,7 +341,7 @@ func TestScriptReportsAnEndLate(t *testing.T) {
 		k.applyFile(file(first, tc.before), true, at(9), at(9))
 		tc.happens(k)
 		d := k.applyFile(&short, true, at(12), at(12))
-		if !d.forgot || len(d.ended) > 1 || (len(d.ended) == 1) != tc.ended {
+		if !d.mayHaveLost || len(d.ended) > 1 || (len(d.ended) == 1) != tc.ended {
 			t.Errorf("%s: %+v", name, d)
 		}
 		if _, ended := k.applyEvent(del(tc.before-1), at(13)); ended != nil && tc.before > 0 {
@@ -356,8 +356,8 @@ func TestReplacedIPv4File(t *testing.T) {
 	source, err := New(Config{Leases: path, IPv4: true})
 	errtest.Must(t, err)
 	sink := leasetest.NewSink(time.Time{})
-	f := &follower{source: source, sink: sink, due: true}
-	defer f.release()
+	f := &follower{source: source, sink: sink, resyncDue: true}
+	defer f.closeFile()
 	replace := func(clients ...int) leasetest.Seen {
 		var text []byte
 		for _, n := range clients {
@@ -366,7 +366,7 @@ func TestReplacedIPv4File(t *testing.T) {
 		errtest.Must(t, os.WriteFile(path+".new", text, 0o600))
 		errtest.Must(t, os.Rename(path+".new", path))
 		errtest.Must(t, f.checkFile(t.Context()))
-		f.asked = f.asked.Add(-cutSettleTime)
+		f.readAt = f.readAt.Add(-cutSettleTime)
 		errtest.Must(t, f.checkFile(t.Context()))
 		errtest.Must(t, f.resyncIfDue(t.Context()))
 		return sink.Seen()

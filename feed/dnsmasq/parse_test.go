@@ -123,7 +123,7 @@ func TestBadLines(t *testing.T) {
 		"own duid": {"duid xx", ErrDUID, false},
 	} {
 		s := parseLeases([]byte("duid 00:01\n" + tc.line + "\n" + strings.Replace(good, "::1", "::2", 1) + "\n"))
-		newLeaseTable(func(err error) { errtest.Must(t, err) }).identify(&s)
+		newLeaseTable(func(err error) { errtest.Must(t, err) }).fillMissingDUIDs(&s)
 		if len(s.problems) != 1 || s.problems[0].Line != 2 || !errors.Is(s.problems[0].Err, tc.err) || len(s.leases) != 1 || s.refused[netip.MustParseAddr("2001:db8::1")] != tc.kept {
 			t.Errorf("%s: %v, %d leases, refused %v", name, s.problems, len(s.leases), s.refused)
 		}
@@ -173,7 +173,7 @@ func FuzzLeases(f *testing.F) {
 		}
 		for _, a := range slices.Collect(maps.Keys(s.leases)) {
 			l := s.leases[a]
-			l.granted(1795000000)
+			l.setGrantTime(1795000000)
 			if c := l.upsert(0); c.GetUpsert().GetValid() == 0 {
 				t.Errorf("%+v", c)
 			}
@@ -195,4 +195,4 @@ func FuzzEvent(f *testing.F) {
 	})
 }
 
-func parseLeases(text []byte) survey { return parseLeasesBy(parseLine, text) }
+func parseLeases(text []byte) parsedFile { return parseLeasesBy(parseLine, text) }

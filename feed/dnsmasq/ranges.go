@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// maxConfig bounds a configuration file, in octets.
+// maxConfig is the maximum size of a configuration file, in octets.
 const maxConfig = 64 << 20
 
 // ReadConfig reads the IPv4 links from the dhcp-range lines of dnsmasq's configuration, including the files that conf-file and conf-dir name.
@@ -34,7 +34,7 @@ func ReadConfig(path string) ([]binding.Link, error) {
 	return r.Links(), nil
 }
 
-// readConfig is ReadConfig that returns all that was found, also after an error.
+// readConfig is like ReadConfig, but returns everything that it has found, even after an error.
 func readConfig(path string) (*configReader, error) {
 	r := &configReader{read: map[string]bool{}}
 	read := r.file
@@ -91,7 +91,7 @@ func (r *configReader) file(path string) error {
 		case "dhcp-range":
 			r.dhcpRange(values)
 		case "dhcp-host":
-			r.leaseTime(values)
+			r.recordLeaseTime(values)
 		case "dhcp-leasefile":
 			r.leases = strings.Trim(value, "\" \r\n")
 		case "leasefile-ro":
@@ -135,7 +135,9 @@ func (r *configReader) folder(path string, endings []string) error {
 				return starred == star && e != "" && strings.HasSuffix(name, ending)
 			})
 		}
-		if entry.IsDir() || name[0] == '.' || name[0] == '#' || strings.HasSuffix(name, "~") || strings.Contains(name, ".dpkg-") || has(false) || selects && !has(true) {
+		hiddenOrBackup := name[0] == '.' || name[0] == '#' || strings.HasSuffix(name, "~") || strings.Contains(name, ".dpkg-")
+		excluded := has(false) || selects && !has(true)
+		if entry.IsDir() || hiddenOrBackup || excluded {
 			continue
 		}
 		if err := r.file(filepath.Join(path, name)); err != nil {
@@ -145,13 +147,13 @@ func (r *configReader) folder(path string, endings []string) error {
 	return nil
 }
 
-// dhcpRange takes [tag:…,][set:…,]start[,end|mode][,netmask[,broadcast]][,lease time].
+// dhcpRange parses the values of a dhcp-range line: [tag:…,][set:…,]start[,end|mode][,netmask[,broadcast]][,lease time].
 func (r *configReader) dhcpRange(values []string) {
 	i := slices.IndexFunc(values, isIPv4)
 	if i < 0 || slices.Contains(values, "proxy") { // an IPv6 range, or another server gives the addresses
 		return
 	}
-	if !r.leaseTime(values[i:]) {
+	if !r.recordLeaseTime(values[i:]) {
 		r.longest = max(r.longest, defaultLeaseTime)
 	}
 	name := ""
@@ -187,8 +189,8 @@ var (
 	timeUnits     = map[string]uint64{"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
 )
 
-// leaseTime notes the lease time among the values of a line, and reports whether there is one.
-func (r *configReader) leaseTime(values []string) bool {
+// recordLeaseTime records the lease time among the values of a line, and reports whether there is one.
+func (r *configReader) recordLeaseTime(values []string) bool {
 	for _, v := range values {
 		if m := leaseTimeForm.FindStringSubmatch(strings.ToLower(v)); m != nil {
 			n, _ := strconv.ParseUint(m[1], 10, 32) // too large a number gives the largest, which is infinity

@@ -7,11 +7,11 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 )
 
-// maxFormer bounds the former files that are watched beside the first. Each takes an inotify instance, of which a user has 128.
+// maxFormer is how many replaced files are watched in addition to the first. Each needs one of the user's 128 inotify instances.
 const maxFormer = 3
 
-// formerFiles finds out whether dnsmasq writes to a file that has lost the name of the lease file: sed -i, an editor or mv has put another one
-// in its place. dnsmasq opens the file only when it starts. Until it writes to the former file, the new one lacks nothing.
+// formerFiles detects that dnsmasq writes to a lease file that was replaced, for example by sed -i, an editor or mv. dnsmasq opens its file
+// only when it starts. The new file is complete until dnsmasq writes to the former file.
 type formerFiles struct {
 	watches   []*filewatch.Writes
 	written   *filewatch.Writes // the one that dnsmasq has written to, and has not closed; nil: none
@@ -41,13 +41,13 @@ func (o *formerFiles) close() {
 	}
 }
 
-// checkFormer returns an error if dnsmasq does not write the file that has the name of the lease file.
+// checkFormer returns an error if dnsmasq does not write the file that is now at the path of the lease file.
 func (f *follower) checkFormer() error {
 	o, path := f.source.former, f.source.config.Leases
 	for _, w := range o.watches {
 		w.Tell(func() { o.written, o.lost = w, true }, func() {
 			if o.written == w {
-				o.written, f.due = nil, true
+				o.written, f.resyncDue = nil, true
 			}
 		})
 	}

@@ -30,13 +30,13 @@ func TestLeaseFileSavedAgain(t *testing.T) {
 		c, err := readFile(path)
 		errtest.Must(t, err)
 		if strings.Contains(how, leasetest.NoLastEnd) {
-			if err := c.missingPart(); !errors.Is(err, ErrTorn) {
+			if err := c.checkComplete(); !errors.Is(err, ErrTorn) {
 				t.Errorf("%s: %v", how, err)
 			}
 			continue
 		}
-		if got := parseLeases(c.text); c.missingPart() != nil || !maps.Equal(got.leases, want.leases) || len(got.problems) > 0 || got.server != want.server {
-			t.Errorf("%s: %v, %+v, want %+v", how, c.missingPart(), got, want)
+		if got := parseLeases(c.text); c.checkComplete() != nil || !maps.Equal(got.leases, want.leases) || len(got.problems) > 0 || got.server != want.server {
+			t.Errorf("%s: %v, %+v, want %+v", how, c.checkComplete(), got, want)
 		}
 	}
 }

@@ -54,14 +54,14 @@ type Source struct {
 	newBell   func() bell
 	abandoned func(path string) bool // see filewatch.Abandoned
 
-	known      *leaseTable     // only the goroutine of Run uses it
-	file       fs.FileInfo     // the lease file that was accepted last; only the goroutine of Run uses it
-	former     *formerFiles    // outlasts a Run, because a file without a name cannot be watched again
-	complained map[string]bool // the unusable lines of that file
+	known         *leaseTable     // only the goroutine of Run uses it
+	file          fs.FileInfo     // the lease file that was accepted last; only the goroutine of Run uses it
+	former        *formerFiles    // outlasts a Run, because a file without a name cannot be watched again
+	reportedLines map[string]bool // the unusable lines of the accepted file
 
-	looks      look.Requests[feed.Proof]
-	problems   problem.Set
-	complaints *rate.Limiter // limits the log lines about bad input
+	looks    look.Requests[feed.Proof]
+	problems problem.Set
+	logLimit *rate.Limiter // limits the log lines about bad input
 
 	mu     sync.Mutex
 	totals Totals
@@ -113,13 +113,13 @@ func New(config Config) (*Source, error) {
 	}
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	s := &Source{config: config, complained: map[string]bool{}, complaints: loglimit.New()}
+	s := &Source{config: config, reportedLines: map[string]bool{}, logLimit: loglimit.New()}
 	s.abandoned = func(path string) bool { return filewatch.Abandoned("dnsmasq", path) }
 	s.former = &formerFiles{}
 	runtime.AddCleanup(s, (*formerFiles).close, s.former)
 	s.problems.Declare(leaseFile, unwrittenFile, confFile, eventSocket, stateFile, unsentLeases)
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
-	s.known = newLeaseTable(func(err error) { s.note(stateFile, err) })
+	s.known = newLeaseTable(func(err error) { s.setProblem(stateFile, err) })
 	return s, nil
 }
 
@@ -132,8 +132,8 @@ func (s *Source) Condition() feed.Condition {
 	return c
 }
 
-// note stores p with the text of err, or ends p if err is nil, and logs a change.
-func (s *Source) note(p problem.Problem, err error) { s.problems.Report(s.config.Logger, p, err) }
+// setProblem stores p with the text of err, or clears p if err is nil. It logs each change.
+func (s *Source) setProblem(p problem.Problem, err error) { s.problems.Report(s.config.Logger, p, err) }
 
 // Totals returns the source's counters. It is safe for concurrent use.
 func (s *Source) Totals() Totals {
@@ -154,23 +154,23 @@ func (s *Source) report(problems []LineError) {
 	for _, e := range problems {
 		e.File = s.config.Leases
 		now[e.text] = true
-		if s.complained[e.text] {
+		if s.reportedLines[e.text] {
 			continue
 		}
 		s.count(func(t *Totals) { t.Refused++ })
 		if s.config.Report != nil {
 			s.config.Report(e)
-		} else if s.complaints.Allow() {
+		} else if s.logLimit.Allow() {
 			s.config.Logger.Warn("cannot use a line of dnsmasq's lease file", "file", e.File, "line", e.Line, "error", e.Err)
 		}
 	}
-	s.complained = now
+	s.reportedLines = now
 }
 
 // badEvent counts and logs an event of dnsmasq's script that cannot be read.
 func (s *Source) badEvent(err error) {
 	s.count(func(t *Totals) { t.BadEvents++ })
-	if s.complaints.Allow() {
+	if s.logLimit.Allow() {
 		s.config.Logger.Warn("cannot use an event from dnsmasq; skipping it", "error", err)
 	}
 }
@@ -178,6 +178,6 @@ func (s *Source) badEvent(err error) {
 // Run sends all leases of dnsmasq, then their changes, and a resync every Config.Resync. After an error with a file or the socket it retries,
 // and Condition reports the error. Run returns only when ctx ends or the sink fails.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
-	f := &follower{source: s, sink: sink, due: true}
+	f := &follower{source: s, sink: sink, resyncDue: true}
 	return f.run(ctx)
 }

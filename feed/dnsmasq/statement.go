@@ -11,27 +11,27 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// canResync tells whether enough is known of dnsmasq's leases for a full statement: of a file that was read once while it
-// was written, too few leases may be known.
-func (f *follower) canResync() bool { return f.believed != nil && !f.hurried }
+// canResync reports whether enough leases are known for a resync. If the only file so far was read while dnsmasq was writing it, leases may be
+// missing.
+func (f *follower) canResync() bool { return f.accepted != nil && !f.mayBeIncomplete }
 
-// sameTime is how long after its last transaction a lease is stated to have ended, if the real time is not known. It is more than the
-// clocks of two servers may differ. So this lease ends, but not one that another server has given later.
-const sameTime = 5 * time.Second
+// unknownEndDelay is added to the time of a lease's last transaction to get the time of its end, if the real time is unknown. It is more than
+// the clocks of two servers may differ. So this lease ends, but a lease that another server has granted later does not.
+const unknownEndDelay = 5 * time.Second
 
-// state reports to the cluster which leases of dnsmasq have changed. at is the latest time when that can have happened, in milliseconds
-// since 1970.
-func (f *follower) state(ctx context.Context, d *differences, at int64) error {
+// sendChanges sends the changed and the ended leases to the cluster. at is the latest possible time of these changes, in milliseconds since
+// 1970.
+func (f *follower) sendChanges(ctx context.Context, d *differences, at int64) error {
 	if len(d.changed)+len(d.ended) == 0 {
 		return nil
 	}
 	for i := range d.ended {
 		l, ended := &d.ended[i], at
-		if !l.leased(at / 1000) {
+		if !l.activeAt(at / 1000) {
 			continue // the cluster ends expired leases by itself
 		}
-		if d.missed {
-			ended = min(at, l.transaction*1000+sameTime.Milliseconds())
+		if d.endTimeUnknown {
+			ended = min(at, l.transaction*1000+unknownEndDelay.Milliseconds())
 		}
 		if err := f.sink.Change(ctx, l.end(f.sink.Now().UnixMilli(), ended)); err != nil {
 			return err
@@ -40,7 +40,7 @@ func (f *follower) state(ctx context.Context, d *differences, at int64) error {
 	for i := range d.changed {
 		l := &d.changed[i]
 		now := f.sink.Now()
-		if !l.leased(now.Unix()) {
+		if !l.activeAt(now.Unix()) {
 			continue // the cluster ends expired leases by itself
 		}
 		if err := f.sink.Change(ctx, f.source.known.upsert(l, now.UnixMilli())); err != nil {
@@ -54,19 +54,19 @@ func (f *follower) state(ctx context.Context, d *differences, at int64) error {
 // which addresses it lacks the leases.
 func (f *follower) resyncIfDue(ctx context.Context) error {
 	switch {
-	case f.canResync() && (f.due || !time.Now().Before(f.next)):
-		return f.statement(ctx)
-	case f.canResync() || f.announced || !f.source.config.IPv4 || !f.source.problems.Has(leaseFile):
+	case f.canResync() && (f.resyncDue || !time.Now().Before(f.nextResync)):
+		return f.resync(ctx)
+	case f.canResync() || f.linksSent || !f.source.config.IPv4 || !f.source.problems.Has(leaseFile):
 		return nil
 	}
-	if err := f.begin(ctx, feed.Statement{}); err != nil {
+	if err := f.beginResync(ctx, feed.Statement{}); err != nil {
 		return err
 	}
 	return f.sink.Flush(ctx)
 }
 
-// begin begins a resync, with the source's family and links.
-func (f *follower) begin(ctx context.Context, st feed.Statement) error {
+// beginResync begins a resync, with the source's family and links.
+func (f *follower) beginResync(ctx context.Context, st feed.Statement) error {
 	st.Links, st.Family = f.config.known, ingestv1.Family_FAMILY_IPV6
 	if f.source.config.IPv4 {
 		st.Family = ingestv1.Family_FAMILY_IPV4
@@ -82,21 +82,21 @@ func (f *follower) begin(ctx context.Context, st feed.Statement) error {
 			return err
 		}
 	}
-	f.announced = true
+	f.linksSent = true
 	return nil
 }
 
-// statement tells the cluster of every lease of dnsmasq that is known.
-func (f *follower) statement(ctx context.Context) error {
+// resync sends all known leases of dnsmasq to the cluster.
+func (f *follower) resync(ctx context.Context) error {
 	former := f.source.former
-	if err := f.begin(ctx, feed.Statement{Memory: f.source.known.begin(f.sink.Now().Unix()), Clock: true, Lost: former.lost}); err != nil {
+	if err := f.beginResync(ctx, feed.Statement{Memory: f.source.known.memoryForResync(f.sink.Now().Unix()), Clock: true, Lost: former.lost}); err != nil {
 		return err
 	}
-	held := f.source.known.held
+	held := f.source.known.leases
 	for _, a := range slices.SortedFunc(maps.Keys(held), netip.Addr.Compare) {
 		l := held[a]
 		now := f.sink.Now()
-		if !l.leased(now.Unix()) {
+		if !l.activeAt(now.Unix()) {
 			continue
 		}
 		if err := f.sink.Change(ctx, f.source.known.upsert(&l, now.UnixMilli())); err != nil {
@@ -107,7 +107,7 @@ func (f *follower) statement(ctx context.Context) error {
 		return err
 	}
 	former.lost = former.written != nil
-	f.due, f.next = false, time.Now().Add(f.source.config.Resync)
+	f.resyncDue, f.nextResync = false, time.Now().Add(f.source.config.Resync)
 	f.source.count(func(t *Totals) { t.Statements++ })
 	return nil
 }

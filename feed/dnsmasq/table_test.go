@@ -19,7 +19,7 @@ var (
 
 const knownStart = 1_795_000_000
 
-func file(expires int64, duid string) *survey {
+func file(expires int64, duid string) *parsedFile {
 	s := parseLeases(fmt.Appendf(nil, "duid 00:01\n%d 7 %v * %s\n", expires, knownAddress, duid))
 	return &s
 }
@@ -98,7 +98,7 @@ func TestTimesAreDerived(t *testing.T) {
 	} {
 		k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 		tc.steps(k)
-		l := k.held[knownAddress]
+		l := k.leases[knownAddress]
 		if l.transaction != knownStart+tc.transaction || l.valid != tc.valid || l.relay.IsValid() != tc.relay {
 			t.Errorf("%s: %+v", name, l)
 		}
@@ -121,7 +121,7 @@ func TestWhatIsNotSurelyWholeEndsNothingAtOnce(t *testing.T) {
 	}
 	k.applyFile(full, true, at(5), at(5))
 	bad := parseLeases(fmt.Appendf(nil, "duid 00:01\nx 7 %v * 00:02\n", knownAddress))
-	if d := k.applyFile(&bad, true, at(6), at(6)); len(d.ended) != 0 || len(k.held) != 1 {
+	if d := k.applyFile(&bad, true, at(6), at(6)); len(d.ended) != 0 || len(k.leases) != 1 {
 		t.Errorf("ended by a line that cannot be read: %v", d.ended)
 	}
 	if d := k.applyFile(&empty, true, at(7), at(7)); len(d.ended) != 1 {
@@ -137,12 +137,12 @@ func TestMemory(t *testing.T) {
 		t.Fatalf("%v", held)
 	}
 	k := newLeaseTable(func(err error) { errtest.Must(t, err) })
-	k.memory = m
+	k.journal = m
 	for i := range int64(1500) { // more than are kept before the journal is written anew
 		k.applyEvent(eventOf(true, knownStart+i+100, 100), at(i))
 		k.applyFile(file(knownStart+i+100, "00:02"), true, at(i), at(i))
 	}
-	want := k.held[knownAddress]
+	want := k.leases[knownAddress]
 	if m.lines > 1200 {
 		t.Errorf("%d lines for one lease", m.lines)
 	}
@@ -152,7 +152,7 @@ func TestMemory(t *testing.T) {
 	if held[knownAddress] != want || len(held) != 1 {
 		t.Errorf("%+v, want %+v", held, want)
 	}
-	k.memory, k.held = m, held
+	k.journal, k.leases = m, held
 	empty := parseLeases([]byte("duid 00:01\n"))
 	k.applyFile(&empty, true, at(1), at(1))
 	errtest.Must(t, m.close())
@@ -170,8 +170,8 @@ func TestMemoryOutlivesDamage(t *testing.T) {
 	m, _, err := openJournal(path)
 	errtest.Must(t, err)
 	e := eventOf(true, knownStart+100, 100)
-	l := e.granted(at(0))
-	errtest.Must(t, m.note(entryOf(&l), nil))
+	l := e.grantedLease(at(0))
+	errtest.Must(t, m.add(entryOf(&l), nil))
 	errtest.Must(t, m.close())
 	text, err := os.ReadFile(path)
 	errtest.Must(t, err)
@@ -199,9 +199,9 @@ func TestMemoryHeals(t *testing.T) {
 	source, err := New(Config{Leases: "leases", State: path})
 	errtest.Must(t, err)
 	k := source.known
-	k.memory, _, err = openJournal(path)
+	k.journal, _, err = openJournal(path)
 	errtest.Must(t, err)
-	errtest.Must(t, k.memory.file.Close()) // as if the disk were full
+	errtest.Must(t, k.journal.file.Close()) // as if the disk were full
 	k.applyFile(file(knownStart+100, "00:02"), true, at(0), at(0))
 	if source.Condition().Trouble == "" {
 		t.Error("no trouble")
@@ -210,11 +210,11 @@ func TestMemoryHeals(t *testing.T) {
 	if trouble := source.Condition().Trouble; trouble != "" {
 		t.Errorf("trouble that is over: %s", trouble)
 	}
-	errtest.Must(t, k.memory.close())
+	errtest.Must(t, k.journal.close())
 	_, held, err := openJournal(path)
 	errtest.Must(t, err)
-	if held[knownAddress] != k.held[knownAddress] || len(held) != 1 {
-		t.Errorf("%+v, want %+v", held, k.held)
+	if held[knownAddress] != k.leases[knownAddress] || len(held) != 1 {
+		t.Errorf("%+v, want %+v", held, k.leases)
 	}
 }
 
@@ -224,17 +224,17 @@ func TestALeaseThatIsBackHasItsRelay(t *testing.T) {
 	full, empty := file(knownStart+7200, "00:02"), parseLeases([]byte("duid 00:01\n"))
 	k.applyEvent(eventOf(true, knownStart+7200, 7200), at(0))
 	k.applyFile(full, true, at(0), at(0))
-	want := k.held[knownAddress]
+	want := k.leases[knownAddress]
 	if d := k.applyFile(&empty, true, at(1), at(1)); len(d.ended) != 1 || !want.relay.IsValid() {
 		t.Errorf("%+v, %+v", d, want)
 	}
 	k.applyFile(full, true, at(2), at(2))
-	if got := k.held[knownAddress]; got != want {
+	if got := k.leases[knownAddress]; got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 	k.applyFile(&empty, true, at(3), at(3))
 	k.applyFile(file(knownStart+7300, "00:02"), true, at(100), at(100)) // leased again, and nobody has told from where
-	if got := k.held[knownAddress]; got.relay.IsValid() {
+	if got := k.leases[knownAddress]; got.relay.IsValid() {
 		t.Errorf("%+v", got)
 	}
 }
@@ -245,12 +245,12 @@ func TestHintsDoNotPileUp(t *testing.T) {
 	empty := parseLeases([]byte("duid 00:01\n"))
 	k.applyEvent(eventOf(true, 0, 0), at(0)) // for ever
 	k.applyFile(&empty, true, at(1), at(1))
-	if len(k.hints) != 1 {
+	if len(k.pending) != 1 {
 		t.Error("forgotten before the file can have it")
 	}
 	k.applyFile(&empty, true, at(200), at(200))
-	if len(k.hints) != 0 {
-		t.Errorf("%+v", k.hints)
+	if len(k.pending) != 0 {
+		t.Errorf("%+v", k.pending)
 	}
 }
 
@@ -260,14 +260,14 @@ func TestScriptFallsSilent(t *testing.T) {
 		k := newLeaseTable(func(err error) { errtest.Must(t, err) })
 		empty := parseLeases([]byte("duid 00:01\n"))
 		k.applyFile(&empty, true, at(0), at(0))
-		k.heard = true
+		k.scriptWorks = true
 		k.applyFile(file(knownStart+7300, "00:02"), true, at(101), at(100))
 		if !silent {
 			k.applyEvent(eventOf(true, knownStart+7300, 7200), at(102))
 		}
 		k.applyFile(file(knownStart+7300, "00:02"), true, at(300), at(300))
-		if k.heard == silent {
-			t.Errorf("the script is silent: %v, but the table expects it to report ends: %v", silent, k.heard)
+		if k.scriptWorks == silent {
+			t.Errorf("the script is silent: %v, but the table expects it to report ends: %v", silent, k.scriptWorks)
 		}
 	}
 }
@@ -275,7 +275,7 @@ func TestScriptFallsSilent(t *testing.T) {
 // TestLeaseWithoutDUID: dnsmasq has lost its file, and writes a lease without DUID when the client comes back. The client is the one from before.
 func TestLeaseWithoutDUID(t *testing.T) {
 	k := newLeaseTable(func(err error) { errtest.Must(t, err) })
-	unnamed := func(iaid int) *survey {
+	unnamed := func(iaid int) *parsedFile {
 		s := parseLeases(fmt.Appendf(nil, "duid 00:09\n%d %d %v * *\n", knownStart+9000, iaid, knownAddress))
 		return &s
 	}

@@ -114,10 +114,10 @@ func TestCopyIsClosedLate(t *testing.T) {
 	errtest.Must(t, err)
 	sink := leasetest.NewSink(time.Time{})
 	f := &follower{source: source, sink: sink}
-	defer f.release()
+	defer f.closeFile()
 	settle := func() {
 		errtest.Must(t, f.checkFile(t.Context()))
-		f.asked, f.waiting = f.asked.Add(-settleTime), time.Now().Add(time.Hour) // however slow this machine is
+		f.readAt, f.waitingSince = f.readAt.Add(-settleTime), time.Now().Add(time.Hour) // however slow this machine is
 		errtest.Must(t, f.checkFile(t.Context()))
 	}
 	dnsmasq := write(backup + "0 2 2001:db8::2 * 00:02:00:02\n")
