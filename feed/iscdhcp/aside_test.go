@@ -23,7 +23,7 @@ func TestReplacedWhileDHCPDRuns(t *testing.T) {
 	steps := 0
 	look := func(what string, astray bool, want ...string) {
 		t.Helper()
-		errtest.Must(t, f.look(t.Context()))
+		errtest.Must(t, f.readChanges(t.Context()))
 		seen := sink.Seen()
 		var got []string
 		for key := range seen.Leases {
@@ -57,7 +57,7 @@ func TestReplacedWhileDHCPDRuns(t *testing.T) {
 	look("edited again", false, "a", "b", "c")
 	writes(na('a', "a", "released", 2) + na('d', "d", "active", 2))
 	look("dhcpd writes", true, "b", "c", "d")
-	f.due = true
+	f.resyncDue = true
 	look("a full statement", true, "b", "c", "d")
 	replace(edited)
 	look("edited once more", false, "a", "b", "c", "d") // nobody can know yet that this is not what dhcpd has written
@@ -75,8 +75,8 @@ func TestReplacedWhileDHCPDRuns(t *testing.T) {
 	appendTo(t, file, na('e', "e", "released", 5)+na('1', "1", "active", 5))
 	look("dhcpd writes to it", false, "1", "c", "d")
 	replace(head + na('d', "d", "active", 2) + na('1', "1", "active", 5))
-	if look("the next hour", false, "1", "c", "d"); len(source.aside) != 1 {
-		t.Errorf("%d replaced files are open, want one", len(source.aside))
+	if look("the next hour", false, "1", "c", "d"); len(source.formerFiles) != 1 {
+		t.Errorf("%d replaced files are open, want one", len(source.formerFiles))
 	}
 	errtest.Must(t, errors.Join(f.close(), dhcpd.Close()))
 }

@@ -5,28 +5,29 @@ import (
 	"errors"
 )
 
-// errCached says that dhcpd records relays, but not each time.
+// errCached warns that dhcpd records relay data, but not for every request.
 var errCached = errors.New("a client that moves to another port stays at the old one until it renews, because dhcpd writes nothing " +
 	`in the first part of a lease (put "dhcp-cache-threshold 0;" beside "on commit")`)
 
-// errCached4 says the same of option 82.
+// errCached4 is the same warning for option 82.
 var errCached4 = errors.New("a client that moves to another line keeps its old option 82, because dhcpd writes nothing " +
 	`in the first part of a lease (put "dhcp-cache-threshold 0;" into dhcpd's configuration)`)
 
-// leaseCache finds out whether dhcpd answers from its cache in any pool. dhcp-cache-threshold counts for its block and those inside it.
+// leaseCache detects whether dhcpd answers from its lease cache in any pool. A dhcp-cache-threshold applies to its block and the blocks
+// inside.
 type leaseCache struct {
-	ipv4   bool       // the pools of dhcpd -4 count, and no others
+	ipv4   bool       // whether the pools of dhcpd -4 are checked, instead of those of dhcpd -6
 	relays bool       // the configuration records relay data
 	used   bool       // a block with pools has set a threshold above 0
-	block  cacheBlock // the one that is being read
+	block  cacheBlock // the block that is being read
 }
 
 type cacheBlock struct {
-	set, off bool // whether it has the statement, and with 0
-	pools    bool // it has pools for which no inner block has the statement
+	set, off bool // whether the block sets the threshold, and whether it sets it to 0
+	pools    bool // whether it has pools for which no inner block sets the threshold
 }
 
-// statement notes a statement of the block.
+// statement records a configuration statement of the current block.
 func (c *leaseCache) statement(words []token) {
 	switch {
 	case len(words) < 2:
@@ -39,7 +40,7 @@ func (c *leaseCache) statement(words []token) {
 	}
 }
 
-// within reads an inner block.
+// within calls read for an inner block, and merges the result into the current block.
 func (c *leaseCache) within(read func() error) error {
 	outer := c.block
 	c.block = cacheBlock{}
@@ -50,7 +51,8 @@ func (c *leaseCache) within(read func() error) error {
 	return err
 }
 
-// notice returns errCached, errCached4 or nil, after the whole configuration was read. option82 says that dhcpd has leases with that option.
+// notice returns errCached, errCached4 or nil. Call it after the whole configuration was read. option82 means that dhcpd has leases with that
+// option.
 func (c *leaseCache) notice(option82 bool) error {
 	switch cached := c.used || c.block.pools && !c.block.off; {
 	case cached && c.ipv4 && option82:

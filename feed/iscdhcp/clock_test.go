@@ -29,8 +29,8 @@ func TestFastClockEndsNothing(t *testing.T) {
 	t.Cleanup(func() { errtest.Must(t, f.close()) })
 	look := func(want int) leasetest.Seen {
 		t.Helper()
-		f.due = true
-		errtest.Must(t, f.look(t.Context()))
+		f.resyncDue = true
+		errtest.Must(t, f.readChanges(t.Context()))
 		seen := sink.Seen()
 		if len(seen.Leases) != want || len(seen.Ends) > 0 {
 			t.Errorf("%d leases, want %d; ends %v", len(seen.Leases), want, seen.Ends)
@@ -47,6 +47,6 @@ func TestFastClockEndsNothing(t *testing.T) {
 		t.Errorf("begun with %+v, then %+v", doubted.Begun, again.Begun)
 	}
 	appendTo(t, file, na('a', "a", "active", 20)) // renewed, and run out as well
-	errtest.Must(t, f.look(t.Context()))
+	errtest.Must(t, f.readChanges(t.Context()))
 	look(2)
 }

@@ -21,8 +21,8 @@ import (
 
 // The delays until a configuration is read again although it has not changed.
 const (
-	configRetry = 2 * time.Second // it could not be read
-	nameRetry   = time.Minute     // it has a name after fixed-address, whose address may change or was not found
+	configRetry = 2 * time.Second // after an error in reading it
+	nameRetry   = time.Minute     // if it has a host name after fixed-address: the name may not resolve yet, or its address may change
 )
 
 // ErrOrphan is wrapped when dhcpd does not write the lease file that the source follows.
@@ -38,7 +38,7 @@ func CheckLeases(leases, config string) error {
 	return orphanError(leases, c.otherFile(leases, c.onlyFamily()))
 }
 
-// otherFile returns the lease file that the configuration names for a family, unless that is the file leases; empty: none.
+// otherFile returns the lease file that the configuration names for a family. It returns "" if there is none, or if that is the file leases.
 func (c *configReader) otherFile(leases string, family ingestv1.Family) string {
 	if c == nil || family == 0 {
 		return ""
@@ -61,9 +61,10 @@ func orphanError(leases, other string) error {
 		ErrOrphan, leases, other)
 }
 
-// orphan returns an error if dhcpd writes another lease file than the source's. dhcpd's option -lf overrides its configuration. So the source's
-// file is used if it was written later than the other one; or, if the other one cannot be found, after the source was created.
-func (f *follower) orphan() error {
+// checkOrphan returns an error if dhcpd writes another lease file than the source's. dhcpd's option -lf overrides its configuration, so the
+// configured path may be wrong. The source's file is therefore accepted if it is newer than the configured file. If the configured file does
+// not exist, the source's file must have been written after the source was created.
+func (f *follower) checkOrphan() error {
 	s := f.source
 	other := f.config.read.otherFile(s.config.Leases, cmp.Or(s.familyNow(), f.config.read.onlyFamily()))
 	if other == "" {
@@ -79,47 +80,52 @@ func (f *follower) orphan() error {
 	return orphanError(s.config.Leases, other)
 }
 
-// configuration is what a follower knows of dhcpd's configuration.
+// configuration is the part of dhcpd's configuration that a follower uses.
 type configuration struct {
 	read   *configReader   // nil: there is none, or it cannot be read
-	family ingestv1.Family // for which it was read
+	family ingestv1.Family // the family for which the configuration was read
 	files  *filewatch.Files
 	again  time.Time // when it is read again; zero: when it changes
 
 	sent []binding.Link // the links that the cluster has
 }
 
-// checkConfig reads dhcpd's configuration if it may have changed. Another name, other links or sub-options, or a longer lease time make a resync due.
+// checkConfig reads dhcpd's configuration if it may have changed. A resync becomes due if the server's name, the links or the sub-options have
+// changed, or if the longest lease time has grown.
 func (f *follower) checkConfig(ctx context.Context) {
 	s, c := f.source, &f.config
-	if s.config.Config == "" || c.files != nil && c.family == s.familyNow() && !c.files.Changed() && (c.again.IsZero() || time.Now().Before(c.again)) {
+	if s.config.Config == "" {
+		return
+	}
+	unchanged := c.files != nil && c.family == s.familyNow() && !c.files.Changed()
+	if unchanged && (c.again.IsZero() || time.Now().Before(c.again)) {
 		return
 	}
 	var err error
 	longest := c.read.longestLease()
 	c.family, c.files, c.again = s.familyNow(), &filewatch.Files{}, time.Time{}
 	c.read, err = readConfigOf(s.config.Config, c.family, c.files)
-	s.note(confFile, err)
+	s.setProblem(confFile, err)
 	if err != nil {
 		c.again = time.Now().Add(configRetry)
 		return
 	}
 	name := c.read.nameServer()
 	if before := s.name.Swap(&name); before == nil || *before != name {
-		f.due = true
+		f.resyncDue = true
 	}
-	s.note(hostNames, s.names.resolve(ctx, c.read.v4.names))
+	s.setProblem(hostNames, s.names.resolve(ctx, c.read.v4.names))
 	if len(c.read.v4.names) > 0 {
 		c.again = time.Now().Add(nameRetry)
 	}
 	before := maps.Clone(s.subOptions)
 	maps.Copy(s.subOptions, c.read.subOptions) // the file keeps an old name until dhcpd is restarted
 	if links, _ := f.links(); !reflect.DeepEqual(links, c.sent) || !maps.Equal(before, s.subOptions) || c.read.longestLease() > longest {
-		f.due, f.announced = true, false
+		f.resyncDue, f.linksSent = true, false
 	}
 }
 
-// links returns the source's links, and reports the fixed hosts that their pools lack. known is false if there may be other links.
+// links returns the source's links, and updates the notice about fixed hosts. known is false if the list may be incomplete.
 func (f *follower) links() (links []binding.Link, known bool) {
 	s, read := f.source, f.config.read
 	var fixed fixedHosts
@@ -127,7 +133,7 @@ func (f *follower) links() (links []binding.Link, known bool) {
 		fixed = read.fixed
 	}
 	fixed.ipv4, fixed.hosts = fixed.ipv4 || s.IPv4(), fixed.hosts+len(f.hosts)
-	s.note(fixedHost, fixed.unseen())
+	s.setProblem(fixedHost, fixed.notice())
 	if read == nil {
 		if s.config.Config != "" {
 			return nil, false
@@ -159,11 +165,11 @@ func (f *follower) beginResync(ctx context.Context, st feed.Statement) error {
 	if err := feed.BeginStatement(ctx, f.sink, st); err != nil {
 		return f.keepSinkError(err)
 	}
-	f.config.sent, f.announced = nil, true
+	f.config.sent, f.linksSent = nil, true
 	return f.sendLinks(ctx, links)
 }
 
-// sendLinks sends those of the links that the cluster does not have in this form.
+// sendLinks sends the links that are new or have changed since they were last sent.
 func (f *follower) sendLinks(ctx context.Context, links []binding.Link) error {
 	for i, sent := 0, f.config.sent; i < len(links); i++ {
 		if i < len(sent) && reflect.DeepEqual(&sent[i], &links[i]) {
@@ -181,10 +187,13 @@ func (f *follower) sendLinks(ctx context.Context, links []binding.Link) error {
 // addresses it lacks the leases.
 func (f *follower) announce(ctx context.Context, err error) {
 	read := f.config.read
-	if f.announced || f.stated || !f.source.problems.Has(leaseFile) || errors.Is(err, errIPv6) || read == nil || read.onlyFamily() != ipv4 {
+	if f.linksSent || f.hasResynced || !f.source.problems.Has(leaseFile) {
+		return
+	}
+	if isIPv4 := !errors.Is(err, errIPv6) && read != nil && read.onlyFamily() == ipv4; !isIPv4 {
 		return
 	}
 	if f.beginResync(ctx, feed.Statement{Family: ipv4}) == nil {
-		f.sunk = f.sink.Flush(ctx)
+		f.sinkErr = f.sink.Flush(ctx)
 	}
 }

@@ -35,7 +35,7 @@ func (e *RecordError) Error() string { return fmt.Sprintf("%s:%d: %v", e.File, e
 // Unwrap returns the cause, without the file and the line number.
 func (e *RecordError) Unwrap() error { return e.Err }
 
-// lineError is a RecordError that does not know its file yet.
+// lineError is a RecordError without the file name.
 type lineError struct {
 	line int
 	kept bool
@@ -45,9 +45,9 @@ type lineError struct {
 func (e *lineError) Error() string { return fmt.Sprintf("line %d: %v", e.line, e.err) }
 func (e *lineError) Unwrap() error { return e.err }
 
-// newLineError is about a word in a record of dhcpd's lease file.
+// newLineError returns an error about the token t. what names the field, and may be empty.
 func newLineError(t token, err error, what string) *lineError {
-	const most = 64 // octets of a value worth showing
+	const most = 64 // maximum length of the quoted value, in octets
 	text := t.text
 	if len(text) > most {
 		text = text[:most]

@@ -20,7 +20,7 @@ type failoverState struct{ my, partner string }
 // failoverStates has the state of each of this server's failover pairs, by the pair's name.
 type failoverStates map[string]failoverState
 
-// failover reads a block "failover peer NAME state" behind its "{".
+// failover parses the body of a block "failover peer NAME state".
 func (p *recordParser) failover(name token) {
 	var state failoverState
 	for s, ok := p.statement(); ok && !s.close; s, ok = p.statement() {
@@ -35,18 +35,18 @@ func (p *recordParser) failover(name token) {
 	p.pairs[string(name.text)] = state
 }
 
-// failoverConfig is what dhcpd's configuration says of failover.
+// failoverConfig has the failover settings of dhcpd's configuration.
 type failoverConfig struct {
-	pairs   []failoverPeer
-	guesses bool // auto-partner-down: dhcpd enters the state partner-down without an operator
+	pairs           []failoverPeer
+	autoPartnerDown bool // whether dhcpd enters the state partner-down without an operator
 }
 
 // failoverPeer is a declaration "failover peer".
 type failoverPeer struct{ name, role, partner string }
 
-// statement notes a statement of the configuration.
+// statement records the failover setting in a configuration statement, if it has one.
 func (c *failoverConfig) statement(words []token) {
-	c.guesses = c.guesses || len(words) == 2 && words[0].named("auto-partner-down") && string(words[1].text) != "0"
+	c.autoPartnerDown = c.autoPartnerDown || len(words) == 2 && words[0].named("auto-partner-down") && string(words[1].text) != "0"
 	if len(c.pairs) == 0 {
 		return
 	}
@@ -58,7 +58,7 @@ func (c *failoverConfig) statement(words []token) {
 	}
 }
 
-// nameServer names dhcpd by its first pair, so that it keeps its name when a pair is added.
+// nameServer derives the server's name from its first failover pair. So the name stays the same when a pair is added.
 func (c *configReader) nameServer() feed.ServerName {
 	pairs := c.failover.pairs
 	if c.family != ipv4 || len(pairs) == 0 || pairs[0].role == "" {
@@ -122,7 +122,7 @@ func (f *follower) partner() (ingestv1.Partner, error) {
 				state.partner, name)
 		case conf == nil: // only the configuration shows that an operator has set the state
 			result = apart
-		case conf.failover.guesses:
+		case conf.failover.autoPartnerDown:
 			return apart, fmt.Errorf("dhcpd is in the state partner-down in the failover pair %.60s, perhaps by auto-partner-down: %w", name, errCutOff)
 		}
 	}
@@ -132,8 +132,7 @@ func (f *follower) partner() (ingestv1.Partner, error) {
 	return result, nil
 }
 
-// watchWriter begins to watch who closes the lease file that the follower has just taken. dhcpd keeps the file open until it stops, or begins
-// a new file.
+// watchWriter starts to watch for writers that close the current lease file. dhcpd keeps the file open until it stops, or starts a new file.
 func (f *follower) watchWriter() {
 	f.writes.Close()
 	var err error

@@ -12,12 +12,12 @@ const (
 // IPv4 reports whether the source is known to follow dhcpd -4. It is safe for concurrent use.
 func (s *Source) IPv4() bool { return s.familyNow() == ipv4 }
 
-// familyNow is the source's family; 0 while it is not known. Once it is, a file of the other one is not used.
+// familyNow returns the source's address family, or 0 while it is unknown. Once it is known, a file of the other family is not used.
 func (s *Source) familyNow() ingestv1.Family { return ingestv1.Family(s.family.Load()) }
 
 func (s *Source) claim(f ingestv1.Family) { s.family.CompareAndSwap(0, int32(f)) }
 
-// onlyFamily is the family of the subnets in dhcpd's configuration; 0 if it has both, or if c is nil.
+// onlyFamily returns the family of the subnets in dhcpd's configuration. It returns 0 if there are subnets of both families, or if c is nil.
 func (c *configReader) onlyFamily() ingestv1.Family {
 	if c == nil || c.subnets > 0 && len(c.v4.Prefixes) > 0 {
 		return 0
@@ -25,13 +25,14 @@ func (c *configReader) onlyFamily() ingestv1.Family {
 	return c.family
 }
 
-// settleFamily learns the family, if it is not known, from a lease file that was read whole, or else from the configuration: a file without
-// leases is the same for both. A configuration of IPv6 also rules out a file of IPv4. The other way round, it is only trouble with the links.
-func (f *follower) settleFamily() error {
+// detectFamily sets the source's family, if it is unknown. It uses the leases of a complete lease file. A file without leases looks the same
+// for both families, so then it uses the configuration. An IPv4 file with an IPv6 configuration is refused. An IPv6 file with an IPv4
+// configuration is used, and only its links are missing.
+func (f *follower) detectFamily() error {
 	if f.source.familyNow() != 0 {
 		return nil
 	}
-	family := f.shape.family
+	family := f.completeness.family
 	if family != ipv6 {
 		switch configured := f.config.read.onlyFamily(); {
 		case family == 0:

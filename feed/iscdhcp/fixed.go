@@ -15,11 +15,11 @@ var ErrFixedHosts = errors.New("dhcpd does not write the leases of such hosts in
 
 // fixedHosts counts the hosts that always get the same address or prefix.
 type fixedHosts struct {
-	hosts int
-	ipv4  bool
-	here  bool // the host being read is one
+	hosts        int
+	ipv4         bool
+	blockIsFixed bool // whether the host that is being read has a fixed address or prefix
 
-	given6 []netip.Prefix // their IPv6 addresses and prefixes; when the configuration is read, only those in pools
+	given6 []netip.Prefix // their IPv6 addresses and prefixes; after the whole configuration was read, only those in pools
 }
 
 // inPools returns those of the fixed prefixes that lie in a pool, and so would seem free.
@@ -35,19 +35,19 @@ func inPools(fixed []netip.Prefix, links []binding.Link) []netip.Prefix {
 	return proof.Summarize(slices.DeleteFunc(fixed, func(p netip.Prefix) bool { return !binding.InRanges(pools, p.Addr()) }), false)
 }
 
-// count counts the host whose block in dhcpd's configuration is read, if it always gets the same address.
+// count calls block to read the block of a host, and counts the host if it has a fixed address.
 func (f *fixedHosts) count(block func() error) error {
-	f.here = false
+	f.blockIsFixed = false
 	err := block()
-	if f.here {
+	if f.blockIsFixed {
 		f.hosts++
 	}
-	f.here = false
+	f.blockIsFixed = false
 	return err
 }
 
-// unseen returns an error that wraps ErrFixedHosts if dhcpd's configuration has hosts with fixed addresses, and nil otherwise.
-func (f *fixedHosts) unseen() error {
+// notice returns an error that wraps ErrFixedHosts if dhcpd's configuration has hosts with fixed addresses, and nil otherwise.
+func (f *fixedHosts) notice() error {
 	if f.hosts == 0 {
 		return nil
 	}
@@ -66,5 +66,5 @@ func CheckHosts(path string) error {
 	if err != nil {
 		return err
 	}
-	return c.fixed.unseen()
+	return c.fixed.notice()
 }

@@ -37,7 +37,7 @@ include "more.conf";
 	source, err := New(Config{Leases: write("dhcpd6.leases", "authoring-byte-order little-endian;\n"), Config: conf})
 	errtest.Must(t, err)
 	f := &follower{source: source, sink: leasetest.NewSink(time.Now())}
-	errtest.Must(t, f.look(t.Context()))
+	errtest.Must(t, f.readChanges(t.Context()))
 	if c := source.Condition(); !strings.HasPrefix(c.Notice, "4 hosts") || c.Trouble != "" { // the agent is ready all the same
 		t.Errorf("condition %+v", c)
 	}

@@ -18,52 +18,52 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// follower is one Run of a Source.
+// follower holds the state of one Run of a Source.
 type follower struct {
 	source *Source
 	sink   feed.Sink
 
-	file    *text.File // nil: not open
-	info    fs.FileInfo
-	astray  bool        // dhcpd writes to this file, although another file has its name now: see aside
-	named   fs.FileInfo // if astray: the file that has the name; nil: there was none
-	at      place       // where to read on
-	known   int64       // errors of records that begin before this offset were reported already
-	split   *splitter
-	parser  *recordParser
-	whole   bool      // the file was complete once: if its end is incomplete now, dhcpd is still writing
-	shape   wholeness // whether the part that was read can be complete
-	oldest  int64     // transaction that the last survey has read, seconds since 1970; 0: none
-	marks   marks     // of the part that was read
-	earlier *earlier  // what was known before the file was read again from its beginning; nil after the next full statement
+	file            *text.File // nil: not open
+	info            fs.FileInfo
+	readsFormerFile bool        // whether dhcpd writes to this file, although it was replaced: see formerFile
+	fileAtPath      fs.FileInfo // with readsFormerFile: the file at the configured path; nil: there was none
+	at              place       // where the next read starts
+	reportedUpTo    int64       // errors of records that begin before this offset were reported already
+	split           *splitter
+	parser          *recordParser
+	whole           bool              // whether the file was complete once; an incomplete end then means that dhcpd is still writing
+	completeness    completenessCheck // checks the part that was read
+	oldest          int64             // the oldest transaction that readAllLeases has found, in seconds since 1970; 0: none
+	marks           marks             // of the part that was read
+	earlier         *earlier          // the state before the last rewind; nil after the next resync
 
-	seen    filewatch.Stamp   // of the file when it was last read to its end
-	writes  *filewatch.Writes // of the file
-	leftOut look.LeftOut      // the leases of the records that cannot be read
-	refusal error             // why the newest of these records cannot be read
-	shares  ingestv1.Partner  // the last result of partner
+	seen         filewatch.Stamp   // of the file when it was last read to its end
+	writes       *filewatch.Writes // of the file
+	leftOut      look.LeftOut      // the leases of the records that cannot be read
+	refusal      error             // why the newest of these records cannot be read
+	partnerState ingestv1.Partner  // the last result of partner
 
 	config       configuration
 	hosts        addedHosts
-	hostsChanged bool // since the links were sent
-	announced    bool // the cluster has the family and the links
+	hostsChanged bool // whether hosts has changed since the links were sent
+	linksSent    bool // whether the cluster has got the family and the links
 
-	sunk    error     // of the sink: the end
-	due     bool      // a full statement is
-	stated  bool      // there was one
-	listed  uint64    // the memory of the last full statement, see feed.Statement; 0: there was none
-	next    time.Time // when the next one is due
-	waiting time.Time // since when a file is not whole; zero: none is
+	sinkErr         error     // the sink's error, which ends the Run
+	resyncDue       bool      // whether a resync must be sent as soon as possible
+	hasResynced     bool      // whether this Run has completed a resync
+	resyncMemory    uint64    // the feed.Statement.Memory of the last resync; 0: there was none
+	nextResync      time.Time // when the next scheduled resync is due
+	incompleteSince time.Time // since when the file is incomplete; zero: it is complete
 }
 
-// close closes dhcpd's lease file. If another file has its name now, it stays open for the next Run, which could not find it again.
+// close closes dhcpd's lease file. A replaced file stays open for the next Run, which could not open it again by name.
 func (f *follower) close() error {
 	f.writes.Close()
 	if f.writes = nil; f.file == nil {
 		return nil
 	}
-	if f.astray {
-		f.source.aside = append(f.source.aside, aside{f.file, -1, f.known})
+	if f.readsFormerFile {
+		f.source.formerFiles = append(f.source.formerFiles, formerFile{f.file, -1, f.reportedUpTo})
 		f.file = nil
 		return nil
 	}
@@ -72,13 +72,13 @@ func (f *follower) close() error {
 	return err
 }
 
-// look states what dhcpd has written since it was called last.
-func (f *follower) look(ctx context.Context) error {
+// readChanges sends what dhcpd has written since the previous call.
+func (f *follower) readChanges(ctx context.Context) error {
 	f.checkConfig(ctx)
-	if err := f.orphan(); err != nil {
+	if err := f.checkOrphan(); err != nil {
 		return err
 	}
-	f.goBack()
+	f.returnToFormerFile()
 	for {
 		if f.file == nil {
 			if err := f.open(); err != nil {
@@ -88,37 +88,37 @@ func (f *follower) look(ctx context.Context) error {
 		// If dhcpd has replaced the file, nothing more is written to it. So first look whether it was replaced, then read it to the end.
 		began := time.Now()
 		now, lookErr := os.Stat(f.source.config.Leases)
-		if lookErr == nil && !f.due && f.seen.Fits(now) {
+		if lookErr == nil && !f.resyncDue && f.seen.Fits(now) {
 			return nil
 		}
 		f.seen = filewatch.Stamp{}
 		replaced := lookErr == nil && f.replaced(now)
-		if lookErr == nil && !replaced && f.source.journal.is(f.info) && !f.source.journal.still(f.file) { // somebody else has changed the file: dhcpd only appends
-			f.begin()
+		if lookErr == nil && !replaced && f.source.journal.is(f.info) && !f.source.journal.unchangedIn(f.file) { // somebody else has changed the file: dhcpd only appends
+			f.rewind()
 		}
 		before, err := f.file.Stat()
 		if err == nil {
 			err = f.read(ctx, replaced)
 		}
 		switch {
-		case f.sunk != nil || err != nil && !replaced:
+		case f.sinkErr != nil || err != nil && !replaced:
 			return err
 		case !replaced:
-			if lookErr == nil && !f.astray {
+			if lookErr == nil && !f.readsFormerFile {
 				f.seen = filewatch.Stamp{Info: now, Read: began}
 			}
 			return lookErr
 		case err != nil: // the rest of a replaced file cannot be read: the new file has these leases
 			_ = f.file.Close()
-			f.file, f.astray = nil, false
+			f.file, f.readsFormerFile = nil, false
 		default:
-			f.setAside(before.Size())
+			f.keepFormerFile(before.Size())
 		}
 		f.source.count(func(t *Totals) { t.Rewrites++ })
 	}
 }
 
-// open opens the lease file of dhcpd that has the name now, of which everything is to be stated.
+// open opens the file at the configured path, and makes a resync due.
 func (f *follower) open() error {
 	file, err := text.Open(f.source.config.Leases)
 	if errors.Is(err, fs.ErrNotExist) && filepath.Base(f.source.config.Leases) == "-" {
@@ -131,54 +131,53 @@ func (f *follower) open() error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("look at lease file: %w", err), file.Close())
 	}
-	f.take(file, info)
+	f.startReading(file, info)
 	return nil
 }
 
-// take begins to read a lease file to which dhcpd writes.
-func (f *follower) take(file *text.File, info fs.FileInfo) {
+// startReading makes file the current lease file, and starts at its beginning.
+func (f *follower) startReading(file *text.File, info fs.FileInfo) {
 	f.file, f.info, f.split = file, info, newSplitter()
 	f.watchWriter()
 	memory := f.source.memory // of an earlier Run
-	f.begin()
+	f.rewind()
 	switch {
 	case !f.source.journal.is(info):
 		f.earlier = nil // dhcpd has lost the leases that its new file lacks, such as those of a pool that is no longer configured
-	case f.source.journal.still(file): // an earlier Run has read the same file
+	case f.source.journal.unchangedIn(file): // an earlier Run has read the same file
 		f.source.memory = memory
 	}
 }
 
-// begin begins to read a file of dhcpd, or what somebody has written in its place. dhcpd records the end of a lease before it leaves the
-// lease out. So if a lease is missing without a recorded end, dhcpd has lost it, or somebody has removed it, or it ended while the agent
-// was not running.
-func (f *follower) begin() {
-	f.at, f.known, f.due, f.whole = place{line: 1}, 0, true, false
+// rewind starts at the beginning of a new or overwritten file, with a new memory. dhcpd records the end of a lease before it omits the lease.
+// So if a lease is missing without a recorded end, dhcpd has lost it, or somebody has removed it, or it ended while the agent was not running.
+func (f *follower) rewind() {
+	f.at, f.reportedUpTo, f.resyncDue, f.whole = place{line: 1}, 0, true, false
 	if f.earlier == nil {
 		f.earlier = &earlier{memory: f.source.memory, marks: f.source.marks}
 	}
 	f.source.memory = feed.NewMemory()
 }
 
-// read states what is due of dhcpd's lease file; whole tells that nothing more is appended to that.
+// read sends a resync if one is due, and otherwise the new records. whole means that nothing more will be appended to the file.
 func (f *follower) read(ctx context.Context, whole bool) error {
 	switch {
-	case f.due && whole && !f.whole:
-		return nil // it was replaced before it was ever complete: nothing was stated from it
-	case f.due && !whole:
-		return f.statement(ctx)
+	case f.resyncDue && whole && !f.whole:
+		return nil // the file was replaced before it was complete, and nothing was sent from it
+	case f.resyncDue && !whole:
+		return f.resync(ctx)
 	}
 	some := false
-	err := f.records(whole, func(l *lease) error {
+	err := f.readRecords(whole, func(l *lease) error {
 		some = true
-		return f.change(ctx, l)
+		return f.sendLease(ctx, l)
 	})
 	f.source.marks = f.marks
-	if f.source.familyNow() == 0 && f.shape.family != 0 { // the first lease of a new server
-		f.source.claim(f.shape.family)
-		f.due = f.due || f.source.IPv4()
+	if f.source.familyNow() == 0 && f.completeness.family != 0 { // the first lease of a new server
+		f.source.claim(f.completeness.family)
+		f.resyncDue = f.resyncDue || f.source.IPv4()
 	}
-	if err == nil && f.hostsChanged && !f.due {
+	if err == nil && f.hostsChanged && !f.resyncDue {
 		if links, known := f.links(); known {
 			some, err = true, f.sendLinks(ctx, links)
 		}
@@ -189,54 +188,54 @@ func (f *follower) read(ctx context.Context, whole bool) error {
 	return f.keepSinkError(f.sink.Flush(ctx))
 }
 
-func (f *follower) change(ctx context.Context, l *lease) error {
+func (f *follower) sendLease(ctx context.Context, l *lease) error {
 	now := f.sink.Now()
-	if l.status == expired || l.status == active && !l.leased(now.Unix()) {
+	if l.status == expired || l.status == active && !l.activeAt(now.Unix()) {
 		return nil // the cluster knows by itself when a lease runs out
 	}
 	return f.keepSinkError(f.sink.Change(ctx, l.change(now.UnixMilli())))
 }
 
-// keepSinkError remembers an error of the sink, to tell it from one of dhcpd's file.
+// keepSinkError stores an error of the sink, to distinguish it from an error of the lease file.
 func (f *follower) keepSinkError(err error) error {
-	f.sunk = err
+	f.sinkErr = err
 	return err
 }
 
-// records reads on in dhcpd's lease file, and calls each for what the records say, in their order.
-func (f *follower) records(whole bool, each func(*lease) error) error {
+// readRecords reads from f.at to the end of the file, and calls each for every lease, in order.
+func (f *follower) readRecords(whole bool, each func(*lease) error) error {
 	f.split.reset(io.NewSectionReader(f.file, f.at.offset, math.MaxInt64-f.at.offset), f.at)
 	for {
 		r, err := f.split.record()
 		switch {
-		case errors.Is(err, io.EOF) && !whole && f.whole && !f.source.journal.still(f.file):
-			f.begin()
+		case errors.Is(err, io.EOF) && !whole && f.whole && !f.source.journal.unchangedIn(f.file):
+			f.rewind()
 			return &incompleteError{f.source.config.Leases, ErrChanged}
 		case errors.Is(err, io.EOF) && whole:
-			for r, ok := f.split.broken(); ok; r, ok = f.split.broken() {
-				if err := f.record(r, each); err != nil {
+			for r, ok := f.split.leftover(); ok; r, ok = f.split.leftover() {
+				if err := f.handleRecord(r, each); err != nil {
 					return err
 				}
 			}
 			fallthrough
 		case errors.Is(err, io.EOF):
 			f.at = f.split.resume()
-			f.known = max(f.known, f.at.offset)
+			f.reportedUpTo = max(f.reportedUpTo, f.at.offset)
 			f.source.journal.note(f.file, f.info, f.at.offset)
 			return nil
 		case err != nil:
 			return fmt.Errorf("read lease file: %w", err)
 		}
-		if err := f.record(r, each); err != nil {
+		if err := f.handleRecord(r, each); err != nil {
 			return err
 		}
 	}
 }
 
-// record takes one lease record of dhcpd's file.
-func (f *follower) record(r record, each func(*lease) error) error {
+// handleRecord parses one record, reports its errors, and calls each for its leases.
+func (f *follower) handleRecord(r record, each func(*lease) error) error {
 	f.source.count(func(t *Totals) { t.Records++ })
-	f.shape.note(r)
+	f.completeness.note(r)
 	f.parser.parse(r)
 	f.marks.note(r, f.parser.leases)
 	f.earlier.find(r, f.parser.problems)
@@ -245,18 +244,18 @@ func (f *follower) record(r record, each func(*lease) error) error {
 		f.hosts.take(f.parser.host)
 		f.hostsChanged = true
 	}
-	if r.start.offset >= f.known {
+	if r.start.offset >= f.reportedUpTo {
 		for _, e := range f.parser.problems {
-			f.source.bad(&RecordError{File: f.source.config.Leases, Line: e.line, Kept: e.kept, Err: e.err})
+			f.source.reportBadRecord(&RecordError{File: f.source.config.Leases, Line: e.line, Kept: e.kept, Err: e.err})
 		}
 	}
 	for i := range f.parser.leases {
 		l := &f.parser.leases[i]
-		if (l.v4 != nil) != (f.shape.family == ipv4) {
+		if (l.v4 != nil) != (f.completeness.family == ipv4) {
 			continue
 		}
 		if l.v4 != nil {
-			f.source.grants.judge(l, !f.stated)
+			f.source.grants.classify(l, !f.hasResynced)
 		}
 		if err := each(l); err != nil {
 			return err

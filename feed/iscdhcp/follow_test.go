@@ -156,14 +156,14 @@ func TestAReplacedFileThatCannotBeRead(t *testing.T) {
 	errtest.Must(t, err)
 	sink := leasetest.NewSink(followNow)
 	f := &follower{source: source, sink: sink}
-	errtest.Must(t, f.look(t.Context()))
+	errtest.Must(t, f.readChanges(t.Context()))
 	old := f.file
 	if f.file, err = text.Open(folder); err != nil { // which is no file to read
 		t.Fatal(err)
 	}
 	appendTo(t, file+".new", head+na('b', "b", "active", 1))
 	errtest.Must(t, errors.Join(old.Close(), os.Rename(file+".new", file)))
-	if err := f.look(t.Context()); err != nil {
+	if err := f.readChanges(t.Context()); err != nil {
 		t.Error(err)
 	}
 	requireSteps(t, sink.Seen().Steps, 3, "begin links=false", "upsert 2001:db8::b/128", "end")
@@ -178,7 +178,7 @@ func TestManyBadRecordsDoNotFillTheLog(t *testing.T) {
 	source, err := New(Config{Leases: "leases", Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	errtest.Must(t, err)
 	for i := range 10 * loglimit.Burst {
-		source.bad(&RecordError{File: "leases", Line: i + 1, Err: ErrRelays, Kept: i%2 == 0})
+		source.reportBadRecord(&RecordError{File: "leases", Line: i + 1, Err: ErrRelays, Kept: i%2 == 0})
 	}
 	if n := strings.Count(log.String(), "\n"); n < loglimit.Burst || n > loglimit.Burst+10 || source.Condition().Refused != 5*loglimit.Burst {
 		t.Errorf("%d lines logged, %+v", n, source.Totals())
@@ -194,7 +194,7 @@ func TestEndsWhileTheAgentWasStopped(t *testing.T) {
 		source, err := New(Config{Leases: file})
 		errtest.Must(t, err)
 		f := &follower{source: source, sink: sink}
-		errtest.Must(t, f.look(t.Context()))
+		errtest.Must(t, f.readChanges(t.Context()))
 		t.Cleanup(func() { errtest.Must(t, f.close()) })
 		return f
 	}
@@ -213,7 +213,7 @@ func TestEndsWhileTheAgentWasStopped(t *testing.T) {
 			t.Errorf("%v, want a client's end of %v ago", e, want)
 		}
 	}
-	f.due = true
-	errtest.Must(t, f.look(t.Context()))
+	f.resyncDue = true
+	errtest.Must(t, f.readChanges(t.Context()))
 	requireSteps(t, sink.Seen().Steps, n, "begin links=false", "upsert 2001:db8::a/128", "upsert 2001:db8::d/128", "end")
 }

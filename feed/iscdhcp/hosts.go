@@ -34,7 +34,7 @@ type hostBlock struct {
 	addresses []netip.Addr
 }
 
-// hostBlock reads a host's block behind its "{".
+// hostBlock parses the body of a host block.
 func (p *recordParser) hostBlock(name token) {
 	p.host = &hostBlock{name: strings.Trim(string(name.text), `"`)}
 	for s, ok := p.statement(); ok && !s.close; s, ok = p.statement() {
@@ -57,7 +57,7 @@ func (p *recordParser) hostBlock(name token) {
 // addedHosts has the IPv4 addresses of the fixed hosts in the lease file, by the host's name.
 type addedHosts map[string][]netip.Addr
 
-// take applies a block of the lease file.
+// take applies a host block of the lease file.
 func (h addedHosts) take(b *hostBlock) {
 	if h[b.name] = b.addresses; !b.fixed {
 		delete(h, b.name)
@@ -80,7 +80,7 @@ type resolver struct {
 
 func (r *resolver) addresses() []netip.Addr { return r.found.addresses() }
 
-// resolve looks the names up, and forgets all others. The error is about the names whose addresses are not known.
+// resolve looks up the names, and forgets all other names. It returns an error if a name has no known address.
 func (r *resolver) resolve(ctx context.Context, names []string) error {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()

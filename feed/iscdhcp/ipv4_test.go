@@ -47,8 +47,8 @@ func (f follower4) write(text string, flag int) error {
 	errtest.Must(f.t, err)
 	_, err = file.WriteString(text)
 	errtest.Must(f.t, errors.Join(err, file.Close()))
-	err = f.look(f.t.Context())
-	f.tell(err)
+	err = f.readChanges(f.t.Context())
+	f.reportReadResult(err)
 	return err
 }
 
@@ -178,7 +178,7 @@ func TestIPv4KeepsItsFamily(t *testing.T) {
 	f := follow4(t, head, "", at4("12:30:00"))
 	whole := head + leaseBlock("12:00:00", "13:00:00", "active", client4)
 	errtest.Must(t, f.write(whole[len(head):], os.O_APPEND))
-	errtest.Must(t, f.look(t.Context()))
+	errtest.Must(t, f.readChanges(t.Context()))
 	if seen := f.sink.Seen(); seen.Begun.Family != ipv4 || seen.Resyncs != 2 {
 		t.Errorf("%+v", seen)
 	}

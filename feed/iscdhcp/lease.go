@@ -17,18 +17,18 @@ const (
 	released
 	abandoned
 	deleted // by an operator
-	free    // or what else is no lease
+	free    // any other state without a lease
 )
 
-// statuses are the words for them.
+// statuses maps the binding states of the lease file to a status.
 var statuses = map[string]status{
 	"active": active, "expired": expired, "released": released, "abandoned": abandoned, "free": free, "backup": free, "reset": deleted,
 }
 
-// never is the end of what does not end.
+// never is the expiry of an infinite lease.
 const never = int64(1)<<62 - 1
 
-// lease is what a block says of one address or prefix. It owns its octets.
+// lease is one address or prefix of a block. Its slices do not alias the parser's buffer.
 type lease struct {
 	prefix    netip.Prefix // /128 for an address
 	kind      binding.Kind
@@ -54,21 +54,21 @@ type relay struct {
 	options    []byte     // code, length, value triples
 }
 
-// key is what dhcpd has leased: an address is never leased and a delegated prefix at once.
+// key returns the lease's map key. The prefix is enough, because an address is never also a delegated prefix.
 func (l *lease) key() netip.Prefix { return l.prefix }
 
-// sameClient reports whether two leases of dhcpd are of one client's association.
+// sameClient reports whether two leases belong to the same identity association (IA) of one client.
 func (l *lease) sameClient(o *lease) bool {
 	return l.kind == o.kind && l.iaid == o.iaid && string(l.duid) == string(o.duid)
 }
 
-// date finds out when the client last spoke to dhcpd about this address, and counts the lifetimes from then, so that the lease ends at the
-// time that dhcpd has written.
+// deriveTransaction computes the time of the client's last transaction for this address. It counts the lifetimes from that time, so that the
+// lease ends at the time that dhcpd has written.
 //
 // Usually that was max-life before the end: at cltt, or earlier if the association's newest exchange was about other addresses. But after a
 // change of its configuration, dhcpd may write the new max-life with the old end. Then this calculation can give a time later than written,
 // the newest time that the block proves. In that case the transaction was at cltt, and the client got the time that remained until the end.
-func (l *lease) date(written int64) {
+func (l *lease) deriveTransaction(written int64) {
 	if l.status == abandoned && l.ends == never { // ends says here how long the address stays blocked; the client's lease would have lasted max-life
 		l.ends = l.cltt + int64(l.valid)
 	}
@@ -86,16 +86,16 @@ func (l *lease) date(written int64) {
 	l.preferred = min(l.preferred, l.valid)
 }
 
-// longest is the preferred lifetime from which on dhcpd sends the configured value to the client unchanged.
+// longest is the threshold for preferred lifetimes: dhcpd sends a configured value of this size or more to the client unchanged.
 const longest = 1<<31 - 1
 
-// lifetime limits a lifetime, calculated from times in dhcpd's lease file, to values that a lease can have.
+// lifetime clamps a computed number of seconds to the range of a lifetime.
 func lifetime(n int64) uint32 { return uint32(min(max(n, 0), int64(binding.Infinity))) }
 
-// leased tells whether dhcpd's lease is in force at a time.
-func (l *lease) leased(now int64) bool { return l.status == active && l.ends > now }
+// activeAt reports whether the lease is active and has not expired at the time now, in seconds since 1970.
+func (l *lease) activeAt(now int64) bool { return l.status == active && l.ends > now }
 
-// change is the message that states dhcpd's lease to the cluster as it is at now, which is in milliseconds since 1970.
+// change returns the upsert or the end that sends the lease to the cluster. now is in milliseconds since 1970.
 func (l *lease) change(now int64) *ingestv1.Change {
 	if l.v4 != nil {
 		return l.change4(now)

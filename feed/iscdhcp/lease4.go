@@ -11,16 +11,16 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// block4 is what a lease block of dhcpd -4 has beside the times and the state of a lease.
+// block4 has the fields of a lease block that only dhcpd -4 writes.
 type block4 struct {
 	binding.Lease4
 	starts int64 // seconds since 1970; 0: the block has none
 }
 
-// hardwareTypes are dhcpd's words for htype.
+// hardwareTypes maps dhcpd's names of hardware types to htype.
 var hardwareTypes = map[string]uint8{"ethernet": 1, "token-ring": 6, "fddi": 8, "infiniband": 32}
 
-// lease4 reads a lease block behind its "{".
+// lease4 parses the body of a lease block of dhcpd -4.
 func (p *recordParser) lease4(address token) {
 	a, err := netip.ParseAddr(string(address.text))
 	if err != nil || !lease4.Leasable(a) {
@@ -61,7 +61,7 @@ type reader4 struct {
 	lease
 	hasStatus bool
 	parser    *recordParser
-	lost      *lineError // a part that cannot be read, without which the lease is used
+	lost      *lineError // the error of a part that cannot be read; the lease is used without that part
 }
 
 func (r *reader4) take(words []token) (bad *lineError) {
@@ -131,7 +131,8 @@ func (r *reader4) optional(t token, name string) []byte {
 	return octets
 }
 
-// subOption appends a sub-option to option 82, or leaves it out if it cannot be read. dhcpd writes them in the order in which they came.
+// subOption appends a sub-option to option 82, or skips it if it cannot be read. dhcpd writes sub-options in the order in which it received
+// them.
 func (r *reader4) subOption(name token, words []token) {
 	code, value, ok := r.parser.subOptions.subOption(name.keyword()[len("agent."):], words)
 	if !ok {
@@ -142,11 +143,11 @@ func (r *reader4) subOption(name token, words []token) {
 	r.v4.RelayAgentInfo, r.parser.option82 = append(append(r.v4.RelayAgentInfo, code, byte(len(value))), value...), true
 }
 
-// finish dates the lease, and returns why it cannot be used.
+// finish computes the lease's times. It returns an error if the lease cannot be used.
 //
-// A server of a failover pair also writes the leases that its partner has given: with their starts and ends, but without cltt, option 82 and
-// names, or with those of the last time that it served the client itself. Such a copy is dated a second early, with the same end. So it counts
-// over all earlier transactions, but never over the partner's own report.
+// A server of a failover pair also writes the leases that its partner has granted. Such a copy has the right starts and ends. But cltt, option
+// 82 and names are missing, or date from the last time that this server served the client. So the copy is dated one second early, with the
+// same end. It then overrides all earlier transactions, but never the partner's own report.
 func (r *reader4) finish(address token) *lineError {
 	v := r.v4
 	if err := lease4.Trim(&v.Lease4); err != nil {
@@ -181,8 +182,8 @@ func (r *reader4) finish(address token) *lineError {
 
 func (v *block4) hasClient() bool { return len(v.HardwareAddress) > 0 || len(v.ClientID) > 0 }
 
-// endsAfter is how long after the transaction of its lease an end is dated, in milliseconds. So it ends that lease, whichever server of a pair
-// has reported it, but no renewal of which this server has not heard.
+// endsAfter is the time from a lease's last transaction to its reported end, in milliseconds. Such an end applies to that lease, whichever
+// server of a pair has reported it. It does not apply to a renewal that this server has not seen.
 const endsAfter = 250
 
 // change4 is change for a lease of dhcpd -4.

@@ -41,7 +41,7 @@ func TestLifetimesEndWhenDHCPDSays(t *testing.T) {
 		if l.transaction != tc.transaction || l.preferred != tc.preferred || l.valid != tc.valid {
 			t.Errorf("%s: transaction %d, preferred %d, valid %d, want %+v", name, l.transaction, l.preferred, l.valid, tc)
 		}
-		if l.valid != infinite && (l.transaction+int64(l.valid) != l.ends || !l.leased(l.ends-1) || l.leased(l.ends)) {
+		if l.valid != infinite && (l.transaction+int64(l.valid) != l.ends || !l.activeAt(l.ends-1) || l.activeAt(l.ends)) {
 			t.Errorf("%s: it does not end at %d", name, l.ends)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// What dhcpd takes if its configuration does not set them, in seconds.
+// dhcpd's defaults for default-lease-time and max-lease-time, in seconds.
 const (
 	defaultLeaseTime = 43200
 	maxLeaseTime     = 86400
@@ -16,7 +16,7 @@ const (
 type leaseTimes struct {
 	depth              int // of the block that is being read, counted across includes
 	longest            uint32
-	hasDefault, hasMax bool // outside all blocks, so that dhcpd's own value counts nowhere
+	hasDefault, hasMax bool // whether it is set at the top level, so that dhcpd's default applies nowhere
 }
 
 func (l *leaseTimes) statement(words []token) {

@@ -45,10 +45,10 @@ func ReadConfig(path string) ([]binding.Link, error) {
 	return c.links, nil
 }
 
-// readConfig is ReadConfig that returns all that was found.
+// readConfig is like ReadConfig, but returns everything that it has found.
 func readConfig(path string) (*configReader, error) { return readConfigOf(path, 0, &filewatch.Files{}) }
 
-// readConfigOf is readConfig for the server of a family; 0: whichever it is. It adds each file to watched, also if it fails.
+// readConfigOf is like readConfig, for a server of the given family; 0 means either family. It adds each file to watched, even after an error.
 func readConfigOf(path string, family ingestv1.Family, watched *filewatch.Files) (*configReader, error) {
 	c := &configReader{outermost: path, labels: map[string]int{}, family: ipv6, watched: watched, subOptions: definitions{}}
 	c.v4.cache.ipv4 = true
@@ -71,12 +71,12 @@ func readConfigOf(path string, family ingestv1.Family, watched *filewatch.Files)
 	return nil, &RecordError{File: path, Line: 1, Err: fmt.Errorf("%w: %s", ErrMeaning, lacks)}
 }
 
-// configReader walks over a configuration.
+// configReader parses a configuration and collects its settings.
 type configReader struct {
 	links   []binding.Link
 	skipped []error // why subnets or shared networks are no links
 	subnets int
-	labels  map[string]int // how often each has come
+	labels  map[string]int // how often each label has occurred
 	files   int
 	nested  int             // includes that are being read
 	pools   []netip.Prefix  // of the link being read
@@ -85,7 +85,7 @@ type configReader struct {
 	cache   leaseCache
 	times   leaseTimes
 	v4      subnets4
-	family  ingestv1.Family // of what the fields above v4 say, when all is read
+	family  ingestv1.Family // the family that the fields above v4 describe, after everything was read
 
 	leases, leases6 string // lease-file-name and dhcpv6-lease-file-name; empty: not set
 	subOptions      definitions
@@ -97,7 +97,7 @@ type configReader struct {
 	in        tokens
 }
 
-// read reads a configuration file of dhcpd. network is the shared network around its include; nil: none.
+// read reads a configuration file of dhcpd. network is the shared network that encloses the include statement, or nil.
 func (c *configReader) read(path string, network *binding.Link) error {
 	c.files, c.nested = c.files+1, c.nested+1
 	defer func() { c.nested-- }()
@@ -115,7 +115,7 @@ func (c *configReader) read(path string, network *binding.Link) error {
 	return c.block(network, 0)
 }
 
-// readLimited is the content of a configuration file of dhcpd that is not too large.
+// readLimited returns the content of a configuration file, or an error if it is larger than maxConfig.
 func readLimited(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -169,14 +169,14 @@ func (c *configReader) block(network *binding.Link, depth int) error {
 	}
 }
 
-// statement looks in dhcpd's configuration for includes, for pools, and for what hosts always get.
+// statement handles one configuration statement, such as an include, a pool or a fixed address.
 func (c *configReader) statement(words []token, network *binding.Link) error {
 	c.cache.statement(words)
 	c.statement4(words)
 	c.leaseFile(words)
 	c.times.statement(words)
 	if len(words) > 1 && (words[0].named("fixed-address6") || words[0].named("fixed-prefix6")) {
-		c.fixed.here = true
+		c.fixed.blockIsFixed = true
 		for text := range strings.SplitSeq(string(join(words[1:]).text), ",") {
 			if p, err := typed.AddressOrPrefix(text); err == nil {
 				c.fixed.given6 = append(c.fixed.given6, p.Masked())
@@ -224,7 +224,7 @@ func (c *configReader) leaseFile(words []token) {
 	}
 }
 
-// open reads the block behind these words of dhcpd's configuration.
+// open reads a block of the configuration. words are the tokens before its "{".
 func (c *configReader) open(t token, words []token, network *binding.Link, depth int) error {
 	c.times.depth++
 	defer func() { c.times.depth-- }()
@@ -245,7 +245,7 @@ func (c *configReader) open(t token, words []token, network *binding.Link, depth
 	return c.block(network, depth)
 }
 
-// join makes one token of a prefix that dhcpd's configuration has in several words: dhcpd also accepts 2001:db8:1:: / 64.
+// join concatenates words into one token. dhcpd accepts spaces inside a prefix, as in 2001:db8:1:: / 64.
 func join(words []token) token {
 	t := words[0]
 	for _, w := range words[1:] {
@@ -267,7 +267,7 @@ func (c *configReader) network(name token, depth int) error {
 	if err := c.block(&l, depth); err != nil {
 		return err
 	}
-	if l.Pools, l.AddressPools = c.delegates(), serverconf.AddressPools(c.ranges); len(l.Prefixes) > 0 { // else it is of IPv4
+	if l.Pools, l.AddressPools = c.takePrefixPools(), serverconf.AddressPools(c.ranges); len(l.Prefixes) > 0 { // else it is of IPv4
 		c.add(l, name)
 	}
 	return nil
@@ -295,14 +295,14 @@ func (c *configReader) subnet(t token, network *binding.Link, depth int) error {
 	if err := c.block(network, depth); err != nil || network != nil {
 		return err
 	}
-	if l.Pools, l.AddressPools = c.delegates(), serverconf.AddressPools(c.ranges); len(l.Prefixes) > 0 {
+	if l.Pools, l.AddressPools = c.takePrefixPools(), serverconf.AddressPools(c.ranges); len(l.Prefixes) > 0 {
 		c.add(*l, t)
 	}
 	return nil
 }
 
-// add adds a link of dhcpd's configuration, unless the cluster could not store it. dhcpd keeps two shared networks of one name apart, and
-// so do their labels. Two subnets of one prefix are one link in the cluster, with the pools of both.
+// add adds a link, unless the cluster could not store it. dhcpd keeps two shared networks with the same name apart, so a duplicate label gets
+// a number. Two subnets with the same prefix become one link in the cluster, with the pools of both.
 func (c *configReader) add(l binding.Link, t token) {
 	if c.labels[l.Label]++; c.labels[l.Label] > 1 {
 		l.Label = fmt.Sprintf("%s (%d)", l.Label, c.labels[l.Label])

@@ -12,7 +12,8 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// subnets4 is what a configuration says of IPv4. A pool of a shared network may stand outside its subnet, so the links are made at the end.
+// subnets4 has the IPv4 settings of a configuration. A pool of a shared network may be outside its subnet's block, so the links are built at
+// the end.
 type subnets4 struct {
 	serverconf.Subnets
 	fixed    fixedHosts
@@ -59,7 +60,7 @@ func (c *configReader) statement4(words []token) {
 		}
 		c.v4.Ranges = append(c.v4.Ranges, r)
 	case words[0].named("fixed-address"): // it has no lease in the file, so it must never count as free
-		c.v4.fixed.here = true
+		c.v4.fixed.blockIsFixed = true
 		addresses, names := fixedAddresses(words[1:])
 		c.v4.Fixed, c.v4.names = append(c.v4.Fixed, addresses...), append(c.v4.names, names...)
 	}

@@ -16,26 +16,26 @@ import (
 // client, so an incomplete last record is of no client yet.
 func (s *Source) Look(ctx context.Context, _ *ingestv1.Look) feed.Proof { return s.looks.Ask(ctx) }
 
-// prove returns the proof of a look that began at a time and has returned err.
+// prove returns the proof of a look. began is when the look began, and err is its result.
 func (f *follower) prove(ctx context.Context, began time.Time, err error) feed.Proof {
-	if err != nil || !f.stated || f.due {
+	if err != nil || !f.hasResynced || f.resyncDue {
 		return feed.Proof{}
 	}
-	p := feed.Proof{Began: began, Partner: f.shares, ByUpdates: f.shares == ingestv1.Partner_PARTNER_SHARED && f.parser.pairs.getsUpdates()}
+	p := feed.Proof{Began: began, Partner: f.partnerState, ByUpdates: f.partnerState == ingestv1.Partner_PARTNER_SHARED && f.parser.pairs.getsUpdates()}
 	if f.leftOut.Any() {
 		p.LeftOut = f.leftOut.Prefixes(f.sink.Now())
 		if f.keepSinkError(f.sink.Flush(ctx)) != nil { // Now has begun a batch
 			return feed.Proof{}
 		}
 	}
-	f.source.note(unsentLeases, problem.Unsent(p.LeftOut, f.refusal))
+	f.source.setProblem(unsentLeases, problem.Unsent(p.LeftOut, f.refusal))
 	if read := f.config.read; read != nil {
 		p.LeftOut = slices.Concat(p.LeftOut, read.fixed.given6)
 	}
 	return p
 }
 
-// What can still be seen in a damaged record.
+// Patterns that find addresses and end times in a damaged record.
 var (
 	leasedAddress = regexp.MustCompile(`(?i)\b(?:lease|iaaddr|iaprefix)\s+([^\s{]+)\s*\{`)
 	leaseEnd      = regexp.MustCompile(`(?im)^\s*ends\s+([^;\n]+);`)

@@ -34,8 +34,8 @@ type earlier struct {
 	damaged      bool // whether the file has leases that cannot be read
 }
 
-// seek begins a new search for the marks in dhcpd's lease file.
-func (e *earlier) seek() {
+// resetSearch begins a new search for the marks in dhcpd's lease file.
+func (e *earlier) resetSearch() {
 	if e != nil {
 		e.last, e.newest, e.damaged = false, false, false
 	}

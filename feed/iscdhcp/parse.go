@@ -8,20 +8,20 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// blockKinds are the blocks of leases.
+// blockKinds maps the keywords of IPv6 lease blocks to the kinds of bindings.
 var blockKinds = map[string]binding.Kind{"ia-na": binding.NA, "ia-ta": binding.TA, "ia-pd": binding.PD}
 
-// passedOver are statements that the lease file may hold and that say nothing of leases.
-var passedOver = map[string]bool{
+// ignoredStatements are the keywords of statements in the lease file that do not describe leases.
+var ignoredStatements = map[string]bool{
 	"server-duid": true, "failover": true, "host": true, "group": true, "class": true, "subclass": true, "key": true,
 	"zone": true, "option": true,
 }
 
-// statement is a statement's words and, if it has one, where its block is.
+// statement is one statement in dhcpd's syntax, without the body of its block.
 type statement struct {
 	words []token
-	block bool // it ended with "{": what follows up to the fitting "}" belongs to it
-	close bool // it is the "}" of the block around it, or the record's end
+	block bool // whether it ends with "{", so that a block follows
+	close bool // whether it ends with the "}" of the enclosing block, or with the end of the record
 }
 
 func (s *statement) is(first string) bool { return len(s.words) > 0 && s.words[0].is(first) }
@@ -36,9 +36,9 @@ type recordParser struct {
 	option82   bool // whether a lease has that option
 
 	in       tokens
-	leases   []lease      // of the record
-	problems []*lineError // in it
-	host     *hostBlock   // nil: the record is none
+	leases   []lease      // of the current record
+	problems []*lineError // of the current record
+	host     *hostBlock   // nil: the record is not a host block
 }
 
 func newRecordParser(variables []Variable) *recordParser {
@@ -49,8 +49,7 @@ func newRecordParser(variables []Variable) *recordParser {
 	return p
 }
 
-// parse reads a record of dhcpd's lease file. What it says is in p.leases, and what is wrong with it in p.problems, until
-// the next one is parsed.
+// parse parses a record of dhcpd's lease file. The results are in p.leases and p.problems, until the next call.
 func (p *recordParser) parse(r record) {
 	p.in, p.leases, p.problems, p.host = tokens{text: r.text, line: r.start.line}, nil, nil, nil
 	if r.err != nil {
@@ -59,7 +58,7 @@ func (p *recordParser) parse(r record) {
 	}
 	s, ok := p.statement()
 	switch first := s.words; {
-	case !ok: // and reported
+	case !ok: // already reported
 	case len(first) == 0:
 		if s.block || s.close {
 			p.problem(&lineError{line: r.start.line, err: ErrSyntax})
@@ -72,7 +71,7 @@ func (p *recordParser) parse(r record) {
 		p.failover(first[2])
 	case s.block && len(first) == 2 && first[0].is("host"):
 		p.hostBlock(first[1])
-	case passedOver[string(first[0].keyword())]:
+	case ignoredStatements[string(first[0].keyword())]:
 	case s.block && len(first) == 2 && first[0].kind == word:
 		if kind, ok := blockKinds[string(first[0].keyword())]; ok {
 			p.association(kind, first[1])
@@ -86,7 +85,7 @@ func (p *recordParser) parse(r record) {
 
 func (p *recordParser) problem(e *lineError) { p.problems = append(p.problems, e) }
 
-// statement reads the words of dhcpd's record up to a mark. A string that has no end is a problem, and ok is false.
+// statement reads the words up to the next ";", "{" or "}". If a string is not terminated, it records a problem, and ok is false.
 func (p *recordParser) statement() (s statement, ok bool) {
 	for {
 		t, err := p.in.next()
@@ -112,7 +111,7 @@ func (p *recordParser) statement() (s statement, ok bool) {
 	}
 }
 
-// skip passes over a block in a record of dhcpd that was opened.
+// skip skips the rest of the current block. It returns false if the block is incomplete.
 func (p *recordParser) skip() bool {
 	for depth := 1; depth > 0; {
 		s, ok := p.statement()
@@ -139,7 +138,7 @@ func (p *recordParser) byteOrder(s statement) {
 	}
 }
 
-// association reads dhcpd's block of an identity association, with its leases, behind its "{".
+// association parses the body of an identity association's block, with its leases.
 func (p *recordParser) association(kind binding.Kind, key token) {
 	iaid, duid, bad := p.client(key)
 	if bad != nil {
@@ -154,7 +153,7 @@ func (p *recordParser) association(kind binding.Kind, key token) {
 			p.leases = nil
 			return
 		case s.close:
-			p.complete(key, cltt, timed)
+			p.setTimes(key, cltt, timed)
 			return
 		case s.is("cltt") && len(s.words) > 1 && !s.block:
 			if cltt, bad = parseTime(s.words[1:]); bad == nil && cltt == never {
@@ -180,7 +179,7 @@ func (p *recordParser) association(kind binding.Kind, key token) {
 	}
 }
 
-// firstWord is the first word of a statement in dhcpd's lease file; or t when it has none.
+// firstWord returns the first word of the statement, or t if it has no words.
 func (s *statement) firstWord(t token) token {
 	if len(s.words) > 0 {
 		return s.words[0]
@@ -188,8 +187,8 @@ func (s *statement) firstWord(t token) token {
 	return t
 }
 
-// complete gives the leases of one block of dhcpd what belongs to all of them.
-func (p *recordParser) complete(key token, cltt int64, timed bool) {
+// setTimes gives each lease of a block the block's cltt, and derives its last transaction. timed is false if the block has no cltt.
+func (p *recordParser) setTimes(key token, cltt int64, timed bool) {
 	written := cltt
 	for i := range p.leases {
 		if l := &p.leases[i]; l.status == expired && l.ends != never {
@@ -208,7 +207,7 @@ func (p *recordParser) complete(key token, cltt int64, timed bool) {
 		default:
 			l.cltt = l.ends - int64(l.valid)
 		}
-		if l.date(max(written, l.cltt)); l.transaction < 0 {
+		if l.deriveTransaction(max(written, l.cltt)); l.transaction < 0 {
 			p.problem(newLineError(key, ErrTime, "a lease from before 1970"))
 			continue
 		}
@@ -217,7 +216,7 @@ func (p *recordParser) complete(key token, cltt int64, timed bool) {
 	p.leases = kept
 }
 
-// client reads the key of dhcpd's block: the client.
+// client decodes the key of a block into the client's IAID and DUID.
 func (p *recordParser) client(key token) (iaid uint32, duid []byte, bad *lineError) {
 	var octets []byte
 	if key.kind == quoted {
@@ -234,8 +233,7 @@ func (p *recordParser) client(key token) (iaid uint32, duid []byte, bad *lineErr
 	return p.order.Uint32(octets), octets[4:], nil
 }
 
-// address reads, in dhcpd's lease file, an iaaddr or iaprefix behind its "{". It is false when the rest of the block around
-// it cannot be read.
+// address parses the body of an iaaddr or iaprefix block. It returns false if the rest of the enclosing block cannot be read.
 func (p *recordParser) address(l *lease, text token) bool {
 	var bad *lineError
 	l.prefix, bad = leasePrefix(l.kind, text)
@@ -283,7 +281,7 @@ func (p *recordParser) address(l *lease, text token) bool {
 	return true
 }
 
-// lifetimes reads the statements of an address that are not its scope.
+// lifetimes parses the binding state and the times of an address.
 type lifetimes struct {
 	ends, life                 token
 	hasStatus, hasLife, hasEnd bool
@@ -325,7 +323,7 @@ func (r *lifetimes) missing() *lineError {
 	return nil
 }
 
-// leasePrefix reads what dhcpd has leased: an address, or a prefix with its length.
+// leasePrefix parses a leased address, or a delegated prefix with its length.
 func leasePrefix(kind binding.Kind, t token) (netip.Prefix, *lineError) {
 	var p netip.Prefix
 	var err error
@@ -343,7 +341,7 @@ func leasePrefix(kind binding.Kind, t token) (netip.Prefix, *lineError) {
 	return p, nil
 }
 
-// usable tells whether an address in dhcpd's lease file can be leased.
+// usable reports whether a is an IPv6 address that can be leased.
 func usable(a netip.Addr) bool {
 	return a.Is6() && !a.Is4In6() && !a.IsUnspecified() && !a.IsMulticast() && !a.IsLinkLocalUnicast() && !a.IsLoopback()
 }

@@ -41,7 +41,7 @@ func readAll(whole bool, pieces ...string) (leases []lease, problems []string) {
 		at = s.resume()
 	}
 	if whole {
-		for r, ok := s.broken(); ok; r, ok = s.broken() {
+		for r, ok := s.leftover(); ok; r, ok = s.leftover() {
 			take(r)
 		}
 	}
@@ -90,10 +90,10 @@ failover peer "x" state { my state normal at 1 2026/11/23 00:00:00; }
 	}
 	pd, ta := leases[0], leases[1]
 	if pd.prefix.String() != "2001:db8:100::/40" || pd.iaid != 0x102 || pd.duid[2] != '"' || pd.duid[3] != '\\' || pd.cltt != 1000 || pd.transaction != 995 ||
-		pd.preferred != 10 || pd.name != "a.example." || !pd.leased(1014) || pd.leased(1015) || len(pd.relays) != 1 || pd.relays[0].link.String() != "2001:db8::1" {
+		pd.preferred != 10 || pd.name != "a.example." || !pd.activeAt(1014) || pd.activeAt(1015) || len(pd.relays) != 1 || pd.relays[0].link.String() != "2001:db8::1" {
 		t.Errorf("%+v", pd)
 	}
-	if ta.iaid != 0xff000102 || string(ta.duid) != "\x00\x04" || ta.cltt != 1795305601 || ta.valid != binding.Infinity || !ta.leased(1<<40) {
+	if ta.iaid != 0xff000102 || string(ta.duid) != "\x00\x04" || ta.cltt != 1795305601 || ta.valid != binding.Infinity || !ta.activeAt(1<<40) {
 		t.Errorf("%+v", ta)
 	}
 }

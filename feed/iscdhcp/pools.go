@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// pool takes what prefix6 delegates from: the lowest prefix, the highest, and behind it their length, with or without spaces around the slash.
-// What dhcpd would not take is passed over.
+// pool parses a prefix6 statement: the lowest prefix, the highest prefix, and their length. The slash may have spaces around it. A statement
+// that dhcpd would refuse is ignored.
 func (c *configReader) pool(words []token) {
 	highest, length, _ := strings.Cut(string(join(words[1:]).text), "/")
 	bits, err := strconv.Atoi(length)
@@ -21,7 +21,7 @@ func (c *configReader) pool(words []token) {
 	if err != nil || lowErr != nil || highErr != nil || !low.Is6() || !high.Is6() || bits < 1 || bits > 128 {
 		return
 	}
-	// The fewest blocks that are exactly the prefixes from low to high.
+	// Cover the prefixes from low to high exactly, with the fewest blocks.
 	last := netip.PrefixFrom(high, bits).Masked().Addr()
 	for at := netip.PrefixFrom(low, bits).Masked(); at.IsValid() && at.Addr().Compare(last) <= 0; {
 		block := at
@@ -39,7 +39,7 @@ func (c *configReader) pool(words []token) {
 	}
 }
 
-// lastOf is the highest prefix of a length in a block, for dhcpd's pools.
+// lastOf returns the address of the highest prefix of the given length in block.
 func lastOf(block netip.Prefix, bits int) netip.Addr {
 	a := block.Addr().As16()
 	for i := block.Bits(); i < bits; i++ {
@@ -48,9 +48,9 @@ func lastOf(block netip.Prefix, bits int) netip.Addr {
 	return netip.AddrFrom16(a)
 }
 
-// delegates is the pools of delegated prefixes found in dhcpd's configuration since they were taken last, sorted, as many as
-// a link may have.
-func (c *configReader) delegates() []netip.Prefix {
+// takePrefixPools returns the pools of delegated prefixes that were found since the previous call. They are sorted, and limited to
+// binding.MaxLinkPools.
+func (c *configReader) takePrefixPools() []netip.Prefix {
 	pools := slices.DeleteFunc(c.pools, func(p netip.Prefix) bool { return serverconf.CheckPrefix(p) != nil })
 	c.pools = nil
 	slices.SortFunc(pools, netip.Prefix.Compare)
@@ -58,7 +58,7 @@ func (c *configReader) delegates() []netip.Prefix {
 	return pools[:min(len(pools), binding.MaxLinkPools)]
 }
 
-// range6 takes a pool of addresses: the lowest and the highest, or a prefix. A range of temporary addresses is neither, and is passed over.
+// range6 parses a pool of addresses: the lowest and the highest address, or a prefix. A range of temporary addresses is ignored.
 func (c *configReader) range6(words []token) {
 	text := string(join(words).text)
 	if len(words) == 2 && !strings.Contains(text, "/") {

@@ -19,7 +19,7 @@ func TestAwayByFamily(t *testing.T) {
 			t.Errorf("IPv4 %v, empty file: %v, %+v", ipv4, err, c)
 		}
 		errtest.Must(t, os.Remove(f.source.config.Leases))
-		f.tell(os.ErrNotExist)
+		f.reportReadResult(os.ErrNotExist)
 		if c := f.source.Condition(); !c.Away || c.Trouble == "" {
 			t.Errorf("IPv4 %v, no file: %+v", ipv4, c)
 		}

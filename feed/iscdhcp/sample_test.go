@@ -76,7 +76,7 @@ func run(t *testing.T, config Config, now time.Time) *runner {
 
 // look makes the source look, and waits until it has. With doorbell.Rung a resync is due.
 func (r *runner) look(why doorbell.Wakeup) leasetest.Seen {
-	r.follower.due = r.follower.due || why == doorbell.Rung
+	r.follower.resyncDue = r.follower.resyncDue || why == doorbell.Rung
 	r.bell.go_ <- why
 	<-r.bell.idle
 	return r.sink.Seen()

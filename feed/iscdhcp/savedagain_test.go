@@ -39,8 +39,8 @@ func TestLeaseFileSavedAgain(t *testing.T) {
 		errtest.Must(t, err)
 		sink := leasetest.NewSink(now)
 		f := &follower{source: source, sink: sink}
-		errtest.Must(t, f.look(t.Context()))
-		errtest.Must(t, f.look(t.Context()))
+		errtest.Must(t, f.readChanges(t.Context()))
+		errtest.Must(t, f.readChanges(t.Context()))
 		errtest.Must(t, f.close())
 		if resyncs := sink.Seen().Resyncs; resyncs != 1 {
 			t.Errorf("%d full statements of a file that did not change", resyncs)

@@ -53,18 +53,18 @@ type Source struct {
 	config  Config
 	newBell func() bell
 
-	created time.Time
-	memory  uint64  // see feed.Statement
-	stated  int64   // time of the last resync, in seconds since 1970; 0: never
-	journal journal // what was read of the lease file
-	marks   marks   // of the lease file, as it was read last
-	skipped string  // the last logged list of the skipped parts of the configuration
-	aside   []aside // lease files that were replaced; they stay open between two Runs
+	created     time.Time
+	memory      uint64       // see feed.Statement
+	lastResync  int64        // time of the last resync, in seconds since 1970; 0: never
+	journal     journal      // what was read of the lease file
+	marks       marks        // of the lease file, as it was read last
+	skipped     string       // the last logged list of the skipped parts of the configuration
+	formerFiles []formerFile // lease files that were replaced; they stay open between two Runs
 
 	closed fs.FileInfo // the lease file when a writer closed it; nil: it was written since
 
 	grants     grants      // of IPv4
-	subOptions definitions // all that dhcpd's configuration has had
+	subOptions definitions // every sub-option that dhcpd's configuration has defined so far
 	names      resolver
 
 	looks look.Requests[feed.Proof]
@@ -72,8 +72,8 @@ type Source struct {
 	family atomic.Int32                    // an ingestv1.Family
 	name   atomic.Pointer[feed.ServerName] // nil: the configuration was never read
 
-	problems   problem.Set
-	complaints *rate.Limiter // limits the log lines about bad input
+	problems problem.Set
+	logLimit *rate.Limiter // limits the log lines about bad input
 
 	mu     sync.Mutex
 	totals Totals
@@ -82,8 +82,8 @@ type Source struct {
 // The problems that the source can have.
 var (
 	leaseFile    = problem.Problem{About: aboutLeaseFile, Code: problem.Unreachable, MissesLeases: true}
-	unreadFile   = problem.Problem{About: aboutLeaseFile, Code: problem.Lagging, MissesLeases: true} // the last read failed; see unsettled
-	replacedFile = problem.Problem{About: aboutLeaseFile, Code: problem.Notice}                      // see aside
+	unreadFile   = problem.Problem{About: aboutLeaseFile, Code: problem.Lagging, MissesLeases: true} // the last read failed; see incompleteTimeout
+	replacedFile = problem.Problem{About: aboutLeaseFile, Code: problem.Notice}                      // see formerFile
 	confFile     = problem.Problem{About: "dhcpd's configuration, which has the links", Code: problem.Fault}
 	failoverPair = problem.Problem{About: "dhcpd's failover pair", Code: problem.Notice, MissesLeases: true} // only for IPv4
 	fixedHost    = problem.Problem{About: "hosts with a fixed address or prefix", Code: problem.Notice}
@@ -132,7 +132,7 @@ func New(config Config) (*Source, error) {
 	}
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	s := &Source{config: config, created: time.Now(), grants: grants{}, subOptions: definitions{}, complaints: loglimit.New()}
+	s := &Source{config: config, created: time.Now(), grants: grants{}, subOptions: definitions{}, logLimit: loglimit.New()}
 	s.names.lookup = net.DefaultResolver.LookupNetIP
 	s.problems.Declare(leaseFile, confFile, failoverPair, replacedFile, unsentLeases, fixedHost, hostNames, subOption, cache)
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
@@ -147,8 +147,8 @@ func (s *Source) Condition() feed.Condition {
 	return c
 }
 
-// note stores p with the text of err, or ends p if err is nil, and logs a change.
-func (s *Source) note(p problem.Problem, err error) { s.problems.Report(s.config.Logger, p, err) }
+// setProblem stores p with the text of err, or ends p if err is nil, and logs a change.
+func (s *Source) setProblem(p problem.Problem, err error) { s.problems.Report(s.config.Logger, p, err) }
 
 // Totals returns the source's counters. It is safe for concurrent use.
 func (s *Source) Totals() Totals {
@@ -163,8 +163,8 @@ func (s *Source) count(f func(*Totals)) {
 	f(&s.totals)
 }
 
-// bad counts and reports a record that is unusable, wholly or in part.
-func (s *Source) bad(e *RecordError) {
+// reportBadRecord counts and reports a record that is unusable, wholly or in part.
+func (s *Source) reportBadRecord(e *RecordError) {
 	s.count(func(t *Totals) {
 		if e.Kept {
 			t.Degraded++
@@ -176,7 +176,7 @@ func (s *Source) bad(e *RecordError) {
 		s.config.Report(e)
 		return
 	}
-	if s.complaints.Allow() {
+	if s.logLimit.Allow() {
 		s.config.Logger.Warn("cannot use a record of ISC dhcpd, or a field of it", "file", e.File, "line", e.Line, "lease_used", e.Kept, "error", e.Err)
 	}
 }
@@ -200,11 +200,11 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 // step reads what dhcpd has written, reports the problems, and returns what the read proves.
 func (f *follower) step(ctx context.Context) feed.Proof {
 	began := time.Now()
-	err := f.look(ctx)
-	if f.sunk != nil || ctx.Err() != nil { // if ctx has ended, the agent is stopping: that is not a problem
+	err := f.readChanges(ctx)
+	if f.sinkErr != nil || ctx.Err() != nil { // if ctx has ended, the agent is stopping: that is not a problem
 		return feed.Proof{}
 	}
-	f.tell(err)
+	f.reportReadResult(err)
 	f.announce(ctx, err)
 	return f.prove(ctx, began, err)
 }
@@ -214,19 +214,19 @@ func (f *follower) run(ctx context.Context, b bell) error {
 	for {
 		looks := f.source.looks.Begin()
 		looks.End(f.step(ctx))
-		if f.sunk != nil {
-			return f.sunk
+		if f.sinkErr != nil {
+			return f.sinkErr
 		}
 		wait := poll
-		if f.stated && !f.due { // an overdue resync waits until the file can be read
-			wait = max(min(poll, time.Until(f.next)), 0)
+		if f.hasResynced && !f.resyncDue { // an overdue resync waits until the file can be read
+			wait = max(min(poll, time.Until(f.nextResync)), 0)
 		}
 		if _, err := b.Wait(ctx, f.source.looks.Wake(), wait); err != nil {
 			return err
 		}
-		if f.stated && !time.Now().Before(f.next) {
+		if f.hasResynced && !time.Now().Before(f.nextResync) {
 			// A resync would end the maintenance of a stopped server. dhcpd writes a new file when it starts, which causes one.
-			f.due, f.next = f.due || len(f.parser.pairs) == 0 || !f.stopped(), time.Now().Add(f.source.config.Resync)
+			f.resyncDue, f.nextResync = f.resyncDue || len(f.parser.pairs) == 0 || !f.stopped(), time.Now().Add(f.source.config.Resync)
 		}
 	}
 }

@@ -8,27 +8,27 @@ import (
 	"regexp"
 )
 
-// maxRecord bounds a record, and the memory for it. dhcpd's largest are a few KiB.
+// maxRecord is the maximum size of a record, in octets. It limits memory use. dhcpd's largest records have a few KiB.
 const maxRecord = 1 << 20
 
-// place is where a record begins.
+// place is a position in the lease file.
 type place struct {
 	offset int64
 	line   int // from 1
 }
 
-// record is a statement of the outermost level: everything up to its ";" or "}".
+// record is a top-level statement of the lease file, up to its ";" or "}".
 type record struct {
-	text  []byte // of the splitter: holds until the next line is read
+	text  []byte // owned by the splitter; valid until the next line is read
 	start place
-	err   error // why it is none: it is broken off, or too long
+	err   error // ErrTorn or ErrLong if the record is unusable
 }
 
-// blockStart is the line that begins a block of leases as dhcpd writes it. Nothing else ends like this; so wherever it is met, a
-// block begins, and what was before it is broken off.
+// blockStart matches the line that begins a block of leases, as dhcpd writes it. No other line ends like this. So a match always starts a new
+// record, and an unfinished record before it is torn.
 var blockStart = regexp.MustCompile(`(?:ia-(?:na|ta|pd) (?:"(?:[^"\\\n]|\\[^\n])*"|[0-9a-fA-F:]+)|lease [0-9.]+) \{\s*$`)
 
-// splitter cuts a lease file into records. A record at the end of what there is that is not complete yet is left for another time.
+// splitter splits a lease file into records. It does not return an incomplete last record: a later read starts there again.
 type splitter struct {
 	in      *bufio.Reader
 	next    place // of the next line
@@ -36,20 +36,20 @@ type splitter struct {
 	start   place // of pending, if there is any
 	long    bool  // pending is too long: its text is not kept
 	depth   int   // of braces
-	state   byte  // 0, or what the text is in: '"' a string, '\\' its escape, '#' a comment
+	state   byte  // 0, or the current context: '"' in a string, '\\' in an escape, '#' in a comment
 	ready   []record
-	rest    []byte // a last line without end
+	rest    []byte // a last line without a newline
 }
 
 func newSplitter() *splitter { return &splitter{in: bufio.NewReaderSize(nil, 64<<10)} }
 
-// reset begins at a place in dhcpd's lease file; r is what comes after it.
+// reset restarts the splitter at a position of the lease file. r reads from that position.
 func (s *splitter) reset(r io.Reader, at place) {
 	s.in.Reset(r)
 	*s = splitter{in: s.in, next: at, pending: s.pending[:0]}
 }
 
-// resume is where to read on in dhcpd's lease file another time.
+// resume returns the position at which the next read must start.
 func (s *splitter) resume() place {
 	if len(s.pending) > 0 || s.long {
 		return s.start
@@ -57,11 +57,10 @@ func (s *splitter) resume() place {
 	return s.next
 }
 
-// record is the next record of dhcpd's lease file that is complete. The error is io.EOF when there is none, or that of
-// reading.
+// record returns the next complete record. The error is io.EOF if there is none, or the error of the reader.
 func (s *splitter) record() (record, error) {
 	for len(s.ready) == 0 {
-		if err := s.line(); err != nil {
+		if err := s.readLine(); err != nil {
 			return record{}, err
 		}
 	}
@@ -70,10 +69,10 @@ func (s *splitter) record() (record, error) {
 	return r, nil
 }
 
-// broken is what is left at the end of a lease file of dhcpd to which nothing will be appended.
-func (s *splitter) broken() (record, bool) {
+// leftover returns the next record that remains at the end of a file to which nothing will be appended. The record may be torn.
+func (s *splitter) leftover() (record, bool) {
 	if len(s.rest) > 0 {
-		s.feed(s.rest, s.next)
+		s.scanLine(s.rest, s.next)
 		s.rest = nil
 	}
 	if len(s.ready) > 0 { // the last record lacked only its line's end
@@ -90,12 +89,12 @@ func (s *splitter) broken() (record, bool) {
 	return r, true
 }
 
-// line takes the next line of dhcpd's lease file in.
-func (s *splitter) line() error {
+// readLine reads and scans the next line.
+func (s *splitter) readLine() error {
 	line, err := s.in.ReadSlice('\n')
 	switch {
 	case errors.Is(err, io.EOF) && s.depth == 1 && string(bytes.TrimSpace(line)) == "}":
-		s.feed(line, s.next) // the record is complete: an editor has saved the last line without a line end
+		s.scanLine(line, s.next) // the record is complete: an editor has saved the last line without a line end
 		s.next.offset += int64(len(line))
 		return nil
 	case errors.Is(err, io.EOF):
@@ -104,7 +103,7 @@ func (s *splitter) line() error {
 	case err != nil && !errors.Is(err, bufio.ErrBufferFull):
 		return err
 	}
-	s.feed(line, s.next)
+	s.scanLine(line, s.next)
 	s.next.offset += int64(len(line))
 	if err == nil {
 		s.next.line++
@@ -112,21 +111,21 @@ func (s *splitter) line() error {
 	return nil
 }
 
-// feed takes in a line of dhcpd's lease file that is at a place.
-func (s *splitter) feed(line []byte, at place) {
-	if loc := s.begins(line); loc >= 0 {
-		s.octets(line[:loc], at)
+// scanLine scans a line that starts at the position at. If a block begins in the line, an unfinished record before it is torn.
+func (s *splitter) scanLine(line []byte, at place) {
+	if loc := s.blockStartIndex(line); loc >= 0 {
+		s.scan(line[:loc], at)
 		if len(s.pending) > 0 || s.long {
 			s.breakOff()
 		}
 		s.depth, s.state = 0, 0
 		line, at.offset = line[loc:], at.offset+int64(loc)
 	}
-	s.octets(line, at)
+	s.scan(line, at)
 }
 
-// begins is where in a line of dhcpd's lease file a block begins; -1: nowhere.
-func (s *splitter) begins(line []byte) int {
+// blockStartIndex returns the index in line at which a block of leases begins, or -1.
+func (s *splitter) blockStartIndex(line []byte) int {
 	if !bytes.Contains(line, []byte("ia-")) && !bytes.Contains(line, []byte("lease ")) || bytes.HasPrefix(bytes.TrimLeft(line, " \t"), []byte{'#'}) {
 		return -1
 	}
@@ -136,9 +135,9 @@ func (s *splitter) begins(line []byte) int {
 	return -1
 }
 
-// octets goes over the text of a line of dhcpd's lease file, to find where its record ends.
-func (s *splitter) octets(line []byte, at place) {
-	from := 0 // where what is pending begins in the line
+// scan appends text to the pending record, and emits each record that ends in the text.
+func (s *splitter) scan(line []byte, at place) {
+	from := 0 // index in line at which the pending text begins
 	for i, c := range line {
 		idle := len(s.pending) == 0 && !s.long && from == i
 		if s.state == 0 && idle && (c == ' ' || c == '\t' || c == '\r' || c == '\n') {
@@ -159,17 +158,17 @@ func (s *splitter) octets(line []byte, at place) {
 	s.keep(line[from:])
 }
 
-// onlyComment tells whether nothing but a comment of dhcpd's is pending with the rest of a line.
+// onlyComment reports whether no record is pending and the rest of the line is a comment.
 func (s *splitter) onlyComment(rest []byte) bool {
 	return len(s.pending) == 0 && !s.long && len(rest) > 0 && rest[0] == '#'
 }
 
-// step takes an octet of dhcpd's lease file and tells whether it ends a record.
+// step advances the scanner by one octet, and reports whether that octet ends a record.
 func (s *splitter) step(c byte) bool {
 	switch {
 	case s.state == '\\' && c != '\n':
 		s.state = '"'
-	case c == '\n': // neither comments nor strings go on
+	case c == '\n': // a newline ends comments and strings
 		s.state = 0
 	case s.state == '"' && c == '\\', s.state == '"' && c == '"', s.state == 0 && (c == '"' || c == '#'):
 		switch {
@@ -190,7 +189,7 @@ func (s *splitter) step(c byte) bool {
 	return false
 }
 
-// keep appends to the record of dhcpd that is pending.
+// keep appends text to the pending record, unless the record becomes too long.
 func (s *splitter) keep(text []byte) {
 	if s.long || len(s.pending)+len(text) > maxRecord {
 		s.long, s.pending = s.long || len(text) > 0, s.pending[:0]

@@ -13,20 +13,20 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/retry"
 )
 
-// statement sends all leases of dhcpd's lease file as a resync. A lease that the file lacks ends only if an earlier resync had the same memory.
+// resync sends all leases of dhcpd's lease file as a resync. A lease that the file lacks ends only if an earlier resync had the same memory.
 // So the first resync with a new memory also reports the ends that the file records: no agent may have read them when they were written.
-func (f *follower) statement(ctx context.Context) error {
-	last, err := f.survey(ctx)
+func (f *follower) resync(ctx context.Context) error {
+	last, err := f.readAllLeases(ctx)
 	if err != nil {
 		return err
 	}
-	if err := f.settleFamily(); err != nil {
+	if err := f.detectFamily(); err != nil {
 		f.whole = false
 		return err
 	}
-	if f.shape.family = f.source.familyNow(); f.shape.family != f.config.family {
+	if f.completeness.family = f.source.familyNow(); f.completeness.family != f.config.family {
 		f.checkConfig(ctx)
-		if err := f.orphan(); err != nil {
+		if err := f.checkOrphan(); err != nil {
 			return err
 		}
 	}
@@ -34,13 +34,13 @@ func (f *follower) statement(ctx context.Context) error {
 		f.source.memory = f.earlier.memory
 	}
 	f.earlier, f.source.marks = nil, f.marks
-	f.dropRunOut(last)
+	f.dropExpired(last)
 	if err := f.beginResync(ctx, feed.Statement{Memory: f.source.memory, Clock: true, Family: f.source.familyNow()}); err != nil {
 		return err
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(last), netip.Prefix.Compare) {
-		if l := last[key]; l.leased(f.sink.Now().Unix()) || f.source.memory != f.listed {
-			if err := f.change(ctx, &l); err != nil {
+		if l := last[key]; l.activeAt(f.sink.Now().Unix()) || f.source.memory != f.resyncMemory {
+			if err := f.sendLease(ctx, &l); err != nil {
 				return err
 			}
 		}
@@ -49,43 +49,43 @@ func (f *follower) statement(ctx context.Context) error {
 	if err := f.sink.EndResync(ctx); err != nil {
 		return f.keepSinkError(err)
 	}
-	f.due, f.stated, f.listed, f.next = false, true, f.source.memory, time.Now().Add(f.source.config.Resync)
+	f.resyncDue, f.hasResynced, f.resyncMemory, f.nextResync = false, true, f.source.memory, time.Now().Add(f.source.config.Resync)
 	f.source.count(func(t *Totals) { t.Statements++ })
 	return nil
 }
 
-// dropRunOut removes all expired leases from last: the cluster ends them by itself. But if dhcpd still lists a lease as active that has expired
+// dropExpired removes all expired leases from last: the cluster ends them by itself. But if dhcpd still lists a lease as active that has expired
 // since the last resync, a clock may have been set, and the lease may still be valid in the cluster. Then the resync gets a new memory, so that
 // the leases that it lacks do not end.
-func (f *follower) dropRunOut(last map[netip.Prefix]lease) {
+func (f *follower) dropExpired(last map[netip.Prefix]lease) {
 	now, doubt := f.sink.Now().Unix(), false
 	maps.DeleteFunc(last, func(_ netip.Prefix, l lease) bool {
 		doubt = doubt || l.status == active && l.ends <= now
 		return l.ends <= now
 	})
 	f.source.grants.forget(now)
-	if f.source.stated = now; doubt {
+	if f.source.lastResync = now; doubt {
 		f.source.memory = feed.NewMemory()
 	}
 }
 
-// survey reads dhcpd's whole lease file, and returns the last record of each address whose lifetime was not over at the last resync. The cluster
+// readAllLeases reads dhcpd's whole lease file, and returns the last record of each address whose lifetime was not over at the last resync. The cluster
 // ends all other leases by itself. The error is an *incompleteError if the file is not complete.
-func (f *follower) survey(ctx context.Context) (map[netip.Prefix]lease, error) {
+func (f *follower) readAllLeases(ctx context.Context) (map[netip.Prefix]lease, error) {
 	last := map[netip.Prefix]lease{}
-	f.at, f.parser, f.shape, f.marks = place{line: 1}, newRecordParser(f.source.config.Variables), wholeness{family: f.source.familyNow()}, marks{}
+	f.at, f.parser, f.completeness, f.marks = place{line: 1}, newRecordParser(f.source.config.Variables), completenessCheck{family: f.source.familyNow()}, marks{}
 	f.oldest, f.hosts, f.parser.subOptions = 0, addedHosts{}, f.source.subOptions
 	f.leftOut.Clear()
-	f.earlier.seek()
+	f.earlier.resetSearch()
 	var beginning [256]byte
 	_, _ = f.file.ReadAt(beginning[:], 0) // an error occurs again at the next read
-	f.shape.titled = bytes.Contains(beginning[:], []byte("# This lease file was written by isc-dhcp"))
+	f.completeness.titled = bytes.Contains(beginning[:], []byte("# This lease file was written by isc-dhcp"))
 	if string(beginning[:2]) == "\x1f\x8b" {
 		return nil, fmt.Errorf("lease file %s cannot be read: %w", f.source.config.Leases, errCompressed)
 	}
 	since := f.sink.Now().Unix()
-	if f.source.stated > 0 {
-		since = min(since, f.source.stated)
+	if f.source.lastResync > 0 {
+		since = min(since, f.source.lastResync)
 	}
 	note := func(l *lease) error {
 		if l.transaction > 0 && (f.oldest == 0 || l.transaction < f.oldest) {
@@ -94,7 +94,7 @@ func (f *follower) survey(ctx context.Context) (map[netip.Prefix]lease, error) {
 		before, ok := last[l.key()]
 		switch {
 		case l.v4 != nil:
-			noteLast4(last, l, since)
+			updateLast4(last, l, since)
 		case l.status != active && ok && !before.sameClient(l):
 		case l.ends > since:
 			last[l.key()] = *l
@@ -104,16 +104,16 @@ func (f *follower) survey(ctx context.Context) (map[netip.Prefix]lease, error) {
 		return nil
 	}
 	for n := 0; ; n++ {
-		if err := f.records(false, note); err != nil || f.whole {
+		if err := f.readRecords(false, note); err != nil || f.whole {
 			return last, err
 		}
-		if lacks := f.shape.lacks(f.split); lacks != nil {
+		if lacks := f.completeness.lacks(f.split); lacks != nil {
 			return nil, &incompleteError{f.source.config.Leases, lacks}
 		}
-		if f.whole = n == lulls; f.whole {
+		if f.whole = n == stableReads; f.whole {
 			return last, nil
 		}
-		if err := retry.PauseFor(ctx, lull); err != nil {
+		if err := retry.PauseFor(ctx, stableReadPause); err != nil {
 			return nil, err
 		}
 	}

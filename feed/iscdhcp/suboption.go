@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// subOptions are dhcpd's own names for sub-options of option 82, in small letters.
+// subOptions maps dhcpd's own names for sub-options of option 82, in lower case, to their codes.
 var subOptions = map[string]uint8{
 	"circuit-id": 1, "remote-id": 2, "agent-id": 3, "docsis-device-class": 4, "link-selection": 5, "subscriber-id": 6, "relay-port": 19,
 }
@@ -24,11 +24,11 @@ type definition struct {
 	array  bool   // the fields repeat
 }
 
-// definitions are the sub-options that a configuration defines, by their names in small letters.
+// definitions are the sub-options that a configuration defines, by their names in lower case.
 type definitions map[string]definition
 
-// fieldLetters has a letter for the last word of each type. An integer ends with its bits, and has its octets as the letter. dhcpd's file does
-// not show the octets of the other types.
+// fieldLetters maps the last word of a field's type to a letter. The last word of an integer type is its size in bits, and its letter is its
+// size in octets. For types that are not listed, the octets cannot be recovered from the lease file.
 var fieldLetters = map[string]string{
 	"8": "1", "16": "2", "32": "4", "boolean": "b", "ip-address": "a", "ip6-address": "a", "text": "x", "string": "x",
 }
@@ -38,7 +38,7 @@ func defines(words []token) bool {
 	return len(words) > 4 && words[0].named("option") && bytes.HasPrefix(words[1].keyword(), []byte("agent.")) && words[2].named("code")
 }
 
-// define reads the definition of a sub-option, with the words in its braces but without the braces.
+// define parses the definition of a sub-option. words has the tokens inside braces, but not the braces.
 func (d definitions) define(words []token) {
 	code, err := strconv.ParseUint(string(words[3].text), 10, 8)
 	if err != nil {
@@ -140,7 +140,7 @@ func (u unreadSubOptions) add(name []byte) {
 	}
 }
 
-// notice names the sub-options for the operator; nil: there are none.
+// notice returns an error that names the sub-options for the operator, or nil if there are none.
 func (u unreadSubOptions) notice() error {
 	if len(u) == 0 {
 		return nil

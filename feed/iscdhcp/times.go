@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// parseTime reads a time as dhcpd writes it behind cltt or ends: "1 2026/11/23 09:21:20" with the day of the week first, in
-// UTC; "epoch 1795425680"; "never". It is in seconds since 1970.
+// parseTime parses the time after cltt or ends, and returns it in seconds since 1970. There are three forms: "1 2026/11/23 09:21:20" (in UTC,
+// with the day of the week first), "epoch 1795425680" and "never".
 func parseTime(words []token) (int64, *lineError) {
 	first := words[0]
 	switch {
@@ -20,7 +20,7 @@ func parseTime(words []token) (int64, *lineError) {
 		}
 		return int64(n), nil
 	case len(words) == 3 && len(first.text) == 1 && first.text[0] >= '0' && first.text[0] <= '6':
-		// dhcpd writes years of four digits and more, everything else of two.
+		// dhcpd writes the year with four or more digits, and the other fields with two.
 		t, err := time.Parse("2006/01/02 15:04:05", string(words[1].text)+" "+string(words[2].text))
 		if err != nil {
 			return 0, newLineError(words[1], ErrTime, "")

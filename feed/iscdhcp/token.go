@@ -5,17 +5,17 @@ import (
 	"fmt"
 )
 
-// kind is what a token is.
+// kind is the type of a token.
 type kind uint8
 
 const (
-	end    kind = iota // there are no more
+	end    kind = iota // the end of the input
 	word               // up to a space or a mark
 	quoted             // a string, with its quotes and escapes
 	mark               // one of { } ; =
 )
 
-// token is a piece of the language in which dhcpd writes leases and reads its configuration.
+// token is a lexical unit of dhcpd's lease file or configuration.
 type token struct {
 	kind kind
 	text []byte
@@ -28,7 +28,7 @@ func (t token) is(text string) bool { return t.kind != quoted && string(t.keywor
 // named reports whether t, from dhcpd's configuration, is this keyword.
 func (t token) named(keyword string) bool { return t.kind == word && t.is(keyword) }
 
-// keyword returns the text in small letters: dhcpd writes keywords in small letters, but also reads capital ones.
+// keyword returns the text in lower case. dhcpd writes keywords in lower case, but also accepts upper case.
 func (t token) keyword() []byte {
 	if !bytes.ContainsFunc(t.text, func(r rune) bool { return 'A' <= r && r <= 'Z' }) {
 		return t.text
@@ -36,42 +36,41 @@ func (t token) keyword() []byte {
 	return bytes.ToLower(t.text)
 }
 
-// tokens walks over a record.
+// tokens is the lexer for a record or a configuration file.
 type tokens struct {
 	text []byte
 	at   int
-	line int // of the octet at
+	line int // line number of text[at]
 
 	lines bool // strings may continue on the next line: dhcpd accepts that in its configuration, and writes none into lease files
 }
 
-// next is the next word or mark of dhcpd's file. The error is of a string without end, which is passed over up to the line's
-// end.
+// next returns the next token. An unterminated string is an error, and is skipped up to the end of its line.
 func (s *tokens) next() (token, error) {
-	s.space()
+	s.skipSpace()
 	if s.at == len(s.text) {
-		return token{end, nil, s.line}, nil
+		return token{end, nil, s.readLine}, nil
 	}
 	start := s.at
 	switch c := s.text[start]; {
 	case bytes.IndexByte([]byte("{};="), c) >= 0:
 		s.at++
-		return token{mark, s.text[start:s.at], s.line}, nil
+		return token{mark, s.text[start:s.at], s.readLine}, nil
 	case c == '"':
 		return s.quoted()
 	}
 	for s.at < len(s.text) && bytes.IndexByte([]byte(" \t\r\n{};=\"#"), s.text[s.at]) < 0 {
 		s.at++
 	}
-	return token{word, s.text[start:s.at], s.line}, nil
+	return token{word, s.text[start:s.at], s.readLine}, nil
 }
 
-// space passes over spaces and comments in dhcpd's file.
-func (s *tokens) space() {
+// skipSpace skips white space and comments.
+func (s *tokens) skipSpace() {
 	for ; s.at < len(s.text); s.at++ {
 		switch s.text[s.at] {
 		case '\n':
-			s.line++
+			s.readLine++
 		case ' ', '\t', '\r':
 		case '#':
 			n := bytes.IndexByte(s.text[s.at:], '\n')
@@ -87,7 +86,7 @@ func (s *tokens) space() {
 }
 
 func (s *tokens) quoted() (token, error) {
-	start, line := s.at, s.line
+	start, line := s.at, s.readLine
 	for s.at++; s.at < len(s.text); s.at++ {
 		switch s.text[s.at] {
 		case '"':
@@ -99,7 +98,7 @@ func (s *tokens) quoted() (token, error) {
 			}
 		case '\n':
 			if s.lines {
-				s.line++
+				s.readLine++
 				continue
 			}
 			t := token{quoted, s.text[start:s.at], line}
@@ -110,8 +109,8 @@ func (s *tokens) quoted() (token, error) {
 	return t, newLineError(t, ErrString, "no end")
 }
 
-// octets are what a string stands for. dhcpd writes what is not printable as three octal digits, and quotes and backslashes behind a
-// backslash; it reads \t \r \n \b and \xHH too.
+// octets decodes a quoted string. dhcpd writes an unprintable octet as a backslash and three octal digits, and escapes quotes and backslashes.
+// It also accepts \t \r \n \b and \xHH.
 func (t token) octets() ([]byte, error) {
 	if t.kind != quoted || len(t.text) < 2 {
 		return nil, newLineError(t, ErrString, "a string is needed")
@@ -133,7 +132,7 @@ func (t token) octets() ([]byte, error) {
 	return out, nil
 }
 
-// unescape is what follows a backslash in dhcpd's strings, and how many octets of it.
+// unescape decodes the escape that follows a backslash. It returns the octet, and the length of the escape.
 func unescape(in []byte) (c byte, n int, ok bool) {
 	if len(in) == 0 {
 		return 0, 0, false
@@ -155,7 +154,7 @@ func unescape(in []byte) (c byte, n int, ok bool) {
 	return in[0], 1, true
 }
 
-// digits reads up to most digits of an escape in dhcpd's strings; n counts skipped octets too.
+// digits parses at most most digits of an escape. n is the number of digits plus skipped.
 func digits(in []byte, base, most, skipped int) (c byte, n int, ok bool) {
 	v := 0
 	for n < most && n < len(in) {
@@ -169,7 +168,7 @@ func digits(in []byte, base, most, skipped int) (c byte, n int, ok bool) {
 	return byte(v), n + skipped, n > 0 && v <= 255
 }
 
-// digit is the value of a digit in dhcpd's strings, up to base 16; 16 for what is none.
+// digit returns the value of a hexadecimal digit, or 16 if c is not one.
 func digit(c byte) int {
 	switch {
 	case c >= '0' && c <= '9':
@@ -182,8 +181,8 @@ func digit(c byte) int {
 	return 16
 }
 
-// hexOctets reads octets joined by colons, each of one or two digits, as lease-id-format hex and dhcpd's binary-to-ascii(16,
-// 8, ":", …) write them.
+// hexOctets parses octets of one or two hex digits, separated by colons. dhcpd writes this form with lease-id-format hex, and with
+// binary-to-ascii(16, 8, ":", …).
 func hexOctets(text []byte) (out []byte, ok bool) {
 	for part := range bytes.SplitSeq(text, []byte{':'}) {
 		c, n, ok := digits(part, 16, 2, 0)

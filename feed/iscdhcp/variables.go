@@ -33,7 +33,7 @@ type Variable struct {
 	Hex   bool   // the value is text from binary-to-ascii(16, 8, ":", …), not raw octets
 }
 
-// recipeRelays is how many relays the recipe asks for.
+// recipeRelays is the number of relays for which deploy/examples/iscdhcp sets variables.
 const recipeRelays = 4
 
 // DefaultVariables returns the variables that the configuration in deploy/examples/iscdhcp sets.
@@ -52,40 +52,39 @@ func DefaultVariables() []Variable {
 	return v
 }
 
-// Octets that a binding.Chain needs, and that each of its levels does beside its options.
+// The sizes in octets of the header of a binding.Chain, and of each of its levels without options.
 const (
 	chainHeader = 16
 	levelHeader = 1 + 16 + 16 + 2
 )
 
-// optionCodes are those of the options, in ascending order of codes, as they are stated.
+// optionCodes lists the relay options in the order in which they are sent: by ascending code.
 var optionCodes = []struct {
 	holds Holds
 	code  dhcpv6.OptionCode
-	least int // octets of a value that is one
+	least int // minimum length of a valid value, in octets
 }{
 	{InterfaceID, dhcpv6.OptionInterfaceID, 0}, {RemoteID, dhcpv6.OptionRemoteID, 4}, {SubscriberID, dhcpv6.OptionSubscriberID, 0},
 	{RelayID, dhcpv6.OptionRelayID, 1},
 }
 
-// ddnsName is where dhcpd keeps the name that it has given to a client in DNS.
+// ddnsName is the variable in which dhcpd stores the name that it has registered in DNS for a client.
 const ddnsName = "ddns-fwd-name"
 
-// variableTarget is where a value belongs.
+// variableTarget identifies the field of the relay chain that a variable fills.
 type variableTarget struct {
 	holds Holds
 	relay int
 }
 
-// scope is what the variables of a lease say.
+// scope has the values of a lease's variables.
 type scope struct {
 	values map[variableTarget][]byte
 	name   string
 	bad    *lineError // the first value that cannot be used
 }
 
-// take reads a variable that dhcpd keeps with a lease: what follows set in NAME = VALUE. Variables of other names are passed
-// over, and so are values of other types.
+// take parses NAME = VALUE from a set statement. It ignores unknown names. A value that is not a string is recorded as an error.
 func (s *scope) take(variables map[string]Variable, words []token) {
 	if len(words) != 3 || !words[1].is("=") {
 		return
@@ -122,8 +121,8 @@ func (s *scope) fail(e *lineError) {
 	}
 }
 
-// relays are the relays that dhcpd's variables tell of, outermost first; none when they tell of none. The error is of values
-// that cannot be used, which leave the lease as it is otherwise.
+// relays returns the relays that the variables describe, outermost first. If a value is unusable, it returns no relays and an error. The rest
+// of the lease is still used.
 func (s *scope) relays(t token) ([]relay, *lineError) {
 	n := s.count(t)
 	if n == 0 || s.bad != nil {
@@ -159,8 +158,8 @@ func (s *scope) relays(t token) ([]relay, *lineError) {
 	return out, nil
 }
 
-// count is the number of relays that dhcpd's variables tell of: one more than the outermost hop-count, which each relay sets
-// to one more than it got (RFC 8415 19.1), but never fewer than have left something.
+// count returns the number of relays. That is the outermost hop-count plus one, because each relay increments the hop-count (RFC 8415 19.1).
+// The result is never lower than the highest relay number that has a variable.
 func (s *scope) count(t token) int {
 	n := 0
 	for h := range s.values {
@@ -181,7 +180,7 @@ func (s *scope) count(t token) int {
 	return n
 }
 
-// address is an address of the outermost relay, from dhcpd's variables; :: when it is not known.
+// address returns the link-address or peer-address of the outermost relay, or :: if it is unknown.
 func (s *scope) address(h Holds, t token) netip.Addr {
 	value, ok := s.values[variableTarget{h, 0}]
 	if !ok {

@@ -31,17 +31,17 @@ var errIPv6 = errors.New("it has IPv6 leases, but the source is IPv4: it is the 
 
 var errCompressed = errors.New("it is compressed by gzip (unpack it, or pipe it from zcat and read /dev/stdin)")
 
-// A file that is being copied in place usually ends inside a lease, but not always. So a file must be complete at several reads, with a short
-// pause (lull) between them.
+// A file that is being copied in place usually ends inside a lease, but not always. So a complete file is read stableReads more times, with a
+// pause before each read, and must be complete each time.
 const (
-	lulls = 2
-	lull  = 25 * time.Millisecond
+	stableReads     = 2
+	stableReadPause = 25 * time.Millisecond
 )
 
-// unsettled is how long a file may be incomplete before that is reported to the operator.
-const unsettled = 3 * time.Second
+// incompleteTimeout is how long a file may be incomplete before that is reported to the operator.
+const incompleteTimeout = 3 * time.Second
 
-// incompleteError is why no lease of a file is sent.
+// incompleteError means that a lease file is incomplete, so none of its leases are sent.
 type incompleteError struct {
 	file  string
 	lacks error
@@ -52,48 +52,48 @@ func (e *incompleteError) Error() string {
 }
 func (e *incompleteError) Unwrap() error { return e.lacks }
 
-// tell records the result of the last read of the lease file. An incomplete file is reported only after the time unsettled, because it may be in
-// the middle of a write.
-func (f *follower) tell(err error) {
+// reportReadResult records the result of the last read of the lease file. An incomplete file is reported only after incompleteTimeout, because
+// it may be in the middle of a write.
+func (f *follower) reportReadResult(err error) {
 	f.source.problems.Put(unreadFile.WithError(err))
 	if f.parser != nil {
-		f.tellNotices()
+		f.reportNotices()
 	}
 	var incomplete *incompleteError
 	switch {
 	case !errors.As(err, &incomplete):
-		f.waiting = time.Time{}
-	case f.waiting.IsZero():
-		f.waiting = time.Now()
+		f.incompleteSince = time.Time{}
+	case f.incompleteSince.IsZero():
+		f.incompleteSince = time.Now()
 		return
-	case time.Since(f.waiting) < unsettled:
+	case time.Since(f.incompleteSince) < incompleteTimeout:
 		return
 	}
-	f.source.note(leaseFile, err)
+	f.source.setProblem(leaseFile, err)
 }
 
-// tellNotices reports what the records of the lease file have shown.
-func (f *follower) tellNotices() {
+// reportNotices updates the notices about failover, the lease cache and unreadable sub-options.
+func (f *follower) reportNotices() {
 	var apart, cached error
-	f.shares, apart = f.partner()
+	f.partnerState, apart = f.partner()
 	if read := f.config.read; read != nil {
 		cached = read.cache.notice(f.parser.option82)
 	}
-	f.source.note(failoverPair, apart)
-	f.source.note(cache, cached)
-	f.source.note(subOption, f.parser.unread.notice())
+	f.source.setProblem(failoverPair, apart)
+	f.source.setProblem(cache, cached)
+	f.source.setProblem(subOption, f.parser.unread.notice())
 }
 
-// wholeness checks, record by record, whether a lease file is complete.
-type wholeness struct {
+// completenessCheck checks, record by record, whether a lease file is complete.
+type completenessCheck struct {
 	begun  bool
 	titled bool            // it begins with dhcpd's comment: before 4.3.4, a file of IPv4 has no other header
 	family ingestv1.Family // of the source, or else of the first lease
 	flaw   error
 }
 
-// note takes the next record of dhcpd's lease file, to find out whether that is whole.
-func (w *wholeness) note(r record) {
+// note checks the next record of the lease file.
+func (w *completenessCheck) note(r record) {
 	first, _ := (&tokens{text: r.text}).next()
 	var family ingestv1.Family
 	if _, is := blockKinds[string(first.keyword())]; is {
@@ -118,7 +118,7 @@ func (w *wholeness) note(r record) {
 }
 
 // lacks returns why the file that s has read to its end is incomplete, or nil.
-func (w *wholeness) lacks(s *splitter) error {
+func (w *completenessCheck) lacks(s *splitter) error {
 	torn := len(s.pending) > 0 || s.long || len(bytes.TrimSpace(s.rest)) > 0
 	switch {
 	case w.flaw != nil:
@@ -149,8 +149,8 @@ func (j *journal) note(file io.ReaderAt, info fs.FileInfo, offset int64) {
 // is reports whether info describes the file that was read.
 func (j *journal) is(info fs.FileInfo) bool { return j.info != nil && os.SameFile(j.info, info) }
 
-// still reports whether the file still begins with the part that was read.
-func (j *journal) still(file io.ReaderAt) bool { return fingerprint(file, j.offset) == j.sum }
+// unchangedIn reports whether the file still begins with the part that was read.
+func (j *journal) unchangedIn(file io.ReaderAt) bool { return fingerprint(file, j.offset) == j.sum }
 
 // fingerprint hashes the beginning of the file, and the octets just before offset, where a copy of another file has other leases.
 func fingerprint(file io.ReaderAt, offset int64) uint64 {

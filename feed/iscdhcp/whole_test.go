@@ -48,7 +48,7 @@ func TestAFileThatIsNotWholeRemovesNothing(t *testing.T) {
 			put := func(text string, leases int) {
 				t.Helper()
 				errtest.Must(t, os.WriteFile(file, []byte(text), 0o600))
-				f.tell(f.look(t.Context()))
+				f.reportReadResult(f.readChanges(t.Context()))
 				if got := sink.Seen(); len(got.Leases) != leases || len(got.Ends) != 0 {
 					t.Errorf("%d leases, want %d; ends %v", len(got.Leases), leases, got.Ends)
 				}
@@ -59,9 +59,9 @@ func TestAFileThatIsNotWholeRemovesNothing(t *testing.T) {
 				if c := source.Condition(); c.Trouble != "" {
 					t.Errorf("trouble at once: %s", c.Trouble)
 				}
-				f.waiting = f.waiting.Add(-unsettled)
-				err := f.look(t.Context())
-				if f.tell(err); !errors.Is(err, tc.want) || !strings.Contains(source.Condition().Trouble, tc.want.Error()) {
+				f.incompleteSince = f.incompleteSince.Add(-incompleteTimeout)
+				err := f.readChanges(t.Context())
+				if f.reportReadResult(err); !errors.Is(err, tc.want) || !strings.Contains(source.Condition().Trouble, tc.want.Error()) {
 					t.Errorf("%v, trouble %q, want %v", err, source.Condition().Trouble, tc.want)
 				}
 			}
@@ -131,14 +131,14 @@ func TestALongCopyInPlace(t *testing.T) {
 		f := &follower{source: source, sink: leasetest.NewSink(followNow)}
 		appendTo(t, file, head+na('a', "a", "active", 1))
 		looked := make(chan error)
-		go func() { looked <- f.look(t.Context()) }()
-		<-time.After(lull / 2)
+		go func() { looked <- f.readChanges(t.Context()) }()
+		<-time.After(stableReadPause / 2)
 		appendTo(t, file, na('b', "b", "active", 1)[:50])
 		if err := <-looked; !errors.Is(err, ErrCut) {
 			t.Errorf("half a copy: %v", err)
 		}
 		appendTo(t, file, na('b', "b", "active", 1)[50:])
-		errtest.Must(t, errors.Join(f.look(t.Context()), f.close()))
+		errtest.Must(t, errors.Join(f.readChanges(t.Context()), f.close()))
 		if seen := f.sink.(*leasetest.Sink).Seen(); seen.Resyncs != 1 || len(seen.Leases) != 2 {
 			t.Errorf("%v", seen.Steps)
 		}
