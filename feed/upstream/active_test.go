@@ -94,8 +94,8 @@ func TestSubscription(t *testing.T) {
 			answer(402, with(of("d", 301), nb, 4699, 8699)),
 		}})
 		s, m := stage.source(oneActive, "a"), newModel(t)
-		m.held[placeOf(pd, true)] = held{duid: "somebody of before"}
-		m.held[placeOf(netip.PrefixFrom(na, 128), false)] = held{duid: "c", stamp: epoch2000 + noon + 101}
+		m.held[keyOf(pd, true)] = held{duid: "somebody of before"}
+		m.held[keyOf(netip.PrefixFrom(na, 128), false)] = held{duid: "c", stamp: epoch2000 + noon + 101}
 		ctx := run(t, s, m)
 		m.until(ctx, "everything was told", func() bool { return m.has(na, nb) && m.ends() == 1 })
 		close(swept)
@@ -175,7 +175,7 @@ func TestSubscriptionsToSeveralQueries(t *testing.T) {
 			t.Errorf("the client that has moved is gone: %q", m.lines)
 		}
 		// On schedule all begins anew; by then the second query is refused.
-		m.held[placeOf(pd, true)] = held{duid: "somebody else", statement: 1}
+		m.held[keyOf(pd, true)] = held{duid: "somebody else", resync: 1}
 		stage.add("a", subscription(again, 9000, stay), answer(9001, c), refuse(dhcpv6.StatusNotConfigured))
 		for stage.left() > 0 {
 			<-time.After(time.Minute)
@@ -260,8 +260,8 @@ func TestChangeBeforeItsLinkIsKnown(t *testing.T) {
 				m.until(ctx, "the change was told", func() bool { return len(m.held) == 1 })
 				close(known)
 				m.until(ctx, "everything was told", func() bool { return m.ends() == 1 })
-				got := m.held[placeOf(pd, true)]
-				if want := (held{duid: "d", valid: 90, preferred: 50, last: got.last, stamp: epoch2000 + noon + 101, link: "all", statement: 1}); got != want {
+				got := m.held[keyOf(pd, true)]
+				if want := (held{duid: "d", valid: 90, preferred: 50, last: got.last, stamp: epoch2000 + noon + 101, link: "all", resync: 1}); got != want {
 					t.Errorf("held %+v, want %+v; stated %q", got, want, m.lines)
 				}
 			})

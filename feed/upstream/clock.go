@@ -8,48 +8,47 @@ import (
 // epoch2000 is 2000-01-01T00:00:00Z, from which base times count (RFC 7653 6.3.1), in seconds since 1970.
 const epoch2000 = 946684800
 
-// clockSpan is how long a base time counts for the measure of the server's clock, at least; twice that at most.
+// clockSpan is the minimum time for which a base time is used to measure the server's clock. The maximum is twice as long.
 const clockSpan = 10 * time.Minute
 
-// baseLag is how much a base time lies behind the server's clock, in the mean, in milliseconds: it is rounded down to the second.
+// baseLag is the mean error of a base time, in milliseconds: a base time is rounded down to the second.
 const baseLag = 500
 
-// clockSlack is by how many milliseconds a base time may be older than when it is told, for a node of a cluster that is a little behind.
+// clockSlack is how many milliseconds a base time may be too old when it is sent, because a node of a cluster may lag a little.
 const clockSlack = 10_000
 
-// clockStep is by how many milliseconds a base time may seem older than those before, because the message had to wait. If it is more,
-// somebody has set a clock.
+// clockStep is how many milliseconds a base time may seem older than earlier ones, because its message was delayed. A larger difference means
+// that a clock was set.
 const clockStep = 60_000
 
-// clock measures the server's clock by its base times. Each is a little behind by the time that it has come, so that the one that seems
-// the most ahead is the best; old ones are forgotten, because clocks drift.
+// clock estimates the server's clock from its base times. Each base time is a little old when it arrives, so the largest offset is the best
+// estimate. Old samples are dropped, because clocks drift.
 type clock struct {
-	mu       sync.Mutex
-	measured bool
-	offset   int64 // of the current span: the server's clock minus this machine's, in milliseconds
-	former   int64 // of the span before
-	until    time.Time
-	judged   int64 // the offset when stepped was called last, if it was known then
-	judges   bool
+	mu               sync.Mutex
+	measured         bool
+	offset           int64 // of the current span: the server's clock minus this machine's, in milliseconds
+	former           int64 // of the span before
+	until            time.Time
+	checkedOffset    int64 // the offset at the last call of stepped
+	hasCheckedOffset bool
 }
 
-// offsetOf is the upstream server's clock minus this machine's, in milliseconds, if a base time was told at a time.
+// offsetOf returns the server's clock minus this machine's, in milliseconds, assuming that the server sent base at the local time at.
 func offsetOf(base uint32, at time.Time) int64 {
 	return (epoch2000+int64(base))*1000 + baseLag - at.UnixMilli()
 }
 
-// answer takes the base time of an upstream server's answer that has just come to what was asked at a time. The server has
-// told it since, so that its clock cannot be farther ahead than that. If it was measured to be, one of the two clocks has
-// been set, and what was measured is forgotten.
-func (c *clock) answer(base uint32, asked, now time.Time) {
+// sampleAnswer uses the base time of an answer to a query that was sent at the time asked. The server has read its clock after that time,
+// which gives an upper bound for the offset. If the estimate exceeds this bound, one of the clocks was set, and the estimate is discarded.
+func (c *clock) sampleAnswer(base uint32, asked, now time.Time) {
 	c.mu.Lock()
 	c.measured = c.measured && max(c.offset, c.former) <= offsetOf(base, asked)+clockSlack
 	c.mu.Unlock()
 	c.sample(base, now, 0)
 }
 
-// sample uses the base time of a message from the upstream server that is read now. waited is how long the message may have waited to be
-// read. prompt says that it has not waited long.
+// sample uses the base time of a message that is read at the time now. waited is how long the message may have waited to be read. The result
+// prompt is true if the message was not delayed by more than clockStep.
 func (c *clock) sample(base uint32, now time.Time, waited time.Duration) (prompt bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,7 +66,7 @@ func (c *clock) sample(base uint32, now time.Time, waited time.Duration) (prompt
 	return behind <= clockStep
 }
 
-// skew is the upstream server's clock minus this machine's.
+// skew returns the upstream server's clock minus this machine's.
 func (c *clock) skew() (d time.Duration, measured bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,7 +78,7 @@ func (c *clock) skew() (d time.Duration, measured bool) {
 func (c *clock) stepped() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	offset, before, known := max(c.offset, c.former), c.judged, c.judges
-	c.judged, c.judges = offset, c.measured
+	offset, before, known := max(c.offset, c.former), c.checkedOffset, c.hasCheckedOffset
+	c.checkedOffset, c.hasCheckedOffset = offset, c.measured
 	return known && c.measured && offset-before > clockStep
 }

@@ -36,7 +36,7 @@ func TestAClockThatIsSetBack(t *testing.T) {
 				m.until(ctx, "it was asked again", func() bool { return m.ends() == 2 })
 				m.mu.Lock()
 				defer m.mu.Unlock()
-				if age := time.Since(time.UnixMilli(m.held[placeOf(netip.PrefixFrom(na, 128), false)].last)); age.Abs() > 3*time.Second {
+				if age := time.Since(time.UnixMilli(m.held[keyOf(netip.PrefixFrom(na, 128), false)].last)); age.Abs() > 3*time.Second {
 					t.Errorf("a lease that was given now is said to be %v old", age)
 				}
 			})
@@ -59,7 +59,7 @@ func TestAClockThatIsSetBackDuringASubscription(t *testing.T) {
 		}})
 		s, m := stage.source(oneActive, "a"), newModel(t)
 		m.until(run(t, s, m), "the lease was told", func() bool { return m.has(na) })
-		if age := time.Since(time.UnixMilli(m.held[placeOf(netip.PrefixFrom(na, 128), false)].last)); age.Abs() > 3*time.Second {
+		if age := time.Since(time.UnixMilli(m.held[keyOf(netip.PrefixFrom(na, 128), false)].last)); age.Abs() > 3*time.Second {
 			t.Errorf("a lease that was given now is said to be %v old", age)
 		}
 	})
@@ -83,7 +83,7 @@ func TestDelayedMessagesAreNoClockChange(t *testing.T) {
 		s, m := stage.source(config, "a"), newModel(t)
 		m.away = 10 * time.Minute
 		m.until(run(t, s, m), "both were told", func() bool { return m.has(na, nb) })
-		if age := time.Since(time.UnixMilli(m.held[placeOf(netip.PrefixFrom(nb, 128), false)].last)); (age - 10*time.Minute).Abs() > 3*time.Second {
+		if age := time.Since(time.UnixMilli(m.held[keyOf(netip.PrefixFrom(nb, 128), false)].last)); (age - 10*time.Minute).Abs() > 3*time.Second {
 			t.Errorf("a lease that was given 10 minutes ago is said to be %v old", age)
 		}
 	})

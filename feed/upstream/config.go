@@ -78,10 +78,10 @@ type Link struct {
 	AddressPools []binding.Range // see binding.Link
 }
 
-// query is one of the queries.
+// query is one of the configured bulk queries.
 type query struct {
 	requestor.Query
-	name string // for people
+	name string // for logs and problems
 	link int    // number of the link that it asks about; noLink for none
 }
 
@@ -93,7 +93,7 @@ func (c Config) Check() error {
 	return err
 }
 
-// complete fills in what the configuration of an upstream source leaves open, and checks it; the error wraps ErrConfig.
+// complete fills in the defaults, checks the configuration, and returns its queries. The error wraps ErrConfig.
 func (c Config) complete() (Config, []query, error) {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Options == nil {
@@ -126,7 +126,7 @@ func (c Config) complete() (Config, []query, error) {
 	return c, queries, nil
 }
 
-// queries are the bulk queries to the upstream server, those about links first, so that what they find has its link.
+// queries returns the bulk queries. The queries by link come first, so that the bindings that they find get their link.
 func (c *Config) queries() ([]query, error) {
 	var out []query
 	for i := range c.Links {
@@ -168,15 +168,15 @@ func (c *Config) queries() ([]query, error) {
 	return out, nil
 }
 
-// polling is how often the upstream server is asked for everything where there are no subscriptions.
-func (c *Config) polling() time.Duration {
+// pollInterval returns the interval between bulk queries when there are no subscriptions.
+func (c *Config) pollInterval() time.Duration {
 	if c.Active {
 		return min(c.Every, DefaultEvery)
 	}
 	return c.Every
 }
 
-// definition is a link of the upstream server as the cluster is told of it.
+// definition returns the link in the form that the cluster stores.
 func (l *Link) definition() *binding.Link {
 	return &binding.Link{Label: l.Name, Names: []string{l.Name}, Prefixes: l.Prefixes, Relays: l.Relays, AddressPools: l.AddressPools}
 }

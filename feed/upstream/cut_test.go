@@ -202,14 +202,14 @@ func cutAt(t *testing.T, h *historian) (whole bool) {
 	s, ctx, stop := socketed(t, Config{Servers: []string{address}, RelayIDs: [][]byte{[]byte("x")}, Active: true}, m)
 	defer stop()
 	m.until(ctx, "it has what the server has", func() bool {
-		d, f := m.held[placeOf(netip.PrefixFrom(nb, 128), false)], m.held[placeOf(netip.PrefixFrom(na, 128), false)]
+		d, f := m.held[keyOf(netip.PrefixFrom(nb, 128), false)], m.held[keyOf(netip.PrefixFrom(na, 128), false)]
 		listed := 0
 		for _, x := range m.held {
-			if x.statement == m.number || !h.amnesia { // a server without its history may also have lost the rest: the cluster keeps that
+			if x.resync == m.number || !h.amnesia { // a server without its history may also have lost the rest: the cluster keeps that
 				listed++
 			}
 		}
-		return listed == 4 && m.held[placeOf(netip.PrefixFrom(last.Addresses[0].Address, 128), false)].duid == "z" && m.held[placeOf(pd, true)].duid == "d" && f.duid == "f" && f.stamp == epoch2000+noon+240 &&
+		return listed == 4 && m.held[keyOf(netip.PrefixFrom(last.Addresses[0].Address, 128), false)].duid == "z" && m.held[keyOf(pd, true)].duid == "d" && f.duid == "f" && f.stamp == epoch2000+noon+240 &&
 			d.stamp == epoch2000+noon+230 && m.ends() > 0 // a full statement more where data was missing
 	})
 	for {

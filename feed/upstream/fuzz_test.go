@@ -56,13 +56,13 @@ func stateOctets(t *testing.T, active bool, first, second []byte) {
 			}
 		}
 		withBindings += len(c.Addresses) + len(c.Prefixes)
-		return teller.take(c, answerSource{link: noLink, live: active})
+		return teller.handleClient(c, answerSource{link: noLink, live: active})
 	})
 	if f := asSinkError(err); f != nil || errors.Is(err, errFull) {
 		t.Errorf("stating failed: %v", err)
 	}
 	if err == nil { // the answer was whole: the statement ends, unless it is not known whose the rest was
-		doubt := teller.unread.inDoubt(s.known, !s.ended) != nil
+		doubt := teller.unread.inDoubt(s.known, !s.hasResynced) != nil
 		if err := teller.end(); err != nil {
 			t.Error(err)
 		}

@@ -10,39 +10,39 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// By how many seconds what is told of one and the same transaction may differ, because each time is rounded to seconds somewhere. Two
-// transactions that are no farther apart cannot be told from one.
+// By how many seconds two reports of one transaction may differ, because times are rounded to seconds. Two transactions that are this close
+// cannot be distinguished.
 const (
-	baseJitter    = 1 // where times count from a base time
-	arrivalJitter = 2 // where they count from when a message came
+	baseJitter    = 1 // if the message has a base time
+	arrivalJitter = 2 // if times count from the arrival of the message
 )
 
-// errFull says that the server has more bindings than may be known.
+// errFull means that the server has more bindings than Config.MaxBindings.
 var errFull = errors.New("the server has more bindings than the limit")
 
-// place is what a binding is known by.
-type place struct {
+// bindingKey identifies a binding: an address or a delegated prefix.
+type bindingKey struct {
 	address   [16]byte
 	bits      uint8
 	delegated bool
 }
 
-func placeOf(p netip.Prefix, delegated bool) place {
-	return place{p.Addr().As16(), uint8(p.Bits()), delegated}
+func keyOf(p netip.Prefix, delegated bool) bindingKey {
+	return bindingKey{p.Addr().As16(), uint8(p.Bits()), delegated}
 }
 
-func (p place) prefix() netip.Prefix {
+func (p bindingKey) prefix() netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom16(p.address), int(p.bits))
 }
 
-// lease is when a binding was granted, and for how long: seconds, on the server's clock if it has told it, since 1970.
+// lease has the times of a binding, in seconds. last counts from 1970, on the server's clock if the server sends base times.
 type lease struct {
 	last      int64 // the client's last transaction
 	valid     uint32
-	preferred uint32 // 0: over when it was told of
+	preferred uint32 // 0: already over when the binding was reported
 }
 
-// ends is when the valid lifetime of the upstream server's lease has run out.
+// ends returns when the valid lifetime is over.
 func (l lease) ends() int64 { return l.end(l.valid) }
 
 func (l lease) end(lifetime uint32) int64 {
@@ -52,8 +52,8 @@ func (l lease) end(lifetime uint32) int64 {
 	return l.last + int64(lifetime)
 }
 
-// sameEnds tells whether the upstream server's news, told at the second now, says of both lifetimes that they end when l
-// says.
+// sameEnds reports whether both lifetimes of the new report news end at the same times as those of l. now is the time of that report, in
+// seconds.
 func (l lease) sameEnds(news lease, now, jitter int64) bool {
 	if !withinJitter(l.ends(), news.ends(), jitter) {
 		return false
@@ -64,8 +64,8 @@ func (l lease) sameEnds(news lease, now, jitter int64) bool {
 	return l.preferred != 0 && withinJitter(l.end(l.preferred), news.end(news.preferred), jitter)
 }
 
-// revived tells whether the upstream server's news has the preferred lifetime of one and the same transaction end later than
-// l does: some servers (Kea) tell all of it again when it is over.
+// revived reports whether news is the same transaction as l, but with a later end of the preferred lifetime. Some servers (Kea) report the
+// full preferred lifetime again after it is over.
 func (l lease) revived(news lease, jitter int64) bool {
 	if news.preferred == 0 || news.preferred == binding.Infinity || !withinJitter(l.last, news.last, jitter) || !withinJitter(l.ends(), news.ends(), jitter) {
 		return false
@@ -75,33 +75,33 @@ func (l lease) revived(news lease, jitter int64) bool {
 
 func withinJitter(a, b, jitter int64) bool { return a <= b && b-a <= jitter || a > b && a-b <= jitter }
 
-// entry is what is known of a binding.
+// entry is the last known state of a binding.
 type entry struct {
 	lease
-	holders   uint64 // queries whose subscriptions hold it, a bit each; without subscriptions it means nothing
+	holders   uint64 // one bit for each query whose subscription has the binding; unused without subscriptions
 	client    uint64 // a hash of the DUID
 	relay     uint64 // a hash of the relay chain
-	statement uint32 // that it was last stated in
-	run       uint32 // in which its transaction was reported first: see released; 0: unknown
+	resync    uint32 // number of the last resync that had the binding
+	run       uint32 // the run that first reported its transaction: see released; 0: unknown
 	link      int16  // number of its link, or noLink
-	teller    int16  // number of the query that last stated it
+	lastQuery int16  // index of the query that last reported the binding
 }
 
-// table is every binding of the server that was stated and has not ended. It makes the same of the same news, whoever tells it and however
-// its times are rounded, so that what has not changed does not look changed to the cluster.
+// table has every binding that was sent and has not ended. It is used to normalize repeated reports, which may come from different queries and
+// with different rounding. So an unchanged binding also looks unchanged to the cluster.
 type table struct {
 	limit   int
 	seed    maphash.Seed
-	entries map[place]entry
+	entries map[bindingKey]entry
 }
 
 func newTable(limit int) *table {
-	return &table{limit: limit, seed: maphash.MakeSeed(), entries: map[place]entry{}}
+	return &table{limit: limit, seed: maphash.MakeSeed(), entries: map[bindingKey]entry{}}
 }
 
 func (t *table) client(duid []byte) uint64 { return maphash.Bytes(t.seed, duid) }
 
-// relay is a hash of a client's relay chain; 0 where the upstream server told none.
+// relay returns a hash of a client's relay chain, or 0 if the server has reported none.
 func (t *table) relay(c *requestor.Client) uint64 {
 	if !c.HasRelay {
 		return 0
@@ -114,14 +114,14 @@ func (t *table) relay(c *requestor.Client) uint64 {
 		maphash.WriteComparable(&h, [2]int{int(l.HopCount), len(l.Options)})
 		for _, o := range l.Options {
 			maphash.WriteComparable(&h, [2]int{int(o.Code), len(o.Data)})
-			_, _ = h.Write(o.Data) // a maphash takes everything
+			_, _ = h.Write(o.Data) // writing to a maphash never fails
 		}
 	}
 	return h.Sum64()
 }
 
-// put notes a binding that the upstream server told of; the error is errFull.
-func (t *table) put(p place, e entry) error {
+// put stores a binding. It returns errFull if the table has no room for it.
+func (t *table) put(p bindingKey, e entry) error {
 	if _, known := t.entries[p]; !known && len(t.entries) >= t.limit {
 		return errFull
 	}
@@ -129,7 +129,7 @@ func (t *table) put(p place, e entry) error {
 	return nil
 }
 
-// expire forgets what had run out by a second of the upstream server's clock: the cluster ends it by itself.
+// expire removes the bindings that expired before the time by, in seconds on the server's clock. The cluster ends them by itself.
 func (t *table) expire(by int64) {
 	for p, e := range t.entries {
 		if e.ends() < by {
@@ -138,10 +138,10 @@ func (t *table) expire(by int64) {
 	}
 }
 
-// sweep forgets what the upstream server did not tell of in a statement.
-func (t *table) sweep(statement uint32) {
+// sweep removes the bindings that the given resync did not have.
+func (t *table) sweep(resync uint32) {
 	for p, e := range t.entries {
-		if e.statement != statement {
+		if e.resync != resync {
 			delete(t.entries, p)
 		}
 	}

@@ -18,11 +18,11 @@ var (
 	errRelay   = errors.New("relay data skipped: its options are larger than a message")
 )
 
-// maxLevelOptions is how many octets the options of a relay message have at most: those of a UDP datagram.
+// maxLevelOptions is the maximum size of a relay message's options, in octets: that of a UDP datagram.
 const maxLevelOptions = 1<<16 - 1
 
-// storable tells why a cluster would not store a binding of the upstream server, or nil.
-func storable(p netip.Prefix, delegated bool, duid []byte) error {
+// validateBinding returns an error if the cluster would not store the binding.
+func validateBinding(p netip.Prefix, delegated bool, duid []byte) error {
 	b := binding.Binding{Kind: binding.NA, Prefix: p, DUID: duid, Valid: 1}
 	if delegated {
 		b.Kind = binding.PD
@@ -30,7 +30,7 @@ func storable(p netip.Prefix, delegated bool, duid []byte) error {
 	return b.Validate()
 }
 
-// change is one message that is filled anew for each binding.
+// change is a message with its buffers, which are reused for each binding.
 type change struct {
 	message ingestv1.Change
 	lease   *ingestv1.Change_Upsert
@@ -45,9 +45,8 @@ func newChange() *change {
 	return &change{lease: &ingestv1.Change_Upsert{Upsert: new(ingestv1.Lease)}, ending: &ingestv1.Change_End{End: new(ingestv1.End)}}
 }
 
-// upsert is the change that states a binding of the upstream server. It holds until the next one is made, and aliases the
-// message.
-func (c *change) upsert(t *changeWriter, m *message, p place, e *entry) *ingestv1.Change {
+// upsert returns the change that sends a binding. The result aliases m, and is valid until the next call of upsert or end.
+func (c *change) upsert(t *changeWriter, m *message, p bindingKey, e *entry) *ingestv1.Change {
 	l := c.lease.Upsert
 	c.octets = c.octets[:0]
 	l.Kind, l.Address, l.PrefixLength = kindOf(p), c.address(p.prefix().Addr()), uint32(p.bits)
@@ -68,8 +67,8 @@ func (c *change) upsert(t *changeWriter, m *message, p place, e *entry) *ingestv
 	return &c.message
 }
 
-// end is the change that states the end of a binding, at a time in seconds on the upstream server's clock.
-func (c *change) end(t *changeWriter, m *message, p place, old *entry, at int64) *ingestv1.Change {
+// end returns the change that ends a binding at the time at, in seconds on the server's clock.
+func (c *change) end(t *changeWriter, m *message, p bindingKey, old *entry, at int64) *ingestv1.Change {
 	c.octets = c.octets[:0]
 	e := c.ending.End
 	e.Kind, e.Address, e.PrefixLength, e.Duid = kindOf(p), c.address(p.prefix().Addr()), uint32(p.bits), m.DUID
@@ -79,14 +78,14 @@ func (c *change) end(t *changeWriter, m *message, p place, old *entry, at int64)
 	return &c.message
 }
 
-func kindOf(p place) ingestv1.Kind {
+func kindOf(p bindingKey) ingestv1.Kind {
 	if p.delegated {
 		return ingestv1.Kind_KIND_PD
 	}
 	return ingestv1.Kind_KIND_NA
 }
 
-// age is how long before now a second of the upstream server's clock was, in milliseconds.
+// age returns the milliseconds from at to now. at is in seconds on the server's clock.
 func age(now time.Time, m *message, at int64) int64 { return now.UnixMilli() + m.skew - at*1000 }
 
 func (c *change) address(a netip.Addr) []byte {
@@ -95,7 +94,7 @@ func (c *change) address(a netip.Addr) []byte {
 	return c.octets[len(c.octets)-16 : len(c.octets) : len(c.octets)]
 }
 
-// clientOptions are the client's options that the upstream server was asked for.
+// clientOptions encodes those of the client's options that were requested.
 func (c *change) clientOptions(options []requestor.Option, asked []dhcpv6.OptionCode) ([]byte, error) {
 	c.options = c.options[:0]
 	for _, o := range options {
@@ -111,7 +110,7 @@ func (c *change) clientOptions(options []requestor.Option, asked []dhcpv6.Option
 	return c.options, nil
 }
 
-// relays fills in the relay chain that the upstream server told of.
+// relays copies the reported relay chain into l.
 func (c *change) relays(l *ingestv1.Lease, r *requestor.Relay) error {
 	c.relayed = c.relayed[:0]
 	for len(c.levels) < len(r.Levels) {

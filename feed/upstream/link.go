@@ -7,8 +7,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// defined are the changes that define the links configured for the upstream server.
-func (c *Config) defined() []*ingestv1.Change {
+// linkChanges returns the changes that define the configured links.
+func (c *Config) linkChanges() []*ingestv1.Change {
 	var out []*ingestv1.Change
 	for i := range c.Links {
 		l := &c.Links[i]
@@ -27,7 +27,7 @@ func (c *Config) defined() []*ingestv1.Change {
 	return out
 }
 
-// linkName is how the upstream server's leases name their link; empty for none, and for one that the cluster is not told of.
+// linkName returns the name by which leases refer to a link. It returns "" for noLink, and for a link that is not defined in the cluster.
 func (c *Config) linkName(link int16) string {
 	if link == noLink || len(c.Links[link].Prefixes) == 0 {
 		return ""
@@ -35,15 +35,15 @@ func (c *Config) linkName(link int16) string {
 	return c.Links[link].Name
 }
 
-// link finds out on which link of the upstream server the client of t.news is: on the one that was asked about; else where
-// it is known to be; else the configured one that holds its address, or, without any, the link-address nearest to it.
-func (t *changeWriter) link(m *message) {
+// findLink sets m.on to the client's link. It takes the first of these that exists: the link of the query, the known link of one of the
+// client's bindings, the configured link with the client's address, and the configured link with the link-address nearest to the client.
+func (t *changeWriter) findLink(m *message) {
 	s := t.source
 	if m.on = int16(m.link); m.on != noLink {
 		return
 	}
-	for i := range t.news {
-		if n := &t.news[i]; n.mine && n.old.link != noLink {
+	for i := range t.reported {
+		if n := &t.reported[i]; n.sameClient && n.old.link != noLink {
 			m.on = n.old.link
 			return
 		}
@@ -63,8 +63,8 @@ func (t *changeWriter) link(m *message) {
 	}
 }
 
-// linkWith is the link configured for the upstream server with the longest prefix that holds an address, or with it as its
-// relay's.
+// linkWith returns the configured link with the longest prefix that contains a. If there is none, it returns a link that has a as a relay
+// address, or noLink.
 func (c *Config) linkWith(a netip.Addr) int16 {
 	link, bits := int16(noLink), -1
 	for i := range c.Links {

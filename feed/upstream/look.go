@@ -18,24 +18,24 @@ func (s *Source) Look(context.Context, *ingestv1.Look) feed.Proof {
 	return feed.Proof{Began: *began, LeftOut: s.leftOut.Prefixes(time.Now())}
 }
 
-// prove records that everything was flushed that the upstream server had at a time.
+// prove records that everything that the server had at the time at was flushed.
 func (s *Source) prove(at time.Time) {
 	if before := s.proven.Load(); before == nil || at.After(*before) {
 		s.proven.Store(&at)
 	}
 }
 
-// proveFlushed proves the time up to which all queries have told everything. The caller holds mu, and has just flushed.
+// proveFlushed proves the time up to which all queries have reported everything. The caller holds mu, and has just flushed.
 func (t *changeWriter) proveFlushed() {
 	if !t.proving {
 		return
 	}
-	told := t.told
+	queries := t.progress
 	if t.source.config.Everything {
-		told = told[:1]
+		queries = queries[:1]
 	}
 	oldest := time.Now()
-	for query, p := range told {
+	for query, p := range queries {
 		at := p.at
 		if !t.source.failing[query].IsZero() {
 			return
@@ -47,5 +47,5 @@ func (t *changeWriter) proveFlushed() {
 			oldest = at
 		}
 	}
-	t.source.prove(oldest.Add(-settling))
+	t.source.prove(oldest.Add(-maxReportDelay))
 }

@@ -1,21 +1,21 @@
 package upstream
 
-// lossMargin is by how many seconds a repeated lease must be newer than a missing one to prove that the server has not lost that one. A server that
-// fails does not always lose exactly the newest leases: its partner may have got some in another order.
+// lossMargin is how many seconds newer a repeated lease must be than a missing lease, to prove that the server has not lost the missing one. A
+// failed server does not always lose exactly the newest leases: its partner may have received them in another order.
 const lossMargin = 5
 
-// released returns the bindings that a full statement lacks, and that have ended as far as this source knows. The cluster decides about the
-// others. It knows less, and may keep them until they run out.
+// released returns the bindings that the resync lacks, and that this source can prove to have ended. The cluster decides about the other
+// missing bindings. It knows less, and may keep them until they expire.
 //
-// A run is a subscription's connection, or one bulk answer: the server loses nothing in its course. proofs has, by run, the newest transaction
-// that was reported first in that run, and that the upstream server has now repeated unchanged. If the server has lost leases since, then only
-// newer ones. So a missing binding of the run that is older has ended. A repeated binding of a later run proves nothing: its client may have got
-// it after the loss.
+// A run is one connection of a subscription, or one bulk answer. The server loses nothing during a run. For each run, proofs has the newest
+// transaction that this run reported first, and that the server has now repeated unchanged. If the server has lost leases since then, they are
+// newer than that transaction. So an older missing binding of the run has ended. A repeated binding of a later run proves nothing: its client
+// may have got it after the loss.
 //
-// Nothing proves that the newest bindings have ended, even if only one client misses them: a server that fails may lose just those.
-func (t *table) released(statement uint32, proofs map[uint32]int64) (places []place) {
+// Nothing proves that the newest bindings have ended, even if they belong to only one client: a failed server may lose just those.
+func (t *table) released(resync uint32, proofs map[uint32]int64) (places []bindingKey) {
 	for p, e := range t.entries {
-		if e.statement != statement && e.last+lossMargin < proofs[e.run] {
+		if e.resync != resync && e.last+lossMargin < proofs[e.run] {
 			places = append(places, p)
 		}
 	}

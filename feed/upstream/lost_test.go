@@ -25,10 +25,10 @@ func TestWhatAServerMayHaveLost(t *testing.T) {
 	} {
 		known := newTable(10)
 		for i, client := range tc.clients {
-			p := placeOf(netip.PrefixFrom(netip.AddrFrom16([16]byte{0x20, 1, 15: byte(i)}), 128), false)
-			known.entries[p] = entry{client: client, lease: lease{last: int64(i + 1), valid: 3600}, statement: 1, run: 1}
+			p := keyOf(netip.PrefixFrom(netip.AddrFrom16([16]byte{0x20, 1, 15: byte(i)}), 128), false)
+			known.entries[p] = entry{client: client, lease: lease{last: int64(i + 1), valid: 3600}, resync: 1, run: 1}
 		}
-		known.entries[placeOf(netip.MustParsePrefix("2001:db8::/56"), true)] = entry{client: 9, lease: lease{last: 5, valid: 3600}, statement: 2}
+		known.entries[keyOf(netip.MustParsePrefix("2001:db8::/56"), true)] = entry{client: 9, lease: lease{last: 5, valid: 3600}, resync: 2}
 		if got := known.released(2, tc.proofs); len(got) != tc.want {
 			t.Errorf("%s: %v, want %d", name, got, tc.want)
 		}
@@ -67,7 +67,7 @@ func TestMissingLeaseEndsNoNewerOne(t *testing.T) {
 		ctx, begun := run(t, s, m), time.Now()
 		var granted int64
 		m.until(ctx, "the lease is there", func() bool {
-			granted = m.held[placeOf(netip.PrefixFrom(na, 128), false)].last
+			granted = m.held[keyOf(netip.PrefixFrom(na, 128), false)].last
 			return m.has(na, nb) && m.ends() == 1
 		})
 		later := func(p *peer) {

@@ -8,46 +8,46 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// reportedBinding is what a message says of one binding.
+// reportedBinding is one binding of a message, compared with the table.
 type reportedBinding struct {
 	lease
-	place place
-	ended bool
-	old   entry // what was known, if mine or foreign
-	mine  bool  // the client is known to have it
-	other bool  // another client is
-	same  bool  // both ends are where they were
+	key         bindingKey
+	ended       bool
+	old         entry // the known entry, if sameClient or otherClient is set
+	sameClient  bool  // whether the table has the binding for this client
+	otherClient bool  // whether the table has the binding for another client
+	same        bool  // whether both lifetimes end at the known times
 }
 
-// answerSource is what a message was an answer to.
+// answerSource describes the query or subscription from which a message comes.
 type answerSource struct {
 	query   int       // index of the query, or of the subscription
 	link    int       // index of the link that was asked about, or noLink
-	live    bool      // whether it is of a subscription, where a lifetime of 0 is an end
+	live    bool      // whether it comes from a subscription, where a lifetime of 0 is an end
 	asked   time.Time // when the query was asked; zero for a subscription
 	run     uint32    // see released; 0: unknown
 	guessed bool      // the server did not report this end: a bulk answer lacks the binding, which the server may also have lost
 }
 
-// message is a message's client, and what goes for all its bindings.
+// message is a client from the server's answer, with the values that apply to all its bindings.
 type message struct {
 	*requestor.Client
 	answerSource
-	now    int64 // when it was made: seconds since 1970 on the server's clock if it has told it
-	skew   int64 // that clock minus this machine's, in milliseconds
+	now    int64 // when the server built it, in seconds since 1970; on the server's clock if it has a base time
+	skew   int64 // the server's clock minus this machine's, in milliseconds
 	jitter int64
 	client uint64
 	relay  uint64
 	on     int16 // number of the link that the client is on, or noLink
 }
 
-// noDUID tells whether these octets in an upstream server's message stand for no DUID, as in Kea's declined leases.
+// noDUID reports whether duid is a placeholder for a missing DUID, as in Kea's declined leases.
 func noDUID(duid []byte) bool {
 	return string(duid) == "\x00" || string(duid) == "\x00\x00\x00"
 }
 
-// describe finds the time that the times in the upstream server's message count from.
-func (t *changeWriter) describe(c *requestor.Client, from answerSource) message {
+// newMessage returns the message for the client c, with the reference time for its ages.
+func (t *changeWriter) newMessage(c *requestor.Client, from answerSource) message {
 	m := message{Client: c, answerSource: from, client: t.source.known.client(c.DUID), relay: t.source.known.relay(c), now: time.Now().Unix(), jitter: arrivalJitter}
 	if c.HasBaseTime {
 		skew, _ := t.source.clock.skew()
@@ -56,9 +56,9 @@ func (t *changeWriter) describe(c *requestor.Client, from answerSource) message 
 	return m
 }
 
-// collect reads the bindings in the upstream server's message into t.news.
+// collect reads the bindings of m into t.reported.
 func (t *changeWriter) collect(m *message) {
-	t.news = t.news[:0]
+	t.reported = t.reported[:0]
 	for _, a := range m.Addresses {
 		t.collectOne(m, netip.PrefixFrom(a.Address, 128), false, a.Preferred, a.Valid)
 	}
@@ -68,7 +68,7 @@ func (t *changeWriter) collect(m *message) {
 }
 
 func (t *changeWriter) collectOne(m *message, p netip.Prefix, delegated bool, preferred, valid uint32) {
-	if err := storable(p, delegated, m.DUID); err != nil {
+	if err := validateBinding(p, delegated, m.DUID); err != nil {
 		t.source.refuse(m.Client, p, err)
 		return
 	}
@@ -79,19 +79,19 @@ func (t *changeWriter) collectOne(m *message, p netip.Prefix, delegated bool, pr
 		return
 	}
 	t.source.leftOut.Remove(p)
-	n := reportedBinding{place: placeOf(p, delegated), ended: valid == 0, lease: lease{last, granted(valid, m.LastTransaction), granted(min(preferred, valid), m.LastTransaction)}}
-	if old, ok := t.source.known.entries[n.place]; ok {
-		n.old, n.mine, n.other = old, old.client == m.client, old.client != m.client
-		if n.mine && !n.ended && old.revived(n.lease, m.jitter) {
+	n := reportedBinding{key: keyOf(p, delegated), ended: valid == 0, lease: lease{last, granted(valid, m.LastTransaction), granted(min(preferred, valid), m.LastTransaction)}}
+	if old, ok := t.source.known.entries[n.key]; ok {
+		n.old, n.sameClient, n.otherClient = old, old.client == m.client, old.client != m.client
+		if n.sameClient && !n.ended && old.revived(n.lease, m.jitter) {
 			n.preferred = 0
 		}
-		n.same = n.mine && !n.ended && old.sameEnds(n.lease, m.now, m.jitter)
+		n.same = n.sameClient && !n.ended && old.sameEnds(n.lease, m.now, m.jitter)
 	}
-	t.news = append(t.news, n)
+	t.reported = append(t.reported, n)
 }
 
-// granted is the lifetime that the upstream server gave, of which so much remains after so many seconds. Some servers (Kea)
-// age what never ends.
+// granted returns the lifetime that the server granted, from the remaining time and the age of the transaction, in seconds. Some servers (Kea)
+// also subtract the age from an infinite lifetime.
 func granted(remains, ago uint32) uint32 {
 	if remains == 0 {
 		return 0

@@ -25,7 +25,7 @@ type held struct {
 	stamp            uint32
 	link, relays     string
 	options          string
-	statement        int
+	resync           int
 }
 
 // repeated is what a statement has repeated unchanged of an earlier one: the newest stamp, and whether it had anything older than was known.
@@ -45,7 +45,7 @@ type model struct {
 	proofs  map[int]repeated // of the statement, by the earlier one
 	links   map[string]int
 	sweeps  bool // links too
-	held    map[place]held
+	held    map[bindingKey]held
 	lines   []string      // what was stated, in short
 	ended   int64         // when the newest end was, in milliseconds since 1970 by this machine's clock
 	news    int           // changes that changed something
@@ -61,7 +61,7 @@ var _ feed.Sink = (*model)(nil)
 func (m *model) ClockSetForward() { m.stepped++ }
 
 func newModel(t testing.TB) *model {
-	return &model{t: t, links: map[string]int{}, held: map[place]held{}, began: map[int]int64{}, proofs: map[int]repeated{}, moved: make(chan struct{})}
+	return &model{t: t, links: map[string]int{}, held: map[bindingKey]held{}, began: map[int]int64{}, proofs: map[int]repeated{}, moved: make(chan struct{})}
 }
 
 // note tells whoever waits. The caller holds mu.
@@ -129,8 +129,8 @@ func (m *model) EndResync(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for p, h := range m.held {
-		by := m.proofs[h.statement]
-		if d := int32(h.stamp - by.stamp); h.statement != m.number && by.any && (d < 0 || d == 0 && !by.back) {
+		by := m.proofs[h.resync]
+		if d := int32(h.stamp - by.stamp); h.resync != m.number && by.any && (d < 0 || d == 0 && !by.back) {
 			delete(m.held, p)
 			m.news++
 		}
@@ -170,7 +170,7 @@ func (m *model) Change(ctx context.Context, c *ingestv1.Change) error {
 
 func (m *model) upsert(l *ingestv1.Lease) {
 	requireStorable(m.t, l)
-	p := placeOf(netip.PrefixFrom(netip.AddrFrom16([16]byte(l.GetAddress())), int(l.GetPrefixLength())), l.GetKind() == ingestv1.Kind_KIND_PD)
+	p := keyOf(netip.PrefixFrom(netip.AddrFrom16([16]byte(l.GetAddress())), int(l.GetPrefixLength())), l.GetKind() == ingestv1.Kind_KIND_PD)
 	h := held{
 		duid: string(l.GetDuid()), valid: l.GetValid(), preferred: l.GetPreferred(), last: m.taken.UnixMilli() - l.GetAgeMs(), stamp: l.GetStamp(),
 		link: l.GetLinkName(), options: fmt.Sprintf("%x", l.GetOptions()),
@@ -182,8 +182,8 @@ func (m *model) upsert(l *ingestv1.Lease) {
 		h.relays += fmt.Sprintf(", %d %v %v %x", r.GetHopCount(), ip(r.GetLinkAddress()), ip(r.GetPeerAddress()), r.GetOptions())
 	}
 	old := m.held[p]
-	was := old.statement
-	old.statement, old.last = 0, h.last
+	was := old.resync
+	old.resync, old.last = 0, h.last
 	if old != h {
 		m.news++
 	} else if was > 0 {
@@ -192,7 +192,7 @@ func (m *model) upsert(l *ingestv1.Lease) {
 	if was != m.number {
 		m.repeat(was, &old, &h)
 	}
-	h.statement = m.number
+	h.resync = m.number
 	m.held[p] = h
 	m.note("%v is %s's: %d/%d at %d on %q", p.prefix(), h.duid, h.preferred, h.valid, h.stamp, h.link)
 }
@@ -211,7 +211,7 @@ func (m *model) repeat(was int, old, h *held) {
 }
 
 func (m *model) end(e *ingestv1.End) {
-	p := placeOf(netip.PrefixFrom(netip.AddrFrom16([16]byte(e.GetAddress())), int(e.GetPrefixLength())), e.GetKind() == ingestv1.Kind_KIND_PD)
+	p := keyOf(netip.PrefixFrom(netip.AddrFrom16([16]byte(e.GetAddress())), int(e.GetPrefixLength())), e.GetKind() == ingestv1.Kind_KIND_PD)
 	if h, ok := m.held[p]; ok && (len(e.GetDuid()) == 0 || h.duid == string(e.GetDuid())) {
 		delete(m.held, p)
 		m.news++

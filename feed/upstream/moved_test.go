@@ -73,7 +73,7 @@ func TestAnEndWaitsForQueriesThatAreOnlyAsked(t *testing.T) {
 				m.mu.Lock()
 				defer m.mu.Unlock()
 				ended := slices.ContainsFunc(m.lines, func(l string) bool { return strings.Contains(l, " is not c's") })
-				if _, has := m.held[placeOf(netip.PrefixFrom(na, 128), false)]; has != tc.stays || ended == tc.stays {
+				if _, has := m.held[keyOf(netip.PrefixFrom(na, 128), false)]; has != tc.stays || ended == tc.stays {
 					t.Errorf("the client has its lease: %v, want %v; stated: %q", has, tc.stays, m.lines)
 				}
 			})
@@ -97,7 +97,7 @@ func TestAClientThatMovesBeforeAllWereAsked(t *testing.T) {
 		config := oneActive
 		config.RelayIDs = twoRelays.RelayIDs
 		s, m := stage.source(config, "a"), newModel(t)
-		m.held[placeOf(netip.PrefixFrom(na, 128), false)] = held{duid: "c"}
+		m.held[keyOf(netip.PrefixFrom(na, 128), false)] = held{duid: "c"}
 		ctx, cancel := context.WithTimeout(run(t, s, m), DefaultActiveEvery/2)
 		defer cancel()
 		m.until(ctx, "the statement has ended", func() bool { return m.ends() == 1 })
@@ -123,7 +123,7 @@ func TestAnEndHasTheTimeOfTheLastTransaction(t *testing.T) {
 					x.live(0, with(of("c", ago), na, 0, 0))
 					<-time.After(time.Minute)
 					for query := range x.source.queries {
-						x.heard(query, &requestor.Event{Kind: requestor.EventCatchUpComplete})
+						x.recordEvent(query, &requestor.Event{Kind: requestor.EventCatchUpComplete})
 					}
 					<-time.After(time.Minute)
 					x.model.mu.Lock()

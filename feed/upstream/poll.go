@@ -17,8 +17,8 @@ var errIncomplete = errors.New("the answer to a query is incomplete")
 
 const noneReached = "no server can be reached"
 
-// attempts is how many times in a row the server may turn queries away before each is asked only once.
-const attempts = 3
+// maxAttempts is how many times in a row the server may turn queries away. After that, each query is sent only once.
+const maxAttempts = 3
 
 // poll makes one resync with bulk queries, one at a time, and on one connection as long as the server keeps it open. Missing leases are removed
 // only if each query was answered completely; otherwise the error gives the reason. After a bad answer the other queries are still sent, unless
@@ -30,7 +30,7 @@ func (s *Source) poll(ctx context.Context, sink feed.Sink) error {
 		}
 		// A client may have moved to the relay of an earlier query after that query was answered. So ask again before a missing binding ends.
 		// Also ask again in the first resync of this process: the cluster may know bindings that this process does not.
-		if !s.ended || t.lacks() {
+		if !s.hasResynced || t.lacks() {
 			if err := s.askAll(ctx, t, s.queries[:len(s.queries)-1]); err != nil {
 				return err
 			}
@@ -39,9 +39,9 @@ func (s *Source) poll(ctx context.Context, sink feed.Sink) error {
 	})
 }
 
-// withWriter begins a resync if an upstream server is reachable, and closes the writer when state returns.
-func (s *Source) withWriter(ctx context.Context, sink feed.Sink, state func(*changeWriter) error) (err error) {
-	defer s.hangUp()
+// withWriter begins a resync if an upstream server is reachable, calls send, and then closes the writer.
+func (s *Source) withWriter(ctx context.Context, sink feed.Sink, send func(*changeWriter) error) (err error) {
+	defer s.closeIdle()
 	if err := s.reach(ctx); err != nil {
 		clear(s.failing) // time in which no upstream server can be reached does not count
 		return err
@@ -55,15 +55,15 @@ func (s *Source) withWriter(ctx context.Context, sink feed.Sink, state func(*cha
 			err = &sinkError{closed}
 		}
 	}()
-	return state(t)
+	return send(t)
 }
 
-// askAll sends these queries, which are the first ones of the source, one after the other, as long as an upstream server can be reached.
+// askAll sends the queries one after the other, as long as an upstream server is reachable. queries must be a prefix of s.queries.
 func (s *Source) askAll(ctx context.Context, t *changeWriter, queries []query) error {
 	var refused, broken error
 	away := 0
 	for i := range queries {
-		err := s.askSlowly(ctx, t, i, &away)
+		err := s.askWithRetries(ctx, t, i, &away)
 		if asSinkError(err) != nil || ctx.Err() != nil {
 			return err
 		}
@@ -73,11 +73,11 @@ func (s *Source) askAll(ctx context.Context, t *changeWriter, queries []query) e
 		case err == nil:
 		case errors.Is(err, errFull):
 			return err
-		case refusal(err):
+		case isRefusal(err):
 			refused = err
 		default:
 			broken = fmt.Errorf("%w: %w", errIncomplete, err)
-			s.first++ // another is asked first from here on
+			s.first++ // ask another server first from now on
 			if err := s.reach(ctx); err != nil {
 				return err
 			}
@@ -89,13 +89,13 @@ func (s *Source) askAll(ctx context.Context, t *changeWriter, queries []query) e
 	return refused
 }
 
-// askSlowly sends one query, and retries after pauses while the server turns it away. The server may limit connections, or queries that find
+// askWithRetries sends one query, and retries after pauses while the server turns it away. The server may limit connections, or queries that find
 // nothing, and have room again soon. away counts the queries in a row that it has turned away.
-func (s *Source) askSlowly(ctx context.Context, t *changeWriter, query int, away *int) error {
+func (s *Source) askWithRetries(ctx context.Context, t *changeWriter, query int, away *int) error {
 	for {
 		within := time.Duration(0)
-		if s.crowded && *away == 0 { // the server may still count the connections of the subscriptions
-			within = s.firstAnswer()
+		if s.tooFewConnections && *away == 0 { // the server may still count the connections of the subscriptions
+			within = s.firstAnswerTimeout()
 		}
 		err := s.ask(ctx, t, query, within)
 		if !turnedAway(err) {
@@ -103,11 +103,11 @@ func (s *Source) askSlowly(ctx context.Context, t *changeWriter, query int, away
 			return err
 		}
 		*away++
-		again := *away < attempts
+		again := *away < maxAttempts
 		if again {
 			s.troubles.set(s.queries[query].name, fmt.Errorf("%w; asking again more slowly", err))
 		}
-		if err := retry.PauseFor(ctx, retry.Jittered(s.pause(min(*away, attempts), false))); err != nil {
+		if err := retry.PauseFor(ctx, retry.Jittered(s.pause(min(*away, maxAttempts), false))); err != nil {
 			return err
 		}
 		if !again {
@@ -127,8 +127,8 @@ func unanswered(err error) bool {
 	return errors.Is(err, requestor.ErrTurnedAway) || errors.Is(err, requestor.ErrUnanswered)
 }
 
-// ask sends one query to the upstream server, and passes the answer on. within is the timeout for the first message; 0: the same as for the
-// others.
+// ask sends one query to the upstream server, and passes the answer to t. within is the timeout for the first message. 0 means the same
+// timeout as for the other messages.
 func (s *Source) ask(ctx context.Context, t *changeWriter, query int, within time.Duration) error {
 	q, asked, sampled, run := &s.queries[query], time.Now(), false, s.runs.Add(1)
 	heard := func() { s.slowest.Store(max(s.slowest.Load(), int64(time.Since(asked)))) }
@@ -139,10 +139,10 @@ func (s *Source) ask(ctx context.Context, t *changeWriter, query int, within tim
 			heard()
 		}
 		if c.HasBaseTime && !sampled { // the later messages have the same base time
-			s.clock.answer(c.BaseTime, asked, time.Now())
+			s.clock.sampleAnswer(c.BaseTime, asked, time.Now())
 		}
 		sampled = true
-		return t.take(c, answerSource{query: query, link: q.link, asked: asked, run: run})
+		return t.handleClient(c, answerSource{query: query, link: q.link, asked: asked, run: run})
 	})
 	if asSinkError(err) != nil || ctx.Err() != nil {
 		return err
@@ -152,8 +152,8 @@ func (s *Source) ask(ctx context.Context, t *changeWriter, query int, within tim
 	} else if !sampled { // there are no leases
 		heard()
 	}
-	if stated := t.answered(query, asked, err); stated != nil {
-		return stated
+	if errSink := t.answered(query, asked, err); errSink != nil {
+		return errSink
 	}
 	return err
 }

@@ -44,7 +44,7 @@ func TestABrokenAnswerCostsOnlyItself(t *testing.T) {
 					})
 				}
 				s, m := stage.source(twoRelays, "a"), newModel(t)
-				m.held[placeOf(pd, true)] = held{duid: "somebody of before"}
+				m.held[keyOf(pd, true)] = held{duid: "somebody of before"}
 				run(t, s, m)
 				for stage.left() > 0 {
 					<-time.After(time.Second)
@@ -56,7 +56,7 @@ func TestABrokenAnswerCostsOnlyItself(t *testing.T) {
 				if h, _ := m.heldNow(nb); h.duid != "d" {
 					t.Errorf("the other query's answer is not there: %q", m.lines)
 				}
-				if _, ok := m.held[placeOf(pd, true)]; !ok || m.ends() > 0 {
+				if _, ok := m.held[keyOf(pd, true)]; !ok || m.ends() > 0 {
 					t.Errorf("something was removed: %q", m.lines)
 				}
 			})
@@ -168,7 +168,7 @@ func TestLeasesMayEndDuringAPoll(t *testing.T) {
 	var looking sync.WaitGroup
 	looking.Go(func() { teller.lacks() })
 	c := with(of("c", 0), na, 5000, 9000)
-	if err := teller.take(&c, answerSource{link: noLink}); err != nil {
+	if err := teller.handleClient(&c, answerSource{link: noLink}); err != nil {
 		t.Error(err)
 	}
 	looking.Wait()

@@ -74,7 +74,7 @@ func checkOrder(t *testing.T, rt *rapid.T) {
 	}()
 	take := func(x said) {
 		x.c.HasBaseTime, x.c.BaseTime = true, noon+x.at
-		errtest.Must(rt, teller.take(&x.c, answerSource{query: x.q, link: noLink, live: x.live}))
+		errtest.Must(rt, teller.handleClient(&x.c, answerSource{query: x.q, link: noLink, live: x.live}))
 	}
 	w := &world{lent: map[netip.Addr]lent{}}
 	var heard [2]uint32
@@ -85,8 +85,8 @@ func checkOrder(t *testing.T, rt *rapid.T) {
 			take(w.waiting[q][0])
 			w.waiting[q] = w.waiting[q][1:]
 		}
-		teller.heard(q, &requestor.Event{Kind: requestor.EventCatchUpComplete, HasBaseTime: true, BaseTime: noon + heard[q]})
-		<-time.After(2 * settling)
+		teller.recordEvent(q, &requestor.Event{Kind: requestor.EventCatchUpComplete, HasBaseTime: true, BaseTime: noon + heard[q]})
+		<-time.After(2 * maxReportDelay)
 		synctest.Wait()
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -134,7 +134,7 @@ func requireHas(rt *rapid.T, m *model, w *world) {
 		rt.Errorf("%d bindings, want %d", len(m.held), len(w.lent))
 	}
 	for a, l := range w.lent {
-		h := m.held[placeOf(netip.PrefixFrom(a, 128), false)]
+		h := m.held[keyOf(netip.PrefixFrom(a, 128), false)]
 		if h.duid != l.client || h.valid != 7200 || h.preferred != 3600 || h.stamp != epoch2000+noon+l.last {
 			rt.Errorf("%v: %+v, want %+v", a, h, l)
 		}

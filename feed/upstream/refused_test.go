@@ -82,7 +82,7 @@ func TestABriefRefusalEndsNoOtherSubscription(t *testing.T) {
 		config := oneActive
 		config.RelayIDs = twoRelays.RelayIDs
 		s, m := stage.source(config, "a"), newModel(t)
-		s.crowded = true
+		s.tooFewConnections = true
 		s.troubles.set(subscribing, errNoRoom)
 		ctx, cancel := context.WithTimeout(run(t, s, m), DefaultActiveEvery/2)
 		defer cancel()

@@ -6,33 +6,33 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// A full statement needs new subscriptions. Each continues where the one before it has ended, so that the server also reports the leases that
-// ended between the two. The new statement would only lack them, and that alone does not prove that they have ended: the server may have lost
+// A resync needs new subscriptions. Each one continues where its predecessor has ended, so that the server also reports the leases that ended
+// in between. Otherwise the resync would only lack these leases. That would not prove that they have ended, because the server may have lost
 // them.
 
-// resumable notes from where a later subscription at the upstream server misses nothing, after the event e. The caller holds mu.
-func (x *session) resumable(w *watch, e *requestor.Event) {
+// recordResumePoint records the start time with which a later subscription misses nothing after the event e. The caller holds mu.
+func (x *session) recordResumePoint(w *watch, e *requestor.Event) {
 	w.resume, w.resumable = e.Resume, e.HasResume
 	switch {
 	case e.Recovered || e.Kind == requestor.EventDataMissing:
-		w.caughtUp()
+		w.stopCatchUpTimer()
 	case w.catchUp == nil && !w.complete && w.query.StartTime != nil && e.Kind == requestor.EventSubscribed:
-		// A server that never reports the end of its catch-up phase would keep the statement open for ever. The next one begins without a start
-		// time, because this subscription is not complete.
-		w.catchUp = time.AfterFunc(longestLag+x.source.firstAnswer(), func() { x.cancel(errResyncDue) })
+		// A server that never reports the end of its catch-up phase would keep the resync open for ever. The next subscription begins without a start
+		// time, because this one is not complete.
+		w.catchUp = time.AfterFunc(longestLag+x.source.firstAnswerTimeout(), func() { x.cancel(errResyncDue) })
 	}
 }
 
-// caughtUp notes that the upstream server's catch-up phase is over, or the subscription. The caller holds the session's mu.
-func (w *watch) caughtUp() {
+// stopCatchUpTimer is called when the catch-up phase or the subscription has ended. The caller holds the session's mu.
+func (w *watch) stopCatchUpTimer() {
 	if w.catchUp != nil {
 		w.catchUp.Stop()
 		w.catchUp = nil
 	}
 }
 
-// resumptions are the start times for the subscriptions of the next statement of what the upstream server has.
-func (x *session) resumptions() []*uint32 {
+// resumeTimes returns the start times for the subscriptions of the next resync.
+func (x *session) resumeTimes() []*uint32 {
 	out := make([]*uint32, len(x.watches))
 	for i, w := range x.watches {
 		if w.accepted && w.complete && w.resumable {
@@ -42,17 +42,17 @@ func (x *session) resumptions() []*uint32 {
 	return out
 }
 
-// watches are the subscriptions to be made at the upstream server.
+// watches returns the subscriptions for a new session, with the start times from the previous session.
 func (s *Source) watches(t *changeWriter) []*watch {
 	out := s.newWatches(t)
 	for i, start := range s.resume {
 		out[i].query.StartTime = start
 	}
-	s.resume = nil // if the server does not accept it, the next session begins without
+	s.resume = nil // if the server refuses the start times, the next session begins without them
 	return out
 }
 
-// newWatches are the subscriptions to be made at the upstream server, without start times.
+// newWatches returns the subscriptions for a new session, without start times.
 func (s *Source) newWatches(t *changeWriter) []*watch {
 	if s.config.Everything {
 		q := requestor.ActiveQuery{Full: true, Strict: true, Table: requestor.NewReplica(s.config.MaxBindings)}

@@ -169,7 +169,7 @@ func TestPeculiarServers(t *testing.T) {
 func (m *model) heldNow(a netip.Addr) (held, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h, ok := m.held[placeOf(netip.PrefixFrom(a, 128), false)]
+	h, ok := m.held[keyOf(netip.PrefixFrom(a, 128), false)]
 	return h, ok
 }
 

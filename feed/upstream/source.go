@@ -31,28 +31,28 @@ var errSelf = errors.New("this is the cluster that is fed: it has the same serve
 
 // Source copies the leases of an upstream server by leasequery. It is a feed.Reporter and a feed.Looker.
 type Source struct {
-	config     Config
-	queries    []query
-	away       []bool       // by query: the server turned it away when there was no subscription
-	crowded    bool         // the server had no room for the subscriptions when they were tried last
-	doubtful   int          // resyncs in a row that have left doubts
-	slowest    atomic.Int64 // the longest that the server took for the first message to a query: nanoseconds
-	known      *table
-	statement  uint32               // number of the latest resync
-	runs       atomic.Uint32        // number of the newest run: see released
-	waiting    map[place]waitingEnd // kept from one resync to the next
-	resume     []*uint32            // by subscription: the base time from which the next one continues; nil: from its own start
-	failing    []time.Time          // by query: since when it has failed each time; zero: it has not
-	ended      bool                 // whether a resync was completed, so that known has everything that the cluster knows
-	first      int                  // number of the server that is asked first
-	clock      clock
-	refused    atomic.Uint64
-	complaints *rate.Limiter // limits the log lines about refused data
-	own        atomic.Pointer[[]byte]
-	troubles   troubles
-	proven     atomic.Pointer[time.Time] // see Look; nil: nothing is proven
-	leftOut    look.LeftOut              // the bindings whose times cannot be used
-	conns      requestor.Connections     // to the server; none stays open where nothing is to be asked soon
+	config            Config
+	queries           []query
+	away              []bool       // by query: the server turned it away when there was no subscription
+	tooFewConnections bool         // the server had no room for the subscriptions when they were tried last
+	doubtful          int          // number of consecutive resyncs that have left doubts
+	slowest           atomic.Int64 // the server's longest delay before the first message of an answer, in nanoseconds
+	known             *table
+	resync            uint32                    // number of the latest resync
+	runs              atomic.Uint32             // number of the newest run: see released
+	waiting           map[bindingKey]waitingEnd // kept from one resync to the next
+	resume            []*uint32                 // by subscription: the base time from which the next one continues; nil: from its own start
+	failing           []time.Time               // by query: since when it has failed each time; zero: it has not
+	hasResynced       bool                      // whether a resync was completed, so that known has everything that the cluster knows
+	first             int                       // number of the server that is asked first
+	clock             clock
+	refused           atomic.Uint64
+	logLimit          *rate.Limiter // limits the log lines about refused data
+	own               atomic.Pointer[[]byte]
+	troubles          troubles
+	proven            atomic.Pointer[time.Time] // see Look; nil: nothing is proven
+	leftOut           look.LeftOut              // the bindings whose times cannot be used
+	conns             requestor.Connections     // connections to the server; they are closed unless another query follows soon
 }
 
 var (
@@ -67,7 +67,7 @@ func New(config Config) (*Source, error) {
 		return nil, err
 	}
 	return &Source{config: config, queries: queries, away: make([]bool, len(queries)), known: newTable(config.MaxBindings),
-		waiting: map[place]waitingEnd{}, failing: make([]time.Time, len(queries)), complaints: loglimit.New()}, nil
+		waiting: map[bindingKey]waitingEnd{}, failing: make([]time.Time, len(queries)), logLimit: loglimit.New()}, nil
 }
 
 // Condition returns the source's current problems, the number of refused records and the server's clock skew. It is safe for concurrent use.
@@ -83,7 +83,7 @@ func (s *Source) Condition() feed.Condition {
 // the server is unreachable or refuses a query, Run retries and returns no error; Condition reports the problem.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	for failures := 0; ; {
-		s.learnOwn(ctx)
+		s.fetchOwnDUID(ctx)
 		began := time.Now()
 		err := s.round(ctx, sink)
 		if f := asSinkError(err); f != nil {
@@ -94,12 +94,12 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 		}
 		var wait time.Duration
 		switch {
-		case err == nil && s.config.Active: // it has waited, and the subscriptions are to begin again at once
+		case err == nil && s.config.Active: // the session has already waited, so new subscriptions begin at once
 			failures = 0
 		case err == nil: // counted from began: if the cluster was unreachable for long, the answers are old, and the next resync is due
-			failures, wait = 0, s.config.polling()-time.Since(began)
-		case refusal(err): // the server works, but refuses: ask again at the normal interval
-			failures, wait = 0, s.config.polling()
+			failures, wait = 0, s.config.pollInterval()-time.Since(began)
+		case isRefusal(err): // the server works, but refuses: ask again at the normal interval
+			failures, wait = 0, s.config.pollInterval()
 		default:
 			failures++
 			wait = s.pause(failures, errors.Is(err, errNotSupported) || errors.Is(err, errNoRoom) || errors.Is(err, errIncomplete))
@@ -119,8 +119,8 @@ func (s *Source) round(ctx context.Context, sink feed.Sink) error {
 			return err
 		}
 		s.troubles.set(subscribing, fmt.Errorf("subscriptions failed, and queries are used instead: %w", err))
-		if full := errors.Is(err, errNoRoom); full != s.crowded {
-			if s.crowded = full; full {
+		if full := errors.Is(err, errNoRoom); full != s.tooFewConnections {
+			if s.tooFewConnections = full; full {
 				s.config.Logger.Warn("subscriptions failed; using queries instead", "error", err)
 			}
 		}
@@ -132,8 +132,8 @@ func (s *Source) round(ctx context.Context, sink feed.Sink) error {
 	return s.poll(ctx, sink)
 }
 
-// refusal reports whether an upstream server was reached and refused the query.
-func refusal(err error) bool {
+// isRefusal reports whether an upstream server was reached and refused the query.
+func isRefusal(err error) bool {
 	var all *requestor.AttemptsError
 	return errors.As(err, &all) && all.Refused()
 }
@@ -148,7 +148,7 @@ func (s *Source) pause(failures int, polled bool) time.Duration {
 		longest = maxPause
 	}
 	if polled {
-		longest = max(longest, min(s.config.polling(), DefaultEvery))
+		longest = max(longest, min(s.config.pollInterval(), DefaultEvery))
 	}
 	return min(first<<min(failures-1, 20), max(longest, first))
 }
@@ -163,8 +163,8 @@ func (s *Source) requestor(report func(requestor.Attempt)) requestor.Config {
 	return c
 }
 
-// hangUp closes the idle connections: a server may allow only a few, and other requestors need them.
-func (s *Source) hangUp() {
+// closeIdle closes the idle connections: a server may allow only a few, and other requestors need them.
+func (s *Source) closeIdle() {
 	// The connections are idle, so an error loses nothing.
 	_ = s.conns.Close()
 }
@@ -175,8 +175,8 @@ func (s *Source) servers() []string {
 	return append(append([]string(nil), s.config.Servers[n:]...), s.config.Servers[:n]...)
 }
 
-// learnOwn gets the DUID of the cluster that is fed. After a failure the previous DUID stays. An upstream server with this DUID is refused.
-func (s *Source) learnOwn(ctx context.Context) {
+// fetchOwnDUID gets the DUID of the cluster that is fed. After a failure the previous DUID stays. An upstream server with this DUID is refused.
+func (s *Source) fetchOwnDUID(ctx context.Context) {
 	if s.config.Own == nil {
 		return
 	}
@@ -201,7 +201,7 @@ func (s *Source) check(duid []byte) error {
 // refuse counts and logs unusable data of a client: the binding p, or all its bindings if p is not valid.
 func (s *Source) refuse(c *requestor.Client, p netip.Prefix, err error) {
 	n := s.refused.Add(1)
-	if !s.complaints.Allow() {
+	if !s.logLimit.Allow() {
 		return
 	}
 	attrs := []any{"client", binding.FormatDUID(c.DUID), "error", err, "refused", n}

@@ -36,7 +36,7 @@ func run(t *testing.T, s *Source, m *model) context.Context {
 // has are the bindings in the model, which hold m.mu.
 func (m *model) has(all ...netip.Addr) bool {
 	for _, a := range all {
-		if _, ok := m.held[placeOf(netip.PrefixFrom(a, 128), false)]; !ok {
+		if _, ok := m.held[keyOf(netip.PrefixFrom(a, 128), false)]; !ok {
 			return false
 		}
 	}

@@ -11,17 +11,18 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// minFirstAnswer is how long the server may take at least for its first message on a connection. After that it counts as if it had closed the
-// connection: some servers accept more connections than they answer on.
+// minFirstAnswer is the minimum timeout for the server's first message on a connection. A timeout is treated like a closed connection, because
+// some servers accept more connections than they serve.
 const minFirstAnswer = 15 * time.Second
 
-// firstAnswer is how long the server may take for its first message: twice as long as it has taken once, because some are slow to look up.
-func (s *Source) firstAnswer() time.Duration {
+// firstAnswerTimeout returns the timeout for the server's first message. It is at least twice the longest delay so far, because some servers
+// search slowly.
+func (s *Source) firstAnswerTimeout() time.Duration {
 	return max(minFirstAnswer, 2*time.Duration(s.slowest.Load()))
 }
 
-// patience is how many times each server may fail before the first subscription to a query is given up.
-const patience = 2
+// maxFailures is how many times each server may fail before the first subscription to a query is given up.
+const maxFailures = 2
 
 var (
 	errResyncDue    = errors.New("a resync is due")
@@ -30,60 +31,59 @@ var (
 	errRefused      = errors.New("every subscription is refused")
 )
 
-// session is subscriptions, each begun with a bulk query for everything that there is already, and one statement.
+// session is one set of subscriptions, and one resync. Each subscription begins with a bulk query for the existing bindings.
 type session struct {
 	source *Source
-	teller *changeWriter
+	writer *changeWriter
 	cancel context.CancelCauseFunc
 
-	mu       sync.Mutex
-	watches  []*watch
-	complete int    // watches that have told everything
-	whole    moment // when the last of them had
-	settled  int    // watches that have, or have failed to
-	resting  int    // watches that are not taken, and wait to be tried again
-	accepted bool   // whether any subscription was
-	ended    bool   // the statement is
-	doubtful bool   // it has left doubts
-	due      *time.Timer
+	mu          sync.Mutex
+	watches     []*watch
+	complete    int    // number of watches that have reported all existing bindings
+	completeAt  moment // when the last watch became complete
+	settled     int    // number of watches that are complete or have failed
+	resting     int    // number of watches that were refused, and wait for their next attempt
+	accepted    bool   // whether the server has accepted any subscription
+	resyncEnded bool
+	doubtful    bool // whether the resync has left doubts
+	due         *time.Timer
 }
 
 // watch is one subscription.
 type watch struct {
-	name      string
-	query     requestor.ActiveQuery
-	accepted  bool      // whether the server has accepted it, and it was not given up since
-	turned    time.Time // since when servers refuse or close this subscription, after one had accepted it; zero: they do not, or cannot be reached
-	by        string    // the first server that refused or closed it
-	complete  bool
-	settled   chan struct{} // closed when it has told everything that there was, or has failed to
-	asked     time.Time     // when the newest attempt began, or before
-	failures  int           // in a row: of the attempts at it, and then of those to ask for everything beside it
-	blocked   time.Duration // how long its messages may have waited, because the sink was blocked; only take uses it
-	resume    uint32        // the base time from which a later subscription misses nothing, if resumable
-	resumable bool
-	run       uint32      // of its connection: see released; only take uses it
-	catchUp   *time.Timer // ends the session if the server never says that it has reported what changed since the start time
-	giveUp    context.CancelCauseFunc
+	name         string
+	query        requestor.ActiveQuery
+	accepted     bool      // whether the server has accepted it, and it was not given up since
+	refusedSince time.Time // since when servers refuse or close this subscription after one had accepted it; zero: they do not, or are unreachable
+	refusedBy    string    // the first server that refused or closed it
+	complete     bool
+	settled      chan struct{} // closed when the watch is complete or has failed
+	asked        time.Time     // at or before the start of the newest attempt
+	failures     int           // consecutive failures: first of the subscription, then of its bulk query
+	blocked      time.Duration // how long its messages may have waited for a blocked sink; only handleEvent uses it
+	resume       uint32        // the base time from which a later subscription misses nothing, if resumable
+	resumable    bool
+	run          uint32      // the run of its connection: see released; only handleEvent uses it
+	catchUp      *time.Timer // ends the session if the server never reports the end of the catch-up phase
+	giveUp       context.CancelCauseFunc
 }
 
-// subscribe runs the subscriptions at the upstream server until everything is to be asked for anew: nil. Otherwise the error
-// says why there are none.
+// subscribe runs the subscriptions until the next resync is due, and then returns nil. It returns an error if the subscriptions have failed.
 func (s *Source) subscribe(ctx context.Context, sink feed.Sink) error {
 	return s.withWriter(ctx, sink, func(t *changeWriter) error {
 		within, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
-		x := &session{source: s, teller: t, cancel: cancel, watches: s.watches(t)}
+		x := &session{source: s, writer: t, cancel: cancel, watches: s.watches(t)}
 		err := x.run(within)
 		if ctx.Err() != nil { // as after a reload
-			s.resume = x.resumptions()
+			s.resume = x.resumeTimes()
 		}
 		switch {
 		case errors.Is(context.Cause(within), errResyncDue) && asSinkError(err) == nil:
 			if !x.doubtful {
 				s.doubtful = 0
 			}
-			s.resume = x.resumptions()
+			s.resume = x.resumeTimes()
 			return nil
 		case (errors.Is(context.Cause(within), errNotSupported) || errors.Is(context.Cause(within), errNoRoom)) && asSinkError(err) == nil:
 			return context.Cause(within)
@@ -92,8 +92,8 @@ func (s *Source) subscribe(ctx context.Context, sink feed.Sink) error {
 	})
 }
 
-// run begins one subscription at the upstream server when the one before has told everything that there was, so that the
-// server answers one bulk query at a time, and waits until all have ended.
+// run starts the subscriptions, and waits until all have ended. It starts each one when the previous one is complete or has failed, so that
+// the server answers only one bulk query at a time.
 func (x *session) run(ctx context.Context) error {
 	ends := make(chan error, len(x.watches))
 	var running sync.WaitGroup
@@ -117,7 +117,7 @@ func (x *session) run(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// stop stops the timer of the subscription to the upstream server.
+// stop stops the session's timers.
 func (x *session) stop() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -125,12 +125,12 @@ func (x *session) stop() {
 		x.due.Stop()
 	}
 	for _, w := range x.watches {
-		w.caughtUp()
+		w.stopCatchUpTimer()
 	}
 }
 
-// take deals with an event of a subscription at the upstream server.
-func (x *session) take(i int, w *watch, e *requestor.Event) error {
+// handleEvent handles an event of subscription number i.
+func (x *session) handleEvent(i int, w *watch, e *requestor.Event) error {
 	s, now := x.source, time.Now()
 	if e.HasBaseTime && !e.Recovered && e.Kind != requestor.EventTerminated && s.clock.sample(e.BaseTime, now, w.blocked) {
 		w.blocked = 0
@@ -143,21 +143,21 @@ func (x *session) take(i int, w *watch, e *requestor.Event) error {
 		if !e.Recovered {
 			from.run = w.run
 		}
-		if err := x.teller.take(e.Client, from); err != nil {
+		if err := x.writer.handleClient(e.Client, from); err != nil {
 			return err
 		}
 	}
-	x.teller.heard(i, e)
+	x.writer.recordEvent(i, e)
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.resumable(w, e)
+	x.recordResumePoint(w, e)
 	switch e.Kind {
 	case requestor.EventSubscribed:
-		w.accepted, w.failures, w.turned, x.accepted = true, 0, time.Time{}, true
+		w.accepted, w.failures, w.refusedSince, x.accepted = true, 0, time.Time{}, true
 		if e.HasBaseTime {
-			s.clock.answer(e.BaseTime, w.asked, now)
+			s.clock.sampleAnswer(e.BaseTime, w.asked, now)
 		}
-		if !s.crowded { // else only the end of the statement shows that there is room now
+		if !s.tooFewConnections { // otherwise only the end of the resync shows that the server has enough connections now
 			s.troubles.set(subscribing, nil)
 		}
 		s.troubles.set(w.name, nil)
@@ -168,53 +168,53 @@ func (x *session) take(i int, w *watch, e *requestor.Event) error {
 	case requestor.EventCatchUpComplete:
 		s.troubles.set(w.name, nil)
 		if e.Recovered {
-			for n := range w.query.Recover { // of a subscription to everything: the queries, which are answered whole
+			for n := range w.query.Recover { // the bulk queries of a subscription to everything, which were all answered completely
 				s.troubles.set(s.queries[n].name, nil)
 			}
-			return x.completed(w)
+			return x.markComplete(w)
 		}
 	}
-	return x.finish()
+	return x.endResyncIfReady()
 }
 
-// completed notes that a subscription at the upstream server, or the query instead of it, has told everything that there was. The caller
-// holds mu.
-func (x *session) completed(w *watch) error {
+// markComplete records that a subscription, or the query that replaces it, has reported all existing bindings. The caller holds mu.
+func (x *session) markComplete(w *watch) error {
 	if !w.complete {
 		w.complete = true
 		if x.complete++; x.complete == len(x.watches) {
-			x.whole = x.source.now()
+			x.completeAt = x.source.now()
 		}
 	}
 	x.settleLocked(w)
-	if x.ended { // a recovery that was completed after the statement may also have left doubts
-		x.doubt()
+	if x.resyncEnded { // a recovery that was completed after the resync may also have left doubts
+		x.resyncSoonIfInDoubt()
 	}
-	return x.finish()
+	return x.endResyncIfReady()
 }
 
-// finish ends the statement when what nobody told of is gone from the upstream server. While the queries were answered for the first time, one
-// after the other, a client may have moved to one that had been answered already. So all must have told what there was after that. The caller
-// holds mu.
-func (x *session) finish() error {
-	if x.ended || x.complete < len(x.watches) || !x.teller.hasTold(x.whole) {
+// endResyncIfReady ends the resync once it is certain that the unreported bindings are gone from the server. The queries were first answered
+// one after the other, so a client may have moved to a query that was already answered. Therefore every query must also have reported all
+// changes up to x.completeAt. The caller holds mu.
+func (x *session) endResyncIfReady() error {
+	if x.resyncEnded || x.complete < len(x.watches) || !x.writer.hasPassed(x.completeAt) {
 		return nil
 	}
-	x.ended = true
-	if err := x.teller.end(); err != nil {
+	x.resyncEnded = true
+	if err := x.writer.end(); err != nil {
 		return err
 	}
 	x.due.Reset(retry.Jittered(x.source.config.Every))
-	x.source.crowded = false
+	x.source.tooFewConnections = false
 	x.source.troubles.set(subscribing, nil)
-	x.doubt()
+	x.resyncSoonIfInDoubt()
 	return nil
 }
 
-// doubt has everything asked for again soon if the server may no longer have a binding that was stated: only a new full statement can decide
-// that. Each time in a row it waits longer, because some servers leave doubts every time. The subscriptions go on meanwhile. The caller holds mu.
-func (x *session) doubt() {
-	if x.doubtful || !x.teller.hasDoubts() {
+// resyncSoonIfInDoubt schedules an early resync if the server may no longer have a binding that was sent. Only a resync can decide that. The
+// delay grows with each consecutive doubt, because some servers leave doubts every time. The subscriptions continue meanwhile. The caller
+// holds mu.
+func (x *session) resyncSoonIfInDoubt() {
+	if x.doubtful || !x.writer.hasDoubts() {
 		return
 	}
 	x.doubtful = true
@@ -222,8 +222,8 @@ func (x *session) doubt() {
 	x.due.Reset(x.source.pause(x.source.doubtful, true))
 }
 
-// linkOf is the link that the upstream server was asked about when it told the event e of subscription i. A subscription to
-// everything asks about none, but its recovery does.
+// linkOf returns the link of the query that has produced the event e of subscription i. A subscription to everything has no link, but the bulk
+// queries of its recovery may have one.
 func (s *Source) linkOf(i int, e *requestor.Event) int {
 	switch {
 	case !s.config.Everything:

@@ -14,33 +14,32 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// errNotAccepted ends the attempts at a subscription that no server takes, though others are taken.
+// errNotAccepted ends the attempts at a subscription that no server accepts, while other subscriptions are accepted.
 var errNotAccepted = errors.New("no server accepts this subscription")
 
-// follow is one subscription at the upstream server, until it ends for good: with ctx, or with an error that ends the others
-// too. One that no server takes is tried again after a while, as long as another one goes on; until then what it is about is
-// asked for.
+// follow runs one subscription until ctx ends, or until an error that also ends the other subscriptions. If no server accepts the
+// subscription, follow uses its bulk query instead, and tries again later, as long as another subscription is running.
 func (x *session) follow(ctx context.Context, i int, w *watch) error {
 	for {
 		err := x.try(ctx, i, w)
-		x.end(err)
-		refused := refusal(err) || errors.Is(err, errNotAccepted) // each failed attempt was noted already
+		x.cancelIfFatal(err)
+		refused := isRefusal(err) || errors.Is(err, errNotAccepted) // each failed attempt was noted already
 		if !refused && ctx.Err() == nil {
-			x.failed(w, "", err)
+			x.recordFailure(w, "", err)
 		}
-		if !refused || !x.rest(ctx, i, w, err) {
+		if !refused || !x.pollAndWait(ctx, i, w, err) {
 			x.settle(w)
 			return err
 		}
 	}
 }
 
-// end ends the session when an error is one of all subscriptions at the upstream server.
-func (x *session) end(err error) {
+// cancelIfFatal ends the session if err affects all subscriptions.
+func (x *session) cancelIfFatal(err error) {
 	if asSinkError(err) != nil || errors.Is(err, errFull) || errors.Is(err, requestor.ErrTableFull) {
 		x.cancel(err)
 	}
-	if everywhere(err, answers(dhcpv6.StatusNotSupported)) {
+	if allAttempts(err, hasStatus(dhcpv6.StatusNotSupported)) {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		if !x.accepted {
@@ -49,24 +48,23 @@ func (x *session) end(err error) {
 	}
 }
 
-// everywhere reports whether something is so of the errors of all attempts at upstream servers.
-func everywhere(err error, is func(error) bool) bool {
+// allAttempts reports whether the function is returns true for the error of every attempt in err.
+func allAttempts(err error, is func(error) bool) bool {
 	if all, ok := errors.AsType[*requestor.AttemptsError](err); ok {
 		return !slices.ContainsFunc(all.Attempts, func(a requestor.Attempt) bool { return !is(a.Err) })
 	}
 	return is(err)
 }
 
-// answers tells of an error whether an upstream server has answered with this status, and nothing else.
-func answers(s dhcpv6.Status) func(error) bool {
+// hasStatus returns a function that reports whether an error is an answer with the status s and no data.
+func hasStatus(s dhcpv6.Status) func(error) bool {
 	return func(err error) bool {
 		status, ok := errors.AsType[*requestor.StatusError](err)
 		return ok && !status.Partial && status.Status == s
 	}
 }
 
-// try subscribes at the upstream server, and is told what there is until that ends. The error wraps errNotAccepted when more
-// attempts are not worth it for now.
+// try subscribes, and handles events until the subscription ends. The error wraps errNotAccepted if further attempts are useless for now.
 func (x *session) try(ctx context.Context, i int, w *watch) error {
 	s := x.source
 	within, cancel := context.WithCancelCause(ctx)
@@ -74,21 +72,21 @@ func (x *session) try(ctx context.Context, i int, w *watch) error {
 	x.mu.Lock()
 	w.asked, w.failures, w.giveUp = time.Now(), 0, cancel
 	x.mu.Unlock()
-	config := s.requestor(func(a requestor.Attempt) { x.failed(w, a.Server, a.Err) })
-	config.FirstAnswer = s.firstAnswer()
-	err := requestor.Watch(within, s.servers(), config, w.query, func(e *requestor.Event) error { return x.take(i, w, e) })
+	config := s.requestor(func(a requestor.Attempt) { x.recordFailure(w, a.Server, a.Err) })
+	config.FirstAnswer = s.firstAnswerTimeout()
+	err := requestor.Watch(within, s.servers(), config, w.query, func(e *requestor.Event) error { return x.handleEvent(i, w, e) })
 	if cause := context.Cause(within); errors.Is(cause, errNotAccepted) {
 		return cause
 	}
 	return err
 }
 
-// rest asks for what a subscription is about that the upstream server does not take, and waits until that is worth another
-// try. It is false when there is none: ctx has ended, or no subscription is taken any more.
-func (x *session) rest(ctx context.Context, i int, w *watch, why error) bool {
+// pollAndWait sends the bulk query of a refused subscription, and waits until the next attempt is due. It returns false if there is no next
+// attempt: ctx has ended, or all subscriptions are refused.
+func (x *session) pollAndWait(ctx context.Context, i int, w *watch, why error) bool {
 	w.query.StartTime = nil // too old for the next try
 	x.mu.Lock()
-	w.caughtUp()
+	w.stopCatchUpTimer()
 	x.resting++
 	if x.resting == len(x.watches) {
 		x.cancel(errRefused)
@@ -98,33 +96,33 @@ func (x *session) rest(ctx context.Context, i int, w *watch, why error) bool {
 		x.ask(ctx, i, w, why)
 	}
 	x.settle(w)
-	ended := retry.PauseFor(ctx, retry.Jittered(x.source.config.polling()))
+	ended := retry.PauseFor(ctx, retry.Jittered(x.source.config.pollInterval()))
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.resting--
 	return ended == nil
 }
 
-// ask asks the upstream server for what a subscription is about. why is what keeps the server from taking it.
+// ask sends the bulk query that replaces subscription number i. why is the error of the subscription.
 func (x *session) ask(ctx context.Context, i int, w *watch, why error) {
 	s := x.source
-	err := s.ask(ctx, x.teller, i, s.firstAnswer())
-	for n := 1; n < attempts && turnedAway(err) && retry.PauseFor(ctx, retry.Jittered(s.pause(n, false))) == nil; n++ { // it may only lack a leader
-		err = s.ask(ctx, x.teller, i, s.firstAnswer())
+	err := s.ask(ctx, x.writer, i, s.firstAnswerTimeout())
+	for n := 1; n < maxAttempts && turnedAway(err) && retry.PauseFor(ctx, retry.Jittered(s.pause(n, false))) == nil; n++ { // the server may be a cluster that is electing a leader
+		err = s.ask(ctx, x.writer, i, s.firstAnswerTimeout())
 	}
-	s.hangUp()
+	s.closeIdle()
 	if err == nil {
 		x.mu.Lock()
-		err = x.completed(w)
+		err = x.markComplete(w)
 		x.mu.Unlock()
 	}
-	x.end(err)
+	x.cancelIfFatal(err)
 	switch {
 	case ctx.Err() != nil:
 	case turnedAway(err) && !s.away[i]: // the other subscriptions may hold all connections that the server allows
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		x.noRoom()
+		x.cancelForNoRoom()
 	case err != nil:
 		s.troubles.set(w.name, fmt.Errorf("the subscription failed: %w; and the query instead of it: %w", why, err))
 	default:
@@ -132,9 +130,9 @@ func (x *session) ask(ctx context.Context, i int, w *watch, why error) {
 	}
 }
 
-// noRoom ends the session, because the upstream server answers on fewer connections than the subscriptions and their queries need. The
+// cancelForNoRoom ends the session, because the upstream server answers on fewer connections than the subscriptions and their queries need. The
 // caller holds mu.
-func (x *session) noRoom() {
+func (x *session) cancelForNoRoom() {
 	n := 0
 	for _, w := range x.watches {
 		if w.accepted {
@@ -148,32 +146,32 @@ func (x *session) noRoom() {
 	x.cancel(fmt.Errorf("%w (%s accepted): %s", errNoRoom, binding.FormatCount(n, "subscription was", "subscriptions were"), advice))
 }
 
-// failed notes why a subscription at an upstream server has failed. server is its name, or empty if it is unknown.
-func (x *session) failed(w *watch, server string, err error) {
+// recordFailure handles a failed attempt at a subscription. server is the server's name, or "" if it is unknown.
+func (x *session) recordFailure(w *watch, server string, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	w.asked = time.Now()
-	if !x.source.crowded { // else people know already
+	if !x.source.tooFewConnections { // otherwise the operator was already warned
 		x.source.troubles.set(w.name, err)
 		x.source.config.Logger.Info("a subscription failed", "query", w.name, "error", err)
 	}
 	if w.accepted {
 		if unanswered(err) && !w.complete {
-			if w.failures++; w.failures >= patience {
-				x.noRoom()
+			if w.failures++; w.failures >= maxFailures {
+				x.cancelForNoRoom()
 				return
 			}
 		}
 		x.settleLocked(w)
-		x.missing(w, server, err)
+		x.dropRefusedSubscription(w, server, err)
 		return
 	}
-	if final(err) {
+	if isFinalRefusal(err) {
 		return
 	}
 	w.failures++
 	switch {
-	case w.failures < patience*len(x.source.config.Servers):
+	case w.failures < maxFailures*len(x.source.config.Servers):
 	case x.accepted:
 		w.giveUp(fmt.Errorf("%w: %w", errNotAccepted, err))
 	default:
@@ -182,27 +180,26 @@ func (x *session) failed(w *watch, server string, err error) {
 	}
 }
 
-// missing gives up a subscription that was accepted once, if the upstream server has refused it for at least the time between two queries.
-// If the server cannot be reached, or restarts, nothing is given up: the subscription then continues where it was interrupted. The caller
-// holds mu.
-func (x *session) missing(w *watch, server string, err error) {
+// dropRefusedSubscription gives up a subscription that was accepted once, if the server has refused it for at least the poll interval. If the
+// server is unreachable or restarts, the subscription is kept, and later continues where it was interrupted. The caller holds mu.
+func (x *session) dropRefusedSubscription(w *watch, server string, err error) {
 	_, unnamed := errors.AsType[*net.DNSError](err)
 	switch {
-	case everywhere(err, unreachable):
-		if unnamed || server == w.by { // if it is another server, the one in by still refuses
-			w.turned = time.Time{}
+	case allAttempts(err, unreachable):
+		if unnamed || server == w.refusedBy { // if another server is unreachable, refusedBy still refuses
+			w.refusedSince = time.Time{}
 		}
-	case w.turned.IsZero():
-		w.turned, w.by = w.asked, server
-	case time.Since(w.turned) >= x.source.config.polling():
+	case w.refusedSince.IsZero():
+		w.refusedSince, w.refusedBy = w.asked, server
+	case time.Since(w.refusedSince) >= x.source.config.pollInterval():
 		w.accepted = false
 		w.giveUp(fmt.Errorf("%w: %w", errNotAccepted, err))
 	}
 }
 
-// final reports whether an upstream server has refused a subscription because of what it asks for. Other subscriptions may still be
+// isFinalRefusal reports whether an upstream server has refused a subscription because of what it asks for. Other subscriptions may still be
 // accepted. requestor.Watch stops when all servers have refused.
-func final(err error) bool {
+func isFinalRefusal(err error) bool {
 	status, ok := errors.AsType[*requestor.StatusError](err)
 	return ok && !status.Partial && status.Status != dhcpv6.StatusQueryTerminated && status.Status != dhcpv6.StatusUnspecFail
 }
@@ -213,8 +210,8 @@ func (x *session) settle(w *watch) {
 	x.settleLocked(w)
 }
 
-// settleLocked lets the next subscription at the upstream server begin. Behind the last, the time runs until everything is
-// asked for again: at least for as long as each query needs to be answered once more, which ends the statement.
+// settleLocked lets the next subscription begin. After the last one, it starts the timer for the next resync. That timer leaves enough time
+// for each query to be answered once more, which ends the current resync.
 func (x *session) settleLocked(w *watch) {
 	select {
 	case <-w.settled:

@@ -7,13 +7,13 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// clientsWithoutLink is what was stated of delegated prefixes whose link nobody can know from what was told: those of clients that came unrelayed
-// and have no address. A subscription to everything does not say on which link a client is (RFC 7653 has no option for it), but a query by
-// link that finds it does. Nil keeps nothing.
-type clientsWithoutLink map[place]*ingestv1.Lease
+// clientsWithoutLink has the delegated prefixes that were sent without a link: their clients came through no relay, and have no address. A
+// subscription to everything does not report a client's link (RFC 7653 has no option for it), but a query by link may find the client later. A
+// nil map stores nothing.
+type clientsWithoutLink map[bindingKey]*ingestv1.Lease
 
-// note keeps a lease of the upstream server that was stated without its link, or forgets an older one that has it now.
-func (u clientsWithoutLink) note(p place, e *entry, l *ingestv1.Lease) {
+// note stores the lease if it was sent without a link. Otherwise it removes the older lease with the same key.
+func (u clientsWithoutLink) note(p bindingKey, e *entry, l *ingestv1.Lease) {
 	if u == nil {
 		return
 	}
@@ -24,8 +24,8 @@ func (u clientsWithoutLink) note(p place, e *entry, l *ingestv1.Lease) {
 	delete(u, p)
 }
 
-// found puts on its link what a query by link to the upstream server has found, if it was stated without. Nothing else of
-// the answer counts: it may be older than what was stated. The error is a *sinkError.
+// found sets the link of those prefixes of c that were sent without one, after a query by link has found c. The rest of the answer is ignored,
+// because it may be older than what was sent. The error is a *sinkError.
 func (t *changeWriter) found(query int, c *requestor.Client) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -33,17 +33,17 @@ func (t *changeWriter) found(query int, c *requestor.Client) error {
 	if link == noLink || len(t.unplaced) == 0 {
 		return nil
 	}
-	m := t.describe(c, answerSource{query: query, link: link})
+	m := t.newMessage(c, answerSource{query: query, link: link})
 	for _, d := range c.Prefixes {
-		if err := t.place(&m, placeOf(d.Prefix, true)); err != nil {
+		if err := t.assignLink(&m, keyOf(d.Prefix, true)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// place states a binding of the upstream server anew that is on the link of the query that m answers.
-func (t *changeWriter) place(m *message, p place) error {
+// assignLink sends the binding p again, with the link of the query that m answers.
+func (t *changeWriter) assignLink(m *message, p bindingKey) error {
 	l, e := t.unplaced[p], t.source.known.entries[p]
 	if l == nil || e.client != m.client {
 		return nil
@@ -54,5 +54,5 @@ func (t *changeWriter) place(m *message, p place) error {
 		return err
 	}
 	l.LinkName, l.AgeMs = t.source.config.linkName(e.link), age(t.sink.Now(), m, e.last)
-	return t.state(&ingestv1.Change{Change: &ingestv1.Change_Upsert{Upsert: l}})
+	return t.send(&ingestv1.Change{Change: &ingestv1.Change_Upsert{Upsert: l}})
 }

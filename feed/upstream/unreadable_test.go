@@ -80,7 +80,7 @@ func TestAClientThatCannotBeReadCountsOnce(t *testing.T) {
 		u.add([]byte("c"))
 	}
 	if !u.mayBe([]byte("c"), 0) || u.mayBe([]byte("d"), 0) || u.count != 1 {
-		t.Errorf("%d clients, of whom it is not known who: %v", u.count, u.nobody)
+		t.Errorf("%d clients, of whom it is not known who: %v", u.count, u.hasUnknown)
 	}
 }
 
@@ -92,8 +92,8 @@ func TestAClientThatCannotBeReadAfterARestart(t *testing.T) {
 		config := twoRelays
 		config.RelayIDs, config.Every = config.RelayIDs[:1], 10*time.Minute
 		s, m := stage.source(config, "a"), newModel(t)
-		m.held[placeOf(netip.PrefixFrom(nb, 128), false)] = held{duid: "d"}
-		m.held[placeOf(netip.PrefixFrom(far, 128), false)] = held{duid: "e", stamp: epoch2000 + noon}
+		m.held[keyOf(netip.PrefixFrom(nb, 128), false)] = held{duid: "d"}
+		m.held[keyOf(netip.PrefixFrom(far, 128), false)] = held{duid: "e", stamp: epoch2000 + noon}
 		ctx := run(t, s, m)
 		m.until(ctx, "the first answer was told", func() bool { return len(m.held) == 3 })
 		<-time.After(time.Minute)

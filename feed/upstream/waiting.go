@@ -10,25 +10,26 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// settling is how much later one connection may bring the news of a client's move than another, and how far the clocks of a cluster may differ.
-const settling = time.Second
+// maxReportDelay is how much later one connection may report a client's move than another. It also covers the difference between the clocks of
+// a cluster.
+const maxReportDelay = time.Second
 
-// longestLag is how long a subscription may seem to be behind the others. After that its server tells no base times with its changes, or its
-// clock was set back: then it counts when messages come.
+// longestLag is how long a subscription may seem to be behind the others. A longer lag means that its server sends no base times with its
+// changes, or that its clock was set back. The arrival times of the messages are then used instead.
 const longestLag = 10 * time.Minute
 
-// longestWait is how long an end waits for a query that fails each time. A lost subscription is replaced by a query
-// after five minutes, and the query is repeated every five minutes: so one that has no answer for an hour shows no leases. Time in which the
-// server cannot be reached does not count.
+// longestWait is how long an end waits for a query that keeps failing. A lost subscription is replaced by a query after five minutes, and that
+// query is repeated every five minutes. So a query without an answer for an hour is assumed to have no leases. Time in which the server is
+// unreachable does not count.
 const longestWait = time.Hour
 
-// moment is a time on both clocks.
+// moment is a time on both the server's clock and this machine's.
 type moment struct {
-	base int64     // on the upstream server's, in seconds since 1970; 0: it has not told it
-	at   time.Time // on this machine's
+	base int64     // on the server's clock, in seconds since 1970; 0: unknown
+	at   time.Time // on this machine's clock
 }
 
-// now is this moment, with the time that the upstream server's clock shows.
+// now returns the current time on both clocks.
 func (s *Source) now() moment {
 	m := moment{at: time.Now()}
 	if skew, measured := s.clock.skew(); measured {
@@ -37,34 +38,34 @@ func (s *Source) now() moment {
 	return m
 }
 
-// progress is until when a query has told everything in this statement.
+// progress is the time up to which a query has reported everything in this resync.
 type progress struct {
 	moment
-	following bool // by a subscription that tells of every change: the newest message; else when it was asked
+	following bool // true: a subscription reports every change, and moment is its newest message; false: moment is when the query was sent
 }
 
-// passed reports whether a query has told everything that the upstream server had at a moment. A subscription may be behind the others,
-// because its connection or its node is slow: only its base times show that.
+// passed reports whether the query has reported everything that the server had at the moment m. A subscription may lag behind the others,
+// because its connection or its node is slow. Only its base times show that.
 func (p progress) passed(m moment) bool {
 	later := p.at.Sub(m.at)
 	behind := p.following && m.base > 0 && p.base <= m.base && later < longestLag
-	return later > settling && !behind
+	return later > maxReportDelay && !behind
 }
 
-// passed reports whether every query has told everything that the upstream server had at a moment, so that a client cannot have moved to
-// another query unseen. The caller holds mu.
+// passed reports whether every query has reported everything that the server had at the moment m. A client then cannot have moved to another
+// query unnoticed. The caller holds mu.
 func (t *changeWriter) passed(m moment) bool {
-	return t.source.alone() || !slices.ContainsFunc(t.told, func(p progress) bool { return !p.passed(m) })
+	return t.source.hasSingleQuery() || !slices.ContainsFunc(t.progress, func(p progress) bool { return !p.passed(m) })
 }
 
-// alone reports whether a single subscription tells of everything, so that no client of the upstream server can move to another.
-func (s *Source) alone() bool { return s.config.Everything || len(s.queries) == 1 }
+// hasSingleQuery reports whether one query or subscription covers all bindings, so that no client can move to another.
+func (s *Source) hasSingleQuery() bool { return s.config.Everything || len(s.queries) == 1 }
 
-// heard notes until when the subscription to a query has told everything, now that it has told of an event.
-func (t *changeWriter) heard(query int, e *requestor.Event) {
+// recordEvent updates the progress of a query after an event of its subscription.
+func (t *changeWriter) recordEvent(query int, e *requestor.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := &t.told[query]
+	p := &t.progress[query]
 	switch e.Kind {
 	case requestor.EventTerminated, requestor.EventDataMissing:
 		*p = progress{}
@@ -73,70 +74,70 @@ func (t *changeWriter) heard(query int, e *requestor.Event) {
 	}
 	if p.following {
 		p.moment = moment{epoch2000 + int64(e.BaseTime), time.Now()}
-		t.touch() // for the proof
+		t.wakeFlush() // for the proof
 	}
 }
 
-// answered notes how the upstream server has answered a query that was asked at a time, and states the ends that have waited only for that. The
-// error is a *sinkError.
+// answered records the result err of a query that was sent at the time asked. It then sends the ends that were waiting only for this query.
+// The error is a *sinkError.
 func (t *changeWriter) answered(query int, asked time.Time, err error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	failing := &t.source.failing[query]
 	switch {
-	case err == nil || everywhere(err, answers(dhcpv6.StatusNotConfigured)): // what the server does not have has no lease
-		t.told[query], *failing = progress{moment: moment{at: asked}}, time.Time{}
-	case everywhere(err, unreachable) && !slices.ContainsFunc(t.told, func(p progress) bool { return p.following }):
+	case err == nil || allAttempts(err, hasStatus(dhcpv6.StatusNotConfigured)): // a link that the server does not have has no leases
+		t.progress[query], *failing = progress{moment: moment{at: asked}}, time.Time{}
+	case allAttempts(err, unreachable) && !slices.ContainsFunc(t.progress, func(p progress) bool { return p.following }):
 		*failing = time.Time{}
 	case failing.IsZero():
 		*failing = asked
 	case asked.Sub(*failing) >= longestWait:
-		t.told[query] = progress{moment: moment{at: asked.Add(-longestWait)}}
+		t.progress[query] = progress{moment: moment{at: asked.Add(-longestWait)}}
 	}
-	t.touch() // for the proof
-	return t.settle()
+	t.wakeFlush() // for the proof
+	return t.sendDueEnds()
 }
 
-// waitingEnd is an end that a subscription has reported. The client may have moved to what another query is about. So the end is stated only
-// when every query has told all that there was at that time, and none has the lease.
+// waitingEnd is an end that a subscription has reported. The client may have moved to another query. So the end is sent only when every query
+// has reported everything up to that time, and none has the lease.
 type waitingEnd struct {
 	message
 	old      entry
 	reported moment
 }
 
-// ended notes that a subscription at the upstream server no longer has a binding. The binding ends at once only if there is no other query: when
-// a client moves from one relay to another, one subscription tells of an end and the other of a new binding, in whatever order.
-func (t *changeWriter) ended(m *message, n *reportedBinding) error {
-	if !n.mine {
-		return nil // somebody else's, or never stated
+// handleEnd handles a subscription's report that a binding has ended. The end is sent at once only if there is no other query. When a client
+// moves from one relay to another, one subscription reports an end and the other a new binding, in any order.
+func (t *changeWriter) handleEnd(m *message, n *reportedBinding) error {
+	if !n.sameClient {
+		return nil // the binding belongs to another client, or was never sent
 	}
 	n.old.holders &^= 1 << (m.query % 64)
 	t.doubts = t.doubts || m.guessed && n.old.holders == 0
 	switch {
 	case m.guessed:
-	case t.source.alone():
-		return t.stateEnd(m, n.place, &n.old)
+	case t.source.hasSingleQuery():
+		return t.sendEnd(m, n.key, &n.old)
 	default:
-		t.wait(m, n.place, n.old)
+		t.delayEnd(m, n.key, n.old)
 	}
-	return t.put(n.place, n.old)
+	return t.put(n.key, n.old)
 }
 
-// stateEnd states the end of a binding that the upstream server reported in a message. It has the time of the client's last transaction: of the
-// release, or of the last one before the client moved. To where it moved another source may follow, whose report of the lease is then newer. If it
-// has expired by the server's clock, which may have been set forward, nothing is stated: the cluster ends it by its own.
-func (t *changeWriter) stateEnd(m *message, p place, old *entry) error {
+// sendEnd sends the end of a binding that the server has reported in m. The end has the time of the client's last transaction: the release, or
+// the last one before the client moved. So if the client has moved to the server of another source, that source's report is newer. Nothing is
+// sent if the binding has expired by the server's clock, which may have been set forward. The cluster then ends it by its own clock.
+func (t *changeWriter) sendEnd(m *message, p bindingKey, old *entry) error {
 	delete(t.source.known.entries, p)
 	delete(t.unplaced, p)
 	if old.ends() <= m.now+m.jitter {
 		return nil
 	}
-	return t.state(t.change.end(t, m, p, old, m.now-int64(m.LastTransaction)))
+	return t.send(t.change.end(t, m, p, old, m.now-int64(m.LastTransaction)))
 }
 
-// wait lets the end of a lease of the upstream server wait for all queries. Of several it is the latest, whichever comes first.
-func (t *changeWriter) wait(m *message, p place, old entry) {
+// delayEnd stores an end until all queries have caught up. Of several ends of one binding it keeps the newest, in whatever order they arrive.
+func (t *changeWriter) delayEnd(m *message, p bindingKey, old entry) {
 	if w, ok := t.source.waiting[p]; ok && w.client == m.client && w.now > m.now {
 		return
 	}
@@ -146,20 +147,21 @@ func (t *changeWriter) wait(m *message, p place, old entry) {
 	}
 	w.Client = &requestor.Client{DUID: slices.Clone(m.DUID), LastTransaction: m.LastTransaction}
 	t.source.waiting[p] = w
-	t.touch()
+	t.wakeFlush()
 }
 
-// goesOn forgets a reported end if the message, which has the lease, is newer. One of a subscription that is behind may be older.
-func (t *changeWriter) goesOn(m *message, p place) {
+// cancelOlderEnd removes the waiting end of p if the message m, which has the lease, is newer. A message of a lagging subscription may be
+// older.
+func (t *changeWriter) cancelOlderEnd(m *message, p bindingKey) {
 	if w, ok := t.source.waiting[p]; ok && w.client == m.client && (m.live && m.now >= w.now || m.asked.After(w.reported.at)) {
 		delete(t.source.waiting, p)
 	}
 }
 
-// settle states the ends that need not wait for any query of the upstream server any more. The caller holds mu.
-func (t *changeWriter) settle() error {
-	hold := uint64(0) // queries that still have what their subscriptions held, as far as is known
-	for query, p := range t.told {
+// sendDueEnds sends the ends that no longer wait for any query. The caller holds mu.
+func (t *changeWriter) sendDueEnds() error {
+	hold := uint64(0) // one bit for each query that is assumed to still have the bindings of its subscription
+	for query, p := range t.progress {
 		if p.following || !t.source.failing[query].IsZero() {
 			hold |= 1 << (query % 64)
 		}
@@ -171,15 +173,15 @@ func (t *changeWriter) settle() error {
 			w.old = e // it may have been renewed since
 		}
 		ago := time.Since(w.reported.at)
-		over := int64(ago/time.Second) > w.old.ends()-w.now // its lifetime is, and the cluster has ended it
+		over := int64(ago/time.Second) > w.old.ends()-w.now // the lifetime is over, so the cluster has already ended the binding
 		if !another && !over && (!t.passed(w.reported) || t.unread.mayBe(w.DUID, ago)) {
 			continue
 		}
 		delete(t.source.waiting, p)
-		if another || known && e.statement == t.statement && e.holders&hold != 0 {
+		if another || known && e.resync == t.resync && e.holders&hold != 0 {
 			continue
 		}
-		if err := t.stateEnd(&w.message, p, &w.old); err != nil {
+		if err := t.sendEnd(&w.message, p, &w.old); err != nil {
 			return err
 		}
 	}

@@ -134,7 +134,7 @@ func TestAQueryThatFailsKeepsItsLeases(t *testing.T) {
 				x.live(1, c)
 				x.live(0, with(of("c", 0), na, 0, 0), with(of("d", 0), nb, 0, 0))
 				for range 14 {
-					x.heard(0, &requestor.Event{Kind: requestor.EventCatchUpComplete})
+					x.recordEvent(0, &requestor.Event{Kind: requestor.EventCatchUpComplete})
 					x.answered(1, time.Now(), tc.err)
 					<-time.After(DefaultEvery)
 				}
@@ -156,11 +156,11 @@ func TestAnOldFailureDoesNotCount(t *testing.T) {
 		c := with(of("c", 0), na, 50_000, 90_000)
 		x.live(0, c)
 		x.answered(1, time.Now(), broken)
-		x.heard(1, &requestor.Event{Kind: requestor.EventCatchUpComplete})
+		x.recordEvent(1, &requestor.Event{Kind: requestor.EventCatchUpComplete})
 		x.live(0, with(of("c", 0), na, 0, 0))
-		x.heard(1, &requestor.Event{Kind: requestor.EventTerminated})
+		x.recordEvent(1, &requestor.Event{Kind: requestor.EventTerminated})
 		<-time.After(2 * longestWait) // an outage
-		x.heard(0, &requestor.Event{Kind: requestor.EventCatchUpComplete})
+		x.recordEvent(0, &requestor.Event{Kind: requestor.EventCatchUpComplete})
 		x.answered(1, time.Now(), broken)
 		x.model.mu.Lock()
 		defer x.model.mu.Unlock()
@@ -189,7 +189,7 @@ func TestALeaseThatReturnsHasNotEnded(t *testing.T) {
 				x.live(0, with(of("c", 0), na, 0, 0))
 				returns(x)
 				<-time.After(5 * time.Minute)
-				x.heard(0, &requestor.Event{Kind: requestor.EventCatchUpComplete})
+				x.recordEvent(0, &requestor.Event{Kind: requestor.EventCatchUpComplete})
 				<-time.After(time.Minute)
 				if x.model.endedOfC() {
 					t.Errorf("stated %q", x.model.lines)
@@ -223,14 +223,14 @@ func newToldOf(t *testing.T, config Config) *told {
 // live has the subscription to a query tell of clients.
 func (x *told) live(query int, clients ...requestor.Client) {
 	for _, c := range clients {
-		errtest.Must(x.t, x.take(&c, answerSource{query: query, link: noLink, live: true}))
+		errtest.Must(x.t, x.handleClient(&c, answerSource{query: query, link: noLink, live: true}))
 	}
 }
 
 // asked has a query answered that was asked at a time.
 func (x *told) asked(query int, at time.Time, clients ...requestor.Client) {
 	for _, c := range clients {
-		errtest.Must(x.t, x.take(&c, answerSource{query: query, link: noLink, asked: at}))
+		errtest.Must(x.t, x.handleClient(&c, answerSource{query: query, link: noLink, asked: at}))
 	}
 	x.answered(query, at, nil)
 }

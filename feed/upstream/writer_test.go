@@ -190,19 +190,19 @@ func stateAll(t *testing.T, config Config, all []said, want []string) {
 		errtest.Must(t, err)
 		for i, x := range all {
 			if i > 0 { // so that what is to be stated is
-				pause := time.Duration(x.at-all[i-1].at) * 2 * settling
+				pause := time.Duration(x.at-all[i-1].at) * 2 * maxReportDelay
 				<-time.After(pause)
 				teller.caughtUp(x.at)
 				<-time.After(pause)
 			}
 			x.c.HasBaseTime, x.c.BaseTime = true, noon+x.at
-			if err := teller.take(&x.c, answerSource{query: x.q, link: s.queries[x.q].link, live: x.live}); err != nil {
+			if err := teller.handleClient(&x.c, answerSource{query: x.q, link: s.queries[x.q].link, live: x.live}); err != nil {
 				t.Error(err)
 			}
 		}
-		<-time.After(2 * settling)
+		<-time.After(2 * maxReportDelay)
 		teller.caughtUp(all[len(all)-1].at + 1)
-		<-time.After(2 * settling)
+		<-time.After(2 * maxReportDelay)
 		if err := teller.close(); err != nil {
 			t.Error(err)
 		}
@@ -215,7 +215,7 @@ func stateAll(t *testing.T, config Config, all []said, want []string) {
 // caughtUp has the subscriptions to all queries tell that there is nothing more up to a second behind noon.
 func (t *changeWriter) caughtUp(at uint32) {
 	for query := range t.source.queries {
-		t.heard(query, &requestor.Event{Kind: requestor.EventCatchUpComplete, HasBaseTime: true, BaseTime: noon + at})
+		t.recordEvent(query, &requestor.Event{Kind: requestor.EventCatchUpComplete, HasBaseTime: true, BaseTime: noon + at})
 	}
 }
 
@@ -229,8 +229,8 @@ func TestTimesAreOfTheServersClock(t *testing.T) {
 		teller, err := s.begin(t.Context(), m)
 		errtest.Must(t, err)
 		c := with(of("c", 30), na, 70, 170)
-		errtest.Must(t, teller.take(&c, answerSource{link: noLink}))
-		if got := m.held[placeOf(netip.PrefixFrom(na, 128), false)].last; got != time.Now().Add(-30*time.Second).UnixMilli() {
+		errtest.Must(t, teller.handleClient(&c, answerSource{link: noLink}))
+		if got := m.held[keyOf(netip.PrefixFrom(na, 128), false)].last; got != time.Now().Add(-30*time.Second).UnixMilli() {
 			t.Errorf("without base time: %v", time.UnixMilli(got))
 		}
 		if c := s.Condition(); c.Measured {
@@ -243,8 +243,8 @@ func TestTimesAreOfTheServersClock(t *testing.T) {
 		s.clock.sample(base-5, time.Now(), 0)
 		c = with(of("d", 30), nb, 70, 170)
 		c.HasBaseTime, c.BaseTime = true, base-4 // of an answer that took 4 s to come
-		errtest.Must(t, teller.take(&c, answerSource{link: noLink}))
-		if got, want := m.held[placeOf(netip.PrefixFrom(nb, 128), false)].last, time.Now().Add(-34*time.Second-baseLag*time.Millisecond).UnixMilli(); got != want {
+		errtest.Must(t, teller.handleClient(&c, answerSource{link: noLink}))
+		if got, want := m.held[keyOf(netip.PrefixFrom(nb, 128), false)].last, time.Now().Add(-34*time.Second-baseLag*time.Millisecond).UnixMilli(); got != want {
 			t.Errorf("with base time: %v, want %v", time.UnixMilli(got), time.UnixMilli(want))
 		}
 		if c := s.Condition(); !c.Measured || c.Skew != ahead+baseLag*time.Millisecond {
@@ -287,13 +287,13 @@ func TestOptionsAndRelayData(t *testing.T) {
 		e := with(of("e", 0), far, 5, 9)
 		e.Flaw = errors.New("its relay data")
 		for _, c := range []*requestor.Client{&c, &d, &e} {
-			errtest.Must(t, teller.take(c, answerSource{link: noLink}))
+			errtest.Must(t, teller.handleClient(c, answerSource{link: noLink}))
 		}
 		chain := ", 1 2001:db8::1 fe80::1 001200016900120000, 0 :: fe80::2 "
 		for a, want := range map[netip.Addr][2]string{
 			na: {"002700010100110002" + "0304", "from 2001:db8::7" + chain}, nb: {"", "from invalid IP" + chain}, far: {"", ""},
 		} {
-			h := m.held[placeOf(netip.PrefixFrom(a, 128), false)]
+			h := m.held[keyOf(netip.PrefixFrom(a, 128), false)]
 			if h.options != want[0] || h.relays != want[1] {
 				t.Errorf("%v: options %s, relays %q, want %q", a, h.options, h.relays, want)
 			}
@@ -323,7 +323,7 @@ func TestEachLeaseHasItsOwnRelayChain(t *testing.T) {
 	}
 	want := func(p netip.Prefix, port string) {
 		t.Helper()
-		if h := m.held[placeOf(p, p.Bits() < 128)]; !strings.Contains(h.relays, hex.EncodeToString([]byte(port))) {
+		if h := m.held[keyOf(p, p.Bits() < 128)]; !strings.Contains(h.relays, hex.EncodeToString([]byte(port))) {
 			t.Errorf("%v is behind %q, want %s", p, h.relays, port)
 		}
 	}
@@ -331,14 +331,14 @@ func TestEachLeaseHasItsOwnRelayChain(t *testing.T) {
 		c     *requestor.Client
 		query int
 	}{{at("port1", 50, na, never, never, pd, never, never), 0}, {at("port2", 40, far, 5000, 9000), 0}, {at("port3", 30, nb, 5000, 9000), 1}} {
-		errtest.Must(t, teller.take(x.c, answerSource{query: x.query, link: noLink, live: true}))
+		errtest.Must(t, teller.handleClient(x.c, answerSource{query: x.query, link: noLink, live: true}))
 	}
 	one := func(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, 128) }
 	want(one(na), "port1")
 	want(pd, "port1")
 	want(one(far), "port2")
 	want(one(nb), "port3")
-	errtest.Must(t, teller.take(at("port3", 0, nb, 5500, 9500, pd, never, never), answerSource{query: 1, link: noLink, live: true}))
+	errtest.Must(t, teller.handleClient(at("port3", 0, nb, 5500, 9500, pd, never, never), answerSource{query: 1, link: noLink, live: true}))
 	want(pd, "port3")
 	want(one(na), "port1")
 	if err := teller.close(); err != nil {
@@ -354,7 +354,7 @@ func TestTableIsBounded(t *testing.T) {
 	teller, err := s.begin(t.Context(), newModel(t))
 	errtest.Must(t, err)
 	c := with(of("c", 0), na, 5, 9, nb, 5, 9)
-	if err := teller.take(&c, answerSource{link: noLink}); !errors.Is(err, errFull) {
+	if err := teller.handleClient(&c, answerSource{link: noLink}); !errors.Is(err, errFull) {
 		t.Errorf("error %v, want errFull", err)
 	}
 	if err := teller.close(); err != nil {
@@ -373,7 +373,7 @@ func TestWhatHasRunOutIsForgotten(t *testing.T) {
 		for i, c := range []requestor.Client{with(of("c", 0), na, 5, 9), with(of("d", 0), nb, 5, 9), with(of("e", 0), na, 5, never), with(of("d", 0), nb, 5, 9)} {
 			teller, err := s.begin(t.Context(), m)
 			errtest.Must(t, err)
-			err = teller.take(&c, answerSource{link: noLink})
+			err = teller.handleClient(&c, answerSource{link: noLink})
 			if full := i == 3; errors.Is(err, errFull) != full { // only what never ends is in the way
 				t.Errorf("%s: error %v", c.DUID, err)
 			}
