@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// parseAddress reads an address in a JSON line. Routers write its length behind it, as in 2001:db8::1/128. Any other length may be that of a
-// delegated prefix, or of the network around the address, and nobody can tell which.
+// parseAddress parses an address. Routers append the length, as in 2001:db8::1/128, and that is accepted. Any other length is an error: it
+// could mean a delegated prefix, or the network of the address.
 func parseAddress(text string) (netip.Addr, error) {
 	a, err := typed.Address(text)
 	if err != nil && strings.Contains(text, "/") && !strings.Contains(text, ".") {
@@ -20,7 +20,7 @@ func parseAddress(text string) (netip.Addr, error) {
 	return a, err
 }
 
-// parseNetwork reads a prefix of a link in a JSON line. Routers write it with the address that they have there, as in 2001:db8::1/64.
+// parseNetwork parses a prefix of a link. It clears the host bits, because routers write their own address, as in 2001:db8::1/64.
 func parseNetwork(text string) (netip.Prefix, error) {
 	p, err := typed.Prefix(text)
 	return p.Masked(), err

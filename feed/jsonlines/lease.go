@@ -9,7 +9,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// keyObject names a binding and its client, and says when.
+// keyObject has the members that identify a binding and its client, and the age of the change.
 type keyObject struct {
 	Change     string   `json:"change"`
 	Address    string   `json:"address"`
@@ -18,8 +18,8 @@ type keyObject struct {
 	DUID       string   `json:"duid"`
 	IAID       *whole   `json:"iaid"`
 	AgeSeconds *seconds `json:"age_seconds"`
-	Source     string   `json:"source"` // what `leasehold bindings --json` prints, not heeded
-	State      string   `json:"state"`  // the same; a lease's may only be active
+	Source     string   `json:"source"` // printed by `leasehold bindings --json`; ignored
+	State      string   `json:"state"`  // also printed by that command; in a lease it must be "active"
 }
 
 // leaseObject is a lease.
@@ -113,7 +113,7 @@ func checkLease(valid *whole, state, link string) error {
 		return newFieldError("valid", "missing")
 	case *valid == 0:
 		return newFieldError("valid", `0: a lease that is over is {"change":"end"}`)
-	case state != "" && tidy(state) != binding.Active.String():
+	case state != "" && normalize(state) != binding.Active.String():
 		return newFieldError("state", `%.40q: a lease that is over is {"change":"end"}`, state)
 	case len(link) > binding.MaxLinkName:
 		return newFieldError("link", "%d octets, want at most %d", len(link), binding.MaxLinkName)
@@ -125,15 +125,15 @@ func checkLease(valid *whole, state, link string) error {
 func parseReason(text string) (ingestv1.Reason, error) {
 	reasons := map[string]ingestv1.Reason{"": ingestv1.Reason_REASON_DELETED, "deleted": ingestv1.Reason_REASON_DELETED,
 		"expired": ingestv1.Reason_REASON_EXPIRED, "released": ingestv1.Reason_REASON_RELEASED, "declined": ingestv1.Reason_REASON_DECLINED}
-	reason, known := reasons[tidy(text)]
+	reason, known := reasons[normalize(text)]
 	if !known {
 		return 0, newFieldError("reason", "%.40q: want deleted, expired, released or declined", text)
 	}
 	return reason, nil
 }
 
-// key reads from a JSON line what names the binding and the client; duid is nil when there is none. A server may delegate a prefix with bits
-// behind its length, and the cluster has what routers make of it: Masked.
+// key parses the members that identify the binding and the client. duid is nil if the line has none. A server may delegate a prefix with bits
+// set after its length. The result keeps these bits. The cluster stores the masked prefix, as routers do.
 func (o *keyObject) key() (kind binding.Kind, prefix netip.Prefix, duid []byte, err error) {
 	field := "address"
 	switch {
@@ -173,10 +173,11 @@ func (o *keyObject) key() (kind binding.Kind, prefix netip.Prefix, duid []byte, 
 	return kind, prefix, duid, nil
 }
 
-// maxSeconds bounds times and ages: they are cut at a hundred years by whoever reads them.
+// maxSeconds is the limit for times and ages. The receiver later caps them at a hundred years.
 const maxSeconds = 1 << 40
 
-// parseWhen reads the two ways to say when something was; without either it is now. They are members of a JSON line.
+// parseWhen parses the time of a change, which is given as an age or as an absolute time. Without either, the time is now. name is the member
+// of at.
 func parseWhen(age, at *seconds, name string) (timestamp, error) {
 	switch {
 	case age != nil && at != nil:
@@ -193,7 +194,7 @@ func parseWhen(age, at *seconds, name string) (timestamp, error) {
 	return timestamp{}, nil
 }
 
-// idField reads a member of a JSON line that is an id of 1 to limit octets.
+// idField parses a member that is an identifier of 1 to limit octets.
 func idField(name, text string, limit int) ([]byte, error) {
 	return octetsField(typed.ID, name, text, limit)
 }

@@ -11,7 +11,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// key4Object names an IPv4 address and its client, and says when.
+// key4Object has the members that identify an IPv4 address and its client, and the age of the change.
 type key4Object struct {
 	Change       string   `json:"change"`
 	Address      string   `json:"address"`
@@ -44,7 +44,8 @@ type end4Object struct {
 	Ended  *seconds `json:"ended"`
 }
 
-// memberAddress reads the member "address", which decides what other members a line may have. It is the zero Addr unless the member is a text.
+// memberAddress parses the member "address", which decides what other members a line may have. It returns the zero Addr if the member is not a
+// string.
 func memberAddress(member json.RawMessage) (netip.Addr, error) {
 	var text string
 	if json.Unmarshal(member, &text) != nil || text == "" {
@@ -99,7 +100,7 @@ func parseEnd4(octets []byte, a netip.Addr) (line, error) {
 	return line{change: &ingestv1.Change{Change: &ingestv1.Change_End4{End4: e}}, at: at}, err
 }
 
-// client checks the address, and reads who has it. Either result is nil if the line does not have it.
+// client validates the address, and parses the client's identifiers. An identifier that the line lacks is nil.
 func (o *key4Object) client(a netip.Addr) (mac, clientID []byte, err error) {
 	if err := (&binding.Lease4{Address: a, ClientID: []byte{0}}).Validate(); err != nil {
 		return nil, nil, newFieldError("address", "%w", err)
@@ -116,7 +117,8 @@ func (o *key4Object) client(a netip.Addr) (mac, clientID []byte, err error) {
 	return mac, clientID, err
 }
 
-// relayAgentInfo returns the value of option 82: the whole, or one made of the sub-options that the line names. If it has both, they must agree.
+// relayAgentInfo returns the value of option 82. The line gives either the whole option, or single sub-options. If it gives both, they must
+// agree.
 func (o *lease4Object) relayAgentInfo() (info []byte, err error) {
 	if o.RelayAgentInfo != "" {
 		if info, err = octetsField(typed.Hex, "relay_agent_info", o.RelayAgentInfo, binding.MaxRelayAgentInfo); err != nil {
@@ -147,7 +149,7 @@ func (o *lease4Object) relayAgentInfo() (info []byte, err error) {
 	return info, nil
 }
 
-// identifier is idField for a member that may be missing; then it is nil.
+// identifier is like idField, but returns nil for a missing member.
 func identifier(name, written string, limit int) ([]byte, error) {
 	if written == "" {
 		return nil, nil

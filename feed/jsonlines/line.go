@@ -32,7 +32,7 @@ func (e *LineError) Error() string {
 // Unwrap returns why a JSON line is refused.
 func (e *LineError) Unwrap() error { return e.Err }
 
-// fieldError is a LineError without its line.
+// fieldError is a LineError without the line number.
 type fieldError struct {
 	field string
 	err   error
@@ -41,36 +41,36 @@ type fieldError struct {
 func (e *fieldError) Error() string { return e.field + ": " + e.err.Error() }
 func (e *fieldError) Unwrap() error { return e.err }
 
-// newFieldError makes the error of a member of a JSON line, which wraps ErrLine.
+// newFieldError returns an error about a member of a JSON line. It wraps ErrLine.
 func newFieldError(field, format string, args ...any) *fieldError {
 	return &fieldError{field, fmt.Errorf("%w: "+format, append([]any{ErrLine}, args...)...)}
 }
 
-// verb is what a line does.
+// verb is the kind of a line.
 type verb uint8
 
 const (
-	state    verb = iota // states a change
-	begin                // begins a full statement
-	complete             // ends it
+	sendChange verb = iota // sends a change
+	begin                  // begins a resync
+	complete               // ends a resync
 )
 
-// line is what a line says.
+// line is a parsed line.
 type line struct {
 	verb   verb
-	change *ingestv1.Change // of state; its age is not filled in
+	change *ingestv1.Change // with sendChange; its age is not set yet
 	at     timestamp        // of a lease or an end
-	links  bool             // of begin: whether the statement has the source's links
-	prefix netip.Prefix     // as the line has it; the cluster has its network
+	links  bool             // with begin: whether the resync has the source's links
+	prefix netip.Prefix     // as written in the line; the cluster stores it masked
 }
 
-// timestamp is when something was: at a time on this machine's clock, or so long before the line was read.
+// timestamp is the time of a change: either an absolute time on this machine's clock, or an age when the line was read.
 type timestamp struct {
 	absolute bool
-	ms       int64 // milliseconds since 1970, or of age
+	ms       int64 // milliseconds since 1970, or the age in milliseconds
 }
 
-// unix is the moment in milliseconds since 1970, of a JSON line read at now.
+// unix returns the time in milliseconds since 1970. now is when the line was read.
 func (m timestamp) unix(now int64) int64 {
 	if m.absolute {
 		return m.ms
@@ -100,7 +100,7 @@ func parse(octets []byte) (line, error) {
 	}
 	what := changeLease
 	if head.Change != nil {
-		what = tidy(*head.Change)
+		what = normalize(*head.Change)
 	}
 	if head.DUID == nil || bytes.IndexByte(head.Address, '.') >= 0 { // else it is IPv6, and is read only once
 		switch a, err := memberAddress(head.Address); {
@@ -137,19 +137,18 @@ func parse(octets []byte) (line, error) {
 		changeLease, changeEnd, changeLink, changeRemoveLink, changeBegin, changeComplete)
 }
 
-// beginObject begins a full statement.
+// beginObject begins a resync.
 type beginObject struct {
 	Change string `json:"change"`
 	Links  bool   `json:"links"`
 }
 
-// completeObject ends it.
+// completeObject ends a resync.
 type completeObject struct {
 	Change string `json:"change"`
 }
 
-// decode reads the one JSON object of a line, and nothing behind it. When strict, a member that into does not have is an
-// error.
+// decode decodes a line that must have exactly one JSON object. With strict, an unknown member is an error.
 func decode(octets []byte, into any, strict bool) error {
 	d := json.NewDecoder(bytes.NewReader(octets))
 	if strict {
@@ -170,7 +169,7 @@ func decode(octets []byte, into any, strict bool) error {
 	return nil
 }
 
-// jsonError names the member that encoding/json complains of.
+// jsonError converts an error of encoding/json to a *fieldError that names the member.
 func jsonError(err error) error {
 	var mistyped *json.UnmarshalTypeError
 	if errors.As(err, &mistyped) {
@@ -182,7 +181,7 @@ func jsonError(err error) error {
 	return newFieldError("", "%w", err)
 }
 
-// kindOf says for people what a Go type is in JSON, to tell what a script should write.
+// kindOf describes the JSON value that fits the Go type t, for error messages.
 func kindOf(t string) string {
 	switch {
 	case t == "uint32":

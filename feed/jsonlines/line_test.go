@@ -197,7 +197,7 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		if l.verb != state {
+		if l.verb != sendChange {
 			return
 		}
 		switch c := l.change.GetChange().(type) {

@@ -11,7 +11,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// maxChange is how many octets a change may have, encoded; a batch has some beside it.
+// maxChange is the maximum size of an encoded change, in octets. It leaves room for the framing in a batch.
 const maxChange = feed.MaxBatchOctets - 16
 
 // linkObject is a link of the source's configuration.
@@ -27,7 +27,7 @@ type linkObject struct {
 	SharedNetwork string   `json:"shared_network"`
 }
 
-// removeLinkObject tells that the source's configuration no longer has a link.
+// removeLinkObject removes a link that the source's configuration no longer has.
 type removeLinkObject struct {
 	Change string `json:"change"`
 	Link   string `json:"link"`
@@ -77,7 +77,7 @@ func parseLink(octets []byte) (line, error) {
 		return line{}, newFieldError("", "%w", err)
 	}
 	change := feed.DefineLink(&test)
-	if n := proto.Size(change); n > maxChange { // it would be refused behind our back, and a full statement go on without it
+	if n := proto.Size(change); n > maxChange { // otherwise the sink would drop the link silently, and a resync would be completed without it
 		return line{}, newFieldError("", "%d octets encoded, want at most %d", n, maxChange)
 	}
 	return line{change: change}, nil

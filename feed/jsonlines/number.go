@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// whole is a whole number of 32 bits. Programs that make JSON of a table write it as text, or with a point: "7200", 7200.0. Routers
-// write an IAID as "0x00040001".
+// whole is an unsigned integer of 32 bits. It also accepts the forms "7200" and 7200.0, which converters from tables write, and "0x00040001",
+// which routers write for an IAID.
 type whole uint32
 
 // UnmarshalJSON takes a whole number as scripts write it. Its error is a *json.UnmarshalTypeError.
 func (w *whole) UnmarshalJSON(text []byte) error {
-	if digits, is := strings.CutPrefix(tidy(strings.Trim(string(text), `"`)), "0x"); is {
+	if digits, is := strings.CutPrefix(normalize(strings.Trim(string(text), `"`)), "0x"); is {
 		n, err := strconv.ParseUint(digits, 16, 32)
 		if err != nil {
 			return mistyped(text, reflect.TypeFor[uint32]())
@@ -54,7 +54,7 @@ func number(text []byte, want reflect.Type) (float64, error) {
 	return n, nil
 }
 
-// mistyped is what encoding/json says of such a value.
+// mistyped returns the error that encoding/json would return for a value of the wrong type.
 func mistyped(text []byte, want reflect.Type) error {
 	kind := "number " + string(text[:min(len(text), 40)])
 	switch text[0] {
@@ -70,6 +70,5 @@ func mistyped(text []byte, want reflect.Type) error {
 	return &json.UnmarshalTypeError{Value: kind, Type: want}
 }
 
-// tidy is a word as people and other programs write it, in small letters and without the spaces around it. So the words in a
-// JSON line are read.
-func tidy(word string) string { return strings.ToLower(strings.TrimSpace(word)) }
+// normalize returns a keyword in lower case, and without surrounding spaces.
+func normalize(word string) string { return strings.ToLower(strings.TrimSpace(word)) }

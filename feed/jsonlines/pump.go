@@ -11,30 +11,30 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// flushAfter is how long a line waits for others while earlier ones are on their way; while nothing is, it does not wait.
+// flushAfter is how long a line waits for more lines while earlier lines are unacknowledged. Otherwise a line is flushed at once.
 const flushAfter = 10 * time.Millisecond
 
-// pump states lines in one run of the source. It owns the sink.
-type pump struct {
+// sender sends the lines to the sink during one Run. Only the sender uses the sink.
+type sender struct {
 	source   *Source
 	sink     feed.Sink
-	receipts []receipt // of what was flushed, oldest first
-	stated   int       // how many of source.pending are stated
-	flushed  int       // how many of them are flushed
+	receipts []receipt // one for each unacknowledged flush, oldest first
+	sent     int       // number of items of source.pending that were passed to the sink
+	flushed  int       // number of those items that were flushed
 	timer    *time.Timer
 }
 
-// receipt tells when the first items of source.pending, as many as items more than the receipt before, are acknowledged.
+// receipt belongs to one flush. Its channel is closed when the items of that flush are acknowledged.
 type receipt struct {
 	acknowledged <-chan struct{}
 	items        int
 }
 
-// resend states again the JSON lines whose changes were not acknowledged when the session was lost.
-func (p *pump) resend(ctx context.Context) error {
+// resend sends the lines again that were not acknowledged when the session was lost.
+func (p *sender) resend(ctx context.Context) error {
 	s := p.source
 	if s.config.Resync && len(s.pending) == 0 && !s.begun && !s.ended {
-		s.begun, s.statements = true, 1
+		s.begun, s.resyncs = true, 1
 		s.pending = append(s.pending, item{line: line{verb: begin, links: s.config.Links}, nth: 1})
 	}
 	for i := range s.pending {
@@ -45,8 +45,8 @@ func (p *pump) resend(ctx context.Context) error {
 	return nil
 }
 
-// run takes lines of JSON until the input has ended and everything is acknowledged.
-func (p *pump) run(ctx context.Context) error {
+// run sends lines until the input has ended and everything is acknowledged.
+func (p *sender) run(ctx context.Context) error {
 	p.timer = time.NewTimer(time.Hour)
 	p.timer.Stop()
 	defer p.timer.Stop()
@@ -58,11 +58,10 @@ func (p *pump) run(ctx context.Context) error {
 	return nil
 }
 
-// step does what can be done, or waits until something can. Acknowledgements and the timer have their turn however fast
-// lines come. A script may write more JSON lines at any time.
-func (p *pump) step(ctx context.Context) error {
+// step handles one event, and waits if there is none. It checks acknowledgements and the timer first, so that a fast input cannot starve them.
+func (p *sender) step(ctx context.Context) error {
 	select {
-	case <-p.next():
+	case <-p.oldestReceipt():
 		p.acknowledge()
 	case <-p.timer.C:
 		return p.flush(ctx)
@@ -70,10 +69,10 @@ func (p *pump) step(ctx context.Context) error {
 	}
 	select {
 	case in := <-p.source.read:
-		return p.take(ctx, in)
+		return p.handleInput(ctx, in)
 	default:
 	}
-	if p.stated > p.flushed && len(p.receipts) == 0 {
+	if p.sent > p.flushed && len(p.receipts) == 0 {
 		return p.flush(ctx)
 	}
 	if p.source.ended && len(p.source.pending) == 0 {
@@ -82,8 +81,8 @@ func (p *pump) step(ctx context.Context) error {
 	return p.wait(ctx)
 }
 
-// next is the oldest receipt for JSON lines that were stated; nil when there is none.
-func (p *pump) next() <-chan struct{} {
+// oldestReceipt returns the channel of the oldest receipt, or nil if there is none.
+func (p *sender) oldestReceipt() <-chan struct{} {
 	if len(p.receipts) == 0 {
 		return nil
 	}
@@ -91,19 +90,19 @@ func (p *pump) next() <-chan struct{} {
 }
 
 // wait waits for a line of JSON, an acknowledgement or the timer, whichever comes first.
-func (p *pump) wait(ctx context.Context) error {
-	var lapsed <-chan time.Time // a lease has run out that has another one of its network behind it
+func (p *sender) wait(ctx context.Context) error {
+	var lapsed <-chan time.Time // fires when a lease expires that hides another lease of the same network
 	if due := p.source.shared.Due(); due > 0 {
 		lapsed = time.After(time.Unix(due+1, 0).Sub(p.source.now()))
 	}
 	select {
 	case in := <-p.source.read:
-		return p.take(ctx, in)
+		return p.handleInput(ctx, in)
 	case <-p.timer.C:
 		return p.flush(ctx)
 	case <-lapsed:
 		return p.push(ctx, p.source.overdue(p.source.now().Unix())...)
-	case <-p.next():
+	case <-p.oldestReceipt():
 		p.acknowledge()
 		return nil
 	case <-ctx.Done():
@@ -111,8 +110,8 @@ func (p *pump) wait(ctx context.Context) error {
 	}
 }
 
-// take takes the change that was read from a line of JSON.
-func (p *pump) take(ctx context.Context, in input) error {
+// handleInput handles a line, a refused line, or the end of the input.
+func (p *sender) handleInput(ctx context.Context, in input) error {
 	s := p.source
 	if in.err != nil {
 		return p.end(ctx, in.err)
@@ -129,10 +128,10 @@ func (p *pump) take(ctx context.Context, in input) error {
 	switch {
 	case in.verb == begin:
 		s.begun, s.hasRefused = true, false
-		s.statements++
-		in.nth = s.statements
+		s.resyncs++
+		in.nth = s.resyncs
 	case in.verb == complete && s.hasRefused:
-		p.giveUp(refusedLine)
+		p.abandonResync(refusedLine)
 		return nil
 	case in.verb == complete:
 		s.begun = false
@@ -140,20 +139,21 @@ func (p *pump) take(ctx context.Context, in input) error {
 	return p.change(ctx, in.item)
 }
 
-// change states the change of a new line of JSON, unless the cluster has another lease of the same network, and what follows from it for that.
-func (p *pump) change(ctx context.Context, it item) error {
+// change sends the change of a new line, unless a newer lease of the same network hides it. It also sends the leases that are no longer
+// hidden.
+func (p *sender) change(ctx context.Context, it item) error {
 	s, now := p.source, p.source.now().Unix()
 	next := s.overdue(now)
-	stated, left := true, (*item)(nil)
+	send, left := true, (*item)(nil)
 	switch c := it.change.GetChange().(type) {
 	case *ingestv1.Change_Upsert:
-		stated = s.meet(&it, c.Upsert, now)
+		send = s.recordLease(&it, c.Upsert, now)
 	case *ingestv1.Change_End:
-		known := s.shared.Has(it.prefix) // else it may be the network of one that is: the cluster looks whose it is
-		stated, left = s.shared.Leave(it.prefix, s.statements, now)
-		stated = stated || !known
+		known := s.shared.Has(it.prefix) // an unknown prefix may be the masked form of a known one: the cluster checks the client
+		send, left = s.shared.Leave(it.prefix, s.resyncs, now)
+		send = send || !known
 	}
-	if !stated {
+	if !send {
 		it.change = nil
 	}
 	if next = append(next, it); left != nil {
@@ -162,8 +162,9 @@ func (p *pump) change(ctx context.Context, it item) error {
 	return p.push(ctx, next...)
 }
 
-// push states the changes of a new line of JSON, and of leases that take another's place. If the session is lost meanwhile, the next one has them all.
-func (p *pump) push(ctx context.Context, items ...item) error {
+// push adds items to source.pending, and sends them. It adds all of them first, so that the next Run has them if the session is lost
+// meanwhile.
+func (p *sender) push(ctx context.Context, items ...item) error {
 	p.source.pending = append(p.source.pending, items...)
 	for i := range items {
 		if err := p.send(ctx, &items[i]); err != nil {
@@ -173,19 +174,19 @@ func (p *pump) push(ctx context.Context, items ...item) error {
 	return nil
 }
 
-// refusedLine is a reason for giveUp.
+// refusedLine is a reason for abandonResync.
 const refusedLine = "a line of it was refused"
 
-// giveUp leaves a full statement without its end, and logs why.
-func (p *pump) giveUp(why string) {
+// abandonResync leaves the current resync without its end, and logs why.
+func (p *sender) abandonResync(why string) {
 	s := p.source
-	s.begun, s.hasRefused, s.open, s.abandoned = false, false, false, s.statements
+	s.begun, s.hasRefused, s.open, s.abandoned = false, false, false, s.resyncs
 	s.incomplete.Add(1)
 	s.config.Logger.Error("a resync is incomplete; keeping the leases that it has, and removing none", "reason", why)
 }
 
-// end deals with the end of the input, after which there are no more JSON lines.
-func (p *pump) end(ctx context.Context, err error) error {
+// end handles the end of the input. err is io.EOF, or the error of reading.
+func (p *sender) end(ctx context.Context, err error) error {
 	s := p.source
 	s.ended = true
 	if !errors.Is(err, io.EOF) {
@@ -195,11 +196,11 @@ func (p *pump) end(ctx context.Context, err error) error {
 	case !s.begun:
 	case !s.config.Resync || s.err != nil:
 		s.cut.Store(true)
-		p.giveUp("the input ended before it was complete")
+		p.abandonResync("the input ended before it was complete")
 	case s.hasRefused:
-		p.giveUp(refusedLine)
-	case s.lines.Load() == 0: // perhaps what was to write them has failed
-		p.giveUp("the input has no lines")
+		p.abandonResync(refusedLine)
+	case s.lines.Load() == 0: // perhaps the program that writes the input has failed
+		p.abandonResync("the input has no lines")
 	default:
 		s.begun = false
 		return p.push(ctx, item{line: line{verb: complete}})
@@ -207,20 +208,20 @@ func (p *pump) end(ctx context.Context, err error) error {
 	return nil
 }
 
-// send states the change of a JSON line, an item of source.pending, the first that is not stated.
-func (p *pump) send(ctx context.Context, it *item) error {
-	if p.stated == p.flushed && p.timer != nil {
+// send passes an item to the sink. It must be the first unsent item of source.pending.
+func (p *sender) send(ctx context.Context, it *item) error {
+	if p.sent == p.flushed && p.timer != nil {
 		p.timer.Reset(flushAfter)
 	}
-	p.stated++
+	p.sent++
 	switch it.verb {
 	case begin:
-		return feed.BeginStatement(ctx, p.sink, feed.Statement{Links: it.links, All: true}) // whoever writes it says so
+		return feed.BeginStatement(ctx, p.sink, feed.Statement{Links: it.links, All: true}) // the writer of the input declares that the resync has all leases
 	case complete:
 		return p.sink.EndResync(ctx)
 	}
 	if it.change == nil {
-		return nil // only the line is to be acknowledged
+		return nil // the line changes nothing, but is still acknowledged
 	}
 	age := p.sink.Now().UnixMilli() - it.unix
 	switch c := it.change.GetChange().(type) {
@@ -236,20 +237,20 @@ func (p *pump) send(ctx context.Context, it *item) error {
 	return p.sink.Change(ctx, it.change)
 }
 
-// flush sends what the JSON lines stated, and keeps the receipt.
-func (p *pump) flush(ctx context.Context) error {
+// flush flushes the sink, and stores the receipt.
+func (p *sender) flush(ctx context.Context) error {
 	p.timer.Stop()
 	acknowledged, err := p.sink.Receipt(ctx)
 	if err != nil {
 		return err
 	}
-	p.receipts = append(p.receipts, receipt{acknowledged, p.stated - p.flushed})
-	p.flushed = p.stated
+	p.receipts = append(p.receipts, receipt{acknowledged, p.sent - p.flushed})
+	p.flushed = p.sent
 	return nil
 }
 
-// acknowledge forgets the JSON lines that the oldest receipt is for.
-func (p *pump) acknowledge() {
+// acknowledge removes the items of the oldest receipt from source.pending.
+func (p *sender) acknowledge() {
 	s, n := p.source, p.receipts[0].items
 	p.receipts = p.receipts[1:]
 	last := 0
@@ -264,7 +265,7 @@ func (p *pump) acknowledge() {
 	}
 	clear(s.pending[:n])
 	s.pending = s.pending[n:]
-	p.stated -= n
+	p.sent -= n
 	p.flushed -= n
 	if last > 0 && s.config.Acknowledged != nil {
 		s.config.Acknowledged(last)

@@ -13,22 +13,22 @@ import (
 // MaxLine is the maximum length of a line, in octets. A longer line is refused, and its rest is skipped.
 const MaxLine = 1 << 20
 
-// errLong is why a line is refused that is too long.
+// errLong is the error for a line that is longer than MaxLine.
 var errLong = fmt.Errorf("%w: longer than %d octets", ErrLine, MaxLine)
 
-// errDocument is why an input is not read that begins like JSON of another form.
+// errDocument is the error for an input that is a JSON array, or has an object on several lines.
 var errDocument = errors.New("it is a list, or has an object on several lines: put each object on one line (`jq -c` does it; for a list, `jq -c '.[]'`)")
 
-// errCompressed is why an input is not read that is not text.
+// errCompressed is the error for an input that is compressed by gzip.
 var errCompressed = errors.New("it is compressed by gzip: pipe it from zcat")
 
-// isCompressed tells whether an input that begins with this line was not unpacked.
+// isCompressed reports whether the first line of an input shows that it is compressed by gzip.
 func isCompressed(line []byte) bool { return bytes.HasPrefix(line, []byte("\x1f\x8b")) }
 
-// isDocument tells whether an input that begins with this line is JSON over several lines, and not an object a line.
+// isDocument reports whether the first line of an input starts an array, or an object on several lines.
 func isDocument(line []byte) bool { return line[0] == '[' || string(line) == "{" }
 
-// lines cuts an input into lines.
+// lines splits an input into lines.
 type lines struct {
 	in     *bufio.Reader
 	number int
@@ -36,20 +36,20 @@ type lines struct {
 	octets []byte
 }
 
-// isFirst tells whether the JSON line that was given last is the first that is neither empty nor a comment.
+// isFirst reports whether next has returned exactly one line so far.
 func (l *lines) isFirst() bool { return l.given == 1 }
 
 func newLines(in io.Reader) *lines { return &lines{in: bufio.NewReaderSize(text.NewReader(in), 1<<16)} }
 
-// next is the next line of the JSON input that is neither empty nor a comment (#); it holds until the next call. long is
-// true for one that is too long, of which there is nothing. The error is io.EOF behind the last line, or the input's.
+// next returns the next line that is neither empty nor a comment (#). The result is valid until the next call. If the line is too long, long
+// is true and octets is empty. The error is io.EOF after the last line, or the error of the input.
 func (l *lines) next() (octets []byte, long bool, err error) {
 	for {
 		octets, long, err = l.read()
 		line := bytes.TrimSpace(bytes.TrimPrefix(octets, []byte(text.Mark)))
 		if long || len(line) > 0 && line[0] != '#' {
 			l.given++
-			return line, long, nil // an error comes again with the next call
+			return line, long, nil // the next call returns the error again
 		}
 		if err != nil {
 			return nil, false, err
@@ -57,8 +57,7 @@ func (l *lines) next() (octets []byte, long bool, err error) {
 	}
 }
 
-// read takes one line of the JSON input, whatever is in it. What comes without a line end before io.EOF is a line; before
-// another error it is none.
+// read returns the next line, even an empty one. Text without a newline counts as a line before io.EOF, but not before another error.
 func (l *lines) read() (octets []byte, long bool, err error) {
 	l.octets = l.octets[:0]
 	for read := 0; ; {

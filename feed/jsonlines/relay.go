@@ -30,7 +30,7 @@ type optionObject struct {
 	Data string `json:"data"` // hex; may be empty
 }
 
-// Octets of an encoded relay chain beside its options (binding.Chain).
+// The sizes in octets of the header of a binding.Chain, and of each of its levels without options.
 const (
 	chainOctets = 16
 	levelOctets = 1 + 16 + 16 + 2
@@ -59,7 +59,7 @@ func (o *leaseObject) fillRelays(l *ingestv1.Lease) error {
 	return nil
 }
 
-// level is the relay of a JSON line as the ingest contract has it; hops is its hop-count unless it says another.
+// level converts the relay to its ingest message. at is the prefix for member names in errors. hops is the default hop-count.
 func (r *relayObject) level(at string, hops int) (*ingestv1.RelayLevel, error) {
 	level := &ingestv1.RelayLevel{HopCount: uint32(hops)}
 	if r.HopCount != nil {

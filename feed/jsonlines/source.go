@@ -50,26 +50,26 @@ type Source struct {
 	done   chan struct{}
 	now    func() time.Time
 
-	complaints *rate.Limiter // of refused lines that are logged
+	logLimit *rate.Limiter // limits the log lines about refused lines
 
-	family ingestv1.Family // of the first line that has one; of the goroutine that reads
+	family ingestv1.Family // of the first line that has one; only the reading goroutine uses it
 
-	// Of the goroutine of Run.
-	pending    []item // stated and not acknowledged
-	begun      bool   // a full statement was begun, and not completed
-	hasRefused bool   // a line within it was refused
-	statements uint64 // the number of the newest full statement
-	abandoned  uint64 // the newest that was given up
-	open       bool   // a begin was acknowledged, its end was not, and it is not void
+	// Only the goroutine of Run uses these fields.
+	pending    []item // sent and not yet acknowledged
+	begun      bool   // whether a resync was begun, and not completed
+	hasRefused bool   // whether a line of that resync was refused
+	resyncs    uint64 // the number of the newest resync
+	abandoned  uint64 // the number of the newest resync that was abandoned
+	open       bool   // whether the cluster has acknowledged the begin of a resync that is neither complete nor abandoned
 	ended      bool   // the input has ended
-	err        error  // why, if not by its end
+	err        error  // the error that ended the input; nil for io.EOF
 	shared     shared.Leases[item]
 
 	lines, refused, incomplete atomic.Uint64
 	cut                        atomic.Bool
 }
 
-// input is what the reading goroutine hands over: a line, a line that was refused, or the input's end.
+// input is a message from the reading goroutine: a line, a refused line, or the end of the input.
 type input struct {
 	item
 	refused *LineError
@@ -80,23 +80,23 @@ type input struct {
 type item struct {
 	line
 	number int
-	nth    uint64 // of a begin: the number of the statement
-	unix   int64  // when a lease's transaction, or an end, was: milliseconds since 1970
+	nth    uint64 // with begin: the number of the resync
+	unix   int64  // time of the lease's transaction or of the end, in milliseconds since 1970
 }
 
-// inputs is how many lines are read ahead.
-const inputs = 64
+// readAhead is how many lines are read ahead.
+const readAhead = 64
 
 // New returns a source that reads changes as JSON lines. It starts nothing.
 func New(config Config) *Source {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	s := &Source{config: config, read: make(chan input, inputs), done: make(chan struct{}), now: time.Now, complaints: loglimit.New()}
+	s := &Source{config: config, read: make(chan input, readAhead), done: make(chan struct{}), now: time.Now, logLimit: loglimit.New()}
 	return s
 }
 
-// refuse counts a line of JSON that is left out, and reports it.
+// refuse counts and reports a line that cannot be used.
 func (s *Source) refuse(e *LineError) {
-	if refused := s.refused.Add(1); s.complaints.Allow() {
+	if refused := s.refused.Add(1); s.logLimit.Allow() {
 		s.config.Logger.Warn("cannot use a line; skipping it", "line", e.Line, "field", e.Field, "error", e.Err, "refused", refused)
 	}
 	if s.config.Report != nil {
@@ -104,8 +104,8 @@ func (s *Source) refuse(e *LineError) {
 	}
 }
 
-// meet tells whether to state the lease of a line of JSON, or another one has its network and was renewed later.
-func (s *Source) meet(it *item, lease *ingestv1.Lease, now int64) bool {
+// recordLease records a lease, and reports whether to send it. It returns false if another lease of the same network was renewed later.
+func (s *Source) recordLease(it *item, lease *ingestv1.Lease, now int64) bool {
 	until := shared.Forever
 	if lease.GetValid() != binding.Infinity {
 		until = it.unix/1000 + int64(lease.GetValid())
@@ -116,16 +116,16 @@ func (s *Source) meet(it *item, lease *ingestv1.Lease, now int64) bool {
 	case until <= now:
 		return it.prefix == it.prefix.Masked() && !s.shared.Taken(it.prefix) // it must not end a lease in force
 	}
-	newest := s.shared.Meet(shared.Lease[item]{Prefix: it.prefix, Renewed: it.unix / 1000, Until: until, List: s.statements, Report: item{line: it.line, unix: it.unix}}, now)
+	newest := s.shared.Meet(shared.Lease[item]{Prefix: it.prefix, Renewed: it.unix / 1000, Until: until, List: s.resyncs, Report: item{line: it.line, unix: it.unix}}, now)
 	if other, first := s.shared.Other(it.prefix); first {
 		s.config.Logger.Warn(shared.Warning, "line", it.number, "prefix", it.prefix, "other", other, "both", it.prefix.Masked())
 	}
 	return newest
 }
 
-// overdue is the leases that are in force in networks where a newer one has run out.
+// overdue returns the leases that must be sent because a newer lease of the same network has expired.
 func (s *Source) overdue(now int64) (next []item) {
-	for _, left := range s.shared.Overdue(s.statements, now) {
+	for _, left := range s.shared.Overdue(s.resyncs, now) {
 		next = append(next, *left)
 	}
 	return next
@@ -155,7 +155,7 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	if s.open {
 		return ErrStatementLost
 	}
-	p := &pump{source: s, sink: sink}
+	p := &sender{source: s, sink: sink}
 	if err := p.resend(ctx); err != nil {
 		return err
 	}
@@ -213,7 +213,7 @@ func (s *Source) input(octets []byte, long bool, number int) input {
 		return refuse(f.field, f.err)
 	case err != nil:
 		return refuse("", err)
-	case s.config.Resync && parsed.verb != state:
+	case s.config.Resync && parsed.verb != sendChange:
 		return refuse("change", fmt.Errorf("%w: the whole input is one resync", ErrLine))
 	}
 	family := feed.FamilyOf(parsed.change)
