@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// enterprise is the private enterprise number in what is made up: 32473, reserved for examples (RFC 5612).
+// enterprise is the private enterprise number in generated data: 32473, reserved for examples (RFC 5612).
 const enterprise = 32473
 
 // Relay is a generated relay.
@@ -72,7 +72,7 @@ func appendHex(dst []byte, n uint32, digits int) []byte {
 	return dst
 }
 
-// duid makes up a client's DUID, of one of the types of RFC 8415 11; the number in it keeps it unique.
+// duid generates the DUID of client i, with one of the types of RFC 8415 section 11. It contains i, so it is unique.
 func duid(i int, mac [6]byte, random *rand.PCG) []byte {
 	out := make([]byte, 0, 18)
 	switch i % 4 {
@@ -93,7 +93,7 @@ func duid(i int, mac [6]byte, random *rand.PCG) []byte {
 	return append(out, mac[:]...)
 }
 
-// appendRelayOptions appends the options that a made-up client's relay added, in ascending order.
+// appendRelayOptions appends the options that the client's relay adds, by ascending code.
 func appendRelayOptions(dst []byte, c *Client, relayID []byte) ([]byte, error) {
 	for _, o := range []struct {
 		code  dhcpv6.OptionCode

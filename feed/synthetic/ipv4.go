@@ -17,7 +17,7 @@ import (
 // Subnets are cut from 10.0.0.0/8: the addresses for documentation are too few.
 const (
 	network4     = 10 << 24
-	network4Bits = 24 // of hosts
+	network4Bits = 24 // number of host bits
 	firstPooled  = 10 // addresses of a subnet before its pool
 )
 
@@ -29,7 +29,7 @@ type Subnet struct {
 	First, Last netip.Addr // the bounds of the pool. The leases begin at First; Last is always free
 }
 
-// hostBits4 is the size of each subnet: at least a /24, with room for its clients and some free addresses.
+// hostBits4 returns the number of host bits of each subnet. A subnet is at least a /24, with room for its clients and some free addresses.
 func (c *Config) hostBits4() int {
 	return max(8, bits.Len(uint((c.Leases+c.Relays-1)/c.Relays+firstPooled+2)))
 }
@@ -55,7 +55,7 @@ func (s *Source) Client4(i int) binding.Lease4 {
 	return l
 }
 
-// fill4 uses the octets of l again.
+// fill4 sets l to the lease of client i. It reuses the slices of l.
 func (s *Source) fill4(l *binding.Lease4, i int) {
 	relay := i % s.config.Relays
 	l.Address, l.HardwareType = s.address4(relay, firstPooled+i/s.config.Relays), 1
@@ -67,8 +67,8 @@ func (s *Source) fill4(l *binding.Lease4, i int) {
 	l.RelayAgentInfo = appendHex(append(info, 'r'), uint32(relay), 7)
 }
 
-// state4 states the subnets, if links are stated, and the leases.
-func (s *Source) state4(ctx context.Context, sink feed.Sink) error {
+// send4 sends the IPv4 leases. With Config.Links it first sends the subnets.
+func (s *Source) send4(ctx context.Context, sink feed.Sink) error {
 	var names []string
 	for r := 0; s.config.Links && r < s.config.Relays; r++ {
 		subnet := s.Subnet(r)

@@ -14,7 +14,7 @@ import (
 // ErrConfig is wrapped by every error about an invalid Config.
 var ErrConfig = errors.New("synthetic source configuration")
 
-// maxClients bounds the numbers from which addresses and prefixes are made.
+// maxClients is the limit for the client numbers from which addresses and prefixes are generated.
 const maxClients = 1 << 32
 
 // Config specifies which leases a Source generates.
@@ -61,22 +61,22 @@ func (s *Source) LinkName(relay int) string { return fmt.Sprintf("relay-%d", rel
 
 // Run sends all generated leases as one resync and returns. The age of each lease's last transaction is at most half of the preferred lifetime.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
-	family, state := ingestv1.Family_FAMILY_IPV6, s.state6
+	family, send := ingestv1.Family_FAMILY_IPV6, s.send6
 	if s.config.IPv4 {
-		family, state = ingestv1.Family_FAMILY_IPV4, s.state4
+		family, send = ingestv1.Family_FAMILY_IPV4, s.send4
 	}
 	sink.Expect(int64(s.config.Leases))
 	if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: s.config.Links, All: true, Family: family}); err != nil {
 		return err
 	}
-	if err := state(ctx, sink); err != nil {
+	if err := send(ctx, sink); err != nil {
 		return err
 	}
 	return sink.EndResync(ctx)
 }
 
-// state6 states the links, if they are stated, and the leases.
-func (s *Source) state6(ctx context.Context, sink feed.Sink) error {
+// send6 sends the IPv6 leases. With Config.Links it first sends the links.
+func (s *Source) send6(ctx context.Context, sink feed.Sink) error {
 	links := 0
 	if s.config.Links {
 		links = s.config.Relays
@@ -92,18 +92,18 @@ func (s *Source) state6(ctx context.Context, sink feed.Sink) error {
 	}
 	m := newMaker(s, time.Now())
 	for i := range s.Clients() {
-		if err := m.state(ctx, sink, i); err != nil {
+		if err := m.sendClient(ctx, sink, i); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// maker fills one message again and again.
+// maker generates leases. It reuses one message for all of them.
 type maker struct {
 	source  *Source
 	start   time.Time
-	relays  []Relay // of the numbers used so far, so that each is made once
+	relays  []Relay // a cache of the first maxKeptRelays relays
 	change  ingestv1.Change
 	lease   ingestv1.Lease
 	level   ingestv1.RelayLevel
@@ -130,8 +130,8 @@ func (m *maker) relay(r int) Relay {
 	return m.source.Relay(r)
 }
 
-// state states the address and the prefix of a made-up client.
-func (m *maker) state(ctx context.Context, sink feed.Sink, i int) (err error) {
+// sendClient sends the address and the prefix of client i.
+func (m *maker) sendClient(ctx context.Context, sink feed.Sink, i int) (err error) {
 	c := m.source.Client(i)
 	relay := m.relay(c.Relay)
 	if m.options, err = appendRelayOptions(m.options[:0], &c, relay.ID); err != nil {
