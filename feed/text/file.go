@@ -71,7 +71,7 @@ func (f *File) decode() error {
 	if !pipe {
 		var beginning [4096]byte
 		n, _ := f.File.ReadAt(beginning[:], 0)
-		if n == 0 || plain(beginning[:n]) {
+		if n == 0 || isPlainText(beginning[:n]) {
 			return nil // the caller reads the file next, and gets the error if there is one
 		}
 		in = io.NewSectionReader(f.File, 0, math.MaxInt64)
@@ -84,15 +84,15 @@ func (f *File) decode() error {
 	return nil
 }
 
-// plain reports whether a text that begins like this can be read without conversion: it is not UTF-16, has no byte-order mark, and its first line
+// isPlainText reports whether a text that begins like this can be read without conversion: it is not UTF-16, has no byte-order mark, and its first line
 // does not end with CR alone.
-func plain(beginning []byte) bool {
+func isPlainText(beginning []byte) bool {
 	for _, mark := range []string{Mark, "\xff\xfe", "\xfe\xff"} {
 		if bytes.HasPrefix(beginning, []byte(mark)) {
 			return false
 		}
 	}
-	if _, is := wide(beginning); is {
+	if _, is := isUnmarkedUTF16(beginning); is {
 		return false
 	}
 	end := bytes.IndexByte(beginning, '\r')

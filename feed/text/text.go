@@ -40,16 +40,16 @@ func (u *unmarked) Transform(dst, src []byte, atEOF bool) (written, read int, er
 			return 0, 0, transform.ErrShortSrc
 		}
 		u.Transformer = transform.Nop
-		if order, is := wide(src); is {
+		if order, is := isUnmarkedUTF16(src); is {
 			u.Transformer = unicode.UTF16(order, unicode.IgnoreBOM).NewDecoder()
 		}
 	}
 	return u.Transformer.Transform(dst, src, atEOF)
 }
 
-// wide reports whether a text that begins like this is UTF-16 without a byte-order mark. That can be seen because all texts that feeds read
-// begin with ASCII.
-func wide(beginning []byte) (order unicode.Endianness, is bool) {
+// isUnmarkedUTF16 reports whether a text that begins like this is UTF-16 without a byte-order mark. The first two octets show that, because
+// all texts that feeds read begin with ASCII.
+func isUnmarkedUTF16(beginning []byte) (order unicode.Endianness, is bool) {
 	switch {
 	case len(beginning) < 2 || (beginning[0] == 0) == (beginning[1] == 0):
 		return unicode.LittleEndian, false
@@ -101,13 +101,13 @@ func UTF8(name []byte) string {
 	return string(runes)
 }
 
-// lineEnds makes LF of CR LF and of CR alone.
-type lineEnds struct{ cr bool } // the octet before was CR
+// lineEnds converts CR LF, and CR alone, to LF.
+type lineEnds struct{ cr bool } // whether the previous octet was CR
 
 func (l *lineEnds) Reset() { l.cr = false }
 
-// Transform is that of transform.Transformer: it makes each end of a line LF. What ends with CR is not held back until more
-// comes: it may be a line of live input.
+// Transform implements transform.Transformer. It converts a final CR at once, without waiting for an LF, because the CR may end a line of live
+// input.
 func (l *lineEnds) Transform(dst, src []byte, _ bool) (written, read int, err error) {
 	for _, c := range src {
 		if c != '\n' || !l.cr {
