@@ -34,9 +34,9 @@ type Bell struct {
 	folder  string
 	name    string
 	logger  *slog.Logger
-	watcher *fsnotify.Watcher // nil: the kernel had none left
+	watcher *fsnotify.Watcher // nil: the kernel's limit of watchers is reached
 	watched fs.FileInfo       // the folder that is watched; nil: none
-	told    bool              // that there is no watch
+	warned  bool              // whether the missing watch was logged
 }
 
 // New returns a Bell for the file at path. Neither the file nor its folder has to exist yet. A nil logger logs nothing.
@@ -55,20 +55,20 @@ func (b *Bell) Close() error {
 	return b.watcher.Close()
 }
 
-// complain logs, once until there is a watch again, that the kernel does not watch the file's folder.
-func (b *Bell) complain(err error) {
-	if !b.told {
+// warnOnce logs that the folder cannot be watched. It logs again only after a watch has worked.
+func (b *Bell) warnOnce(err error) {
+	if !b.warned {
 		b.logger.Warn("cannot watch a file for changes; checking it at intervals", "file", filepath.Join(b.folder, b.name), "error", err)
 	}
-	b.told = true
+	b.warned = true
 }
 
-// watch watches the folder that has the name of the file's folder now.
+// watch starts to watch the folder, unless the folder at that path is already watched.
 func (b *Bell) watch() {
 	if b.watcher == nil {
 		watcher, err := fsnotify.NewWatcher()
 		if err != nil {
-			b.complain(err)
+			b.warnOnce(err)
 			return
 		}
 		b.watcher = watcher
@@ -76,19 +76,19 @@ func (b *Bell) watch() {
 	now, err := os.Stat(b.folder)
 	switch {
 	case err != nil:
-		b.watched = nil // whoever reads the file tells of that
+		b.watched = nil // the reader of the file reports the error
 		return
 	case b.watched != nil && os.SameFile(now, b.watched):
 		return
 	}
 	b.watched = nil
-	// Another folder may have had the name, which the kernel would go on to tell of. An error says that it does not.
+	// Remove the watch of an earlier folder at this path, or its events would continue. An error means that there is no such watch.
 	_ = b.watcher.Remove(b.folder)
 	if err := b.watcher.Add(b.folder); err != nil {
-		b.complain(err)
+		b.warnOnce(err)
 		return
 	}
-	b.watched, b.told = now, false
+	b.watched, b.warned = now, false
 }
 
 // Wait blocks until the file may have changed, a value arrives on the channel ring, or the timeout (the last argument) expires. It returns an
@@ -116,14 +116,14 @@ func (b *Bell) Wait(ctx context.Context, ring <-chan struct{}, most time.Duratio
 			}
 		case err := <-failures:
 			if !errors.Is(err, fsnotify.ErrEventOverflow) { // then only events were lost
-				b.complain(err)
+				b.warnOnce(err)
 			}
 			return Changed, nil
 		}
 	}
 }
 
-// concerns tells whether an event is of the file, of one whose name begins like its name, or of the folder itself.
+// concerns reports whether an event is about the file, about a file whose name starts with the file's name, or about the folder itself.
 func (b *Bell) concerns(e fsnotify.Event) bool {
 	if filepath.Clean(e.Name) != b.folder {
 		return strings.HasPrefix(filepath.Base(e.Name), b.name)
