@@ -34,7 +34,7 @@ type Client struct {
 	server dhcpv6.DUID
 }
 
-// wrap is a message of the test's client as the outermost relay sends it.
+// wrap encapsulates m in one Relay-forward message for each relay.
 func (c *Client) wrap(m *dhcpv6.Message) (dhcpv6.DHCPv6, error) {
 	out := dhcpv6.DHCPv6(m)
 	for i := len(c.Relays) - 1; i >= 0; i-- {
@@ -50,8 +50,8 @@ func (c *Client) wrap(m *dhcpv6.Message) (dhcpv6.DHCPv6, error) {
 	return out, nil
 }
 
-// exchange sends a message of the test's client to the DHCP server, again each second, until its answer comes. What cannot
-// be sent is tried again too: the network of a namespace that was made just now is not there at once.
+// exchange sends m to the DHCP server once a second, until the answer arrives. It also retries after an error in sending, because the network
+// of a new namespace is not ready at once.
 func (c *Client) exchange(ctx context.Context, m *dhcpv6.Message) (*dhcpv6.Message, error) {
 	out, err := c.wrap(m)
 	if err != nil {
@@ -83,7 +83,7 @@ func (c *Client) exchange(ctx context.Context, m *dhcpv6.Message) (*dhcpv6.Messa
 	return nil, fmt.Errorf("no answer to %v: %w", m.MessageType, errors.Join(unsent, ctx.Err()))
 }
 
-// answerTo is the DHCP server's answer to the test's client in a packet; nil when there is none to m.
+// answerTo returns the answer to m in a packet, or nil if the packet has none.
 func answerTo(m *dhcpv6.Message, packet []byte) *dhcpv6.Message {
 	d, err := dhcpv6.FromBytes(packet)
 	if err != nil {
@@ -96,7 +96,8 @@ func answerTo(m *dhcpv6.Message, packet []byte) *dhcpv6.Message {
 	return in
 }
 
-// message is a message that holds the test client's identity and identity associations.
+// message builds a message with the client's DUID and identity associations. It copies the associations from the earlier answer of, unless
+// that is nil.
 func (c *Client) message(kind dhcpv6.MessageType, of *dhcpv6.Message) (*dhcpv6.Message, error) {
 	m, err := dhcpv6.NewMessage(dhcpv6.WithClientID(c.DUID))
 	if err != nil {

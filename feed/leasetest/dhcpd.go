@@ -28,7 +28,7 @@ var (
 	dhcpdSet  = regexp.MustCompile(`^(\S+) = "(.*)"$`)
 )
 
-// dhcpdKey decodes, for tests, a key in dhcpd's lease file by strconv, whose octal escapes are those of dhcpd.
+// dhcpdKey decodes the key of a block in dhcpd's lease file. It uses strconv, because Go has the same octal escapes as dhcpd.
 func dhcpdKey(text string) (string, error) {
 	if strings.HasPrefix(text, `"`) {
 		return strconv.Unquote(text)
@@ -44,14 +44,14 @@ func dhcpdKey(text string) (string, error) {
 	return b.String(), nil
 }
 
-// dhcpdState is what a block says last of an address.
+// dhcpdState is the state of an address in its last block.
 type dhcpdState struct {
 	DHCPDLease
 	active bool
 	ends   time.Time
 }
 
-// take takes, for tests, one of the lines of an address in dhcpd's lease file. What dhcpd does not write reads as zero.
+// take parses one line of an address's block. A malformed value is read as zero.
 func (s *dhcpdState) take(name, value string) {
 	number := func() uint32 {
 		n, _ := strconv.ParseUint(value, 10, 32)

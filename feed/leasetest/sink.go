@@ -25,17 +25,17 @@ type Lease struct {
 // lease is removed. A completed resync removes the leases that it lacks, but keeps leases that were sent with a different
 // feed.Statement.Memory.
 type Sink struct {
-	mu      sync.Mutex
-	changed chan struct{} // closed at the next change
-	leases  map[netip.Prefix]Lease
-	links   []*ingestv1.Link
-	ends    []*ingestv1.End
-	stated  map[netip.Prefix]bool // since the begin of a resync; nil: there is none
-	steps   []string
-	resyncs int
-	begun   feed.Statement          // the newest
-	memory  map[netip.Prefix]uint64 // of the statement that was the newest when a lease was stated last
-	now     time.Time
+	mu       sync.Mutex
+	changed  chan struct{} // closed at the next change
+	leases   map[netip.Prefix]Lease
+	links    []*ingestv1.Link
+	ends     []*ingestv1.End
+	inResync map[netip.Prefix]bool // the leases sent since the begin of the current resync; nil: there is no resync
+	steps    []string
+	resyncs  int
+	begun    feed.Statement          // the description of the newest resync
+	memory   map[netip.Prefix]uint64 // for each lease, the Memory of the newest resync at the time when the lease was last sent
+	now      time.Time
 }
 
 // NewSink returns an empty Sink. The Sink's clock is fixed at the given time. If that time is zero, the Sink uses the real clock.
@@ -72,7 +72,7 @@ func (s *Sink) BeginResync(ctx context.Context, links bool) error {
 // BeginStatement begins a resync, and stores its description for Seen.Begun.
 func (s *Sink) BeginStatement(_ context.Context, st feed.Statement) error {
 	s.do(func() {
-		s.stated, s.begun = map[netip.Prefix]bool{}, st
+		s.inResync, s.begun = map[netip.Prefix]bool{}, st
 		s.steps = append(s.steps, fmt.Sprintf("begin links=%v", st.Links))
 		if st.Links {
 			s.links = nil
@@ -85,11 +85,11 @@ func (s *Sink) BeginStatement(_ context.Context, st feed.Statement) error {
 func (s *Sink) EndResync(context.Context) error {
 	s.do(func() {
 		for key := range s.leases {
-			if !s.stated[key] && (s.begun.All || s.memory[key] == s.begun.Memory && !s.ranOut(key)) {
+			if !s.inResync[key] && (s.begun.All || s.memory[key] == s.begun.Memory && !s.ranOut(key)) {
 				delete(s.leases, key)
 			}
 		}
-		s.stated, s.resyncs = nil, s.resyncs+1
+		s.inResync, s.resyncs = nil, s.resyncs+1
 		s.steps = append(s.steps, "end")
 	})
 	return nil
@@ -139,8 +139,8 @@ func (s *Sink) Change(_ context.Context, c *ingestv1.Change) error {
 
 func (s *Sink) upsert(key netip.Prefix, l Lease) {
 	s.leases[key], s.memory[key] = l, s.begun.Memory
-	if s.stated != nil {
-		s.stated[key] = true
+	if s.inResync != nil {
+		s.inResync[key] = true
 	}
 	s.steps = append(s.steps, "upsert "+key.String())
 }
