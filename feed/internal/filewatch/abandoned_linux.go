@@ -18,10 +18,10 @@ var serverSocket = regexp.MustCompile(`(?m)^ *\d+: [0-9A-F]{8}:0043 `)
 // out: only the file's owner, and a process with CAP_LEASE, may ask.
 func Abandoned(program, path string) bool {
 	sockets, _ := os.ReadFile("/proc/self/net/udp") // without it nothing shows a server
-	return serverSocket.Match(sockets) && noWriter(path) && runsHere(program)
+	return serverSocket.Match(sockets) && hasNoWriter(path) && runsHere(program)
 }
 
-// runsHere reports whether a process with this name is in this network namespace. Port 67 alone is no sign: a node or a relay may have it.
+// runsHere reports whether a process with this name is in this network namespace. Port 67 alone proves nothing: a node or a relay may use it.
 func runsHere(program string) bool {
 	own, err := os.Stat("/proc/self/net/udp") // one inode for each namespace, and anybody may look at it
 	names, _ := filepath.Glob("/proc/[0-9]*/comm")
@@ -34,9 +34,10 @@ func runsHere(program string) bool {
 	})
 }
 
-// noWriter asks for a read lease, which the kernel gives only while the file has no writer. So a server that has the file open never notices.
-// One that opens it between the two calls waits for the second. The kernel then sends SIGIO, which Go ignores.
-func noWriter(path string) bool {
+// hasNoWriter requests a read lease (fcntl(2)), which the kernel grants only while the file has no writer. So a server that has the file open
+// is not affected. A server that opens the file between the two fcntl calls waits for the second one. The kernel then sends SIGIO, which Go
+// ignores.
+func hasNoWriter(path string) bool {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false

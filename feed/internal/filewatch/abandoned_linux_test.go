@@ -14,12 +14,12 @@ func TestNoWriter(t *testing.T) {
 	server, err := os.Create(path)
 	errtest.Must(t, err)
 	defer server.Close()
-	if noWriter(path) {
+	if hasNoWriter(path) {
 		t.Error("the server has the file open")
 	}
 	errtest.Must(t, os.WriteFile(path+".new", nil, 0o600))
 	errtest.Must(t, os.Rename(path+".new", path))
-	if !noWriter(path) {
+	if !hasNoWriter(path) {
 		t.Error("the server has only the old file open")
 	}
 }

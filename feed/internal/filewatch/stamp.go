@@ -1,4 +1,4 @@
-// Package filewatch tells a source cheaply what has happened to the files of its DHCP server since it has read them.
+// Package filewatch lets a source check cheaply whether the files of its DHCP server have changed since it read them.
 package filewatch
 
 import (
@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Two writes within the grain of a file's time can leave the same time. Some file systems keep whole seconds, or every other one. The others
-// use the kernel's tick.
+// The resolution of modification times: two writes within this time may get the same modification time. Some file systems have a resolution of
+// one or two seconds. The others use the kernel's tick.
 const (
 	coarseGrain = 2 * time.Second
 	fineGrain   = 50 * time.Millisecond
@@ -20,7 +20,7 @@ type Stamp struct {
 	Read time.Time // when the read began
 }
 
-// Fits reports whether the file that has the description now is certainly what it was at the read.
+// Fits reports whether the file is certainly unchanged since the read. now is its current description.
 func (s Stamp) Fits(now fs.FileInfo) bool {
 	if s.Info == nil || !os.SameFile(s.Info, now) || s.Info.Size() != now.Size() || !s.Info.ModTime().Equal(now.ModTime()) {
 		return false
@@ -33,7 +33,8 @@ func (s Stamp) Fits(now fs.FileInfo) bool {
 	return s.Read.Sub(now.ModTime()) > grain || time.Until(now.ModTime()) > time.Minute
 }
 
-// A generated configuration can have thousands of files. For each filesPerPause of them, Files.Changed rests for the time pause.
+// A generated configuration can have thousands of files. So Files.Changed checks them at most once in an interval: one pause for every
+// filesPerPause files.
 const (
 	filesPerPause = 16
 	pause         = 10 * time.Millisecond

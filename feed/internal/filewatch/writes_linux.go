@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Writes is the kernel's list of the writes to one file and of its closes (inotify). fsnotify does not pass closes on. A nil one
-// reports nothing.
+// Writes is the kernel's queue of the writes to one file and of its closes (inotify). fsnotify does not report closes. A nil *Writes reports
+// nothing.
 type Writes struct{ events int }
 
 // WatchWrites begins to watch the file that has the path now.

@@ -4,7 +4,7 @@ package filewatch
 
 import "time"
 
-// Writes reports nothing: only Linux tells that a file was closed.
+// Writes reports nothing: only Linux reports that a file was closed.
 type Writes struct{}
 
 // WatchWrites returns nil.
@@ -19,5 +19,5 @@ func (*Writes) Close() {}
 // Boot returns the zero time: the start of the machine is not known.
 func Boot() time.Time { return time.Time{} }
 
-// Abandoned returns false: only Linux tells whether a file has a writer.
+// Abandoned returns false: only Linux reports whether a file has a writer.
 func Abandoned(_, _ string) bool { return false }
