@@ -19,25 +19,25 @@ func FindInclude(name, configuration string) (string, error) {
 		return name, nil
 	}
 	beside := filepath.Dir(configuration)
-	if path := filepath.Join(beside, name); there(path) {
+	if path := filepath.Join(beside, name); mayExist(path) {
 		return path, nil
 	}
 	if folder, err := filepath.Abs(beside); err == nil {
 		for above := filepath.Dir(folder); above != folder; folder, above = above, filepath.Dir(above) {
-			if path := filepath.Join(above, name); there(path) {
+			if path := filepath.Join(above, name); mayExist(path) {
 				return path, nil
 			}
 		}
 	}
-	if there(name) {
+	if mayExist(name) {
 		return name, nil
 	}
 	return "", fmt.Errorf("%s: %w in %s or a folder above it: the server opens it from its own working directory, which the agent does not know; "+
 		"write the full path in the include", name, fs.ErrNotExist, beside)
 }
 
-// there reports whether a file may be at a path. If it may not be looked at, opening it says why.
-func there(path string) bool {
+// mayExist reports whether a file may exist at path. It returns true if permission is denied, so that opening the file reports that error.
+func mayExist(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && !info.IsDir() || errors.Is(err, fs.ErrPermission)
 }

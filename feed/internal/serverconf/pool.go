@@ -23,7 +23,7 @@ func ParseRange(text string) (Range, error) {
 	if !two {
 		to = from
 	}
-	first, _ := typed.Address(from) // what is no address is not IPv4
+	first, _ := typed.Address(from) // an invalid address fails the check for IPv4 below
 	last, _ := typed.Address(to)
 	if !first.Is4() || !last.Is4() || last.Less(first) || strings.Contains(text, ":") {
 		return Range{}, fmt.Errorf("%.60q is neither an IPv4 prefix nor a range such as 192.0.2.10-192.0.2.99", text)

@@ -10,11 +10,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Subnets gathers what a configuration says of IPv4, in any order.
+// Subnets collects the IPv4 subnets, ranges and fixed addresses of a configuration, in any order.
 type Subnets struct {
 	Prefixes []netip.Prefix
 	Ranges   []Range
-	Fixed    []netip.Addr // that the server gives without a lease
+	Fixed    []netip.Addr // addresses that the server assigns without a lease
 	Skipped  []error      // why parts of the configuration are not used
 
 	names map[netip.Prefix]names
@@ -30,7 +30,7 @@ func (s *Subnets) Add(p netip.Prefix, title, network string) {
 	s.names[p] = cmp.Or(s.names[p], names{Name(title), Name(network)})
 }
 
-// Name cuts a name in a configuration to what a link can store, so that no link is lost for its name.
+// Name truncates a name to the length that a link can store, so that a long name does not make the link invalid.
 func Name(name string) string {
 	return strings.ToValidUTF8(name[:min(len(name), binding.MaxLinkName)], "")
 }
