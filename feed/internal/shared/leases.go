@@ -15,72 +15,73 @@ const Warning = "two leases are for the same prefix, and the cluster keeps only 
 // Forever is the end of a lease that never runs out.
 const Forever int64 = math.MaxInt64
 
-// most is how many networks are kept: such prefixes are rare, but a server may have nothing else. Of the leases in a network beyond them,
-// the cluster has the one that was reported last, and none once that has ended. Full, they take some 40 MB with leases of Kea.
-const most = 1 << 16
+// maxNetworks is the maximum number of networks that are tracked. Such prefixes are rare, but a server may have no others. For a network
+// beyond this limit, the cluster has the lease that was reported last, and no lease after that one has ended. At the limit, leases of Kea take
+// about 40 MB.
+const maxNetworks = 1 << 16
 
-// mostLeases is how many leases of one network are told apart.
-const mostLeases = 16
+// maxLeasesPerNetwork is the maximum number of leases that are tracked for one network.
+const maxLeasesPerNetwork = 16
 
-// Leases has the leases of each network in which a server has delegated a prefix with bits behind its length. The cluster is to have the one
-// that was renewed last, and when that ends, the one before. L is what is reported of a lease. The zero value is ready for use, by one
-// goroutine.
+// Leases tracks the leases of each network in which a server has delegated a prefix with bits set after its length. The cluster should have
+// the lease that was renewed last, and after its end the next newest. L is the type of a lease's report. The zero value is ready for use.
+// Leases is not safe for concurrent use.
 type Leases[L any] struct {
-	met  map[netip.Prefix]*network[L]
-	last Lease[L] // the last one without such bits: lists in the order of addresses have it just before the others of its network
-	due  int64    // when Overdue has something to do; 0: never
+	networks map[netip.Prefix]*network[L]
+	last     Lease[L] // the last lease without such bits; in a list sorted by address it comes just before the others of its network
+	due      int64    // when Overdue has something to do; 0: never
 }
 
-// Lease is a delegated prefix in force.
+// Lease is an active lease of a delegated prefix.
 type Lease[L any] struct {
 	Prefix  netip.Prefix
 	Renewed int64  // the last transaction, in seconds since 1970
 	Until   int64  // seconds since 1970
-	List    uint64 // the number of the server's newest full list when it told of the lease: one that a newer list lacks may have ended
-	Older   bool   // the list is about to tell of one in the same network that was renewed later
+	List    uint64 // number of the server's newest full list when it reported the lease; a lease that a newer list lacks may have ended
+	Older   bool   // whether the list will soon report a lease of the same network that was renewed later
 	Report  L
 }
 
 type network[L any] struct {
-	leases   []Lease[L]     // the one that the cluster is to have first
-	reported netip.Prefix   // the one that it has
+	leases   []Lease[L]     // the lease that the cluster should have comes first
+	reported netip.Prefix   // the lease that the cluster has
 	named    []netip.Prefix // see Other
 }
 
-// Expect has the leases kept that are met in the network of this prefix. Without it, one without bits behind its length is kept only if one
-// with such bits is, or comes next.
+// Expect starts to track the network of p. Without this call, a lease without extra bits is tracked only if a lease with such bits is already
+// tracked, or comes next.
 func (s *Leases[L]) Expect(p netip.Prefix) {
 	at := p.Masked()
-	if s.met[at] != nil || len(s.met) >= most {
+	if s.networks[at] != nil || len(s.networks) >= maxNetworks {
 		return
 	}
-	if s.met == nil {
-		s.met = map[netip.Prefix]*network[L]{}
+	if s.networks == nil {
+		s.networks = map[netip.Prefix]*network[L]{}
 	}
-	s.met[at] = &network[L]{}
+	s.networks[at] = &network[L]{}
 	if s.last.Prefix == at {
-		s.met[at].leases, s.met[at].reported = []Lease[L]{s.last}, at
+		s.networks[at].leases, s.networks[at].reported = []Lease[L]{s.last}, at
 	}
 }
 
-// Meet notes a lease in force, and tells whether to report it: not if another one of its network was renewed later.
+// Meet records an active lease, and reports whether to send it. It returns false if another lease of its network was renewed later.
 func (s *Leases[L]) Meet(l Lease[L], now int64) bool {
 	at := l.Prefix.Masked()
 	if l.Prefix != at {
 		s.Expect(l.Prefix)
 	}
-	n := s.met[at]
+	n := s.networks[at]
 	if n == nil {
 		s.last = l
 		return true
 	}
 	n.drop(l.Prefix, now)
 	n.leases = append(n.leases, l)
-	slices.SortFunc(n.leases, func(a, b Lease[L]) int { // the address only has it always be the same one
+	slices.SortFunc(n.leases, func(a, b Lease[L]) int { // the address only makes the order deterministic
 		return cmp.Or(cmp.Compare(b.List, a.List), cmp.Compare(b.Renewed, a.Renewed), a.Prefix.Addr().Compare(b.Prefix.Addr()))
 	})
-	n.leases = n.leases[:min(len(n.leases), mostLeases)]
-	s.watch(n)
+	n.leases = n.leases[:min(len(n.leases), maxLeasesPerNetwork)]
+	s.updateDue(n)
 	if l.Older || n.leases[0].Prefix != l.Prefix {
 		return false
 	}
@@ -88,17 +89,17 @@ func (s *Leases[L]) Meet(l Lease[L], now int64) bool {
 	return true
 }
 
-// drop removes a lease, and those that have run out.
+// drop removes the lease of p, and all expired leases.
 func (n *network[L]) drop(p netip.Prefix, now int64) {
 	n.leases = slices.DeleteFunc(n.leases, func(l Lease[L]) bool { return l.Prefix == p || l.Until <= now })
 }
 
-// Has tells whether the lease of a prefix is kept.
-func (s *Leases[L]) Has(p netip.Prefix) bool { return s.met[p.Masked()].has(p) }
+// Has reports whether the lease of p is tracked.
+func (s *Leases[L]) Has(p netip.Prefix) bool { return s.networks[p.Masked()].has(p) }
 
-// Taken tells whether a lease is kept of another prefix that has the same network.
+// Taken reports whether a lease of another prefix with the same network is tracked.
 func (s *Leases[L]) Taken(p netip.Prefix) bool {
-	n := s.met[p.Masked()]
+	n := s.networks[p.Masked()]
 	return n != nil && slices.ContainsFunc(n.leases, func(l Lease[L]) bool { return l.Prefix != p })
 }
 
@@ -106,40 +107,40 @@ func (n *network[L]) has(p netip.Prefix) bool {
 	return n != nil && slices.ContainsFunc(n.leases, func(l Lease[L]) bool { return l.Prefix == p })
 }
 
-// Other returns another prefix that is kept for the same network; first tells that this was not said of p before.
+// Other returns another tracked prefix of the same network. first is true if no earlier call has returned this conflict for p.
 func (s *Leases[L]) Other(p netip.Prefix) (other netip.Prefix, first bool) {
-	n := s.met[p.Masked()]
+	n := s.networks[p.Masked()]
 	if !n.has(p) || len(n.leases) < 2 {
 		return netip.Prefix{}, false
 	}
 	if other = n.leases[0].Prefix; other == p {
 		other = n.leases[1].Prefix
 	}
-	if slices.Contains(n.named, p) || len(n.named) >= mostLeases {
+	if slices.Contains(n.named, p) || len(n.named) >= maxLeasesPerNetwork {
 		return other, false
 	}
 	n.named = append(n.named, other, p)
 	return other, true
 }
 
-// Leave notes that a lease has ended, and tells whether to report that: not if the cluster has another lease of the network. next is what to
-// report then of the lease that takes its place; nil: none is known. list is the number of the server's newest full list.
+// Leave records that a lease has ended, and reports whether to send the end. ended is false if the cluster has another lease of the network.
+// next is the report of the lease that takes its place, or nil if none is known. list is the number of the server's newest full list.
 func (s *Leases[L]) Leave(p netip.Prefix, list uint64, now int64) (ended bool, next *L) {
 	if s.last.Prefix == p {
 		s.last = Lease[L]{}
 	}
-	n := s.met[p.Masked()]
+	n := s.networks[p.Masked()]
 	if n == nil {
 		return true, nil
 	}
 	if n.drop(p, now); len(n.leases) == 0 {
-		delete(s.met, p.Masked())
+		delete(s.networks, p.Masked())
 		return true, nil
 	}
 	if n.has(n.reported) {
 		return false, nil
 	}
-	if n.reported = (netip.Prefix{}); n.leases[0].List != list { // the list under way will have it, or it has ended
+	if n.reported = (netip.Prefix{}); n.leases[0].List != list { // either the current list will report it, or it has ended
 		return true, nil
 	}
 	l := n.leases[0]
@@ -147,8 +148,8 @@ func (s *Leases[L]) Leave(p netip.Prefix, list uint64, now int64) (ended bool, n
 	return true, &l.Report
 }
 
-// watch sets when Overdue looks at a network.
-func (s *Leases[L]) watch(n *network[L]) {
+// updateDue lowers s.due to the earliest expiry in a network that has several leases.
+func (s *Leases[L]) updateDue(n *network[L]) {
 	if len(n.leases) < 2 {
 		return
 	}
@@ -159,25 +160,25 @@ func (s *Leases[L]) watch(n *network[L]) {
 	}
 }
 
-// Due is when Overdue has something to do, in seconds since 1970; 0: never.
+// Due returns when Overdue must be called next, in seconds since 1970; 0: never.
 func (s *Leases[L]) Due() int64 { return s.due }
 
-// Overdue returns what to report because the lease that the cluster had of a network has run out: servers may not tell that.
+// Overdue returns the reports of the leases that take the place of expired ones. It is needed because a server may not report an expiry.
 func (s *Leases[L]) Overdue(list uint64, now int64) (next []*L) {
 	if s.due == 0 || now < s.due {
 		return nil
 	}
 	s.due = 0
-	for at, n := range s.met {
+	for at, n := range s.networks {
 		if i := slices.IndexFunc(n.leases, func(l Lease[L]) bool { return l.Prefix == n.reported }); i >= 0 && n.leases[i].Until <= now {
 			if _, l := s.Leave(n.reported, list, now); l != nil {
 				next = append(next, l)
 			}
 		}
 		if n.drop(netip.Prefix{}, now); len(n.leases) == 0 {
-			delete(s.met, at)
+			delete(s.networks, at)
 		}
-		s.watch(n)
+		s.updateDue(n)
 	}
 	return next
 }

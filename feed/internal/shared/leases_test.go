@@ -54,11 +54,11 @@ func TestOtherLeases(t *testing.T) {
 		t.Errorf("leases that never run out are due at %d", due)
 	}
 	var full Leases[struct{}]
-	for i := range most + 5 {
+	for i := range maxNetworks + 5 {
 		full.Meet(Lease[struct{}]{Prefix: netip.PrefixFrom(netip.AddrFrom16([16]byte{0x20, 1, 2: byte(i >> 16), 3: byte(i >> 8), 4: byte(i), 15: 1}), 48), Until: 9}, 1)
 	}
-	if len(full.met) != most {
-		t.Errorf("%d networks are kept, want %d", len(full.met), most)
+	if len(full.networks) != maxNetworks {
+		t.Errorf("%d networks are kept, want %d", len(full.networks), maxNetworks)
 	}
 }
 
