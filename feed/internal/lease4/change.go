@@ -10,7 +10,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Trim removes from a lease what is too long to be stored, so that it does not cost the whole lease. The error names the first such part.
+// Trim clears the fields of a lease that are too long to be stored, so that the rest of the lease can be used. The error names the first such
+// field.
 func Trim(l *binding.Lease4) (err error) {
 	trim := func(name string, value *[]byte, most int) {
 		if len(*value) <= most {
@@ -29,7 +30,7 @@ func Trim(l *binding.Lease4) (err error) {
 	return err
 }
 
-// Upsert is one change that is filled anew for each lease. It must not be copied after Fill.
+// Upsert is a change that is reused for each lease. It must not be copied after Fill.
 type Upsert struct {
 	Lease   ingestv1.Lease4
 	change  ingestv1.Change
@@ -37,8 +38,8 @@ type Upsert struct {
 	address [4]byte
 }
 
-// Fill returns the change that states a lease, whose octets it uses. transaction is in seconds since 1970, and now in milliseconds. It leaves
-// Lease.LinkName as it is.
+// Fill returns the change that sends the lease l. The change aliases the slices of l. transaction is in seconds since 1970, and now in
+// milliseconds. Fill does not change Lease.LinkName.
 func (u *Upsert) Fill(l *binding.Lease4, valid uint32, transaction, now int64) *ingestv1.Change {
 	u.address, u.upsert.Upsert4, u.change.Change = l.Address.As4(), &u.Lease, &u.upsert
 	to := &u.Lease
