@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// maxLeftOut is how many leases a LeftOut remembers one by one. With more, no address is certain.
+// maxLeftOut is how many leases a LeftOut stores individually. If there are more, any address may be left out.
 const maxLeftOut = 1 << 16
 
 // LeftOut remembers the leases that a server has and the cluster lacks, because they could not be read or were refused. The zero value is
