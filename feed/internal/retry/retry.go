@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// PauseFor waits before the next attempt. Its error is the end of ctx.
+// PauseFor waits for d. If ctx ends first, it returns context.Cause(ctx).
 func PauseFor(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return nil
@@ -21,8 +21,8 @@ func PauseFor(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Jittered is a duration less up to a tenth, for what is done again and again.
+// Jittered returns d, randomly shortened by up to a tenth. It is for periodic work.
 func Jittered(d time.Duration) time.Duration { return d - rand.N(max(d/10, 1)) }
 
-// Spread is at random between half and all of a duration, for the pause after a failure that many agents have at once.
+// Spread returns a random duration between d/2 and d. It is for the pause after a failure that many agents have at the same time.
 func Spread(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
