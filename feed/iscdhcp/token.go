@@ -49,20 +49,20 @@ type tokens struct {
 func (s *tokens) next() (token, error) {
 	s.skipSpace()
 	if s.at == len(s.text) {
-		return token{end, nil, s.readLine}, nil
+		return token{end, nil, s.line}, nil
 	}
 	start := s.at
 	switch c := s.text[start]; {
 	case bytes.IndexByte([]byte("{};="), c) >= 0:
 		s.at++
-		return token{mark, s.text[start:s.at], s.readLine}, nil
+		return token{mark, s.text[start:s.at], s.line}, nil
 	case c == '"':
 		return s.quoted()
 	}
 	for s.at < len(s.text) && bytes.IndexByte([]byte(" \t\r\n{};=\"#"), s.text[s.at]) < 0 {
 		s.at++
 	}
-	return token{word, s.text[start:s.at], s.readLine}, nil
+	return token{word, s.text[start:s.at], s.line}, nil
 }
 
 // skipSpace skips white space and comments.
@@ -70,7 +70,7 @@ func (s *tokens) skipSpace() {
 	for ; s.at < len(s.text); s.at++ {
 		switch s.text[s.at] {
 		case '\n':
-			s.readLine++
+			s.line++
 		case ' ', '\t', '\r':
 		case '#':
 			n := bytes.IndexByte(s.text[s.at:], '\n')
@@ -86,7 +86,7 @@ func (s *tokens) skipSpace() {
 }
 
 func (s *tokens) quoted() (token, error) {
-	start, line := s.at, s.readLine
+	start, line := s.at, s.line
 	for s.at++; s.at < len(s.text); s.at++ {
 		switch s.text[s.at] {
 		case '"':
@@ -98,7 +98,7 @@ func (s *tokens) quoted() (token, error) {
 			}
 		case '\n':
 			if s.lines {
-				s.readLine++
+				s.line++
 				continue
 			}
 			t := token{quoted, s.text[start:s.at], line}
