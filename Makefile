@@ -39,7 +39,7 @@ define parts
 endef
 PASSED       = @touch $(RESULTS)/$@.passed
 
-.PHONY: help build run screenshot demo quick test test-install race bench faults interop kubernetes image fuzz verify lint proto tidy clean packages dist release
+.PHONY: help build run screenshot demo quick test test-all test-install race bench faults interop kubernetes image fuzz verify lint proto tidy clean packages dist release
 
 help: ## list what can be made
 	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
@@ -59,12 +59,17 @@ screenshot: packages ## docs/ui.png, from the page of make run; with SCREENSHOTS
 demo: build ## a three-node cluster on this machine, fed, asked, killed and asked again
 	./bin/leasehold demo
 
-quick: ## the tests that need neither root nor much time
-	CGO_ENABLED=0 $(GO) test -vet=off -short -p 3 -parallel 3 ./...
+quick: ## the unit tests
+	CGO_ENABLED=0 $(GO) test -vet=off -short $(TOOLEXEC) -p 4 -parallel 3 ./...
+
+test: quick build ## the unit tests, and a cluster of real processes on loopback; needs no root, and installs nothing
+	CGO_ENABLED=0 $(GO) test -vet=off -run '^TestNodesAnswerIPv4$$' ./cmd/leasehold/systemtest
+	bin/leasehold demo
+	@echo "passed. For the tests with real DHCP servers, namespaces, a browser and the race detector: make test-all"
 
 TEST_PARTS  := test-system test-others test-race test-browser test-race-models
-test: export RAPID_CHECKS ?= 30
-test: packages ## the tests, with the race detector for the state and the protocols; long properties and large sizes run small
+test-all: export RAPID_CHECKS ?= 30
+test-all: packages ## also real DHCP servers, namespaces, a browser and the race detector; as root it installs Debian packages
 ifdef PACKAGES
 	$(GO) test -race -shuffle=on $(PACKAGES)
 else
@@ -120,7 +125,7 @@ bench: build ## the benchmark, beside its references in the same run; it fails i
 FAULT_PARTS := faults-kea-files faults-kea-pair faults-path-60s faults-path-15s faults-path-5s
 faults: DEBIAN += buildah
 faults: export LEASEHOLD_WHOLE = 1
-faults: packages ## make test at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile, an hour of faults with real servers
+faults: packages ## make test-all at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile, an hour of faults with real servers
 	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-long faults-elections faults-archive faults-maintenance faults-history)
 
 .PHONY: faults-kea-files faults-kea-pair faults-long faults-elections faults-archive faults-maintenance faults-history
@@ -159,7 +164,7 @@ faults-history: test-tools
 	LEASEHOLD_LONG=1 LEASEHOLD_SOAK=$(SOAK) CGO_ENABLED=0 $(PART) -exec 'nice -n -10' -timeout 80m -run '^TestRandomHistoryWithRealServers$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
-# No part of make test: Debian replaces these packages, so the result can change without a commit.
+# No part of make test-all: Debian replaces these packages, so the result can change without a commit.
 interop: DEBIAN += mariadb-server wide-dhcpv6-relay dibbler-relay
 interop: packages ## the tests with real servers against each Kea in KEA, also with PostgreSQL and MariaDB, and with four relay programs; needs root on Debian
 	@[ "$$(id -u)" = 0 ] || { echo "make interop needs root, for network namespaces"; exit 1; }

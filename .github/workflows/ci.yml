@@ -14,7 +14,7 @@ concurrency:
 
 jobs:
   quick:
-    name: verify and quick tests, without root
+    name: verify and make test, without root
     runs-on: ubuntu-24.04
     container: golang:1.26-bookworm # its protoc has generated the code in proto/
     timeout-minutes: 60
@@ -23,7 +23,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests build the releases
       - run: make packages && useradd --create-home tester && chown -R tester .
-      - run: runuser -u tester -- env GOPATH=/home/tester/go make verify quick
+      - run: runuser -u tester -- env GOPATH=/home/tester/go make verify test
 
   all:
     name: all tests, as root
@@ -31,7 +31,7 @@ jobs:
     container:
       image: golang:1.26-bookworm # the tests use Debian's Kea, keepalived and bird
       options: --privileged --init # for network namespaces
-    timeout-minutes: 120 # nothing is cached, and on two cores make test alone takes half an hour
+    timeout-minutes: 120 # nothing is cached, and on two cores make test-all alone takes half an hour
     steps:
       - uses: actions/checkout@v4
         with:

@@ -39,7 +39,7 @@ func TestIPv4(t *testing.T) {
 	}
 	for _, name := range []string{"dhcpd", "dhcrelay", "dhclient", "dnsmasq", leasetest.FindKea(t).Program("kea-dhcp4")} {
 		if _, err := exec.LookPath(name); err != nil {
-			t.Skip("needs " + name + " (`make test` installs it)")
+			t.Skip("needs " + name + " (`make test-all` installs it)")
 		}
 	}
 	t.Parallel()

@@ -1,4 +1,4 @@
-// Package slowtest controls which slow tests run, and at what size. `make quick` skips slow tests, `make test` runs them at a reduced size, and
+// Package slowtest controls which slow tests run, and at what size. `make test` skips slow tests, `make test-all` runs them at a reduced size, and
 // `make faults` runs them at full size.
 package slowtest
 
@@ -16,7 +16,7 @@ func Skip(tb testing.TB) {
 	}
 }
 
-// SkipUnlessLong skips the test unless the environment variable LEASEHOLD_LONG is set. The reason says why make test leaves the test out.
+// SkipUnlessLong skips the test unless the environment variable LEASEHOLD_LONG is set. The reason says why make test-all leaves the test out.
 // make faults must name the test.
 func SkipUnlessLong(tb testing.TB, reason string) {
 	tb.Helper()

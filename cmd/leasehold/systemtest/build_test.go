@@ -25,7 +25,7 @@ func runBuild(t *testing.T, what string, build *exec.Cmd) {
 	}
 }
 
-// skipLongBuild keeps a test out of make test if it compiles an earlier release or the packager, which takes most of a minute each.
+// skipLongBuild keeps a test out of make test-all if it compiles an earlier release or the packager, which takes most of a minute each.
 // make verify and make test-install name these tests, and .ci/run runs both.
 func skipLongBuild(t *testing.T) {
 	t.Helper()

@@ -43,7 +43,7 @@ func goCommand(t *testing.T, dir string, env []string, args ...string) string {
 }
 
 // TestIngestPageWorks runs the commands of docs/ingest.md as they stand there, with the nodes of a cluster in the place of its nodes. To build
-// grpcurl takes minutes, with all of Envoy's interface, so `make faults` does it and `make test` does without.
+// grpcurl takes minutes, with all of Envoy's interface, so `make faults` does it and `make test-all` does without.
 func TestIngestPageWorks(t *testing.T) {
 	t.Parallel()
 	bin := t.TempDir()
