@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/errtest"
@@ -26,10 +27,23 @@ type sourceFile struct {
 	ast       *ast.File
 }
 
+// parsedTree is shared, because a dozen tests need it, and none changes it.
+var parsedTree = sync.OnceValues(parseFiles)
+
 func parseTree(t *testing.T) []sourceFile {
 	t.Helper()
-	var files []sourceFile
-	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
+	files, err := parsedTree()
+	if err != nil {
+		t.Fatalf("parse the tree: %v", err)
+	}
+	if len(files) < 50 {
+		t.Fatalf("found only %d Go files: the walk is broken", len(files))
+	}
+	return files
+}
+
+func parseFiles() (files []sourceFile, err error) {
+	err = filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -52,13 +66,7 @@ func parseTree(t *testing.T) []sourceFile {
 			test: strings.HasSuffix(path, "_test.go"), fset: fset, ast: f})
 		return nil
 	})
-	if err != nil {
-		t.Fatalf("parse the tree: %v", err)
-	}
-	if len(files) < 50 {
-		t.Fatalf("found only %d Go files: the walk is broken", len(files))
-	}
-	return files
+	return files, err
 }
 
 // forbidden tells why a package in dir may not import the package in other, or "".
