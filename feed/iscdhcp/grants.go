@@ -40,13 +40,16 @@ func (g grants) classify(l *lease, first bool) {
 		until = before.ends
 	}
 	endedByOperator := l.status == deleted || l.ends == 0 || l.status == released && l.ends == before.ends || l.status == expired && l.ends < before.ends
+	// A failover pair also writes a block when it moves a free address to the other server. For a server that was down, that block is the only
+	// sign of a release.
+	onlyMoved := v.starts > l.ends && !(known && before.starts < l.ends && l.ends < before.ends)
 	switch {
 	case l.status == abandoned && known: // it names no client. Without a lease, a ping has found the address in use, perhaps by the partner's client
 		v.Lease4, l.transaction = binding.ReadLease4(v.Address, []byte(before.client), nil), before.starts
 	case known && v.hasClient() && endedByOperator:
 		l.status, l.ends = deleted, until
 		return // the grant stays, because dhcpd writes such a block twice
-	case l.status == abandoned, l.status == expired, !v.hasClient(), v.starts == 0, v.starts > l.ends: // in the last case the address has moved to the partner's share
+	case l.status == abandoned, l.status == expired, !v.hasClient(), v.starts == 0, onlyMoved:
 		l.status = expired
 	case l.status == released:
 	case known && l.ends < before.ends:
