@@ -35,8 +35,11 @@ type Proof struct {
 	Partner ingestv1.Partner
 	// ByUpdates means, with PARTNER_SHARED, that the server has its partner's leases only by the updates of a working pair, which may come late.
 	ByUpdates bool
-	// Contact is, with ByUpdates, when the server last heard all its partners in a working pair; zero if that is not known.
+	// Contact is, with ByUpdates, the newest time at which the server is known to have heard all its partners in a working pair; zero if there
+	// is none.
 	Contact time.Time
+	// PartnerDown means, with PARTNER_SHARED and without ByUpdates, that an operator has told the server that its partners are down.
+	PartnerDown bool
 	// Database identifies, with PARTNER_SHARED, the database that was read; 0: none. A proof counts for another agent only if both have the same.
 	Database uint64
 	// LeftOut has the addresses and prefixes of the server's leases that could not be read. The zero prefix stands for a lease whose address
@@ -100,7 +103,7 @@ func (s *session) look(ctx context.Context, request *ingestv1.Look) *ingestv1.Lo
 	if !a.status.hasResynced() { // the source has failed meanwhile
 		return &ingestv1.Looked{}
 	}
-	out := &ingestv1.Looked{Checked: p.Checked, Partner: p.Partner, ByUpdates: p.ByUpdates, Database: p.Database}
+	out := &ingestv1.Looked{Checked: p.Checked, Partner: p.Partner, ByUpdates: p.ByUpdates, PartnerDown: p.PartnerDown, Database: p.Database}
 	if !p.Began.IsZero() {
 		out.AgeMs = new(milliseconds(asked.Sub(p.Began) + time.Millisecond - 1)) // rounded up: 0 means that the look began after the request
 	}

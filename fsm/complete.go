@@ -24,16 +24,16 @@ const PairLevel = pairLevel
 //	source    varint
 //	agent     its length as a varint, then the name
 //	complete  varint: cluster time
-//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole, 16 runs; from level 11 on: 32 the partner is Updated, 64 more
+//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole, 16 runs; from level 11 on: 32 adds 4 to the partner, 64 more
 //	left out  how many as a varint, then the prefixes
 //	more      only with that flag: the database and the time of contact in 8 octets each, and the replaced agent like the agent
 const (
-	recordPartner = 3
-	recordPolls   = 4
-	recordSole    = 8
-	recordRuns    = 16
-	recordUpdated = 32
-	recordMore    = 64
+	recordPartner  = 3
+	recordPolls    = 4
+	recordSole     = 8
+	recordRuns     = 16
+	recordPartner4 = 32
+	recordMore     = 64
 )
 
 // AppendComplete appends a log entry with the newest looks of agents: see store.Store.Complete. The entry then does the work of a tick with the
@@ -44,9 +44,9 @@ func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []b
 	dst = binary.AppendUvarint(appendEntryHeader(dst, TypeComplete), uint64(min(limit, maxTick)))
 	for ; len(records) > 0 && len(dst)-from < MaxEntry/2; records = records[1:] {
 		r := &records[0]
-		flags := byte(r.Partner)
-		if r.Partner == proof.Updated {
-			flags = recordUpdated
+		flags := byte(r.Partner) & recordPartner
+		if r.Partner > recordPartner {
+			flags |= recordPartner4
 		}
 		if r.Database != 0 || r.Contact != 0 || r.Replaces != "" {
 			flags |= recordMore
@@ -92,7 +92,7 @@ func (f *FSM) applyComplete(e opened, r *Result) error {
 
 func (c *cursor) record(level uint32) proof.Record {
 	source, agent, complete, flags := c.uvarint("source"), c.octets(MaxSource, "agent"), c.uvarint("time"), c.octet("flags")
-	if source > math.MaxUint16 || complete > uint64(maxClock) || flags >= recordMore<<1 || flags >= recordUpdated && level < pairLevel {
+	if source > math.MaxUint16 || complete > uint64(maxClock) || flags >= recordMore<<1 || flags >= recordPartner4 && level < pairLevel {
 		c.fail("record")
 	}
 	r := proof.Record{Source: uint16(source), Agent: string(agent), Complete: binding.Time(complete), Partner: proof.Partner(flags & recordPartner),
@@ -100,8 +100,11 @@ func (c *cursor) record(level uint32) proof.Record {
 	for range c.count(proof.MaxLeftOut, "prefixes") {
 		r.LeftOut = append(r.LeftOut, c.prefix("prefix"))
 	}
-	if flags&recordUpdated != 0 {
-		r.Partner = proof.Updated
+	if flags&recordPartner4 != 0 {
+		r.Partner += recordPartner + 1
+	}
+	if r.Partner > proof.Down {
+		c.fail("partner")
 	}
 	if flags&recordMore != 0 {
 		r.Database, r.Contact, r.Replaces = c.uint64("database"), binding.Time(c.uint64("contact")), string(c.octets(MaxSource, "replaced agent"))

@@ -112,7 +112,8 @@ func (l *localSession) takeLooked(in *ingestv1.Looked) error {
 			k.newest.Contact = r.clock - binding.Time(heard)
 		}
 	}
-	r.looked = &ingestv1.Looked{AgeMs: in.AgeMs, Checked: keysToWire(look.Checked), Partner: in.GetPartner(), ByUpdates: in.GetByUpdates(), Database: look.Database}
+	r.looked = &ingestv1.Looked{AgeMs: in.AgeMs, Checked: keysToWire(look.Checked), Partner: in.GetPartner(), ByUpdates: in.GetByUpdates(),
+		PartnerDown: in.GetPartnerDown(), Database: look.Database}
 	for _, p := range look.LeftOut {
 		r.looked.LeftOut = append(r.looked.LeftOut, p.String())
 	}
@@ -146,7 +147,12 @@ func lookFromWire(in *ingestv1.Looked, ipv4 bool) proof.Look {
 	case ingestv1.Partner_PARTNER_NONE:
 		out.Partner = proof.None
 	case ingestv1.Partner_PARTNER_SHARED:
-		if out.Partner = proof.Updated; !in.GetByUpdates() {
+		switch {
+		case in.GetByUpdates():
+			out.Partner = proof.Updated
+		case in.GetPartnerDown():
+			out.Partner = proof.Down
+		default:
 			out.Partner, out.Database = proof.Shared, in.GetDatabase()
 		}
 	}

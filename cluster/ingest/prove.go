@@ -225,7 +225,7 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 		if s.level() >= fsm.PairLevel {
 			status, _ := v.Completeness(l.session.Source)
 			r.Replaces = replacedAgent(status.Agents, connected[l.session.Source])
-		} else if r.Database, r.Contact = 0, 0; r.Partner == proof.Updated {
+		} else if r.Database, r.Contact = 0, 0; r.Partner == proof.Updated || r.Partner == proof.Down {
 			r.Partner = proof.Shared
 		}
 		looking[r.Source] = l.looks.takes

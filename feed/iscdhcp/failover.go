@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
@@ -15,7 +16,10 @@ import (
 )
 
 // failoverState is the state of this server in a failover pair, and that of its partner; empty: not written.
-type failoverState struct{ my, partner string }
+type failoverState struct {
+	my, partner string
+	since       int64 // when this server entered its state, in seconds since 1970; 0 if unknown
+}
 
 // failoverStates has the state of each of this server's failover pairs, by the pair's name.
 type failoverStates map[string]failoverState
@@ -27,7 +31,9 @@ func (p *recordParser) failover(name token) {
 		switch {
 		case len(s.words) < 3:
 		case s.is("my"):
-			state.my = string(s.words[2].keyword())
+			if state.my = string(s.words[2].keyword()); len(s.words) > 4 { // my state NAME at TIME
+				state.since, _ = parseTime(s.words[4:])
+			}
 		case s.is("partner"):
 			state.partner = string(s.words[2].keyword())
 		}
@@ -94,6 +100,21 @@ func (s failoverStates) getsUpdates() bool {
 		}
 	}
 	return false
+}
+
+// normalSince returns when dhcpd entered the state normal, for which it must have heard its partner. Of several pairs it returns the earliest
+// time. It returns the zero time if a pair is in another state.
+func (s failoverStates) normalSince() time.Time {
+	since := never
+	for _, state := range s {
+		if since = min(since, state.since); state.my != "normal" {
+			return time.Time{}
+		}
+	}
+	if since == 0 || since == never {
+		return time.Time{}
+	}
+	return time.Unix(since, 0)
 }
 
 var errCutOff = errors.New("its partner may give leases that this server does not get, so this agent alone cannot tell which addresses are free")

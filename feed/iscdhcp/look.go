@@ -21,7 +21,11 @@ func (f *follower) prove(ctx context.Context, began time.Time, err error) feed.P
 	if err != nil || !f.hasResynced || f.resyncDue {
 		return feed.Proof{}
 	}
-	p := feed.Proof{Began: began, Partner: f.partnerState, ByUpdates: f.partnerState == ingestv1.Partner_PARTNER_SHARED && f.parser.pairs.getsUpdates()}
+	p := feed.Proof{Began: began, Partner: f.partnerState}
+	if p.Partner == ingestv1.Partner_PARTNER_SHARED {
+		p.ByUpdates, p.Contact = f.parser.pairs.getsUpdates(), f.parser.pairs.normalSince()
+		p.PartnerDown = !p.ByUpdates
+	}
 	if f.leftOut.Any() {
 		p.LeftOut = f.leftOut.Prefixes(f.sink.Now())
 		if f.keepSinkError(f.sink.Flush(ctx)) != nil { // Now has begun a batch

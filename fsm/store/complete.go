@@ -27,6 +27,7 @@ type completeness struct {
 	resynced    bool         // whether the source has begun a resync since it was last forgotten
 	pushed      bool         // whether a command has pushed all its leases, and no agent has come since
 	partnerGone bool         // whether the operator has declared that a server which is apart has no partner to wait for
+	goneSince   binding.Time // when the operator declared that; from format level 11 on
 	wentBack    bool         // whether a resync had an older version of a lease, and none has ended since: an agent may begin several
 	lostAt      binding.Time // when the last loss of a DHCPv6 server was found: see keepsLostUntil
 	suspicion   suspicion
@@ -58,7 +59,7 @@ func (a *agent) readsDataOf(b *agent) bool {
 // coveredBy reports whether the look of another agent, with these values, also counts for this agent's server.
 func (a *agent) coveredBy(p proof.Partner, database uint64) bool {
 	unnamed := database == 0 || a.Database == 0 && a.Partner.Covers() // agents of 0.4.0 and older do not say, and are believed
-	return a.coverable() && p.Covers() && (unnamed || database == a.Database)
+	return p == proof.Down || a.coverable() && p.Covers() && (unnamed || database == a.Database)
 }
 
 // coverable reports whether a partner's proof may count for this agent's server. It does not if that server works alone. Nor if it was apart
@@ -232,11 +233,15 @@ func (s *Store) forgetProofs(src *source, what Forget, hadLost bool) {
 	case what == (Forget{}):
 		*c = completeness{overdue: c.overdue}
 	case what.Missing:
-		c.partnerGone, c.suspicion = c.partnerGone || !hadLost && len(c.agents) > 0 && c.lacksPartner(c.agents[0].Partner), suspicion{}
+		if c.suspicion = (suspicion{}); !hadLost && len(c.agents) > 0 && c.lacksPartner(c.agents[0].Partner) {
+			s.declarePartnerGone(c)
+		}
 	case what.Keep && s.pairs && (what.Agent == "" || len(c.agents) == 1 && c.agent(what.Agent) != nil):
 		s.retireSource(src)
 	case c.agent(what.Agent) != nil:
-		c.partnerGone = c.partnerGone || !c.agent(what.Agent).renamed
+		if !c.agent(what.Agent).renamed {
+			s.declarePartnerGone(c)
+		}
 		s.forgetAgent(src, what.Agent, what.Keep)
 	}
 	if what.Agent == "" {

@@ -31,7 +31,8 @@ import (
 // From format level 11 on there follow:
 //
 //	patrol            next 8, then its position as that of a sweep
-//	agents            each of each source: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync
+//	sources           each: since when its partner is gone 8, then its agents
+//	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync
 //	contests          each: flags 1: 1 stale
 
 func appendText(b, text []byte) []byte {
@@ -73,6 +74,7 @@ func (st *state) appendCompleteness(b []byte) []byte {
 func (st *state) appendPairs(b []byte) []byte {
 	b = appendPosition(appendTime(b, st.patrol.next), &st.patrol.at)
 	for i := range st.resyncs {
+		b = appendTime(b, st.resyncs[i].proof.goneSince)
 		for _, a := range st.resyncs[i].proof.agents {
 			b = binary.LittleEndian.AppendUint64(appendText(b, []byte(a.host)), a.Database)
 			b = appendTime(appendTime(appendTime(b, a.Contact), a.maintenance), a.returned)
@@ -88,6 +90,7 @@ func (st *state) appendPairs(b []byte) []byte {
 func (s *Store) parsePairs(r *statementReader) {
 	s.pairs, s.patrol.next, s.patrol.at = true, r.time(), r.position()
 	for _, src := range s.sources {
+		src.proof.goneSince = r.time()
 		for i := range src.proof.agents {
 			a := &src.proof.agents[i]
 			a.host, a.Database = string(r.text()), binary.LittleEndian.Uint64(r.take(8))

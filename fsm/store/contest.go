@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // If two servers give one IPv4 address to different clients, the store keeps only the newer lease. The other lease is still in use, also after
@@ -145,10 +146,19 @@ func (v *View) staleAddresses(src *source, a *agent) (stale []netip.Addr) {
 	return stale
 }
 
+// contestCounts returns a function that reports whether a contest forbids a negative answer. It does not if it has run out, or if it is the
+// stale lease of a server that an operator has declared down at its partner.
+func (v *View) contestCounts(s *proof.Set, now binding.Time) func(*contest) bool {
+	return func(x *contest) bool {
+		declaresDown := func(l proof.Look) bool { return l.Partner == proof.Down && l.Agent != x.agent }
+		return x.until > now && !(x.stale && slices.ContainsFunc(s.Looks[v.resyncs[x.source-1].name], declaresDown))
+	}
+}
+
 // ofAddress returns the source that has a contested lease of the address, or 0.
-func (c *contests) ofAddress(a netip.Addr, now binding.Time) uint16 {
+func (c *contests) ofAddress(a netip.Addr, counts func(*contest) bool) uint16 {
 	for i, _ := c.find(a.As4(), 0); i < len(c.list) && c.list[i].address == a.As4(); i++ {
-		if c.list[i].until > now {
+		if counts(&c.list[i]) {
 			return c.list[i].source
 		}
 	}
@@ -156,7 +166,7 @@ func (c *contests) ofAddress(a netip.Addr, now binding.Time) uint16 {
 }
 
 // matching returns a source that has a contested lease for which matches is true, or 0.
-func (c *contests) matching(matches func(duid []byte, e *binding.Entry) bool, now binding.Time) uint16 {
+func (c *contests) matching(matches func(duid []byte, e *binding.Entry) bool, counts func(*contest) bool) uint16 {
 	if len(c.list) == 0 {
 		return 0
 	}
@@ -166,7 +176,7 @@ func (c *contests) matching(matches func(duid []byte, e *binding.Entry) bool, no
 		if e.State = binding.Active; x.stale {
 			e.State = binding.Released
 		}
-		if e.Prefix, e.Options = netip.PrefixFrom(netip.AddrFrom4(x.address), ipv4Bits), x.options; x.until > now && matches(x.duid, e) {
+		if e.Prefix, e.Options = netip.PrefixFrom(netip.AddrFrom4(x.address), ipv4Bits), x.options; matches(x.duid, e) && counts(x) {
 			return x.source
 		}
 	}

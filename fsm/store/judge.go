@@ -97,7 +97,7 @@ func (v *View) JudgeAddress(s *proof.Set, a netip.Addr, holder uint16, now bindi
 	if !v.Stated4() || v.index < s.Index {
 		return binding.InDoubt, proof.Doubt{Is: true}
 	}
-	if number := v.contests.ofAddress(a, now); number != 0 {
+	if number := v.contests.ofAddress(a, v.contestCounts(s, now)); number != 0 {
 		return binding.InDoubt, v.resyncs[number-1].doubt()
 	}
 	var room [4]link.Server
@@ -158,7 +158,7 @@ func (v *View) JudgeClients(s *proof.Set, k proof.Key, matches func(duid []byte,
 	if doubt := v.doubtOfAny(s, k, now); doubt.Is {
 		return doubt
 	}
-	if number := v.contests.matching(matches, now); number != 0 {
+	if number := v.contests.matching(matches, v.contestCounts(s, now)); number != 0 {
 		return v.resyncs[number-1].doubt()
 	}
 	return proof.Doubt{}

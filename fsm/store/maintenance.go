@@ -19,10 +19,10 @@ func (a *agent) returning() bool { return a.untracked == untracked{a.returned, n
 func (s *Store) beginMaintenance(src *source, name string) {
 	switch c := &src.proof; {
 	case name == "":
-		c.partnerGone = true
+		s.declarePartnerGone(c)
 	case c.agent(name) == nil:
 	case !c.agent(name).linked && !src.hasResyncOf(name): // only a resync names the sender of leases, so this agent counts again by its next proof
-		c.partnerGone = true
+		s.declarePartnerGone(c)
 		c.remove(name)
 	default:
 		a := c.edit(name)
@@ -30,6 +30,13 @@ func (s *Store) beginMaintenance(src *source, name string) {
 		s.contests.removeIf(func(x contest) bool { return x.stale && x.source == src.number && x.agent == name })
 	}
 	src.advance()
+}
+
+// declarePartnerGone records an operator's word that a partner without an agent does not count.
+func (s *Store) declarePartnerGone(c *completeness) {
+	if c.partnerGone = true; s.pairs {
+		c.goneSince = s.clock
+	}
 }
 
 func (src *source) hasResyncOf(agent string) bool {
@@ -51,17 +58,23 @@ func (c *completeness) regainsContact(agent string, p proof.Partner) bool {
 	return p == proof.Updated && a != nil && a.Partner != proof.Updated
 }
 
-// noteContact ends all maintenance in a source if the record shows that a partner is back, whose agent may still be away. It reports whether
-// the operator's word that a partner is gone no longer holds.
+// haveContactAfter reports whether all servers that count have heard their partners after the time t. r is the newest record of one of them.
+// This shows the return of a server whose stop nobody has noticed. One server is not enough: in a hub it may be that of another branch.
+func (c *completeness) haveContactAfter(t binding.Time, r *proof.Record) bool {
+	return r.Contact > t && !slices.ContainsFunc(c.agents, func(a agent) bool { return a.Agent != r.Agent && c.awaited(&a) && a.Contact <= t })
+}
+
+// noteContact ends the maintenance of servers if the record shows that they are back, although their agents may still be away. It reports
+// whether the operator's word that a partner is gone no longer holds.
 func (s *Store) noteContact(src *source, r *proof.Record) bool {
 	c := &src.proof
-	if !c.regainsContact(r.Agent, r.Partner) {
-		return len(c.agents) > 1 || r.Partner == proof.Shared
-	}
+	regains := c.regainsContact(r.Agent, r.Partner)
 	for _, a := range c.agents {
-		s.endMaintenance(src, a.Agent)
+		if regains || a.inMaintenance() && c.haveContactAfter(a.maintenance, r) {
+			s.endMaintenance(src, a.Agent)
+		}
 	}
-	return true
+	return regains || r.Contact > c.goneSince || len(c.agents) > 1 || r.Partner == proof.Shared
 }
 
 // partnerReturns reports whether the looks show that a server is back from maintenance, and the log does not have that yet.

@@ -17,7 +17,9 @@ func TestAServerInMaintenanceCountsAgainAtAnySignOfLife(t *testing.T) {
 			lease := host4(pairAddress, 1, newProving().now-60_000)
 			s, a, b := newPair(pairPool(), lease)
 			s.Forget(s.index+1, s.now, "x", Forget{Agent: "b", Maintenance: true})
-			s.lookAfter(1000, "a", "b") // a has not noticed yet, and the agent of b still reads its file
+			stopped := s.now
+			s.heardPartnerAt("a", stopped) // a has not noticed yet
+			s.heardPartnerAt("b", stopped) // and the agent of b still reads its file
 			s.looked("x", "a", proof.Apart)
 			s.apply("x", a.Epoch, s.endOf(lease, binding.Deleted))
 			s.wantLeases(t, "b is down", 0)
@@ -34,6 +36,54 @@ func TestAServerInMaintenanceCountsAgainAtAnySignOfLife(t *testing.T) {
 			s.wantFree(t, "b has deleted it", true, proof.Apart, "a", "b")
 		})
 	}
+}
+
+func (s *store4) heardPartnerAt(agent string, at binding.Time) {
+	s.now += 1000
+	s.Complete(s.index+1, s.now, []proof.Record{{Source: 1, Agent: agent, Complete: s.now, Partner: proof.Updated, Contact: at}})
+}
+
+func TestMaintenanceEndsIfNobodyHasNoticedTheStop(t *testing.T) {
+	for _, hub := range []bool{false, true} {
+		s, _, _ := newPair(pairPool())
+		if hub { // a is the hub, and c another branch
+			s.state("x", run("c", 3), pairPool())
+			s.heardPartnerAt("c", s.now)
+		}
+		stopped := s.now
+		s.Forget(s.index+1, s.now, "x", Forget{Agent: "b", Maintenance: true})
+		s.heardPartnerAt("a", stopped)
+		if hub {
+			s.heardPartnerAt("c", s.now)
+		}
+		if s.restart(t); s.status("x").Agents[1].Maintenance == 0 {
+			t.Errorf("hub %v: b counts, although nobody has heard it", hub)
+		}
+		if s.heardPartnerAt("a", s.now); s.status("x").Agents[1].Maintenance != 0 {
+			t.Errorf("hub %v: b does not count, although a has heard it", hub)
+		}
+	}
+	s := newProving()
+	s.SetLevel(pairLevel)
+	s.state("x", run("a", 1), pairPool())
+	s.heardPartnerAt("a", s.now)
+	stopped := s.now
+	s.Forget(s.index+1, s.now, "x", Forget{Maintenance: true})
+	s.restart(t)
+	s.heardPartnerAt("a", stopped)
+	s.wantFree(t, "the partner without an agent is down", true, proof.Apart, "a")
+	s.heardPartnerAt("a", s.now)
+	s.wantFree(t, "it is back, and then the line is cut", false, proof.Apart, "a")
+}
+
+func TestAServerThatIsDeclaredDownAtItsPartnerDoesNotCount(t *testing.T) {
+	lease := host4(pairAddress, 1, newProving().now)
+	s, a, _ := newPair(pairPool(), lease)
+	s.looked("x", "b", proof.Apart) // its agent has seen it stop
+	s.apply("x", a.Epoch, s.endOf(lease, binding.Released))
+	s.wantFree(t, "before the operator's word", false, proof.Apart, "a")
+	s.wantFree(t, "after it", true, proof.Down, "a")
+	s.wantFree(t, "b is back with the lease", false, proof.Apart, "a", "b")
 }
 
 func TestARetiredSourceKeepsItsLeasesAndLeavesNoDoubt(t *testing.T) {

@@ -20,10 +20,11 @@ const (
 	Apart                  // it has a partner, and may lack the partner's leases
 	Assumed                // the agent is of an older version, which does not say; it counts as Shared
 	Updated                // it gets them as updates from its partner, which may come late; from format level 11 on
+	Down                   // an operator has told it that its partners are down; from format level 11 on
 )
 
 // Covers reports whether an agent's proof also counts for the other agents of its source.
-func (p Partner) Covers() bool { return p == Shared || p == Assumed }
+func (p Partner) Covers() bool { return p == Shared || p == Assumed || p == Down }
 
 // KeyKind is what a DHCPv4 query asks by.
 type KeyKind uint8

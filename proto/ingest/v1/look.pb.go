@@ -211,7 +211,9 @@ type Looked struct {
 	Database uint64 `protobuf:"fixed64,6,opt,name=database,proto3" json:"database,omitempty"`
 	// With by_updates: the server last heard all its partners, in a working pair, this many milliseconds before the Look arrived. The look
 	// counts for a partner only up to then, because a cut line is noticed late. Absent: it does not count for a partner.
-	ContactAgeMs  *uint64 `protobuf:"varint,7,opt,name=contact_age_ms,json=contactAgeMs,proto3,oneof" json:"contact_age_ms,omitempty"`
+	ContactAgeMs *uint64 `protobuf:"varint,7,opt,name=contact_age_ms,json=contactAgeMs,proto3,oneof" json:"contact_age_ms,omitempty"`
+	// With PARTNER_SHARED and without by_updates: an operator has told the server that its partners are down. They do not count meanwhile.
+	PartnerDown   bool `protobuf:"varint,8,opt,name=partner_down,json=partnerDown,proto3" json:"partner_down,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -293,6 +295,13 @@ func (x *Looked) GetContactAgeMs() uint64 {
 		return *x.ContactAgeMs
 	}
 	return 0
+}
+
+func (x *Looked) GetPartnerDown() bool {
+	if x != nil {
+		return x.PartnerDown
+	}
+	return false
 }
 
 type ProveRequest struct {
@@ -472,7 +481,7 @@ const file_ingest_v1_look_proto_rawDesc = "" +
 	"\taddresses\x18\x01 \x03(\fR\taddresses\x12-\n" +
 	"\x12hardware_addresses\x18\x02 \x03(\fR\x11hardwareAddresses\x12\x1d\n" +
 	"\n" +
-	"client_ids\x18\x03 \x03(\fR\tclientIds\"\xb0\x02\n" +
+	"client_ids\x18\x03 \x03(\fR\tclientIds\"\xd3\x02\n" +
 	"\x06Looked\x12\x1a\n" +
 	"\x06age_ms\x18\x01 \x01(\x04H\x00R\x05ageMs\x88\x01\x01\x123\n" +
 	"\achecked\x18\x02 \x01(\v2\x19.leasehold.ingest.v1.KeysR\achecked\x126\n" +
@@ -481,7 +490,8 @@ const file_ingest_v1_look_proto_rawDesc = "" +
 	"\n" +
 	"by_updates\x18\x05 \x01(\bR\tbyUpdates\x12\x1a\n" +
 	"\bdatabase\x18\x06 \x01(\x06R\bdatabase\x12)\n" +
-	"\x0econtact_age_ms\x18\a \x01(\x04H\x01R\fcontactAgeMs\x88\x01\x01B\t\n" +
+	"\x0econtact_age_ms\x18\a \x01(\x04H\x01R\fcontactAgeMs\x88\x01\x01\x12!\n" +
+	"\fpartner_down\x18\b \x01(\bR\vpartnerDownB\t\n" +
 	"\a_age_msB\x11\n" +
 	"\x0f_contact_age_ms\"V\n" +
 	"\fProveRequest\x12-\n" +
