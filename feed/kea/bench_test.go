@@ -3,14 +3,15 @@ package kea
 import (
 	"bytes"
 	"context"
+	"errors"
+	"io"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/internal/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
-
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
 // BenchmarkParse parses the lines of the sample of Kea 3.3, all its relay data included.
@@ -78,4 +79,24 @@ func writeLarge(b *testing.B, leases, writes int) string {
 	}
 	errtest.Must(b, out.close())
 	return file.Name()
+}
+
+// untilResync is a sink that drops everything, and ends the run after the first resync.
+type untilResync struct{ nowhere }
+
+func (untilResync) EndResync(context.Context) error { return io.EOF }
+
+// BenchmarkServerResync reads a million leases from the lease file as a running agent does, from the file to the sink.
+func BenchmarkServerResync(b *testing.B) {
+	const leases = 1_000_000
+	path := writeLarge(b, leases, 1)
+	b.ReportAllocs()
+	for b.Loop() {
+		s, err := NewServer(ServerConfig{Leases: path})
+		errtest.Must(b, err)
+		if err := s.Run(b.Context(), untilResync{nowhere{time.Unix(0, 0)}}); !errors.Is(err, io.EOF) {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(leases*b.N)/b.Elapsed().Seconds(), "leases/s")
 }
