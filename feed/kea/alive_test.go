@@ -1,12 +1,10 @@
 package kea
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -18,7 +16,10 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
+	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
@@ -145,7 +146,11 @@ func TestLeaseOfANewSubnet(t *testing.T) {
 		}
 	}
 	give(2, 1)
-	waittest.Until(t, "the new link", func() bool { s.pollSoon(); seen := sink.Seen(); return seen.Resyncs > 1 && len(seen.Links) == 2 })
+	waittest.Until(t, "the new link", func() bool {
+		s.kea.PollSoon.Raise()
+		seen := sink.Seen()
+		return seen.Resyncs > 1 && len(seen.Links) == 2
+	})
 	before := len(sink.Seen().Leases)
 	give(2, 2)
 	waittest.Until(t, "the next lease", func() bool { return len(sink.Seen().Leases) > before })
@@ -159,7 +164,7 @@ func TestHashOfTheConfiguration(t *testing.T) {
 	t.Parallel()
 	k, asked := newChangingKea(t, true, "")
 	b := &book{}
-	follow(t, pages.PageReaderConfig{Control: asked}, b)
+	follow(t, pages.PageReaderConfig{Kea: stateOf(asked)}, b)
 	b.complete(t, 1)
 	k.subnets.Store(3)
 	b.complete(t, 2)
@@ -179,8 +184,7 @@ func TestPushesThatDoNotCome(t *testing.T) {
 		defer listener.Close()
 		s, err := NewServer(ServerConfig{Control: asked, Push: listener, Resync: time.Hour})
 		errtest.Must(t, err)
-		s.readers = s.newReaders()
-		reader := s.readers[0].way.(*pages.PageReader)
+		reader := s.sender.NewRun(t.Context(), nowhere{}).Lister.Reader.(*pages.PageReader)
 		for i, step := range []struct {
 			happens func()
 			silent  bool
@@ -188,10 +192,10 @@ func TestPushesThatDoNotCome(t *testing.T) {
 			{func() {}, false},
 			{func() { k.granted.Add(1) }, true},
 			{func() {}, true},
-			{func() { k.granted.Add(1); s.counter.add(func(t *ServerTotals) { t.Pushed++ }) }, false},
+			{func() { k.granted.Add(1); s.report.Pushed.Add(1) }, false},
 		} {
 			step.happens()
-			errtest.Must(t, reader.Statement(t.Context(), "a test", func(context.Context, record.Chunk) error { return nil }))
+			errtest.Must(t, reader.Statement(t.Context(), "a test", discard))
 			c := s.Condition()
 			if strings.Contains(c.Trouble, `"send-lease-updates": false`) != (hooks == off) || strings.Contains(c.Notice, "no push has come") != (step.silent && hooks != off) ||
 				(reader.Interval() == time.Minute) != (step.silent || hooks == off) {
@@ -211,7 +215,7 @@ func TestPushesThatDoNotCome(t *testing.T) {
 func TestGrantWithoutALine(t *testing.T) {
 	k, asked := newChangingKea(t, false, "")
 	now := time.Now()
-	e := &fileEvidence{log: slog.New(slog.DiscardHandler), now: func() time.Time { return now }, granted: -1, compared: now}
+	e := leasefile.NewEvidence(keastate.New(keastate.Config{Control: asked, Now: func() time.Time { return now }}))
 	for i, step := range []struct {
 		after             time.Duration
 		grants, grows, is bool
@@ -227,9 +231,10 @@ func TestGrantWithoutALine(t *testing.T) {
 			k.granted.Add(1)
 		}
 		if step.grows {
-			e.reading(record.Chunk{Events: true})()
+			e.NoteSending(input.Changes{})
+			e.NoteSent()
 		}
-		if got := e.due(t.Context(), asked, true); got != step.is {
+		if got := e.ListIsDue(t.Context(), true); got != step.is {
 			t.Errorf("step %d: due %v", i, got)
 		}
 	}

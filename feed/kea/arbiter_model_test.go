@@ -10,8 +10,11 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/leasehold/leasehold/feed/internal/problem"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
+	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/sender"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
@@ -23,8 +26,8 @@ type modelKea struct {
 	leases map[netip.Addr]record.Row
 	ranOut map[netip.Addr]int64 // the last transaction of what Kea has expired: the cluster ends that by itself
 	file   []record.Row
-	sent   [][]pendingPush // by connection: what is on its way, in order
-	all    bool            // everything is pushed: no operator and no timer does anything
+	sent   [][]record.Row // by connection: what is on its way, in order
+	all    bool           // everything is pushed: no operator and no timer does anything
 }
 
 func (k *modelKea) second() int64 { return k.now.Unix() }
@@ -42,7 +45,7 @@ func (k *modelKea) write(r record.Row, conn int) {
 	}
 	k.file = append(k.file, r)
 	if conn >= 0 {
-		k.sent[conn] = append(k.sent[conn], pendingPush{rows: []record.Row{r}, count: 1, conn: uint64(conn + 1)})
+		k.sent[conn] = append(k.sent[conn], r)
 	}
 }
 
@@ -96,33 +99,27 @@ type modelRun struct {
 	t        *rapid.T
 	kea      *modelKea
 	server   *Server
-	pump     *pump
+	run      *sender.Run
+	asker    *pages.Asker
 	sink     *clusterSink
-	file     *readerRun    // nil: not followed
-	pages    *readerRun    // nil: Kea cannot be asked
-	told     int           // lines of the file that were read
-	page     *record.Chunk // asked for, and not taken
-	question *lookupResult
+	followed bool            // the lease file is
+	asking   bool            // Kea can be asked
+	told     int             // lines of the file that were read
+	page     *input.Snapshot // asked for, and not taken
+	question *input.Answer
 }
 
 func newModelRun(t *rapid.T, conns int, followed, asking bool) *modelRun {
-	m := &modelRun{t: t, kea: &modelKea{now: time.Unix(someCLTT, 0), leases: map[netip.Addr]record.Row{}, ranOut: map[netip.Addr]int64{}, sent: make([][]pendingPush, conns)}}
+	m := &modelRun{t: t, kea: &modelKea{now: time.Unix(someCLTT, 0), leases: map[netip.Addr]record.Row{}, ranOut: map[netip.Addr]int64{}, sent: make([][]record.Row, conns)}}
 	now := func() time.Time { return m.kea.now }
 	m.sink = newClusterSink(now)
+	config := idleConfig(followed, asking)
+	config.now = now
 	var err error
-	if m.server, err = NewServer(ServerConfig{Leases: "x", now: now}); err != nil {
+	if m.server, err = NewServer(config); err != nil {
 		t.Fatal(err)
 	}
-	m.server.arbiter = newArbiter(followed, asking)
-	m.pump = newPump(m.server, m.sink)
-	if followed {
-		m.file = &readerRun{way: quiet{}, file: true, ring: make(chan struct{}, 1)}
-		m.server.readers = append(m.server.readers, m.file)
-	}
-	if asking {
-		m.pages = &readerRun{way: quiet{}, ring: make(chan struct{}, 1)}
-		m.server.readers = append(m.server.readers, m.pages)
-	}
+	m.run, m.asker, m.followed, m.asking = m.server.sender.NewRun(t.Context(), m.sink), m.server.sender.Asker.(*pages.Asker), followed, asking
 	return m
 }
 
@@ -159,59 +156,59 @@ func (m *modelRun) push(conn int) {
 	}
 	h := k.sent[conn][0]
 	k.sent[conn] = k.sent[conn][1:]
-	h.arrived, h.stated = k.now, make(chan (<-chan struct{}), 1)
-	m.server.queue.put(&h)
-	m.must(m.pump.pushes(m.t.Context()))
-	m.pump.acknowledged()
+	m.server.pushes.Put([]record.Row{h}, 0, k.now, uint64(conn+1))
+	m.must(m.run.SendPushes(m.t.Context()))
+	m.run.ReleasePushes()
 }
 
 func (m *modelRun) events(n int) {
-	if m.file == nil || m.told == len(m.kea.file) {
+	if !m.followed || m.told == len(m.kea.file) {
 		return
 	}
 	rows := slices.Clone(m.kea.file[m.told:min(m.told+n, len(m.kea.file))])
 	m.told += len(rows)
-	m.must(m.pump.chunk(m.t.Context(), m.file, record.Chunk{Rows: rows, Events: true}))
+	m.must(m.run.Handle(m.t.Context(), merge.Journal, input.Changes{Rows: rows}))
 }
 
 // pageStep begins a statement of pages and asks for it, or takes what was said.
 func (m *modelRun) pageStep() {
-	if m.pages == nil {
+	if !m.asking {
 		return
 	}
 	if m.page == nil {
-		m.must(m.pump.chunk(m.t.Context(), m.pages, record.Chunk{Begin: &record.ResyncStart{}}))
-		m.page = &record.Chunk{Rows: m.kea.snapshot(), Asked: m.kea.now}
+		m.must(m.run.Handle(m.t.Context(), merge.Lister, &input.Begin{}))
+		m.page = &input.Snapshot{Rows: m.kea.snapshot(), Asked: m.kea.now}
 		return
 	}
-	m.must(m.pump.chunk(m.t.Context(), m.pages, *m.page))
-	m.must(m.pump.chunk(m.t.Context(), m.pages, record.Chunk{End: true}))
+	m.must(m.run.Handle(m.t.Context(), merge.Lister, *m.page))
+	m.must(m.run.Handle(m.t.Context(), merge.Lister, input.End{}))
 	m.page = nil
 }
 
 // askStep asks for the first lease that nobody can tell, or takes the answer.
 func (m *modelRun) askStep() {
-	if m.pages == nil {
+	if !m.asking {
 		return
 	}
 	if m.question != nil {
-		m.must(m.pump.answered(m.t.Context(), *m.question))
+		m.must(m.run.Handle(m.t.Context(), merge.Nobody, *m.question))
 		m.question = nil
 		return
 	}
-	if q, ok := m.server.lookup.next(); ok {
-		m.server.lookup.begin()
-		m.question = &lookupResult{lookupRequest: q, asked: m.kea.now}
-		if r, ok := m.kea.leases[q.prefix.Addr()]; ok {
-			m.question.row = &r
+	if waiting := m.asker.Waiting(); len(waiting) > 0 {
+		q := waiting[0]
+		m.asker.Remove(1)
+		m.question = &input.Answer{Question: q.Question, Asked: m.kea.now}
+		if r, ok := m.kea.leases[q.Prefix.Addr()]; ok {
+			m.question.Row = &r
 		}
 	}
 }
 
 // settle lets everything arrive that is on its way.
 func (m *modelRun) settle() {
-	for m.page != nil || m.question != nil || slices.ContainsFunc(m.kea.sent, func(s []pendingPush) bool { return len(s) > 0 }) || len(m.server.lookup.waiting) > 0 ||
-		(m.file != nil && m.told < len(m.kea.file)) {
+	for m.page != nil || m.question != nil || slices.ContainsFunc(m.kea.sent, func(s []record.Row) bool { return len(s) > 0 }) || len(m.asker.Waiting()) > 0 ||
+		(m.followed && m.told < len(m.kea.file)) {
 		m.kea.now = m.kea.now.Add(time.Microsecond)
 		switch rapid.IntRange(0, 3).Draw(m.t, "arrival") {
 		case 0:
@@ -244,11 +241,6 @@ func (m *modelRun) compare() {
 		m.t.Fatalf("Kea has %v, the cluster %v", want, got)
 	}
 }
-
-// quiet is a way that says nothing of itself.
-type quiet struct{ record.LeaseReader }
-
-func (quiet) Problems() problem.List { return nil }
 
 // TestWhateverOrderTheFinalStateIsKeas lets pushes on several connections, lines of the file, pages and answers arrive in any order
 // that may happen. With the file the end is Kea's without further ado; with pages after one more statement, because Kea does not push

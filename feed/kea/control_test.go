@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -72,7 +73,7 @@ func TestWalkOfRecordedPages(t *testing.T) {
 		server := httptest.NewServer(recordedKea(t, s.folder))
 		defer server.Close()
 		b := &book{}
-		config := pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: server.URL}), Page: 100, KeaConfig: filepath.Join(s.folder, "kea.conf")}
+		config := pages.PageReaderConfig{Kea: keastate.New(keastate.Config{Control: newTestControl(t, control.ControlConfig{URL: server.URL}), ConfigFile: filepath.Join(s.folder, "kea.conf")}), Page: 100}
 		_, _ = follow(t, config, b)
 		want := map[string]string{}
 		for _, text := range pageObjects(t, filepath.Join(s.folder, "lease6-get-page.jsonl")) {
@@ -92,7 +93,7 @@ func TestWalkOfRecordedPages(t *testing.T) {
 		if !b.linked || len(b.links) < 3 {
 			t.Errorf("%s: the configuration file is not read in place of config-get: %d links", s.folder, len(b.links))
 		}
-		if skew, measured := config.Control.Skew(); !measured || skew.Abs() > 10*time.Second {
+		if skew, measured := config.Kea.Control.Skew(); !measured || skew.Abs() > 10*time.Second {
 			t.Errorf("skew %v, measured %v", skew, measured)
 		}
 	}

@@ -96,7 +96,7 @@ func TestControlAgent(t *testing.T) {
 	errtest.Must(t, os.WriteFile(password, []byte("correct horse\n"), 0o600))
 	asked := newTestControl(t, control.ControlConfig{URL: "http://" + at, User: "leasehold", PasswordFile: password})
 	b := &book{}
-	_, _ = follow(t, pages.PageReaderConfig{Control: asked, Page: 100}, b)
+	_, _ = follow(t, pages.PageReaderConfig{Kea: stateOf(asked), Page: 100}, b)
 	if want, got := k.all(), b.complete(t, 1); !maps.Equal(want, got) || len(got) != 500 || !b.linked || len(b.links) != 2 {
 		t.Errorf("%d links (-Kea +walk):\n%.3000s", len(b.links), cmp.Diff(want, got))
 	}
@@ -142,7 +142,7 @@ func TestControlAgentOverTLS(t *testing.T) {
 	at := k.agent(map[string]any{"trust-anchor": ca, "cert-file": serverCertificate, "key-file": serverKey, "cert-required": true})
 	good := control.ControlConfig{URL: "https://" + at + "/", CA: ca, Certificate: certificate, Key: key, ServerName: "kea.example.org"}
 	b := &book{}
-	_, _ = follow(t, pages.PageReaderConfig{Control: newTestControl(t, good), Page: 10}, b)
+	_, _ = follow(t, pages.PageReaderConfig{Kea: stateOf(newTestControl(t, good)), Page: 10}, b)
 	if want, got := k.all(), b.complete(t, 1); !maps.Equal(want, got) || len(got) != 30 {
 		t.Errorf("(-Kea +walk):\n%.3000s", cmp.Diff(want, got))
 	}

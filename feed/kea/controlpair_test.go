@@ -60,7 +60,7 @@ func TestWalkOfAPair(t *testing.T) {
 	})
 	primary.addMany(0, 300)
 	b := &book{}
-	w, _ := follow(t, pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: urls[1]}), Page: 100, Lag: time.Millisecond}, b)
+	w, _ := follow(t, pages.PageReaderConfig{Kea: stateOf(newTestControl(t, control.ControlConfig{URL: urls[1]})), Page: 100, Lag: time.Millisecond}, b)
 	waittest.Until(t, "trouble: the standby is not there", func() bool { return w.Problems().Trouble() != "" })
 	standby.start()
 	if got := b.complete(t, 1); len(got) > 0 {
@@ -82,7 +82,7 @@ func TestWalkOfAServerThatNeverSynchronised(t *testing.T) {
 	t.Parallel()
 	keas, urls := newPair(t, 0)
 	b := &book{}
-	_, ring := follow(t, pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: urls[0]})}, b)
+	_, ring := follow(t, pages.PageReaderConfig{Kea: stateOf(newTestControl(t, control.ControlConfig{URL: urls[0]}))}, b)
 	keas[0].start()
 	waittest.Until(t, "it is seen waiting", func() bool { return get(b, func() int { return b.begins }) > 0 })
 	keas[0].must("ha-continue", nil, nil)

@@ -193,7 +193,7 @@ func TestWalkInACircle(t *testing.T) {
 	}))
 	defer server.Close()
 	b := &book{}
-	w, _ := follow(t, pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: server.URL}), Page: 1}, b)
+	w, _ := follow(t, pages.PageReaderConfig{Kea: stateOf(newTestControl(t, control.ControlConfig{URL: server.URL})), Page: 1}, b)
 	waittest.Until(t, "trouble tells of the circle", func() bool { return strings.Contains(w.Problems().Trouble(), "pages repeat") })
 	if get(b, func() int { return b.ends }) != 0 {
 		t.Error("the statement ended")

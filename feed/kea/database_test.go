@@ -3,16 +3,15 @@ package kea
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
@@ -48,9 +47,8 @@ func TestOrphanedFile(t *testing.T) {
 		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	for _, path := range []string{leases, filepath.Join(dir, "none")} { // where there is none, too, people are told what Kea does
-		w := &fileReader{follower: leasefile.NewFollower(leasefile.FollowConfig{Path: path, Logger: slog.New(slog.DiscardHandler)}),
-			links: control.LinkReader{File: config, Logger: slog.New(slog.DiscardHandler)}}
-		err := w.Read(t.Context(), make(chan struct{}), func(_ context.Context, c record.Chunk) error {
+		w := fileInput(leasefile.NewFollower(leasefile.FollowConfig{Path: path}), keastate.Config{ConfigFile: config})
+		err := w.Read(t.Context(), make(chan struct{}), func(_ context.Context, c input.Message) error {
 			t.Errorf("stated: %+v", c)
 			return nil
 		})

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
@@ -49,9 +51,7 @@ func TestStatementMemoryWithADatabase(t *testing.T) {
 		pid, counted = 1, 1
 		s, err := NewServer(ServerConfig{Control: newTestControl(t, control.ControlConfig{URL: kea.URL})})
 		errtest.Must(t, err)
-		s.arbiter = newArbiter(false, true)
-		w, p := s.newReaders()[0], newPump(s, sink)
-		s.readers = append(s.readers, w)
+		run := s.sender.NewRun(t.Context(), sink)
 		seen := map[uint64]bool{0: true}
 		for i, step := range []struct {
 			happens func()
@@ -68,7 +68,7 @@ func TestStatementMemoryWithADatabase(t *testing.T) {
 			{func() {}, true},
 		} {
 			step.happens()
-			errtest.Must(t, w.way.(*pages.PageReader).Statement(t.Context(), "a test", func(ctx context.Context, c record.Chunk) error { return p.chunk(ctx, w, c) }))
+			errtest.Must(t, listOnce(t.Context(), run))
 			memory := sink.Seen().Begun.Memory
 			if (memory == 0) != step.none || memory != 0 && seen[memory] {
 				t.Errorf("statement %d: memory %d, want none: %v", i+1, memory, step.none)
@@ -83,27 +83,27 @@ func TestStatementMemoryWithADatabase(t *testing.T) {
 func TestLeasesLostInAFailover(t *testing.T) {
 	h := newHand(t, false)
 	sink := leasetest.NewSink(h.now)
-	h.pump.sink, h.pump.writer.sink = sink, sink
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Memory: 1, SQL: true}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(1, someCLTT-60), numbered(2, someCLTT-60)}, Asked: h.tick()})
-	h.say(h.pages, record.Chunk{End: true})
+	h.run = h.sender.NewRun(t.Context(), sink)
+	h.say(merge.Lister, &input.Begin{Memory: 1, SQL: true})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT-60), numbered(2, someCLTT-60)}, Asked: h.tick()})
+	h.say(merge.Lister, input.End{})
 	h.push(numbered(1, someCLTT), numbered(3, someCLTT))
 	before := len(sink.Seen().Steps)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{SQL: true}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(1, someCLTT-60), numbered(2, someCLTT-60)}, Asked: h.tick()})
-	h.say(h.pages, record.Chunk{End: true})
+	h.say(merge.Lister, &input.Begin{SQL: true})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT-60), numbered(2, someCLTT-60)}, Asked: h.tick()})
+	h.say(merge.Lister, input.End{})
 	want := []string{"begin links=false", "upsert 2001:db8::2/128", "end"}
 	if got := sink.Seen().Steps[before:]; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if n := len(h.pump.lookup.waiting); n != 0 {
+	if n := len(h.asker.Waiting()); n != 0 {
 		t.Errorf("Kea is asked for %d leases", n)
 	}
 	h.push(numbered(4, someCLTT-20))
-	if len(h.pump.lookup.waiting) != 1 {
+	if len(h.asker.Waiting()) != 1 {
 		t.Fatal("Kea is not asked for a lease that came late")
 	}
-	errtest.Must(t, h.pump.answered(t.Context(), lookupResult{lookupRequest: h.pump.lookup.waiting[0], asked: h.tick()}))
+	errtest.Must(t, h.run.Handle(t.Context(), merge.Nobody, input.Answer{Question: h.asker.Waiting()[0].Question, Asked: h.tick()}))
 	if ends := sink.Seen().Ends; len(ends) != 0 {
 		t.Errorf("ends %v", ends)
 	}
@@ -159,15 +159,15 @@ func TestFailoverWhileLeasesAreListed(t *testing.T) {
 	s, err := NewServer(ServerConfig{Control: newTestControl(t, control.ControlConfig{URL: kea.URL}), Page: 1})
 	errtest.Must(t, err)
 	var got []string
-	err = s.newReaders()[0].way.(*pages.PageReader).Statement(t.Context(), "a test", func(_ context.Context, c record.Chunk) error {
+	err = s.newPageReader().(*pages.PageReader).Statement(t.Context(), "a test", func(_ context.Context, c input.Message) error {
 		switch {
-		case c.Begin != nil:
+		case is[*input.Begin](c):
 			got = append(got, "begin")
-		case c.End:
+		case is[input.End](c):
 			got = append(got, "end")
 		}
-		for i := range c.Rows {
-			got = append(got, c.Rows[i].Prefix.String())
+		for _, r := range rowsOf(c) {
+			got = append(got, r.Prefix.String())
 		}
 		return nil
 	})

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -142,7 +143,7 @@ func BenchmarkFollow(b *testing.B) {
 		defer s.Close()
 		b.ReportAllocs()
 		told := 0
-		s.Out = func(c record.Chunk) error { told += len(c.Rows); return nil }
+		s.Out = func(c input.Message) error { told += len(rowsOf(c)); return nil }
 		for b.Loop() {
 			s.Tail.Files[0].Next, s.Tail.Files[0].Columns = scan.Position{}, record.Columns{}
 			errtest.Must(b, s.Advance())
@@ -178,8 +179,8 @@ func BenchmarkFollowDelay(b *testing.B) {
 	ctx, cancel := context.WithCancel(b.Context())
 	done := make(chan error, 1)
 	go func() {
-		done <- leasefile.NewFollower(leasefile.FollowConfig{Path: path}).Read(ctx, nil, func(_ context.Context, c record.Chunk) error {
-			if c.End || c.Events {
+		done <- leasefile.NewFollower(leasefile.FollowConfig{Path: path}).Read(ctx, nil, func(_ context.Context, c input.Message) error {
+			if is[input.End](c) || is[input.Changes](c) {
 				told <- struct{}{}
 			}
 			return nil

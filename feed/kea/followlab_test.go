@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/doorbell"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
@@ -326,12 +327,12 @@ type audit struct {
 
 func newAudit(k *server) *audit { return &audit{server: k, expected: -1} }
 
-func (a *audit) out(_ context.Context, c record.Chunk) error {
+func (a *audit) out(_ context.Context, c input.Message) error {
 	switch {
-	case c.Begin != nil:
+	case is[*input.Begin](c):
 		a.begins++
 		a.fresh, a.expected, a.dumped = map[netip.Addr]entry{}, -1, len(a.server.resets) > 0
-	case c.End:
+	case is[input.End](c):
 		a.ends++
 		if a.fresh == nil {
 			return errors.New("the end of a statement without begin")
@@ -340,29 +341,29 @@ func (a *audit) out(_ context.Context, c record.Chunk) error {
 		if a.expected >= 0 {
 			return a.holds(a.expected)
 		}
-	case c.Doubt != "":
-		a.doubts = append(a.doubts, c.Doubt)
-	case len(c.Rows) == 0 || len(c.Rows) > leasefile.TailRows:
-		return fmt.Errorf("a chunk of %d rows", len(c.Rows))
-	case c.Events:
-		for i := range c.Rows {
-			if err := a.event(&c.Rows[i]); err != nil {
+	case is[input.Gap](c):
+		a.doubts = append(a.doubts, c.(input.Gap).Reason)
+	case len(rowsOf(c)) == 0 || len(rowsOf(c)) > leasefile.TailRows:
+		return fmt.Errorf("a chunk of %d rows", len(rowsOf(c)))
+	case is[input.Changes](c):
+		for i := range rowsOf(c) {
+			if err := a.event(&rowsOf(c)[i]); err != nil {
 				return err
 			}
 		}
 	case a.fresh == nil:
 		return errors.New("rows of a statement without begin")
 	default:
-		if c.Asked.Before(a.asked) || c.Asked.IsZero() {
-			return fmt.Errorf("asked at %v after %v", c.Asked, a.asked)
+		if askedAt(c).Before(a.asked) || askedAt(c).IsZero() {
+			return fmt.Errorf("asked at %v after %v", askedAt(c), a.asked)
 		}
-		a.asked = c.Asked
-		for i := range c.Rows {
-			at := c.Rows[i].Prefix.Addr()
+		a.asked = askedAt(c)
+		for i := range rowsOf(c) {
+			at := rowsOf(c)[i].Prefix.Addr()
 			if old, twice := a.fresh[at]; twice {
-				return fmt.Errorf("%v is stated as %d after %d", at, c.Rows[i].IAID, old.number)
+				return fmt.Errorf("%v is stated as %d after %d", at, rowsOf(c)[i].IAID, old.number)
 			}
-			entry{at, int(c.Rows[i].IAID), c.Rows[i].Leased()}.apply(a.fresh)
+			entry{at, int(rowsOf(c)[i].IAID), rowsOf(c)[i].Leased()}.apply(a.fresh)
 		}
 	}
 	return nil

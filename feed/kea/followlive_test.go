@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -39,28 +40,28 @@ type witness struct {
 
 func newWitness() *witness { return &witness{news: make(chan struct{}), leases: map[string]string{}} }
 
-func (w *witness) out(_ context.Context, c record.Chunk) error {
+func (w *witness) out(_ context.Context, c input.Message) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	into := w.leases
 	switch {
-	case c.Begin != nil:
+	case is[*input.Begin](c):
 		w.fresh = map[string]string{}
-	case c.End:
+	case is[input.End](c):
 		w.leases, w.fresh = w.fresh, nil
 		w.ends++
-	case c.Doubt != "":
+	case is[input.Gap](c):
 		if len(w.doubts) == 0 {
 			w.early = w.events
 		}
-		w.doubts = append(w.doubts, c.Doubt)
+		w.doubts = append(w.doubts, c.(input.Gap).Reason)
 	}
 	if w.fresh != nil {
 		into = w.fresh
 	}
-	for i := range c.Rows {
-		r := &c.Rows[i]
-		if c.Events {
+	for i := range rowsOf(c) {
+		r := &rowsOf(c)[i]
+		if is[input.Changes](c) {
 			w.events++
 		}
 		if r.Leased() {
@@ -253,8 +254,8 @@ func TestFollowerGivesAStatementWhenAsked(t *testing.T) {
 		ring <- struct{}{}
 	}
 	w.await(t, "the last statement", func() bool { return w.ends == 4 })
-	if len(w.reports) != 1 || f.Refused() != 1 || w.events > 0 {
-		t.Errorf("reports %v, refused %d, %d events", w.reports, f.Refused(), w.events)
+	if len(w.reports) != 1 || f.Counts().Refused != 1 || w.events > 0 {
+		t.Errorf("reports %v, refused %d, %d events", w.reports, f.Counts().Refused, w.events)
 	}
 }
 

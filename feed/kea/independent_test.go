@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/errtest"
-	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
-
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/errtest"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // sampleSets are the lease files of the recordings, with all of their lines and of any mode of HA: a pair of HA shares no file, and
@@ -159,19 +159,19 @@ func TestFollowedSampleIsWhatAnIndependentReaderFinds(t *testing.T) {
 			rows, events := map[string]record.Row{}, 0
 			f := g.follower(path)
 			f.Config.Report = func(e *scan.LineError) { t.Error(e) }
-			err = f.Read(t.Context(), nil, func(_ context.Context, c record.Chunk) error {
-				if c.Begin != nil {
+			err = f.Read(t.Context(), nil, func(_ context.Context, c input.Message) error {
+				if is[*input.Begin](c) {
 					clear(rows)
 				}
-				for _, r := range c.Rows {
+				for _, r := range rowsOf(c) {
 					if a := r.Prefix.Addr().String(); r.Leased() {
 						rows[a] = r
 					} else {
 						delete(rows, a)
 					}
 				}
-				if c.Events {
-					events += len(c.Rows)
+				if is[input.Changes](c) {
+					events += len(rowsOf(c))
 				}
 				return nil
 			})

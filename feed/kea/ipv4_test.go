@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -162,13 +164,8 @@ func TestIPv4Pushes(t *testing.T) {
 	for dir, now := range recorded4 {
 		sink := leasetest.NewSink(now)
 		s := follow4(t, ServerConfig{Push: idleListener{}, now: func() time.Time { return now }}, sink)
-		h := &pushHandler{server: s}
 		for _, text := range lines4(t, dir+"/ha-backup.jsonl") {
-			r, err := parseRequest([]byte(text))
-			if err != nil || s.isForeign(t.Context(), &r) {
-				t.Fatal(text, err)
-			}
-			if answer := h.command(r, now, 1); answer.Result != 0 || !strings.HasPrefix(answer.Text, "IPv4 lease") {
+			if answer := serve(t, s, text); answer.result != 0 || !strings.HasPrefix(answer.text, "IPv4 lease") || s.kea.IsOtherFamily(t.Context(), scan.IPv4, true) {
 				t.Fatalf("%s: %+v", text, answer)
 			}
 		}
@@ -187,7 +184,7 @@ func TestIPv4Pushes(t *testing.T) {
 				t.Errorf("%s: Kea lists %s, the sink has %v", dir, text, l.V4)
 			}
 		}
-		if !s.isForeign(t.Context(), &request{Command: "lease6-bulk-apply"}) {
+		if !s.kea.IsOtherFamily(t.Context(), scan.IPv6, true) {
 			t.Error("a push of the DHCPv6 server is taken")
 		}
 	}
@@ -198,14 +195,22 @@ func TestIPv4PushWhileKeaIsDown(t *testing.T) {
 	kea := newTestControl(t, control.ControlConfig{URL: "unix:" + filepath.Join(t.TempDir(), "none")})
 	s, err := NewServer(ServerConfig{Push: idleListener{}, Control: kea})
 	errtest.Must(t, err)
-	r := request{Command: "lease4-update"}
-	s.isForeign(t.Context(), &r)
-	if answer := (&pushHandler{server: s}).command(r, time.Now(), 1); s.IPv4() || answer.Result != control.ResultUnsupported {
+	if answer := serve(t, s, `{"command":"lease4-update"}`); s.IPv4() || answer.result != control.ResultUnsupported {
 		t.Errorf("IPv4: %v, %+v", s.IPv4(), answer)
 	}
-	if s.isForeign(t.Context(), &request{Command: "lease6-bulk-apply"}) {
+	if s.kea.IsOtherFamily(t.Context(), scan.IPv6, true) {
 		t.Error("a push of the DHCPv6 server is refused")
 	}
+}
+
+// serve passes a request to the handler for pushes, without a socket.
+func serve(t *testing.T, s *Server, body string) pushReply {
+	t.Helper()
+	w := httptest.NewRecorder()
+	s.pushes.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader(body)))
+	reply, err := readReply(w.Code, w.Body.Bytes())
+	errtest.Must(t, err)
+	return reply
 }
 
 // idleListener stands for the listener where a test calls the handler itself.

@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
+	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
@@ -71,15 +73,14 @@ func TestKeaTellsItsLeaseFile(t *testing.T) {
 	server := httptest.NewServer(kea)
 	defer server.Close()
 	for leases, asked := range map[string]int{"/srv/kea/leases6.csv": 0, "/var/lib/kea/kea-leases6.csv": 1} {
-		w := newFileReader(script{{Begin: &record.ResyncStart{}}}, newTestControl(t, control.ControlConfig{URL: server.URL}),
-			control.LinkReader{Leases: leases, Logger: slog.New(slog.DiscardHandler)}, nil)
+		w := fileInput(script{&input.Begin{}}, keastate.Config{Control: newTestControl(t, control.ControlConfig{URL: server.URL}), LeaseFile: leases})
 		doubts, silent := 0, 0
 		for range 3 {
-			err := w.Read(t.Context(), nil, func(_ context.Context, c record.Chunk) error {
-				if c.Doubt != "" {
+			err := w.Read(t.Context(), nil, func(_ context.Context, c input.Message) error {
+				if is[input.Gap](c) {
 					doubts++
 				}
-				if c.End {
+				if is[input.End](c) {
 					silent++
 				}
 				return nil
@@ -103,7 +104,7 @@ func TestKeaMovesItsLeaseFile(t *testing.T) {
 		errtest.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	write(before, "")
-	w := newFileReader(script{{Begin: &record.ResyncStart{}}}, nil, control.LinkReader{Leases: before, File: config, Logger: slog.New(slog.DiscardHandler)}, nil)
+	w := fileInput(script{&input.Begin{}}, keastate.Config{LeaseFile: before, ConfigFile: config})
 	for _, step := range []struct {
 		name  string
 		do    func()
@@ -117,14 +118,14 @@ func TestKeaMovesItsLeaseFile(t *testing.T) {
 		{"as it was again", func() { write(config, fmt.Sprintf(`{"Dhcp6": {"lease-database": {"name": %q}}}`, before)) }, true, nil},
 		{"configured for a database", func() { write(config, `{"Dhcp6": {"lease-database": {"type": "mysql", "name": "kea"}}}`) }, true, nil},
 		{"Kea still writes the file", func() {}, false, nil},
-		{"restarted with the database", func() { old := time.Now().Add(-2 * unwritten); _ = os.Chtimes(before, old, old) }, true, keaconfig.ErrOrphan},
+		{"restarted with the database", func() { old := time.Now().Add(-2 * leasefile.AbandonedAfter); _ = os.Chtimes(before, old, old) }, true, keaconfig.ErrOrphan},
 		{"it was only quiet", func() { write(before, "") }, false, nil},
 	} {
 		step.do()
-		if again, _ := w.look(t.Context()); again != step.again {
+		if again := w.poll(t.Context()); again != step.again {
 			t.Errorf("%s: a full statement is due: %t", step.name, again)
 		}
-		err := w.Read(t.Context(), nil, func(context.Context, record.Chunk) error { return nil })
+		err := w.Read(t.Context(), nil, discard)
 		if !errors.Is(err, step.want) {
 			t.Errorf("%s: error %v, want %v", step.name, err, step.want)
 		}
@@ -139,7 +140,7 @@ func TestKeaConfigurationIsReadAgain(t *testing.T) {
 	defer server.Close()
 	for name, asked := range map[string]*control.Control{"file alone": nil, "silent Kea": newTestControl(t, control.ControlConfig{URL: server.URL})} {
 		config := filepath.Join(t.TempDir(), "kea.conf")
-		w := newFileReader(script{{Begin: &record.ResyncStart{}}}, asked, control.LinkReader{Control: asked, File: config, Logger: slog.New(slog.DiscardHandler)}, nil)
+		w := fileInput(script{&input.Begin{}}, keastate.Config{Control: asked, ConfigFile: config})
 		for i, step := range []struct {
 			text    string
 			links   int
@@ -152,19 +153,19 @@ func TestKeaConfigurationIsReadAgain(t *testing.T) {
 			{`{"Dhcp6": {"subnet6": [], "store-extended-info": true}}`, 0, false, false},
 		} {
 			errtest.Must(t, os.WriteFile(config, []byte(step.text), 0o600))
-			if again, _ := w.look(t.Context()); !again && i > 0 {
+			if again := w.poll(t.Context()); !again && i > 0 {
 				t.Errorf("%s, step %d: no statement is due", name, i)
 			}
-			err := w.Read(t.Context(), nil, func(_ context.Context, c record.Chunk) error {
-				if len(c.Begin.Links) != step.links || c.Begin.Linked == step.trouble {
-					t.Errorf("%s, step %d: links %v", name, i, linkTexts(c.Begin.Links))
+			err := w.Read(t.Context(), nil, func(_ context.Context, c input.Message) error {
+				if len(c.(*input.Begin).Links) != step.links || c.(*input.Begin).AllLinks == step.trouble {
+					t.Errorf("%s, step %d: links %v", name, i, linkTexts(c.(*input.Begin).Links))
 				}
 				return nil
 			})
 			if err != nil || (w.Problems().Trouble() != "") != step.trouble || (w.Problems().Notice() != "") != step.notice {
 				t.Errorf("%s, step %d: trouble %q, notice %q, error %v", name, i, w.Problems().Trouble(), w.Problems().Notice(), err)
 			}
-			if again, _ := w.look(t.Context()); again {
+			if again := w.poll(t.Context()); again {
 				t.Errorf("%s, step %d: a statement is due although nothing changed", name, i)
 			}
 		}

@@ -170,33 +170,3 @@ func TestSubnetsWithoutLeases(t *testing.T) {
 		})
 	}
 }
-
-func TestPushesProveAfterALifetime(t *testing.T) {
-	var span pushSpan
-	start := time.Now()
-	for _, step := range []struct {
-		second     time.Duration
-		conn, lost uint64
-		proves     bool
-	}{{0, 1, 0, false}, {100, 1, 0, false}, {110, 1, 0, true}, {120, 2, 0, false}, {230, 1, 0, true}, {240, 2, 1, false}, {350, 2, 1, true}} {
-		arrived := start.Add(step.second * time.Second)
-		span.note(&pendingPush{arrived: arrived, conn: step.conn}, 100, step.lost)
-		if at := span.complete(step.lost); at.IsZero() == step.proves || !at.Before(arrived) || !span.complete(step.lost+1).IsZero() {
-			t.Errorf("%+v: %v", step, at)
-		}
-	}
-}
-
-func TestKeysTakeAShareOfKeasTime(t *testing.T) {
-	var b lookBudget
-	start, spent := time.Now(), time.Duration(0)
-	for now := start; now.Sub(start) < time.Minute; now = now.Add(time.Millisecond) {
-		if left := b.keysLeft(now); left > 0 {
-			b.spend(now, now.Add(left))
-			now, spent = now.Add(left), spent+left
-		}
-	}
-	if share := time.Minute / keysShare; spent < share-time.Second || spent > share+time.Second {
-		t.Errorf("keys took %v of a minute", spent)
-	}
-}

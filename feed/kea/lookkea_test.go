@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/feed/kea/internal/control"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
@@ -55,7 +54,7 @@ func TestLookAsksARealKeaForKeys(t *testing.T) {
 		var p feed.Proof
 		waittest.Until(t, "both keys are checked", func() bool {
 			p = s.Look(t.Context(), &ingestv1.Look{Keys: keys})
-			return countKeys(p.Checked) == 2
+			return input.CountKeys(p.Checked) == 2
 		})
 		if _, has := sink.Seen().Leases[host4(host)]; !has || p.Partner != ingestv1.Partner_PARTNER_NONE {
 			t.Errorf("lease %d was sent: %v; %+v", host, has, p)
@@ -73,7 +72,7 @@ func TestLookAsksARealKeaForKeys(t *testing.T) {
 	k.stop()
 	stopped := time.Now()
 	request := &ingestv1.Look{All: true, Keys: &ingestv1.Keys{Addresses: [][]byte{{192, 0, 2, 9}}}}
-	if p := s.Look(t.Context(), request); countKeys(p.Checked) > 0 || p.Began.After(stopped) {
+	if p := s.Look(t.Context(), request); input.CountKeys(p.Checked) > 0 || p.Began.After(stopped) {
 		t.Errorf("a stopped Kea: %+v", p)
 	}
 }
@@ -152,40 +151,5 @@ func TestWaitingKeaIsProvedAndNamed(t *testing.T) {
 			}
 			expectName("by the file of a stopped Kea", filepath.Join(k.dir, "kea-dhcp6.conf"), want)
 		})
-	}
-}
-
-func TestPartnerOfALook(t *testing.T) {
-	const none, shared, apart = ingestv1.Partner_PARTNER_NONE, ingestv1.Partner_PARTNER_SHARED, ingestv1.Partner_PARTNER_APART
-	known := record.Setup{Known: true}
-	for name, tc := range map[string]struct {
-		setup      record.Setup
-		state      string
-		cut, stale bool
-		want       ingestv1.Partner
-	}{
-		"alone":                     {setup: known, want: none},
-		"only a backup peer":        {setup: known, state: "passive-backup", want: none},
-		"database":                  {setup: record.Setup{Known: true, Database: 7}, want: shared},
-		"pair":                      {setup: known, state: "load-balancing", want: shared},
-		"interrupted":               {setup: known, state: "hot-standby", cut: true, want: apart},
-		"no fresh status":           {setup: known, state: "hot-standby", stale: true, want: apart},
-		"unknown configuration":     {state: "hot-standby", want: apart},
-		"no updates":                {setup: record.Setup{Known: true, NoUpdates: true}, state: "hot-standby", want: apart},
-		"pair with one database":    {setup: record.Setup{Known: true, NoUpdates: true, Database: 7}, state: "partner-down", want: shared},
-		"pair with a database each": {setup: record.Setup{Known: true, Database: 7}, state: "partner-down", want: apart},
-		"the HA hook has stopped":   {setup: record.Setup{Known: true, Partner: true}, want: apart},
-	} {
-		kea, status := newTestControl(t, ControlConfig{URL: "/none"}), &control.Health{Process: true}
-		if kea.PairState.Store(&tc.state); tc.state != "" {
-			status.Pairs = []control.HARelationship{{State: tc.state, Interrupted: tc.cut}}
-		}
-		l := oneLook{pump: &pump{Server: &Server{config: ServerConfig{Control: kea}}}, status: status, fresh: !tc.stale, progress: progress{setup: tc.setup}}
-		var got feed.Proof
-		l.describePartner(&got)
-		byDatabase := tc.want == shared && tc.setup.Database != 0
-		if got.Partner != tc.want || (got.Database == 7) != byDatabase || got.ByUpdates != (tc.want == shared && !byDatabase) {
-			t.Errorf("%s: %+v, want %v", name, got, tc.want)
-		}
 	}
 }

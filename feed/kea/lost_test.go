@@ -1,7 +1,6 @@
 package kea
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
@@ -111,12 +109,11 @@ func comparer(t *testing.T, kea *control.Control, sink *leasetest.Sink) func() s
 	t.Helper()
 	s, err := NewServer(ServerConfig{Control: kea})
 	errtest.Must(t, err)
-	w, p := s.newReaders()[0], newPump(s, sink)
-	w.way.(*pages.PageReader).Config.Lag = time.Millisecond
-	s.readers = append(s.readers, w)
+	run := s.sender.NewRun(t.Context(), sink)
+	run.Lister.Reader.(*pages.PageReader).Config.Lag = time.Millisecond
 	return func() string {
 		t.Helper()
-		errtest.Must(t, w.way.(*pages.PageReader).Statement(t.Context(), "a test", func(ctx context.Context, c record.Chunk) error { return p.chunk(ctx, w, c) }))
+		errtest.Must(t, listOnce(t.Context(), run))
 		var numbers []string
 		for key := range sink.Seen().Leases {
 			numbers = append(numbers, strings.TrimSuffix(strings.TrimPrefix(fmt.Sprint(key), "2001:db8:1::"), "/128"))

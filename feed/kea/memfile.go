@@ -12,8 +12,10 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/kea/internal/strays"
 	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -42,7 +44,7 @@ type Memfile struct {
 
 	mu     sync.Mutex
 	totals leasefile.Totals
-	strays strays // only Run uses it, except for strays.notice
+	strays strays.Counter
 }
 
 // NewMemfile returns a source that reads Kea's lease files once. It opens nothing. The error wraps ErrConfig.
@@ -77,7 +79,7 @@ var _ feed.Reporter = (*Memfile)(nil)
 
 // Condition returns the remark for the operator (feed.Condition.Notice) from the latest run, if there is one. It is safe for concurrent use.
 func (m *Memfile) Condition() (c feed.Condition) {
-	c.Trouble, c.Notice, c.NoRelayData, c.Away = problem.List{}.Add(strayLeases.With(m.strays.notice())).Summary(m.family.Get() == scan.IPv4)
+	c.Trouble, c.Notice, c.NoRelayData, c.Away = problem.List{}.Add(m.strays.Problem()).Summary(m.family.Get() == scan.IPv4)
 	return c
 }
 
@@ -94,7 +96,7 @@ func (m *Memfile) Look(context.Context, *ingestv1.Look) feed.Proof { return feed
 // An agent may feed the same source at the same time. The resync also removes the leases that this agent sent earlier, if they are not in the
 // resync. So Run waits until the cluster has acknowledged the begin of the resync. If Kea has changed the files by then, Run reads them again.
 func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
-	m.family.Claim(leasefile.FamilyOf(m.config.Files[0]))
+	m.family.Claim(keastate.FamilyOfFile(m.config.Files[0]))
 	var links []binding.Link
 	var reserved keaconfig.Reservations
 	linked := false // whether these are all links
@@ -133,14 +135,14 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	}
 	whole := p.complete() // if not, a lease that seems to be missing may be in a line that cannot be used
 	doubtful := p.Doubtful()
-	m.strays.begin(links, linked, reserved)
+	m.strays.Begin(links, linked, reserved)
 	if err := p.stateLinks(sink, links); err != nil {
 		return err
 	}
 	if err := p.stateLeases(sink); err != nil {
 		return err
 	}
-	m.strays.end(m.config.Logger)
+	m.strays.End(m.config.Logger)
 	switch {
 	case !whole:
 		m.config.Logger.Warn("removed no leases, because some lines could not be used; correct these lines, and read the files again")

@@ -137,7 +137,7 @@ func (p *memfileRun) stateLease(sink feed.Sink, c *record.Change, r *record.Row,
 		p.Totals.WithoutName++
 		p.report(&scan.LineError{File: name, Line: p.Lines.Number, Field: "hostname", Kept: true, Err: err})
 	}
-	p.memfile.strays.note(r)
+	p.memfile.strays.Note(r)
 	p.Totals.Leases++
 	return sink.Change(p.ctx, &c.Message)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,7 +15,10 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
@@ -239,7 +243,7 @@ func TestEndIsAsOldAsTheLastTransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen := await(t, sink, leasetest.Seen{}, 0, false)
-	const want = 1000*time.Second - sameTime
+	const want = 1000*time.Second - keastate.SameTime
 	if age := time.Duration(seen.Ends[0].GetAgeMs()) * time.Millisecond; age < want || age > want+time.Minute {
 		t.Errorf("an end of %v ago, want %v", age, want)
 	}
@@ -254,14 +258,14 @@ func TestRepeatedEndsKeepTheirTime(t *testing.T) {
 	rows[0].State, rows[0].DUID = record.StateDeclined, nil
 	rows[1].State, rows[1].Valid, rows[1].Expire = record.StateReleased, 0, someCLTT-ago
 	rows[2].State = record.StateRegistered
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
-	h.say(h.pages, record.Chunk{Rows: rows, Asked: h.tick()})
-	h.say(h.pages, record.Chunk{Gone: true, Asked: h.tick(), Rows: []record.Row{{Prefix: numbered(4, 0).Prefix, Expire: someCLTT - ago}}})
+	h.say(merge.Lister, &input.Begin{})
+	h.say(merge.Lister, input.Snapshot{Rows: rows, Asked: h.tick()})
+	h.say(merge.Lister, input.Removed{Rows: []record.Row{{Prefix: numbered(4, 0).Prefix, Expire: someCLTT - ago}}, Asked: h.tick()})
 	if len(h.sink.ends) != 4 {
 		t.Fatalf("ends %v", h.sink.ends)
 	}
 	for _, e := range h.sink.ends {
-		const want = ago*time.Second - sameTime
+		const want = ago*time.Second - keastate.SameTime
 		if age := time.Duration(e.GetAgeMs()) * time.Millisecond; age < want || age > want+time.Second {
 			t.Errorf("an end of %v ago, want %v: %v", age, want, e)
 		}
@@ -302,15 +306,15 @@ func TestWhatKeaForgot(t *testing.T) {
 func TestNewsOfAKeaWithoutLeasesProvesNothing(t *testing.T) {
 	h := newHand(t, false)
 	sink := leasetest.NewSink(h.now)
-	h.pump.sink, h.pump.writer.sink = sink, sink
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Memory: 1}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(1, someCLTT), numbered(2, someCLTT)}, Asked: h.tick()})
-	h.say(h.pages, record.Chunk{End: true})
+	h.run = h.sender.NewRun(t.Context(), sink)
+	h.say(merge.Lister, &input.Begin{Memory: 1})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT), numbered(2, someCLTT)}, Asked: h.tick()})
+	h.say(merge.Lister, input.End{})
 	h.push(numbered(4, someCLTT+1))
 	began := h.tick()
 	h.push(numbered(3, someCLTT+1))
 	before := len(sink.Seen().Steps)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Memory: 2, Since: began}})
+	h.say(merge.Lister, &input.Begin{Memory: 2, Since: began})
 	want := []string{"begin links=false", "upsert 2001:db8::3/128", "begin links=false"}
 	if got := sink.Seen().Steps[before:]; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
@@ -322,11 +326,11 @@ func TestNewsOfAKeaWithoutLeasesProvesNothing(t *testing.T) {
 func TestOldLeaseFileBesideKea(t *testing.T) {
 	h := newHand(t, true)
 	sink := leasetest.NewSink(h.now)
-	h.pump.sink, h.pump.writer.sink = sink, sink
-	h.say(h.file, record.Chunk{Events: true, Rows: []record.Row{numbered(1, someCLTT), numbered(2, someCLTT)}})
+	h.run = h.sender.NewRun(t.Context(), sink)
+	h.say(merge.Journal, input.Changes{Rows: []record.Row{numbered(1, someCLTT), numbered(2, someCLTT)}})
 	over := numbered(2, someCLTT-1_000_000)
-	h.say(h.file, record.Chunk{Begin: &record.ResyncStart{Memory: 1}})
-	h.say(h.file, record.Chunk{Rows: []record.Row{numbered(1, someCLTT-100), over}, Asked: h.tick()})
+	h.say(merge.Journal, &input.Begin{Memory: 1})
+	h.say(merge.Journal, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT-100), over}, Asked: h.tick()})
 	want := []string{"upsert 2001:db8::1/128", "upsert 2001:db8::2/128", "begin links=false"}
 	if got := sink.Seen().Steps; len(got) < 3 || !slices.Equal(got[:3], want) || len(sink.Seen().Ends) > 0 {
 		t.Errorf("%q, want first %q, and no end", got, want)
@@ -338,16 +342,16 @@ func TestAgentRestartedAfterKeasClockWasSetForward(t *testing.T) {
 	sink, ahead := leasetest.NewSink(time.Unix(someCLTT, 0)), int64(0)
 	for _, listed := range [][]int{{1, 2}, {3}, {3}} {
 		h := newHand(t, false)
-		h.pump.sink, h.pump.writer.sink = sink, sink
+		h.run = h.sender.NewRun(t.Context(), sink)
 		for range 2 {
-			h.pump.clock.note(someCLTT+ahead, h.now)
+			h.kea.Clock.Pushed.Note(someCLTT+ahead, h.now)
 		}
 		h.push(numbered(3, someCLTT+ahead))
-		h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Memory: 1}})
+		h.say(merge.Lister, &input.Begin{Memory: 1})
 		for _, n := range listed {
-			h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(n, someCLTT+ahead)}, Asked: h.tick()})
+			h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(n, someCLTT+ahead)}, Asked: h.tick()})
 		}
-		h.say(h.pages, record.Chunk{End: true})
+		h.say(merge.Lister, input.End{})
 		if got := len(sink.Seen().Leases); got != 3 {
 			t.Errorf("%d leases, want 3: clients have them", got)
 		}
@@ -364,15 +368,17 @@ func TestLeasesOfThePartnerStay(t *testing.T) {
 	}{{[]string{"192.0.2.1:1", "192.0.2.1:2"}, 1}, {[]string{"192.0.2.1:1", "192.0.2.2:1", "192.0.2.1:1"}, 2}} {
 		h := newHand(t, false)
 		sink := leasetest.NewSink(h.now)
-		h.pump.sink, h.pump.writer.sink = sink, sink
+		h.run = h.sender.NewRun(t.Context(), sink)
 		statement := func() {
-			h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Memory: 1}})
-			h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(1, someCLTT)}, Asked: h.tick()})
-			h.say(h.pages, record.Chunk{End: true})
+			h.say(merge.Lister, &input.Begin{Memory: 1})
+			h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT)}, Asked: h.tick()})
+			h.say(merge.Lister, input.End{})
 		}
 		statement()
 		for _, from := range tc.from {
-			h.pump.senders.note(&http.Request{RemoteAddr: from}, h.now)
+			r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(bulk(nil, nil)))
+			r.RemoteAddr = from
+			h.pushes.ServeHTTP(httptest.NewRecorder(), r)
 		}
 		h.push(numbered(2, someCLTT))
 		for range 2 {
@@ -382,7 +388,7 @@ func TestLeasesOfThePartnerStay(t *testing.T) {
 		if got := len(sink.Seen().Leases); got != tc.want {
 			t.Errorf("pushes from %v: %d leases, want %d", tc.from, got, tc.want)
 		}
-		if notice := h.pump.Condition().Notice; strings.Contains(notice, "from 192.0.2.1 and 192.0.2.2") != (tc.want == 2) {
+		if notice := h.Condition().Notice; strings.Contains(notice, "from 192.0.2.1 and 192.0.2.2") != (tc.want == 2) {
 			t.Errorf("pushes from %v: notice %q", tc.from, notice)
 		}
 	}
@@ -395,9 +401,9 @@ func TestStatisticsOfKea(t *testing.T) {
 	k.start()
 	k.addMany(0, 20)
 	asked := k.asks()
-	w := pages.NewPageReader(pages.PageReaderConfig{Control: asked, Page: 7})
+	w := pages.NewPageReader(pages.PageReaderConfig{Kea: stateOf(asked), Page: 7})
 	count := w.Counter(t.Context())
-	tally, err := w.Pages(t.Context(), func(context.Context, record.Chunk) error { return nil })
+	tally, err := w.Pages(t.Context(), func(context.Context, input.Snapshot) error { return nil })
 	errtest.Must(t, err)
 	if lacks := count(t.Context(), tally.Listed); tally.Listed != 20 || lacks != "" {
 		t.Errorf("%d leases: %s", tally.Listed, lacks)
@@ -436,12 +442,12 @@ func TestFastClockEndsNothing(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var memories []uint64
-	err := f.Read(ctx, ring, func(_ context.Context, c record.Chunk) error {
-		if c.Begin != nil {
-			memories = append(memories, c.Begin.Memory)
+	err := f.Read(ctx, ring, func(_ context.Context, c input.Message) error {
+		if is[*input.Begin](c) {
+			memories = append(memories, c.(*input.Begin).Memory)
 		}
 		switch {
-		case !c.End:
+		case !is[input.End](c):
 			return nil
 		case len(memories) == 4:
 			return enough

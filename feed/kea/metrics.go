@@ -19,6 +19,28 @@ const (
 	MetricPossibleGaps   = "leasehold_feed_kea_gaps_total"
 )
 
+// ServerTotals has the counters of a Server, since it was created.
+type ServerTotals struct {
+	Requests uint64 // HTTP requests to the listener for Kea's lease updates, including unreadable ones
+	Unread   uint64 // requests that could not be read
+	Turned   uint64 // connections that were closed because there were too many
+	Pushed   uint64 // leases and ends of leases that Kea's HA hook has sent
+	Refused  uint64 // leases that could not be used, from any input
+	Degraded uint64 // leases that were sent without their relay data or name, because these were invalid
+	Late     uint64 // requests answered with an error because the cluster did not acknowledge in time
+	LeftOut  uint64 // reports about a lease that were skipped because a newer one was known
+	Asked    uint64 // leases that were looked up in Kea because it was unclear which report was the newest
+	Resyncs  uint64 // completed resyncs
+	Gaps     uint64 // times that changes may have been missed
+}
+
+// Totals returns the Server's counters. It is safe for concurrent use.
+func (s *Server) Totals() ServerTotals {
+	r := s.report
+	return ServerTotals{Requests: r.Requests.Load(), Unread: r.Unread.Load(), Turned: r.Turned.Load(), Pushed: r.Pushed.Load(), Refused: r.Refused.Load(),
+		Degraded: r.Degraded.Load(), Late: r.Late.Load(), LeftOut: r.LeftOut.Load(), Asked: r.Asked.Load(), Resyncs: r.Resyncs.Load(), Gaps: r.Gaps.Load()}
+}
+
 // serverMetric exports one counter of ServerTotals.
 type serverMetric struct {
 	name, help string

@@ -2,6 +2,7 @@ package kea
 
 import (
 	"maps"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -19,9 +20,10 @@ func TestMetricsShowWhatServersHaveDone(t *testing.T) {
 		s, err := NewServer(ServerConfig{Leases: "leases.csv"})
 		errtest.Must(t, err)
 		n := uint64(100 * i)
-		s.counter.add(func(t *ServerTotals) {
-			*t = ServerTotals{Requests: n + 1, Unread: n + 2, Turned: n + 3, Pushed: n + 4, Degraded: n + 5, Late: n + 6, LeftOut: n + 7, Asked: n + 8, Gaps: n + 9}
-		})
+		r := s.report
+		for j, counter := range []*atomic.Uint64{&r.Requests, &r.Unread, &r.Turned, &r.Pushed, &r.Degraded, &r.Late, &r.LeftOut, &r.Asked, &r.Gaps} {
+			counter.Store(n + uint64(j+1))
+		}
 		m.Follow(source, s)
 		for j, name := range []string{MetricPushRequests, MetricPushUnread, MetricPushTurned, MetricPushedLeases, MetricDegradedLeases, MetricPushLate,
 			MetricLeftOut, MetricAskedLeases, MetricPossibleGaps} {

@@ -9,25 +9,6 @@ import (
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
-// TestOlderLeaseOverANewerOneIsSent: Kea has stored a late update of its partner, just after it has written and pushed a lease.
-func TestOlderLeaseOverANewerOneIsSent(t *testing.T) {
-	now, newer, older := time.Now(), numbered(1, someCLTT), numbered(1, someCLTT-5)
-	for way, sent := range map[string]func(*arbiter) bool{
-		"line": func(c *arbiter) bool { return c.event(&older).take },
-		"page": func(c *arbiter) bool { return c.look(&older, now.Add(time.Second), false).take },
-		"key":  func(c *arbiter) bool { return c.found(&older, now.Add(time.Second)) },
-	} {
-		c := newArbiter(true, true)
-		c.updated = true
-		c.advance(now)
-		c.event(&newer)
-		c.push(&newer, now, 1, false)
-		if c.look(&older, now.Add(-time.Second), false).take || !sent(c) {
-			t.Errorf("%s: left out, or a page from before the push was sent", way)
-		}
-	}
-}
-
 func TestCacheOfARealKeaIsReported(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()

@@ -11,17 +11,21 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/kea/internal/sender"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // ledServer is a Server whose readers do not run: the test calls them.
 type ledServer struct {
 	*Server
-	t   *testing.T
-	kea *changingKea
+	t    *testing.T
+	fake *changingKea
+	run  *sender.Run
 }
 
 // newLedServer returns a ledServer for a Kea that does not store relay data.
@@ -39,26 +43,30 @@ func newLedServer(t *testing.T, config ServerConfig, hooks string) ledServer {
 	config.Control = newTestControl(t, control.ControlConfig{URL: server.URL})
 	s, err := NewServer(config)
 	errtest.Must(t, err)
-	s.readers = s.newReaders()
-	return ledServer{s, t, k}
+	return ledServer{s, t, k, s.sender.NewRun(t.Context(), newClusterSink(time.Now))}
 }
 
 func (s ledServer) pageReader() *pages.PageReader {
-	return s.readers[len(s.readers)-1].way.(*pages.PageReader)
+	return s.run.Lister.Reader.(*pages.PageReader)
+}
+
+// describeFile has the input of the lease file read Kea's configuration. Whether Kea writes that file does not matter.
+func (s ledServer) describeFile() {
+	_ = s.run.Journal.Reader.(*leasefile.Input).Describe(s.t.Context(), &input.Begin{}, discard)
 }
 
 // list reads Kea's pages once.
 func (s ledServer) list() {
 	s.t.Helper()
-	errtest.Must(s.t, s.pageReader().Statement(s.t.Context(), "a test", func(context.Context, record.Chunk) error { return nil }))
+	errtest.Must(s.t, s.pageReader().Statement(s.t.Context(), "a test", discard))
 }
 
 // wantAway checks Condition.Away of the present state twice: for an IPv6 source and for an IPv4 source.
 func (s ledServer) wantAway(when string, ipv6, ipv4 bool) {
 	s.t.Helper()
-	defer s.family.Set(s.family.Get())
+	defer s.kea.Family.Set(s.kea.Family.Get())
 	for family, want := range map[scan.Family]bool{scan.IPv6: ipv6, scan.IPv4: ipv4} {
-		s.family.Set(family)
+		s.kea.Family.Set(family)
 		if c := s.Condition(); c.Away != want {
 			s.t.Errorf("%s, %s: %+v", when, family.Spell("IPv6"), c)
 		}
@@ -81,13 +89,13 @@ func TestNoRelayDataBesideOtherNotices(t *testing.T) {
 		s := newLedServer(t, ServerConfig{Push: idleListener{}}, "")
 		s.list()
 		check(s, "")
-		s.kea.granted.Add(1)
+		s.fake.granted.Add(1)
 		s.list()
 		check(s, `"peers"`)
 	})
 	t.Run("pushes are turned off beside a lease file", func(t *testing.T) {
 		s := newLedServer(t, ServerConfig{Leases: "leases", Push: idleListener{}}, `{"parameters":{"high-availability":[{"send-lease-updates": false}]}}`)
-		s.readers[0].way.(*fileReader).introduce(t.Context(), &record.ResyncStart{})
+		s.describeFile()
 		s.list()
 		check(s, ErrNoUpdates.Error())
 	})
@@ -97,12 +105,12 @@ func TestAwayWhileKeaIsUnreachable(t *testing.T) {
 	s := newLedServer(t, ServerConfig{}, "")
 	s.list()
 	s.wantAway("at rest", false, false)
-	s.pageReader().Note(io.EOF)
+	s.kea.NoteAnswer(io.EOF)
 	s.wantAway("unreachable", true, true)
-	s.pageReader().Note(nil)
+	s.kea.NoteAnswer(nil)
 	s.wantAway("it answers again", true, true)
-	errtest.Must(t, s.pageReader().Statement(t.Context(), "a test", func(_ context.Context, c record.Chunk) error {
-		s.wantAway("during the resync", c.Begin != nil, true)
+	errtest.Must(t, s.pageReader().Statement(t.Context(), "a test", func(_ context.Context, c input.Message) error {
+		s.wantAway("during the resync", is[*input.Begin](c), true)
 		return nil
 	}))
 	s.wantAway("after the resync", false, false)
@@ -110,8 +118,8 @@ func TestAwayWhileKeaIsUnreachable(t *testing.T) {
 
 func TestAwayWhilePagesRepeat(t *testing.T) {
 	s, begins := newLedServer(t, ServerConfig{Page: 1}, ""), 0 // each page has the same lease
-	err := s.pageReader().Statement(t.Context(), "a test", func(_ context.Context, c record.Chunk) error {
-		if c.Begin == nil {
+	err := s.pageReader().Statement(t.Context(), "a test", func(_ context.Context, c input.Message) error {
+		if !is[*input.Begin](c) {
 			return nil
 		}
 		if begins++; begins == 1 {
@@ -130,10 +138,10 @@ func TestAwayWhilePushesDoNotCome(t *testing.T) {
 		s := newLedServer(t, ServerConfig{Push: idleListener{}}, hooks)
 		s.list()
 		s.wantAway(name+", at rest", false, false)
-		s.kea.granted.Add(1)
+		s.fake.granted.Add(1)
 		s.list()
 		s.wantAway(name+", a lease without a push", false, true)
-		s.counter.add(func(t *ServerTotals) { t.Pushed++ })
+		s.report.Pushed.Add(1)
 		s.wantAway(name+", after a push", false, false)
 	}
 }
@@ -141,12 +149,11 @@ func TestAwayWhilePushesDoNotCome(t *testing.T) {
 func TestAwayAfterALostPush(t *testing.T) {
 	for _, leases := range []string{"", "leases"} { // a lease file has every change
 		s := newLedServer(t, ServerConfig{Leases: leases, Push: idleListener{}}, "")
-		s.pushMissed()
+		s.report.NoteLostPush()
 		s.wantAway("lost", false, leases == "")
-		p, w := newPump(s.Server, newClusterSink(time.Now)), s.readers[len(s.readers)-1]
-		errtest.Must(t, p.chunk(t.Context(), w, record.Chunk{Begin: &record.ResyncStart{}}))
+		errtest.Must(t, s.run.Handle(t.Context(), merge.Lister, &input.Begin{}))
 		s.wantAway("during the resync", false, leases == "")
-		errtest.Must(t, p.chunk(t.Context(), w, record.Chunk{End: true}))
+		errtest.Must(t, s.run.Handle(t.Context(), merge.Lister, input.End{}))
 		s.wantAway("after the resync", false, false)
 	}
 }
@@ -163,29 +170,30 @@ func TestAwayWhileThePairIsCut(t *testing.T) {
 
 func TestAwayAfterAReaderHasFailed(t *testing.T) {
 	s := newLedServer(t, ServerConfig{Leases: "leases"}, "")
-	w := s.readers[0]
-	w.chunks = make(chan record.Chunk, 3)
-	w.way.(*fileReader).introduce(t.Context(), &record.ResyncStart{})
-	w.fail("not Kea's file")
-	errtest.Must(t, w.out(t.Context(), record.Chunk{End: true}))
+	w := s.run.Journal
+	w.Messages = make(chan input.Message, 3)
+	s.describeFile()
+	w.NoteFailure(errors.New("not Kea's file"))
+	errtest.Must(t, w.Send(t.Context(), input.End{}))
 	s.wantAway("failed", false, true)
 	if c := s.Condition(); c.Trouble != "not Kea's file" || !c.NoRelayData {
 		t.Errorf("failed: %+v", c)
 	}
-	errtest.Must(t, w.out(t.Context(), record.Chunk{Begin: &record.ResyncStart{}}))
+	errtest.Must(t, w.Send(t.Context(), &input.Begin{}))
 	s.wantAway("during the resync", false, true)
-	errtest.Must(t, w.out(t.Context(), record.Chunk{End: true}))
+	errtest.Must(t, w.Send(t.Context(), input.End{}))
 	s.wantAway("after the resync", false, false)
 }
 
 func TestAwayWhileTheFileIsDead(t *testing.T) {
 	now := time.Now()
 	s := newLedServer(t, ServerConfig{Leases: "leases", now: func() time.Time { return now }}, "")
-	evidence := s.readers[0].way.(*fileReader).evidence
-	evidence.list(now.Unix())
+	file := s.run.Journal.Reader.(*leasefile.Input)
+	file.NoteListed(now.Unix())
 	s.wantAway("the line may be on its way", false, false)
-	now = now.Add(2 * fileLag)
+	now = now.Add(2 * leasefile.MaxLag)
 	s.wantAway("the file lacks Kea's newest lease", false, true)
-	evidence.reading(record.Chunk{Events: true})()
+	file.Evidence.NoteSending(input.Changes{})
+	file.Evidence.NoteSent()
 	s.wantAway("the file has grown", false, false)
 }

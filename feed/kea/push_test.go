@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/push"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
@@ -91,7 +92,7 @@ func TestOnlyPostIsAnswered(t *testing.T) {
 
 func TestTooLargeARequest(t *testing.T) {
 	r := start(t, ServerConfig{now: recordedNow})
-	if reply := r.post(strings.Repeat(" ", pushOctets) + bulk(nil, nil)); reply.status != http.StatusRequestEntityTooLarge {
+	if reply := r.post(strings.Repeat(" ", push.MaxBody) + bulk(nil, nil)); reply.status != http.StatusRequestEntityTooLarge {
 		t.Errorf("%+v", reply)
 	}
 	if reply := r.post(bulk([]map[string]any{someLease(0, nil)}, nil)); reply.result != 0 || len(r.sink.leases) != 1 {
@@ -161,23 +162,22 @@ func (c *countingConn) Write(b []byte) (int, error) {
 // acknowledgement ends it. Kea's 10 s pass in a bubble.
 func TestBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := NewServer(ServerConfig{Leases: "x"})
+		s, err := NewServer(idleConfig(false, false))
 		errtest.Must(t, err)
-		s.arbiter = newArbiter(false, false)
 		sink := newClusterSink(time.Now)
 		sink.comesBack(false)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
-		go func() { done <- newPump(s, sink).run(ctx) }()
-		h := &pushHandler{server: s, ending: ctx.Done()}
+		run := s.sender.NewRun(ctx, sink)
+		go func() { done <- run.Loop(ctx) }()
 		lease := func(i int) []record.Row {
 			r := leaseRow(byte(i), time.Now().Unix())
 			r.IAID = uint32(i)
 			return []record.Row{r}
 		}
-		for _, tc := range []struct{ most time.Duration }{{pushHold}, {pushHoldShort}, {pushHoldShort}} {
+		for _, tc := range []struct{ most time.Duration }{{push.AckTimeout}, {push.StalledAckTimeout}, {push.StalledAckTimeout}} {
 			began := time.Now()
-			if why := h.submit(lease(1), 100, began, 1); why == "" || time.Since(began) != tc.most || tc.most >= 10*time.Second {
+			if why := s.pushes.Submit(ctx.Done(), lease(1), 100, began, 1); why == nil || time.Since(began) != tc.most || tc.most >= 10*time.Second {
 				t.Errorf("%q after %v, want an error after %v", why, time.Since(began), tc.most)
 			}
 		}
@@ -185,14 +185,14 @@ func TestBreaker(t *testing.T) {
 			<-time.After(time.Millisecond)
 			sink.comesBack(true)
 		}()
-		if why := h.submit(lease(2), 100, time.Now(), 1); why != "" {
+		if why := s.pushes.Submit(ctx.Done(), lease(2), 100, time.Now(), 1); why != nil {
 			t.Error(why)
 		}
 		synctest.Wait()
-		if s.breaker.tripped() {
+		if s.pushes.Stalled() {
 			t.Error("the breaker is open after an acknowledgement")
 		}
-		if n := s.queue.rows; n != 0 {
+		if n := s.pushes.Rows(); n != 0 {
 			t.Errorf("%d rows are not let go of", n)
 		}
 		if got := s.Totals().Late; got != 3 {
@@ -207,72 +207,37 @@ func TestBreaker(t *testing.T) {
 // is back.
 func TestWhatThereIsNoRoomForIsMadeGood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := NewServer(ServerConfig{Leases: "x"})
+		s, err := NewServer(idleConfig(false, true))
 		errtest.Must(t, err)
-		s.arbiter = newArbiter(false, true)
-		w := &readerRun{way: quiet{}, ring: make(chan struct{}, 1), chunks: make(chan record.Chunk)}
-		s.readers = []*readerRun{w}
 		sink := newClusterSink(time.Now)
 		sink.comesBack(false)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
-		go func() { done <- newPump(s, sink).run(ctx) }()
-		h := &pushHandler{server: s, ending: ctx.Done()}
-		many := make([]record.Row, heldMost)
+		run := s.sender.NewRun(ctx, sink)
+		go func() { done <- run.Loop(ctx) }()
+		many := make([]record.Row, push.MaxRows)
 		for i := range many {
 			many[i] = leaseRow('a', time.Now().Unix())
 		}
-		first := make(chan string)
-		go func() { first <- h.submit(many, 100, time.Now(), 1) }()
+		first := make(chan error)
+		go func() { first <- s.pushes.Submit(ctx.Done(), many, 100, time.Now(), 1) }()
 		synctest.Wait()
 		began := time.Now()
-		if why := h.submit(many[:1], 100, began, 2); why == "" || time.Since(began) != 0 {
+		if why := s.pushes.Submit(ctx.Done(), many[:1], 100, began, 2); why == nil || time.Since(began) != 0 {
 			t.Errorf("%q after %v", why, time.Since(began))
 		}
 		synctest.Wait()
-		if len(w.ring) != 0 {
+		if len(run.Lister.Requests) != 0 {
 			t.Error("a statement is asked for while the cluster is away")
 		}
 		sink.comesBack(true)
-		if why := <-first; why != "" {
+		if why := <-first; why != nil {
 			t.Error(why)
 		}
-		<-w.ring
+		<-run.Lister.Requests
 		cancel()
 		<-done
 	})
-}
-
-func TestSkewByPushes(t *testing.T) {
-	var c clock
-	at := time.Unix(someCLTT, 0)
-	if _, ok := c.skew(); ok {
-		t.Error("measured before anything came")
-	}
-	for i, tc := range []struct {
-		after time.Duration // since the last
-		cltt  int64         // relative to the time of arrival
-		want  float64       // seconds
-	}{
-		{0, -40, -39.5}, // what is kept back ends no lease early: believed at once
-		{time.Second, -20, -19.5},
-		{time.Second, 100, -19.5},
-		{time.Second, 101, 101.5}, // two agree
-		{time.Second, 40, 101.5},  // it was kept back for a minute
-		{2 * time.Minute, 40, 101.5},
-		{2 * time.Minute, 41, 41.5}, // nothing better for a whole span
-		{time.Second, 1 << 40, 41.5},
-		{time.Second, 120, 41.5},
-		{time.Second, 200, 41.5}, // these two do not agree
-		{time.Second, 199, 199.5},
-		{2 * time.Minute, 0, 199.5},
-	} {
-		at = at.Add(tc.after)
-		c.note(at.Unix()+tc.cltt, at)
-		if got, ok := c.skew(); (ok || i > 0) && (!ok || got.Seconds() != tc.want) {
-			t.Errorf("%d: %v, want %v s", i, got, tc.want)
-		}
-	}
 }
 
 // TestOneWrongTimeEndsNoOtherLease: a lease of the year 2100 costs only itself.

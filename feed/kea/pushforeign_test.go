@@ -33,7 +33,7 @@ func (l *logged) String() string {
 func TestTheWrongKeaPushes(t *testing.T) {
 	var log logged
 	r := start(t, ServerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	r.server.family.Set(scan.IPv6)
+	r.server.kea.Family.Set(scan.IPv6)
 	for range 3 {
 		reply := r.post(`{"command":"lease4-update","service":["dhcp4"],"arguments":{"ip-address":"192.0.2.7","force-create":true}}`)
 		if reply.status != 200 || reply.result != control.ResultUnsupported {

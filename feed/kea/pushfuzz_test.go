@@ -12,12 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/push"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
 // instantHandler answers without a cluster: everything that is put is acknowledged. The rows are kept.
-func instantHandler(t testing.TB) (h *pushHandler, taken func() []record.Row) {
+func instantHandler(t testing.TB) (h *Server, taken func() []record.Row) {
 	t.Helper()
 	s, err := NewServer(ServerConfig{Leases: "x", now: recordedNow})
 	errtest.Must(t, err)
@@ -29,11 +30,11 @@ func instantHandler(t testing.TB) (h *pushHandler, taken func() []record.Row) {
 		defer close(done)
 		for {
 			select {
-			case <-s.queue.ready:
-				for _, p := range s.queue.take() {
-					rows = append(rows, p.rows...)
-					s.queue.done(p)
-					p.setReceipt(receipt)
+			case <-s.pushes.Ready():
+				for _, p := range s.pushes.Take() {
+					rows = append(rows, p.Rows...)
+					s.pushes.Release(p, true)
+					p.Receipts <- receipt
 				}
 			case <-ending:
 				return
@@ -41,7 +42,7 @@ func instantHandler(t testing.TB) (h *pushHandler, taken func() []record.Row) {
 		}
 	}()
 	t.Cleanup(func() { close(ending); <-done })
-	return &pushHandler{server: s, ending: ending}, func() []record.Row {
+	return s, func() []record.Row {
 		r := rows
 		rows = nil
 		return r
@@ -64,9 +65,9 @@ func FuzzPushBody(f *testing.F) {
 	h, taken := instantHandler(f)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		w := httptest.NewRecorder()
-		before := h.server.Totals()
-		h.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(body)))
-		rows, after := taken(), h.server.Totals()
+		before := h.Totals()
+		h.pushes.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(body)))
+		rows, after := taken(), h.Totals()
 		reply, err := readReply(w.Code, w.Body.Bytes())
 		errtest.Must(t, err)
 		var q struct {
@@ -84,7 +85,7 @@ func FuzzPushBody(f *testing.F) {
 		if reply.result == 0 && len(rows)+refused != leases {
 			t.Errorf("of %d leases %d are taken and %d are counted as bad", leases, len(rows), refused)
 		}
-		if len(reply.failed) != min(refused, failedMost) {
+		if len(reply.failed) != min(refused, push.MaxFailed) {
 			t.Errorf("%d leases are listed as failed and %d are counted", len(reply.failed), refused)
 		}
 		for _, failed := range reply.failed {

@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
+	"github.com/leasehold/leasehold/feed/kea/internal/push"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/waittest"
 )
@@ -53,7 +55,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 	}
 	say(0)
 	var idle []net.Conn
-	for range pushConns + 9 {
+	for range push.MaxConnections + 9 {
 		idle = append(idle, r.dial())
 	}
 	for i := range 10 {
@@ -122,7 +124,7 @@ func TestRubbishIsNotSentBack(t *testing.T) {
 	text := `{"command":"lease6-bulk-apply","arguments":{"leases":[` + strings.Repeat("7,", n)
 	text += strings.SplitAfter(bulk([]map[string]any{someLease(0, nil)}, nil), `"leases":[`)[1]
 	reply := r.post(text)
-	if reply.result != 0 || len(reply.failed) != failedMost || len(reply.raw) > 200*failedMost || !strings.Contains(reply.text, "50000 cannot be used") {
+	if reply.result != 0 || len(reply.failed) != push.MaxFailed || len(reply.raw) > 200*push.MaxFailed || !strings.Contains(reply.text, "50000 cannot be used") {
 		t.Errorf("result %d, %d failed, %d octets: %.300s", reply.result, len(reply.failed), len(reply.raw), reply.raw)
 	}
 	if got := r.server.Totals(); got.Refused != n || len(r.sink.leases) != 1 {
@@ -133,16 +135,16 @@ func TestRubbishIsNotSentBack(t *testing.T) {
 // TestLongRequestsWaitForEachOther, and short ones do not wait for them.
 func TestLongRequestsWaitForEachOther(t *testing.T) {
 	r := start(t, ServerConfig{now: recordedNow})
-	long := wholeRequest(bulk([]map[string]any{someLease(0, map[string]any{"comment": strings.Repeat("x", 2*pushSmall)})}, nil))
+	long := wholeRequest(bulk([]map[string]any{someLease(0, map[string]any{"comment": strings.Repeat("x", 2*push.LongBody)})}, nil))
 	var begun []net.Conn
-	for range pushLarge {
+	for range push.MaxLongRequests {
 		c := r.dial()
 		if _, err := io.WriteString(c, long[:len(long)-1]); err != nil {
 			t.Fatal(err)
 		}
 		begun = append(begun, c)
 	}
-	waittest.Until(t, "all places are taken", func() bool { return len(r.server.large) == pushLarge })
+	waittest.Until(t, "all places are taken", func() bool { return len(r.server.pushes.LongRequests) == push.MaxLongRequests })
 	waits := r.dial()
 	if _, err := io.WriteString(waits, long); err != nil {
 		t.Fatal(err)
@@ -161,7 +163,7 @@ func TestLongRequestsWaitForEachOther(t *testing.T) {
 			t.Fatalf("%v, %v", response, err)
 		}
 	}
-	waittest.Until(t, "all places are free", func() bool { return len(r.server.large) == 0 })
+	waittest.Until(t, "all places are free", func() bool { return len(r.server.pushes.LongRequests) == 0 })
 }
 
 // pipes is a listener within a bubble.
@@ -200,7 +202,7 @@ func TestSlowPeersAreEnded(t *testing.T) {
 		at   int // octets that come at once
 		most time.Duration
 		miss bool
-	}{{"in the header", 0, pushHeader, false}, {"in the body", header, pushRead, true}} {
+	}{{"in the header", 0, push.HeaderTimeout, false}, {"in the body", header, push.ReadTimeout, true}} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := pipes{conns: make(chan net.Conn), done: make(chan struct{})}
@@ -227,7 +229,7 @@ func TestSlowPeersAreEnded(t *testing.T) {
 				}
 				ours.Close()
 				<-wrote
-				if s.breaker.needsResync() != tc.miss {
+				if missed := s.report.LostPushes.Load() > 0 && !s.pushes.Stalled(); missed != tc.miss {
 					t.Errorf("missed: %v", !tc.miss)
 				}
 				cancel()
@@ -242,32 +244,29 @@ func TestSlowPeersAreEnded(t *testing.T) {
 // TestTornRequestIsMadeGoodAtOnce, although nothing else is pushed; many of them cost no more than one statement now and then.
 func TestTornRequestIsMadeGoodAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := NewServer(ServerConfig{Leases: "x"})
+		s, err := NewServer(idleConfig(false, true))
 		errtest.Must(t, err)
-		s.arbiter = newArbiter(false, true)
-		w := newReaderRun(false, false)
-		w.way = quiet{}
-		s.readers = []*readerRun{w}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
-		go func() { done <- newPump(s, newClusterSink(time.Now)).run(ctx) }()
+		run := s.sender.NewRun(ctx, newClusterSink(time.Now))
+		go func() { done <- run.Loop(ctx) }()
 		synctest.Wait()
 		began := time.Now()
-		s.pushMissed()
-		<-w.ring
+		s.report.NoteLostPush()
+		<-run.Lister.Requests
 		if took := time.Since(began); took != 0 {
 			t.Errorf("asked for after %v", took)
 		}
 		for range 100 {
-			s.pushMissed()
+			s.report.NoteLostPush()
 			synctest.Wait()
 		}
-		<-w.ring
-		if took := time.Since(began); took != mendPause {
+		<-run.Lister.Requests
+		if took := time.Since(began); took != merge.RepairPause {
 			t.Errorf("asked for again after %v", took)
 		}
-		<-time.After(2 * mendPause)
-		if len(w.ring) != 0 {
+		<-time.After(2 * merge.RepairPause)
+		if len(run.Lister.Requests) != 0 {
 			t.Error("asked for without need")
 		}
 		cancel()

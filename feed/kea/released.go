@@ -90,7 +90,7 @@ var ErrReply = control.ErrReply
 func NewControl(config ControlConfig) (*Control, error) { return control.NewControl(config) }
 
 // RecordError describes what is wrong with a lease in JSON.
-type RecordError = control.RecordError
+type RecordError = scan.RecordError
 
 // Reasons why Kea refuses a command. Compare a *CommandError with them by errors.Is.
 var (

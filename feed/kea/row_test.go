@@ -15,7 +15,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -136,13 +138,14 @@ func TestPrefixesOfOneNetwork(t *testing.T) {
 // TestPrefixesOfOneNetworkInEveryWay: it is said once, however Kea tells of them.
 func TestPrefixesOfOneNetworkInEveryWay(t *testing.T) {
 	for name, tell := range map[string]func(h *hand, r record.Row){
-		"a line of the lease file": func(h *hand, r record.Row) { h.say(h.file, record.Chunk{Rows: []record.Row{r}, Events: true}) },
-		"a page":                   func(h *hand, r record.Row) { h.say(h.pages, record.Chunk{Rows: []record.Row{r}, Asked: h.now}) },
+		"a line of the lease file": func(h *hand, r record.Row) { h.say(merge.Journal, input.Changes{Rows: []record.Row{r}}) },
+		"a page":                   func(h *hand, r record.Row) { h.say(merge.Lister, input.Snapshot{Rows: []record.Row{r}, Asked: h.now}) },
 		"a push":                   func(h *hand, r record.Row) { h.push(r) },
 	} {
-		h := newHand(t, true)
 		var log strings.Builder
-		h.pump.log = slog.New(slog.NewTextHandler(&log, nil))
+		config := idleConfig(true, true)
+		config.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		h := newHandOf(t, config)
 		for i, prefix := range []string{"2001:db8:1::/56", "2001:db8:1:10::/56", "2001:db8:1::/56", "2001:db8:2::/56"} {
 			r := numbered(i+1, h.now.Unix()+int64(i))
 			r.Prefix, r.Kind = netip.MustParsePrefix(prefix), binding.PD

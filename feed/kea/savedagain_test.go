@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
@@ -100,14 +101,14 @@ func TestFollowedFileSavedAgain(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		got, doubts := map[string]uint32{}, []string{}
-		err := leasefile.NewFollower(leasefile.FollowConfig{Path: path}).Read(ctx, nil, func(_ context.Context, c record.Chunk) error {
-			for _, r := range c.Rows {
+		err := leasefile.NewFollower(leasefile.FollowConfig{Path: path}).Read(ctx, nil, func(_ context.Context, c input.Message) error {
+			for _, r := range rowsOf(c) {
 				got[r.Prefix.String()] = r.IAID
 			}
-			if c.Doubt != "" {
-				doubts = append(doubts, c.Doubt)
+			if is[input.Gap](c) {
+				doubts = append(doubts, c.(input.Gap).Reason)
 			}
-			if c.End && len(got) >= leases {
+			if is[input.End](c) && len(got) >= leases {
 				return enough
 			}
 			return nil

@@ -4,22 +4,23 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/push"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/kea/internal/sender"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // ServerConfig specifies how a Server gets the leases of one Kea, or of an HA pair. At least one of Leases, Control and Push must be set.
@@ -62,154 +63,128 @@ const DefaultResync = time.Hour
 //
 // Two methods run concurrently: the program calls Serve once, and the agent calls Run. Pushes that arrive between two calls of Run are queued.
 type Server struct {
-	config                   ServerConfig
-	family                   *scan.SourceFamily
-	sooner                   bool // see pages.PageReaderConfig
-	log                      *slog.Logger
-	queue                    *queue
-	breaker                  breaker
-	clock                    clock // Kea's clock, as its pushes show it
-	written                  clock // Kea's clock, as its lease file and its lists show it; some may be old, because an operator has added them
-	steps                    clockSteps
-	counter                  serverCounter
-	complaints               *rate.Limiter // limits the log lines about bad input
-	arbiter                  *arbiter
-	lookup                   *leaseLookup
-	strays                   strays          // only the pump uses it, except for strays.notice
-	foreigners               foreigners      // servers of the other family that push to this agent
-	senders                  senders         // the hosts that push to this agent
-	large                    chan struct{}   // semaphore for long requests
-	listed                   control.Memory  // the memory of the resyncs from the command API
-	inForce                  pages.Ledger    // what Kea's next list should have
-	followed                 leasefile.Past  // what earlier runs knew of the lease file
-	memory                   uint64          // memory of the latest resync that had one; only Run uses it
-	sql                      bool            // see record.ResyncStart; only Run uses it
-	ahead                    *time.Duration  // skew when checkClock was called last; only Run uses it
-	subnets                  map[string]bool // the ids that links or leases have had; only Run uses it
-	subnetAdded              bool            // a lease has added one; only Run uses it
-	unpushed                 atomic.Bool     // with pushes alone: Kea's configuration file turns them off
-	lostPushes, mendedPushes atomic.Uint64   // number of lost pushes, and its value when the last complete resync began
-	unread                   unreadLeases
-	heard                    pushSpan                     // only Run uses it
-	lastLook                 atomic.Pointer[time.Time]    // when the cluster last asked for a look; nil: never
-	setup                    atomic.Pointer[record.Setup] // as it was read last; nil: not tried yet
-	budget                   lookBudget                   // only Look uses it
-	pending                  []*pendingPush               // pushes that were sent and are not acknowledged, in order; only Run uses it
+	config ServerConfig
+	kea    *keastate.State
+	report *input.Reporter
+	pushes *push.Receiver
+	sender *sender.Sender
 
-	mu      sync.Mutex
-	readers []*readerRun // of the present run
-	running *pump        // of the present run; nil: there was none
+	// What the inputs of one run leave to those of the next run.
+	filePast   leasefile.Past
+	listMemory control.Memory
+	listLedger pages.Ledger
 }
 
 // NewServer returns a source that follows a running Kea. It starts nothing and opens nothing. The error wraps ErrConfig.
 func NewServer(config ServerConfig) (*Server, error) {
-	if config.Leases == "" && config.Control == nil && config.Push == nil {
+	roles := input.Roles{Journal: config.Leases != "", Lister: config.Control != nil, Pusher: config.Push != nil}
+	switch {
+	case roles == input.Roles{}:
 		return nil, fmt.Errorf("%w: neither a lease file, nor Kea's command API, nor a listener for pushes", scan.ErrConfig)
-	}
-	if config.PushUser == "" && config.PushPassword != "" {
+	case config.PushUser == "" && config.PushPassword != "":
 		return nil, fmt.Errorf("%w: pushes have a password but no user", scan.ErrConfig)
-	}
-	if config.PushEarly && config.Leases == "" && config.Control == nil {
+	case config.PushEarly && !roles.CanResync():
 		return nil, fmt.Errorf("%w: pushes can be answered early only with a lease file or Kea's command API, which replace lost pushes", scan.ErrConfig)
 	}
-	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	if config.now == nil {
-		config.now = time.Now
+	interval := cmp.Or(max(config.Resync, 0), DefaultResync)
+	if config.Resync <= 0 && roles == (input.Roles{Lister: true}) {
+		interval = DefaultPoll
 	}
-	sooner := config.Resync <= 0
-	if sooner {
-		config.Resync = DefaultResync
-		if config.Leases == "" && config.Push == nil {
-			config.Resync = control.DefaultPoll
-		}
-	}
-	s := &Server{
-		config: config, family: newFamily(config), sooner: sooner, log: config.Logger, queue: newQueue(), subnets: map[string]bool{},
-		arbiter: newArbiter(config.Leases != "", config.Control != nil),
-		lookup:  newLeaseLookup(), large: make(chan struct{}, pushLarge), complaints: loglimit.New(),
-	}
+	s := &Server{config: config, kea: newState(config)}
+	s.report = input.NewReporter(s.kea.Log, s.kea.Now)
+	s.pushes = push.NewReceiver(push.Config{Listener: config.Push, User: config.PushUser, Password: config.PushPassword, TLS: config.PushTLS,
+		AnswerEarly: config.PushEarly, ResyncInterval: interval, Roles: roles, Kea: s.kea, Report: s.report})
+	s.sender = sender.New(sender.Config{Roles: roles, NewJournal: s.newFileInput, NewLister: s.newPageReader, Asker: pages.NewAsker(s.kea, s.report),
+		Pusher: s.pushes, Kea: s.kea, Report: s.report, ResyncInterval: interval, EarlyAnswers: config.PushEarly})
 	return s, nil
 }
 
-var _ feed.Reporter = (*Server)(nil)
+func newState(config ServerConfig) *keastate.State {
+	kea := keastate.New(keastate.Config{Control: config.Control, ConfigFile: config.KeaConfig, LeaseFile: config.Leases, Log: config.Logger, Now: config.now})
+	if config.IPv4 {
+		kea.Family.Set(scan.IPv4)
+	}
+	return kea
+}
+
+func (s *Server) newFileInput() input.Journal {
+	countRefused := func(e *scan.LineError) {
+		if !e.Kept {
+			s.report.Refused.Add(1)
+		}
+	}
+	return leasefile.NewInput(leasefile.NewFollower(leasefile.FollowConfig{Path: keaconfig.BehindLinks(s.kea.LeaseFile), Logger: s.kea.Log,
+		Report: countRefused, Past: &s.filePast, Family: s.kea.Family}), s.kea, s.sender.Roles)
+}
+
+func (s *Server) newPageReader() input.Lister {
+	return pages.NewPageReader(pages.PageReaderConfig{Kea: s.kea, Report: s.report, Roles: s.sender.Roles, Page: s.config.Page,
+		Every: s.sender.ResyncInterval, Sooner: s.config.Resync <= 0, Looks: s.sender.GetsLooks, Memory: &s.listMemory, Ledger: &s.listLedger})
+}
+
+var (
+	_ feed.Reporter = (*Server)(nil)
+	_ feed.Looker   = (*Server)(nil)
+	_ feed.Namer    = (*Server)(nil)
+)
+
+// Serve acts as a backup peer of Kea's HA hook, and receives the lease updates that the hook sends. It returns nil when ctx ends, or
+// immediately if ServerConfig.Push is nil. It returns an error if the listener fails. Call Serve once, concurrently with Run.
+func (s *Server) Serve(ctx context.Context) error { return s.pushes.Serve(ctx) }
 
 // Run sends Kea's leases and then their changes, until ctx ends. See feed.Source.
 func (s *Server) Run(ctx context.Context, sink feed.Sink) error {
-	s.readFamily()
-	ctx, cancel := context.WithCancel(ctx)
-	defer func() { s.reconsider(context.Cause(ctx)) }()
-	p, readers := newPump(s, sink), s.newReaders()
-	p.ways, p.ended = readers, ctx.Done()
-	if len(readers) == 0 { // pushes alone
-		feed.WithoutResync(sink)
+	s.kea.ReadFamily()
+	err := s.sender.Run(ctx, sink)
+	if errors.Is(context.Cause(ctx), feed.ErrOtherFamily) && !s.config.IPv4 {
+		s.forgetFamily()
 	}
-	s.mu.Lock()
-	s.readers, s.running = readers, p // nobody else writes them
-	s.mu.Unlock()
-	var group sync.WaitGroup
-	for _, w := range readers {
-		group.Go(func() { w.run(ctx, s.log) })
+	return err
+}
+
+// forgetFamily forgets the family and all leases, because the cluster stores the other family for this source. The operator may then put the right
+// file in place, or start the right server. If pushes alone have set the family, they came from the wrong server.
+func (s *Server) forgetFamily() {
+	var next scan.Family
+	if !s.sender.Roles.CanResync() && s.kea.ConfigFile == "" {
+		next = s.kea.Family.Get().Other()
 	}
-	if s.config.Control != nil {
-		group.Go(func() { s.lookup.run(ctx, s.config.Control, s.warnLimited, p.answers) })
-	}
-	defer group.Wait()
-	defer cancel()
-	return p.run(ctx)
+	s.kea.Family.Set(next)
+	s.sender.ForgetLeases()
+	s.listLedger = pages.Ledger{}
+}
+
+// Look proves what the Server's inputs can prove: see feed.Looker. It reads the lease file to its end. If there is no file, or the file proves
+// nothing, Look returns the begin of Kea's last list, looks up the keys of the request, and brings the next list forward where that is cheap.
+// Pushes alone prove nothing for DHCPv4.
+func (s *Server) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
+	return s.sender.Look(ctx, request)
 }
 
 // Condition returns the current state of the source and of Kea. It is safe for concurrent use.
 func (s *Server) Condition() feed.Condition {
-	s.steps.look(s.config.now()) // the agent asks every few seconds, also while the pump waits for the cluster
-	c := feed.Condition{Refused: s.counter.read().Refused}
-	c.Skew, c.Measured = s.skew()
-	if s.config.Control != nil {
-		if state := s.config.Control.PairState.Load(); state != nil {
-			c.PairState = *state
-		}
-	}
-	if setup := s.setup.Load(); setup != nil {
+	s.kea.Clock.CheckLocalStep(s.kea.Now()) // the agent asks every few seconds, also while the sender waits for the cluster
+	c := feed.Condition{Refused: s.report.Refused.Load(), PairState: s.kea.PairState()}
+	c.Skew, c.Measured = s.kea.Clock.Skew()
+	if setup := s.kea.Setup(); setup != nil {
 		c.Unstored = setup.Unstored
 	}
-	problems := s.problems()
+	problems := s.sender.Problems()
 	c.Trouble, c.Notice, c.NoRelayData, c.Away = problems.Summary(s.IPv4())
 	c.RelayNotice, c.OtherNotice = problems.NoticeParts()
 	return c
 }
 
-// warnLimited logs a warning with a rate limit. It is for events that any peer can cause.
-func (s *Server) warnLimited(message string, args ...any) {
-	if s.complaints.AllowN(s.config.now(), 1) {
-		s.log.Warn(message, args...)
-	}
-}
+// IPv4 reports whether the source is known to follow Kea's DHCPv4 server. It is safe for concurrent use.
+func (s *Server) IPv4() bool { return s.kea.IPv4() }
 
-// pushMissed records that a push was lost, so that a resync follows.
-func (s *Server) pushMissed() {
-	s.lostPushes.Add(1)
-	s.breaker.miss()
-	s.queue.wake()
-}
-
-// skew returns Kea's clock minus this machine's clock: as the command API reports it, or else as estimated from the pushes.
-func (s *Server) skew() (time.Duration, bool) {
-	if s.config.Control != nil {
-		if d, ok := s.config.Control.Skew(); ok {
-			return d, true
-		}
+// NameServer returns the "this-server-name" of Kea's HA hook: see feed.Namer. The first call reads Kea's configuration; later each resync does.
+func (s *Server) NameServer(ctx context.Context) feed.ServerName {
+	if !s.sender.Roles.CanResync() { // only at a resync would the cluster drop the host's name
+		return feed.ServerName{}
 	}
-	d, ok := s.clock.skew()
-	if written, known := s.written.skew(); known {
-		d = max(d, min(written, 0)) // all pushes are late: the lease file shows that Kea's clock is not so far behind
+	if s.kea.Setup() == nil {
+		s.kea.NoteSetup(s.kea.ReadSetup(ctx))
 	}
-	return d, ok
-}
-
-// significantSkew returns the skew, or 0 if it is so small that it may come from Kea's rounding.
-func (s *Server) significantSkew() time.Duration {
-	const least = 2 * time.Second
-	if d, ok := s.skew(); ok && d.Abs() > least {
-		return d
-	}
-	return 0
+	return s.kea.Setup().Name
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/feed/internal/problem"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
-	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/push"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
@@ -417,13 +417,13 @@ func TestEarlyAnswers(t *testing.T) {
 	for i := range 4000 {
 		many = append(many, someLease(i, nil))
 	}
-	for range heldEarly / len(many) {
+	for range push.MaxEarlyRows / len(many) {
 		if reply := r.post(bulk(many, nil)); reply.result != 0 {
 			t.Fatal(reply)
 		}
 	}
 	// The next one has its time for itself.
-	errtest.Must(t, r.sink.has(r.ctx, func() bool { return r.sink.changes == 20+heldEarly/len(many)*len(many) }))
+	errtest.Must(t, r.sink.has(r.ctx, func() bool { return r.sink.changes == 20+push.MaxEarlyRows/len(many)*len(many) }))
 	replied := make(chan pushReply)
 	r.group.Go(func() {
 		reply, err := post(r.ctx, r.client, r.url, bulk(many, nil), nil)
@@ -432,7 +432,7 @@ func TestEarlyAnswers(t *testing.T) {
 		}
 		replied <- reply
 	})
-	errtest.Must(t, r.sink.has(r.ctx, func() bool { return r.server.queue.overloaded() }))
+	errtest.Must(t, r.sink.has(r.ctx, func() bool { return r.server.pushes.Rows() > push.MaxEarlyRows }))
 	select {
 	case reply := <-replied:
 		t.Errorf("answered: %+v", reply)
@@ -444,7 +444,7 @@ func TestEarlyAnswers(t *testing.T) {
 	}
 }
 
-// stuck is a way that does not get on.
+// stuck is an input that has these problems.
 type stuck string
 
 func (s stuck) Problems() (l problem.List) {
@@ -454,11 +454,11 @@ func (s stuck) Problems() (l problem.List) {
 	return l
 }
 
-func (stuck) Read(context.Context, <-chan struct{}, func(context.Context, record.Chunk) error) error {
+func (stuck) Read(context.Context, <-chan struct{}, input.Send) error {
 	return nil
 }
 
-// TestTroubleIsToldOnce: a Kea that is away is the trouble of every way that asks it.
+// TestTroubleIsToldOnce: a Kea that is away is the trouble of every input that asks it.
 func TestTroubleIsToldOnce(t *testing.T) {
 	for _, tc := range []struct{ file, pages, want string }{
 		{"Kea is away", "Kea is away", "Kea is away"},
@@ -467,8 +467,9 @@ func TestTroubleIsToldOnce(t *testing.T) {
 		{"", "Kea is away", "Kea is away"},
 		{"no file", "", "no file"},
 	} {
-		s := &Server{family: new(scan.SourceFamily), config: ServerConfig{now: time.Now}, readers: []*readerRun{{way: stuck(tc.file)}, {way: stuck(tc.pages)}}}
-		if got := s.Condition().Trouble; got != tc.want {
+		h := newHand(t, true)
+		h.run.Journal.Reader, h.run.Lister.Reader = stuck(tc.file), stuck(tc.pages)
+		if got := h.Condition().Trouble; got != tc.want {
 			t.Errorf("%q and %q: %q, want %q", tc.file, tc.pages, got, tc.want)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
@@ -18,13 +20,13 @@ func TestDeletedWhileAClockIsAhead(t *testing.T) {
 	for _, back := range []bool{false, true} { // before the agent has read the lines
 		h := newHand(t, true)
 		lead := time.Duration(0)
-		h.pump.steps.lead = func() time.Duration { return lead }
+		h.kea.Clock.WallLead = func() time.Duration { return lead }
 		set := func(by time.Duration) {
 			h.now, lead = h.now.Add(by), lead+by
-			h.pump.Condition() // the agent asks for it all the time
+			h.Condition() // the agent asks for it all the time
 		}
-		h.say(h.file, record.Chunk{Rows: []record.Row{numbered(1, someCLTT), numbered(2, someCLTT), numbered(3, someCLTT), numbered(4, someCLTT)}, Events: true})
-		h.say(h.file, record.Chunk{Rows: []record.Row{deleted(4, someCLTT)}, Events: true})
+		h.say(merge.Journal, input.Changes{Rows: []record.Row{numbered(1, someCLTT), numbered(2, someCLTT), numbered(3, someCLTT), numbered(4, someCLTT)}})
+		h.say(merge.Journal, input.Changes{Rows: []record.Row{deleted(4, someCLTT)}})
 		h.holds(1, 2, 3)
 		set(24 * time.Hour)
 		if back {
@@ -32,13 +34,13 @@ func TestDeletedWhileAClockIsAhead(t *testing.T) {
 		}
 		released := numbered(3, someCLTT)
 		released.State = record.StateReleased
-		h.say(h.file, record.Chunk{Rows: []record.Row{deleted(1, someCLTT), deleted(2, someCLTT), released}, Events: true})
+		h.say(merge.Journal, input.Changes{Rows: []record.Row{deleted(1, someCLTT), deleted(2, someCLTT), released}})
 		h.holds(1, 2)
-		h.say(h.file, record.Chunk{Rows: []record.Row{deleted(1, someCLTT), deleted(2, someCLTT)}, Asked: h.tick()}) // the file is read again
+		h.say(merge.Journal, input.Snapshot{Rows: []record.Row{deleted(1, someCLTT), deleted(2, someCLTT)}, Asked: h.tick()}) // the file is read again
 		h.holds(1, 2)
 		h.now = h.now.Add(time.Minute)
 		renewed := h.now.Unix()
-		h.say(h.file, record.Chunk{Rows: []record.Row{numbered(1, renewed), deleted(1, renewed)}, Events: true})
+		h.say(merge.Journal, input.Changes{Rows: []record.Row{numbered(1, renewed), deleted(1, renewed)}})
 		h.holds(2)
 	}
 }

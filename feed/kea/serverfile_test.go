@@ -12,14 +12,17 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
+	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
-// script is a way that says what a test wants, once.
-type script []record.Chunk
+// script is a follower that sends the messages of a test, once.
+type script []input.Message
 
-func (s script) Read(ctx context.Context, _ <-chan struct{}, out func(context.Context, record.Chunk) error) error {
+func (s script) Read(ctx context.Context, _ <-chan struct{}, out input.Send) error {
 	for _, c := range s {
 		if err := out(ctx, c); err != nil {
 			return err
@@ -28,13 +31,30 @@ func (s script) Read(ctx context.Context, _ <-chan struct{}, out func(context.Co
 	return nil
 }
 
-func (s script) Problems() problem.List { return nil }
+func (s script) Problems() problem.List    { return nil }
+func (s script) Look(context.Context) bool { return false }
+
+// testInput is a leasefile.Input with its Kea.
+type testInput struct {
+	*leasefile.Input
+	kea *keastate.State
+}
+
+func fileInput(follower leasefile.LineReader, c keastate.Config) testInput {
+	kea := keastate.New(c)
+	return testInput{leasefile.NewInput(follower, kea, input.Roles{Journal: true, Lister: c.Control != nil}), kea}
+}
+
+// poll polls Kea once, and reports whether a resync is due.
+func (in testInput) poll(ctx context.Context) bool {
+	return in.CheckStatus(ctx, in.kea.AskStatus(ctx), discard)
+}
 
 // TestFileOfAServerThatIsBehind: a proof needs all leases of Kea's file, also those of which its partner may have newer versions.
 func TestFileOfAServerThatIsBehind(t *testing.T) {
 	listed := record.Row{Prefix: netip.MustParsePrefix("2001:db8::1/128")}
 	happened := record.Row{Prefix: netip.MustParsePrefix("2001:db8::2/128")}
-	said := script{{Begin: &record.ResyncStart{}}, {Rows: []record.Row{listed}}, {Events: true, Rows: []record.Row{happened}}, {End: true}}
+	said := script{&input.Begin{}, input.Snapshot{Rows: []record.Row{listed}}, input.Changes{Rows: []record.Row{happened}}, input.End{}}
 	for _, tc := range []struct{ state, want string }{
 		{"waiting", "begin ::1/128 ::2/128 end"},
 		{"syncing", "begin ::1/128 ::2/128 end"},
@@ -47,15 +67,15 @@ func TestFileOfAServerThatIsBehind(t *testing.T) {
 		server := httptest.NewServer(kea)
 		defer server.Close()
 		var got []string
-		w := newFileReader(said, newTestControl(t, control.ControlConfig{URL: server.URL}), control.LinkReader{}, nil)
-		err := w.Read(t.Context(), nil, func(_ context.Context, c record.Chunk) error {
+		w := fileInput(said, keastate.Config{Control: newTestControl(t, control.ControlConfig{URL: server.URL})})
+		err := w.Read(t.Context(), nil, func(_ context.Context, c input.Message) error {
 			switch {
-			case c.Begin != nil:
+			case is[*input.Begin](c):
 				got = append(got, "begin")
-			case c.End:
+			case is[input.End](c):
 				got = append(got, "end")
 			}
-			for _, r := range c.Rows {
+			for _, r := range rowsOf(c) {
 				got = append(got, strings.TrimPrefix(r.Prefix.String(), "2001:db8"))
 			}
 			return nil
@@ -75,10 +95,10 @@ func TestStoppedKeaIsOneWarning(t *testing.T) {
 	s, err := NewServer(ServerConfig{Leases: "leases.csv", Control: newTestControl(t, control.ControlConfig{URL: server.URL}),
 		Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	errtest.Must(t, err)
-	w := s.newReaders()[0].way.(*fileReader)
+	w := s.newFileInput().(*leasefile.Input)
 	for _, status := range []string{`{"pid":1,"uptime":1000,"reload":500}`, `[]`, `[]`, `{"pid":1,"uptime":1000,"reload":500}`, `{"pid":1,"uptime":1000,"reload":500}`} {
 		kea.status.Store(status)
-		w.look(t.Context())
+		w.CheckStatus(t.Context(), s.kea.AskStatus(t.Context()), discard)
 	}
 	if got := log.String(); strings.Count(got, "level=WARN") != 1 || strings.Count(got, "Kea answers again") != 1 {
 		t.Errorf("want one warning, and its end:\n%s", got)

@@ -7,54 +7,21 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/waittest"
 )
-
-// TestPace: Kea is left alone as long as nothing happens, looked at at once when something does, and never often.
-func TestPace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
-		p := control.NewPollTimer(control.IdlePoll)
-		defer p.Stop()
-		for i, tc := range []struct {
-			soon, away bool
-			after      time.Duration // of the look, since the last
-		}{
-			{false, false, control.IdlePoll}, {false, false, control.IdlePoll}, {true, true, control.FastPoll}, {false, true, control.FastPoll}, {false, false, control.FastPoll},
-			{true, false, control.FastPoll}, {false, false, control.IdlePoll},
-		} {
-			if tc.soon {
-				p.Soon()
-				p.Soon()
-			}
-			<-p.Timer.C
-			if took := time.Since(began); took != tc.after {
-				t.Errorf("look %d came after %v, want %v", i, took, tc.after)
-			}
-			p.Looked(tc.away)
-			began = time.Now()
-		}
-		<-time.After(control.FastPoll + time.Second)
-		p.Soon()
-		<-p.Timer.C
-		if took := time.Since(began); took != control.FastPoll+time.Second {
-			t.Errorf("not looked at at once, but after %v", took)
-		}
-	})
-}
 
 // TestGlanceLooksAtKea although the next look is due in an hour.
 func TestGlanceLooksAtKea(t *testing.T) {
 	var looks, asked atomic.Int64
 	began := time.Now()
 	kea := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var q request
+		var q recordedCommand
 		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
 			t.Error(err)
 		}
@@ -70,11 +37,11 @@ func TestGlanceLooksAtKea(t *testing.T) {
 		}
 	}))
 	t.Cleanup(kea.Close)
-	b, glances := &book{}, make(chan struct{}, 1)
-	_, _ = follow(t, pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: kea.URL}), Poll: time.Hour, Glances: glances}, b)
+	b := &book{}
+	w, _ := follow(t, pages.PageReaderConfig{Kea: keastate.New(keastate.Config{Control: newTestControl(t, control.ControlConfig{URL: kea.URL}), PollInterval: time.Hour})}, b)
 	b.complete(t, 1)
 	before := looks.Load()
-	glances <- struct{}{}
+	w.Config.Kea.PollSoon.Raise()
 	waittest.Until(t, "a look", func() bool { return looks.Load() == before+1 })
 	if asked.Load() != 1 {
 		t.Errorf("%d pages", asked.Load())
@@ -86,8 +53,6 @@ func TestConnectionsOfKeaTell(t *testing.T) {
 	l := listen(t)
 	s, err := NewServer(ServerConfig{Push: l})
 	errtest.Must(t, err)
-	w := newReaderRun(false, false)
-	s.readers = []*readerRun{w}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(ctx) }()
@@ -100,7 +65,7 @@ func TestConnectionsOfKeaTell(t *testing.T) {
 	told := func(what string) {
 		t.Helper()
 		select {
-		case <-w.glances:
+		case <-s.kea.PollSoon:
 		case <-ctx.Done():
 			t.Fatalf("not told of %s", what)
 		}
@@ -117,7 +82,7 @@ func TestConnectionsOfKeaTell(t *testing.T) {
 	if response, err := http.Get(url); err == nil { // which closes its connection
 		response.Body.Close()
 	}
-	if len(w.glances) != 0 {
+	if len(s.kea.PollSoon) != 0 {
 		t.Error("told too often")
 	}
 	client.CloseIdleConnections()

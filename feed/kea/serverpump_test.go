@@ -6,7 +6,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/sender"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
@@ -22,12 +25,12 @@ func TestPushesShareBatches(t *testing.T) {
 				sink.comesBack(false)
 				ctx, cancel := context.WithCancel(t.Context())
 				done := make(chan struct{})
-				go func() { defer close(done); _ = newPump(s, sink).run(ctx) }() // it ends with ctx
+				go func() { defer close(done); _ = s.sender.NewRun(ctx, sink).Loop(ctx) }() // it ends with ctx
 				defer func() { cancel(); <-done }()
 				const pushes = 5
-				push := func(i int) *pendingPush {
-					h := &pendingPush{rows: []record.Row{numbered(i, time.Now().Unix())}, count: 1, arrived: time.Now(), stated: make(chan (<-chan struct{}), 1)}
-					if !s.queue.put(h) {
+				push := func(i int) *input.Push {
+					h := s.pushes.Put([]record.Row{numbered(i, time.Now().Unix())}, 0, time.Now(), 0)
+					if h == nil {
 						t.Fatal("no room")
 					}
 					synctest.Wait()
@@ -43,7 +46,7 @@ func TestPushesShareBatches(t *testing.T) {
 				}
 				push(1)
 				batches(1)
-				var last *pendingPush
+				var last *input.Push
 				for i := range pushes {
 					last = push(2 + i)
 				}
@@ -52,10 +55,10 @@ func TestPushesShareBatches(t *testing.T) {
 					return
 				}
 				batches(1)
-				<-time.After(flushAfter)
+				<-time.After(sender.FlushAfter)
 				synctest.Wait()
 				batches(2)
-				if len(last.stated) != 1 {
+				if len(last.Receipts) != 1 {
 					t.Error("the last push has no receipt")
 				}
 			})
@@ -76,19 +79,19 @@ func latePushes(t *testing.T, h *hand) {
 	h.now = h.now.Add(time.Hour)
 	const lag = 180
 	for i := 1; i <= 3; i++ {
-		if rows := []record.Row{numbered(i, h.now.Unix())}; len(h.pump.readers) > 1 {
-			h.say(h.file, record.Chunk{Rows: rows, Events: true})
+		if rows := []record.Row{numbered(i, h.now.Unix())}; h.sender.Roles.Journal {
+			h.say(merge.Journal, input.Changes{Rows: rows})
 		} else {
-			h.say(h.pages, record.Chunk{Rows: rows, Asked: h.now})
+			h.say(merge.Lister, input.Snapshot{Rows: rows, Asked: h.now})
 		}
 		old := numbered(i+3, h.now.Unix()-lag)
-		h.pump.clock.note(old.Transaction(), h.now)
+		h.kea.Clock.Pushed.Note(old.Transaction(), h.now)
 		h.push(old)
 	}
-	if len(h.pump.readers) > 1 {
+	if h.sender.Roles.Journal {
 		h.holds(1, 2, 3) // without a lease file, Kea is asked about the others
 	}
-	if d, ok := h.pump.skew(); !ok || d.Abs() > time.Second {
+	if d, ok := h.kea.Clock.Skew(); !ok || d.Abs() > time.Second {
 		t.Errorf("skew %v", d)
 	}
 }

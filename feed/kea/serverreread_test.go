@@ -11,9 +11,21 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
+
+func newAsker(c keastate.Config) *pages.Asker {
+	kea := keastate.New(c)
+	return pages.NewAsker(kea, input.NewReporter(kea.Log, kea.Now))
+}
+
+func answersTo(out chan<- input.Answer) input.Send {
+	return func(_ context.Context, m input.Message) error { out <- m.(input.Answer); return nil }
+}
 
 // TestQuestionOutlivesARun: an address that was to be asked for when a run ended is asked for in the next.
 func TestQuestionOutlivesARun(t *testing.T) {
@@ -22,21 +34,23 @@ func TestQuestionOutlivesARun(t *testing.T) {
 	}))
 	defer kea.Close()
 	asked := newTestControl(t, control.ControlConfig{URL: kea.URL})
-	r, out := newLeaseLookup(), make(chan lookupResult)
-	run := func(ctx context.Context) { r.run(ctx, asked, func(string, ...any) {}, out) }
-	q := lookupRequest{prefix: numbered(1, 0).Prefix, due: time.Now().Add(time.Hour)}
-	r.add(q)
+	now, out := time.Now(), make(chan input.Answer)
 	ended, cancel := context.WithCancel(t.Context())
-	cancel()
+	onClock := func() {}
+	r := newAsker(keastate.Config{Control: asked, Now: func() time.Time { onClock(); return now }})
+	run := func(ctx context.Context) { r.Run(ctx, answersTo(out)) }
+	q := input.Question{Prefix: numbered(1, 0).Prefix, Cause: input.NotListed}
+	r.Ask(q)
+	onClock = cancel // the run ends when it begins to wait for the question's time
 	run(ended)
-	r.waiting[0].due = time.Time{}
-	if !r.add(lookupRequest{prefix: q.prefix}) {
+	now = now.Add(pages.LagAsk)
+	if !r.Ask(input.Question{Prefix: q.Prefix}) {
 		t.Fatal("no room")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); run(ctx) }()
-	if a := <-out; a.prefix != q.prefix || a.lost || a.row != nil {
+	if a := <-out; a.Prefix != q.Prefix || a.Failed || a.Row != nil {
 		t.Errorf("%+v", a)
 	}
 	cancel()
@@ -48,24 +62,24 @@ func TestOneQuestionInVainIsEnough(t *testing.T) {
 	l := listen(t)
 	address := l.Addr().(*net.TCPAddr).String()
 	l.Close()
-	r, out := newLeaseLookup(), make(chan lookupResult, 10)
+	r, out := newAsker(keastate.Config{Control: newTestControl(t, control.ControlConfig{URL: "http://" + address})}), make(chan input.Answer, 10)
 	for i := range 5 {
-		r.add(lookupRequest{prefix: numbered(i+1, 0).Prefix})
+		r.Ask(input.Question{Prefix: numbered(i+1, 0).Prefix})
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		r.run(ctx, newTestControl(t, control.ControlConfig{URL: "http://" + address}), func(string, ...any) {}, out)
+		r.Run(ctx, answersTo(out))
 	}()
-	if a := <-out; !a.lost {
+	if a := <-out; !a.Failed {
 		t.Errorf("%+v", a)
 	}
-	if !r.add(lookupRequest{prefix: numbered(9, 0).Prefix}) {
+	if !r.Ask(input.Question{Prefix: numbered(9, 0).Prefix}) {
 		t.Error("no room")
 	}
-	if a := <-out; a.prefix != numbered(9, 0).Prefix {
-		t.Errorf("%v is asked for", a.prefix)
+	if a := <-out; a.Prefix != numbered(9, 0).Prefix {
+		t.Errorf("%v is asked for", a.Prefix)
 	}
 	cancel()
 	<-done
@@ -98,28 +112,27 @@ func TestPartnersLeaseIsNotEnded(t *testing.T) {
 					uptime(began), uptime(began), tc.state, tc.partner)
 			}))
 			defer kea.Close()
-			h := newHand(t, false)
-			h.pump.config.Control = newTestControl(t, control.ControlConfig{URL: kea.URL})
-			if _, err := h.pump.config.Control.Health(t.Context()); err != nil {
+			h := newHandOf(t, ServerConfig{Control: newTestControl(t, control.ControlConfig{URL: kea.URL})})
+			if _, err := h.kea.Control.Health(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			h.push(numbered(1, someCLTT-60))
 			h.holds(1)
-			if lag := h.pump.lookup.waiting[0].due.Sub(h.now); lag != tc.lag {
+			if lag := h.asker.Waiting()[0].Due.Sub(h.now); lag != tc.lag {
 				t.Errorf("Kea is asked after %v, want %v", lag, tc.lag)
 			}
-			h.pump.lookup.waiting[0].due = time.Time{}
+			h.now = h.now.Add(tc.lag)
 			ctx, cancel := context.WithCancel(t.Context())
-			answers, done := make(chan lookupResult), make(chan struct{})
+			answers, done := make(chan input.Answer), make(chan struct{})
 			go func() {
 				defer close(done)
-				h.pump.lookup.run(ctx, h.pump.config.Control, func(string, ...any) {}, answers)
+				h.asker.Run(ctx, answersTo(answers))
 			}()
 			a := <-answers
 			cancel()
 			<-done
-			a.asked = h.tick()
-			errtest.Must(t, h.pump.answered(t.Context(), a))
+			a.Asked = h.tick()
+			errtest.Must(t, h.run.Handle(t.Context(), merge.Nobody, a))
 			if tc.ends {
 				h.holds()
 			} else {
@@ -134,8 +147,8 @@ func TestOlderLeaseOfAKeaThatMayLackNewerOnes(t *testing.T) {
 	for _, alone := range []bool{false, true} {
 		h := newHand(t, false)
 		h.push(numbered(1, someCLTT))
-		old, q := numbered(1, someCLTT-60), lookupRequest{prefix: numbered(1, 0).Prefix, at: someCLTT}
-		errtest.Must(t, h.pump.answered(t.Context(), lookupResult{lookupRequest: q, row: &old, asked: h.tick(), alone: alone}))
+		old, q := numbered(1, someCLTT-60), input.Question{Prefix: numbered(1, 0).Prefix, Transaction: someCLTT}
+		errtest.Must(t, h.run.Handle(t.Context(), merge.Nobody, input.Answer{Question: q, Row: &old, Asked: h.tick(), Isolated: alone}))
 		if stamp := h.sink.leases[old.Prefix].GetStamp(); (stamp == someCLTT) != alone {
 			t.Errorf("alone %v: a lease of %d", alone, stamp)
 		}

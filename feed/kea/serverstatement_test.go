@@ -1,53 +1,73 @@
 package kea
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/kea/internal/sender"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
 )
 
-// hand is a pump that a test leads by hand.
+// hand is a Server whose inputs do not run: the test passes their messages to the sender.
 type hand struct {
+	*Server
 	t     *testing.T
 	now   time.Time
 	sink  *clusterSink
-	pump  *pump
-	file  *readerRun
-	pages *readerRun
+	run   *sender.Run
+	asker *pages.Asker
 }
 
-func newHand(t *testing.T, followed bool) *hand {
+// newHand returns a hand with Kea's command API, and with a lease file if followed is true.
+func newHand(t *testing.T, followed bool) *hand { return newHandOf(t, idleConfig(followed, true)) }
+
+// idleConfig has inputs that must not be run.
+func idleConfig(file, api bool) ServerConfig {
+	config := ServerConfig{Push: idleListener{}}
+	if file {
+		config.Leases = "x"
+	}
+	if api {
+		config.Control = new(Control)
+		config.Control.Family.Set(scan.IPv6) // else the sender would ask it for the subnets of DHCPv4
+	}
+	return config
+}
+
+func newHandOf(t *testing.T, config ServerConfig) *hand {
 	h := &hand{t: t, now: time.Unix(someCLTT, 0)}
 	h.tick()
-	now := func() time.Time { return h.now }
-	h.sink = newClusterSink(now)
-	s, err := NewServer(ServerConfig{Leases: "x", now: now})
+	config.now = func() time.Time { return h.now }
+	var err error
+	h.Server, err = NewServer(config)
 	errtest.Must(t, err)
-	s.arbiter = newArbiter(followed, true)
-	h.pump = newPump(s, h.sink)
-	h.file, h.pages = newReaderRun(true, false), newReaderRun(false, followed)
-	h.file.way, h.pages.way = quiet{}, quiet{}
-	if followed {
-		s.readers = append(s.readers, h.file)
-	}
-	s.readers = append(s.readers, h.pages)
+	h.sink, h.asker = newClusterSink(config.now), h.sender.Asker.(*pages.Asker)
+	h.run = h.sender.NewRun(t.Context(), h.sink)
 	return h
+}
+
+// nextQuestion returns the oldest question that waits for Kea.
+func (h *hand) nextQuestion() (q pages.Lookup, ok bool) {
+	if waiting := h.asker.Waiting(); len(waiting) > 0 {
+		return waiting[0], true
+	}
+	return q, false
 }
 
 func (h *hand) tick() time.Time {
@@ -55,17 +75,17 @@ func (h *hand) tick() time.Time {
 	return h.now
 }
 
-func (h *hand) say(w *readerRun, c record.Chunk) {
+func (h *hand) say(from merge.Role, m input.Message) {
 	h.t.Helper()
 	h.tick()
-	errtest.Must(h.t, h.pump.chunk(h.t.Context(), w, c))
+	errtest.Must(h.t, h.run.Handle(h.t.Context(), from, m))
 }
 
 func (h *hand) push(r ...record.Row) {
 	h.t.Helper()
-	h.pump.queue.put(&pendingPush{rows: r, count: len(r), arrived: h.tick(), conn: 1, stated: make(chan (<-chan struct{}), 1)})
-	errtest.Must(h.t, h.pump.pushes(h.t.Context()))
-	h.pump.acknowledged()
+	h.pushes.Put(r, 0, h.tick(), 1)
+	errtest.Must(h.t, h.run.SendPushes(h.t.Context()))
+	h.run.ReleasePushes()
 }
 
 // holds checks which of the leases 1, 2, … the cluster has.
@@ -82,21 +102,28 @@ func (h *hand) holds(want ...int) {
 	}
 }
 
-func numbered(i int, cltt int64) record.Row {
-	r := leaseRow(byte(i), cltt)
-	r.Prefix = netip.MustParsePrefix(fmt.Sprintf("2001:db8::%x/128", i))
+const someCLTT = 1795424694
+
+func leaseRow(client byte, cltt int64) record.Row {
+	r := numbered(int(client), cltt)
+	r.Prefix = netip.MustParsePrefix("2001:db8::1/128")
 	return r
+}
+
+func numbered(i int, cltt int64) record.Row {
+	prefix := netip.MustParsePrefix(fmt.Sprintf("2001:db8::%x/128", i))
+	return record.Row{Prefix: prefix, Kind: binding.NA, DUID: []byte{0, 3, byte(i)}, IAID: 7, Valid: 7200, Preferred: 3600, Expire: cltt + 7200, Subnet: []byte("1")}
 }
 
 // TestWhatKeaListsNoMoreEnds: unless it was pushed since Kea was asked.
 func TestWhatKeaListsNoMoreEnds(t *testing.T) {
 	h := newHand(t, false)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(1, someCLTT), numbered(2, someCLTT), numbered(3, someCLTT)}, Asked: h.tick()})
-	h.say(h.pages, record.Chunk{End: true})
+	h.say(merge.Lister, &input.Begin{})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT), numbered(2, someCLTT), numbered(3, someCLTT)}, Asked: h.tick()})
+	h.say(merge.Lister, input.End{})
 	asked := h.tick()
 	h.push(numbered(2, someCLTT+1))
-	h.say(h.pages, record.Chunk{Gone: true, Asked: asked, Rows: []record.Row{{Prefix: numbered(1, 0).Prefix, Kind: binding.NA}, {Prefix: numbered(2, 0).Prefix, Kind: binding.NA}}})
+	h.say(merge.Lister, input.Removed{Rows: []record.Row{{Prefix: numbered(1, 0).Prefix, Kind: binding.NA}, {Prefix: numbered(2, 0).Prefix, Kind: binding.NA}}, Asked: asked})
 	h.holds(2, 3)
 }
 
@@ -104,10 +131,10 @@ func TestStatementSweepsWhatItDidNotHave(t *testing.T) {
 	h := newHand(t, false)
 	h.push(numbered(1, someCLTT), numbered(2, someCLTT), numbered(3, someCLTT))
 	h.now = h.now.Add(20 * time.Second)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Links: []binding.Link{{Label: "subnet 1"}}, Linked: true}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(2, someCLTT), numbered(4, someCLTT)}, Asked: h.tick()})
+	h.say(merge.Lister, &input.Begin{Links: []binding.Link{{Label: "subnet 1"}}, AllLinks: true})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(2, someCLTT), numbered(4, someCLTT)}, Asked: h.tick()})
 	h.push(numbered(5, someCLTT+20))
-	h.say(h.pages, record.Chunk{End: true})
+	h.say(merge.Lister, input.End{})
 	h.holds(2, 4, 5)
 	if !h.sink.links["subnet 1"] || h.sink.resyncs != 1 {
 		t.Errorf("links %v, %d resyncs", h.sink.links, h.sink.resyncs)
@@ -118,15 +145,15 @@ func TestStatementSweepsWhatItDidNotHave(t *testing.T) {
 func TestWhatWasJustPushedIsNotSwept(t *testing.T) {
 	h := newHand(t, false)
 	h.push(numbered(1, someCLTT))
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(2, someCLTT)}, Asked: h.tick()})
-	h.say(h.pages, record.Chunk{End: true})
+	h.say(merge.Lister, &input.Begin{})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(2, someCLTT)}, Asked: h.tick()})
+	h.say(merge.Lister, input.End{})
 	h.holds(1, 2)
-	q, ok := h.pump.lookup.next()
-	if !ok || q.prefix != numbered(1, 0).Prefix || q.due.Sub(h.now) != pages.LagAsk {
+	q, ok := h.nextQuestion()
+	if !ok || q.Prefix != numbered(1, 0).Prefix || q.Due.Sub(h.now) != pages.LagAsk {
 		t.Errorf("asked for: %+v, %v", q, ok)
 	}
-	errtest.Must(t, h.pump.answered(t.Context(), lookupResult{lookupRequest: q, asked: h.tick()}))
+	errtest.Must(t, h.run.Handle(t.Context(), merge.Nobody, input.Answer{Question: q.Question, Asked: h.tick()}))
 	h.holds(2)
 }
 
@@ -134,9 +161,9 @@ func TestWhatWasJustPushedIsNotSwept(t *testing.T) {
 func TestLeftOutLeaseIsNotSwept(t *testing.T) {
 	h := newHand(t, false)
 	h.push(numbered(1, someCLTT))
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(1, someCLTT-50)}, Asked: h.tick()})
-	h.say(h.pages, record.Chunk{End: true})
+	h.say(merge.Lister, &input.Begin{})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT-50)}, Asked: h.tick()})
+	h.say(merge.Lister, input.End{})
 	h.holds(1)
 	if l := h.sink.leases[numbered(1, 0).Prefix]; l.GetStamp() != someCLTT {
 		t.Errorf("%v", l)
@@ -147,8 +174,8 @@ func TestPartialStatementSweepsNothing(t *testing.T) {
 	h := newHand(t, false)
 	h.push(numbered(1, someCLTT))
 	h.now = h.now.Add(time.Hour)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Partial: true}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(2, someCLTT+3600)}, Asked: h.tick()})
+	h.say(merge.Lister, &input.Begin{Partial: true})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(2, someCLTT+3600)}, Asked: h.tick()})
 	h.holds(1, 2)
 	if h.sink.marked != nil || h.sink.resyncs != 0 {
 		t.Error("a resync was begun")
@@ -158,13 +185,13 @@ func TestPartialStatementSweepsNothing(t *testing.T) {
 // TestEndOfAStatementThatBeganAgainSweepsNothing of what the second part has.
 func TestEndOfAStatementThatBeganAgainSweepsNothing(t *testing.T) {
 	h := newHand(t, false)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(1, someCLTT)}, Asked: h.tick()})
+	h.say(merge.Lister, &input.Begin{})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT)}, Asked: h.tick()})
 	h.now = h.now.Add(time.Hour)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(2, someCLTT)}, Asked: h.tick()})
+	h.say(merge.Lister, &input.Begin{})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(2, someCLTT)}, Asked: h.tick()})
 	h.holds(1, 2)
-	h.say(h.pages, record.Chunk{End: true})
+	h.say(merge.Lister, input.End{})
 	h.holds(2)
 }
 
@@ -172,32 +199,32 @@ func TestEndOfAStatementThatBeganAgainSweepsNothing(t *testing.T) {
 // does not list is gone.
 func TestFileSweepsNothingWhereKeaCanBeAsked(t *testing.T) {
 	h := newHand(t, true)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(1, someCLTT), numbered(2, someCLTT)}, Asked: h.tick()})
-	h.say(h.pages, record.Chunk{End: true})
+	h.say(merge.Lister, &input.Begin{})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT), numbered(2, someCLTT)}, Asked: h.tick()})
+	h.say(merge.Lister, input.End{})
 	h.now = h.now.Add(time.Hour)
 	for range 2 {
-		h.say(h.file, record.Chunk{Begin: &record.ResyncStart{}})
-		h.say(h.file, record.Chunk{Rows: []record.Row{numbered(1, someCLTT), numbered(3, someCLTT)}, Asked: h.tick()})
-		h.say(h.file, record.Chunk{End: true})
+		h.say(merge.Journal, &input.Begin{})
+		h.say(merge.Journal, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT), numbered(3, someCLTT)}, Asked: h.tick()})
+		h.say(merge.Journal, input.End{})
 		h.holds(1, 2, 3)
-		if len(h.pages.ring) != 1 || h.sink.resyncs != 1 {
-			t.Fatalf("Kea is asked %d times after the file's statement; %d resyncs", len(h.pages.ring), h.sink.resyncs)
+		if len(h.run.Lister.Requests) != 1 || h.sink.resyncs != 1 {
+			t.Fatalf("Kea is asked %d times after the file's statement; %d resyncs", len(h.run.Lister.Requests), h.sink.resyncs)
 		}
-		<-h.pages.ring
+		<-h.run.Lister.Requests
 	}
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(1, someCLTT)}, Asked: h.tick()})
-	h.say(h.file, record.Chunk{Rows: []record.Row{numbered(4, h.now.Unix())}, Events: true})
-	h.say(h.pages, record.Chunk{End: true})
+	h.say(merge.Lister, &input.Begin{})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT)}, Asked: h.tick()})
+	h.say(merge.Journal, input.Changes{Rows: []record.Row{numbered(4, h.now.Unix())}})
+	h.say(merge.Lister, input.End{})
 	h.holds(1, 4)
 }
 
 func TestDoubtOfTheFileHasKeaAsked(t *testing.T) {
 	h := newHand(t, true)
-	h.say(h.file, record.Chunk{Doubt: "a torn line"})
-	if len(h.pages.ring) != 1 || len(h.file.ring) != 0 {
-		t.Errorf("rung: pages %d, file %d", len(h.pages.ring), len(h.file.ring))
+	h.say(merge.Journal, input.Gap{Reason: "a torn line"})
+	if len(h.run.Lister.Requests) != 1 || len(h.run.Journal.Requests) != 0 {
+		t.Errorf("rung: pages %d, file %d", len(h.run.Lister.Requests), len(h.run.Journal.Requests))
 	}
 }
 
@@ -205,15 +232,15 @@ func TestDoubtOfTheFileHasKeaAsked(t *testing.T) {
 // the cluster compares how old they are.
 func TestLinesOfABackup(t *testing.T) {
 	h := newHand(t, true)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Memory: 1}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(1, someCLTT)}, Asked: h.tick()})
-	h.say(h.file, record.Chunk{Doubt: "the file was truncated", Rewritten: true})
+	h.say(merge.Lister, &input.Begin{Memory: 1})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT)}, Asked: h.tick()})
+	h.say(merge.Journal, input.Gap{Reason: "the file was truncated", Rewritten: true})
 	if h.sink.marked == nil || len(h.sink.marked) != 0 {
 		t.Errorf("the lines belong to Kea's list, which has %v", h.sink.marked)
 	}
-	h.say(h.pages, record.Chunk{End: true})
-	if h.sink.resyncs != 0 || len(h.pages.ring) != 1 {
-		t.Errorf("%d statements ended, %d others are asked for", h.sink.resyncs, len(h.pages.ring))
+	h.say(merge.Lister, input.End{})
+	if h.sink.resyncs != 0 || len(h.run.Lister.Requests) != 1 {
+		t.Errorf("%d statements ended, %d others are asked for", h.sink.resyncs, len(h.run.Lister.Requests))
 	}
 }
 
@@ -221,60 +248,36 @@ func TestLinesOfABackup(t *testing.T) {
 func TestLongStatementForgetsNothing(t *testing.T) {
 	h := newHand(t, false)
 	h.push(numbered(1, someCLTT))
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
+	h.say(merge.Lister, &input.Begin{})
 	for range 100 {
 		h.now = h.now.Add(time.Minute)
-		h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(2, someCLTT)}, Asked: h.tick()})
+		h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(2, someCLTT)}, Asked: h.tick()})
 	}
-	h.say(h.pages, record.Chunk{End: true})
+	h.say(merge.Lister, input.End{})
 	h.holds(1, 2)
 	h.now = h.now.Add(time.Minute)
 	h.push(numbered(3, h.now.Unix()))
-	if n := len(h.pump.arbiter.known); n != 1 {
+	if n := len(slices.Collect(h.sender.Merge.LeasesSince(time.Time{}))); n != 1 {
 		t.Errorf("%d addresses are remembered", n)
 	}
-}
-
-// TestWayThatStandsBy makes a statement whenever it is asked for, and only then.
-func TestWayThatStandsBy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		left := 1
-		w := newReaderRun(false, true)
-		w.way = stubborn{left: &left}
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan struct{})
-		go func() { defer close(done); w.run(ctx, slog.New(slog.DiscardHandler)) }()
-		for range 3 {
-			synctest.Wait()
-			select {
-			case <-w.chunks:
-				t.Error("a statement that nobody asked for")
-			default:
-			}
-			w.want()
-			<-w.chunks
-		}
-		cancel()
-		<-done
-	})
 }
 
 // TestKeaLostItsNewestLeases: Kea has begun again without a lease that came a moment before. It is not asked about that lease, because its answer
 // would look like an end. It is asked about one that it has had since.
 func TestKeaLostItsNewestLeases(t *testing.T) {
 	h := newHand(t, true)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Memory: 1}})
-	h.say(h.pages, record.Chunk{End: true})
+	h.say(merge.Lister, &input.Begin{Memory: 1})
+	h.say(merge.Lister, input.End{})
 	h.push(numbered(1, someCLTT))
 	begun := h.tick()
 	h.push(numbered(2, someCLTT))
 	for range 2 {
-		h.say(h.file, record.Chunk{Begin: &record.ResyncStart{Memory: 3, Since: h.now}})
-		h.say(h.file, record.Chunk{End: true})
-		h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Memory: 2, Loaded: begun}})
-		h.say(h.pages, record.Chunk{End: true})
+		h.say(merge.Journal, &input.Begin{Memory: 3, Since: h.now})
+		h.say(merge.Journal, input.End{})
+		h.say(merge.Lister, &input.Begin{Memory: 2, Loaded: begun})
+		h.say(merge.Lister, input.End{})
 	}
-	if asked := h.pump.lookup.waiting; len(asked) != 1 || asked[0].prefix != numbered(2, someCLTT).Prefix {
+	if asked := h.asker.Waiting(); len(asked) != 1 || asked[0].Prefix != numbered(2, someCLTT).Prefix {
 		t.Errorf("Kea is asked about %v", asked)
 	}
 }
@@ -283,17 +286,17 @@ func TestKeaLostItsNewestLeases(t *testing.T) {
 // if Kea had it: when Kea later drops the old lease, the client still has his.
 func TestKeaWithAnOldLeaseFile(t *testing.T) {
 	for _, followed := range []bool{false, true} { // the file alone, and pages alone
-		h := newHand(t, followed)
-		way := h.pages
+		h := newHandOf(t, idleConfig(followed, !followed))
+		way := merge.Lister
 		if followed {
-			way, h.pump.readers = h.file, []*readerRun{h.file}
+			way = merge.Journal
 		}
-		h.say(way, record.Chunk{Begin: &record.ResyncStart{Memory: 1}})
-		h.say(way, record.Chunk{End: true})
+		h.say(way, &input.Begin{Memory: 1})
+		h.say(way, input.End{})
 		h.push(numbered(1, someCLTT))
 		begun := h.tick()
-		h.say(way, record.Chunk{Begin: &record.ResyncStart{Memory: 2, Since: begun, Loaded: begun}})
-		h.say(way, record.Chunk{Rows: []record.Row{numbered(1, someCLTT-50), numbered(2, someCLTT-50)}, Asked: h.tick()})
+		h.say(way, &input.Begin{Memory: 2, Since: begun, Loaded: begun})
+		h.say(way, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT-50), numbered(2, someCLTT-50)}, Asked: h.tick()})
 		if h.sink.marked[numbered(1, 0).Prefix] || !h.sink.marked[numbered(2, 0).Prefix] {
 			t.Errorf("followed %v: the new Kea's list has %v", followed, h.sink.marked)
 		}
@@ -304,19 +307,19 @@ func TestKeaWithAnOldLeaseFile(t *testing.T) {
 func TestPageOlderThanWhatIsRememberedIsReadAgain(t *testing.T) {
 	slowtest.Skip(t)
 	h := newHand(t, false)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
+	h.say(merge.Lister, &input.Begin{})
 	asked := h.tick()
 	h.push(numbered(1, someCLTT))
-	many := make([]record.Row, recentMost)
+	many := make([]record.Row, merge.MaxRecent)
 	for i := range many {
 		many[i] = leaseRow('b', someCLTT)
 		many[i].Prefix = netip.MustParsePrefix(fmt.Sprintf("2001:db8:1::%x:%x/128", i>>8, i&255))
 	}
 	h.push(many...)
 	h.push(many[0])
-	h.say(h.pages, record.Chunk{Rows: []record.Row{numbered(1, someCLTT-1)}, Asked: asked})
-	h.say(h.pages, record.Chunk{End: true})
-	if len(h.pages.ring) != 1 {
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{numbered(1, someCLTT-1)}, Asked: asked})
+	h.say(merge.Lister, input.End{})
+	if len(h.run.Lister.Requests) != 1 {
 		t.Error("no other statement is asked for")
 	}
 }
@@ -325,13 +328,13 @@ func TestPageOlderThanWhatIsRememberedIsReadAgain(t *testing.T) {
 func TestWhatHasRunOut(t *testing.T) {
 	h := newHand(t, true)
 	old := numbered(1, someCLTT-7300)
-	h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
-	h.say(h.pages, record.Chunk{Rows: []record.Row{old, numbered(2, someCLTT)}, Asked: h.tick()})
-	h.say(h.pages, record.Chunk{End: true})
+	h.say(merge.Lister, &input.Begin{})
+	h.say(merge.Lister, input.Snapshot{Rows: []record.Row{old, numbered(2, someCLTT)}, Asked: h.tick()})
+	h.say(merge.Lister, input.End{})
 	h.holds(2)
 	reclaimed := old
 	reclaimed.State = record.StateReclaimed
-	h.say(h.file, record.Chunk{Rows: []record.Row{old, reclaimed}, Events: true})
+	h.say(merge.Journal, input.Changes{Rows: []record.Row{old, reclaimed}})
 	h.holds(2)
 	if len(h.sink.ends) != 0 {
 		t.Errorf("%v", h.sink.ends)
@@ -342,6 +345,12 @@ func TestWhatHasRunOut(t *testing.T) {
 // was not set.
 func TestKeasClockPutForward(t *testing.T) {
 	h := newHand(t, false)
+	setSkew := func(skew time.Duration, known bool) {
+		if h.kea.Clock.Pushed = (keastate.SkewEstimate{}); known {
+			h.kea.Clock.Pushed.Note(h.now.Add(skew).Unix(), h.now)
+			h.kea.Clock.Pushed.Note(h.now.Add(skew).Unix(), h.now) // a second push confirms it
+		}
+	}
 	for i, tc := range []struct {
 		known               bool
 		before, after       time.Duration // Kea's clock is ahead by this when a statement begins, and when it ends
@@ -353,11 +362,11 @@ func TestKeasClockPutForward(t *testing.T) {
 		{true, 4 * time.Hour, 4 * time.Hour, 2, 2},
 		{true, 0, 0, 3, 3},
 	} {
-		h.pump.clock.now, h.pump.clock.some = tc.before, tc.known
-		h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{Memory: 7}})
+		setSkew(tc.before, tc.known)
+		h.say(merge.Lister, &input.Begin{Memory: 7})
 		begun := h.sink.forward
-		h.pump.clock.now = tc.after
-		h.say(h.pages, record.Chunk{End: true})
+		setSkew(tc.after, tc.known)
+		h.say(merge.Lister, input.End{})
 		if begun != tc.wantBegun || h.sink.forward != tc.wantDone {
 			t.Errorf("statement %d: told %d times, then %d", i, begun, h.sink.forward)
 		}
@@ -370,15 +379,15 @@ func TestReclaimedAfterRelease(t *testing.T) {
 	for _, events := range []bool{true, false} {
 		h := newHand(t, true)
 		lease := numbered(1, someCLTT)
-		h.say(h.file, record.Chunk{Rows: []record.Row{lease}, Events: true})
+		h.say(merge.Journal, input.Changes{Rows: []record.Row{lease}})
 		lease.State, lease.Valid = record.StateReclaimed, 0
 		if events {
-			h.say(h.file, record.Chunk{Rows: []record.Row{lease}, Events: true})
+			h.say(merge.Journal, input.Changes{Rows: []record.Row{lease}})
 			h.holds(1)
 			continue
 		}
-		h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
-		h.say(h.pages, record.Chunk{Rows: []record.Row{lease}, Asked: h.tick()})
+		h.say(merge.Lister, &input.Begin{})
+		h.say(merge.Lister, input.Snapshot{Rows: []record.Row{lease}, Asked: h.tick()})
 		h.holds()
 	}
 }
@@ -418,36 +427,6 @@ func TestFileAndPushesTogether(t *testing.T) {
 	if c := r.server.Condition(); c.Trouble != "" || c.Refused != 0 {
 		t.Errorf("%+v", c)
 	}
-}
-
-// stubborn is a way that fails a few times.
-type stubborn struct {
-	quiet
-	left *int
-}
-
-func (s stubborn) Read(ctx context.Context, _ <-chan struct{}, out func(context.Context, record.Chunk) error) error {
-	if *s.left--; *s.left >= 0 {
-		return os.ErrPermission
-	}
-	return out(ctx, record.Chunk{Begin: &record.ResyncStart{}})
-}
-
-func TestWayThatFailsBeginsAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		left := 3
-		w := &readerRun{way: stubborn{left: &left}, ring: make(chan struct{}, 1), chunks: make(chan record.Chunk)}
-		done := make(chan struct{})
-		go func() { defer close(done); w.run(t.Context(), slog.New(slog.DiscardHandler)) }()
-		synctest.Wait()
-		if w.problems().Trouble() != os.ErrPermission.Error() {
-			t.Errorf("trouble %q", w.problems().Trouble())
-		}
-		if c := <-w.chunks; c.Begin == nil || w.problems().Trouble() != "" {
-			t.Errorf("%+v, trouble %q", c, w.problems().Trouble())
-		}
-		<-done
-	})
 }
 
 func TestConfigurationsThatCannotWork(t *testing.T) {

@@ -10,7 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
@@ -45,7 +46,7 @@ func TestLeasesOfOneNetwork(t *testing.T) {
 				h, leases := newHand(t, followed), make([]*record.Row, len(inOneNetwork))
 				tell := func(r record.Row) {
 					if followed {
-						h.say(h.file, record.Chunk{Rows: []record.Row{r}, Events: true})
+						h.say(merge.Journal, input.Changes{Rows: []record.Row{r}})
 					} else {
 						h.push(r)
 					}
@@ -79,9 +80,9 @@ func TestLeasesOfOneNetwork(t *testing.T) {
 								rows = append(rows, *leases[j])
 							}
 						}
-						h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
-						h.say(h.pages, record.Chunk{Rows: rows, Asked: h.tick()})
-						h.say(h.pages, record.Chunk{End: true})
+						h.say(merge.Lister, &input.Begin{})
+						h.say(merge.Lister, input.Snapshot{Rows: rows, Asked: h.tick()})
+						h.say(merge.Lister, input.End{})
 					}
 					tell(numbered(9, h.now.Unix())) // somebody else's
 					want, renewed := -1, int64(0)
@@ -110,11 +111,11 @@ func TestLeasesOfOneNetworkInAList(t *testing.T) {
 			want int
 		}{{renewed, newer}, {renewed, newer}, {renewed[1-newer : 2-newer], 1 - newer}} {
 			h.now = h.now.Add(time.Minute)
-			h.say(h.pages, record.Chunk{Begin: &record.ResyncStart{}})
+			h.say(merge.Lister, &input.Begin{})
 			rows, before := slices.Clone(tc.rows), h.sink.changes
 			record.NewestFirst(rows)
-			h.say(h.pages, record.Chunk{Rows: rows, Asked: h.tick()})
-			h.say(h.pages, record.Chunk{End: true})
+			h.say(merge.Lister, input.Snapshot{Rows: rows, Asked: h.tick()})
+			h.say(merge.Lister, input.End{})
 			if got := h.client(); got != tc.want || h.sink.changes != before+1 {
 				t.Errorf("the cluster has the lease of client %d, want %d, of %d in the list, after %d changes", got, tc.want, len(tc.rows), h.sink.changes-before)
 			}
@@ -125,30 +126,28 @@ func TestLeasesOfOneNetworkInAList(t *testing.T) {
 // TestOlderLeaseIsAskedFor: it has no bits behind its length, and nobody knew that there would be another one.
 func TestOlderLeaseIsAskedFor(t *testing.T) {
 	h := newHand(t, true)
-	h.pump.config.Control = new(control.Control)
 	released := delegated(1, someCLTT)
 	released.State = record.StateReleased
-	h.say(h.file, record.Chunk{Rows: []record.Row{delegated(0, someCLTT-9), numbered(9, someCLTT), delegated(1, someCLTT), released}, Events: true})
-	if q, ok := h.pump.lookup.next(); ok {
-		t.Errorf("Kea is asked for %v, which is known", q.prefix)
+	h.say(merge.Journal, input.Changes{Rows: []record.Row{delegated(0, someCLTT-9), numbered(9, someCLTT), delegated(1, someCLTT), released}})
+	if q, ok := h.nextQuestion(); ok {
+		t.Errorf("Kea is asked for %v, which is known", q.Prefix)
 	}
 	other := delegated(0, someCLTT-9)
 	other.Prefix = netip.MustParsePrefix("2001:db8:2::/56")
 	h = newHand(t, true)
-	h.pump.config.Control = new(control.Control)
-	h.say(h.file, record.Chunk{Rows: []record.Row{delegated(0, someCLTT-9), other, delegated(1, someCLTT), released}, Events: true})
-	q, ok := h.pump.lookup.next()
-	if !ok || q.prefix.String() != inOneNetwork[0] {
-		t.Fatalf("Kea is asked for %v, %v", q.prefix, ok)
+	h.say(merge.Journal, input.Changes{Rows: []record.Row{delegated(0, someCLTT-9), other, delegated(1, someCLTT), released}})
+	q, ok := h.nextQuestion()
+	if !ok || q.Prefix.String() != inOneNetwork[0] {
+		t.Fatalf("Kea is asked for %v, %v", q.Prefix, ok)
 	}
 	row := delegated(0, someCLTT-9)
-	errtest.Must(t, h.pump.answered(t.Context(), lookupResult{lookupRequest: q, row: &row, asked: h.tick()}))
+	errtest.Must(t, h.run.Handle(t.Context(), merge.Nobody, input.Answer{Question: q.Question, Row: &row, Asked: h.tick()}))
 	if got := h.client(); got != 0 {
 		t.Errorf("the cluster has the lease of client %d", got)
 	}
-	h = newHand(t, true) // nobody can be asked
-	h.say(h.file, record.Chunk{Rows: []record.Row{delegated(0, someCLTT-9), other, delegated(1, someCLTT), released}, Events: true})
-	if len(h.file.ring) != 1 {
+	h = newHandOf(t, idleConfig(true, false)) // nobody can be asked
+	h.say(merge.Journal, input.Changes{Rows: []record.Row{delegated(0, someCLTT-9), other, delegated(1, someCLTT), released}})
+	if len(h.run.Journal.Requests) != 1 {
 		t.Error("the lease file is not read again")
 	}
 }

@@ -17,9 +17,11 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/slowtest"
@@ -43,41 +45,41 @@ type book struct {
 	hook     func(page int) // run within the way, after each page of a statement
 }
 
-func (b *book) take(ctx context.Context, c record.Chunk) error {
+func (b *book) take(ctx context.Context, c input.Message) error {
 	b.mu.Lock()
 	switch {
-	case c.Begin != nil:
-		b.leases, b.links, b.linked, b.partial = map[string]string{}, c.Begin.Links, c.Begin.Linked, c.Begin.Partial
+	case is[*input.Begin](c):
+		b.leases, b.links, b.linked, b.partial = map[string]string{}, c.(*input.Begin).Links, c.(*input.Begin).AllLinks, c.(*input.Begin).Partial
 		b.begins, b.open, b.pages = b.begins+1, true, 0
 		b.latest = time.Now()
-	case c.End:
+	case is[input.End](c):
 		b.ends++
 		b.open, b.whole = false, maps.Clone(b.leases)
-	case c.Receipt != nil:
+	case is[input.ReceiptRequest](c):
 		acknowledge(c)
 	default:
-		if c.Asked.Before(b.latest) || c.Asked.After(time.Now()) || c.Events || len(c.Rows) == 0 {
+		if askedAt(c).Before(b.latest) || askedAt(c).After(time.Now()) || is[input.Changes](c) || len(rowsOf(c)) == 0 {
 			b.disorder = "a page asked at the wrong time, of events, or empty"
 		}
-		b.latest = c.Asked
+		b.latest = askedAt(c)
 		b.pages++
-		for _, r := range c.Rows {
+		for _, r := range rowsOf(c) {
 			b.leases[r.Prefix.Addr().String()] = summaryOf(r)
 		}
 	}
 	hook, page := b.hook, b.pages
 	b.mu.Unlock()
-	if hook != nil && page > 0 && len(c.Rows) > 0 {
+	if hook != nil && page > 0 && len(rowsOf(c)) > 0 {
 		hook(page)
 	}
 	return ctx.Err()
 }
 
 // acknowledge gives the receipt of a cluster that has everything.
-func acknowledge(c record.Chunk) {
+func acknowledge(c input.Message) {
 	receipt := make(chan struct{})
 	close(receipt)
-	c.Receipt <- receipt
+	c.(input.ReceiptRequest) <- receipt
 }
 
 // get is a value of the book under its lock.
@@ -100,15 +102,18 @@ func follow(t *testing.T, config pages.PageReaderConfig, b *book) (w *pages.Page
 	if config.Pause == nil {
 		config.Pause = func(time.Duration) time.Duration { return 0 }
 	}
-	if config.Poll == 0 {
-		config.Poll = 20 * time.Millisecond
+	if config.Kea.PollInterval == keastate.IdlePoll {
+		config.Kea.PollInterval = 20 * time.Millisecond
 	}
 	w, ring = pages.NewPageReader(config), make(chan struct{}, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
+	var poller sync.WaitGroup
+	poller.Go(func() { config.Kea.Poll(ctx) })
 	go func() { done <- w.Read(ctx, ring, b.take) }()
 	t.Cleanup(func() {
 		cancel()
+		poller.Wait()
 		if err := <-done; !errors.Is(err, context.Canceled) {
 			t.Errorf("the walk ended with %v", err)
 		}
@@ -131,7 +136,7 @@ func TestWalkEqualsGetAll(t *testing.T) {
 	}
 	for _, size := range []int{100, 250, 1000, 2000, 3000} {
 		b := &book{}
-		_, _ = follow(t, pages.PageReaderConfig{Control: k.asks(), Page: size}, b)
+		_, _ = follow(t, pages.PageReaderConfig{Kea: stateOf(k.asks()), Page: size}, b)
 		if got := b.complete(t, 1); !maps.Equal(want, got) {
 			t.Fatalf("pages of %d (-Kea +walk):\n%.3000s", size, cmp.Diff(want, got))
 		}
@@ -165,7 +170,7 @@ func TestWalkOfChangingKea(t *testing.T) {
 			k.must("lease6-del", map[string]any{"ip-address": madeLease(i)["ip-address"], "type": madeLease(i)["type"]}, nil)
 		}
 	}
-	_, ring := follow(t, pages.PageReaderConfig{Control: k.asks(), Page: 100}, b)
+	_, ring := follow(t, pages.PageReaderConfig{Kea: stateOf(k.asks()), Page: 100}, b)
 	got := b.complete(t, 1)
 	for a, want := range stays {
 		if got[a] != want {
@@ -199,7 +204,7 @@ func TestWalkBeginsAnewWhenKeaRestarts(t *testing.T) {
 			k.start()
 		}
 	}
-	w, _ := follow(t, pages.PageReaderConfig{Control: k.asks(), Page: 100}, b)
+	w, _ := follow(t, pages.PageReaderConfig{Kea: stateOf(k.asks()), Page: 100}, b)
 	got := b.complete(t, 1)
 	if want := k.all(); !maps.Equal(want, got) {
 		t.Errorf("(-Kea +walk):\n%.3000s", cmp.Diff(want, got))
@@ -234,7 +239,7 @@ func TestWalkBeginsAnewWhenKeaRestarts(t *testing.T) {
 func TestWalkWaitsForKea(t *testing.T) {
 	k := newKea(t, nil)
 	b := &book{}
-	w, _ := follow(t, pages.PageReaderConfig{Control: k.asks()}, b)
+	w, _ := follow(t, pages.PageReaderConfig{Kea: stateOf(k.asks())}, b)
 	waittest.Until(t, "trouble", func() bool { return strings.Contains(w.Problems().Trouble(), "is Kea running") })
 	k.start()
 	if got := b.complete(t, 1); len(got) != 0 {
@@ -257,7 +262,7 @@ func TestWalkWithoutTheHook(t *testing.T) {
 	k := newKea(t, map[string]any{"hooks-libraries": []any{}})
 	k.start()
 	b, logged := &book{}, make(chan string, 100)
-	w, _ := follow(t, pages.PageReaderConfig{Control: k.asks(), Logger: slog.New(slog.NewTextHandler(lineWriter(logged), &slog.HandlerOptions{Level: slog.LevelWarn}))}, b)
+	w, _ := follow(t, pages.PageReaderConfig{Kea: keastate.New(keastate.Config{Control: k.asks(), Log: slog.New(slog.NewTextHandler(lineWriter(logged), &slog.HandlerOptions{Level: slog.LevelWarn}))})}, b)
 	line := <-logged
 	for !strings.Contains(line, "retrying") {
 		line = <-logged
@@ -294,7 +299,7 @@ func TestWalkOfLargeLeases(t *testing.T) {
 	}))
 	defer server.Close()
 	b := &book{}
-	_, _ = follow(t, pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: server.URL, Longest: 32 << 10}), Page: 20}, b)
+	_, _ = follow(t, pages.PageReaderConfig{Kea: stateOf(newTestControl(t, control.ControlConfig{URL: server.URL, Longest: 32 << 10})), Page: 20}, b)
 	if got := b.complete(t, 1); len(got) != 20 {
 		t.Errorf("%d leases", len(got))
 	}
@@ -305,7 +310,7 @@ func TestWalkOnce(t *testing.T) {
 	server := httptest.NewServer(&pagesModel{leases: map[string]map[string]any{"x": madeLease(0)}, tell: true, pid: 1, began: time.Now(), touched: map[string]bool{}, textual: true})
 	defer server.Close()
 	b := &book{}
-	w := pages.NewPageReader(pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: server.URL}), Once: true})
+	w := pages.NewPageReader(pages.PageReaderConfig{Kea: stateOf(newTestControl(t, control.ControlConfig{URL: server.URL})), Roles: input.Roles{Journal: true, Lister: true}})
 	for n := 1; n <= 2; n++ {
 		if err := w.Read(t.Context(), nil, b.take); err != nil || b.begins != n || b.ends != n || len(b.leases) != 1 {
 			t.Fatalf("%d begins, %d ends, %d leases, error %v; want %d statements", b.begins, b.ends, len(b.leases), err, n)
@@ -337,7 +342,7 @@ func TestStatementsComeSoonerWhereTheyCostLittle(t *testing.T) {
 		tc.config.Control = asked
 		s, err := NewServer(tc.config)
 		errtest.Must(t, err)
-		w := s.newReaders()[0].way.(*pages.PageReader)
+		w := s.newPageReader().(*pages.PageReader)
 		if w.Cost = tc.cost; w.Interval() != tc.want {
 			t.Errorf("%s: every %v, want %v", tc.name, w.Interval(), tc.want)
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
@@ -145,23 +146,23 @@ func TestPairedKeaIsReadAgain(t *testing.T) {
 			kea := &partnered{state: tc.state, pagesOnly: tc.pagesOnly, database: tc.database, began: time.Now().Unix()}
 			server := httptest.NewServer(kea)
 			defer server.Close()
-			w := pages.NewPageReader(pages.PageReaderConfig{Control: newTestControl(t, control.ControlConfig{URL: server.URL}), Once: true, Lag: time.Millisecond})
+			w := pages.NewPageReader(pages.PageReaderConfig{Kea: stateOf(newTestControl(t, control.ControlConfig{URL: server.URL})), Lag: time.Millisecond, Roles: input.Roles{Journal: true, Lister: true}})
 			if tc.late {
 				w.Config.Stale = time.Nanosecond
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			var got []string
-			err := w.Read(ctx, nil, func(_ context.Context, c record.Chunk) error {
+			err := w.Read(ctx, nil, func(_ context.Context, c input.Message) error {
 				switch {
-				case c.Begin != nil:
+				case is[*input.Begin](c):
 					if len(got) > 0 {
 						w.Config.Stale = time.Hour
 					}
 					got = append(got, "begin")
-				case c.End:
+				case is[input.End](c):
 					got = append(got, "end")
-				case c.Receipt != nil:
+				case is[input.ReceiptRequest](c):
 					got = append(got, "acknowledged")
 					if tc.restarts {
 						tc.restarts = false
@@ -169,8 +170,8 @@ func TestPairedKeaIsReadAgain(t *testing.T) {
 					}
 					acknowledge(c)
 				}
-				for i := range c.Rows {
-					got = append(got, newsOf(&c.Rows[i], c.Gone, kea.began))
+				for i := range rowsOf(c) {
+					got = append(got, newsOf(&rowsOf(c)[i], is[input.Removed](c), kea.began))
 				}
 				return nil
 			})

@@ -57,7 +57,7 @@ func TestPagesBesideClients(t *testing.T) {
 			t.Run(fmt.Sprintf("%d per second, pause: %s", rate, way.name), func(t *testing.T) {
 				told := "no statement"
 				if way.name != "no pages" {
-					told = whileReading(t, pages.PageReaderConfig{Control: k.asks(), Pause: way.pause}, func() { t.Log(perfdhcp(t, generator, server, rate, each)) })
+					told = whileReading(t, pages.PageReaderConfig{Kea: stateOf(k.asks()), Pause: way.pause}, func() { t.Log(perfdhcp(t, generator, server, rate, each)) })
 				} else {
 					t.Log(perfdhcp(t, generator, server, rate, each))
 				}

@@ -18,32 +18,13 @@ import (
 type Page struct {
 	Family scan.Family
 	Rows   []record.Row
-	Listed int            // leases of the page, also those that cannot be read
-	Bad    []*RecordError // of those
-	Unread record.Unread  // the leases of Bad
-	Cursor string         // the last lease's address as Kea writes it, from which the next page goes on
-	Asked  time.Time      // before Kea was asked
-	Took   time.Duration  // until the answer was there
+	Listed int                 // leases of the page, also those that cannot be read
+	Bad    []*scan.RecordError // of those
+	Unread record.Unread       // the leases of Bad
+	Cursor string              // the last lease's address as Kea writes it, from which the next page goes on
+	Asked  time.Time           // before Kea was asked
+	Took   time.Duration       // until the answer was there
 }
-
-// RecordError describes what is wrong with a lease in JSON.
-type RecordError struct {
-	Place string // the command, and the lease's position in it
-	Field string // the invalid JSON member; empty if the error is about the whole lease
-	Kept  bool   // the lease is used, only without this field
-	Err   error
-}
-
-// Error returns the place and the member, followed by the cause.
-func (e *RecordError) Error() string {
-	if e.Field == "" {
-		return fmt.Sprintf("%s: %v", e.Place, e.Err)
-	}
-	return fmt.Sprintf("%s: field %s: %v", e.Place, e.Field, e.Err)
-}
-
-// Unwrap returns what is wrong in Kea's answer, without the place.
-func (e *RecordError) Unwrap() error { return e.Err }
 
 // FirstPage is the cursor of the first page.
 const FirstPage = "start"
@@ -75,7 +56,7 @@ func (p *Page) Read(arguments json.RawMessage, place string) error {
 	for i, text := range content.Leases {
 		var r record.Row
 		if err := record.ParseLease(p.Family, text, &r); err != nil {
-			p.Bad = append(p.Bad, NewRecordError(err, fmt.Sprintf("%s: lease %d %s", place, i+1, leaseAddress(text))))
+			p.Bad = append(p.Bad, scan.NewRecordError(err, fmt.Sprintf("%s: lease %d %s", place, i+1, leaseAddress(text))))
 			p.Unread.AddJSON(p.Family, text)
 			continue
 		}
@@ -103,14 +84,8 @@ func leaseAddress(text []byte) string {
 	return raw.Address
 }
 
-// NewRecordError gives a fieldError its place in an answer of Kea.
-func NewRecordError(err error, place string) *RecordError {
-	e := scan.NewLineError(err, place, 0, false)
-	return &RecordError{Place: place, Field: e.Field, Err: e.Err}
-}
-
 // Lease asks Kea for one lease; found is false when Kea has none. asked is when it was asked. The error of a lease that
-// cannot be read is a *RecordError.
+// cannot be read is a *scan.RecordError.
 func (c *Control) Lease(ctx context.Context, address netip.Addr, kind binding.Kind) (r record.Row, found bool, asked time.Time, err error) {
 	command, arguments := c.Spell("lease6-get"), map[string]any{"ip-address": address.String()}
 	if !address.Is4() {
@@ -124,7 +99,7 @@ func (c *Control) Lease(ctx context.Context, address netip.Addr, kind binding.Ki
 		return record.Row{}, false, answer.asked, err
 	}
 	if err := record.ParseLease(c.Family.Get(), answer.Arguments, &r); err != nil {
-		return record.Row{}, false, answer.asked, NewRecordError(err, fmt.Sprintf("%s of %v", command, address))
+		return record.Row{}, false, answer.asked, scan.NewRecordError(err, fmt.Sprintf("%s of %v", command, address))
 	}
 	return r, true, answer.asked, nil
 }

@@ -245,3 +245,6 @@ func (c *Control) Received(ctx context.Context) (int64, error) {
 	}
 	return n, nil
 }
+
+// DefaultPoll is the interval between lists if nothing reports the changes between them.
+const DefaultPoll = time.Minute

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 )
 
 // Memory is what is known of what Kea remembers, from one statement to the next: see feed.Statement. It is used by one goroutine at a time.
@@ -20,7 +20,7 @@ type Memory struct {
 // Begin notes in the begin of a statement what a Kea remembers that has just said how it is. That is something else when Kea has loaded its
 // leases since the statement before, as it does at its start and when it reads its configuration: it may lack some. load gives the number for
 // that, if Kea tells it; 0: it does not. known tells that the cluster may know the number already.
-func (m *Memory) Begin(b *record.ResyncStart, h Health, load func() uint64) (known bool) {
+func (m *Memory) Begin(b *input.Begin, h Health, load func() uint64) (known bool) {
 	told := h.Process && m.of.Process
 	same := told && !h.loaded(m.of)
 	known = m.number != 0 && same

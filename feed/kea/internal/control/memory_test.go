@@ -3,7 +3,7 @@ package control
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 )
 
 // A Kea that does not tell when it was started is doubted until it has loaded its leases again, as another number shows.
@@ -17,7 +17,7 @@ func TestDoubtWithoutAProcess(t *testing.T) {
 		if step.doubt {
 			m.Doubt()
 		}
-		var begin record.ResyncStart
+		var begin input.Begin
 		m.Begin(&begin, Health{}, func() uint64 { return step.loaded })
 		if m.Doubted() != step.doubted || (begin.Memory == step.loaded) == step.doubted {
 			t.Errorf("statement %d: doubted %v, memory %d; want %+v", i, m.Doubted(), begin.Memory, step)
@@ -29,7 +29,7 @@ func TestDoubtWithoutAProcess(t *testing.T) {
 func TestDoubtOutlastsASeemingReload(t *testing.T) {
 	var m Memory
 	begin := func(reloads, loaded uint64) uint64 {
-		var b record.ResyncStart
+		var b input.Begin
 		m.Begin(&b, Health{Process: true, reloads: reloads}, func() uint64 { return loaded })
 		return b.Memory
 	}

@@ -17,26 +17,31 @@ const Synced = "Kea may have got leases from its HA partner"
 // NewMonitor watches the Kea of a Control.
 func NewMonitor(control *Control) *Monitor { return &Monitor{control: control} }
 
-// Check asks Kea how it is. news is why a resync is due, for people; empty: nothing happened, or it is the first check.
-func (v *Monitor) Check(ctx context.Context) (news string, err error) {
+// Check asks Kea for its status, and passes it to Compare.
+func (v *Monitor) Check(ctx context.Context) (change string, err error) {
 	h, err := v.control.Health(ctx)
 	if err != nil {
 		v.Away = true
 		return "", err
 	}
+	return v.Compare(h), nil
+}
+
+// Compare takes a new status of Kea, and returns why a resync is due, for the log; empty: nothing has changed, or it is the first status.
+func (v *Monitor) Compare(h Health) (change string) {
 	switch {
 	case !v.seen:
 	case h.restarted(v.Last):
-		news = "Kea was restarted"
+		change = "Kea was restarted"
 	case h.loaded(v.Last):
-		news = "Kea reloaded its configuration"
+		change = "Kea reloaded its configuration"
 	case h.Process && len(h.Pairs) < len(v.Last.Pairs): // a reload has stopped the HA hook, and failed before it started it again
-		news = "Kea no longer reports its HA state"
+		change = "Kea no longer reports its HA state"
 	case h.syncs != v.Last.syncs: // Kea pushes none of these
-		news = Synced
+		change = Synced
 	}
 	v.seen, v.Last = true, h
-	return news, nil
+	return change
 }
 
 // Paired tells whether an HA partner may wait for this Kea, as of the last check.

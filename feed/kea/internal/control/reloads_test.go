@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
 
@@ -49,7 +49,7 @@ func TestReloadCounter(t *testing.T) {
 func TestSlowClockIsNoReload(t *testing.T) {
 	var c reloadCounter
 	begin := time.Unix(1_000_000, 0)
-	for passed := time.Duration(0); passed < 24*time.Hour; passed += IdlePoll + 37*time.Millisecond {
+	for passed := time.Duration(0); passed < 24*time.Hour; passed += 10*time.Second + 37*time.Millisecond {
 		now := begin.Add(passed)
 		if got := c.note(7, now, now, int64((passed-passed/2000)/time.Second)); got != 1 {
 			t.Fatalf("a reload after %v", passed)
@@ -109,7 +109,7 @@ func TestStatementAfterAReload(t *testing.T) {
 			errtest.Must(t, err)
 			return news
 		}
-		statement := func(delay time.Duration) (begin record.ResyncStart) {
+		statement := func(delay time.Duration) (begin input.Begin) {
 			look(delay)
 			kea.delay = 50 * time.Millisecond
 			var err error

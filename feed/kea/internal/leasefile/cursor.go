@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"math"
-	"os"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
@@ -69,7 +68,8 @@ func (r *FileCursor) Each(l *scan.Lines, p *record.Parser, end int64, beat func(
 	l.Reset(io.NewSectionReader(r.File, r.Next.Offset, end-r.Next.Offset), r.Next)
 	defer func() { r.Next = l.Mark() }()
 	if r.Columns.Count == 0 {
-		if known, err := r.head(l); !known || err != nil {
+		var err error
+		if r.Columns, err = record.FindHeader(l, r.File.Name()); r.Columns.Count == 0 {
 			return err
 		}
 	}
@@ -95,54 +95,6 @@ func (r *FileCursor) Each(l *scan.Lines, p *record.Parser, end int64, beat func(
 			return err
 		}
 	}
-}
-
-// maxTitle is how many lines may stand above the header where people or a spreadsheet have saved the file: a title, blank lines, sep=;
-const maxTitle = 10
-
-// head reads the header of a lease file. It is not known while Kea has created the file and not yet written it.
-func (r *FileCursor) head(l *scan.Lines) (known bool, err error) {
-	var wrong *scan.LineError // the first line, or the first that is a header with something wrong
-	for named := false; l.Number <= maxTitle && !named; {
-		header, err := l.Next()
-		if errors.Is(err, io.EOF) || errors.Is(err, scan.ErrTorn) {
-			break
-		}
-		if err != nil && !errors.Is(err, scan.ErrTooLong) {
-			return false, fmt.Errorf("read lease file %s: %w", r.File.Name(), err)
-		}
-		if err == nil {
-			if r.Columns, err = record.ParseHeader(header); err == nil {
-				return true, nil
-			}
-			named = r.Columns.At[record.ColAddress] >= 0
-		}
-		if wrong == nil || named {
-			wrong = &scan.LineError{File: r.File.Name(), Line: l.Number, Err: err}
-		}
-	}
-	r.Columns = record.Columns{}
-	if wrong == nil {
-		return false, nil
-	}
-	l.Reset(nil, scan.Position{}) // it is read again another time
-	return false, wrong
-}
-
-// FamilyOf returns which of Kea's servers has written a lease file, by its header; 0 if that cannot be read.
-func FamilyOf(path string) scan.Family {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return 0
-	}
-	file, err := RealDisk{}.Open(path)
-	if err != nil {
-		return 0
-	}
-	defer file.Close() // it was only read
-	r, lines := FileCursor{File: file}, scan.NewLines()
-	lines.Reset(io.NewSectionReader(file, 0, WholeFile), scan.Position{})
-	_, _ = r.head(lines) // whoever follows the file reports what is wrong with it
-	return r.Columns.Family
 }
 
 // WholeFile is an end for each that no file reaches.

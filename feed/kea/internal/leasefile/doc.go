@@ -1,4 +1,19 @@
-// Package leasefile follows the lease file of a running Kea through every rotation and cleanup, and reports the lines that are appended. When
-// one of the files is missing, the package reads all files again (a resync), and reports whether Kea may have lost leases meanwhile. Package
-// record reads the rows.
+// Package leasefile is the input that follows Kea's lease file through every rotation and cleanup. It owns the read position, and the checks that
+// Kea still writes this file. Its role is input.Journal. Package record parses the lines.
+//
+// # What it needs
+//
+// A Kea with memfile on the same machine, and permission to read its files. The links come from the command API or the configuration file.
+//
+// # What it sees
+//
+// Every change in Kea's order, also expiries and changes by operators.
+//
+// # What it misses
+//
+// The leases of unreadable lines, and all leases if Kea writes another file. It reports both as an input.Gap or as a problem.
+//
+// # What it proves
+//
+// After Input.CatchUp, every change that Kea made before the call has been sent.
 package leasefile

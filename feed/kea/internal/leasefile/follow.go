@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/look"
 	"github.com/leasehold/leasehold/feed/internal/problem"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
@@ -50,7 +50,7 @@ type FollowConfig struct {
 // A resync after lease6-write has the leases that Kea would load from the files. So a lease that ended between the last LFC and that command
 // appears again, because the file .2 has it and no line records its end.
 //
-// An unreadable line is reported as Chunk.Doubt, at each resync until Kea has compacted it away, because Kea's memory has the lease and the file
+// An unreadable line is reported as an input.Gap, at each resync until Kea has compacted it away, because Kea's memory has the lease and the file
 // does not. If the file cannot be read (it does not exist yet, permission is denied, it has no header), Problems reports that, and the follower
 // retries.
 type Follower struct {
@@ -89,8 +89,6 @@ func NewFollower(config FollowConfig) *Follower {
 	return f
 }
 
-var _ record.LeaseReader = (*Follower)(nil)
-
 // Bell wakes a follower.
 type Bell interface {
 	Wait(ctx context.Context, ring <-chan struct{}, most time.Duration) (doorbell.Wakeup, error)
@@ -109,9 +107,6 @@ func (f *Follower) Counts() FollowCounts {
 	defer f.mu.Unlock()
 	return f.count
 }
-
-// Refused is how many lines of Kea's lease file could not be used.
-func (f *Follower) Refused() uint64 { return f.Counts().Refused }
 
 func (f *Follower) tally(add func(*FollowCounts)) {
 	f.mu.Lock()
@@ -145,16 +140,16 @@ func (f *Follower) badLine(e *scan.LineError) {
 	}
 }
 
-// Read follows Kea's lease file; see record.LeaseReader. It returns an error only when ctx ends or out fails.
-func (f *Follower) Read(ctx context.Context, ring <-chan struct{}, out func(context.Context, record.Chunk) error) (err error) {
+// Read follows Kea's lease file; see input.Reader. It returns an error only when ctx ends or out fails.
+func (f *Follower) Read(ctx context.Context, ring <-chan struct{}, out input.Send) (err error) {
 	b := f.NewBell()
 	s := &FollowRun{Follower: f, Ctx: ctx, due: true, tells: true, abandoned: true, pause: statementPause, Lines: scan.NewLines()}
 	s.parser.Family = f.Config.Family
 	if f.Config.Past != nil {
 		s.stated, s.replaced = f.Config.Past.stated, f.Config.Past.replaced
 	}
-	s.Out = func(c record.Chunk) error {
-		if err := out(ctx, c); err != nil {
+	s.Out = func(m input.Message) error {
+		if err := out(ctx, m); err != nil {
 			return &outError{err}
 		}
 		return nil

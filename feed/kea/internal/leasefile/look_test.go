@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/waittest"
 )
@@ -21,7 +21,7 @@ func TestFileThatWasReplacedBeforeTheStart(t *testing.T) {
 	f := NewFollower(FollowConfig{Path: path})
 	f.Abandoned = func(string) bool { return !restarted.Load() }
 	done := make(chan error)
-	go func() { done <- f.Read(t.Context(), nil, func(context.Context, record.Chunk) error { return nil }) }()
+	go func() { done <- f.Read(t.Context(), nil, func(context.Context, input.Message) error { return nil }) }()
 	t.Cleanup(func() { <-done })
 	waittest.Until(t, "the advice", func() bool { return strings.Contains(f.Problems().Notice(), "restart Kea") })
 	if f.Look(t.Context()) {

@@ -11,22 +11,22 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
 // begin describes the statement that is made from Kea's lease files. Kea has lost nothing since the last statement if only Kea has written
 // to the files, and has not rotated them. LFC always leaves a compacted file. If that is missing, the other files have only the newest
 // leases.
-func (t *resync) begin() *record.ResyncStart {
+func (t *resync) begin() *input.Begin {
 	first := t.memory == 0
 	if first {
 		t.recall(t.next.Files[0])
 	}
 	compacted := slices.ContainsFunc(t.older, func(f LeaseFile) bool { return !strings.HasSuffix(f.Name(), ".1") })
-	b := &record.ResyncStart{Partial: t.compacted && !compacted, Since: t.Clock(), Lost: t.lost, Overwritten: t.survey.hasOverwritten()}
+	b := &input.Begin{Partial: t.compacted && !compacted, Since: t.Clock(), Lost: t.lost, Overwritten: t.survey.hasOverwritten()}
 	if t.Tail != nil && t.Tail.Broken != nil && !t.Tail.Broken.at.IsZero() {
-		b.Since = t.Tail.Broken.at // lines appended since then were stated, although Kea may have lost leases: see record.ResyncStart
+		b.Since = t.Tail.Broken.at // lines appended since then were stated, although Kea may have lost leases: see input.Begin
 	}
 	aside := infosOf(t.older)
 	unreadable := t.survey.First != nil // the lease in such a line is lost, to Kea or to this agent

@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
@@ -43,7 +44,7 @@ func (s *FollowRun) state() (err error) {
 		return t.next.Broken
 	}
 	s.tells, s.lost = false, s.lost && s.replaced
-	return s.Out(record.Chunk{End: true, Oldest: t.survey.oldest})
+	return s.Out(input.End{Oldest: t.survey.oldest})
 }
 
 // open opens Kea's lease files for a full statement.
@@ -131,7 +132,7 @@ func (t *resync) beat() error {
 // are told already. The begin comes before the newest lines are read, so that whatever came another way before the begin is
 // in the statement.
 func (t *resync) say() error {
-	if err := t.Out(record.Chunk{Begin: t.begin()}); err != nil {
+	if err := t.Out(t.begin()); err != nil {
 		return err
 	}
 	rows := &rowBatch{out: t.Out, most: t.Rows, asked: t.Clock()}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -16,7 +17,7 @@ import (
 type FollowRun struct {
 	*Follower
 	Ctx    context.Context
-	Out    func(record.Chunk) error
+	Out    func(input.Message) error
 	Lines  *scan.Lines
 	parser record.Parser
 
@@ -116,7 +117,7 @@ func (s *FollowRun) reportChain() error {
 	}
 	if c.removed && !c.told.removed {
 		c.told.removed = true
-		return s.Out(record.Chunk{Doubt: c.Path + ": the lease file was removed while Kea may write to it"})
+		return s.Out(input.Gap{Reason: c.Path + ": the lease file was removed while Kea may write to it"})
 	}
 	return nil
 }
@@ -127,7 +128,7 @@ func (s *FollowRun) reportBreak(g *chainBreak) error {
 	s.Config.Logger.Info("reading the lease files again", "file", s.Config.Path, "reason", g.reason)
 	if g.doubt {
 		s.replaced = s.replaced || !g.anew
-		return s.Out(record.Chunk{Doubt: fmt.Sprintf("%s: %s", s.Config.Path, g.reason), Rewritten: g.anew})
+		return s.Out(input.Gap{Reason: fmt.Sprintf("%s: %s", s.Config.Path, g.reason), Rewritten: g.anew})
 	}
 	return nil
 }
@@ -238,7 +239,7 @@ func (s *FollowRun) Close() error {
 
 // rowBatch gathers rows for a chunk.
 type rowBatch struct {
-	out    func(record.Chunk) error
+	out    func(input.Message) error
 	most   int
 	rows   []record.Row
 	events bool
@@ -247,6 +248,9 @@ type rowBatch struct {
 
 // add adds a row of the lease file, and tells whether the chunk is full.
 func (h *rowBatch) add(r *record.Row) bool {
+	if h.rows == nil && !h.events { // most batches of a snapshot get full
+		h.rows = make([]record.Row, 0, h.most)
+	}
 	h.rows = append(h.rows, r.Clone())
 	return len(h.rows) >= h.most
 }
@@ -257,7 +261,10 @@ func (h *rowBatch) flush() error {
 	}
 	rows := h.rows
 	h.rows = nil
-	return h.out(record.Chunk{Rows: rows, Events: h.events, Asked: h.asked})
+	if h.events {
+		return h.out(input.Changes{Rows: rows})
+	}
+	return h.out(input.Snapshot{Rows: rows, Asked: h.asked})
 }
 
 // badLines gathers lines that cannot be read for a doubt.
@@ -275,7 +282,7 @@ func (b *badLines) add(e *scan.LineError) {
 	}
 }
 
-func (b *badLines) flush(out func(record.Chunk) error) error {
+func (b *badLines) flush(out func(input.Message) error) error {
 	if b.first == nil {
 		return nil
 	}
@@ -283,7 +290,7 @@ func (b *badLines) flush(out func(record.Chunk) error) error {
 	if b.more > 0 {
 		text = fmt.Sprintf("%s, and %s that cannot be read", text, binding.FormatCount(b.more, "more line", "more lines"))
 	}
-	c := record.Chunk{Doubt: text, Unread: b.unread}
+	c := input.Gap{Reason: text, Unread: b.unread}
 	*b = badLines{}
 	return out(c)
 }

@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/internal/retry"
-	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
 // rereadings bounds how often in a row the same leases are asked for: a client that renews every few seconds differs each time.
@@ -26,8 +27,8 @@ const rereadings = 5
 type secondRead struct {
 	*PageReader
 	stated sentLeases // of which it is not known yet whether it came too late
-	sql    bool       // Kea's database may lack leases: see record.ResyncStart
-	out    func(context.Context, record.Chunk) error
+	sql    bool       // Kea's database may lack leases: see input.Begin
+	out    input.Send
 }
 
 func (r *secondRead) run(ctx context.Context) error {
@@ -53,8 +54,8 @@ func (r *secondRead) run(ctx context.Context) error {
 // very many leases are not.
 func (r *secondRead) settle(ctx context.Context) error {
 	stated := time.Now()
-	receipt := make(chan (<-chan struct{}), 1)
-	if err := r.out(ctx, record.Chunk{Receipt: receipt}); err != nil {
+	receipt := make(input.ReceiptRequest, 1)
+	if err := r.out(ctx, receipt); err != nil {
 		return err
 	}
 	select {
@@ -80,7 +81,7 @@ func (r *secondRead) settle(ctx context.Context) error {
 // Kea does not list any more: whoever is asked for them later may have them again.
 func (r *secondRead) all(ctx context.Context) error {
 	changed := sentLeases{}
-	t, err := r.Pages(ctx, func(ctx context.Context, c record.Chunk) error {
+	t, err := r.Pages(ctx, func(ctx context.Context, c input.Snapshot) error {
 		differ := slices.DeleteFunc(slices.Clone(c.Rows), func(lease record.Row) bool { return r.stated.has(&lease) })
 		r.stated.remove(c.Rows)
 		if len(differ) == 0 {
@@ -88,7 +89,7 @@ func (r *secondRead) all(ctx context.Context) error {
 		}
 		changed.add(differ)
 		r.note(differ)
-		return r.out(ctx, record.Chunk{Rows: differ, Asked: c.Asked})
+		return r.out(ctx, input.Snapshot{Rows: differ, Asked: c.Asked})
 	})
 	r.Cost += t.busy
 	maps.Copy(r.stated, changed)
@@ -100,13 +101,13 @@ func (r *secondRead) each(ctx context.Context) error {
 	before, pause := r.stated, r.pacer()
 	r.stated = sentLeases{}
 	for _, end := range before.ends() {
-		c, err := r.one(ctx, end)
+		c, gone, err := r.one(ctx, end)
 		if err != nil {
 			return err
 		}
 		took := time.Since(c.Asked)
 		r.Cost += took
-		if err := r.compare(ctx, before, c); err != nil {
+		if err := r.compare(ctx, before, c, gone); err != nil {
 			return err
 		}
 		if err := retry.PauseFor(ctx, pause(ctx, took)); err != nil {
@@ -116,35 +117,37 @@ func (r *secondRead) each(ctx context.Context) error {
 	return nil
 }
 
-// one asks Kea for one lease, not for a page. The chunk has no row if the lease cannot be read.
-func (r *secondRead) one(ctx context.Context, end record.Row) (c record.Chunk, err error) {
+// one asks Kea for the lease of an address. If Kea has none, the result has the row end, and gone is true. It has no row if the lease cannot be read.
+func (r *secondRead) one(ctx context.Context, end record.Row) (c input.Snapshot, gone bool, err error) {
 	failed, err := r.retry(ctx, func() error {
-		lease, found, asked, err := r.Config.Control.Lease(ctx, end.Prefix.Addr(), end.Kind)
-		var bad *control.RecordError
-		switch {
-		case errors.As(err, &bad): // the pages have reported it
-			c, err = record.Chunk{Asked: asked}, nil
-		case found:
-			c = record.Chunk{Rows: []record.Row{lease}, Asked: asked}
-		default:
-			c = record.Chunk{Rows: []record.Row{end}, Gone: true, Asked: asked}
+		lease, found, asked, err := r.control.Lease(ctx, end.Prefix.Addr(), end.Kind)
+		if errors.As(err, new(*scan.RecordError)) { // the pages have reported it
+			c, gone = input.Snapshot{Asked: asked}, false
+			return nil
 		}
+		if gone = !found; gone {
+			lease = end
+		}
+		c = input.Snapshot{Rows: []record.Row{lease}, Asked: asked}
 		return err
 	})
-	if (failed || c.Gone) && err == nil {
-		err = r.unchanged(ctx) // one that has begun without its leases does not know either
+	if (failed || gone) && err == nil {
+		err = r.unchanged(ctx) // a Kea that has restarted without its leases would not find it either
 	}
-	return c, err
+	return c, gone, err
 }
 
 // compare states what Kea's pages tell otherwise than was stated before, and notes it.
-func (r *secondRead) compare(ctx context.Context, before sentLeases, c record.Chunk) error {
+func (r *secondRead) compare(ctx context.Context, before sentLeases, c input.Snapshot, gone bool) error {
 	c.Rows = slices.DeleteFunc(c.Rows, func(lease record.Row) bool { return before.has(&lease) })
-	if len(c.Rows) == 0 || c.Gone && r.sql {
+	if len(c.Rows) == 0 || gone && r.sql {
 		return nil
 	}
 	r.stated.add(c.Rows)
 	r.note(c.Rows)
+	if gone {
+		return r.out(ctx, input.Removed(c))
+	}
 	return r.out(ctx, c)
 }
 

@@ -11,13 +11,13 @@ import (
 // Counter returns a function that says, once the pages are read, why Kea's SQL database may lack leases that Kea has given; empty: it
 // does not. It compares the sum of all subnets, and so notices a failover also if no lease is missing that the agent knows.
 func (w *PageReader) Counter(ctx context.Context) func(ctx context.Context, listed int) (lacks string) {
-	before, err := w.Config.Control.Granted(ctx)
+	before, err := w.control.Granted(ctx)
 	return func(ctx context.Context, listed int) string {
 		if err != nil {
 			return "the number of Kea's leases is unknown"
 		}
 		began := time.Now()
-		n, granted, err := w.Config.Control.Assigned(ctx)
+		n, granted, err := w.control.Assigned(ctx)
 		w.Cost += time.Since(began)
 		switch given := granted - before; { // these may have come behind the cursor
 		case err != nil:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
 // newestLease notices that an SQL database has lost leases while Kea's pages were read, as in a failover, which loses the newest ones. The pages
@@ -45,8 +46,8 @@ func (n *newestLease) check(ctx context.Context) error {
 	}
 	found := false
 	_, err := n.reader.retry(ctx, func() (err error) {
-		_, found, _, err = n.reader.Config.Control.Lease(ctx, n.row.Prefix.Addr(), n.row.Kind)
-		if _, unreadable := errors.AsType[*control.RecordError](err); unreadable || errors.Is(err, control.ErrUnsupported) {
+		_, found, _, err = n.reader.control.Lease(ctx, n.row.Prefix.Addr(), n.row.Kind)
+		if _, unreadable := errors.AsType[*scan.RecordError](err); unreadable || errors.Is(err, control.ErrUnsupported) {
 			found, err = true, nil
 		}
 		return err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
@@ -20,7 +21,7 @@ type grantCount struct {
 }
 
 // listsOnly reports whether the source learns of leases only from Kea's lists, without pushes.
-func (w *PageReader) listsOnly() bool { return w.Config.Pushes == nil || w.unpushed }
+func (w *PageReader) listsOnly() bool { return w.pushes.pushes == nil || w.unpushed }
 
 // blind reports whether Kea can give a lease of IPv4 without the agent noticing it before the next list.
 func (w *PageReader) blind() bool { return w.listsOnly() && w.grants.granted < 0 }
@@ -28,9 +29,9 @@ func (w *PageReader) blind() bool { return w.listsOnly() && w.grants.granted < 0
 func (w *PageReader) countGrants(ctx context.Context) (c grantCount, err error) {
 	c.pushed = w.pushes.count()
 	if w.listsOnly() && w.vigil.Paired() {
-		c.assigned, c.granted, err = w.Config.Control.Assigned(ctx)
+		c.assigned, c.granted, err = w.control.Assigned(ctx)
 	} else {
-		c.granted, err = w.Config.Control.Granted(ctx)
+		c.granted, err = w.control.Granted(ctx)
 	}
 	return c, err
 }
@@ -38,10 +39,10 @@ func (w *PageReader) countGrants(ctx context.Context) (c grantCount, err error) 
 // grantTimer fires when Kea is to be asked whether it has given leases of IPv4 that have not arrived. It is nil for IPv6, and once the
 // answer was yes.
 func (w *PageReader) grantTimer() <-chan time.Time {
-	if w.Config.Control.Family.Get() != scan.IPv4 || w.problems.Has(oldList) || w.grants.granted < 0 || w.Config.Looks() {
+	if w.control.Family.Get() != scan.IPv4 || w.isListOld() || w.grants.granted < 0 || w.Config.Looks() {
 		return nil
 	}
-	return time.After(min(w.Config.Poll, control.FastPoll))
+	return time.After(min(w.Config.Kea.PollInterval, keastate.FastPoll))
 }
 
 // lookForGrants checks whether Kea has given leases that neither the last list nor a push has brought, and stores that as the problem oldList.
@@ -66,7 +67,7 @@ func (w *PageReader) lookForGrants(ctx context.Context) (due bool) {
 // noteGrants samples Kea's statistics before a resync; links is the number of Kea's links. If Kea does not return the statistics, or they are too
 // many to read every few seconds, they are not requested again until the next resync.
 func (w *PageReader) noteGrants(ctx context.Context, links int) {
-	if w.Config.Once || w.Config.Control.Family.Get() != scan.IPv4 {
+	if w.Config.Roles.Journal || w.control.Family.Get() != scan.IPv4 {
 		return
 	}
 	w.grants = grantCount{granted: -1}

@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/internal/errtest"
 )
@@ -20,7 +21,6 @@ import (
 // countingKea is a kea-dhcp4 of a pair that lists no leases, and whose statistics the test sets.
 type countingKea struct {
 	granted, assigned atomic.Int64
-	pushed            atomic.Uint64
 	forbidden         bool // its statistics are
 }
 
@@ -43,14 +43,14 @@ func (k *countingKea) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // listed returns a reader that has made one statement.
-func (k *countingKea) listed(t *testing.T, pushes func() uint64) *PageReader {
+func (k *countingKea) listed(t *testing.T, pushes bool) *PageReader {
 	t.Helper()
 	server := httptest.NewServer(k)
 	t.Cleanup(server.Close)
 	c, err := control.NewControl(control.ControlConfig{URL: server.URL})
 	errtest.Must(t, err)
 	c.Family.Set(scan.IPv4)
-	w := NewPageReader(PageReaderConfig{Control: c, Pushes: pushes, Lag: time.Millisecond})
+	w := NewPageReader(PageReaderConfig{Kea: keastate.New(keastate.Config{Control: c}), Roles: input.Roles{Pusher: pushes}, Lag: time.Millisecond})
 	list(t, w)
 	return w
 }
@@ -59,11 +59,11 @@ func list(t *testing.T, w *PageReader) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	err := w.Statement(ctx, "a test", func(_ context.Context, c record.Chunk) error {
-		if c.Receipt != nil {
+	err := w.Statement(ctx, "a test", func(_ context.Context, c input.Message) error {
+		if receipt, ok := c.(input.ReceiptRequest); ok {
 			done := make(chan struct{})
 			close(done)
-			c.Receipt <- done
+			receipt <- done
 		}
 		return nil
 	})
@@ -76,7 +76,7 @@ func missing(w *PageReader) bool { return len(w.Problems().MissingLeases()) > 0 
 
 func TestGrantWithoutPush(t *testing.T) {
 	k := &countingKea{}
-	w := k.listed(t, k.pushed.Load)
+	w := k.listed(t, true)
 	look := func(what string, want bool) {
 		t.Helper()
 		if w.grantTimer() == nil {
@@ -89,7 +89,7 @@ func TestGrantWithoutPush(t *testing.T) {
 	look("idle", false)
 	k.granted.Add(1)
 	look("the push is on its way", false)
-	k.pushed.Add(1)
+	w.Config.Report.Pushed.Add(1)
 	look("it has come", false)
 	look("idle again", false)
 	k.granted.Add(1)
@@ -101,7 +101,7 @@ func TestGrantWithoutPush(t *testing.T) {
 
 func TestGrantOfThePartner(t *testing.T) {
 	k := &countingKea{}
-	w := k.listed(t, nil)
+	w := k.listed(t, false)
 	if w.lookForGrants(t.Context()); missing(w) {
 		t.Error("an idle Kea misses leases")
 	}
@@ -113,16 +113,16 @@ func TestGrantOfThePartner(t *testing.T) {
 
 func TestGrantsWithoutStatistics(t *testing.T) {
 	k := &countingKea{forbidden: true}
-	if w := k.listed(t, nil); !missing(w) || !strings.Contains(w.Problems().Notice(), noGrants.Text) {
+	if w := k.listed(t, false); !missing(w) || !strings.Contains(w.Problems().Notice(), noGrants.Text) {
 		t.Errorf("lists alone: missing %v, %q", missing(w), w.Problems().Notice())
 	}
-	if w := k.listed(t, k.pushed.Load); missing(w) {
+	if w := k.listed(t, true); missing(w) {
 		t.Error("with pushes, leases are missing")
 	}
 }
 
 func TestNoGuessWhileLooksCome(t *testing.T) {
-	w, looks := (&countingKea{}).listed(t, nil), true
+	w, looks := (&countingKea{}).listed(t, false), true
 	w.Config.Looks = func() bool { return looks }
 	if list(t, w); missing(w) || w.grantTimer() != nil {
 		t.Errorf("with looks: %v", w.Problems())

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
@@ -18,9 +19,9 @@ import (
 const maxChunk = 500
 
 // Statement makes one resync from Kea's pages, and retries until it is complete. It returns an error when ctx ends or out fails.
-func (w *PageReader) Statement(ctx context.Context, reason string, out func(context.Context, record.Chunk) error) error {
+func (w *PageReader) Statement(ctx context.Context, reason string, out input.Send) error {
 	for wait := w.Config.Retry; ; wait = min(2*wait, lastRetry) {
-		w.Config.Logger.Log(ctx, w.level, "reading Kea's leases", "reason", reason)
+		w.log.Log(ctx, w.level, "reading Kea's leases", "reason", reason)
 		err := w.attempt(ctx, out)
 		var fault *faultError
 		w.recordFault(err)
@@ -31,7 +32,7 @@ func (w *PageReader) Statement(ctx context.Context, reason string, out func(cont
 			reason = err.Error()
 			wait = w.Config.Retry
 		case errors.As(err, &fault):
-			w.Config.Logger.Error("cannot read Kea's leases; starting again", "error", err)
+			w.log.Error("cannot read Kea's leases; starting again", "error", err)
 			reason = "the last attempt failed"
 		default:
 			return err
@@ -55,16 +56,16 @@ func (w *PageReader) recordFault(err error) {
 }
 
 // greet checks Kea's status and family, and adds its links to the begin of a resync.
-func (w *PageReader) greet(ctx context.Context, begin *record.ResyncStart) (err error) {
+func (w *PageReader) greet(ctx context.Context, begin *input.Begin) (err error) {
 	_, err = w.vigil.Check(ctx)
 	if _, refused := errors.AsType[*control.CommandError](err); err == nil || refused { // a control agent may not have the server that was asked
-		err = cmp.Or(err, w.Config.Control.Identify(ctx))
+		err = cmp.Or(err, w.control.Identify(ctx))
 	}
 	if err == nil {
-		begin.Links, begin.Linked, err = w.Subnets.Of(ctx, w.vigil.Last)
+		begin.Links, begin.AllLinks, err = w.Subnets.Of(ctx, w.vigil.Last)
 		begin.Reserved, begin.Setup = w.Subnets.Reserved, w.Subnets.Setup()
 		begin.Loads, begin.Informed = w.vigil.Last.Loads(), w.vigil.Last.Informed()
-		w.unpushed = w.Config.Pushes != nil && w.Subnets.NoUpdates
+		w.unpushed = w.pushes.pushes != nil && w.Subnets.NoUpdates
 		w.putIf(w.unpushed, pushesOff)
 		w.Subnets.Report(&w.problems)
 	}
@@ -72,18 +73,17 @@ func (w *PageReader) greet(ctx context.Context, begin *record.ResyncStart) (err 
 }
 
 // attempt tries once to send all of Kea's pages. The error wraps errRestart, is a *faultError, or comes from ctx or out.
-func (w *PageReader) attempt(ctx context.Context, out func(context.Context, record.Chunk) error) error {
+func (w *PageReader) attempt(ctx context.Context, out input.Send) error {
 	began := time.Now()
-	begin := &record.ResyncStart{}
+	begin := &input.Begin{}
 	if _, err := w.retry(ctx, func() error { return w.greet(ctx, begin) }); err != nil {
 		return err
 	}
-	w.vigil.Away = false
-	load := func() uint64 { return w.Config.Control.LoadMemory(ctx, begin.Links) }
+	load := func() uint64 { return w.control.LoadMemory(ctx, begin.Links) }
 	known := w.Config.Memory.Begin(begin, w.vigil.Last, load)
 	kind := w.Subnets.Database.Kind
 	// An SQL database may lose leases, and Kea's statistics still count them.
-	own := kind == "memfile" || kind == "" && (begin.Linked || w.Subnets.Database.Subnets)
+	own := kind == "memfile" || kind == "" && (begin.AllLinks || w.Subnets.Database.Subnets)
 	begin.SQL = !own
 	remembered := begin.Memory
 	w.Config.Ledger.remember(remembered, known && own)
@@ -93,15 +93,15 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	}
 	proof := w.newProof(ctx, begin, load)
 	w.noteGrants(ctx, len(begin.Links))
-	if err := out(ctx, record.Chunk{Begin: begin}); err != nil {
+	if err := out(ctx, begin); err != nil {
 		return err
 	}
-	w.putIf(false, recovering)
+	w.failuresAtBegin.Store(w.Config.Kea.Failures())
 	if !begin.Informed {
-		w.Config.Logger.Log(ctx, w.level, "Kea may lack leases of its HA partner; reading those that it has", "state", w.vigil.Last.PairState())
+		w.log.Log(ctx, w.level, "Kea may lack leases of its HA partner; reading those that it has", "state", w.vigil.Last.PairState())
 	}
 	stated, newest, pushed := sentLeases{}, newestLease{reader: w}, w.pushes.count()
-	t, err := proof.list(ctx, func(ctx context.Context, c record.Chunk) error {
+	t, err := proof.list(ctx, func(ctx context.Context, c input.Snapshot) error {
 		if !own {
 			if err := newest.read(ctx, c.Rows); err != nil {
 				return err
@@ -122,19 +122,20 @@ func (w *PageReader) attempt(ctx context.Context, out func(context.Context, reco
 	}
 	w.ended = remembered
 	w.putIf(w.blind(), oldList)
+	w.failuresAtEnd.Store(w.Config.Kea.Failures())
 	if w.vigil.Paired() {
 		if err := (&secondRead{PageReader: w, stated: stated, sql: begin.SQL, out: out}).run(ctx); err != nil {
 			return err
 		}
 	}
-	w.Config.Logger.Log(ctx, w.level, "read Kea's leases", "leases", t.leases, "unreadable", t.bad, "links", len(begin.Links), "pages", t.pages,
+	w.log.Log(ctx, w.level, "read Kea's leases", "leases", t.leases, "unreadable", t.bad, "links", len(begin.Links), "pages", t.pages,
 		"slowest_page", t.slowest, "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }
 
 // finish ends a resync whose pages were read, unless that would end leases that Kea has only lost. known means that the cluster may have leases
 // that the resync would end. It returns the same errors as attempt.
-func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newest *newestLease, known bool, out func(context.Context, record.Chunk) error) error {
+func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newest *newestLease, known bool, out input.Send) error {
 	lacks, ended, err := proof.check(ctx, t)
 	if err != nil {
 		return err
@@ -152,16 +153,16 @@ func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newe
 	proof.settle(lacks != "")
 	if lacks != "" {
 		if w.Config.Memory.Doubt(); known { // this resync would end leases that are only lost
-			w.Config.Logger.Warn("Kea may have lost leases; keeping those that it does not list", "reason", lacks)
+			w.log.Warn("Kea may have lost leases; keeping those that it does not list", "reason", lacks)
 			return fmt.Errorf("%w: %s", errRestart, lacks)
 		}
 	}
 	if len(ended) > 0 {
-		if err := out(ctx, record.Chunk{Rows: ended, Gone: true, Asked: proof.began}); err != nil {
+		if err := out(ctx, input.Removed{Rows: ended, Asked: proof.began}); err != nil {
 			return err
 		}
 	}
-	return out(ctx, record.Chunk{End: true, Listed: proof.began})
+	return out(ctx, input.End{CompleteUntil: proof.began})
 }
 
 // provable returns the memory for a resync of a Kea whose database may lose leases while Kea keeps running. Usually it is 0: then a missing lease
@@ -185,14 +186,14 @@ type pageTally struct {
 }
 
 // Pages reads Kea's leases page by page, and passes them all to out.
-func (w *PageReader) Pages(ctx context.Context, out func(context.Context, record.Chunk) error) (t pageTally, err error) {
+func (w *PageReader) Pages(ctx context.Context, out func(context.Context, input.Snapshot) error) (t pageTally, err error) {
 	cursor, circle, pause, limit := control.FirstPage, NewCycleDetector(), w.pacer(), w.Config.Page
 	for {
 		var p control.Page
 		failed, err := w.retry(ctx, func() (err error) {
-			for p, err = w.Config.Control.Page(ctx, cursor, limit); errors.Is(err, control.ErrReplyTooLong) && limit > 1; {
+			for p, err = w.control.Page(ctx, cursor, limit); errors.Is(err, control.ErrReplyTooLong) && limit > 1; {
 				limit /= 2 // these leases are large
-				p, err = w.Config.Control.Page(ctx, cursor, limit)
+				p, err = w.control.Page(ctx, cursor, limit)
 			}
 			return err
 		})
@@ -212,14 +213,12 @@ func (w *PageReader) Pages(ctx context.Context, out func(context.Context, record
 			}
 		}
 		for _, b := range p.Bad {
-			w.Config.Report(b)
+			w.Config.Report.NoteBadRecord(b)
 		}
-		if len(p.Unread) > 0 && w.Config.Unread != nil {
-			w.Config.Unread(p.Unread)
-		}
+		w.Config.Kea.NoteUnread(p.Unread, "Kea lists them in a form that the agent does not know")
 		record.NewestFirst(p.Rows)
 		for rows := range slices.Chunk(p.Rows, maxChunk) {
-			if err := out(ctx, record.Chunk{Rows: rows, Asked: p.Asked}); err != nil {
+			if err := out(ctx, input.Snapshot{Rows: rows, Asked: p.Asked}); err != nil {
 				return t, err
 			}
 		}
@@ -227,7 +226,7 @@ func (w *PageReader) Pages(ctx context.Context, out func(context.Context, record
 			return t, nil
 		}
 		if !circle.Advance(cursor, p.Cursor) {
-			return t, &faultError{fmt.Errorf("%s from %s: %w: the pages repeat", w.Config.Control.Spell("lease6-get-page"), p.Cursor, control.ErrReply)}
+			return t, &faultError{fmt.Errorf("%s from %s: %w: the pages repeat", w.control.Spell("lease6-get-page"), p.Cursor, control.ErrReply)}
 		}
 		cursor = p.Cursor
 		if err := retry.PauseFor(ctx, pause(ctx, p.Took)); err != nil {
@@ -241,7 +240,7 @@ func (w *PageReader) pacer() func(context.Context, time.Duration) time.Duration 
 	if w.Config.Pause != nil {
 		return func(_ context.Context, took time.Duration) time.Duration { return w.Config.Pause(took) }
 	}
-	p := &PagePace{Control: w.Config.Control, Served: w.vigil.Paired()}
+	p := &PagePace{Control: w.control, Served: w.vigil.Paired()}
 	return p.Pause
 }
 

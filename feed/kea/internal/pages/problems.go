@@ -1,7 +1,6 @@
 package pages
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/leasehold/leasehold/feed/internal/problem"
@@ -10,8 +9,6 @@ import (
 
 // The problems that a PageReader finds itself. Its LinkReader finds those of Kea's configuration.
 var (
-	// The last command failed.
-	unreachable = problem.Problem{About: control.AboutAPI, Code: problem.Unreachable, MissesLeases: true}
 	// A command failed, and no resync has begun since.
 	recovering = problem.Problem{About: control.AboutAPI, Code: problem.Recovering, MissesLeases: true, Text: "Kea was unreachable"}
 	// The last resync failed although Kea answered.
@@ -40,7 +37,13 @@ func (w *PageReader) Problems() (l problem.List) {
 		}
 		l = l.Add(p)
 	}
-	l = l.Add(w.problems.List()...)
+	l = l.Add(w.Config.Kea.Unreachable()...).Add(w.problems.List()...)
+	if w.isRecovering() {
+		l = l.Add(recovering)
+	}
+	if w.isListOld() && !w.problems.Has(oldList) {
+		l = l.Add(oldList)
+	}
 	if w.Config.Looks() {
 		l = slices.DeleteFunc(l, func(p problem.Problem) bool { return p == oldList || p == noGrants })
 	}
@@ -55,18 +58,8 @@ func (w *PageReader) putIf(exists bool, p problem.Problem) {
 	w.problems.Put(p)
 }
 
-// Note records the result of the last command to Kea. It logs when commands begin to fail, and when they work again.
-func (w *PageReader) Note(err error) {
-	if err != nil {
-		w.problems.Put(recovering)
-		w.problems.Put(oldList)
-	}
-	switch failed := w.problems.Put(unreachable.WithError(err)) != ""; {
-	case !failed && errors.Is(err, control.ErrUnsupported): // Kea answers, and the error says which hook it lacks
-		w.Config.Logger.Warn("cannot read Kea's leases; retrying", "error", err)
-	case !failed && err != nil:
-		w.Config.Logger.Warn("cannot reach Kea; retrying", "error", err)
-	case failed && err == nil:
-		w.Config.Logger.Info("Kea answers again")
-	}
+func (w *PageReader) isRecovering() bool { return w.Config.Kea.Failures() != w.failuresAtBegin.Load() }
+
+func (w *PageReader) isListOld() bool {
+	return w.problems.Has(oldList) || w.Config.Kea.Failures() != w.failuresAtEnd.Load()
 }

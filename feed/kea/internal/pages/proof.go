@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -35,7 +36,7 @@ type proof struct {
 	waiting map[[16]byte]bool // removed leases that a later statement has to prove
 }
 
-func (w *PageReader) newProof(ctx context.Context, begin *record.ResyncStart, load func() uint64) *proof {
+func (w *PageReader) newProof(ctx context.Context, begin *input.Begin, load func() uint64) *proof {
 	p := &proof{PageReader: w, ledger: w.Config.Ledger, sql: begin.SQL, load: load}
 	for i := range begin.Links {
 		for _, name := range begin.Links[i].Names {
@@ -51,13 +52,13 @@ func (w *PageReader) newProof(ctx context.Context, begin *record.ResyncStart, lo
 }
 
 // list is Pages, and notes the leases in the ledger. With a nil out the list is not sent, and only checks the one before.
-func (p *proof) list(ctx context.Context, out func(context.Context, record.Chunk) error) (pageTally, error) {
+func (p *proof) list(ctx context.Context, out func(context.Context, input.Snapshot) error) (pageTally, error) {
 	if out != nil {
 		p.began = time.Now()
 	}
-	p.granted, _ = p.Config.Control.Granted(ctx) // if statistics cannot be read, check finds that out
+	p.granted, _ = p.control.Granted(ctx) // if statistics cannot be read, check finds that out
 	p.ledger.beginList(out != nil)
-	t, err := p.Pages(ctx, func(ctx context.Context, c record.Chunk) error {
+	t, err := p.Pages(ctx, func(ctx context.Context, c input.Snapshot) error {
 		if p.ledger.listed(c.Rows); out == nil {
 			return nil
 		}
@@ -71,7 +72,7 @@ func (p *proof) list(ctx context.Context, out func(context.Context, record.Chunk
 
 // keaTime is a time by Kea's clock, in seconds since 1970.
 func (p *proof) keaTime(t time.Time) int64 {
-	skew, _ := p.Config.Control.Skew() // not measured over a unix socket: then the clock is ours
+	skew, _ := p.control.Skew() // not measured over a unix socket: then the clock is ours
 	return t.Add(skew).Unix()
 }
 
@@ -120,7 +121,7 @@ func (p *proof) judge(ctx context.Context, before map[poolID]control.Statistic) 
 	p.counted = p.load()
 	restarted := p.ledger.counted != 0 && p.counted != p.ledger.counted // as by statistic-reset-all: only the samples since then show anything
 	var granted, unexplained, certain int64                             // granted: these may have come behind the cursor
-	if now, err := p.Config.Control.Granted(ctx); err == nil {
+	if now, err := p.control.Granted(ctx); err == nil {
 		granted = max(0, now-p.granted)
 	}
 	for id, s := range p.read {
@@ -203,7 +204,7 @@ func (p *proof) readStatistics(ctx context.Context, listed int64) (err error) {
 	}
 	if p.ledger.inherited {
 		for _, subnet := range p.subnets {
-			if wanted[poolID{subnet, false}] = nil; p.Config.Control.Family.Get() != scan.IPv4 {
+			if wanted[poolID{subnet, false}] = nil; p.control.Family.Get() != scan.IPv4 {
 				wanted[poolID{subnet, true}] = nil
 			}
 		}
@@ -227,10 +228,10 @@ func (p *proof) readStatistics(ctx context.Context, listed int64) (err error) {
 
 func (p *proof) readAll(ctx context.Context, into map[poolID]control.Statistic) error {
 	began := time.Now()
-	all, err := p.Config.Control.Statistics(ctx, "")
+	all, err := p.control.Statistics(ctx, "")
 	p.Cost += time.Since(began)
 	for id := range into {
-		into[id] = all[p.Config.Control.Spell(id.statistic())]
+		into[id] = all[p.control.Spell(id.statistic())]
 	}
 	return err
 }
@@ -240,8 +241,8 @@ func (p *proof) readEach(ctx context.Context, into map[poolID]control.Statistic)
 	const turn = 10 * time.Millisecond // about as long as a page takes
 	pause, began := p.pacer(), time.Now()
 	for id := range into {
-		name := p.Config.Control.Spell(id.statistic())
-		one, err := p.Config.Control.Statistics(ctx, name)
+		name := p.control.Spell(id.statistic())
+		one, err := p.control.Statistics(ctx, name)
 		if err != nil {
 			return err
 		}

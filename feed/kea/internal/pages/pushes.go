@@ -1,10 +1,13 @@
 package pages
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // pushWatch notices that Kea's pushes do not arrive: Kea has given leases since the last one.
 type pushWatch struct {
-	pushes func() uint64 // returns the number of pushes so far; nil: none are expected
+	pushes *atomic.Uint64 // the number of pushes so far; nil: none are expected
 
 	mu      sync.Mutex
 	known   bool
@@ -18,7 +21,7 @@ func (w *pushWatch) count() uint64 {
 	if w.pushes == nil {
 		return 0
 	}
-	return w.pushes()
+	return w.pushes.Load()
 }
 
 // note records a number of pushes, and the number of leases that Kea had granted just after that.
@@ -35,5 +38,5 @@ func (w *pushWatch) note(pushed uint64, granted int64) {
 func (w *pushWatch) silent() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.pushes != nil && w.more && w.pushes() == w.pushed
+	return w.pushes != nil && w.more && w.pushes.Load() == w.pushed
 }

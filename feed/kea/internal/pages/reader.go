@@ -6,11 +6,14 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
@@ -25,26 +28,19 @@ const (
 
 // PageReaderConfig says how Kea's pages are read.
 type PageReaderConfig struct {
-	Control   *control.Control
-	KeaConfig string                            // Kea's configuration file, for the links if Kea does not return them; may be empty
-	Page      int                               // leases of a page; 0: defaultPage
-	Every     time.Duration                     // interval of scheduled resyncs, with 10 % jitter; 0: defaultEvery
-	Sooner    bool                              // shorten Every, down to DefaultPoll, if a resync costs Kea little
-	Poll      time.Duration                     // interval of the checks of Kea's status; 0: control.IdlePoll
-	Glances   <-chan struct{}                   // signals that Kea may have stopped or started; may be nil
-	Hurry     <-chan struct{}                   // brings the scheduled resync forward; may be nil
-	Looks     func() bool                       // reports whether the cluster asks for looks, and so needs no guess from Kea's statistics; nil: it does not
-	Unread    func(record.Unread)               // called with the leases of a page that cannot be read; may be nil
-	Once      bool                              // Read returns after one resync; the caller schedules resyncs and polls Kea
-	Lag       time.Duration                     // time until Kea has the changes of its HA partner; 0: LagAsk
-	Stale     time.Duration                     // age at which an unacknowledged resync is too old to be corrected; 0: defaultStale
-	Retry     time.Duration                     // first pause after a failure, doubled up to lastRetry; 0: firstRetry
-	Pause     func(time.Duration) time.Duration // returns the pause after a page that took this long; nil: PagePace decides
-	Memory    *control.Memory                   // shared with later readers; nil: a new one
-	Ledger    *Ledger                           // shared with later readers; nil: a new one
-	Pushes    func() uint64                     // returns the number of pushes; nil unless only pushes bring changes between resyncs
-	Report    func(*control.RecordError)        // called for each lease that cannot be read; may be nil
-	Logger    *slog.Logger                      // nil: none
+	Kea    *keastate.State // must have a Control
+	Report *input.Reporter // nil: a new one
+	Roles  input.Roles
+	Page   int                               // leases of a page; 0: defaultPage
+	Every  time.Duration                     // interval of scheduled resyncs, with 10 % jitter; 0: defaultEvery
+	Sooner bool                              // shorten Every, down to DefaultPoll, if a resync costs Kea little
+	Looks  func() bool                       // reports whether the cluster asks for looks, and so needs no guess from Kea's statistics; nil: it does not
+	Lag    time.Duration                     // time until Kea has the changes of its HA partner; 0: LagAsk
+	Stale  time.Duration                     // age at which an unacknowledged resync is too old to be corrected; 0: defaultStale
+	Retry  time.Duration                     // first pause after a failure, doubled up to lastRetry; 0: firstRetry
+	Pause  func(time.Duration) time.Duration // returns the pause after a page that took this long; nil: PagePace decides
+	Memory *control.Memory                   // shared with later readers; nil: a new one
+	Ledger *Ledger                           // shared with later readers; nil: a new one
 }
 
 // PageReader reads Kea's leases with lease6-get-page. It makes only resyncs: at the start, on request, on a schedule, and after events that need
@@ -54,6 +50,9 @@ type PageReaderConfig struct {
 // missed. The pushes of Kea's HA hook report these changes; without pushes, the next resync does.
 type PageReader struct {
 	Config  PageReaderConfig
+	control *control.Control
+	log     *slog.Logger
+	hurry   input.Signal
 	vigil   *control.Monitor
 	Subnets control.LinkReader
 	level   slog.Level    // log level of the messages about a resync
@@ -65,49 +64,39 @@ type PageReader struct {
 
 	unpushed bool // Kea's configuration turns off the pushes that are expected; only for the goroutine of Read
 	problems problem.Set
+
+	failuresAtBegin, failuresAtEnd atomic.Uint64 // keastate.State.Failures when a resync last began, and ended
 }
 
-var _ record.LeaseReader = (*PageReader)(nil)
+var _ input.Lister = (*PageReader)(nil)
 
-// NewPageReader makes a reader of Kea's pages; it asks nothing yet.
-func NewPageReader(config PageReaderConfig) *PageReader {
-	if config.Page <= 0 {
-		config.Page = defaultPage
+// NewPageReader returns a PageReader. It starts nothing.
+func NewPageReader(c PageReaderConfig) *PageReader {
+	c.Page, c.Every = cmp.Or(max(c.Page, 0), defaultPage), cmp.Or(c.Every, defaultEvery)
+	c.Lag, c.Stale, c.Retry = cmp.Or(c.Lag, LagAsk), cmp.Or(c.Stale, defaultStale), cmp.Or(c.Retry, firstRetry)
+	c.Memory, c.Ledger, c.Report = cmp.Or(c.Memory, new(control.Memory)), cmp.Or(c.Ledger, new(Ledger)), cmp.Or(c.Report, input.NewReporter(c.Kea.Log, c.Kea.Now))
+	if c.Looks == nil {
+		c.Looks = func() bool { return false }
 	}
-	if config.Every <= 0 {
-		config.Every = defaultEvery
+	w := &PageReader{Config: c, control: c.Kea.Control, log: c.Kea.Log, vigil: control.NewMonitor(c.Kea.Control), Subnets: c.Kea.NewLinkReader(c.Kea.Log),
+		hurry: input.NewSignal()}
+	if c.Roles.Pusher && !c.Roles.Journal { // a Journal has every change, so missing pushes do no harm
+		w.pushes.pushes = &c.Report.Pushed
 	}
-	if config.Poll <= 0 {
-		config.Poll = control.IdlePoll
-	}
-	if config.Lag <= 0 {
-		config.Lag = LagAsk
-	}
-	if config.Stale <= 0 {
-		config.Stale = defaultStale
-	}
-	if config.Retry <= 0 {
-		config.Retry = firstRetry
-	}
-	config.Memory = cmp.Or(config.Memory, new(control.Memory))
-	config.Ledger = cmp.Or(config.Ledger, new(Ledger))
-	if config.Report == nil {
-		config.Report = func(*control.RecordError) {}
-	}
-	if config.Looks == nil {
-		config.Looks = func() bool { return false }
-	}
-	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	w := &PageReader{
-		Config: config, vigil: control.NewMonitor(config.Control), pushes: pushWatch{pushes: config.Pushes},
-		Subnets: control.LinkReader{Control: config.Control, File: config.KeaConfig, Family: &config.Control.Family, Logger: config.Logger},
-	}
-	w.problems.Declare(unreachable, badList, control.NoLinks, pushesOff, noGrants, control.NoRelayData)
+	w.failuresAtBegin.Store(c.Kea.Failures())
+	w.failuresAtEnd.Store(c.Kea.Failures())
+	w.problems.Declare(badList, control.NoLinks, pushesOff, noGrants, control.NoRelayData)
 	return w
 }
 
-// Read makes resyncs until ctx ends, or one resync with PageReaderConfig.Once.
-func (w *PageReader) Read(ctx context.Context, ring <-chan struct{}, out func(context.Context, record.Chunk) error) error {
+// Hurry implements input.Lister.
+func (w *PageReader) Hurry() { w.hurry.Raise() }
+
+// NoteSent implements input.Lister.
+func (w *PageReader) NoteSent(r *record.Row) { w.Config.Ledger.Note(r) }
+
+// Read makes resyncs until ctx ends, or one resync if there is a Journal.
+func (w *PageReader) Read(ctx context.Context, ring <-chan struct{}, out input.Send) error {
 	reason := "the beginning"
 	if time.Since(w.read) < 2*control.DefaultPoll { // the caller requests a resync every minute
 		reason = scheduled
@@ -120,7 +109,7 @@ func (w *PageReader) Read(ctx context.Context, ring <-chan struct{}, out func(co
 			w.level, reason = slog.LevelDebug, "the schedule"
 		}
 		began := time.Now()
-		if err := w.Statement(ctx, reason, out); err != nil || w.Config.Once {
+		if err := w.Statement(ctx, reason, out); err != nil || w.Config.Roles.Journal {
 			return err
 		}
 		var err error
@@ -132,18 +121,18 @@ func (w *PageReader) Read(ctx context.Context, ring <-chan struct{}, out func(co
 
 // introduce logs Kea's address, version and hooks. It ignores errors: those that matter occur again in the resync, and are logged there.
 func (w *PageReader) introduce(ctx context.Context) {
-	_ = w.Config.Control.Identify(ctx)
-	version, err := w.Config.Control.Version(ctx)
+	_ = w.control.Identify(ctx)
+	version, err := w.control.Version(ctx)
 	if err != nil {
 		return
 	}
-	log := w.Config.Logger.With("address", w.Config.Control.Config.URL, "version", version)
-	names, err := w.Config.Control.Commands(ctx)
+	log := w.log.With("address", w.control.Config.URL, "version", version)
+	names, err := w.control.Commands(ctx)
 	if err != nil {
 		log.Info("connected to Kea")
 		return
 	}
-	log.Info("connected to Kea", "lease_cmds", slices.Contains(names, w.Config.Control.Spell("lease6-get-page")), "ha", slices.Contains(names, "ha-heartbeat"))
+	log.Info("connected to Kea", "lease_cmds", slices.Contains(names, w.control.Spell("lease6-get-page")), "ha", slices.Contains(names, "ha-heartbeat"))
 }
 
 // scheduled is the empty reason: only the schedule requests the resync.
@@ -169,8 +158,9 @@ func (w *PageReader) Interval() time.Duration {
 func (w *PageReader) await(ctx context.Context, ring <-chan struct{}, began time.Time) (reason string, err error) {
 	due := time.NewTimer(retry.Jittered(w.Interval() - time.Since(began)))
 	defer due.Stop()
-	pace := control.NewPollTimer(w.Config.Poll)
-	defer pace.Stop()
+	watched := time.Now()
+	polls, stop := w.Config.Kea.Watch()
+	defer stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -179,27 +169,22 @@ func (w *PageReader) await(ctx context.Context, ring <-chan struct{}, began time
 			return "requested", nil
 		case <-due.C:
 			return scheduled, nil
-		case <-w.Config.Hurry:
+		case <-w.hurry:
 			return scheduled, nil
 		case <-w.grantTimer():
 			if w.lookForGrants(ctx) {
 				return "Kea gave leases and did not push them", nil
 			}
-		case <-w.Config.Glances:
-			pace.Soon()
-		case <-pace.Timer.C:
-			news, err := w.vigil.Check(ctx)
-			pace.Looked(err != nil || w.vigil.Last.Behind())
-			if ctx.Err() != nil {
-				return "", context.Cause(ctx)
+		case status := <-polls:
+			if status.Err != nil || status.Began.Before(watched) { // the list has seen a newer status
+				continue
 			}
-			w.Note(err)
-			switch {
-			case news != "":
-				return news, nil
-			case err == nil && w.vigil.Away:
+			switch change := w.vigil.Compare(status.Health); {
+			case change != "":
+				return change, nil
+			case w.isRecovering():
 				return "Kea was unreachable", nil
-			case err == nil && w.Config.Control.ConfigChanged(ctx):
+			case w.control.ConfigChanged(ctx):
 				return "Kea's subnets may have changed", nil
 			}
 		}
@@ -216,16 +201,13 @@ func (w *PageReader) retry(ctx context.Context, try func() error) (failed bool, 
 		if ctx.Err() != nil {
 			return failed, context.Cause(ctx)
 		}
-		w.Note(err)
+		w.Config.Kea.NoteAnswer(err)
 		if err == nil {
 			return failed, nil
 		}
-		failed, w.vigil.Away = true, true
+		failed = true
 		if err := retry.PauseFor(ctx, retry.Jittered(wait)); err != nil {
 			return failed, err
 		}
 	}
 }
-
-// LagAsk is the delay before a lease is looked up that Kea may be about to get from its HA partner.
-const LagAsk = 2 * time.Second

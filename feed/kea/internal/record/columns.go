@@ -3,7 +3,9 @@ package record
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -162,3 +164,32 @@ func (o otherServer) Error() string {
 }
 
 func (otherServer) Unwrap() error { return scan.ErrHeader }
+
+// FindHeader reads the header of the named lease file. It returns no columns and no error if Kea has created the file and not yet written it.
+func FindHeader(l *scan.Lines, file string) (Columns, error) {
+	const maxTitle = 10 // lines above the header of a file that a person or a spreadsheet has saved: a title, blank lines, sep=;
+	var wrong error     // about the first line, or about the first that is a damaged header
+	for isHeader := false; l.Number <= maxTitle && !isHeader; {
+		line, err := l.Next()
+		if errors.Is(err, io.EOF) || errors.Is(err, scan.ErrTorn) {
+			break
+		}
+		if err != nil && !errors.Is(err, scan.ErrTooLong) {
+			return Columns{}, fmt.Errorf("read lease file %s: %w", file, err)
+		}
+		if err == nil {
+			var columns Columns
+			if columns, err = ParseHeader(line); err == nil {
+				return columns, nil
+			}
+			isHeader = columns.At[ColAddress] >= 0
+		}
+		if wrong == nil || isHeader {
+			wrong = &scan.LineError{File: file, Line: l.Number, Err: err}
+		}
+	}
+	if wrong != nil {
+		l.Reset(nil, scan.Position{}) // the next attempt starts at the first line again
+	}
+	return Columns{}, wrong
+}

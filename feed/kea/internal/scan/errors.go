@@ -85,3 +85,28 @@ func NewFieldError(field string, err error, value []byte) error {
 
 // ErrConfig is wrapped by every error about an invalid configuration of a source.
 var ErrConfig = errors.New("kea source configuration")
+
+// RecordError describes what is wrong with a lease in JSON.
+type RecordError struct {
+	Place string // the command, and the lease's position in it
+	Field string // the invalid JSON member; empty if the error is about the whole lease
+	Kept  bool   // the lease is used, only without this field
+	Err   error
+}
+
+// Error returns the place and the member, followed by the cause.
+func (e *RecordError) Error() string {
+	if e.Field == "" {
+		return fmt.Sprintf("%s: %v", e.Place, e.Err)
+	}
+	return fmt.Sprintf("%s: field %s: %v", e.Place, e.Field, e.Err)
+}
+
+// Unwrap returns what is wrong in Kea's answer, without the place.
+func (e *RecordError) Unwrap() error { return e.Err }
+
+// NewRecordError adds to an error of a field the place of its lease in a command or an answer.
+func NewRecordError(err error, place string) *RecordError {
+	e := NewLineError(err, place, 0, false)
+	return &RecordError{Place: place, Field: e.Field, Err: e.Err}
+}

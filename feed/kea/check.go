@@ -1,0 +1,46 @@
+package kea
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
+)
+
+// CheckLeases checks that Kea is configured to write the given lease file. The arguments are the paths of the lease file and of Kea's
+// configuration file. If Kea does not write that lease file, the error wraps ErrOrphan and names both files. Any other error means that the
+// configuration cannot be read.
+func CheckLeases(leases, keaConfig string) error {
+	text, err := keaconfig.OpenConfig(keaConfig)
+	if err != nil {
+		return err
+	}
+	text.Want = keastate.FamilyOfFile(leases)
+	return keaconfig.ReadDatabase(text).Follows(leases)
+}
+
+// ErrNoUpdates means that the source expects lease updates from Kea's HA hook, but Kea's configuration has "send-lease-updates": false.
+var ErrNoUpdates = control.ErrNoUpdates
+
+// CheckPush returns ErrNoUpdates if Kea's HA hook is configured to send no lease updates. It asks Kea for the configuration, and reads the file
+// keaConfig if Kea does not answer. The argument kea may be nil, and keaConfig may be empty. If the configuration cannot be read, CheckPush
+// returns nil.
+func CheckPush(ctx context.Context, kea *Control, keaConfig string) error {
+	for _, from := range []control.LinkReader{{Control: kea}, {File: keaConfig}} {
+		from.Logger = slog.New(slog.DiscardHandler)
+		if _, known, _ := from.Read(ctx); from.NoUpdates {
+			return ErrNoUpdates
+		} else if known {
+			break
+		}
+	}
+	return nil
+}
+
+// FindUnstored returns the feed.Condition.Unstored that a Server would have; empty also if Kea's configuration cannot be read. It uses only the
+// fields Leases, KeaConfig, Control and IPv4.
+func FindUnstored(ctx context.Context, config ServerConfig) string {
+	return newState(config).ReadSetup(ctx).Unstored
+}

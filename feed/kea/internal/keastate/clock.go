@@ -1,0 +1,141 @@
+package keastate
+
+import (
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+)
+
+// SameTime is by how much the agents of two servers may differ about the time of one transaction: the servers' clocks differ, and a small skew is
+// not corrected (see Clock.Correction).
+const SameTime = 5 * time.Second
+
+// Clock knows how far Kea's clock is from this machine's, and when one of them was set. After such a step, Kea deletes leases that only seem to
+// have expired, and may write the same line for them as for released leases.
+type Clock struct {
+	Pushed SkewEstimate // from pushes
+	Stored SkewEstimate // from the Journal and from lists. Some of their leases are old, because an operator has added them
+	// WallLead returns this machine's wall clock minus its monotonic clock. If it is nil, the first check sets it.
+	WallLead func() time.Duration
+
+	control *control.Control
+	now     func() time.Time
+
+	mu       sync.Mutex
+	lastLead time.Duration
+	lastSkew *time.Duration // at the last CheckKeaStep
+	lastStep int64          // when a clock was set last, in seconds since 1970 by the new time; 0: never
+}
+
+// Skew returns Kea's clock minus this machine's clock: as the command API reports it, or else as estimated from the pushes.
+func (c *Clock) Skew() (skew time.Duration, known bool) {
+	if c.control != nil {
+		if skew, known = c.control.Skew(); known {
+			return skew, true
+		}
+	}
+	skew, known = c.Pushed.skew()
+	if stored, ok := c.Stored.skew(); ok {
+		skew = max(skew, min(stored, 0)) // if all pushes are late, the stored leases show that Kea's clock is not so far behind
+	}
+	return skew, known
+}
+
+// Correction returns the skew, or 0 if it is so small that it may come from Kea's rounding.
+func (c *Clock) Correction() time.Duration {
+	if skew, known := c.Skew(); known && skew.Abs() > 2*time.Second {
+		return skew
+	}
+	return 0
+}
+
+// CheckLocalStep notes whether this machine's clock was set since the last call. Call it often: a clock may be set forward and back again.
+func (c *Clock) CheckLocalStep(now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.WallLead == nil {
+		began := time.Now()
+		c.WallLead = func() time.Duration {
+			now := time.Now()
+			return now.Round(0).Sub(began.Round(0)) - now.Sub(began) // Round(0) leaves only the wall clock's time
+		}
+	}
+	before := c.lastLead
+	if c.lastLead = c.WallLead(); (c.lastLead - before).Abs() > SameTime {
+		c.lastStep = now.Unix()
+	}
+}
+
+// CheckKeaStep reports whether Kea's clock, which may be on another machine, was set since the last call.
+func (c *Clock) CheckKeaStep() (stepped bool) {
+	skew, known := c.Skew()
+	if !known {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if stepped = c.lastSkew != nil && (skew-*c.lastSkew).Abs() > SameTime; stepped {
+		c.lastStep = c.now().Add(skew).Unix()
+	}
+	c.lastSkew = &skew
+	return stepped
+}
+
+// MayHaveDeleted reports whether Kea may have deleted the lease in r only because a clock was set after the client's last transaction.
+func (c *Clock) MayHaveDeleted(r *record.Row) bool {
+	if r.Valid > 0 || r.State != record.StateDefault && r.State != record.StateReclaimed {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lastStep > 0 && r.Transaction() <= c.lastStep
+}
+
+// SkewEstimate estimates the skew from transactions that have just happened: the newest of many gives Kea's time, to the second. A delayed report
+// makes Kea's clock look slow, so a lower skew is accepted only after a whole span without a higher one. A skew above all others is accepted only
+// when a second report confirms it: otherwise one bad record would make other leases look expired.
+type SkewEstimate struct {
+	mu                      sync.Mutex
+	spanBegan               time.Time
+	current, previous       time.Duration // the highest skews of this span and of the one before
+	hasCurrent, hasPrevious bool
+	outlier                 time.Duration // a skew that no second report has confirmed
+	hasOutlier              bool
+}
+
+// Note takes the time of a transaction, in seconds since 1970, and when its report arrived.
+func (e *SkewEstimate) Note(cltt int64, arrived time.Time) {
+	const span, tolerance = time.Minute, 5 * time.Second
+	skew := time.Unix(cltt, 0).Add(time.Second / 2).Sub(arrived) // the middle of that second
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if skew > max(e.accepted(), 0)+tolerance {
+		confirmed := e.hasOutlier && (skew-e.outlier).Abs() <= tolerance
+		if e.outlier, e.hasOutlier = skew, !confirmed; !confirmed {
+			return
+		}
+	}
+	if e.hasCurrent && arrived.Sub(e.spanBegan) >= span {
+		e.previous, e.hasPrevious, e.hasCurrent = e.current, true, false
+	}
+	if !e.hasCurrent {
+		e.spanBegan, e.current, e.hasCurrent = arrived, skew, true
+	}
+	e.current = max(e.current, skew)
+}
+
+// accepted returns the accepted skew, or 0 while none is known.
+func (e *SkewEstimate) accepted() time.Duration {
+	if e.hasPrevious {
+		return max(e.current, e.previous)
+	}
+	return e.current
+}
+
+func (e *SkewEstimate) skew() (skew time.Duration, known bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.accepted(), e.hasCurrent
+}

@@ -1,0 +1,38 @@
+package keastate
+
+import (
+	"testing"
+	"time"
+)
+
+func TestSkewByPushes(t *testing.T) {
+	var c SkewEstimate
+	at := time.Unix(1795424694, 0)
+	if _, ok := c.skew(); ok {
+		t.Error("measured before anything came")
+	}
+	for i, tc := range []struct {
+		after time.Duration // since the last
+		cltt  int64         // relative to the time of arrival
+		want  float64       // seconds
+	}{
+		{0, -40, -39.5}, // what is kept back ends no lease early: believed at once
+		{time.Second, -20, -19.5},
+		{time.Second, 100, -19.5},
+		{time.Second, 101, 101.5}, // two agree
+		{time.Second, 40, 101.5},  // it was kept back for a minute
+		{2 * time.Minute, 40, 101.5},
+		{2 * time.Minute, 41, 41.5}, // nothing better for a whole span
+		{time.Second, 1 << 40, 41.5},
+		{time.Second, 120, 41.5},
+		{time.Second, 200, 41.5}, // these two do not agree
+		{time.Second, 199, 199.5},
+		{2 * time.Minute, 0, 199.5},
+	} {
+		at = at.Add(tc.after)
+		c.Note(at.Unix()+tc.cltt, at)
+		if got, ok := c.skew(); (ok || i > 0) && (!ok || got.Seconds() != tc.want) {
+			t.Errorf("%d: %v, want %v s", i, got, tc.want)
+		}
+	}
+}

@@ -1,0 +1,229 @@
+package leasefile
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/internal/problem"
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
+)
+
+// The problems of an Input. Only deadFile means that leases are missed: the file has every change, also without the command API and pushes.
+var (
+	deadFile  = problem.Problem{About: "Kea's lease file", Code: problem.Fault, MissesLeases: true}
+	noStatus  = problem.Problem{About: control.AboutAPI, Code: problem.Fault}
+	pushesOff = problem.Problem{About: control.AboutPushes, Code: problem.Notice}
+	fileMoves = problem.Problem{About: "Kea's next lease file", Code: problem.Notice,
+		Text: "Kea's configuration names another place for its leases, so the lease file does not prove that a lease is missing: change leases when Kea restarts"}
+)
+
+// LineReader is what an Input needs of a Follower.
+type LineReader interface {
+	input.Reader
+	Look(ctx context.Context) bool
+}
+
+// Input is the input.Journal of Kea's lease file. It adds Kea's links to the resyncs of a Follower, and has the file read again when Kea's status
+// or configuration changes.
+type Input struct {
+	Evidence *Evidence // nil: there is no list to compare the file with
+
+	follower LineReader
+	kea      *keastate.State
+	roles    input.Roles
+	links    control.LinkReader // only the goroutine of Read uses it
+	orphan   orphanState        // likewise
+	problems problem.Set        // of the command API and of Kea's configuration
+	failed   atomic.Bool        // Read has failed, and no resync has begun since
+	guessed  atomic.Bool        // Kea does not say in which folder its lease file is
+
+	linksStamp  atomic.Pointer[fileStamp] // of Kea's configuration file, from before the links were read
+	lookStamp   fileStamp                 // the one for which CatchUp has last raised staleLinks
+	staleLinks  input.Signal
+	configWatch configWatch
+
+	mu       sync.Mutex
+	monitor  *control.Monitor // nil: Kea has no command API
+	lastPoll time.Time        // when the poll began that monitor has seen last
+	failures uint64           // of the last successful poll
+}
+
+var _ input.Journal = (*Input)(nil)
+
+// NewInput returns the Input for the lease file of kea, which follower reads. It starts nothing.
+func NewInput(follower LineReader, kea *keastate.State, roles input.Roles) *Input {
+	in := &Input{follower: follower, kea: kea, roles: roles, links: kea.NewLinkReader(kea.Log), staleLinks: input.NewSignal()}
+	in.problems.Declare(noStatus, control.NoLinks, pushesOff, control.NoRelayData)
+	if kea.Control != nil {
+		in.monitor = control.NewMonitor(kea.Control)
+	}
+	if roles.Lister {
+		in.Evidence = NewEvidence(kea)
+		in.links.Logger = slog.New(slog.DiscardHandler) // the Lister reads the configuration at each resync too, and logs the same
+	}
+	return in
+}
+
+// Problems implements input.Reader.
+func (in *Input) Problems() problem.List {
+	if in.failed.Load() { // only the notices about Kea's configuration are still true
+		return slices.DeleteFunc(in.problems.List(), func(p problem.Problem) bool { return p.Code == problem.Fault })
+	}
+	l := in.follower.Problems()
+	if in.Evidence != nil {
+		l = l.Add(deadFile.With(in.Evidence.trouble()))
+	}
+	return l.Add(in.problems.List()...)
+}
+
+// NoteListed implements input.Journal.
+func (in *Input) NoteListed(transaction int64) { in.Evidence.noteListed(transaction) }
+
+// CatchUp implements input.Journal. If Kea does not report its reloads, a query also needs the links of the current configuration file.
+func (in *Input) CatchUp(ctx context.Context, queried bool) bool {
+	status, read := in.kea.LastStatus(), in.linksStamp.Load()
+	if queried && (status == nil || !status.Process) && read != nil {
+		if stamp := stampOf(in.kea.ConfigFile); stamp != *read {
+			if stamp != in.lookStamp {
+				in.lookStamp = stamp
+				in.staleLinks.Raise()
+			}
+			return false
+		}
+	}
+	return in.follower.Look(ctx) && !in.problems.Has(fileMoves) && (in.Evidence == nil || !in.Evidence.mayBeDead(in.guessed.Load()))
+}
+
+// Read implements input.Reader. The error wraps keaconfig.ErrOrphan if Kea does not write the file.
+func (in *Input) Read(ctx context.Context, requests <-chan struct{}, send input.Send) (err error) {
+	defer func(ctx context.Context) { in.failed.Store(in.failed.Load() || err != nil && ctx.Err() == nil) }(ctx)
+	var group sync.WaitGroup
+	defer group.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	in.configChanged() // what changes from now on may be missing in the first resync
+	resync := input.NewSignal()
+	group.Go(func() { in.watchKea(ctx, requests, resync, send) })
+	if keaconfig.Absent(in.kea.LeaseFile) { // the follower would wait for a file that Kea perhaps never writes
+		if err := in.Describe(ctx, &input.Begin{}, send); err != nil {
+			return err
+		}
+	}
+	return in.follower.Read(ctx, resync, func(ctx context.Context, m input.Message) error {
+		if in.Evidence != nil {
+			in.Evidence.NoteSending(m)
+			defer in.Evidence.NoteSent()
+		}
+		b, begins := m.(*input.Begin)
+		if !begins {
+			return send(ctx, m)
+		}
+		if err := in.Describe(ctx, b, send); err != nil {
+			return err
+		}
+		defer in.failed.Store(false)
+		return send(ctx, b)
+	})
+}
+
+// Describe adds Kea's links and its setup to the Begin of a resync. It returns an error if they show that Kea does not write the file.
+func (in *Input) Describe(ctx context.Context, b *input.Begin, send input.Send) error {
+	if in.monitor != nil {
+		in.CheckStatus(ctx, in.kea.AskStatus(ctx), send) // a resync begins in any case
+	}
+	in.linksStamp.Store(new(stampOf(in.kea.ConfigFile)))
+	links, all, err := in.links.Read(ctx)
+	in.links.Report(&in.problems)
+	b.Setup = in.links.Setup()
+	in.guessed.Store(!in.links.Database.NamesFolder())
+	var off error
+	if in.roles.Pusher && in.links.NoUpdates {
+		off = control.ErrNoUpdates
+	}
+	in.problems.Put(pushesOff.WithError(off))
+	if err == nil {
+		b.Links, b.AllLinks, b.Reserved = links, all, in.links.Reserved
+	} else if in.monitor != nil {
+		in.mu.Lock()
+		in.monitor.Away = true // so the links are read again as soon as Kea answers
+		in.mu.Unlock()
+	}
+	return in.checkOrphan(ctx, send)
+}
+
+// watchKea raises resync for each request, and when a poll of Kea shows that one is needed.
+func (in *Input) watchKea(ctx context.Context, requests <-chan struct{}, resync input.Signal, send input.Send) {
+	polls, stop := in.kea.Watch()
+	defer stop()
+	if in.Evidence != nil {
+		in.Evidence.ListIsDue(ctx, false) // only counts Kea's leases, for the next poll
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-requests:
+		case <-in.staleLinks:
+		case status := <-polls:
+			serves := status.Err == nil && !status.Health.Behind()
+			if !in.CheckStatus(ctx, status, send) && (!serves || !in.checkUnreported(ctx, send)) {
+				continue
+			}
+		}
+		resync.Raise()
+	}
+}
+
+// CheckStatus takes the result of a poll, and reports whether a resync is due.
+func (in *Input) CheckStatus(ctx context.Context, status keastate.Status, send input.Send) (resync bool) {
+	if in.monitor == nil {
+		return in.configChanged()
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if ctx.Err() != nil || status.Began.Before(in.lastPoll) { // Describe has asked meanwhile
+		return false
+	}
+	in.problems.Put(noStatus.WithError(status.Err))
+	if in.lastPoll = status.Began; status.Err != nil {
+		return false
+	}
+	wasAway := in.monitor.Away || status.Failures != in.failures
+	in.monitor.Away, in.failures = false, status.Failures
+	change := in.monitor.Compare(status.Health)
+	if change == control.Synced && in.roles.Lister { // the file has these leases as lines, and would prove nothing during a resync of its own
+		change, _ = "", send(ctx, input.ListNeeded{}) // it cannot fail
+	}
+	if change != "" && in.Evidence != nil {
+		in.Evidence.noteReload()
+	}
+	return change != "" || wasAway || !status.Health.Process && in.configChanged() // without Process, the status shows no reload
+}
+
+// checkUnreported checks for changes that Kea's status does not show: a dead lease file, and new subnets. It reports whether a resync is due.
+func (in *Input) checkUnreported(ctx context.Context, send input.Send) (resync bool) {
+	if in.Evidence != nil && in.Evidence.ListIsDue(ctx, in.guessed.Load()) {
+		_ = send(ctx, input.ListNeeded{}) // it cannot fail
+	}
+	return in.monitor != nil && in.kea.Control.ConfigChanged(ctx)
+}
+
+// fileStamp changes when a file is written.
+type fileStamp struct{ modified, size int64 }
+
+// stampOf returns the zero stamp for a file that does not exist.
+func stampOf(path string) fileStamp {
+	info, err := os.Stat(path)
+	if err != nil {
+		return fileStamp{}
+	}
+	return fileStamp{info.ModTime().UnixNano(), info.Size()}
+}

@@ -1,0 +1,101 @@
+package leasefile
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"os"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
+)
+
+const (
+	// pushedPause is the time between two lists of a Kea whose file is an orphan, and that pushes. They are needed because pushes may be lost.
+	pushedPause = 5 * time.Minute
+	// AbandonedAfter is the time without a write after which the lease file counts as abandoned by Kea. It is longer than the pause between two
+	// attempts to follow the file, so that one attempt sees each write.
+	AbandonedAfter = 5 * time.Minute
+)
+
+// orphanState is what checkOrphan remembers.
+type orphanState struct {
+	reason   string    // the last reported reason why Kea does not write the file
+	listed   time.Time // when a list was last requested for that reason
+	followed bool      // whether it has ever been the file that Kea writes
+}
+
+// checkOrphan returns an error if Kea's status or configuration shows that Kea does not write the lease file. It then requests a list, at each
+// attempt to follow the file. So the cluster has the leases while the operator looks for the right file. A Kea that pushes is asked less often.
+func (in *Input) checkOrphan(ctx context.Context, send input.Send) error {
+	o, d, reported := &in.orphan, in.links.Database, ""
+	if in.monitor != nil {
+		in.mu.Lock()
+		reported = in.monitor.Last.Leases
+		in.mu.Unlock()
+	}
+	if reported != "" {
+		d.Known, d.Name = true, reported
+	}
+	err := d.Follows(in.kea.LeaseFile)
+	in.problems.Put(fileMoves.With(""))
+	if err == nil || in.Evidence != nil && d.MayWrite(in.kea.LeaseFile) { // then Kea's list decides
+		o.followed, o.reason = true, ""
+		return nil
+	}
+	if reported == "" && o.followed && !in.hasMovedTo(d) {
+		in.problems.Put(fileMoves)
+		return nil // the configuration file was changed, but Kea has not loaded it yet
+	}
+	pushes := in.roles.Pusher && !in.links.NoUpdates
+	if !in.roles.Lister || pushes && err.Error() == o.reason && time.Since(o.listed) < pushedPause {
+		return err
+	}
+	var request input.Message = input.End{} // a list follows each End, without a log line
+	if o.listed = time.Now(); err.Error() != o.reason {
+		o.reason, request = err.Error(), input.Gap{Reason: err.Error()}
+	}
+	return cmp.Or(send(ctx, request), err)
+}
+
+// configWatch is what configChanged remembers.
+type configWatch struct {
+	hash  [sha256.Size]byte // of Kea's configuration file, with what it includes, or of why it cannot be read
+	moved time.Time         // when configChanged last reported that Kea writes another file
+}
+
+// configChanged reports whether Kea's configuration file has changed since the last call, or shows that Kea has begun to write another lease file.
+// It is for a Kea that does not report when it reloads its configuration.
+func (in *Input) configChanged() bool {
+	w, before := &in.configWatch, in.configWatch.hash
+	text, err := keaconfig.OpenConfig(in.kea.ConfigFile)
+	if err != nil {
+		w.hash = sha256.Sum256([]byte(err.Error()))
+		return w.hash != before
+	}
+	if w.hash = sha256.Sum256(text.Text); w.hash != before {
+		return true
+	}
+	text.Want = in.kea.Family.Get()
+	if d := keaconfig.ReadDatabase(text); d.Follows(in.kea.LeaseFile) == nil || !in.hasMovedTo(d) {
+		w.moved = time.Time{}
+		return false
+	}
+	if time.Since(w.moved) < AbandonedAfter { // Kea's status may contradict the file, so do not repeat this at each call
+		return false
+	}
+	w.moved = time.Now()
+	return true
+}
+
+// hasMovedTo reports whether Kea has begun to use the database d instead of the followed lease file. If d is another file, that file then exists.
+// If d is no file, only the age of the old file shows it: Kea writes that file until it is restarted. With a Lister the file is not needed, so the
+// result is then true.
+func (in *Input) hasMovedTo(d keaconfig.Database) bool {
+	if other := d.Other(in.kea.LeaseFile); other != "" {
+		return !keaconfig.Absent(other)
+	}
+	info, err := os.Stat(in.kea.LeaseFile)
+	return in.roles.Lister || err != nil || time.Since(info.ModTime()) > AbandonedAfter
+}

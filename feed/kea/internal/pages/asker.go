@@ -1,0 +1,127 @@
+package pages
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/internal/retry"
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+)
+
+const (
+	// LagAsk is the delay before a lease is looked up that Kea may be about to get from its HA partner.
+	LagAsk     = 2 * time.Second
+	maxLookups = 4096 // that wait. Beyond that, only a resync helps
+)
+
+// Lookup is a question that waits to be asked.
+type Lookup struct {
+	input.Question
+	Due    time.Time
+	before *control.Health // Kea's status when the lease was reported; nil: not known
+}
+
+// Asker is the input.Asker of Kea's command API. It asks one question after the other. Questions outlive a run.
+type Asker struct {
+	kea    *keastate.State
+	report *input.Reporter
+	added  input.Signal
+	budget keysBudget // only CheckKeys uses it
+
+	mu      sync.Mutex
+	waiting []Lookup
+	queued  map[netip.Addr]bool // the addresses in waiting
+}
+
+var _ input.Asker = (*Asker)(nil)
+
+// NewAsker returns an Asker without questions. It starts nothing.
+func NewAsker(kea *keastate.State, report *input.Reporter) *Asker {
+	return &Asker{kea: kea, report: report, added: input.NewSignal(), queued: map[netip.Addr]bool{}}
+}
+
+// Ask implements input.Asker. In a pair, Kea first gets time to receive what its HA partner has just given.
+func (a *Asker) Ask(q input.Question) bool {
+	l := Lookup{Question: q, Due: a.kea.Now()}
+	if q.Cause != input.OlderLease {
+		l.before = a.kea.LastStatus()
+	}
+	if q.Cause == input.NotListed || l.before != nil && l.before.Paired() {
+		l.Due = l.Due.Add(LagAsk)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.queued[q.Prefix.Addr()] {
+		return true // that question is asked later than now, so its answer is new enough
+	}
+	if len(a.waiting) >= maxLookups {
+		return false
+	}
+	a.queued[q.Prefix.Addr()], a.waiting = true, append(a.waiting, l)
+	a.added.Raise()
+	return true
+}
+
+// Waiting returns the questions that are not asked yet, the oldest first. The caller must not change them.
+func (a *Asker) Waiting() []Lookup {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.waiting
+}
+
+// Remove removes the n oldest questions, or all if there are fewer.
+func (a *Asker) Remove(n int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for ; n > 0 && len(a.waiting) > 0; n, a.waiting = n-1, a.waiting[1:] {
+		delete(a.queued, a.waiting[0].Prefix.Addr())
+	}
+}
+
+// Run implements input.Asker.
+func (a *Asker) Run(ctx context.Context, send input.Send) {
+	for ctx.Err() == nil {
+		waiting := a.Waiting()
+		if len(waiting) == 0 {
+			select {
+			case <-a.added:
+			case <-ctx.Done():
+			}
+		} else if retry.PauseFor(ctx, waiting[0].Due.Sub(a.kea.Now())) == nil {
+			a.Remove(1) // only now: the same question during the pause needs no second lookup, but one during the lookup does
+			if answer, ok := a.lookUp(ctx, waiting[0]); ok {
+				_ = send(ctx, answer) // it fails only when ctx ends
+			}
+		}
+	}
+}
+
+// lookUp asks Kea one question. ok is false if Kea refuses it, or ctx ends.
+func (a *Asker) lookUp(ctx context.Context, l Lookup) (answer input.Answer, ok bool) {
+	kea := a.kea.Control
+	lease, found, asked, err := kea.Lease(ctx, l.Prefix.Addr(), l.Kind)
+	answer = input.Answer{Question: l.Question, Asked: asked}
+	if err == nil && !found {
+		answer.Failed, err = kea.Forgot(ctx, l.before)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return answer, false
+	case errors.As(err, new(*control.CommandError)), errors.As(err, new(*scan.RecordError)):
+		a.report.WarnLimited("cannot get a lease from Kea", "address", l.Prefix, "error", err)
+		return answer, false
+	case err != nil:
+		answer.Failed = true
+		a.Remove(maxLookups) // a resync follows, which answers them all
+	case found:
+		answer.Row = &lease
+	}
+	answer.Isolated = !kea.Informed()
+	return answer, true
+}

@@ -1,0 +1,188 @@
+package sender
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/retry"
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+const (
+	lookTimeout = 300 * time.Millisecond // the leader waits about 400 ms for a look
+	looksLast   = 10 * time.Second       // a cluster that has sent no Look for this long is taken for one that sends none
+
+	// Kea answers no client while it executes a command. These limits keep the lists that queries bring forward from taking its time.
+	listShare = 10                     // in the long run, they take one part in so many of Kea's time
+	listPause = 100 * time.Millisecond // the shortest time between their begins: each is a resync for the cluster
+)
+
+// Look implements feed.Looker. It runs beside the current run.
+func (s *Sender) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
+	began := time.Now()
+	s.lastLook.Store(&began)
+	r := s.current.Load()
+	if r == nil {
+		return feed.Proof{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	l := &look{run: r, request: request, began: began, queried: request.GetAll() || input.CountKeys(request.GetKeys()) > 0}
+	l.status, l.fresh = s.Kea.StatusForLook(ctx, l.queried)
+	proof := l.prove(ctx)
+	l.describePartner(&proof)
+	proof.LeftOut, _ = s.Kea.Unread.List(s.Kea.Now())
+	return proof
+}
+
+// GetsLooks reports whether the cluster asks for looks. Nodes of released versions do not.
+func (s *Sender) GetsLooks() bool {
+	last := s.lastLook.Load()
+	return last != nil && time.Since(*last) < looksLast
+}
+
+// look is one call of Sender.Look. It uses only those fields of the run that do not change.
+type look struct {
+	run     *Run
+	request *ingestv1.Look
+	began   time.Time
+	queried bool // a DHCPv4 query waits. Other looks come every second, and send Kea no command
+
+	status      *control.Health // Kea's newest; nil: none
+	fresh       bool            // whether status is new enough for this look
+	progress    progress        // as of the last flush
+	listedApart bool            // the proof is that of a list from before Kea got the leases of its HA partner
+}
+
+// prove returns the fields Began and Checked of the proof.
+func (l *look) prove(ctx context.Context) feed.Proof {
+	r := l.run
+	caughtUp := r.Roles.Journal && r.journal.CatchUp(ctx, l.queried)
+	switch {
+	case !l.flush(ctx, nil):
+		return feed.Proof{}
+	case !r.Roles.CanResync() && !r.Kea.IPv4():
+		return feed.Proof{Began: l.progress.pushedUntil}
+	case !r.Roles.Lister && caughtUp:
+		return feed.Proof{Began: l.began}
+	case !r.Roles.Lister:
+		return feed.Proof{}
+	case l.status != nil && l.status.Loads() != l.progress.list.loads:
+		r.Kea.PollSoon.Raise() // Kea may have other subnets or another lease file. The inputs find the reload too, and make a resync
+		return feed.Proof{}
+	case caughtUp && l.progress.list.began.After(l.progress.journalBegan): // the list completes a resync of the Journal
+		return feed.Proof{Began: l.began}
+	}
+	return l.proveByList(ctx)
+}
+
+// proveByList returns the begin of the last list. For a query it also asks Kea for the keys.
+func (l *look) proveByList(ctx context.Context) (proof feed.Proof) {
+	if keys := l.request.GetKeys(); l.queried && l.run.Kea.IPv4() && l.fresh {
+		checked, found := l.run.Asker.CheckKeys(ctx, keys)
+		if len(found) == 0 || l.flush(ctx, found) {
+			proof.Checked = checked
+		}
+		if l.request.GetAll() || input.CountKeys(checked) < input.CountKeys(keys) {
+			l.hurryList(ctx)
+		}
+	}
+	proof.Began = l.progress.list.began
+	if l.listedApart = l.isSharedByHA() && !l.progress.list.informed; l.listedApart {
+		l.run.Kea.PollSoon.Raise() // the inputs find that Kea has caught up, and make a list
+	}
+	return proof
+}
+
+// hurryList brings the next list forward, unless the last one was too recent. It waits for that list if it may end within the look.
+func (l *look) hurryList(ctx context.Context) {
+	r, took := l.run, l.progress.list.took
+	deadline, _ := ctx.Deadline()
+	allowed := record.Later(r.hurried, l.progress.listBegan).Add(max(listPause, listShare*took))
+	inTime := record.Later(allowed, time.Now()).Add(took).Before(deadline)
+	if l.progress.list.began.IsZero() || !inTime && time.Now().Before(allowed) || retry.PauseFor(ctx, time.Until(allowed)) != nil {
+		return
+	}
+	if r.hurried = time.Now(); r.Lister.OnRequest {
+		r.Lister.Requests.Raise()
+	} else {
+		r.lister.Hurry()
+	}
+	for inTime && l.progress.list.began.Before(l.began) {
+		select {
+		case <-l.progress.listEnded:
+			inTime = l.flush(ctx, nil)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// describePartner adds to a proof whether Kea has the leases of the other servers of its source, and how it gets them.
+func (l *look) describePartner(p *feed.Proof) {
+	setup := l.progress.setup
+	switch paired := setup.Partner || l.status != nil && l.status.Paired(); {
+	case setup.Database != 0 && (!paired || setup.NoUpdates): // the servers of a pair with lease updates have a database each
+		p.Partner, p.Database = ingestv1.Partner_PARTNER_SHARED, setup.Database
+	case !paired:
+		p.Partner = ingestv1.Partner_PARTNER_NONE
+	case l.isSharedByHA() && !l.listedApart:
+		p.Partner, p.ByUpdates, p.Contact = ingestv1.Partner_PARTNER_SHARED, true, l.status.Contact
+	default:
+		p.Partner = ingestv1.Partner_PARTNER_APART
+	}
+}
+
+// isSharedByHA reports whether Kea believes that its HA partner sends it each lease. The partner may have stopped that already.
+func (l *look) isSharedByHA() bool {
+	pairWorks := l.fresh && l.status.Process && l.status.Paired() && l.status.Informed()
+	sendsUpdates := l.progress.setup.Known && !l.progress.setup.NoUpdates
+	return pairWorks && sendsUpdates && l.run.Kea.PairState() != ""
+}
+
+// flushRequest asks the run to send the leases that a look has found, and to flush.
+type flushRequest struct {
+	found []input.Snapshot
+	done  chan progress // capacity 1
+}
+
+// flush makes the run send the leases that were found, and all messages that it has got. It returns false if that did not happen.
+func (l *look) flush(ctx context.Context, found []input.Snapshot) bool {
+	q := flushRequest{found: found, done: make(chan progress, 1)}
+	for requests := l.run.flushes; ; requests = nil {
+		select {
+		case requests <- q:
+		case l.progress = <-q.done:
+			return true
+		case <-l.run.ended:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// flushForLook answers a flushRequest, in the goroutine of the run.
+func (r *Run) flushForLook(ctx context.Context, q flushRequest) error {
+	r.Merge.Advance(r.Kea.Now())
+	for _, found := range q.found {
+		for i := range found.Rows {
+			if row := &found.Rows[i]; row.Leased() && r.Merge.AcceptFound(row, found.Asked) {
+				r.noteSent(row)
+				if err := r.convert.send(ctx, row, found.Asked); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	if err := r.flush(ctx); err != nil {
+		return err
+	}
+	r.progress.pushedUntil = r.Pusher.CompleteUntil()
+	q.done <- r.progress
+	return nil
+}

@@ -1,0 +1,261 @@
+package sender
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// Handle carries out one message of the input with the given role.
+func (r *Run) Handle(ctx context.Context, from merge.Role, m input.Message) error {
+	now := r.Kea.Now()
+	r.Merge.Advance(now)
+	r.Kea.Clock.CheckLocalStep(now)
+	if from == merge.Journal {
+		r.age.note(m)
+	}
+	switch m := m.(type) {
+	case *input.Begin:
+		return r.beginResync(ctx, from, m, now)
+	case input.Snapshot:
+		return r.sendSnapshot(ctx, from, m)
+	case input.Changes:
+		return r.sendChanges(ctx, m, now)
+	case input.Removed:
+		return r.sendRemoved(ctx, m)
+	case input.End:
+		return r.endResync(ctx, from, m, now)
+	case input.Gap:
+		return r.handleGap(ctx, m)
+	case input.Answer:
+		return r.sendAnswer(ctx, m)
+	case input.ReceiptRequest:
+		receipt, err := r.sink.Receipt(ctx)
+		if err == nil {
+			m <- receipt
+		}
+		return err
+	}
+	return fmt.Errorf("unexpected message %T", m)
+}
+
+func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, now time.Time) error {
+	if r.linksSent = true; b.Setup.Known {
+		r.Kea.NoteSetup(b.Setup)
+	}
+	r.progress.noteBegin(from, b)
+	r.checkClock()
+	plan := r.Merge.PlanResync(from, b, merge.Pair{Configured: r.progress.setup.Partner, Informed: r.Kea.Control.Informed(),
+		BothPush: r.Pusher.HasTwoSenders(), SpareMemory: feed.NewMemory()})
+	if plan.NewMemory {
+		if err := r.resendApart(ctx, plan.Since, now); err != nil {
+			return err
+		}
+	}
+	if r.Merge.BeginResync(plan) {
+		r.lostAtBegin = r.Report.LostPushes.Load()
+		r.strays.Begin(b.Links, b.AllLinks, b.Reserved)
+	}
+	var err error
+	if plan.Begin {
+		err = r.sendBegin(ctx, feed.Statement{Links: b.AllLinks && !b.Partial, Memory: plan.Memory, Lost: plan.Lost, Clock: true, Skew: r.Kea.Clock.Correction()})
+	} else if plan.CompareTimes {
+		err = r.beginEndless(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return r.convert.sendLinks(ctx, b.Links)
+}
+
+// sendBegin begins a resync in the cluster, with the source's family and its longest lease time.
+func (r *Run) sendBegin(ctx context.Context, st feed.Statement) error {
+	st.Family, st.LongestLease = ingestv1.Family(r.Kea.Family.Get()), r.progress.setup.LongestLease
+	return feed.BeginStatement(ctx, r.sink, st)
+}
+
+// beginEndless begins a resync that never ends, and so ends no lease. In it, the cluster keeps the newer of two leases of an address.
+func (r *Run) beginEndless(ctx context.Context) error {
+	return r.sendBegin(ctx, feed.Statement{Memory: feed.NewMemory()})
+}
+
+// resendApart carries out merge.Plan.NewMemory.
+func (r *Run) resendApart(ctx context.Context, since, now time.Time) error {
+	begun := false
+	for row := range r.Merge.LeasesSince(since) {
+		if r.convert.isExpired(row) {
+			continue
+		}
+		if !begun {
+			begun = true
+			if err := r.beginEndless(ctx); err != nil {
+				return err
+			}
+		}
+		if err := r.convert.send(ctx, row, now); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now time.Time) error {
+	if from == r.Merge.Authority() {
+		r.Kea.Unread.EndResync()
+	}
+	r.progress.noteEnd(from, end)
+	for row := range r.Merge.UnlistedLeases(from) {
+		if from == merge.Lister {
+			r.askKea(row, input.NotListed)
+		}
+		if err := r.convert.send(ctx, row, now); err != nil {
+			return err
+		}
+	}
+	ended, next := r.Merge.EndResync(from)
+	r.requestResync(next)
+	if !ended && next != merge.Nobody {
+		return r.sink.Flush(ctx)
+	} else if !ended {
+		return nil
+	}
+	r.strays.End(r.Kea.Log)
+	r.repaired.Store(r.lostAtBegin)
+	r.Report.Resyncs.Add(1)
+	r.checkClock()
+	if r.age.known {
+		feed.DataSince(r.sink, r.age.oldest)
+	}
+	return r.sink.EndResync(ctx)
+}
+
+// checkClock notifies the sink if Kea's clock was set since the last call.
+func (r *Run) checkClock() {
+	if r.Kea.Clock.CheckKeaStep() {
+		feed.ClockSetForward(r.sink)
+	}
+}
+
+// handleGap requests a list, because the Journal may lack changes.
+func (r *Run) handleGap(ctx context.Context, gap input.Gap) error {
+	r.Kea.NoteUnread(gap.Unread, gap.Reason)
+	r.Report.Gaps.Add(1)
+	if r.Roles.Lister {
+		r.Kea.Log.Warn("the lease file may be incomplete; reading the leases from Kea's command API", "reason", gap.Reason)
+		r.requestResync(merge.Lister)
+	} else {
+		r.Kea.Log.Warn("the lease file may be incomplete, and the source has no command API of Kea; leases may be missing until clients renew them", "reason", gap.Reason)
+	}
+	if !gap.Rewritten {
+		return nil
+	}
+	r.Merge.AbandonResync() // the next changes may come from an old backup. Another resync follows
+	return r.beginEndless(ctx)
+}
+
+func (r *Run) sendChanges(ctx context.Context, changes input.Changes, now time.Time) error {
+	for i := range changes.Rows {
+		row := &changes.Rows[i]
+		if row.Leased() {
+			r.Kea.Clock.Stored.Note(row.Transaction(), now)
+		}
+		r.Kea.Unread.Remove(row)
+		if !r.Merge.AcceptChange(row) {
+			r.Report.LeftOut.Add(1)
+			continue
+		}
+		r.noteSent(row)
+		if row.State == record.StateReclaimed {
+			continue // when Kea forgets an expired lease, it writes a line with the lifetime 0, as if it had been released
+		}
+		if err := r.convert.send(ctx, row, now); err != nil {
+			return err
+		}
+	}
+	return r.flushSoon(ctx)
+}
+
+func (r *Run) sendSnapshot(ctx context.Context, from merge.Role, s input.Snapshot) error {
+	if !r.Merge.AcceptSnapshot(from, s.Asked) {
+		return nil
+	}
+	if newest := record.NewestTransaction(s.Rows); from == merge.Lister && newest > 0 {
+		r.Kea.Clock.Stored.Note(newest, s.Asked) // Kea's clock has reached at least this time
+		if r.Roles.Journal {
+			r.journal.NoteListed(newest)
+		}
+	}
+	for i := range s.Rows {
+		row := &s.Rows[i]
+		if r.Merge.Open() == from {
+			r.strays.Note(row)
+		}
+		if d := r.Merge.DecideSnapshot(from, row, s.Asked); !d.Send {
+			r.Report.LeftOut.Add(1)
+			if row = d.Instead; row == nil {
+				continue
+			}
+		}
+		if err := r.convert.send(ctx, row, s.Asked); err != nil {
+			return err
+		}
+	}
+	return r.flushSoon(ctx)
+}
+
+func (r *Run) sendRemoved(ctx context.Context, removed input.Removed) error {
+	for i := range removed.Rows {
+		if row := &removed.Rows[i]; r.Merge.AcceptState(row.Prefix.Addr(), nil, removed.Asked) {
+			if err := r.convert.send(ctx, row, removed.Asked); err != nil {
+				return err
+			}
+		}
+	}
+	return r.flushSoon(ctx)
+}
+
+func (r *Run) sendAnswer(ctx context.Context, a input.Answer) error {
+	if a.Failed {
+		r.Report.NoteLostPush()
+		return nil
+	}
+	row := r.Merge.DecideAnswer(a)
+	if row == nil {
+		return nil
+	}
+	r.noteSent(row)
+	if err := r.convert.send(ctx, row, a.Asked); err != nil {
+		return err
+	}
+	return r.sink.Flush(ctx)
+}
+
+// askKea has Kea asked for the lease of a row's address. If too many questions wait, a resync takes their place.
+func (r *Run) askKea(row *record.Row, cause input.Cause) {
+	r.Report.Asked.Add(1)
+	if !r.Asker.Ask(input.Question{Prefix: row.Prefix, Kind: row.Kind, Transaction: row.Transaction(), Cause: cause}) {
+		r.Report.NoteLostPush()
+	}
+}
+
+// findOlderLease looks for a lease of the same network as an ended one, but without host bits. The agent may not have remembered it.
+func (r *Run) findOlderLease(ended *record.Row, now time.Time) {
+	if r.Roles.Lister {
+		r.Asker.Ask(input.Question{Prefix: ended.Prefix.Masked(), Kind: ended.Kind, Transaction: ended.Transaction(), Cause: input.OlderLease})
+	} else {
+		r.requestResync(r.Merge.ResyncForOlderLease(now))
+	}
+}
+
+// noteSent passes a row that is sent outside of a list to the Lister.
+func (r *Run) noteSent(row *record.Row) {
+	if r.Roles.Lister {
+		r.lister.NoteSent(row)
+	}
+}
