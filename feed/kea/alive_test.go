@@ -70,13 +70,13 @@ func TestDefaultFileIsEvidence(t *testing.T) {
 	usual, moved := filepath.Join(dir, "leases.csv"), filepath.Join(t.TempDir(), "leases.csv")
 	d := keaconfig.Database{Known: true, Name: "../../.." + usual} // relative, so Kea's default folder counts, and leads into this test's
 	putFile(t, moved, leaseHeader)
-	if err := d.Follows(moved); err != nil {
+	if err := d.CheckFile(moved); err != nil {
 		t.Errorf("without the default file: %v", err)
 	}
 	putFile(t, usual, leaseHeader)
 	for age, orphan := range map[time.Duration]bool{time.Hour: false, -time.Hour: true} {
 		errtest.Must(t, os.Chtimes(usual, time.Time{}, time.Now().Add(-age)))
-		if err := d.Follows(moved); errors.Is(err, ErrOrphan) != orphan {
+		if err := d.CheckFile(moved); errors.Is(err, ErrOrphan) != orphan {
 			t.Errorf("the default file is %v old: %v", age, err)
 		}
 	}
@@ -195,7 +195,7 @@ func TestPushesThatDoNotCome(t *testing.T) {
 			{func() { k.granted.Add(1); s.report.Pushed.Add(1) }, false},
 		} {
 			step.happens()
-			errtest.Must(t, reader.Statement(t.Context(), "a test", discard))
+			errtest.Must(t, reader.Resync(t.Context(), "a test", discard))
 			c := s.Condition()
 			if strings.Contains(c.Trouble, `"send-lease-updates": false`) != (hooks == off) || strings.Contains(c.Notice, "no push has come") != (step.silent && hooks != off) ||
 				(reader.Interval() == time.Minute) != (step.silent || hooks == off) {

@@ -18,7 +18,7 @@ func CheckLeases(leases, keaConfig string) error {
 		return err
 	}
 	text.Want = keastate.FamilyOfFile(leases)
-	return keaconfig.ReadDatabase(text).Follows(leases)
+	return keaconfig.ReadDatabase(text).CheckFile(leases)
 }
 
 // ErrNoUpdates means that the source expects lease updates from Kea's HA hook, but Kea's configuration has "send-lease-updates": false.

@@ -239,7 +239,7 @@ func FuzzConfig(f *testing.F) {
 		flat, err := keaconfig.Flatten("kea.conf", text)
 		if err == nil {
 			links, _, err = keaconfig.ReadLinks(flat)
-			_ = keaconfig.ReadDatabase(flat).Follows("")
+			_ = keaconfig.ReadDatabase(flat).CheckFile("")
 		}
 		var bad *keaconfig.ConfigError
 		if err != nil && !errors.As(err, &bad) {

@@ -138,14 +138,14 @@ func TestConfigurationIsNotAskedForAgainAtOnce(t *testing.T) {
 		asked  int
 	}{{same, 0, 1}, {same, time.Minute, 1}, {same, 0, 2}, {young, time.Minute, 3}, {young, time.Minute, 3}, {other, time.Minute, 4}, {control.Health{}, time.Minute, 5}, {control.Health{}, time.Minute, 6}, {other, time.Minute, 7}} {
 		s.Last.Took = step.took
-		links, known, err := s.Of(t.Context(), step.health)
+		links, known, err := s.ReadCached(t.Context(), step.health)
 		if want := fmt.Sprintf("subnet %d", step.asked); err != nil || !known || asked != step.asked || len(links) != 1 || links[0].Label != want {
 			t.Fatalf("step %d: asked %d times, links %v, known %v, error %v; want %s", i, asked, linkTexts(links), known, err, want)
 		}
 	}
 	server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
 	for range 3 {
-		if _, known, err := s.Of(t.Context(), control.Health{}); known || err != nil || !strings.Contains(s.Refusal, "restrict-commands") {
+		if _, known, err := s.ReadCached(t.Context(), control.Health{}); known || err != nil || !strings.Contains(s.Refusal, "restrict-commands") {
 			t.Errorf("known %v, error %v, refusal %q", known, err, s.Refusal)
 		}
 	}
@@ -166,7 +166,7 @@ func TestKeaThatRecordsNoRelays(t *testing.T) {
 		var log bytes.Buffer
 		s := &control.LinkReader{Logger: slog.New(slog.NewTextHandler(&log, nil))}
 		for range 2 {
-			if _, err := s.Take(keaconfig.Plain("test", []byte(config))); err != nil {
+			if _, err := s.Parse(keaconfig.Plain("test", []byte(config))); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -26,7 +26,7 @@ func TestDatabase(t *testing.T) {
 		{`{"Dhcp6": {"lease-database": {"host": "db", "type": "postgresql", "port": 5432}}}`, "of the type postgresql: leave out --leases"},
 		{`{"hash": "x", "Dhcp6": {"lease-database": {"type": "mysql"}}}`, "of the type mysql"},
 	} {
-		switch err := keaconfig.ReadDatabase(keaconfig.Plain("test", []byte(tc.config))).Follows(""); {
+		switch err := keaconfig.ReadDatabase(keaconfig.Plain("test", []byte(tc.config))).CheckFile(""); {
 		case tc.want == "" && err != nil:
 			t.Errorf("%s: %v", tc.config, err)
 		case tc.want != "" && (!errors.Is(err, keaconfig.ErrOrphan) || !strings.Contains(err.Error(), tc.want)):

@@ -8,5 +8,5 @@
 // A line that cannot be read is reported as a *LineError and counted. It affects nothing else. LineError, Control and ReadConfig are exported
 // here for other programs; their code is in the internal packages.
 //
-// DESIGN.md describes how Kea writes its leases, and how the source decides whether a missing lease has ended.
+// DESIGN.md describes those packages, how to add an input, and how the source decides whether a missing lease has ended.
 package kea

@@ -159,7 +159,7 @@ func TestFailoverWhileLeasesAreListed(t *testing.T) {
 	s, err := NewServer(ServerConfig{Control: newTestControl(t, control.ControlConfig{URL: kea.URL}), Page: 1})
 	errtest.Must(t, err)
 	var got []string
-	err = s.newPageReader().(*pages.PageReader).Statement(t.Context(), "a test", func(_ context.Context, c input.Message) error {
+	err = s.newPageReader().(*pages.PageReader).Resync(t.Context(), "a test", func(_ context.Context, c input.Message) error {
 		switch {
 		case is[*input.Begin](c):
 			got = append(got, "begin")

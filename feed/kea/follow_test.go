@@ -215,7 +215,7 @@ func TestWhatTheTimesOfFilesProve(t *testing.T) {
 		c := &leasefile.FileChain{Disk: leasefile.RealDisk{}, Clock: time.Now, Path: path, Files: []*leasefile.FileCursor{last}}
 		err = errors.Join(os.Rename(path, path+".bak77"), os.Chtimes(path+".bak77", at, at),
 			os.WriteFile(path+".2", nil, 0o600), os.Chtimes(path+".2", at.Add(compacted), at.Add(compacted)),
-			os.WriteFile(path, []byte(sampleHeader), 0o600), c.Look())
+			os.WriteFile(path, []byte(sampleHeader), 0o600), c.CheckPath())
 		if err != nil {
 			t.Error(err)
 		}
@@ -256,7 +256,7 @@ func TestPlainRotationIsFollowed(t *testing.T) {
 		if err := g.play(t.Context(), f, a); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		want := leasefile.FollowCounts{Statements: 1, Lines: uint64(len(k.entries) - first), Refused: f.Counts().Refused, Rotations: rotations}
+		want := leasefile.FollowCounts{Resyncs: 1, Lines: uint64(len(k.entries) - first), Refused: f.Counts().Refused, Rotations: rotations}
 		if got := f.Counts(); got != want || a.begins != 1 {
 			t.Errorf("%s: %+v, want %+v", name, got, want)
 		}

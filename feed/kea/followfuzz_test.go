@@ -140,7 +140,7 @@ func BenchmarkFollow(b *testing.B) {
 	}
 	b.Run("tail", func(b *testing.B) {
 		s := ahead(b)
-		defer s.Close()
+		defer s.Tail.Close()
 		b.ReportAllocs()
 		told := 0
 		s.Out = func(c input.Message) error { told += len(rowsOf(c)); return nil }

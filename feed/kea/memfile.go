@@ -47,6 +47,9 @@ type Memfile struct {
 	strays strays.Counter
 }
 
+var _ feed.Reporter = (*Memfile)(nil)
+var _ feed.Looker = (*Memfile)(nil)
+
 // NewMemfile returns a source that reads Kea's lease files once. It opens nothing. The error wraps ErrConfig.
 func NewMemfile(config Config) (*Memfile, error) {
 	if len(config.Files) == 0 {
@@ -75,15 +78,11 @@ func (m *Memfile) Totals() leasefile.Totals {
 	return m.totals
 }
 
-var _ feed.Reporter = (*Memfile)(nil)
-
 // Condition returns the remark for the operator (feed.Condition.Notice) from the latest run, if there is one. It is safe for concurrent use.
 func (m *Memfile) Condition() (c feed.Condition) {
 	c.Trouble, c.Notice, c.NoRelayData, c.Away = problem.List{}.Add(m.strays.Problem()).Summary(m.family.Get() == scan.IPv4)
 	return c
 }
-
-var _ feed.Looker = (*Memfile)(nil)
 
 // Look proves nothing: a Memfile does not see what Kea writes after the files were read. See feed.Looker.
 func (m *Memfile) Look(context.Context, *ingestv1.Look) feed.Proof { return feed.Proof{} }
@@ -101,30 +100,30 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	var reserved keaconfig.Reservations
 	linked := false // whether these are all links
 	if m.config.KeaConfig != "" {
-		if links, linked, reserved, err = m.links(); err != nil {
+		if links, linked, reserved, err = m.readLinks(); err != nil {
 			return err
 		}
 	}
-	var alone error // then the files that Kea has set aside cannot be seen
+	var mountErr error // not nil: only the file is mounted, so those that Kea has set aside cannot be seen
 	for _, path := range m.config.Files {
-		alone = cmp.Or(alone, feed.CheckMount(path))
+		mountErr = cmp.Or(mountErr, feed.CheckMount(path))
 	}
 	p, err := m.read(ctx, sink)
 	defer func() { err = errors.Join(err, p.close()) }()
 	if err != nil {
 		return err
 	}
-	if p.complete() && p.Doubtful() == 0 && alone == nil {
+	if p.isComplete() && p.CountDoubtful() == 0 && mountErr == nil {
 		// All: by running this command, the operator declares that the source has no other leases.
 		if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: linked, All: true, Copy: true, Family: ingestv1.Family(m.family.Get())}); err != nil {
 			return err
 		}
-		if err := acknowledged(ctx, sink); err != nil {
+		if err := awaitReceipt(ctx, sink); err != nil {
 			return err
 		}
-		if p.outdated() {
+		if p.isOutdated() {
 			before := p
-			p = nil // for the memory
+			p = nil // so that its index can be freed during the second read
 			if err := before.close(); err != nil {
 				return err
 			}
@@ -133,13 +132,10 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 			}
 		}
 	}
-	whole := p.complete() // if not, a lease that seems to be missing may be in a line that cannot be used
-	doubtful := p.Doubtful()
+	whole := p.isComplete() // if not, a lease that seems to be missing may be in a line that cannot be used
+	doubtful := p.CountDoubtful()
 	m.strays.Begin(links, linked, reserved)
-	if err := p.stateLinks(sink, links); err != nil {
-		return err
-	}
-	if err := p.stateLeases(sink); err != nil {
+	if err := p.send(sink, links); err != nil {
 		return err
 	}
 	m.strays.End(m.config.Logger)
@@ -147,14 +143,14 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	case !whole:
 		m.config.Logger.Warn("removed no leases, because some lines could not be used; correct these lines, and read the files again")
 		err = sink.Flush(ctx)
-	case alone != nil:
-		m.config.Logger.Warn("removed no leases: Kea may have more in the files beside its lease file", "reason", alone)
+	case mountErr != nil:
+		m.config.Logger.Warn("removed no leases: Kea may have more in the files beside its lease file", "reason", mountErr)
 		err = sink.Flush(ctx)
 	case doubtful > 0:
 		m.config.Logger.Warn("removed no leases: some have run out since Kea wrote its newest lease. "+
 			"If this machine's clock is ahead, clients still use them", "leases", doubtful, "newest", time.Unix(p.Totals.Newest, 0).UTC())
 		err = sink.Flush(ctx)
-	case !p.complete():
+	case !p.isComplete():
 		err = errors.New("the lease files have changed while they were read; removed no leases: try again")
 	default:
 		err = sink.EndResync(ctx)
@@ -162,7 +158,7 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	if err != nil {
 		return err
 	}
-	p.summarize()
+	p.logTotals()
 	return nil
 }
 
@@ -177,31 +173,31 @@ func (m *Memfile) read(ctx context.Context, sink feed.Sink) (*memfileRun, error)
 		return p, err
 	}
 	if p.now = sink.Now(); !m.config.ShiftTimes { // with shifted times, Kea's newest lease has the current time
-		p.Judge(p.now.Unix())
+		p.SetNow(p.now.Unix())
 	}
-	if err := p.find(); err != nil {
+	if err := p.buildIndex(); err != nil {
 		return p, err
 	}
 	sink.Expect(int64(len(p.Last)))
 	return p, nil
 }
 
-// acknowledged waits until the cluster has acknowledged everything that was sent.
-func acknowledged(ctx context.Context, sink feed.Sink) error {
-	stated, err := sink.Receipt(ctx)
+// awaitReceipt waits until the cluster has acknowledged everything that was sent.
+func awaitReceipt(ctx context.Context, sink feed.Sink) error {
+	receipt, err := sink.Receipt(ctx)
 	if err != nil {
 		return err
 	}
 	select {
-	case <-stated:
+	case <-receipt:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-// links reads Kea's configuration, and logs the parts that are skipped. whole is true if the file has all of Kea's subnets.
-func (m *Memfile) links() (links []binding.Link, whole bool, reserved keaconfig.Reservations, err error) {
+// readLinks reads Kea's configuration, and logs the parts that are skipped. whole is true if the file has all of Kea's subnets.
+func (m *Memfile) readLinks() (links []binding.Link, whole bool, reserved keaconfig.Reservations, err error) {
 	text, err := keaconfig.OpenConfig(m.config.KeaConfig)
 	if err != nil {
 		return nil, false, nil, err
@@ -225,7 +221,7 @@ func (m *Memfile) links() (links []binding.Link, whole bool, reserved keaconfig.
 func (m *Memfile) open(ctx context.Context) ([]leasefile.LeaseFile, error) {
 	var files []leasefile.LeaseFile
 	for _, path := range m.config.Files {
-		set, err := leasefile.OpenBegun(ctx, leasefile.RealDisk{}, path)
+		set, err := leasefile.OpenWithHeader(ctx, leasefile.RealDisk{}, path)
 		if err != nil {
 			return nil, errors.Join(err, leasefile.CloseFiles(files))
 		}
@@ -235,14 +231,6 @@ func (m *Memfile) open(ctx context.Context) ([]leasefile.LeaseFile, error) {
 		return nil, errors.Join(fmt.Errorf("%w: %d lease files, at most %d", scan.ErrConfig, len(files), leasefile.MaxFiles), leasefile.CloseFiles(files))
 	}
 	return files, nil
-}
-
-// shift returns the seconds to add to all times of Kea's lease file, so that old leases can be replayed.
-func (m *Memfile) shift(newest int64, now time.Time) int64 {
-	if !m.config.ShiftTimes || newest == 0 {
-		return 0
-	}
-	return now.Unix() - newest
 }
 
 // IPv4 reports whether the file has DHCPv4 leases, as far as Run has read it.

@@ -402,8 +402,8 @@ func TestStatisticsOfKea(t *testing.T) {
 	k.addMany(0, 20)
 	asked := k.asks()
 	w := pages.NewPageReader(pages.PageReaderConfig{Kea: stateOf(asked), Page: 7})
-	count := w.Counter(t.Context())
-	tally, err := w.Pages(t.Context(), func(context.Context, input.Snapshot) error { return nil })
+	count := w.NewTotalCheck(t.Context())
+	tally, err := w.ReadPages(t.Context(), func(context.Context, input.Snapshot) error { return nil })
 	errtest.Must(t, err)
 	if lacks := count(t.Context(), tally.Listed); tally.Listed != 20 || lacks != "" {
 		t.Errorf("%d leases: %s", tally.Listed, lacks)

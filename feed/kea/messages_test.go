@@ -42,7 +42,7 @@ func stateOf(c *Control) *keastate.State { return keastate.New(keastate.Config{C
 
 // listOnce passes one list of Kea to a run whose inputs do not run.
 func listOnce(ctx context.Context, run *sender.Run) error {
-	return run.Lister.Reader.(*pages.PageReader).Statement(ctx, "a test", func(ctx context.Context, m input.Message) error { return run.Handle(ctx, merge.Lister, m) })
+	return run.Lister.Reader.(*pages.PageReader).Resync(ctx, "a test", func(ctx context.Context, m input.Message) error { return run.Handle(ctx, merge.Lister, m) })
 }
 
 // response is the answer of a Kea that a test plays.

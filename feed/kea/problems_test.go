@@ -58,7 +58,7 @@ func (s ledServer) describeFile() {
 // list reads Kea's pages once.
 func (s ledServer) list() {
 	s.t.Helper()
-	errtest.Must(s.t, s.pageReader().Statement(s.t.Context(), "a test", discard))
+	errtest.Must(s.t, s.pageReader().Resync(s.t.Context(), "a test", discard))
 }
 
 // wantAway checks Condition.Away of the present state twice: for an IPv6 source and for an IPv4 source.
@@ -109,7 +109,7 @@ func TestAwayWhileKeaIsUnreachable(t *testing.T) {
 	s.wantAway("unreachable", true, true)
 	s.kea.NoteAnswer(nil)
 	s.wantAway("it answers again", true, true)
-	errtest.Must(t, s.pageReader().Statement(t.Context(), "a test", func(_ context.Context, c input.Message) error {
+	errtest.Must(t, s.pageReader().Resync(t.Context(), "a test", func(_ context.Context, c input.Message) error {
 		s.wantAway("during the resync", is[*input.Begin](c), true)
 		return nil
 	}))
@@ -118,7 +118,7 @@ func TestAwayWhileKeaIsUnreachable(t *testing.T) {
 
 func TestAwayWhilePagesRepeat(t *testing.T) {
 	s, begins := newLedServer(t, ServerConfig{Page: 1}, ""), 0 // each page has the same lease
-	err := s.pageReader().Statement(t.Context(), "a test", func(_ context.Context, c input.Message) error {
+	err := s.pageReader().Resync(t.Context(), "a test", func(_ context.Context, c input.Message) error {
 		if !is[*input.Begin](c) {
 			return nil
 		}

@@ -76,7 +76,7 @@ func whileReading(t *testing.T, config pages.PageReaderConfig, f func()) string 
 		var took []time.Duration
 		for {
 			began := time.Now()
-			if err := w.Statement(t.Context(), "a measurement", b.take); err != nil {
+			if err := w.Resync(t.Context(), "a measurement", b.take); err != nil {
 				t.Error(err)
 			}
 			took = append(took, time.Since(began).Round(time.Millisecond))

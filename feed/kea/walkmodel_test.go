@@ -137,7 +137,7 @@ func TestWalkAgainstAModel(t *testing.T) {
 		defer asked.Close()
 		b := &book{}
 		w := pages.NewPageReader(pages.PageReaderConfig{Kea: stateOf(asked), Page: rapid.IntRange(1, 12).Draw(rt, "size"), Pause: func(time.Duration) time.Duration { return 0 }, Retry: time.Microsecond})
-		errtest.Must(rt, w.Statement(t.Context(), "a test", b.take))
+		errtest.Must(rt, w.Resync(t.Context(), "a test", b.take))
 		if b.ends != 1 || b.open || b.disorder != "" {
 			rt.Fatalf("%d ends, open %v, %s", b.ends, b.open, b.disorder)
 		}

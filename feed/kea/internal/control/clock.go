@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// MaxSkewError is how wide the bounds of a skew may be: what is known no better is not known.
+// MaxSkewError is the largest uncertainty with which a skew counts as known.
 const MaxSkewError = 3 * time.Second
 
-// DateClock measures Kea's clock by the dates of its answers, in whole seconds. An answer may have been dated at any time between the
-// question and its arrival, which are far apart when Kea is busy: each gives bounds, and what all of them allow is what is known.
+// DateClock measures Kea's clock by the dates of its answers, which have whole seconds. Kea may have dated an answer at any time between the
+// request and the arrival, which are far apart when Kea is busy. So each answer gives a range, and DateClock keeps the intersection.
 type DateClock struct {
 	mu        sync.Mutex
 	low, high time.Duration // of Kea's clock minus ours
@@ -28,7 +28,7 @@ func (c *DateClock) Note(date, asked, received time.Time) {
 	c.low, c.high, c.some = low, high, true // the first, or one of the clocks was set
 }
 
-// Skew is Kea's clock minus ours; ok is false as long as it is not known.
+// Skew returns Kea's clock minus this machine's; ok is false while it is not known.
 func (c *DateClock) Skew() (skew time.Duration, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

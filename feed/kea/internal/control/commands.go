@@ -29,7 +29,7 @@ type Page struct {
 // FirstPage is the cursor of the first page.
 const FirstPage = "start"
 
-// Page asks Kea for the leases behind a cursor, at most limit.
+// Page asks Kea for at most limit leases after a cursor.
 func (c *Control) Page(ctx context.Context, cursor string, limit int) (Page, error) {
 	command := c.Spell("lease6-get-page")
 	r, err := c.Ask(ctx, command, map[string]any{"from": cursor, "limit": limit})
@@ -43,7 +43,7 @@ func (c *Control) Page(ctx context.Context, cursor string, limit int) (Page, err
 	return p, p.Read(r.Arguments, fmt.Sprintf("%s from %s", command, cursor))
 }
 
-// Read takes the arguments of Kea's answer, a page of leases.
+// Read parses the arguments of Kea's answer. place names the command in errors.
 func (p *Page) Read(arguments json.RawMessage, place string) error {
 	var content struct {
 		Leases []json.RawMessage `json:"leases"`
@@ -70,18 +70,15 @@ func (p *Page) Read(arguments json.RawMessage, place string) error {
 	return nil
 }
 
-// leaseAddress is a lease's address as it is written in Kea's answer, or empty.
+// leaseAddress returns a lease's address exactly as Kea has written it, or nothing if it has no valid one.
 func leaseAddress(text []byte) string {
 	var l struct {
-		Address netip.Addr `json:"ip-address"`
-	}
-	var raw struct {
 		Address string `json:"ip-address"`
 	}
-	if json.Unmarshal(text, &l) != nil || json.Unmarshal(text, &raw) != nil {
+	if json.Unmarshal(text, &l) != nil || new(netip.Addr).UnmarshalText([]byte(l.Address)) != nil {
 		return ""
 	}
-	return raw.Address
+	return l.Address
 }
 
 // Lease asks Kea for one lease; found is false when Kea has none. asked is when it was asked. The error of a lease that
@@ -115,8 +112,7 @@ func (c *Control) LeasesOf(ctx context.Context, key string, value []byte) (Page,
 	return p, p.Read(r.Arguments, command)
 }
 
-// NextLease asks Kea for one lease by a page of one: since 3.0 Kea's HA listener allows pages only, unless it is told
-// otherwise.
+// NextLease is Lease by a page of one lease. Since 3.0, the listener of Kea's HA hook allows only pages by default.
 func (c *Control) NextLease(ctx context.Context, address netip.Addr, kind binding.Kind) (r record.Row, found bool, asked time.Time, err error) {
 	p, err := c.Page(ctx, address.Prev().String(), 1)
 	if at, _ := netip.ParseAddr(p.Cursor); err != nil || p.Listed == 0 || at != address {
@@ -134,7 +130,7 @@ func (c *Control) Version(ctx context.Context) (string, error) {
 	return r.text, err
 }
 
-// Commands are the names of those that Kea knows.
+// Commands returns the names of the commands that Kea has.
 func (c *Control) Commands(ctx context.Context) ([]string, error) {
 	r, err := c.Ask(ctx, "list-commands", nil)
 	if err != nil {

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Kea answers no client while it writes its configuration down, also for a hash. So it is left alone for so many times as long as that took.
+// Kea answers no client while it serializes its configuration, also for a hash. So the next request waits this many times as long as the last took.
 const (
-	hashRest    = 100 // before it is asked whether anything has changed
-	unknownRest = 10  // before it is asked because a lease has shown that something has
+	hashRest    = 100 // for a routine check
+	unknownRest = 10  // after a lease has shown an unknown subnet
 )
 
 // configWatch notices that Kea's configuration has changed without a reload: by subnet6-add and its relatives, or in a configuration
@@ -19,7 +19,7 @@ type configWatch struct {
 	mu      sync.Mutex
 	hash    string    // of the configuration that was read last; empty: Kea has none (before 2.4)
 	unknown bool      // a lease has named a subnet that this configuration lacks
-	asked   time.Time // when Kea last wrote its configuration down
+	asked   time.Time // when Kea last serialized its configuration
 	took    time.Duration
 	changes uint64 // that were noticed
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -44,47 +45,41 @@ const DefaultTimeout = 30 * time.Second
 // MaxReply is how long an answer may be, in octets. Answers to config-get are the longest.
 const MaxReply = keaconfig.MaxConfigOctets
 
-// transport brings a command to Kea and its answer back.
+// transport sends a command to Kea, and receives the answer.
 type transport interface {
-	// carry fails when there is no whole answer. An HTTP status is no failure.
-	carry(ctx context.Context, command []byte) (Answer, error)
-	// close ends connections that are idle.
-	close()
+	// roundTrip fails if there is no complete answer. An HTTP error status is no failure.
+	roundTrip(ctx context.Context, command []byte) (Answer, error)
+	closeIdle()
 }
 
-// Answer is what came back.
+// Answer is Kea's answer before it is parsed.
 type Answer struct {
 	Body   []byte
 	Status int       // of HTTP; 0 without
-	date   time.Time // of Kea's clock, in whole seconds; zero: not told
+	date   time.Time // of Kea's clock, in whole seconds; zero: there is none
 }
 
 // Control is a client of Kea's command API. It is safe for concurrent use.
 type Control struct {
-	Config  ControlConfig
-	carrier transport
-	service bool // a control agent wants to know for whom a command is; whoever is not one does not mind
+	Config    ControlConfig
+	transport transport
+	service   bool // name the server in each command: a control agent needs that, and Kea ignores it
 
 	Family     scan.SourceFamily // the address family of the source; see Identify
-	Prefer     scan.SourceFamily
-	identified atomic.Int64 // the pid of the Kea that Identify has asked; -1: it is not known; 0: there was none
+	Prefer     scan.SourceFamily // the server that a control agent is asked for while Family is unknown
+	identified atomic.Int64      // the pid of the Kea that Identify has asked; -1: it is not known; 0: there was none
 
 	clock     DateClock
 	reloads   reloadCounter
 	watch     configWatch
 	Last      atomic.Pointer[Health] // Kea's latest status; nil: none yet
-	PairState atomic.Pointer[string] // as Kea told it last; nil or empty: it did not, or has no partner
+	PairState atomic.Pointer[string] // in Kea's last answer; nil or empty: it had none
 }
 
-// NewControl makes a Control, which asks a running Kea; it opens nothing. The error wraps ErrConfig.
+// NewControl returns a Control. It opens no connection. The error wraps ErrConfig.
 func NewControl(config ControlConfig) (*Control, error) {
-	if config.Timeout <= 0 {
-		config.Timeout = DefaultTimeout
-	}
+	config.Timeout, config.Longest = cmp.Or(max(config.Timeout, 0), DefaultTimeout), cmp.Or(max(config.Longest, 0), MaxReply)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	if config.Longest <= 0 {
-		config.Longest = MaxReply
-	}
 	if strings.HasPrefix(config.URL, "/") {
 		config.URL = "unix:" + config.URL
 	}
@@ -96,9 +91,9 @@ func NewControl(config ControlConfig) (*Control, error) {
 	case u.User != nil:
 		return nil, fmt.Errorf("%w: control: the URL contains a password: set user and password file instead", scan.ErrConfig)
 	case u.Scheme == "unix" && u.Host == "" && u.Path != "" && u.Opaque == "":
-		c.carrier = &unixTransport{path: u.Path, longest: config.Longest}
+		c.transport = &unixTransport{path: u.Path, longest: config.Longest}
 	case (u.Scheme == "http" || u.Scheme == "https") && u.Host != "":
-		c.carrier, c.service = newHTTPTransport(config), true
+		c.transport, c.service = newHTTPTransport(config), true
 	default:
 		return nil, fmt.Errorf("%w: control %q: want unix:/path, http://host:port/ or https://host:port/", scan.ErrConfig, config.URL)
 	}
@@ -112,9 +107,9 @@ func NewControl(config ControlConfig) (*Control, error) {
 }
 
 // Close ends connections that are idle. The Control may be used afterwards.
-func (c *Control) Close() { c.carrier.close() }
+func (c *Control) Close() { c.transport.closeIdle() }
 
-// Skew is Kea's clock minus this machine's, as answers over HTTP tell it, mostly within a second; measured is false when none did.
+// Skew returns Kea's clock minus this machine's, usually to within a second. It is measured only over HTTP, by the dates of the answers.
 func (c *Control) Skew() (skew time.Duration, measured bool) { return c.clock.Skew() }
 
 // reply is Kea's answer to one command.
@@ -123,13 +118,11 @@ type reply struct {
 	text      string
 	Arguments json.RawMessage
 	asked     time.Time // before the command was sent
-	received  time.Time // when the answer was there
+	received  time.Time // when the answer had arrived
 }
 
-// Ask sends Kea a command, which is named as for the DHCPv6 server, and reads its answer.
-// arguments is encoded as JSON; nil: none. The error is a *CommandError when
-// Kea, or what stands before it, did not do it (empty, no error: the caller looks at result); it wraps ErrReply when the
-// answer is not one of Kea's; else there was no answer.
+// Ask sends a command, named as for the DHCPv6 server, with its arguments (nil: none). An empty result is no error. The error is a *CommandError if
+// Kea or a proxy has refused the command, and wraps ErrReply if the answer is not Kea's. Any other error means that there was no answer.
 func (c *Control) Ask(ctx context.Context, command string, arguments any) (reply, error) {
 	family := cmp.Or(c.Family.Get(), c.Prefer.Get())
 	return c.ask(ctx, family, family.Spell(command), arguments)
@@ -152,7 +145,7 @@ func (c *Control) ask(ctx context.Context, family scan.Family, command string, a
 	limited, cancel := context.WithTimeout(ctx, c.Config.Timeout)
 	defer cancel()
 	asked := time.Now()
-	a, err := c.carrier.carry(limited, text)
+	a, err := c.transport.roundTrip(limited, text)
 	if err != nil {
 		return reply{}, fmt.Errorf("%s: Kea at %s: %w", command, c.Config.URL, withHint(err, c.Config.Timeout, family))
 	}
@@ -168,8 +161,7 @@ func (c *Control) ask(ctx context.Context, family scan.Family, command string, a
 	return r, err
 }
 
-// ParseReply reads an answer of Kea to a command: an object, or a list of one. Its error is a *CommandError or wraps
-// ErrReply.
+// ParseReply parses Kea's answer to a command. The error is a *CommandError, or wraps ErrReply.
 func ParseReply(command string, a Answer) (reply, error) {
 	var envelope struct {
 		Result    *int            `json:"result"`
@@ -180,7 +172,7 @@ func ParseReply(command string, a Answer) (reply, error) {
 	if err == nil && envelope.Result == nil {
 		err = fmt.Errorf("%w: no result in it", ErrReply)
 	}
-	failed := a.Status != 0 && a.Status != statusOK
+	failed := a.Status != 0 && a.Status != http.StatusOK
 	if err != nil && !failed {
 		return reply{}, fmt.Errorf("%s: %w", command, err)
 	}
@@ -212,7 +204,7 @@ func decodeOne(text []byte, into any) error {
 	return nil
 }
 
-// withHint adds what people may do about an error of the network on the way to Kea.
+// withHint adds advice for the operator to a connection error.
 func withHint(err error, timeout time.Duration, family scan.Family) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("no answer within %v: %w", timeout, err)
@@ -221,29 +213,6 @@ func withHint(err error, timeout time.Duration, family scan.Family) error {
 		return fmt.Errorf("%w (%s)", err, family.Spell(hint))
 	}
 	return err
-}
-
-// Received asks Kea how many messages of clients it has got.
-func (c *Control) Received(ctx context.Context) (int64, error) {
-	const command = "statistic-get"
-	name := c.Spell("pkt6-received")
-	r, err := c.Ask(ctx, command, map[string]any{"name": name})
-	if err != nil {
-		return 0, err
-	}
-	var content map[string][][]json.RawMessage // the newest value is first, each with its time
-	if err := json.Unmarshal(r.Arguments, &content); err != nil {
-		return 0, fmt.Errorf("%s: %w: %w", command, ErrReply, err)
-	}
-	values := content[name]
-	if len(values) == 0 || len(values[0]) == 0 {
-		return 0, fmt.Errorf("%s: %w: no %s in it", command, ErrReply, name)
-	}
-	var n int64
-	if err := json.Unmarshal(values[0][0], &n); err != nil {
-		return 0, fmt.Errorf("%s: %w: %w", command, ErrReply, err)
-	}
-	return n, nil
 }
 
 // DefaultPoll is the interval between lists if nothing reports the changes between them.

@@ -1,4 +1,3 @@
-// Package control is the client of Kea's command API, over a unix socket, HTTP or HTTPS. It gets the state of Kea's HA pair and Kea's clock, and
-// detects whether Kea may have lost data since the last command. LinkReader reads the links of Kea's subnets. The package also loads the
-// certificates for HTTPS, and sets the polling interval. Package pages reads the leases.
+// Package control is the client of Kea's command API, over a unix socket, HTTP or HTTPS. It owns the commands and their answers, and derives from
+// them Kea's clock, its reloads and its links. It never asks by itself: package keastate polls, and package pages lists.
 package control

@@ -23,8 +23,6 @@ var (
 // ErrReply is wrapped when an answer does not have Kea's format.
 var ErrReply = errors.New("not an answer from Kea")
 
-const statusOK = http.StatusOK
-
 // Kea's result codes.
 const (
 	resultSuccess     = 0
@@ -44,7 +42,7 @@ type CommandError struct {
 // Error returns the command, the answer and the advice.
 func (e *CommandError) Error() string {
 	s := e.Command + ": "
-	if e.Status != 0 && e.Status != statusOK {
+	if !e.ok() {
 		s += fmt.Sprintf("HTTP status %d", e.Status)
 	} else {
 		s += fmt.Sprintf("result %d", e.Result)
@@ -71,7 +69,7 @@ func (e *CommandError) Is(target error) bool {
 	return false
 }
 
-func (e *CommandError) ok() bool { return e.Status == 0 || e.Status == statusOK }
+func (e *CommandError) ok() bool { return e.Status == 0 || e.Status == http.StatusOK }
 
 func newCommandError(command string, status int, r reply) *CommandError {
 	const most = 300 // octets of a text worth showing
@@ -101,17 +99,14 @@ func hookHint(hook string) string {
 
 // NetworkHint returns advice for the operator about a connection error; it may be empty.
 func NetworkHint(err error) string {
-	var name x509.HostnameError
-	var unknown x509.UnknownAuthorityError
-	var notTLS tls.RecordHeaderError
-	var dialled *net.OpError
-	dialling := errors.As(err, &dialled) && dialled.Op == "dial"
+	op, isOp := errors.AsType[*net.OpError](err)
+	dialling := isOp && op.Op == "dial"
 	switch {
-	case errors.As(err, &name):
+	case errors.As(err, new(x509.HostnameError)):
 		return "set server_name to a name in this certificate (Kea itself does not check names)"
-	case errors.As(err, &unknown):
+	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "set ca to the authority that issued Kea's certificate"
-	case errors.As(err, &notTLS), isNotTLS(err):
+	case errors.As(err, new(tls.RecordHeaderError)), isNotTLS(err):
 		return "the server does not use TLS: is it http://?"
 	case needsCertificate(err):
 		return "Kea requires a client certificate: set certificate and key"

@@ -12,27 +12,27 @@ import (
 // Health is what Kea says about itself.
 type Health struct {
 	Asked    time.Time // before Kea was asked
-	Process  bool      // whether pid, started and reloaded are known
+	Process  bool      // whether Pid, Started and Reloaded are known
 	Pid      int64
 	Started  timeRange        // when the process began
 	Reloaded timeRange        // when its configuration was read
 	reloads  uint64           // how often the Control has seen it read its configuration
 	syncs    uint64           // how often the Control has seen it catch up with its HA partner
 	Pairs    []HARelationship // of the HA hook; none without it
-	Contact  time.Time        // it has heard each partner, in the same state as its own, at this time or later; zero: it has not
+	Contact  time.Time        // since this time, each partner has reported the same HA state as Kea's own; zero: one has not
 	Leases   string           // the lease file that it writes; empty: it does not say (before 3.0), or has none
 }
 
 // timeRange is an instant that is known within bounds.
 type timeRange struct{ earliest, latest time.Time }
 
-// TimeRangeOf is when something was that Kea says was so many whole seconds ago.
+// TimeRangeOf returns when an event was, whose age Kea has given in whole seconds.
 func TimeRangeOf(asked, received time.Time, seconds int64) timeRange {
 	ago := time.Duration(seconds) * time.Second
 	return timeRange{asked.Add(-ago - time.Second), received.Add(-ago)}
 }
 
-// After tells whether something that Kea dated was surely later than another.
+// After reports whether s was certainly later than other.
 func (s timeRange) After(other timeRange) bool { return s.earliest.After(other.latest) }
 
 // HARelationship is one relationship of the HA hook.
@@ -44,7 +44,7 @@ type HARelationship struct {
 // Loads returns a number that changes when Kea starts or reloads its configuration; 0 if Kea does not report that.
 func (h *Health) Loads() uint64 { return h.reloads }
 
-// Behind tells whether Kea, which has been away, still waits for what its HA partner gave meanwhile. It answers no client until then.
+// Behind reports whether Kea still waits for the leases that its HA partner gave while Kea was down. Until then it answers no client.
 func (h *Health) Behind() bool {
 	return slices.ContainsFunc(h.Pairs, func(p HARelationship) bool { return p.State == "waiting" || p.State == "syncing" })
 }
@@ -71,12 +71,12 @@ func (c *Control) Informed() bool {
 	return h != nil && h.Informed()
 }
 
-// maxSeconds bounds what Kea says about ages, which then fit into a time.Duration.
+// maxSeconds limits the ages in a status, so that they fit into a time.Duration.
 const maxSeconds = 1 << 32
 
-// Health asks Kea how it is, and notes its state in its pair.
+// Health asks Kea for its status, and stores it in Last and PairState.
 func (c *Control) Health(ctx context.Context) (Health, error) {
-	h, err := c.status(ctx)
+	h, err := c.askStatus(ctx)
 	if ctx.Err() == nil {
 		state := h.PairState()
 		c.PairState.Store(&state)
@@ -105,17 +105,16 @@ func (c *Control) noteHealth(h Health) Health {
 	}
 }
 
-// Forgot tells whether Kea may have forgotten what it does not have, because it has loaded its leases since it was as before; nil: that is
-// not known.
+// Forgot reports whether Kea has loaded its leases since the status before, and so may have lost some. It is false if before is nil.
 func (c *Control) Forgot(ctx context.Context, before *Health) (bool, error) {
 	if before == nil {
 		return false, nil
 	}
 	now, err := c.Health(ctx)
-	return err == nil && now.loaded(*before), err
+	return err == nil && now.loadedSince(*before), err
 }
 
-// PairState is the state in which Kea is in its pair; of several pairs, as a hub has them, of the first that is not as it should be.
+// PairState returns Kea's HA state. For a hub with several pairs, it returns the first state that is not normal.
 func (h *Health) PairState() string {
 	for _, p := range h.Pairs {
 		if p.State != "hot-standby" && p.State != "load-balancing" && p.State != "passive-backup" {
@@ -128,11 +127,11 @@ func (h *Health) PairState() string {
 	return h.Pairs[0].State
 }
 
-// status asks Kea how it is by status-get, or where that is not allowed by ha-heartbeat.
-func (c *Control) status(ctx context.Context) (Health, error) {
+// askStatus sends status-get, or ha-heartbeat if that is not allowed.
+func (c *Control) askStatus(ctx context.Context) (Health, error) {
 	r, err := c.Ask(ctx, "status-get", nil)
 	if errors.Is(err, ErrForbidden) || errors.Is(err, ErrUnsupported) {
-		return c.heartbeat(ctx)
+		return c.askHeartbeat(ctx)
 	}
 	if err != nil {
 		return Health{}, err
@@ -175,9 +174,8 @@ func (c *Control) status(ctx context.Context) (Health, error) {
 	return h, nil
 }
 
-// heartbeat asks Kea as an HA partner does. A Kea without the hook has no pairs; one that lets nobody ask has one of unknown
-// state.
-func (c *Control) heartbeat(ctx context.Context) (Health, error) {
+// askHeartbeat sends ha-heartbeat. A Kea without the HA hook has no pairs. One that forbids the command has one pair, of unknown state.
+func (c *Control) askHeartbeat(ctx context.Context) (Health, error) {
 	r, err := c.Ask(ctx, "ha-heartbeat", nil)
 	switch {
 	case errors.Is(err, ErrUnsupported):

@@ -37,7 +37,7 @@ type LinkReader struct {
 
 	Refusal string // why the last read could not get the links; empty: it got them, or has no input for them
 	Notice  string // the text of NoRelayData, as of the last read; empty: Kea stores relay data
-	said    string // the last message of logChanges
+	logged  string // the last message of logChanges
 	warned  string // the last logged warnings about skipped parts
 	Last    struct {
 		links   []binding.Link
@@ -48,11 +48,11 @@ type LinkReader struct {
 	}
 }
 
-// Of returns the links as Read does, but from a cache if Kea's fresh status h shows no change.
-func (s *LinkReader) Of(ctx context.Context, h Health) (links []binding.Link, known bool, err error) {
+// ReadCached returns the links as Read does, but from a cache if Kea's fresh status h shows no change.
+func (s *LinkReader) ReadCached(ctx context.Context, h Health) (links []binding.Link, known bool, err error) {
 	l := &s.Last
 	changes := s.Control.watch.count()
-	same := h.Process && l.of.Process && !h.loaded(l.of) && changes == l.changes
+	same := h.Process && l.of.Process && !h.loadedSince(l.of) && changes == l.changes
 	if same && time.Since(l.at) < configRest*l.Took {
 		return l.links, true, nil
 	}
@@ -67,8 +67,8 @@ func (s *LinkReader) Of(ctx context.Context, h Health) (links []binding.Link, kn
 
 // logChanges logs what is wrong with Kea's configuration, if it is not the same as the last time.
 func (s *LinkReader) logChanges(level slog.Level, message string, args ...any) {
-	if text := fmt.Sprint(append(args, message)...); text != s.said {
-		s.said = text
+	if text := fmt.Sprint(append(args, message)...); text != s.logged {
+		s.logged = text
 		s.Logger.Log(context.Background(), level, message, args...)
 	}
 }
@@ -81,14 +81,14 @@ func (s *LinkReader) Read(ctx context.Context) (links []binding.Link, known bool
 	if s.Control != nil {
 		var text *keaconfig.FlatConfig
 		if text, err = s.Control.Configuration(ctx); err == nil {
-			links, err = s.Take(text)
+			links, err = s.Parse(text)
 		}
 		if err == nil {
-			s.said, s.setup.Unstored = "", keaconfig.FindUnstored(text, s.Database, s.Leases, true)
+			s.logged, s.setup.Unstored = "", keaconfig.FindUnstored(text, s.Database, s.Leases, true)
 			return links, true, nil
 		}
-		var broken *keaconfig.ConfigError
-		if !errors.Is(err, ErrForbidden) && !errors.Is(err, ErrUnsupported) && !errors.Is(err, ErrReplyTooLong) && !errors.As(err, &broken) {
+		refused := errors.Is(err, ErrForbidden) || errors.Is(err, ErrUnsupported)
+		if unusable := errors.Is(err, ErrReplyTooLong) || errors.As(err, new(*keaconfig.ConfigError)); !refused && !unusable {
 			return nil, false, err
 		}
 		if s.File == "" {
@@ -103,7 +103,7 @@ func (s *LinkReader) Read(ctx context.Context) (links []binding.Link, known bool
 	}
 	text, err := keaconfig.OpenConfig(s.File)
 	if err == nil {
-		links, err = s.Take(text)
+		links, err = s.Parse(text)
 	}
 	if err != nil {
 		s.Refusal = fmt.Sprintf("links are not updated, because Kea's configuration cannot be read: %v", err)
@@ -157,8 +157,8 @@ var hasPartner = regexp.MustCompile(`"mode"\s*:\s*"(hot-standby|load-balancing)"
 // Setup returns what the last read has found about Kea's partners and lease times.
 func (s *LinkReader) Setup() record.Setup { return s.setup }
 
-// Take reads the links from Kea's configuration, and logs the parts that are skipped.
-func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
+// Parse reads the links from Kea's configuration, and logs the parts that are skipped.
+func (s *LinkReader) Parse(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	if s.Family != nil {
 		text.Want = s.Family.Get()
 	}
@@ -184,7 +184,7 @@ func (s *LinkReader) Take(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	s.Notice = notice
 	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)
 	s.setup = record.Setup{Known: s.Database.Known, Partner: hasPartner.Match(text.Text), NoUpdates: s.NoUpdates, Name: keaconfig.ReadServerName(text),
-		Database: s.Database.Identify(s.Control.nameMachine()), LongestLease: keaconfig.LongestLease(text)}
+		Database: s.Database.Identify(s.Control.machineID()), LongestLease: keaconfig.LongestLease(text)}
 	return links, nil
 }
 
@@ -202,8 +202,8 @@ func (c *Control) Configuration(ctx context.Context) (*keaconfig.FlatConfig, err
 	return keaconfig.Plain(command, r.Arguments), nil
 }
 
-// nameMachine identifies the machine on which Kea runs. With a nil Control that is this one.
-func (c *Control) nameMachine() string {
+// machineID identifies the machine on which Kea runs. With a nil Control that is this one.
+func (c *Control) machineID() string {
 	if c != nil {
 		if u, err := url.Parse(c.Config.URL); err == nil && !keaconfig.IsLocal(u.Hostname()) {
 			return u.Hostname()

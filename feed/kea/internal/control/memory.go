@@ -8,28 +8,27 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 )
 
-// Memory is what is known of what Kea remembers, from one statement to the next: see feed.Statement. It is used by one goroutine at a time.
+// Memory keeps the feed.Statement.Memory of Kea's lists, from one resync to the next. It is used by one goroutine at a time.
 type Memory struct {
-	number  uint64    // 0: none that another statement may have
-	of      Health    // of the Kea that made the newest statement
+	number  uint64    // 0: the next resync gets a new one
+	of      Health    // at the newest resync
 	doubted bool      // its database has lost leases since it loaded them
-	loaded  uint64    // what Kea told last of when it loaded them; 0: nothing
-	asked   time.Time // when it told that
+	loaded  uint64    // the last result of load
+	asked   time.Time // when load was called
 }
 
-// Begin notes in the begin of a statement what a Kea remembers that has just said how it is. That is something else when Kea has loaded its
-// leases since the statement before, as it does at its start and when it reads its configuration: it may lack some. load gives the number for
-// that, if Kea tells it; 0: it does not. known tells that the cluster may know the number already.
+// Begin sets the Memory, Since and Loaded of b for a Kea with the fresh status h. The memory changes when Kea has loaded its leases again, at a start
+// or a reload, because it may then lack some. load returns Kea's own number for that load, or 0. known means that the cluster may have the memory.
 func (m *Memory) Begin(b *input.Begin, h Health, load func() uint64) (known bool) {
-	told := h.Process && m.of.Process
-	same := told && !h.loaded(m.of)
+	haveTimes := h.Process && m.of.Process
+	same := haveTimes && !h.loadedSince(m.of)
 	known = m.number != 0 && same
 	if !known {
 		if !m.doubted || !same {
 			before := m.loaded
 			m.asked, m.loaded = time.Now(), load()
 			// The same number proves that Kea has not loaded its leases again, also if a step of its clock looks like a reload.
-			m.doubted = m.doubted && (m.loaded == 0 && !told || m.loaded != 0 && m.loaded == before)
+			m.doubted = m.doubted && (m.loaded == 0 && !haveTimes || m.loaded != 0 && m.loaded == before)
 		}
 		m.number = 0
 		if !m.doubted {
@@ -38,9 +37,9 @@ func (m *Memory) Begin(b *input.Begin, h Health, load func() uint64) (known bool
 		known = m.number != 0
 		m.number = cmp.Or(m.number, feed.NewMemory())
 	}
-	const late = time.Second // Kea counts the seconds of the clock that have begun: just after its start it may say 1
+	const late = time.Second // Kea counts begun seconds, so just after its start it may report 1
 	b.Memory, b.Since, b.Loaded = m.number, h.Reloaded.earliest, h.Reloaded.latest.Add(late)
-	if h.restarted(m.of) {
+	if h.restartedSince(m.of) {
 		b.Since, b.Loaded = h.Started.earliest, h.Started.latest.Add(late)
 	}
 	if m.doubted && !known {
@@ -51,7 +50,7 @@ func (m *Memory) Begin(b *input.Begin, h Health, load func() uint64) (known bool
 }
 
 // Reloaded reports whether Kea has loaded its leases again so soon after the last time that its status, which has whole seconds, may not
-// show it. Then the next statement gets the new number. load is that of Begin; it is called only while this can have happened.
+// show it. Then the next resync gets the new number. load is that of Begin; it is called only while this can have happened.
 func (m *Memory) Reloaded(load func() uint64) bool {
 	const blind = 2 * time.Second
 	if m.loaded == 0 || m.asked.After(m.of.Reloaded.latest.Add(blind)) {
@@ -65,18 +64,17 @@ func (m *Memory) Reloaded(load func() uint64) bool {
 	return true
 }
 
-// Doubt gives the next statement a new number, because Kea may have lost leases since it loaded them.
+// Doubt gives the next resync a new number, because Kea may have lost leases since it loaded them.
 func (m *Memory) Doubt() { m.number, m.doubted = 0, true }
 
-// Doubted tells whether Kea has lost leases since it loaded them, as of the newest statement.
+// Doubted reports whether Kea has lost leases since it loaded them, as of the newest resync.
 func (m *Memory) Doubted() bool { return m.doubted }
 
-// restarted tells whether Kea was restarted since it was seen before.
-func (h *Health) restarted(before Health) bool {
+func (h *Health) restartedSince(before Health) bool {
 	return h.Process && before.Process && (h.Pid != before.Pid || h.Started.After(before.Started))
 }
 
-// loaded tells whether Kea has loaded its leases since it was seen before.
-func (h *Health) loaded(before Health) bool {
-	return h.restarted(before) || h.Process && before.Process && (h.reloads != before.reloads || h.Reloaded.After(before.Reloaded))
+// loadedSince reports whether Kea has loaded its leases since the status before.
+func (h *Health) loadedSince(before Health) bool {
+	return h.restartedSince(before) || h.Process && before.Process && (h.reloads != before.reloads || h.Reloaded.After(before.Reloaded))
 }

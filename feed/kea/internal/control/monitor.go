@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Monitor finds out whether something has happened to Kea since its last check that needs a resync. It is used by one goroutine. The Control
-// counts reloads and changes of the HA state, so a Monitor also learns of those that only another caller has seen.
+// Monitor compares each status of Kea with the last one that it has seen. It is used by one goroutine. The Control counts reloads and changes of
+// the HA state, so a Monitor also learns of those that only another caller has seen.
 type Monitor struct {
 	control *Control
 	seen    bool
@@ -15,10 +15,10 @@ type Monitor struct {
 	Last    Health
 }
 
-// Synced is the news that only Kea's HA state has changed.
+// Synced is the result of Compare if only Kea's HA state has changed.
 const Synced = "Kea may have got leases from its HA partner"
 
-// NewMonitor watches the Kea of a Control.
+// NewMonitor returns a Monitor that has seen no status.
 func NewMonitor(control *Control) *Monitor { return &Monitor{control: control} }
 
 // Check asks Kea for its status, and passes it to Compare.
@@ -35,9 +35,9 @@ func (v *Monitor) Check(ctx context.Context) (change string, err error) {
 func (v *Monitor) Compare(h Health) (change string) {
 	switch {
 	case !v.seen:
-	case h.restarted(v.Last):
+	case h.restartedSince(v.Last):
 		change = "Kea was restarted"
-	case h.loaded(v.Last):
+	case h.loadedSince(v.Last):
 		change = "Kea reloaded its configuration"
 	case h.Process && len(h.Pairs) < len(v.Last.Pairs): // a reload has stopped the HA hook, and failed before it started it again
 		change = "Kea no longer reports its HA state"
@@ -48,14 +48,14 @@ func (v *Monitor) Compare(h Health) (change string) {
 	return change
 }
 
-// Paired tells whether an HA partner may wait for this Kea, as of the last check.
+// Paired reports whether an HA partner may wait for this Kea, as of the last check.
 func (v *Monitor) Paired() bool { return v.Last.Paired() }
 
 // driftDivisor allows Kea's clock to be slower than ours by a thousandth. A clock that loses more can look like a reload, which costs a
-// full statement.
+// resync.
 const driftDivisor = 1000
 
-// reloadCounter counts how often Kea has read its configuration. Kea tells only how many whole seconds ago that was, and a slow answer
+// reloadCounter counts how often Kea has read its configuration. Kea reports only how many whole seconds ago that was, and a slow answer
 // makes it less exact. So two answers alone often cannot show a reload that came a few seconds after another. The counter uses all
 // answers, and everybody who compares its numbers comes to the same result.
 type reloadCounter struct {

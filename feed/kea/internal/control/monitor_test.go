@@ -86,7 +86,7 @@ type slowKea struct {
 	delay           time.Duration
 }
 
-func (k *slowKea) carry(_ context.Context, command []byte) (Answer, error) {
+func (k *slowKea) roundTrip(_ context.Context, command []byte) (Answer, error) {
 	<-time.After(k.delay) // simulates a slow Kea, in synctest's fake time
 	if now := time.Now().Unix(); bytes.Contains(command, []byte("status-get")) {
 		return Answer{Body: fmt.Appendf(nil, `{"result":0,"arguments":{"pid":7,"uptime":%d,"reload":%d}}`, now-k.started.Unix(), now-k.loaded.Unix())}, nil
@@ -94,14 +94,14 @@ func (k *slowKea) carry(_ context.Context, command []byte) (Answer, error) {
 	return Answer{Body: fmt.Appendf(nil, `{"result":0,"arguments":{"Dhcp6":{"subnet6":[{"id":%d,"subnet":"2001:db8:1::/64"}]}}}`, k.configuration)}, nil
 }
 
-func (k *slowKea) close() {}
+func (k *slowKea) closeIdle() {}
 
 // TestStatementAfterAReload: Kea reloads twice within seconds, and the answers at the begin of the two statements do not show that. The second
 // statement still has the new links, and a new memory: Kea may have lost leases.
 func TestStatementAfterAReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kea := &slowKea{started: time.Now(), loaded: time.Now(), configuration: 1}
-		c := &Control{Config: ControlConfig{Timeout: DefaultTimeout}, carrier: kea}
+		c := &Control{Config: ControlConfig{Timeout: DefaultTimeout}, transport: kea}
 		monitor, links, memory := NewMonitor(c), LinkReader{Control: c, Logger: slog.New(slog.DiscardHandler)}, Memory{}
 		look := func(delay time.Duration) string {
 			kea.delay = delay
@@ -113,7 +113,7 @@ func TestStatementAfterAReload(t *testing.T) {
 			look(delay)
 			kea.delay = 50 * time.Millisecond
 			var err error
-			if begin.Links, _, err = links.Of(t.Context(), monitor.Last); err != nil {
+			if begin.Links, _, err = links.ReadCached(t.Context(), monitor.Last); err != nil {
 				t.Fatal(err)
 			}
 			memory.Begin(&begin, monitor.Last, func() uint64 { return 0 })

@@ -11,11 +11,10 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// StatisticsMost is up to how many subnets Kea is asked for all statistics at once: it writes up to 20 values of each, and answers nobody
-// meanwhile.
+// StatisticsMost is the most subnets for which all statistics are read at once. Kea writes up to 20 values of each, and answers no client meanwhile.
 const StatisticsMost = 1000
 
-// Granted is how many leases Kea has given since it was started.
+// Granted returns how many leases Kea has given since it was started.
 func (c *Control) Granted(ctx context.Context) (n int64, err error) {
 	names := []string{"cumulative-assigned-nas", "cumulative-assigned-pds"}
 	if c.Family.Get() == scan.IPv4 {
@@ -31,8 +30,8 @@ func (c *Control) Granted(ctx context.Context) (n int64, err error) {
 	return n, nil
 }
 
-// Assigned is how many leases Kea counts in all subnets, declined addresses too, and how many it has given since it was started. It counts
-// for itself: when its database loses leases, the count stays.
+// Assigned returns how many leases and declined addresses Kea counts in all subnets, and the result of Granted. Kea keeps this count in its memory,
+// so it stays when the database loses leases.
 func (c *Control) Assigned(ctx context.Context) (n, granted int64, err error) {
 	all, err := c.Statistics(ctx, "")
 	addresses, given := c.Spell("].assigned-nas"), c.Spell("cumulative-assigned-nas")
@@ -49,8 +48,8 @@ func (c *Control) Assigned(ctx context.Context) (n, granted int64, err error) {
 	return n, granted, err
 }
 
-// LoadMemory is a number for when Kea has loaded its leases, and 0 when it does not tell that to the microsecond. It is the same for every
-// agent: Kea counts the addresses of a subnet when it reads its configuration, and notes the time.
+// LoadMemory returns a number for the time when Kea loaded its leases, or 0 if Kea does not show that to the microsecond. Every agent gets the same
+// number: Kea counts the addresses of a subnet when it reads its configuration, and the statistic has that time.
 func (c *Control) LoadMemory(ctx context.Context, links []binding.Link) uint64 {
 	if len(links) == 0 || len(links[0].Names) == 0 {
 		return 0
@@ -76,10 +75,10 @@ type Sample struct {
 	Time  string // Kea's local time, to the microsecond; only compared for equality
 }
 
-// Value is the present value; 0 if Kea does not have the statistic.
+// Value returns the present value; 0 if Kea does not have the statistic.
 func (s Statistic) Value() int64 { return s.newest().Value }
 
-// Time is when the statistic changed last; empty if Kea does not have it.
+// Time returns when the statistic changed last; empty if Kea does not have it.
 func (s Statistic) Time() string { return s.newest().Time }
 
 func (s Statistic) newest() Sample {
@@ -129,4 +128,14 @@ func (c *Control) Statistics(ctx context.Context, name string) (map[string]Stati
 		}
 	}
 	return all, nil
+}
+
+// Received returns how many messages Kea has got from clients.
+func (c *Control) Received(ctx context.Context) (int64, error) {
+	name := c.Spell("pkt6-received")
+	all, err := c.Statistics(ctx, name)
+	if err == nil && len(all[name]) == 0 {
+		err = fmt.Errorf("statistic-get: %w: no %s in it", ErrReply, name)
+	}
+	return all[name].Value(), err
 }

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -9,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// TLSFiles is how Kea is trusted, and what it is shown. The files are read for each connection, so that renewed ones are used
-// without a restart; while they cannot be used, being written perhaps, the last good ones are.
+// TLSFiles has the client's TLS files. They are read for each connection, so that renewed certificates are used without a restart. While they are
+// invalid, for example during a write, the last valid contents are used.
 type TLSFiles struct {
 	Config ControlConfig
 
@@ -32,9 +33,7 @@ func (i *TLSFiles) Load(host string) (*tls.Config, error) {
 		i.Config.Logger.Warn("cannot load TLS files for Kea; using the previous ones", "error", err)
 	}
 	c := i.last.Clone()
-	if c.ServerName = i.Config.ServerName; c.ServerName == "" {
-		c.ServerName = host
-	}
+	c.ServerName = cmp.Or(i.Config.ServerName, host)
 	return c, nil
 }
 
@@ -57,8 +56,7 @@ func (i *TLSFiles) read() (*tls.Config, error) {
 	return c, nil
 }
 
-// ReadAuthorities reads the certificates of the authorities that Kea's is checked against from a PEM file; there must be
-// one.
+// ReadAuthorities reads the CA certificates of a PEM file. There must be at least one.
 func ReadAuthorities(file string) (*x509.CertPool, error) {
 	list, err := keyfile.ReadCertificates(file)
 	if err != nil {

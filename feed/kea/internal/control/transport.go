@@ -17,17 +17,14 @@ import (
 // idleConnection is how long a connection is kept for the next command. Kea closes one after 30 s.
 const idleConnection = 20 * time.Second
 
-// httpTransport asks over HTTP or HTTPS.
 type httpTransport struct {
 	config    ControlConfig
 	transport *http.Transport
 }
 
 func newHTTPTransport(config ControlConfig) *httpTransport {
-	h := &httpTransport{config: config}
-	identity := &TLSFiles{Config: config}
-	dialer := &net.Dialer{}
-	h.transport = &http.Transport{
+	identity, dialer := &TLSFiles{Config: config}, &net.Dialer{}
+	return &httpTransport{config: config, transport: &http.Transport{
 		DialContext: dialer.DialContext,
 		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			host, _, err := net.SplitHostPort(address)
@@ -41,31 +38,31 @@ func newHTTPTransport(config ControlConfig) *httpTransport {
 			return (&tls.Dialer{NetDialer: dialer, Config: tlsConfig}).DialContext(ctx, network, address)
 		},
 		MaxIdleConns: 2, IdleConnTimeout: idleConnection, DisableCompression: true, MaxResponseHeaderBytes: 64 << 10,
-	}
-	return h
+	}}
 }
 
-func (h *httpTransport) close() { h.transport.CloseIdleConnections() }
+func (h *httpTransport) closeIdle() { h.transport.CloseIdleConnections() }
 
-func (h *httpTransport) carry(ctx context.Context, command []byte) (a Answer, err error) {
+func (h *httpTransport) roundTrip(ctx context.Context, command []byte) (a Answer, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, h.config.URL, bytes.NewReader(command))
 	if err != nil {
 		return Answer{}, err
 	}
 	request.Header.Set("Content-Type", "application/json")
-	// Every command that is asked only reads: one that meets a connection that Kea is closing may go out again on another. Without a
-	// value the header is not sent.
+	// All commands only read, so net/http may repeat one if Kea is just closing the connection. A header without a value is not sent.
 	request.Header["X-Idempotency-Key"] = nil
 	if h.config.User != "" {
-		password, err := h.password()
-		if err != nil {
-			return Answer{}, err
+		password := h.config.Password
+		if h.config.PasswordFile != "" {
+			if password, err = keyfile.ReadPassword(h.config.PasswordFile); err != nil {
+				return Answer{}, err
+			}
 		}
 		request.SetBasicAuth(h.config.User, password)
 	}
-	response, err := h.transport.RoundTrip(request) // a redirect is no answer of Kea's
+	response, err := h.transport.RoundTrip(request) // not a Client: Kea sends no redirects
 	if err != nil {
-		return Answer{}, ended(ctx, err)
+		return Answer{}, preferContextError(ctx, err)
 	}
 	defer func() { err = errors.Join(err, response.Body.Close()) }()
 	a.Status = response.StatusCode
@@ -73,30 +70,23 @@ func (h *httpTransport) carry(ctx context.Context, command []byte) (a Answer, er
 		a.date = date
 	}
 	if a.Body, err = ReadAll(response.Body, h.config.Longest); errors.Is(err, io.ErrUnexpectedEOF) && a.Status != http.StatusOK {
-		err = nil // the status says it all
+		err = nil // the status is enough
 	}
-	return a, ended(ctx, err)
+	return a, preferContextError(ctx, err)
 }
 
-func (h *httpTransport) password() (string, error) {
-	if h.config.PasswordFile == "" {
-		return h.config.Password, nil
-	}
-	return keyfile.ReadPassword(h.config.PasswordFile)
-}
-
-// ErrReplyTooLong is why an answer is not taken.
+// ErrReplyTooLong is wrapped when an answer is longer than ControlConfig.Longest.
 var ErrReplyTooLong = fmt.Errorf("%w: too long", ErrReply)
 
-// unixTransport asks over Kea's unix socket: a connection a command, which Kea closes behind its answer.
+// unixTransport opens a connection for each command, because Kea closes it after the answer.
 type unixTransport struct {
 	path    string
 	longest int // octets of an answer
 }
 
-func (u *unixTransport) close() {}
+func (u *unixTransport) closeIdle() {}
 
-func (u *unixTransport) carry(ctx context.Context, command []byte) (a Answer, err error) {
+func (u *unixTransport) roundTrip(ctx context.Context, command []byte) (a Answer, err error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", u.path)
 	if err != nil {
 		return Answer{}, err
@@ -105,21 +95,21 @@ func (u *unixTransport) carry(ctx context.Context, command []byte) (a Answer, er
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) }) // its error shows in the read
 	defer stop()
 	if _, err := conn.Write(command); err != nil {
-		return Answer{}, ended(ctx, err)
+		return Answer{}, preferContextError(ctx, err)
 	}
 	body, err := ReadAll(conn, u.longest)
-	return Answer{Body: body}, ended(ctx, err)
+	return Answer{Body: body}, preferContextError(ctx, err)
 }
 
-// ended is why a command to Kea failed: the end of ctx where that is the reason, else err.
-func ended(ctx context.Context, err error) error {
+// preferContextError returns the error of ctx if that has caused err, and else err.
+func preferContextError(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
 		return ctx.Err()
 	}
 	return err
 }
 
-// ReadAll reads an answer of Kea, of bounded length, to its end. Nothing at all is io.ErrUnexpectedEOF.
+// ReadAll reads an answer of at most longest octets. An empty answer is io.ErrUnexpectedEOF.
 func ReadAll(in io.Reader, longest int) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(in, int64(longest)+1))
 	switch {

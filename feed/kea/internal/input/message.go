@@ -109,7 +109,7 @@ func (Answer) isMessage()         {}
 // LateAfter is the longest normal time from a transaction to its push. After it, Kea has delayed the push, which may be out of date.
 const LateAfter = 10 * time.Second
 
-// Push is the message of a Pusher: one request of Kea, on its way to the cluster.
+// Push is the message of a Pusher: one request of Kea, until the cluster has acknowledged it.
 type Push struct {
 	Rows    []record.Row // the sender removes those that are out of date
 	Arrived time.Time

@@ -14,25 +14,16 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// ErrMeaning is wrapped when a configuration is well-formed and means nothing: a subnet without prefix, two of one id.
+// ErrMeaning is wrapped when a configuration has valid syntax but invalid content.
 var ErrMeaning = errors.New("not a usable configuration")
 
-// Warning tells of a part of a configuration that is passed over.
+// Warning describes a part of a configuration that is skipped.
 type Warning struct {
 	Place  Place
 	Reason string
 }
 
-// ReadConfig reads the links that a Kea configuration file describes. A shared network is one link of the prefixes of all its
-// subnets, labelled "shared-network NAME"; any other subnet is one, labelled "subnet ID". A link's names are its subnets' ids, by
-// which leases refer to it, and its relays the addresses under relay, of the network and of its subnets. Its pools are its subnets'
-// pd-pools: delegated prefixes are not on the link and so are none of its prefixes. It is complete unless a relay may be known by an
-// interface-id alone. Everything else is passed over. The error is a *ConfigError, or that of opening the file.
-//
-// A subnet without id, which Kea before 3.0 numbers itself, gives a link without that name, and a Warning. A link that the cluster
-// does not take, because it is larger than a link may be, is left out, with a Warning.
-//
-// Of the DHCPv4 server each subnet is a link, also in a shared network, with its pools and without relays.
+// ReadConfig reads the links of a configuration file. kea.ReadConfig describes them.
 func ReadConfig(path string) ([]binding.Link, []Warning, error) {
 	text, err := OpenConfig(path)
 	if err != nil {
@@ -50,13 +41,12 @@ func OpenConfig(path string) (*FlatConfig, error) {
 	return Flatten(path, source)
 }
 
-// ReadLinks is ReadConfig of the text of Kea's configuration.
+// ReadLinks is ReadConfig for a configuration that was read already.
 func ReadLinks(text *FlatConfig) ([]binding.Link, []Warning, error) {
 	c := &configReader{flat: text, family: text.Server(), json: scan.Reader{Src: text.Text, Trailing: true, Octets: true}, ids: map[uint32]int{}, labels: map[string]int{}}
 	if err := c.read(); err != nil {
 		offset := c.json.Pos
-		var syntax *scan.SyntaxError
-		if errors.As(err, &syntax) {
+		if syntax, ok := errors.AsType[*scan.SyntaxError](err); ok {
 			offset, err = syntax.Offset, syntax.Err
 		}
 		return nil, nil, &ConfigError{text.place(offset), err}
@@ -64,7 +54,7 @@ func ReadLinks(text *FlatConfig) ([]binding.Link, []Warning, error) {
 	return c.links, c.warnings, nil
 }
 
-// configReader walks over a configuration.
+// configReader reads the links of one configuration.
 type configReader struct {
 	flat     *FlatConfig
 	family   scan.Family
@@ -77,33 +67,32 @@ type configReader struct {
 
 // subnet is a subnet's part of a link.
 type subnet struct {
-	prefix netip.Prefix
-	id     uint32 // 0: none given
-	relays []netip.Addr
-	pools  []netip.Prefix
-	ranges []serverconf.Range // of addresses
-	title  string
-	known  bool // by interface-id: relays may have any link-address
+	prefix        netip.Prefix
+	id            uint32 // 0: none given
+	relays        []netip.Addr
+	pools         []netip.Prefix
+	ranges        []serverconf.Range // of addresses
+	title         string
+	byInterfaceID bool // its relays may then have any link-address
 }
 
 func (c *configReader) failAt(offset int, format string, args ...any) error {
 	return &scan.SyntaxError{Offset: offset, Err: fmt.Errorf("%w: "+format, append([]any{ErrMeaning}, args...)...)}
 }
 
-// maxWarnings bounds the warnings of a configuration of many like subnets.
+// maxWarnings limits the warnings about a configuration with many similar subnets.
 const maxWarnings = 100
 
 func (c *configReader) warn(offset int, format string, args ...any) {
-	if len(c.warnings) == maxWarnings {
-		return
+	if len(c.warnings) < maxWarnings {
+		c.warnings = append(c.warnings, Warning{c.flat.place(offset), fmt.Sprintf(format, args...)})
 	}
-	c.warnings = append(c.warnings, Warning{c.flat.place(offset), fmt.Sprintf(format, args...)})
 }
 
 func (c *configReader) read() error {
 	found, other := false, ""
 	if c.json.Next() != '{' {
-		return c.failAt(c.json.Pos, c.family.Spell("%s; want Kea's kea-dhcp6.conf"), resembles(c.json.Src[c.json.Pos:]))
+		return c.failAt(c.json.Pos, c.family.Spell("%s; want Kea's kea-dhcp6.conf"), guessFileKind(c.json.Src[c.json.Pos:]))
 	}
 	err := c.json.Object(func(key []byte) error {
 		if string(key) != c.family.Spell("Dhcp6") {
@@ -139,10 +128,9 @@ func (c *configReader) server(key []byte) error {
 	return c.json.Skip()
 }
 
-// subnetLink takes a subnet that is a link of its own.
+// subnetLink reads a subnet that is a link of its own.
 func (c *configReader) subnetLink() error {
-	c.json.Next()
-	at := c.json.Pos
+	at := c.json.Offset()
 	s, err := c.subnet()
 	if err != nil {
 		return err
@@ -151,46 +139,32 @@ func (c *configReader) subnetLink() error {
 	if s.id != 0 {
 		label = "subnet " + strconv.FormatUint(uint64(s.id), 10)
 	}
-	if _, used := c.labels[label]; used && s.id == 0 { // Kea tells such subnets apart by their host bits
+	if _, used := c.labels[label]; used && s.id == 0 { // Kea distinguishes such subnets by their host bits
 		label = fmt.Sprintf("%s (%d)", label, len(c.labels)+1)
 	}
 	if c.family == scan.IPv4 {
 		c.finish4(at, &s)
 	}
-	return c.define(at, label, s.title, s.relays, []subnet{s})
+	return c.addLink(at, label, s.title, s.relays, []subnet{s})
 }
 
 func (c *configReader) sharedNetwork() error {
 	if c.family == scan.IPv4 {
 		return c.sharedNetwork4()
 	}
-	c.json.Next()
-	at := c.json.Pos
+	at := c.json.Offset()
 	var name string
 	var relays []netip.Addr
 	var subnets []subnet
-	known := false
-	err := c.json.Object(func(key []byte) (err error) {
-		switch string(key) {
-		case "name":
-			var octets []byte
-			octets, err = c.json.String()
-			name = text.UTF8(octets)
-		case "relay":
-			relays, err = c.relay()
-		case "interface-id":
-			known, err = c.given()
-		case "subnet6":
-			err = c.json.Array(func() error {
-				s, err := c.subnet()
-				subnets = append(subnets, s)
-				return err
-			})
-		default:
-			err = c.json.Skip()
-		}
+	byInterfaceID := false
+	addSubnet := func() error {
+		s, err := c.subnet()
+		subnets = append(subnets, s)
 		return err
-	})
+	}
+	err := c.json.Members(scan.Members{"name": textInto(&c.json, &name), "relay": into(&relays, c.relay), "interface-id": into(&byInterfaceID, c.hasText),
+		"subnet6": func() error { return c.json.Array(addSubnet) }})
+	name = text.UTF8([]byte(name))
 	switch {
 	case err != nil:
 		return err
@@ -202,37 +176,17 @@ func (c *configReader) sharedNetwork() error {
 	}
 	for i := range subnets {
 		relays = append(relays, subnets[i].relays...)
-		subnets[i].known = subnets[i].known || known
+		subnets[i].byInterfaceID = subnets[i].byInterfaceID || byInterfaceID
 	}
-	return c.define(at, "shared-network "+name, "", relays, subnets)
+	return c.addLink(at, "shared-network "+name, "", relays, subnets)
 }
 
-// subnet takes one element of subnet6 in Kea's configuration.
 func (c *configReader) subnet() (subnet, error) {
-	c.json.Next()
-	at := c.json.Pos
+	at := c.json.Offset()
 	var s subnet
-	err := c.json.Object(func(key []byte) (err error) {
-		switch string(key) {
-		case "id":
-			s.id, err = c.id()
-		case "subnet":
-			s.prefix, err = c.prefix()
-		case "relay":
-			s.relays, err = c.relay()
-		case "interface-id":
-			s.known, err = c.given()
-		case "pd-pools":
-			s.pools, err = c.pools()
-		case "pools":
-			s.ranges, err = c.ranges()
-		case "user-context":
-			s.title, err = c.subnetName()
-		default:
-			err = c.json.Skip()
-		}
-		return err
-	})
+	err := c.json.Members(scan.Members{"id": into(&s.id, c.id), "subnet": into(&s.prefix, c.prefix), "relay": into(&s.relays, c.relay),
+		"interface-id": into(&s.byInterfaceID, c.hasText), "pd-pools": into(&s.pools, c.pools), "pools": into(&s.ranges, c.ranges),
+		"user-context": into(&s.title, c.subnetName)})
 	switch {
 	case err != nil:
 		return s, err
@@ -259,7 +213,7 @@ func (c *configReader) id() (uint32, error) {
 // spaces removes spaces and tabs from a subnet's prefix, as Kea does before it reads it.
 var spaces = strings.NewReplacer(" ", "", "\t", "")
 
-// plainPrefix removes from a prefix what Kea takes and netip does not: spaces, and zeros before the length.
+// plainPrefix removes from a prefix what Kea accepts and netip does not: spaces, and zeros before the length.
 func plainPrefix(text []byte) string {
 	plain := spaces.Replace(string(text))
 	address, length, _ := strings.Cut(plain, "/")
@@ -270,8 +224,7 @@ func plainPrefix(text []byte) string {
 }
 
 func (c *configReader) prefix() (netip.Prefix, error) {
-	c.json.Next()
-	at := c.json.Pos
+	at := c.json.Offset()
 	text, err := c.json.String()
 	if err != nil {
 		return netip.Prefix{}, err
@@ -286,14 +239,13 @@ func (c *configReader) prefix() (netip.Prefix, error) {
 	return p.Masked(), nil
 }
 
-// relay takes the value of relay: {"ip-addresses": ["2001:db8::1"]}; before Kea 1.4 ip-address, of one.
+// relay reads the value of relay: {"ip-addresses": ["2001:db8::1"]}. Before Kea 1.4 it had one address, as ip-address.
 func (c *configReader) relay() (relays []netip.Addr, err error) {
 	if c.family == scan.IPv4 {
 		return nil, c.json.Skip()
 	}
 	one := func() error {
-		c.json.Next()
-		at := c.json.Pos
+		at := c.json.Offset()
 		text, err := c.json.String()
 		if err != nil {
 			return err
@@ -309,20 +261,11 @@ func (c *configReader) relay() (relays []netip.Addr, err error) {
 		}
 		return nil
 	}
-	err = c.json.Object(func(key []byte) error {
-		switch string(key) {
-		case "ip-addresses":
-			return c.json.Array(one)
-		case "ip-address":
-			return one()
-		}
-		return c.json.Skip()
-	})
+	err = c.json.Members(scan.Members{"ip-addresses": func() error { return c.json.Array(one) }, "ip-address": one})
 	return relays, err
 }
 
-// define adds a link that Kea's configuration describes.
-func (c *configReader) define(at int, label, title string, relays []netip.Addr, subnets []subnet) error {
+func (c *configReader) addLink(at int, label, title string, relays []netip.Addr, subnets []subnet) error {
 	if other, used := c.labels[label]; used {
 		return c.failAt(at, "%s is also at %v", label, c.flat.place(other))
 	}
@@ -333,7 +276,7 @@ func (c *configReader) define(at int, label, title string, relays []netip.Addr, 
 		if c.family != scan.IPv4 {
 			l.AddressPools = append(l.AddressPools, s.ranges...)
 		}
-		l.Complete = l.Complete && !s.known
+		l.Complete = l.Complete && !s.byInterfaceID
 		if err := serverconf.CheckPrefix(s.prefix); err != nil && len(subnets) > 1 {
 			c.warn(at, "subnet %v of %s is skipped: %v", s.prefix, label, err)
 		} else {
@@ -344,11 +287,8 @@ func (c *configReader) define(at int, label, title string, relays []netip.Addr, 
 		}
 	}
 	l.AddressPools = serverconf.AddressPools(l.AddressPools)
-	slices.SortFunc(l.Prefixes, netip.Prefix.Compare)
-	l.Prefixes = slices.Compact(l.Prefixes)
-	l.Relays = slices.Clone(relays)
-	slices.SortFunc(l.Relays, netip.Addr.Compare)
-	l.Relays = slices.Compact(l.Relays)
+	l.Prefixes = slices.Compact(slices.SortedFunc(slices.Values(l.Prefixes), netip.Prefix.Compare))
+	l.Relays = slices.Compact(slices.SortedFunc(slices.Values(relays), netip.Addr.Compare))
 	slices.SortFunc(l.Pools, netip.Prefix.Compare)
 	if l.Pools = slices.Compact(l.Pools); len(l.Pools) > binding.MaxLinkPools {
 		c.warn(at, "%s has %d pools of delegated prefixes: %d are skipped", label, len(l.Pools), len(l.Pools)-binding.MaxLinkPools)

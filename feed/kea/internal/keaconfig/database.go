@@ -15,13 +15,13 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// ErrOrphan is wrapped when Kea does not write the lease file that the source follows: what stands in it is of the past.
+// ErrOrphan is wrapped when Kea does not write the lease file that the source follows. Such a file is out of date.
 var ErrOrphan = errors.New("Kea does not write the lease file that the source follows")
 
-// NoFile tells people what to do when Kea writes no lease file.
+// NoFile is the advice for a Kea that writes no lease file.
 const NoFile = "leave out --leases (in a configuration: the key leases), and use --control"
 
-// SubnetsElsewhere tells people what to do when the configuration file does not have all subnets.
+// SubnetsElsewhere is the advice for a configuration file that does not have all subnets.
 const SubnetsElsewhere = `links may be missing, because Kea has subnets in a database ("config-control" in its configuration), and only Kea can tell them: ` +
 	"use --control (in a configuration: the key control), and allow the command config-get"
 
@@ -29,80 +29,47 @@ const SubnetsElsewhere = `links may be missing, because Kea has subnets in a dat
 type Database struct {
 	Known    bool   // whether there is a configuration
 	Kind     string // of lease-database: memfile, mysql, postgresql
-	volatile bool   // a memfile that is in memory alone
+	volatile bool   // a memfile that is only in memory
 	Name     string // of the memfile or the SQL database; empty: Kea's default
 	host     string
 	port     uint64
-	folder   string // in which it is unless its name says it; empty: Kea's default
+	folder   string // of the memfile, unless Name is absolute; empty: Kea's default
 
 	family scan.Family
 
-	Subnets bool // whether Kea also has subnets in a database, which only Kea can tell
+	Subnets bool // whether Kea also has subnets in a database, which only config-get returns
 }
 
 // ReadDatabase reads where Kea keeps its leases from a configuration whose links could be read.
 func ReadDatabase(flat *FlatConfig) (d Database) {
-	r := scan.Reader{Src: flat.Text, Trailing: true, Octets: true}
-	text := func(to *string) error {
-		value, err := r.String()
-		*to = string(value)
-		return err
-	}
-	entry := func(key []byte) (err error) {
-		switch string(key) {
-		case "type":
-			err = text(&d.Kind)
-		case "name":
-			err = text(&d.Name)
-		case "host":
-			err = text(&d.host)
-		case "port":
-			d.port, err = r.Unsigned(math.MaxUint16)
-		case "persist":
-			var persists bool
-			persists, err = r.Boolean()
-			d.volatile = !persists
-		default:
-			err = r.Skip()
-		}
-		return err
-	}
-	backends := func(key []byte) error {
-		if string(key) != "config-databases" {
-			return r.Skip()
-		}
-		return r.Array(func() error {
-			d.Subnets = true
-			return r.Skip()
-		})
-	}
-	server := func(key []byte) error {
-		switch string(key) {
-		case "config-control":
-			return r.Object(backends)
-		case "lease-database":
-			return r.Object(entry)
-		case "data-directory":
-			return text(&d.folder)
-		}
+	r, persists := &scan.Reader{Src: flat.Text, Trailing: true, Octets: true}, true
+	port := func() (uint64, error) { return r.Unsigned(math.MaxUint16) }
+	leaseDatabase := scan.Members{"type": textInto(r, &d.Kind), "name": textInto(r, &d.Name), "host": textInto(r, &d.host), "port": into(&d.port, port),
+		"persist": into(&persists, r.Boolean)}
+	configDatabase := func() error {
+		d.Subnets = true
 		return r.Skip()
 	}
-	err := r.Object(func(key []byte) error {
-		if string(key) != flat.Server().Spell("Dhcp6") {
-			return r.Skip()
-		}
+	server := scan.Members{
+		"config-control": func() error {
+			return r.Members(scan.Members{"config-databases": func() error { return r.Array(configDatabase) }})
+		},
+		"lease-database": func() error { return r.Members(leaseDatabase) },
+		"data-directory": textInto(r, &d.folder),
+	}
+	err := r.Members(scan.Members{flat.Server().Spell("Dhcp6"): func() error {
 		d.Known, d.family = true, flat.Server()
-		return r.Object(server)
-	})
-	if err != nil {
-		return Database{} // a value of another type than Kea takes
+		return r.Members(server)
+	}})
+	if d.volatile = !persists; err != nil {
+		return Database{} // a value has a type that Kea would refuse
 	}
 	return d
 }
 
-// Follows is nil unless the lease file is none that Kea writes; then it wraps ErrOrphan.
-func (d Database) Follows(leases string) error {
-	switch other := d.Other(leases); {
+// CheckFile returns an error that wraps ErrOrphan if Kea does not write the given lease file.
+func (d Database) CheckFile(leases string) error {
+	switch other := d.OtherFile(leases); {
 	case d.SQL():
 		return fmt.Errorf(`%w: its "lease-database" is of the type %s: %s`, ErrOrphan, d.Kind, NoFile)
 	case d.volatile:
@@ -129,7 +96,7 @@ func (d Database) Identify(machine string) uint64 {
 	return max(1, xxhash.Sum64String(fmt.Sprintf("%q %q %d %q", d.Kind, host, port, d.Name)))
 }
 
-// IsLocal reports whether a host means the machine of whoever connects to it: by loopback, or by a unix socket.
+// IsLocal reports whether a host name means the local machine: by loopback, or by a unix socket.
 func IsLocal(host string) bool {
 	if a, err := netip.ParseAddr(host); err == nil {
 		return a.IsLoopback() || a.IsUnspecified()
@@ -137,17 +104,17 @@ func IsLocal(host string) bool {
 	return host == "" || host[0] == '/' || host[0] == '@' || strings.Contains(host, "localhost") // also ip6-localhost, localhost.localdomain
 }
 
-// Other is the file that Kea writes instead of the one that is to be followed; empty: it writes that one, or none, or it is not known.
-func (d Database) Other(leases string) string {
+// OtherFile returns the file that Kea writes instead of the given one; empty: Kea writes that one or none, or it is not known.
+func (d Database) OtherFile(leases string) string {
 	if !d.Known || leases == "" || d.SQL() || d.volatile {
 		return ""
 	}
-	writes, told := d.file()
+	writes, hasFolder := d.file()
 	switch base := filepath.Base(writes); {
 	case sameFile(leases, writes):
-	case !told && slices.ContainsFunc(builtFolders, func(folder string) bool { return sameFile(leases, filepath.Join(folder, base)) }):
-	case d.MayWrite(leases) && !newer(writes, leases):
-	case filepath.Base(leases) == base && Absent(filepath.Dir(writes)) && mounted(leases): // the agent is in a container, or on another machine
+	case !hasFolder && slices.ContainsFunc(builtFolders, func(folder string) bool { return sameFile(leases, filepath.Join(folder, base)) }):
+	case d.MayWrite(leases) && !isNewer(writes, leases):
+	case filepath.Base(leases) == base && Absent(filepath.Dir(writes)) && isMounted(leases): // the agent is in a container, or on another machine
 	default:
 		return writes
 	}
@@ -157,32 +124,27 @@ func (d Database) Other(leases string) string {
 // NamesFolder reports whether the configuration says in which folder Kea's lease file is. If not, it is where Kea was built to have it, or
 // started (before 2.4.2 and 2.6.3), or where the variable KEA_DHCP_DATA_DIR says (since then).
 func (d Database) NamesFolder() bool {
-	_, told := d.file()
-	return told
+	_, hasFolder := d.file()
+	return hasFolder
 }
 
 // MayWrite reports whether a file has the name of Kea's lease file, and the configuration leaves the folder open.
 func (d Database) MayWrite(leases string) bool {
-	writes, told := d.file()
-	return !told && !d.SQL() && !d.volatile && filepath.Base(BehindLinks(leases)) == filepath.Base(writes)
+	writes, hasFolder := d.file()
+	return !hasFolder && !d.SQL() && !d.volatile && filepath.Base(BehindLinks(leases)) == filepath.Base(writes)
 }
 
-// file is where Kea keeps its leases; told: it says the folder, too.
-func (d Database) file() (path string, told bool) {
-	name, folder := d.Name, d.folder
-	name = cmp.Or(name, d.family.Spell(keaLeases6))
+// file returns the path of Kea's lease file, and whether the configuration names its folder.
+func (d Database) file() (path string, hasFolder bool) {
+	name := cmp.Or(d.Name, d.family.Spell("kea-leases6.csv"))
 	if filepath.IsAbs(name) {
 		return name, true
 	}
-	if folder != "" {
-		return filepath.Join(folder, name), true
+	if d.folder != "" {
+		return filepath.Join(d.folder, name), true
 	}
-	return filepath.Join(keaFolder, name), false
+	return filepath.Join("/var/lib/kea", name), false
 }
 
 // builtFolders are the default folders of a Kea built from source, and of FreeBSD's.
 var builtFolders = []string{"/usr/local/var/lib/kea", "/var/db/kea"}
-
-const keaFolder = "/var/lib/kea"
-
-const keaLeases6 = "kea-leases6.csv"

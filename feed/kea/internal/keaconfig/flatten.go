@@ -26,13 +26,13 @@ var (
 	ErrComment = errors.New("comment without end")
 )
 
-// ConfigError tells what is wrong with a Kea configuration, and where.
+// ConfigError describes an error in Kea's configuration, and its place.
 type ConfigError struct {
 	Place Place
 	Err   error
 }
 
-// Error is the place in Kea's configuration, then what is wrong there.
+// Error returns the place, followed by the cause.
 func (e *ConfigError) Error() string { return fmt.Sprintf("%v: %v", e.Place, e.Err) }
 
 // Unwrap returns what is wrong in Kea's configuration, without the place.
@@ -44,12 +44,11 @@ type Place struct {
 	Line, Column int
 }
 
-// String is the place in Kea's configuration: file:line:column.
+// String returns file:line:column.
 func (p Place) String() string { return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column) }
 
-// FlatConfig is a configuration as one JSON text: comments are blanked, included files stand where they are included. Kea's own
-// extensions of JSON are #, // and /* */ comments, <?include "file"?>, and extra commas; the last is left to
-// the reader.
+// FlatConfig is a configuration as one JSON text: comments are replaced by spaces, and includes by their files. Kea extends JSON by the comments #,
+// // and /* */, by <?include "file"?>, and by extra commas. The commas are left to scan.Reader.
 type FlatConfig struct {
 	Text   []byte
 	Want   scan.Family // the server whose part is read; 0: see Server
@@ -59,7 +58,7 @@ type FlatConfig struct {
 	includes int
 }
 
-// piece is a run of the text that comes from one file without gap.
+// piece is a contiguous part of the text that comes from one file.
 type piece struct {
 	start  int // in the text
 	file   string
@@ -74,23 +73,21 @@ func Flatten(path string, source []byte) (*FlatConfig, error) {
 	return f, f.add(path, source, 0)
 }
 
-// Plain is a configuration of Kea that is JSON already and includes nothing; its name stands for a file in places.
+// Plain returns a FlatConfig for plain JSON. name takes the place of the file in errors.
 func Plain(name string, source []byte) *FlatConfig {
 	return &FlatConfig{Text: source, pieces: []piece{{0, name, source, 0}}}
 }
 
-// readConfigFile reads a configuration file of Kea, of bounded length.
 func readConfigFile(path string) (source []byte, err error) {
 	in, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, in.Close()) }()
-	source, err = io.ReadAll(io.LimitReader(text.NewReader(in), MaxConfigOctets+1))
-	return source, err
+	return io.ReadAll(io.LimitReader(text.NewReader(in), MaxConfigOctets+1))
 }
 
-// add appends a file that Kea's configuration includes.
+// add appends one file, with the files that it includes.
 func (f *FlatConfig) add(file string, source []byte, depth int) error {
 	if len(f.Text)+len(source) > MaxConfigOctets {
 		return &ConfigError{Place{file, 1, 1}, fmt.Errorf("%w: the configuration has more than %d octets", ErrInclude, MaxConfigOctets)}
@@ -103,7 +100,8 @@ func (f *FlatConfig) add(file string, source []byte, depth int) error {
 		case c == '"':
 			n = stringLength(rest)
 		case c == '#', bytes.HasPrefix(rest, []byte("//")):
-			n, blank = lineLength(rest), true
+			line, _, _ := bytes.Cut(rest, []byte{'\n'})
+			n, blank = len(line), true
 		case bytes.HasPrefix(rest, []byte("/*")):
 			end := bytes.Index(rest[2:], []byte("*/"))
 			if end < 0 {
@@ -128,8 +126,7 @@ func (f *FlatConfig) add(file string, source []byte, depth int) error {
 	return nil
 }
 
-// stringLength is how far a string literal in Kea's configuration reaches; to the end of its line, if it does not end
-// before.
+// stringLength returns the length of the string literal at the start of b. An unterminated one ends with its line.
 func stringLength(b []byte) int {
 	for i := 1; i < len(b); i++ {
 		switch b[i] {
@@ -144,14 +141,7 @@ func stringLength(b []byte) int {
 	return len(b)
 }
 
-func lineLength(b []byte) int {
-	if n := bytes.IndexByte(b, '\n'); n >= 0 {
-		return n
-	}
-	return len(b)
-}
-
-// blankOut overwrites all but line ends, as of comments in Kea's configuration, so that places stay the same.
+// blankOut replaces all but newlines by spaces, so that lines and columns stay the same.
 func blankOut(b []byte) {
 	for i := range b {
 		if b[i] != '\n' {
@@ -160,7 +150,7 @@ func blankOut(b []byte) {
 	}
 }
 
-// include appends the file of an include mark in Kea's configuration, which is at an offset, and gives the mark's length.
+// include appends the file of the include directive at an offset, and returns the length of the directive.
 func (f *FlatConfig) include(file string, source []byte, at, depth int) (int, error) {
 	fail := func(format string, args ...any) (int, error) {
 		return 0, &ConfigError{placeIn(file, source, at), fmt.Errorf("%w: "+format, append([]any{ErrInclude}, args...)...)}
@@ -188,7 +178,7 @@ func (f *FlatConfig) include(file string, source []byte, at, depth int) (int, er
 	return len("<?") + len(mark) + len("?>"), f.add(path, included, depth+1)
 }
 
-// place finds where an octet of the text stands in the files of Kea's configuration.
+// place returns the file, line and column of an offset in the text.
 func (f *FlatConfig) place(offset int) Place {
 	i := sort.Search(len(f.pieces), func(i int) bool { return f.pieces[i].start > offset }) - 1
 	p := f.pieces[max(0, i)]
@@ -200,8 +190,8 @@ func placeIn(file string, source []byte, offset int) Place {
 	return Place{file, bytes.Count(before, []byte{'\n'}) + 1, len(before) - bytes.LastIndexByte(before, '\n')}
 }
 
-// resembles says what a file is that was given instead of Kea's configuration.
-func resembles(source []byte) string {
+// guessFileKind names the kind of a file that is no Kea configuration.
+func guessFileKind(source []byte) string {
 	const most = 40 // octets worth showing
 	line, _, _ := bytes.Cut(source, []byte{'\n'})
 	switch {

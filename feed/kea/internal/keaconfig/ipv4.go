@@ -16,7 +16,7 @@ func (f *FlatConfig) Server() scan.Family {
 	}
 	var found scan.Family
 	r := scan.Reader{Src: f.Text, Trailing: true}
-	_ = r.Object(func(key []byte) error { // whoever reads the links reports the error
+	_ = r.Object(func(key []byte) error { // ReadLinks reports the error
 		switch string(key) {
 		case "Dhcp6":
 			found = scan.IPv6
@@ -29,7 +29,7 @@ func (f *FlatConfig) Server() scan.Family {
 	return f.Want
 }
 
-// sharedNetwork4 takes a shared network of DHCPv4. Each of its subnets is a link.
+// sharedNetwork4 reads a shared network of DHCPv4. Each of its subnets is a link.
 func (c *configReader) sharedNetwork4() error {
 	from, name := len(c.links), ""
 	err := c.json.Object(func(key []byte) error {

@@ -7,20 +7,20 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// members says how the values of an object's keys are read.
-type members map[string]func() error
-
-// readMembers reads an object, and skips the keys that m lacks.
-func readMembers(r *scan.Reader, m members) error {
-	if r.Next() != '{' { // the parameters of a hook may be anything
+// readMembers is r.Members, but skips a value that is no object: the parameters of a hook may be anything.
+func readMembers(r *scan.Reader, m scan.Members) error {
+	if r.Next() != '{' {
 		return r.Skip()
 	}
-	return r.Object(func(key []byte) error {
-		if read := m[string(key)]; read != nil {
-			return read()
-		}
-		return r.Skip()
-	})
+	return r.Members(m)
+}
+
+// into returns a function that stores the result of read.
+func into[T any](to *T, read func() (T, error)) func() error {
+	return func() (err error) {
+		*to, err = read()
+		return err
+	}
 }
 
 // textInto returns a function that reads a string.
@@ -44,11 +44,13 @@ func ReadServerName(text *FlatConfig) (n feed.ServerName) {
 		return err
 	}
 	parameters := func() error {
-		return readMembers(r, members{"high-availability": func() error { return r.Array(pair) }})
+		return readMembers(r, scan.Members{"high-availability": func() error { return r.Array(pair) }})
 	}
-	hook := func() error { return readMembers(r, members{"parameters": parameters}) }
-	server := func() error { return readMembers(r, members{"hooks-libraries": func() error { return r.Array(hook) }}) }
-	_ = readMembers(r, members{text.Server().Spell("Dhcp6"): server}) // Kea does not start with such an error
+	hook := func() error { return readMembers(r, scan.Members{"parameters": parameters}) }
+	server := func() error {
+		return readMembers(r, scan.Members{"hooks-libraries": func() error { return r.Array(hook) }})
+	}
+	_ = readMembers(r, scan.Members{text.Server().Spell("Dhcp6"): server}) // Kea does not start with such an error
 	return n
 }
 
@@ -57,11 +59,11 @@ func readPair(r *scan.Reader) (own string, err error) {
 	mode, roles := "", map[string]string{}
 	peer := func() error {
 		var name, role string
-		err := readMembers(r, members{"name": textInto(r, &name), "role": textInto(r, &role)})
+		err := readMembers(r, scan.Members{"name": textInto(r, &name), "role": textInto(r, &role)})
 		roles[name] = role
 		return err
 	}
-	err = readMembers(r, members{"this-server-name": textInto(r, &own), "mode": textInto(r, &mode), "peers": func() error { return r.Array(peer) }})
+	err = readMembers(r, scan.Members{"this-server-name": textInto(r, &own), "mode": textInto(r, &mode), "peers": func() error { return r.Array(peer) }})
 	if mode == "passive-backup" || roles[own] == "backup" {
 		return "", err
 	}

@@ -41,31 +41,28 @@ func ReadReservations(flat *FlatConfig) Reservations {
 		}
 		return err
 	}
-	_ = scope() // a value of another type than Kea takes: what was read before it is right
+	_ = scope() // a value has a type that Kea would refuse; what was read before it is right
 	return all
 }
 
 // readHost appends what one element of reservations reserves.
 func readHost(r *scan.Reader, to *[]netip.Prefix) error {
-	return r.Object(func(key []byte) error {
-		if string(key) == "ip-address" { // of IPv4
-			text, err := r.String()
-			if a, ok := scan.IPv4.ParseAddr(text); ok {
-				*to = append(*to, netip.PrefixFrom(a, a.BitLen()))
-			}
-			return err
+	ipv4 := func() error {
+		text, err := r.String()
+		if a, ok := scan.IPv4.ParseAddr(text); ok {
+			*to = append(*to, netip.PrefixFrom(a, a.BitLen()))
 		}
-		if string(key) != "ip-addresses" && string(key) != "prefixes" {
-			return r.Skip()
+		return err
+	}
+	ipv6 := func() error {
+		text, err := r.String()
+		if a, ok := scan.ParseAddr(text); ok {
+			*to = append(*to, netip.PrefixFrom(a, 128))
+		} else if p, err := netip.ParsePrefix(plainPrefix(text)); err == nil {
+			*to = append(*to, p.Masked())
 		}
-		return r.Array(func() error {
-			text, err := r.String()
-			if a, ok := scan.ParseAddr(text); ok {
-				*to = append(*to, netip.PrefixFrom(a, 128))
-			} else if p, err := netip.ParsePrefix(plainPrefix(text)); err == nil {
-				*to = append(*to, p.Masked())
-			}
-			return err
-		})
-	})
+		return err
+	}
+	list6 := func() error { return r.Array(ipv6) }
+	return r.Members(scan.Members{"ip-address": ipv4, "ip-addresses": list6, "prefixes": list6})
 }

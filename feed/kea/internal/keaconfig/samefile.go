@@ -11,16 +11,10 @@ import (
 // sameFile reports whether two paths lead to one file, or will when there is one: Kea takes it away for a moment when it rotates it.
 func sameFile(a, b string) bool {
 	a, b = BehindLinks(a), BehindLinks(b)
-	if a == b {
-		return true
-	}
-	if same(a, b) {
-		return true
-	}
-	return filepath.Base(a) == filepath.Base(b) && same(filepath.Dir(a), filepath.Dir(b))
+	return a == b || sameInode(a, b) || filepath.Base(a) == filepath.Base(b) && sameInode(filepath.Dir(a), filepath.Dir(b))
 }
 
-func same(a, b string) bool {
+func sameInode(a, b string) bool {
 	x, err := os.Stat(a)
 	if err != nil {
 		return false
@@ -29,10 +23,9 @@ func same(a, b string) bool {
 	return err == nil && os.SameFile(x, y)
 }
 
-// BehindLinks is the path of Kea's lease file, to which links may lead. What Kea sets aside of a lease file is beside it,
-// and not beside a link.
+// BehindLinks resolves the symbolic links of a path, also if the file is missing. Kea's older lease files are beside the file, not beside a link.
 func BehindLinks(path string) string {
-	const most = 40 // as the kernel has it
+	const most = 40 // the kernel's limit
 	for range most {
 		if folder, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
 			path = filepath.Join(folder, filepath.Base(path))
@@ -42,7 +35,7 @@ func BehindLinks(path string) string {
 			break
 		}
 		if !filepath.IsAbs(target) {
-			target = filepath.Dir(path) + "/" + target // its .. are those of the real folders
+			target = filepath.Dir(path) + "/" + target // not Join, which would resolve .. without following links
 		}
 		path = target
 	}
@@ -57,13 +50,13 @@ func Absent(path string) bool {
 
 // mounted reports whether a file is on another file system than the machine itself. Then Kea may write it under another
 // path, on another machine.
-func mounted(path string) bool {
+func isMounted(path string) bool {
 	var file, root syscall.Stat_t
 	return syscall.Stat(path, &file) == nil && syscall.Stat("/", &root) == nil && file.Dev != root.Dev
 }
 
 // newer reports whether the file a was written later than b, or only a is there.
-func newer(a, b string) bool {
+func isNewer(a, b string) bool {
 	x, err := os.Stat(a)
 	if err != nil {
 		return false

@@ -64,11 +64,11 @@ func TestIdentifyDatabase(t *testing.T) {
 		return ReadDatabase(server6(`"lease-database": {"type": "mysql", ` + members + `}`)).Identify(machine)
 	}
 	const db = `"host": "db", `
-	for members, same := range map[string]bool{
+	for members, sameInode := range map[string]bool{
 		`"host": "DB", "port": 3306, "user": "b"`: true, `"host": "db2"`: false, db + `"port": 3307`: false, db + `"name": "b"`: false,
 	} {
-		if (identify(members, "a") == identify(db, "b")) != same {
-			t.Errorf("%s: want the same database: %v", members, same)
+		if (identify(members, "a") == identify(db, "b")) != sameInode {
+			t.Errorf("%s: want the same database: %v", members, sameInode)
 		}
 	}
 	for _, local := range []string{``, `"host": "localhost"`, `"host": "127.0.0.2"`, `"host": "::1"`, `"host": "/run/postgresql"`} {

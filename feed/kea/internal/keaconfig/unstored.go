@@ -18,7 +18,7 @@ const (
 	notKept   = `Kea forgets all leases at a restart or reload, while clients still use them (remove "persist": false from its "lease-database")`
 )
 
-// FindUnstored names a setting with which a client may hold more than Kea has stored, and the cure; empty: there is none. leases is the file
+// FindUnstored names a setting with which a client may hold more than Kea has stored, and how to correct it; empty: there is none. leases is the file
 // that the source follows, if any. asked says that the text is from Kea itself, and so has all defaults.
 //
 // The cache does harm only with the lease file of DHCPv6: Kea takes each lease that it loads from there for one that was just renewed.
@@ -33,7 +33,7 @@ func FindUnstored(text *FlatConfig, d Database, leases string, asked bool) strin
 	}
 	var server cacheScope
 	r := &scan.Reader{Src: text.Text, Trailing: true, Octets: true}
-	_ = readMembers(r, members{"Dhcp6": func() error { return server.read(r) }}) // Kea does not start with such an error
+	_ = readMembers(r, scan.Members{"Dhcp6": func() error { return server.read(r) }}) // Kea does not start with such an error
 	if d.Subnets && !asked {
 		server.inner = append(server.inner, cacheScope{subnet: true})
 	}
@@ -58,7 +58,7 @@ func hasPoolID(leases string) bool {
 		return false
 	}
 	defer f.Close()
-	begin, _ := io.ReadAll(io.LimitReader(f, 1024)) // whoever follows the file reports the error
+	begin, _ := io.ReadAll(io.LimitReader(f, 1024)) // the input that follows the file reports the error
 	header, _, _ := bytes.Cut(begin, []byte("\n"))
 	return bytes.Contains(header, []byte("pool_id"))
 }
@@ -82,8 +82,7 @@ type cacheScope struct {
 func (s *cacheScope) read(r *scan.Reader) error {
 	number := func(to *limit) func() error {
 		return func() error {
-			r.Next()
-			from := r.Pos
+			from := r.Offset()
 			err := r.Skip()
 			if n, bad := strconv.ParseFloat(string(r.Src[from:r.Pos]), 64); bad == nil {
 				if *to = off; n > 0 {
@@ -101,7 +100,7 @@ func (s *cacheScope) read(r *scan.Reader) error {
 			})
 		}
 	}
-	return readMembers(r, members{"cache-threshold": number(&s.threshold), "cache-max-age": number(&s.maxAge), "subnet6": scopes(true), "shared-networks": scopes(false)})
+	return readMembers(r, scan.Members{"cache-threshold": number(&s.threshold), "cache-max-age": number(&s.maxAge), "subnet6": scopes(true), "shared-networks": scopes(false)})
 }
 
 // caches reports whether a subnet of the scope uses the cache, given the limits that the scope inherits. Either limit turns the cache on, and

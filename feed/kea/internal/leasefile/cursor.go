@@ -17,12 +17,12 @@ import (
 type FileCursor struct {
 	File    LeaseFile
 	info    fs.FileInfo    // which file it is
-	Columns record.Columns // of its header; none before that was read
-	Next    scan.Position  // where to read on
-	known   int64          // what is wrong with a line that begins before this was reported already
+	Columns record.Columns // zero until the header was read
+	Next    scan.Position  // where the next read begins
+	known   int64          // the errors of lines before this offset were reported already
 }
 
-// NewFileCursor begins at the start of a lease file of Kea.
+// NewFileCursor returns a cursor at the start of the file.
 func NewFileCursor(file LeaseFile) (*FileCursor, error) {
 	info, err := file.Stat()
 	if err != nil {
@@ -31,10 +31,7 @@ func NewFileCursor(file LeaseFile) (*FileCursor, error) {
 	return &FileCursor{File: file, info: info}, nil
 }
 
-// rewritten tells whether something else is in Kea's lease file by now where it was read last.
-func (r *FileCursor) rewritten() (bool, error) { return r.rewrittenBefore(r.Next) }
-
-// rewrittenBefore tells whether something else is in Kea's lease file by now before a place up to which it was read.
+// rewrittenBefore reports whether the octets before a position have changed since they were read.
 func (r *FileCursor) rewrittenBefore(place scan.Position) (bool, error) {
 	before := place.Trace.Octets[:place.Trace.N]
 	if len(before) == 0 {
@@ -48,22 +45,19 @@ func (r *FileCursor) rewrittenBefore(place scan.Position) (bool, error) {
 	return !bytes.Equal(now[:n], before), nil
 }
 
-// Rest is for how long nobody writes to a file whose last line has no end before that line is all that will come of it: people save files
-// like that, and Kea a line at once.
+// Rest is the time without a write after which a last line without a newline counts as complete. People save such files; Kea writes whole lines.
 const Rest = 5 * time.Second
 
-// rests tells whether nobody has written to the lease file for that long.
-func (r *FileCursor) rests() bool {
+func (r *FileCursor) isAtRest() bool {
 	info, err := r.File.Stat()
 	return err == nil && time.Since(info.ModTime()) > Rest
 }
 
-// beatLines is after how many lines something else has its turn while a file is read.
+// beatLines is the number of lines between two calls of the function beat of Each.
 const beatLines = 4096
 
-// Each reads on in a lease file of Kea from where the reading ended, at most up to the offset end, and calls f for every
-// line but the header and empty ones. A line that cannot be read whole comes with an error; a torn one will be read again
-// another time. The columns of p are then those of the file. beat is called now and then. Their errors end the reading.
+// Each continues to read the file, at most up to the offset end, and calls f for each line except the header and empty lines. A line that is too
+// long or torn comes with an error; a torn one is read again by the next call. Each gives p the columns of the file. An error of f or beat ends it.
 func (r *FileCursor) Each(l *scan.Lines, p *record.Parser, end int64, beat func() error, f func(line []byte, err error) error) error {
 	l.Reset(io.NewSectionReader(r.File, r.Next.Offset, end-r.Next.Offset), r.Next)
 	defer func() { r.Next = l.Mark() }()
@@ -97,5 +91,5 @@ func (r *FileCursor) Each(l *scan.Lines, p *record.Parser, end int64, beat func(
 	}
 }
 
-// WholeFile is an end for each that no file reaches.
+// WholeFile is an end for Each that no file reaches.
 const WholeFile = math.MaxInt64

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,8 +17,7 @@ import (
 	"github.com/leasehold/leasehold/feed/text"
 )
 
-// The files are opened again, so many times and after so long, when Kea rotated them meanwhile. A rotation takes milliseconds, and
-// there is one an hour.
+// How often, and after which pause, the files are opened again if Kea has rotated them meanwhile. A rotation takes milliseconds, once an hour.
 const (
 	openAttempts = 50
 	openPause    = 5 * time.Millisecond
@@ -26,11 +26,11 @@ const (
 // ErrRotating is wrapped when the files of a set kept changing while they were opened.
 var ErrRotating = errors.New("lease files keep being rotated")
 
-// disk is where lease files are. Tests stand between it and its readers.
+// disk is the file system of the lease files. Tests replace it.
 type disk interface {
 	Open(name string) (LeaseFile, error)
 	Stat(name string) (fs.FileInfo, error)
-	Siblings(beginning string) ([]string, error) // the names that begin like this, in its folder
+	Siblings(beginning string) ([]string, error)
 }
 
 // LeaseFile is an open lease file: a *text.File.
@@ -41,10 +41,10 @@ type LeaseFile interface {
 	Stat() (fs.FileInfo, error)
 }
 
-// RealDisk is the machine's.
+// RealDisk is this machine's file system.
 type RealDisk struct{}
 
-// Open opens a lease file of Kea, as text in whatever encoding.
+// Open opens a text file in any encoding.
 func (RealDisk) Open(name string) (LeaseFile, error) {
 	f, err := text.Open(name)
 	if err != nil {
@@ -56,7 +56,7 @@ func (RealDisk) Open(name string) (LeaseFile, error) {
 // Stat is os.Stat for a lease file.
 func (RealDisk) Stat(name string) (fs.FileInfo, error) { return os.Stat(name) }
 
-// Siblings are the names of files that begin alike: Kea's lease file, and what was set aside of it.
+// Siblings returns the paths in one folder that begin with the given text.
 func (RealDisk) Siblings(beginning string) (names []string, err error) {
 	folder, start := filepath.Split(beginning)
 	entries, err := os.ReadDir(filepath.Clean(folder))
@@ -68,11 +68,10 @@ func (RealDisk) Siblings(beginning string) (names []string, err error) {
 	return names, err
 }
 
-// OpenSet opens a lease file and what Kea's lease file cleanup (LFC) has set aside of it, in the order in which they are to be read: the
-// file with .completed, which supersedes the next two, or else those with .2 (compacted) and .1 (rotated); then the file itself. LFC
-// renames while this goes on, so the names are looked at again once the files are open, and the set is opened anew if one of them means
-// another file by then, or if there is no current file beside a rotated one. An open file that has been renamed or removed is whole: Kea
-// closes before it renames.
+// OpenSet opens a lease file and the files that Kea's lease file cleanup (LFC) has set aside, in the order for reading: .completed, or else .2
+// (compacted) and .1 (rotated); then the file itself. LFC may rename them meanwhile. So OpenSet checks the names again when the files are open. It
+// starts again if a name now belongs to another file, or if there is a rotated file but no current one. An open file that was renamed or removed
+// is complete, because Kea closes it first.
 func OpenSet(ctx context.Context, d disk, path string) ([]LeaseFile, error) {
 	names := [...]string{path + ".completed", path + ".2", path + ".1", path}
 	for range openAttempts {
@@ -82,8 +81,7 @@ func OpenSet(ctx context.Context, d disk, path string) ([]LeaseFile, error) {
 		}
 		same, err := sameFiles(d, names[:], files)
 		if same {
-			// Once is not enough: the last steps of LFC may come between two looks, so that .1 is seen to be gone, as when it was not
-			// there yet, and .completed and .2 were looked at before.
+			// One check is not enough. LFC may finish after .completed and .2 were checked. Then .1 is gone, which looks as if it had never existed.
 			same, err = sameFiles(d, names[:], files)
 		}
 		switch completed, rotated, current := files[0], files[2], files[3]; {
@@ -96,7 +94,7 @@ func OpenSet(ctx context.Context, d disk, path string) ([]LeaseFile, error) {
 		case same && current != nil && completed != nil:
 			return []LeaseFile{completed, current}, CloseFiles(files[1:3])
 		case same && current != nil:
-			return present(files), nil
+			return withoutNil(files), nil
 		}
 		if err := CloseFiles(files); err != nil {
 			return nil, err
@@ -108,9 +106,8 @@ func OpenSet(ctx context.Context, d disk, path string) ([]LeaseFile, error) {
 	return nil, fmt.Errorf("open lease file %s: %w", path, ErrRotating)
 }
 
-// OpenBegun is OpenSet that waits a moment until the file itself has something in it: Kea makes it, and then writes its
-// header. One that stays empty is opened as it is.
-func OpenBegun(ctx context.Context, d disk, path string) ([]LeaseFile, error) {
+// OpenWithHeader is OpenSet, but waits a moment if the file is empty: Kea creates it, and then writes its header. It also opens one that stays empty.
+func OpenWithHeader(ctx context.Context, d disk, path string) ([]LeaseFile, error) {
 	for range openAttempts {
 		files, err := OpenSet(ctx, d, path)
 		if err != nil {
@@ -140,15 +137,14 @@ func openNames(d disk, names []string) ([]LeaseFile, error) {
 		f, err := d.Open(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, errors.Join(fmt.Errorf("open lease file: %w%s", err, openHint(err)), CloseFiles(files))
-		}
-		if err == nil {
+		} else if err == nil {
 			files[i] = f
 		}
 	}
 	return files, nil
 }
 
-// openHint tells what people may do when a lease file cannot be opened; it may be empty.
+// openHint returns advice for the operator about an error of opening the file; it may be empty.
 func openHint(err error) string {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -159,7 +155,7 @@ func openHint(err error) string {
 	return ""
 }
 
-// sameFiles tells whether each name of a lease file still means the file that was opened by it.
+// sameFiles reports whether each name still belongs to the file that was opened by it.
 func sameFiles(d disk, names []string, files []LeaseFile) (bool, error) {
 	for i, name := range names {
 		now, err := d.Stat(name)
@@ -184,21 +180,14 @@ func sameFiles(d disk, names []string, files []LeaseFile) (bool, error) {
 	return true, nil
 }
 
-func present(files []LeaseFile) []LeaseFile {
-	var out []LeaseFile
-	for _, f := range files {
-		if f != nil {
-			out = append(out, f)
-		}
-	}
-	return out
+func withoutNil(files []LeaseFile) []LeaseFile {
+	return slices.DeleteFunc(slices.Clone(files), func(f LeaseFile) bool { return f == nil })
 }
 
-// CloseFiles closes the lease files that are there; the error joins all of theirs.
-func CloseFiles(files []LeaseFile) error {
-	var errs []error
-	for _, f := range present(files) {
-		errs = append(errs, f.Close())
+// CloseFiles closes the files that are not nil, and joins their errors.
+func CloseFiles(files []LeaseFile) (err error) {
+	for _, f := range withoutNil(files) {
+		err = errors.Join(err, f.Close())
 	}
-	return errors.Join(errs...)
+	return err
 }

@@ -20,15 +20,15 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// Times of a follower.
+// The intervals and limits of a Follower.
 const (
-	FollowPoll     = time.Second           // polling interval for a file whose changes the kernel does not report
-	statementPause = 50 * time.Millisecond // the shortest pause between two resyncs
-	LongestRest    = 5 * time.Second       // the longest pause between two attempts at a resync, unless the files change
-	TailRows       = 512                   // rows of a chunk, at most
+	FollowPoll  = time.Second           // polling interval for a file whose changes the kernel does not report
+	resyncPause = 50 * time.Millisecond // the shortest pause between two resyncs
+	LongestRest = 5 * time.Second       // the longest pause between two attempts at a resync, unless the files change
+	TailRows    = 512                   // the most rows in a message
 )
 
-// FollowConfig says what a follower follows.
+// FollowConfig says which file a Follower reads.
 type FollowConfig struct {
 	Path   string
 	Logger *slog.Logger          // nil: none
@@ -59,7 +59,7 @@ type Follower struct {
 	Clock     func() time.Time
 	NewBell   func() Bell
 	Abandoned func(path string) bool // see filewatch.Abandoned
-	Rows      int                    // the most rows in a chunk
+	Rows      int                    // the most rows in a message
 	limit     *rate.Limiter          // limits the log lines about bad lines
 
 	problems  problem.Set
@@ -72,14 +72,14 @@ type Follower struct {
 
 // FollowCounts has the counters of a Follower, since it was created.
 type FollowCounts struct {
-	Statements uint64 // completed resyncs
-	Lines      uint64 // lines that were reported as events
-	Refused    uint64 // lines that were left out
-	Rotations  uint64 // rotations that were followed
-	Gaps       uint64 // times that lines may have been missed, so that a resync was needed
+	Resyncs   uint64 // completed resyncs
+	Lines     uint64 // lines that were reported as events
+	Refused   uint64 // lines that were left out
+	Rotations uint64 // rotations that were followed
+	Gaps      uint64 // times that lines may have been missed, so that a resync was needed
 }
 
-// NewFollower makes a Follower of Kea's lease file; it starts nothing.
+// NewFollower returns a Follower. It starts nothing.
 func NewFollower(config FollowConfig) *Follower {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	config.Family = cmp.Or(config.Family, new(scan.SourceFamily))
@@ -89,9 +89,9 @@ func NewFollower(config FollowConfig) *Follower {
 	return f
 }
 
-// Bell wakes a follower.
+// Bell wakes a Follower when the file may have changed.
 type Bell interface {
-	Wait(ctx context.Context, ring <-chan struct{}, most time.Duration) (doorbell.Wakeup, error)
+	Wait(ctx context.Context, requests <-chan struct{}, most time.Duration) (doorbell.Wakeup, error)
 	Close() error
 }
 
@@ -108,14 +108,14 @@ func (f *Follower) Counts() FollowCounts {
 	return f.count
 }
 
-func (f *Follower) tally(add func(*FollowCounts)) {
+func (f *Follower) addCount(add func(*FollowCounts)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	add(&f.count)
 }
 
-// complain stores why the follower cannot read Kea's lease file, or with nil that it can, and logs a change.
-func (f *Follower) complain(err error) {
+// noteReadError stores why the file cannot be read, or with nil that it can, and logs a change.
+func (f *Follower) noteReadError(err error) {
 	p := unreadable.WithError(err)
 	switch before := f.problems.Put(p); {
 	case p.Text == before:
@@ -126,10 +126,9 @@ func (f *Follower) complain(err error) {
 	}
 }
 
-// badLine counts, reports and logs a line of Kea's lease file that cannot be used.
-func (f *Follower) badLine(e *scan.LineError) {
+func (f *Follower) noteBadLine(e *scan.LineError) {
 	if !e.Kept {
-		f.tally(func(c *FollowCounts) { c.Refused++ })
+		f.addCount(func(c *FollowCounts) { c.Refused++ })
 	}
 	if f.Config.Report != nil {
 		f.Config.Report(e)
@@ -140,50 +139,50 @@ func (f *Follower) badLine(e *scan.LineError) {
 	}
 }
 
-// Read follows Kea's lease file; see input.Reader. It returns an error only when ctx ends or out fails.
-func (f *Follower) Read(ctx context.Context, ring <-chan struct{}, out input.Send) (err error) {
+// Read follows Kea's lease file; see input.Reader. It returns an error only when ctx ends or send fails.
+func (f *Follower) Read(ctx context.Context, requests <-chan struct{}, send input.Send) (err error) {
 	b := f.NewBell()
-	s := &FollowRun{Follower: f, Ctx: ctx, due: true, tells: true, abandoned: true, pause: statementPause, Lines: scan.NewLines()}
+	s := &FollowRun{Follower: f, Ctx: ctx, resyncDue: true, sendsEnds: true, abandoned: true, pause: resyncPause, Lines: scan.NewLines()}
 	s.parser.Family = f.Config.Family
 	if f.Config.Past != nil {
-		s.stated, s.replaced = f.Config.Past.stated, f.Config.Past.replaced
+		s.lastResync, s.replaced = f.Config.Past.lastResync, f.Config.Past.replaced
 	}
 	s.Out = func(m input.Message) error {
-		if err := out(ctx, m); err != nil {
-			return &outError{err}
+		if err := send(ctx, m); err != nil {
+			return &sendError{err}
 		}
 		return nil
 	}
 	defer func() {
 		f.following.Store(false)
-		s.leave()
-		err = errors.Join(err, s.Close(), b.Close())
+		s.savePast()
+		err = errors.Join(err, s.Tail.Close(), b.Close())
 	}()
 	for {
 		if err := s.step(); err != nil {
 			if ctx.Err() != nil {
-				return context.Cause(ctx) // whatever was being done
+				return context.Cause(ctx) // the error only follows from that
 			}
 			return err
 		}
 		most := FollowPoll
-		if s.due {
-			most = max(0, min(most, s.earliest.Sub(f.Clock())))
+		if s.resyncDue {
+			most = max(0, min(most, s.nextAttempt.Sub(f.Clock())))
 		}
-		why, err := s.wait(b, ring, most)
+		why, err := s.wait(b, requests, most)
 		switch {
 		case err != nil:
 			return err
 		case why == doorbell.Rung:
-			s.due = true
-		case why == doorbell.Changed && s.due:
+			s.resyncDue = true
+		case why == doorbell.Changed && s.resyncDue:
 			s.retrySoon()
 		}
 	}
 }
 
-// outError wraps an error of the callback that receives the chunks.
-type outError struct{ err error }
+// sendError marks an error of input.Send, which ends the run. Other errors are retried.
+type sendError struct{ err error }
 
-func (e *outError) Error() string { return e.err.Error() }
-func (e *outError) Unwrap() error { return e.err }
+func (e *sendError) Error() string { return e.err.Error() }
+func (e *sendError) Unwrap() error { return e.err }

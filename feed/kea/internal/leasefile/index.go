@@ -15,7 +15,7 @@ type place uint64
 
 const (
 	offsetBits = 48
-	// MaxFiles is how many files an index can tell apart.
+	// MaxFiles is the most files of an index.
 	MaxFiles = 1 << (64 - offsetBits)
 )
 
@@ -29,7 +29,7 @@ type FileIndex struct {
 	Parser   record.Parser
 	Files    []*FileCursor
 	Last     map[[16]byte]place // by address alone, as in Kea: an address is never leased and a delegated prefix at once
-	Ends     bool               // whether Last also has lines that say that an address is not leased: the reader goes on to follow Kea
+	Ends     bool               // whether Last also has lines that say that an address is not leased: true for a Follower
 	shared   shared.Leases[struct{}]
 	ranOut   map[[16]byte]int64       // addresses whose last line has a lease that ran out between since and now: when it did
 	released map[[16]byte]bool        // IPv4 addresses whose line in Last is a release
@@ -43,18 +43,17 @@ type FileIndex struct {
 	report   func(*scan.LineError)
 }
 
-// NewFileIndex makes an empty index of Kea's lease files, which finds the last line of each address; report is called for
-// each bad line.
+// NewFileIndex returns an empty index. report is called for each bad line.
 func NewFileIndex(report func(*scan.LineError)) *FileIndex {
 	return &FileIndex{Lines: scan.NewLines(), Last: map[[16]byte]place{}, ranOut: map[[16]byte]int64{}, released: map[[16]byte]bool{}, report: report}
 }
 
-// Judge has Doubtful count by this time, in seconds since 1970. It is called before Read.
-func (s *FileIndex) Judge(now int64) { s.since, s.now = 1, now }
+// SetNow sets the time for CountDoubtful, in seconds since 1970. Call it before Read.
+func (s *FileIndex) SetNow(now int64) { s.since, s.now = 1, now }
 
-// Doubtful is how many leases have run out by the time of Judge, but had not when Kea wrote its newest lease: if this machine's clock is
-// ahead, clients still use them.
-func (s *FileIndex) Doubtful() (n int) {
+// CountDoubtful counts the leases that have expired by now, but had not when Kea wrote its newest lease. If this machine's clock is ahead, clients
+// still use them.
+func (s *FileIndex) CountDoubtful() (n int) {
 	for _, at := range s.ranOut {
 		if at > s.Totals.Newest {
 			n++
@@ -63,32 +62,31 @@ func (s *FileIndex) Doubtful() (n int) {
 	return n
 }
 
-// Read notes the lines of a lease file, from where it was read to before. A torn line at the end of a file that grows is not
-// there yet.
+// Read indexes the file number i, from where the last call stopped. If the file grows, a torn last line is left for the next call.
 func (s *FileIndex) Read(i int, grows bool, beat func() error) error {
-	grows = grows && !s.Files[i].rests()
+	grows = grows && !s.Files[i].isAtRest()
 	err := s.Files[i].Each(s.Lines, &s.Parser, WholeFile, beat, func(line []byte, err error) error {
 		if !grows || !errors.Is(err, scan.ErrTorn) {
-			s.note(i, line, err)
+			s.indexLine(i, line, err)
 		}
 		return nil
 	})
 	if err == nil && !grows && s.Lines.Torn {
-		s.Files[i].Next = scan.Position{Offset: s.Lines.End, Number: s.Lines.Number} // it was noted
+		s.Files[i].Next = scan.Position{Offset: s.Lines.End, Number: s.Lines.Number} // skip the torn line, which was noted
 	}
 	return err
 }
 
-// Headed is an error, which wraps ErrHeader, if the last of the files has no header. Kea writes it as it makes a file, so one without
-// is being made, was emptied by somebody, or is none of Kea's: it does not say that nothing happened since the others.
-func (s *FileIndex) Headed() error {
+// CheckHeader returns an error that wraps ErrHeader if the last file has no header. Such a file is just being created, was emptied, or is not Kea's.
+// So it does not show that nothing has happened since the older files.
+func (s *FileIndex) CheckHeader() error {
 	if last := s.Files[len(s.Files)-1]; last.Columns.Count == 0 {
 		return headless(last.File.Name())
 	}
 	return nil
 }
 
-// headless is the name of a lease file without any line. It is an ErrHeader, and does not say that the file is none of Kea's.
+// headless is the error for the named file, which has no line. It is an ErrHeader, but its text does not claim that the file is not Kea's.
 type headless string
 
 func (h headless) Error() string {
@@ -97,18 +95,17 @@ func (h headless) Error() string {
 
 func (h headless) Unwrap() error { return scan.ErrHeader }
 
-// note takes a line of a lease file into the index.
-func (s *FileIndex) note(i int, line []byte, err error) {
+func (s *FileIndex) indexLine(i int, line []byte, err error) {
 	if err = s.Parser.Read(line, err); errors.Is(err, scan.ErrTorn) {
 		s.Totals.Partial++
-		s.leftOut(i, err)
+		s.noteLeftOut(i, err)
 		return
 	}
 	s.Totals.Rows++
 	if err != nil {
 		s.Totals.Skipped++
 		s.Unread.AddLine(&s.Parser.Columns, line)
-		s.leftOut(i, err)
+		s.noteLeftOut(i, err)
 		return
 	}
 	r := &s.Parser.Row
@@ -132,11 +129,10 @@ func (s *FileIndex) note(i int, line []byte, err error) {
 		s.Totals.Ended++
 		return
 	}
-	if r.Leased() {
-		s.Last[key] = placeOf(i, s.Lines.Start)
-		return
+	if !r.Leased() {
+		s.Totals.Ended++
 	}
-	if s.Totals.Ended++; s.Ends {
+	if r.Leased() || s.Ends {
 		s.Last[key] = placeOf(i, s.Lines.Start)
 	} else {
 		delete(s.Last, key)
@@ -149,8 +145,8 @@ type runningLease struct {
 	overwritten bool   // a later line has an older lease
 }
 
-// noteOrder notes whether a line replaces a running IPv4 lease by an older one. After a cut line, Kea stores the late updates of its HA
-// partner, whatever it has. Threads may swap the lines of neighbouring seconds.
+// noteOrder notes whether a line replaces a running IPv4 lease by an older one. After its connection to the HA partner was cut, Kea stores the
+// late updates of that partner even over newer leases. Threads may swap the lines of neighbouring seconds.
 func (s *FileIndex) noteOrder(r *record.Row) {
 	if s.leased == nil || !r.IPv4() {
 		return
@@ -191,7 +187,7 @@ func (s *FileIndex) reclaimsReleased(key [16]byte, r *record.Row) bool {
 	return false
 }
 
-// noteNetwork notes what a line says of a delegated prefix, so that Winners knows the newest lease of its network before it gets there.
+// noteNetwork notes what a line says of a delegated prefix, so that EachLastLine knows the newest lease of its network before it gets there.
 func (s *FileIndex) noteNetwork(r *record.Row) {
 	switch {
 	case r.Kind != binding.PD:
@@ -202,14 +198,14 @@ func (s *FileIndex) noteNetwork(r *record.Row) {
 	}
 }
 
-// Outdate is told of a line that was appended after the files were read: what they say of its address is not so any more.
-func (s *FileIndex) Outdate(r *record.Row) {
+// Supersede removes the address of a line that was appended after the files were indexed.
+func (s *FileIndex) Supersede(r *record.Row) {
 	delete(s.Last, r.Prefix.Addr().As16())
 	s.Unread.Remove(r)
 	s.noteNetwork(r)
 }
 
-func (s *FileIndex) leftOut(i int, err error) {
+func (s *FileIndex) noteLeftOut(i int, err error) {
 	e := scan.NewLineError(err, s.Files[i].File.Name(), s.Lines.Number, false)
 	if s.First == nil {
 		s.First = e
@@ -219,9 +215,9 @@ func (s *FileIndex) leftOut(i int, err error) {
 	}
 }
 
-// Winners reads the last line of each address again, in the order of Kea's lease files, and calls f for each. The row is valid until the
+// EachLastLine reads the last line of each address again, in the order of Kea's lease files, and calls f for each. The row is valid until the
 // next call.
-func (s *FileIndex) Winners(beat func() error, f func(r *record.Row, of *FileCursor) error) error {
+func (s *FileIndex) EachLastLine(beat func() error, f func(r *record.Row, of *FileCursor) error) error {
 	for i, of := range s.Files {
 		again := &FileCursor{File: of.File}
 		err := again.Each(s.Lines, &s.Parser, of.Next.Offset, beat, func(line []byte, err error) error {
@@ -229,17 +225,14 @@ func (s *FileIndex) Winners(beat func() error, f func(r *record.Row, of *FileCur
 				return nil // reported the first time
 			}
 			a, ok := s.Parser.Address(line)
-			if !ok {
-				return nil
-			}
-			if last, known := s.Last[a.As16()]; !known || last != placeOf(i, s.Lines.Start) {
+			if last, known := s.Last[a.As16()]; !ok || !known || last != placeOf(i, s.Lines.Start) {
 				return nil
 			}
 			if err := s.Parser.Parse(line); err != nil {
 				// It could be read before. Something has written into the file's middle, which Kea never does.
 				s.Totals.Skipped++
 				s.Unread.AddLine(&s.Parser.Columns, line)
-				s.leftOut(i, err)
+				s.noteLeftOut(i, err)
 				return nil
 			}
 			r := &s.Parser.Row
@@ -247,7 +240,7 @@ func (s *FileIndex) Winners(beat func() error, f func(r *record.Row, of *FileCur
 				r.Older = !s.shared.Meet(shared.Lease[struct{}]{Prefix: r.Prefix, Renewed: r.Transaction(), Until: r.Until()}, now)
 				other, first := s.shared.Other(r.Prefix)
 				r.Shared = other.IsValid()
-				if first && !s.Ends { // whoever follows Kea says so, and keeps the older lease for when the newer one ends
+				if first && !s.Ends { // for a Follower the sender warns, and keeps the older lease until the newer one ends
 					s.report(scan.NewLineError(&scan.FieldError{Field: "address", Err: scan.ErrorShared(other, r.Prefix)}, of.File.Name(), s.Lines.Number, true))
 				}
 				if r.Older && !s.Ends {

@@ -22,10 +22,11 @@ var abandonedFile = replacedFile.With("a DHCP server runs, but does not have the
 // before the call. It returns false during a resync, while the file is missing, and if Kea may write to another file.
 func (f *Follower) Look(ctx context.Context) bool { return f.following.Load() && f.looks.Ask(ctx) }
 
-// current reports whether the run reads the file that Kea writes, and has missed no line since its resync.
-func (s *FollowRun) current() bool {
+// isCurrent reports whether the run reads the file that Kea writes, and has missed no line since its resync.
+func (s *FollowRun) isCurrent() bool {
 	c := s.Tail
-	return c != nil && !s.due && !s.replaced && !s.abandoned && c.Broken == nil && c.missing.IsZero() && !c.removed
+	chainIsWhole := c != nil && c.Broken == nil && c.missing.IsZero() && !c.removed
+	return chainIsWhole && !s.resyncDue && !s.replaced && !s.abandoned
 }
 
 // checkAbandoned finds a file that was replaced before this run. Once the answer is no, the run itself sees what happens to the file.
@@ -50,7 +51,7 @@ func (s *FollowRun) noteReplaced() {
 }
 
 // wait is Bell.Wait, but also returns when a look is requested.
-func (s *FollowRun) wait(b Bell, ring <-chan struct{}, most time.Duration) (doorbell.Wakeup, error) {
+func (s *FollowRun) wait(b Bell, requests <-chan struct{}, most time.Duration) (doorbell.Wakeup, error) {
 	ctx, cancel := context.WithCancel(s.Ctx)
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -62,7 +63,7 @@ func (s *FollowRun) wait(b Bell, ring <-chan struct{}, most time.Duration) (door
 		case <-ctx.Done():
 		}
 	})
-	why, err := b.Wait(ctx, ring, most)
+	why, err := b.Wait(ctx, requests, most)
 	if err != nil && ctx.Err() != nil && s.Ctx.Err() == nil {
 		return doorbell.Late, nil
 	}

@@ -15,57 +15,52 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// begin describes the statement that is made from Kea's lease files. Kea has lost nothing since the last statement if only Kea has written
+// newBegin describes the resync that is made from Kea's lease files. Kea has lost nothing since the last resync if only Kea has written
 // to the files, and has not rotated them. LFC always leaves a compacted file. If that is missing, the other files have only the newest
 // leases.
-func (t *resync) begin() *input.Begin {
+func (t *resync) newBegin() *input.Begin {
 	first := t.memory == 0
 	if first {
-		t.recall(t.next.Files[0])
+		t.restorePast(t.next.Files[0])
 	}
 	compacted := slices.ContainsFunc(t.older, func(f LeaseFile) bool { return !strings.HasSuffix(f.Name(), ".1") })
-	b := &input.Begin{Partial: t.compacted && !compacted, Since: t.Clock(), Lost: t.lost, Overwritten: t.survey.hasOverwritten()}
+	b := &input.Begin{Partial: t.compacted && !compacted, Since: t.Clock(), Lost: t.lost, Overwritten: t.index.hasOverwritten()}
 	if t.Tail != nil && t.Tail.Broken != nil && !t.Tail.Broken.at.IsZero() {
-		b.Since = t.Tail.Broken.at // lines appended since then were stated, although Kea may have lost leases: see input.Begin
+		b.Since = t.Tail.Broken.at // lines appended since then were sent, although Kea may have lost leases: see input.Begin
 	}
-	aside := infosOf(t.older)
-	unreadable := t.survey.First != nil // the lease in such a line is lost, to Kea or to this agent
-	if t.memory == 0 || unreadable || b.Partial || !t.remembers(first, slices.EqualFunc(t.aside, aside, unchanged)) {
-		t.memory, t.tells = feed.NewMemory(), true
-	} else if len(t.survey.ranOut) > 0 {
-		// Kea still has a lease that has run out since the last statement. Somebody may have set a clock, and it may still be in force in the cluster.
-		t.memory, t.tells = feed.NewMemory(), true
+	aside := statAll(t.older)
+	unreadable := t.index.First != nil // the lease in such a line is lost, to Kea or to this agent
+	// Kea still has a lease that has expired since the last resync. If a clock was set, that lease may still be valid in the cluster.
+	clockMayBeSet := len(t.index.ranOut) > 0
+	if t.memory == 0 || unreadable || b.Partial || clockMayBeSet || !t.lostNothing(first, slices.EqualFunc(t.aside, aside, isUnchanged)) {
+		t.memory, t.sendsEnds = feed.NewMemory(), true
 	}
-	t.stated = t.survey.now
+	t.lastResync = t.index.now
 	t.compacted, t.aside, t.rotated = compacted, aside, false
-	b.Memory, t.due = t.memory, t.due || b.Partial
+	b.Memory, t.resyncDue = t.memory, t.resyncDue || b.Partial
 	return b
 }
 
-// remembers reports whether Kea's lease files have certainly lost no lease since the last statement. After a rotation that is unknown: if
+// lostNothing reports whether Kea's lease files have certainly lost no lease since the last resync. After a rotation that is unknown: if
 // somebody has removed a lease from the files that were set aside, it looks as if LFC had left it out. That does no harm, because each end
-// was stated when Kea wrote it.
+// was sent when Kea wrote it.
 //
 // An editor may have written the current file. Then it still has the last line that was read, and all its lines are readable. A backup, or
 // a copy that was cut short, lacks that line.
-func (t *resync) remembers(recalled, asideUnchanged bool) bool {
+func (t *resync) lostNothing(recalled, asideUnchanged bool) bool {
 	if t.rotated || !asideUnchanged {
 		return false
 	}
 	return recalled || t.Tail != nil && (t.Tail.Broken == nil || hasLine(t.next.Files[0].File, t.Tail.lastLine()))
 }
 
-// lastLine is the last line that was read of Kea's lease file; nil if it is unknown, or too long to be remembered completely. The end of a
+// lastLine returns the last line that was read of Kea's lease file; nil if it is unknown, or too long to be remembered completely. The end of a
 // line would not be enough: an older line of the same client may end in the same way.
 func (c *FileChain) lastLine() []byte {
 	trace := c.Files[len(c.Files)-1].Next.Trace
 	if c.Broken != nil && c.Broken.read.N > 0 {
 		trace = c.Broken.read
 	}
-	return lastLine(trace)
-}
-
-func lastLine(trace scan.PrecedingOctets) []byte {
 	text := bytes.TrimRight(trace.Octets[:trace.N], "\r\n")
 	begin := bytes.LastIndexByte(text, '\n') + 1
 	if begin == 0 {
@@ -89,9 +84,7 @@ func hasLine(file io.ReaderAt, want []byte) bool {
 	return false
 }
 
-// infosOf returns the present state of these lease files, to compare it later.
-func infosOf(files []LeaseFile) []fs.FileInfo {
-	var out []fs.FileInfo
+func statAll(files []LeaseFile) (out []fs.FileInfo) {
 	for _, f := range files {
 		if info, err := f.Stat(); err == nil {
 			out = append(out, info)
@@ -100,44 +93,41 @@ func infosOf(files []LeaseFile) []fs.FileInfo {
 	return out
 }
 
-// unchanged reports whether nobody has written to a lease file that was set aside.
-func unchanged(a, b fs.FileInfo) bool {
+// isUnchanged reports whether nobody has written to a lease file that was set aside.
+func isUnchanged(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
 // Past is what one run that follows Kea's lease file leaves to the next run in the same process. After a restart of the agent it is empty.
 type Past struct {
-	memory    uint64 // see feed.Statement; 0: there was no run
-	compacted bool   // for this and the next three fields see FollowRun
-	aside     []fs.FileInfo
-	rotated   bool
-	stated    int64
-	replaced  bool
-	file      fs.FileInfo // the current lease file then; nil: it was not followed to the end
-	read      scan.Position
+	memory     uint64 // see feed.Statement; 0: there was no run
+	compacted  bool   // for this and the next three fields see FollowRun
+	aside      []fs.FileInfo
+	rotated    bool
+	lastResync int64
+	replaced   bool
+	file       fs.FileInfo // the current lease file then; nil: it was not followed to the end
+	read       scan.Position
 }
 
-// leave keeps what this run knows of Kea's lease file for the next run.
-func (s *FollowRun) leave() {
+// savePast keeps what this run knows of Kea's lease file for the next run.
+func (s *FollowRun) savePast() {
 	past := s.Config.Past
 	if past == nil || s.memory == 0 {
 		return
 	}
-	*past = Past{memory: s.memory, compacted: s.compacted, aside: s.aside, rotated: s.rotated, stated: s.stated, replaced: s.replaced}
+	*past = Past{memory: s.memory, compacted: s.compacted, aside: s.aside, rotated: s.rotated, lastResync: s.lastResync, replaced: s.replaced}
 	if s.Tail != nil && s.Tail.Broken == nil {
 		last := s.Tail.Files[len(s.Tail.Files)-1]
 		past.file, past.read = last.info, last.Next
 	}
 }
 
-// recall takes over the memory of the run before, if that run followed the current lease file to its end. Otherwise nobody saw whether Kea
+// restorePast takes over the memory of the run before, if that run followed the current lease file to its end. Otherwise nobody saw whether Kea
 // copied all leases into this file.
-func (s *FollowRun) recall(current *FileCursor) {
+func (s *FollowRun) restorePast(current *FileCursor) {
 	past := s.Config.Past
-	if past == nil || past.memory == 0 {
-		return
-	}
-	if past.file == nil || !os.SameFile(past.file, current.info) {
+	if past == nil || past.memory == 0 || past.file == nil || !os.SameFile(past.file, current.info) {
 		return
 	}
 	if rewritten, err := current.rewrittenBefore(past.read); err == nil && !rewritten {

@@ -38,7 +38,7 @@ func (in *Input) checkOrphan(ctx context.Context, send input.Send) error {
 	if reported != "" {
 		d.Known, d.Name = true, reported
 	}
-	err := d.Follows(in.kea.LeaseFile)
+	err := d.CheckFile(in.kea.LeaseFile)
 	in.problems.Put(fileMoves.With(""))
 	if err == nil || in.Evidence != nil && d.MayWrite(in.kea.LeaseFile) { // then Kea's list decides
 		o.followed, o.reason = true, ""
@@ -78,7 +78,7 @@ func (in *Input) configChanged() bool {
 		return true
 	}
 	text.Want = in.kea.Family.Get()
-	if d := keaconfig.ReadDatabase(text); d.Follows(in.kea.LeaseFile) == nil || !in.hasMovedTo(d) {
+	if d := keaconfig.ReadDatabase(text); d.CheckFile(in.kea.LeaseFile) == nil || !in.hasMovedTo(d) {
 		w.moved = time.Time{}
 		return false
 	}
@@ -93,7 +93,7 @@ func (in *Input) configChanged() bool {
 // If d is no file, only the age of the old file shows it: Kea writes that file until it is restarted. With a Lister the file is not needed, so the
 // result is then true.
 func (in *Input) hasMovedTo(d keaconfig.Database) bool {
-	if other := d.Other(in.kea.LeaseFile); other != "" {
+	if other := d.OtherFile(in.kea.LeaseFile); other != "" {
 		return !keaconfig.Absent(other)
 	}
 	info, err := os.Stat(in.kea.LeaseFile)

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// FollowRun is one run of a follower.
+// FollowRun is one call of Follower.Read.
 type FollowRun struct {
 	*Follower
 	Ctx    context.Context
@@ -21,34 +21,33 @@ type FollowRun struct {
 	Lines  *scan.Lines
 	parser record.Parser
 
-	Tail     *FileChain // nil: no statement was ever possible
-	stating  *FileIndex // of the statement that is being given; nil: none is
-	due      bool       // a full statement is due
-	earliest time.Time
-	tried    time.Time // when a statement was tried last
-	pause    time.Duration
-	problem  error // why there was none
+	Tail        *FileChain // nil: no resync was possible yet
+	sending     *FileIndex // of the resync that is being sent; nil: none is
+	resyncDue   bool
+	nextAttempt time.Time
+	lastAttempt time.Time //
+	pause       time.Duration
+	resyncErr   error // why the last attempt failed
 
-	memory    uint64        // see feed.Statement; 0: none yet
-	compacted bool          // whether the files of the newest statement included one that LFC had compacted
-	aside     []fs.FileInfo // the files of that statement that Kea had set aside
-	rotated   bool          // Kea has rotated its file since
-	replaced  bool          // somebody else has replaced the file, and it has not grown since: Kea may still write to the old one
-	abandoned bool          // the same may have happened before this run; see checkAbandoned
-	lost      bool          // Kea ran while the file was replaced, so it may have written leases to the former one
-	stated    int64         // when the newest statement began, in seconds since 1970; 0: there was none
-	tells     bool          // whether statements also report the ends in the files: with a new memory, a missing lease does not end
+	memory     uint64        // see feed.Statement; 0: none yet
+	compacted  bool          // whether the files of the newest resync included one that LFC had compacted
+	aside      []fs.FileInfo // the files of that resync that Kea had set aside
+	rotated    bool          // Kea has rotated its file since
+	replaced   bool          // somebody else has replaced the file, and it has not grown since: Kea may still write to the old one
+	abandoned  bool          // the same may have happened before this run; see checkAbandoned
+	lost       bool          // Kea ran while the file was replaced, so it may have written leases to the former one
+	lastResync int64         // when the newest resync began, in seconds since 1970; 0: there was none
+	sendsEnds  bool          // whether resyncs also send the ends in the files: with a new memory, a missing lease does not end
 }
 
-// over tells whether an error ends the reading of Kea's lease file.
-func (s *FollowRun) over(err error) bool {
-	var out *outError
-	return s.Ctx.Err() != nil || errors.As(err, &out)
+// isFatal reports whether an error ends the run.
+func (s *FollowRun) isFatal(err error) bool {
+	return s.Ctx.Err() != nil || errors.As(err, new(*sendError))
 }
 
-// step does what there is to do now for Kea's lease file.
+// step makes a resync if one is due, sends the new lines, and answers the looks that wait.
 func (s *FollowRun) step() error {
-	if s.due && !s.Clock().Before(s.earliest) {
+	if s.resyncDue && !s.Clock().Before(s.nextAttempt) {
 		s.following.Store(false)
 		if err := s.tryResync(); err != nil {
 			return err
@@ -57,118 +56,114 @@ func (s *FollowRun) step() error {
 	s.following.Store(true)
 	round := s.looks.Begin()
 	defer round.End(false)
-	var looked error
+	var readErr error
 	if s.Tail != nil {
-		if looked = s.Advance(); s.over(looked) {
-			return looked
+		if readErr = s.Advance(); s.isFatal(readErr) {
+			return readErr
 		}
 		if err := s.reportChain(); err != nil {
 			return err
 		}
 	}
-	s.complain(errors.Join(s.problem, looked))
+	s.noteReadError(errors.Join(s.resyncErr, readErr))
 	s.checkAbandoned()
 	s.noteReplaced()
-	round.End(looked == nil && s.current())
+	round.End(readErr == nil && s.isCurrent())
 	return nil
 }
 
-// tryResync tries to read all lease files of Kea again.
+// tryResync attempts a resync, and schedules the next attempt. It returns only fatal errors.
 func (s *FollowRun) tryResync() error {
-	s.due, s.problem, s.tried = false, nil, s.Clock()
-	err := s.state()
+	s.resyncDue, s.resyncErr, s.lastAttempt = false, nil, s.Clock()
+	err := s.makeResync()
 	var lost *chainBreak
 	switch {
 	case err == nil:
-		s.pause = statementPause
-		s.tally(func(c *FollowCounts) { c.Statements++ })
-	case s.over(err):
+		s.pause = resyncPause
+		s.addCount(func(c *FollowCounts) { c.Resyncs++ })
+	case s.isFatal(err):
 		return err
 	case errors.As(err, &lost):
-		s.due = true
-		tell := func() error { return s.reportBreak(lost) }
+		s.resyncDue = true
 		if s.Tail != nil && s.Tail.Broken == lost {
-			tell = s.reportChain
+			err = s.reportChain()
+		} else {
+			err = s.reportBreak(lost)
 		}
-		if err := tell(); err != nil {
+		if err != nil {
 			return err
 		}
 	default:
-		s.due, s.problem = true, err
+		s.resyncDue, s.resyncErr = true, err
 		s.pause = min(2*s.pause, LongestRest)
 	}
-	s.earliest = s.Clock().Add(s.pause)
+	s.nextAttempt = s.Clock().Add(s.pause)
 	return nil
 }
 
-// retrySoon brings the next attempt forward, because something happened to Kea's lease files.
+// retrySoon brings the next attempt forward, because the files have changed.
 func (s *FollowRun) retrySoon() {
-	if soon := s.tried.Add(statementPause); soon.Before(s.earliest) {
-		s.earliest = soon
+	if soon := s.lastAttempt.Add(resyncPause); soon.Before(s.nextAttempt) {
+		s.nextAttempt = soon
 	}
 }
 
-// reportChain tells, once, that Kea's lease file was taken away or that the chain broke.
+// reportChain reports, once each, that the chain has broken and that the file was removed.
 func (s *FollowRun) reportChain() error {
 	c := s.Tail
-	if c.Broken != nil && !c.told.broken {
-		c.told.broken, s.due = true, true
+	if c.Broken != nil && !c.reportedBreak {
+		c.reportedBreak, s.resyncDue = true, true
 		return s.reportBreak(c.Broken)
 	}
-	if c.removed && !c.told.removed {
-		c.told.removed = true
+	if c.removed && !c.reportedRemoval {
+		c.reportedRemoval = true
 		return s.Out(input.Gap{Reason: c.Path + ": the lease file was removed while Kea may write to it"})
 	}
 	return nil
 }
 
-// reportBreak tells that a lease file is not the successor of the one before.
 func (s *FollowRun) reportBreak(g *chainBreak) error {
-	s.tally(func(c *FollowCounts) { c.Gaps++ })
+	s.addCount(func(c *FollowCounts) { c.Gaps++ })
 	s.Config.Logger.Info("reading the lease files again", "file", s.Config.Path, "reason", g.reason)
-	if g.doubt {
-		s.replaced = s.replaced || !g.anew
-		return s.Out(input.Gap{Reason: fmt.Sprintf("%s: %s", s.Config.Path, g.reason), Rewritten: g.anew})
+	if g.mayLackLeases {
+		s.replaced = s.replaced || !g.rewritten
+		return s.Out(input.Gap{Reason: fmt.Sprintf("%s: %s", s.Config.Path, g.reason), Rewritten: g.rewritten})
 	}
 	return nil
 }
 
-// Advance tells what Kea has appended to its lease file since, as events. An error for which the run is not over is one that
-// time may heal.
+// Advance sends the lines that Kea has appended, and follows rotations. An error that is not fatal is temporary.
 func (s *FollowRun) Advance() error {
 	for {
-		looked := s.Tail.Look()
-		if err := s.reportChain(); err != nil { // first: what is read on may be somebody's backup
+		readErr := s.Tail.CheckPath()
+		if err := s.reportChain(); err != nil { // first, because the next lines may come from a backup
 			return err
 		}
-		whole, chained, from := s.Tail.complete(), len(s.Tail.Files) > 1, s.Tail.Files[0].Next
-		if err := s.readOn(s.Tail.Files[0], whole); err != nil {
-			return errors.Join(looked, err)
+		final, chained, from := s.Tail.isFinal(), len(s.Tail.Files) > 1, s.Tail.Files[0].Next
+		if err := s.sendNewLines(s.Tail.Files[0], final); err != nil {
+			return errors.Join(readErr, err)
 		}
 		if !chained {
-			looked = errors.Join(looked, s.Tail.checkRead(from))
+			if readErr = errors.Join(readErr, s.Tail.checkRead(from)); final == s.Tail.isFinal() {
+				return readErr
+			}
+			continue // the file was renamed meanwhile, and Kea may have appended lines before that
 		}
-		if !chained && whole != s.Tail.complete() {
-			continue // the name was given away meanwhile, and perhaps something was appended before that
-		}
-		if !chained {
-			return looked
-		}
-		if err := s.Tail.pass(); err != nil {
+		if err := s.Tail.nextFile(); err != nil {
 			return fmt.Errorf("close rotated lease file: %w", err)
 		}
 		s.rotated, s.replaced = true, false
-		s.tally(func(c *FollowCounts) { c.Rotations++ })
+		s.addCount(func(c *FollowCounts) { c.Rotations++ })
 	}
 }
 
-// readOn tells what was appended to a lease file; whole says that nothing more will be.
-func (s *FollowRun) readOn(r *FileCursor, whole bool) error {
-	rows := &rowBatch{out: s.Out, most: s.Rows, events: true}
+// sendNewLines sends the lines that were appended to one file. final means that Kea will append no more.
+func (s *FollowRun) sendNewLines(r *FileCursor, final bool) error {
+	rows := &rowBatch{out: s.Out, most: s.Rows, changes: true}
 	bad := badLines{}
-	whole = whole || r.rests()
+	final = final || r.isAtRest()
 	flush := func() error {
-		_ = s.Tail.Look() // remembered; an error comes again
+		_ = s.Tail.CheckPath() // the chain keeps the result, and an error recurs at the next check
 		if err := s.reportChain(); err != nil {
 			return err
 		}
@@ -178,77 +173,69 @@ func (s *FollowRun) readOn(r *FileCursor, whole bool) error {
 		return bad.flush(s.Out)
 	}
 	err := r.Each(s.Lines, &s.parser, WholeFile, flush, func(line []byte, err error) error {
-		if errors.Is(err, scan.ErrTorn) && !whole {
-			return nil // its rest is to come
+		if errors.Is(err, scan.ErrTorn) && !final {
+			return nil // Kea is still writing this line
 		}
 		if err = s.parser.Read(line, err); err != nil {
 			if _, other := record.ParseHeader(line); other == nil {
-				return nil // a second header: the file was started again, and a full statement follows
+				return nil // a second header: the file was started again, and a resync follows
 			}
 			e := scan.NewLineError(err, r.File.Name(), s.Lines.Number, false)
 			if bad.add(e); !errors.Is(err, scan.ErrTorn) { // Kea answers a client only when it has written the whole line
 				bad.unread.AddLine(&s.parser.Columns, line)
 			}
 			if s.Lines.Start >= r.known {
-				s.badLine(e)
+				s.noteBadLine(e)
 			}
 			return nil
 		}
 		bad.unread.Remove(&s.parser.Row)
-		return s.event(rows, r, flush)
+		return s.addChange(rows, r, flush)
 	})
 	if err != nil {
-		if e := (*scan.LineError)(nil); errors.As(err, &e) {
-			s.due = true // the header: a full statement tells what comes of it
+		if errors.As(err, new(*scan.LineError)) {
+			s.resyncDue = true // the header is wrong; the resync reports that
 		}
 		return err
 	}
-	if whole && s.Lines.Torn {
-		r.Next = scan.Position{Offset: s.Lines.End, Number: s.Lines.Number} // it was told of
+	if final && s.Lines.Torn {
+		r.Next = scan.Position{Offset: s.Lines.End, Number: s.Lines.Number} // skip the torn line, which was reported
 	}
 	return flush()
 }
 
-// event takes the parser's row of a line that was appended to the lease file.
-func (s *FollowRun) event(rows *rowBatch, r *FileCursor, flush func() error) error {
+// addChange adds the row that the parser has just read to the batch.
+func (s *FollowRun) addChange(rows *rowBatch, r *FileCursor, flush func() error) error {
 	row := &s.parser.Row
 	if row.RelaysFail != nil {
-		s.badLine(row.LostLine(r.File.Name(), s.Lines.Number))
+		s.noteBadLine(row.LostLine(r.File.Name(), s.Lines.Number))
 	}
-	if s.stating != nil {
-		s.stating.Outdate(row)
+	if s.sending != nil {
+		s.sending.Supersede(row)
 	}
 	if s.Tail.Broken == nil {
-		s.due = s.due || s.lost && s.replaced
+		s.resyncDue = s.resyncDue || s.lost && s.replaced
 		s.replaced, s.abandoned = false, false
 	}
-	s.tally(func(c *FollowCounts) { c.Lines++ })
+	s.addCount(func(c *FollowCounts) { c.Lines++ })
 	if rows.add(row) {
 		return flush()
 	}
 	return nil
 }
 
-// Close closes the lease files that are open.
-func (s *FollowRun) Close() error {
-	if s.Tail == nil {
-		return nil
-	}
-	return s.Tail.Close()
-}
-
-// rowBatch gathers rows for a chunk.
+// rowBatch collects the rows of one message.
 type rowBatch struct {
-	out    func(input.Message) error
-	most   int
-	rows   []record.Row
-	events bool
-	asked  time.Time
+	out     func(input.Message) error
+	most    int
+	rows    []record.Row
+	changes bool
+	asked   time.Time
 }
 
-// add adds a row of the lease file, and tells whether the chunk is full.
+// add adds a copy of r, and reports whether the batch is full.
 func (h *rowBatch) add(r *record.Row) bool {
-	if h.rows == nil && !h.events { // most batches of a snapshot get full
+	if h.rows == nil && !h.changes { // most batches of a snapshot get full
 		h.rows = make([]record.Row, 0, h.most)
 	}
 	h.rows = append(h.rows, r.Clone())
@@ -261,13 +248,13 @@ func (h *rowBatch) flush() error {
 	}
 	rows := h.rows
 	h.rows = nil
-	if h.events {
+	if h.changes {
 		return h.out(input.Changes{Rows: rows})
 	}
 	return h.out(input.Snapshot{Rows: rows, Asked: h.asked})
 }
 
-// badLines gathers lines that cannot be read for a doubt.
+// badLines collects unreadable lines for one input.Gap.
 type badLines struct {
 	first  *scan.LineError
 	more   uint64

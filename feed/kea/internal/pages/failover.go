@@ -13,7 +13,7 @@ import (
 )
 
 // newestLease notices that an SQL database has lost leases while Kea's pages were read, as in a failover, which loses the newest ones. The pages
-// from before would then prove that leases have ended which only the later pages lack (see provable). So the newest lease that was read must
+// from before would then prove that leases have ended which only the later pages lack (see memoryForSQL). So the newest lease that was read must
 // still be there at the end, and whenever a newer one takes its place, which may have been given after the loss.
 type newestLease struct {
 	reader *PageReader
@@ -21,7 +21,7 @@ type newestLease struct {
 	known  bool
 }
 
-// read takes leases that Kea has just listed. The error is that of check.
+// read takes the leases that Kea has just listed. The error is that of check.
 func (n *newestLease) read(ctx context.Context, rows []record.Row) error {
 	newest := -1
 	for i := range rows {
@@ -40,7 +40,7 @@ func (n *newestLease) read(ctx context.Context, rows []record.Row) error {
 }
 
 // check asks Kea for the newest lease. The error wraps errRestart when Kea does not have it any more, or is the end of ctx. The client may also
-// have released it: then the pages are read once more in vain.
+// have released it: then the pages are read again without need.
 func (n *newestLease) check(ctx context.Context) error {
 	if !n.known {
 		return nil
@@ -59,9 +59,9 @@ func (n *newestLease) check(ctx context.Context) error {
 	return fmt.Errorf("%w: Kea no longer has %v, the newest lease that it had listed", errRestart, n.row.Prefix)
 }
 
-// Counter returns a function that says, once the pages are read, why Kea's SQL database may lack leases that Kea has given; empty: it
+// NewTotalCheck returns a function that says, once the pages are read, why Kea's SQL database may lack leases that Kea has given; empty: it
 // does not. It compares the sum of all subnets, and so notices a failover also if no lease is missing that the agent knows.
-func (w *PageReader) Counter(ctx context.Context) func(ctx context.Context, listed int) (lacks string) {
+func (w *PageReader) NewTotalCheck(ctx context.Context) func(ctx context.Context, listed int) (lacks string) {
 	before, err := w.control.Granted(ctx)
 	return func(ctx context.Context, listed int) string {
 		if err != nil {
@@ -74,12 +74,8 @@ func (w *PageReader) Counter(ctx context.Context) func(ctx context.Context, list
 		case err != nil:
 			return fmt.Sprintf("the number of Kea's leases is unknown: %v", err)
 		case int64(listed)+given < n:
-			return lacking(n, listed)
+			return fmt.Sprintf("Kea counts %s, but lists %d", binding.FormatCount(n, "lease", "leases"), listed)
 		}
 		return ""
 	}
-}
-
-func lacking(counted int64, listed int) string {
-	return fmt.Sprintf("Kea counts %s, but lists %d", binding.FormatCount(counted, "lease", "leases"), listed)
 }

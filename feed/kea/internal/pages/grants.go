@@ -17,18 +17,18 @@ type grantCount struct {
 	granted  int64  // -1: the statistics could not be read
 	assigned int64  // only where a partner's leases come by lists: Kea does not count those as granted
 	pushed   uint64 // read first, because Kea counts before it pushes
-	late     bool   // at the last look Kea had granted more, and no push had come
+	late     bool   // at the last check Kea had granted more, and no push had come
 }
 
 // listsOnly reports whether the source learns of leases only from Kea's lists, without pushes.
 func (w *PageReader) listsOnly() bool { return w.pushes.pushes == nil || w.unpushed }
 
-// blind reports whether Kea can give a lease of IPv4 without the agent noticing it before the next list.
-func (w *PageReader) blind() bool { return w.listsOnly() && w.grants.granted < 0 }
+// isBlind reports whether Kea can give a lease of IPv4 without the agent noticing it before the next list.
+func (w *PageReader) isBlind() bool { return w.listsOnly() && w.grants.granted < 0 }
 
 func (w *PageReader) countGrants(ctx context.Context) (c grantCount, err error) {
 	c.pushed = w.pushes.count()
-	if w.listsOnly() && w.vigil.Paired() {
+	if w.listsOnly() && w.monitor.Paired() {
 		c.assigned, c.granted, err = w.control.Assigned(ctx)
 	} else {
 		c.granted, err = w.control.Granted(ctx)
@@ -45,17 +45,17 @@ func (w *PageReader) grantTimer() <-chan time.Time {
 	return time.After(min(w.Config.Kea.PollInterval, keastate.FastPoll))
 }
 
-// lookForGrants checks whether Kea has given leases that neither the last list nor a push has brought, and stores that as the problem oldList.
+// checkGrants checks whether Kea has given leases that neither the last list nor a push has brought, and stores that as the problem oldList.
 // due means that the next resync is to begin at once.
-func (w *PageReader) lookForGrants(ctx context.Context) (due bool) {
+func (w *PageReader) checkGrants(ctx context.Context) (due bool) {
 	now, err := w.countGrants(ctx)
 	switch {
 	case w.listsOnly():
 		w.putIf(err != nil || now.granted != w.grants.granted || now.assigned != w.grants.assigned, oldList)
-	case err != nil: // the look at Kea's health reports that
+	case err != nil: // the poll of Kea's status reports that
 	case now.pushed != w.grants.pushed || now.granted <= w.grants.granted:
 		w.grants = now
-	case !w.grants.late: // the push may be on its way
+	case !w.grants.late: // the push may still arrive
 		w.grants.late = true
 	default:
 		w.problems.Put(oldList)
@@ -72,13 +72,13 @@ func (w *PageReader) noteGrants(ctx context.Context, links int) {
 	}
 	w.grants = grantCount{granted: -1}
 	looks := w.Config.Looks()
-	if !looks && (!w.listsOnly() || !w.vigil.Paired() || links <= control.StatisticsMost) {
+	if !looks && (!w.listsOnly() || !w.monitor.Paired() || links <= control.StatisticsMost) {
 		if now, err := w.countGrants(ctx); err == nil {
 			w.grants = now
 		}
 	}
-	if w.blind() {
+	if w.isBlind() {
 		w.problems.Put(oldList)
 	}
-	w.putIf(w.blind() && !looks, noGrants)
+	w.putIf(w.isBlind() && !looks, noGrants)
 }

@@ -42,7 +42,7 @@ func (k *countingKea) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// listed returns a reader that has made one statement.
+// listed returns a reader that has made one resync.
 func (k *countingKea) listed(t *testing.T, pushes bool) *PageReader {
 	t.Helper()
 	server := httptest.NewServer(k)
@@ -59,7 +59,7 @@ func list(t *testing.T, w *PageReader) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	err := w.Statement(ctx, "a test", func(_ context.Context, c input.Message) error {
+	err := w.Resync(ctx, "a test", func(_ context.Context, c input.Message) error {
 		if receipt, ok := c.(input.ReceiptRequest); ok {
 			done := make(chan struct{})
 			close(done)
@@ -82,7 +82,7 @@ func TestGrantWithoutPush(t *testing.T) {
 		if w.grantTimer() == nil {
 			t.Fatalf("%s: Kea is not asked", what)
 		}
-		if due := w.lookForGrants(t.Context()); due != want || missing(w) != want {
+		if due := w.checkGrants(t.Context()); due != want || missing(w) != want {
 			t.Fatalf("%s: due %v, missing %v", what, due, missing(w))
 		}
 	}
@@ -102,11 +102,11 @@ func TestGrantWithoutPush(t *testing.T) {
 func TestGrantOfThePartner(t *testing.T) {
 	k := &countingKea{}
 	w := k.listed(t, false)
-	if w.lookForGrants(t.Context()); missing(w) {
+	if w.checkGrants(t.Context()); missing(w) {
 		t.Error("an idle Kea misses leases")
 	}
 	k.assigned.Add(1)
-	if w.lookForGrants(t.Context()); !missing(w) {
+	if w.checkGrants(t.Context()); !missing(w) {
 		t.Error("the partner's lease is not noticed")
 	}
 }

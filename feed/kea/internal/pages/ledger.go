@@ -10,7 +10,7 @@ import (
 )
 
 // Ledger has the leases in force that were sent to the cluster since Kea's memory (see feed.Statement) last changed, in some 50 octets each.
-// It shows which leases a full statement would end by lacking them, so that Kea's statistics are read only for the subnets of these.
+// It shows which leases a resync would end by lacking them, so that Kea's statistics are read only for the subnets of these.
 // The zero value is ready. Note may be called from any goroutine; the rest belongs to one PageReader at a time.
 type Ledger struct {
 	mu     sync.Mutex
@@ -18,7 +18,7 @@ type Ledger struct {
 	list   uint16 // the number of the list that is being read, or was read last
 
 	memory     uint64
-	counted    uint64 // when Kea began its statistics, as Control.LoadMemory says it; 0: not known
+	counted    uint64 // when Kea began its statistics, as a number of Control.LoadMemory; 0: not known
 	inherited  bool   // the cluster may have leases with this memory that the ledger lacks: an earlier agent has sent them
 	doubted    bool   // the next memory is new although Kea has not counted its leases again
 	settled    uint32 // a lease with an older transaction was in the last complete list, if Kea had it then
@@ -45,7 +45,7 @@ type poolID struct {
 	prefixes bool
 }
 
-// pool is what the lists and Kea's statistic say of the leases of a poolID.
+// pool has what the lists and Kea's statistic show about the leases of one poolID.
 type pool struct {
 	listed  int64          // in this list, as Kea counts: declined addresses too
 	missing []missingLease // the leases in force that this list lacks
@@ -59,8 +59,8 @@ type pool struct {
 	excess  int64  // by how much it is known to be too high
 }
 
-// fresh is how many of the missing leases were in the list before.
-func (p *pool) fresh() (n int64) {
+// newlyMissing counts the missing leases that the list before still had.
+func (p *pool) newlyMissing() (n int64) {
 	for _, m := range p.missing {
 		if !m.waiting {
 			n++
@@ -72,11 +72,6 @@ func (p *pool) fresh() (n int64) {
 type missingLease struct {
 	address [16]byte
 	ledgerEntry
-}
-
-// end is the end of the lease.
-func (m missingLease) end() record.Row {
-	return sentLease{at: m.at, bits: m.bits, kind: m.kind}.end(m.address)
 }
 
 func entryOf(r *record.Row, list uint16) ledgerEntry {
@@ -96,24 +91,26 @@ func (l *Ledger) pool(id poolID) *pool {
 
 func (e ledgerEntry) pool() poolID { return poolID{e.subnet, e.kind == binding.PD} }
 
-// Note takes a lease, or its end, that is sent to the cluster outside of a list.
-func (l *Ledger) Note(r *record.Row) {
+// Note takes leases, or their ends, that are sent to the cluster outside of a list.
+func (l *Ledger) Note(rows ...record.Row) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.set(r)
+	for i := range rows {
+		l.set(&rows[i])
+	}
 }
 
 func (l *Ledger) set(r *record.Row) {
 	switch a := r.Prefix.Addr().As16(); {
 	case !r.Leased():
 		delete(l.leases, a)
-	case l.leases != nil: // else no statement has begun: the first one has a memory of its own, or is checked as a whole
+	case l.leases != nil: // else no resync has begun: the first one has a memory of its own, or is checked as a whole
 		l.leases[a] = entryOf(r, l.list)
 	}
 }
 
-// remember starts again if Kea's memory is another one. known says that the cluster may have leases with it already.
-func (l *Ledger) remember(memory uint64, known bool) {
+// setMemory starts again if Kea's memory is another one. known says that the cluster may have leases with it already.
+func (l *Ledger) setMemory(memory uint64, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if memory == l.memory {
@@ -137,8 +134,8 @@ func (l *Ledger) beginList(sent bool) {
 	}
 }
 
-// listed takes leases of the list.
-func (l *Ledger) listed(rows []record.Row) {
+// addListed takes leases of the list.
+func (l *Ledger) addListed(rows []record.Row) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range rows {
@@ -171,7 +168,7 @@ func (l *Ledger) listed(rows []record.Row) {
 	}
 }
 
-// endList finds the leases that the list lacks. It leaves out those that have run out by the time now: no statement ends these.
+// endList finds the leases that the list lacks. It leaves out those that have run out by the time now: no resync ends these.
 func (l *Ledger) endList(now int64, unreadable int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -188,8 +185,8 @@ func (l *Ledger) endList(now int64, unreadable int) {
 	}
 }
 
-// settle forgets the missing leases, except those that are to wait. began is when the list began, by Kea's clock.
-func (l *Ledger) settle(began int64, waiting map[[16]byte]bool) {
+// commit forgets the missing leases, except those that are to wait. began is when the list began, by Kea's clock.
+func (l *Ledger) commit(began int64, waiting map[[16]byte]bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range l.pools {

@@ -15,23 +15,22 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
-// maxChunk is how many rows of a page are passed on at once, so that what is pushed meanwhile does not wait for long.
-const maxChunk = 500
+// maxMessageRows is the most rows in one message, so that pushes do not wait long behind a large page.
+const maxMessageRows = 500
 
-// Statement makes one resync from Kea's pages, and retries until it is complete. It returns an error when ctx ends or out fails.
-func (w *PageReader) Statement(ctx context.Context, reason string, out input.Send) error {
+// Resync makes one resync from Kea's pages, and retries until it is complete. It returns an error when ctx ends or send fails.
+func (w *PageReader) Resync(ctx context.Context, reason string, send input.Send) error {
 	for wait := w.Config.Retry; ; wait = min(2*wait, lastRetry) {
 		w.log.Log(ctx, w.level, "reading Kea's leases", "reason", reason)
-		err := w.attempt(ctx, out)
-		var fault *faultError
-		w.recordFault(err)
+		err := w.tryResync(ctx, send)
+		_, isFault := errors.AsType[*faultError](err)
+		w.putIf(isFault, badList.WithError(err))
 		switch {
 		case err == nil:
 			return nil
 		case errors.Is(err, errRestart):
-			reason = err.Error()
-			wait = w.Config.Retry
-		case errors.As(err, &fault):
+			reason, wait = err.Error(), w.Config.Retry
+		case isFault:
 			w.log.Error("cannot read Kea's leases; starting again", "error", err)
 			reason = "the last attempt failed"
 		default:
@@ -49,22 +48,16 @@ type faultError struct{ err error }
 func (e *faultError) Error() string { return e.err.Error() }
 func (e *faultError) Unwrap() error { return e.err }
 
-// recordFault stores the error of the last attempt as a problem if it is a *faultError. Any other result ends that problem.
-func (w *PageReader) recordFault(err error) {
-	_, is := errors.AsType[*faultError](err)
-	w.putIf(is, badList.WithError(err))
-}
-
-// greet checks Kea's status and family, and adds its links to the begin of a resync.
-func (w *PageReader) greet(ctx context.Context, begin *input.Begin) (err error) {
-	_, err = w.vigil.Check(ctx)
+// prepareBegin checks Kea's status and family, and adds its links to the begin of a resync.
+func (w *PageReader) prepareBegin(ctx context.Context, begin *input.Begin) (err error) {
+	_, err = w.monitor.Check(ctx)
 	if _, refused := errors.AsType[*control.CommandError](err); err == nil || refused { // a control agent may not have the server that was asked
 		err = cmp.Or(err, w.control.Identify(ctx))
 	}
 	if err == nil {
-		begin.Links, begin.AllLinks, err = w.Subnets.Of(ctx, w.vigil.Last)
+		begin.Links, begin.AllLinks, err = w.Subnets.ReadCached(ctx, w.monitor.Last)
 		begin.Reserved, begin.Setup = w.Subnets.Reserved, w.Subnets.Setup()
-		begin.Loads, begin.Informed = w.vigil.Last.Loads(), w.vigil.Last.Informed()
+		begin.Loads, begin.Informed = w.monitor.Last.Loads(), w.monitor.Last.Informed()
 		w.unpushed = w.pushes.pushes != nil && w.Subnets.NoUpdates
 		w.putIf(w.unpushed, pushesOff)
 		w.Subnets.Report(&w.problems)
@@ -72,59 +65,59 @@ func (w *PageReader) greet(ctx context.Context, begin *input.Begin) (err error) 
 	return err
 }
 
-// attempt tries once to send all of Kea's pages. The error wraps errRestart, is a *faultError, or comes from ctx or out.
-func (w *PageReader) attempt(ctx context.Context, out input.Send) error {
+// tryResync tries once to send all of Kea's pages. The error wraps errRestart, is a *faultError, or comes from ctx or send.
+func (w *PageReader) tryResync(ctx context.Context, send input.Send) error {
 	began := time.Now()
 	begin := &input.Begin{}
-	if _, err := w.retry(ctx, func() error { return w.greet(ctx, begin) }); err != nil {
+	if _, err := w.retry(ctx, func() error { return w.prepareBegin(ctx, begin) }); err != nil {
 		return err
 	}
 	load := func() uint64 { return w.control.LoadMemory(ctx, begin.Links) }
-	known := w.Config.Memory.Begin(begin, w.vigil.Last, load)
+	known := w.Config.Memory.Begin(begin, w.monitor.Last, load)
 	kind := w.Subnets.Database.Kind
 	// An SQL database may lose leases, and Kea's statistics still count them.
-	own := kind == "memfile" || kind == "" && (begin.AllLinks || w.Subnets.Database.Subnets)
-	begin.SQL = !own
+	isMemfile := kind == "memfile" || kind == "" && (begin.AllLinks || w.Subnets.Database.Subnets)
+	begin.SQL = !isMemfile
 	remembered := begin.Memory
-	w.Config.Ledger.remember(remembered, known && own)
-	if !own {
-		begin.Memory = w.provable(remembered)
+	w.Config.Ledger.setMemory(remembered, known && isMemfile)
+	if !isMemfile {
+		begin.Memory = w.memoryForSQL(remembered)
 		known = begin.Memory == 0
 	}
 	proof := w.newProof(ctx, begin, load)
 	w.noteGrants(ctx, len(begin.Links))
-	if err := out(ctx, begin); err != nil {
+	if err := send(ctx, begin); err != nil {
 		return err
 	}
 	w.failuresAtBegin.Store(w.Config.Kea.Failures())
 	if !begin.Informed {
-		w.log.Log(ctx, w.level, "Kea may lack leases of its HA partner; reading those that it has", "state", w.vigil.Last.PairState())
+		w.log.Log(ctx, w.level, "Kea may lack leases of its HA partner; reading those that it has", "state", w.monitor.Last.PairState())
 	}
-	stated, newest, pushed := sentLeases{}, newestLease{reader: w}, w.pushes.count()
+	sent, newest, pushed := sentLeases{}, newestLease{reader: w}, w.pushes.count()
 	t, err := proof.list(ctx, func(ctx context.Context, c input.Snapshot) error {
-		if !own {
+		if !isMemfile {
 			if err := newest.read(ctx, c.Rows); err != nil {
 				return err
 			}
 		}
-		if w.vigil.Paired() {
-			stated.add(c.Rows)
+		if w.monitor.Paired() {
+			sent.add(c.Rows)
 		}
-		return out(ctx, c)
+		return send(ctx, c)
 	})
 	if err != nil {
 		return err
 	}
 	w.Cost = t.busy
 	w.pushes.note(pushed, proof.granted)
-	if err := w.finish(ctx, proof, t, &newest, known, out); err != nil {
+	if err := w.endResync(ctx, proof, t, &newest, known, send); err != nil {
 		return err
 	}
 	w.ended = remembered
-	w.putIf(w.blind(), oldList)
+	w.putIf(w.isBlind(), oldList)
 	w.failuresAtEnd.Store(w.Config.Kea.Failures())
-	if w.vigil.Paired() {
-		if err := (&secondRead{PageReader: w, stated: stated, sql: begin.SQL, out: out}).run(ctx); err != nil {
+	if w.monitor.Paired() {
+		if err := (&secondRead{PageReader: w, sent: sent, sql: begin.SQL, send: send}).run(ctx); err != nil {
 			return err
 		}
 	}
@@ -133,15 +126,15 @@ func (w *PageReader) attempt(ctx context.Context, out input.Send) error {
 	return nil
 }
 
-// finish ends a resync whose pages were read, unless that would end leases that Kea has only lost. known means that the cluster may have leases
-// that the resync would end. It returns the same errors as attempt.
-func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newest *newestLease, known bool, out input.Send) error {
+// endResync ends a resync whose pages were read, unless that would end leases that Kea has only lost. known means that the cluster may have leases
+// that the resync would end. It returns the same errors as tryResync.
+func (w *PageReader) endResync(ctx context.Context, proof *proof, t pageTally, newest *newestLease, known bool, send input.Send) error {
 	lacks, ended, err := proof.check(ctx, t)
 	if err != nil {
 		return err
 	}
-	// A Kea that has been restarted, or that has lost its partner, may have listed less than there is.
-	if err := w.unchanged(ctx); err != nil {
+	// A Kea that has been restarted, or that has lost its partner, may not have listed all leases.
+	if err := w.checkUnchanged(ctx); err != nil {
 		return err
 	}
 	if w.Config.Memory.Reloaded(proof.load) {
@@ -150,7 +143,7 @@ func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newe
 	if err := newest.check(ctx); err != nil {
 		return err
 	}
-	proof.settle(lacks != "")
+	proof.commit(lacks != "")
 	if lacks != "" {
 		if w.Config.Memory.Doubt(); known { // this resync would end leases that are only lost
 			w.log.Warn("Kea may have lost leases; keeping those that it does not list", "reason", lacks)
@@ -158,20 +151,20 @@ func (w *PageReader) finish(ctx context.Context, proof *proof, t pageTally, newe
 		}
 	}
 	if len(ended) > 0 {
-		if err := out(ctx, input.Removed{Rows: ended, Asked: proof.began}); err != nil {
+		if err := send(ctx, input.Removed{Rows: ended, Asked: proof.began}); err != nil {
 			return err
 		}
 	}
-	return out(ctx, input.End{CompleteUntil: proof.began})
+	return send(ctx, input.End{CompleteUntil: proof.began})
 }
 
-// provable returns the memory for a resync of a Kea whose database may lose leases while Kea keeps running. Usually it is 0: then a missing lease
+// memoryForSQL returns the memory for a resync of a Kea whose database may lose leases while Kea keeps running. Usually it is 0: then a missing lease
 // ends only if the resync repeats another lease that is as new. A failover loses the newest leases, and a replica that has a lease has all older
 // ones.
 //
 // But the newest leases that an earlier session sent may have been given after a failover, and then do not prove that. The same is true for
 // leases from before Kea loaded its leases again. In these cases the memory is a new one, so that no missing lease ends.
-func (w *PageReader) provable(remembered uint64) uint64 {
+func (w *PageReader) memoryForSQL(remembered uint64) uint64 {
 	if remembered == w.ended {
 		return 0
 	}
@@ -185,9 +178,9 @@ type pageTally struct {
 	busy, slowest      time.Duration // the time that Kea took for all pages, and for the slowest one
 }
 
-// Pages reads Kea's leases page by page, and passes them all to out.
-func (w *PageReader) Pages(ctx context.Context, out func(context.Context, input.Snapshot) error) (t pageTally, err error) {
-	cursor, circle, pause, limit := control.FirstPage, NewCycleDetector(), w.pacer(), w.Config.Page
+// ReadPages reads Kea's leases page by page, and passes them all to send.
+func (w *PageReader) ReadPages(ctx context.Context, send func(context.Context, input.Snapshot) error) (t pageTally, err error) {
+	cursor, cycle, pause, limit := control.FirstPage, NewCycleDetector(), w.newPacer(), w.Config.Page
 	for {
 		var p control.Page
 		failed, err := w.retry(ctx, func() (err error) {
@@ -201,7 +194,7 @@ func (w *PageReader) Pages(ctx context.Context, out func(context.Context, input.
 			return t, err
 		}
 		if failed {
-			if err := w.unchanged(ctx); err != nil {
+			if err := w.checkUnchanged(ctx); err != nil {
 				return t, err
 			}
 		}
@@ -217,15 +210,15 @@ func (w *PageReader) Pages(ctx context.Context, out func(context.Context, input.
 		}
 		w.Config.Kea.NoteUnread(p.Unread, "Kea lists them in a form that the agent does not know")
 		record.NewestFirst(p.Rows)
-		for rows := range slices.Chunk(p.Rows, maxChunk) {
-			if err := out(ctx, input.Snapshot{Rows: rows, Asked: p.Asked}); err != nil {
+		for rows := range slices.Chunk(p.Rows, maxMessageRows) {
+			if err := send(ctx, input.Snapshot{Rows: rows, Asked: p.Asked}); err != nil {
 				return t, err
 			}
 		}
 		if p.Listed < limit {
 			return t, nil
 		}
-		if !circle.Advance(cursor, p.Cursor) {
+		if !cycle.Advance(cursor, p.Cursor) {
 			return t, &faultError{fmt.Errorf("%s from %s: %w: the pages repeat", w.control.Spell("lease6-get-page"), p.Cursor, control.ErrReply)}
 		}
 		cursor = p.Cursor
@@ -235,35 +228,35 @@ func (w *PageReader) Pages(ctx context.Context, out func(context.Context, input.
 	}
 }
 
-// pacer returns the function that computes the pauses between the pages of a resync, so that Kea has time for its clients.
-func (w *PageReader) pacer() func(context.Context, time.Duration) time.Duration {
+// newPacer returns the function that computes the pauses between the pages of a resync, so that Kea has time for its clients.
+func (w *PageReader) newPacer() func(context.Context, time.Duration) time.Duration {
 	if w.Config.Pause != nil {
 		return func(_ context.Context, took time.Duration) time.Duration { return w.Config.Pause(took) }
 	}
-	p := &PagePace{Control: w.control, Served: w.vigil.Paired()}
+	p := &PagePace{Control: w.control, Served: w.monitor.Paired()}
 	return p.Pause
 }
 
-// unchanged checks that Kea's state is the same as when the resync began. The error wraps errRestart, or comes from ctx.
-func (w *PageReader) unchanged(ctx context.Context) error {
-	news, before := "", w.vigil.Last
+// checkUnchanged checks that Kea's state is the same as when the resync began. The error wraps errRestart, or comes from ctx.
+func (w *PageReader) checkUnchanged(ctx context.Context) error {
+	change, before := "", w.monitor.Last
 	_, err := w.retry(ctx, func() (err error) {
-		news, err = w.vigil.Check(ctx)
+		change, err = w.monitor.Check(ctx)
 		return err
 	})
 	switch {
 	case err != nil:
 		return err
-	case news != "":
-		return fmt.Errorf("%w: %s", errRestart, news)
-	case before.Informed() && !w.vigil.Last.Informed(), !before.Behind() && w.vigil.Last.Behind(): // without status-get, the only sign of a restart
+	case change != "":
+		return fmt.Errorf("%w: %s", errRestart, change)
+	case before.Informed() && !w.monitor.Last.Informed(), !before.Behind() && w.monitor.Last.Behind(): // without status-get, the only sign of a restart
 		return fmt.Errorf("%w: Kea has lost contact with its HA partner", errRestart)
 	}
 	return nil
 }
 
-// cycleDetector notices when cursors come again, whatever their order: Kea with an SQL database before 2.4 sorts addresses as text, by the
-// rules of the database's language. It keeps one cursor, a later one each time twice as many have gone by (Brent's algorithm).
+// cycleDetector detects page cursors that repeat. It cannot rely on their order: before 2.4, Kea with an SQL database sorts addresses as text, by
+// the database's collation. It keeps one cursor, and replaces it after twice as many steps each time (Brent's algorithm).
 type cycleDetector struct {
 	mark        string
 	steps, most int

@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// proof decides for one full statement whether Kea has removed the leases that its list lacks, or has lost them.
+// proof decides for one resync whether Kea has removed the leases that its list lacks, or has lost them.
 //
 // Kea can lose leases and report nothing: a reload that fails half-way leaves it with another lease file, and an SQL database fails over.
 // But Kea counts the leases of each subnet in its own memory. It counts down when it removes a lease, and counts again only when a reload
@@ -27,13 +27,13 @@ type proof struct {
 	sql     bool
 	load    func() uint64                     // see Memory.Begin
 	subnets []uint32                          // of Kea's configuration
-	total   func(context.Context, int) string // see Counter; nil: not used
+	total   func(context.Context, int) string // see NewTotalCheck; nil: not used
 
 	began   time.Time // when the list began that is sent
 	granted int64     // Kea's Granted before the last list
 	counted uint64    // what load returned when the statistics were read
 	read    map[poolID]control.Statistic
-	waiting map[[16]byte]bool // removed leases that a later statement has to prove
+	waiting map[[16]byte]bool // removed leases that a later resync has to prove
 }
 
 func (w *PageReader) newProof(ctx context.Context, begin *input.Begin, load func() uint64) *proof {
@@ -45,24 +45,24 @@ func (w *PageReader) newProof(ctx context.Context, begin *input.Begin, load func
 			}
 		}
 	}
-	if p.sql && !w.vigil.Paired() && len(p.subnets) <= control.StatisticsMost {
-		p.total = w.Counter(ctx)
+	if p.sql && !w.monitor.Paired() && len(p.subnets) <= control.StatisticsMost {
+		p.total = w.NewTotalCheck(ctx)
 	}
 	return p
 }
 
-// list is Pages, and notes the leases in the ledger. With a nil out the list is not sent, and only checks the one before.
-func (p *proof) list(ctx context.Context, out func(context.Context, input.Snapshot) error) (pageTally, error) {
-	if out != nil {
+// list is ReadPages, and notes the leases in the ledger. With a nil send, the list only checks the one before.
+func (p *proof) list(ctx context.Context, send func(context.Context, input.Snapshot) error) (pageTally, error) {
+	if send != nil {
 		p.began = time.Now()
 	}
 	p.granted, _ = p.control.Granted(ctx) // if statistics cannot be read, check finds that out
-	p.ledger.beginList(out != nil)
-	t, err := p.Pages(ctx, func(ctx context.Context, c input.Snapshot) error {
-		if p.ledger.listed(c.Rows); out == nil {
+	p.ledger.beginList(send != nil)
+	t, err := p.ReadPages(ctx, func(ctx context.Context, c input.Snapshot) error {
+		if p.ledger.addListed(c.Rows); send == nil {
 			return nil
 		}
-		return out(ctx, c)
+		return send(ctx, c)
 	})
 	if err == nil {
 		p.ledger.endList(p.keaTime(time.Now()), t.bad)
@@ -70,21 +70,21 @@ func (p *proof) list(ctx context.Context, out func(context.Context, input.Snapsh
 	return t, err
 }
 
-// keaTime is a time by Kea's clock, in seconds since 1970.
+// keaTime converts a time to Kea's clock, in seconds since 1970.
 func (p *proof) keaTime(t time.Time) int64 {
 	skew, _ := p.control.Skew() // not measured over a unix socket: then the clock is ours
 	return t.Add(skew).Unix()
 }
 
-// check judges the list that was just read. lacks says why Kea may have lost leases; empty: it has not. ended is the leases that Kea has
-// certainly removed, although the statement would not end them. The error is that of Pages.
+// check checks the list that was just read. lacks says why Kea may have lost leases; empty: it has not. ended has the leases that Kea has certainly
+// removed, although the resync would not end them. The error is that of ReadPages.
 func (p *proof) check(ctx context.Context, t pageTally) (lacks string, ended []record.Row, err error) {
 	if p.total != nil {
 		if lacks = p.total(ctx, t.Listed); lacks != "" {
 			return lacks, nil, nil
 		}
 	}
-	if lacks = p.judge(ctx, nil); lacks == "" && len(p.removed(p.read)) == 0 {
+	if lacks = p.findLoss(ctx, nil); lacks == "" && len(p.findRemoved(p.read)) == 0 {
 		return "", nil, nil
 	}
 	// A list is no snapshot: leases that came or went behind the cursor look like a loss, or hide one. A loss is still there in a second
@@ -94,24 +94,24 @@ func (p *proof) check(ctx context.Context, t pageTally) (lacks string, ended []r
 		return "", nil, err
 	}
 	p.Cost += t.busy
-	if lacks = p.judge(ctx, before); lacks != "" {
+	if lacks = p.findLoss(ctx, before); lacks != "" {
 		return lacks, nil, nil
 	}
-	return "", p.removed(before), nil
+	return "", p.findRemoved(before), nil
 }
 
-// judge reads the statistics that are needed, and says why Kea may have lost leases; empty: it has not. before has the statistics from
+// findLoss reads the statistics that are needed, and says why Kea may have lost leases; empty: it has not. before has the statistics from
 // before the list, as far as they were read.
-func (p *proof) judge(ctx context.Context, before map[poolID]control.Statistic) (lacks string) {
+func (p *proof) findLoss(ctx context.Context, before map[poolID]control.Statistic) (lacks string) {
 	var missing, listed int64
 	for _, x := range p.ledger.pools {
 		missing, listed = missing+int64(len(x.missing)), listed+x.listed
 	}
-	// A server with an HA partner cannot be held to its count. Its partner's leases come behind the cursor without being counted as
+	// The count of a server with an HA partner is not exact. Its partner's leases come behind the cursor without being counted as
 	// granted, and Kea 3.0 does not count down when the partner reports a release.
-	paired, shrunk := p.vigil.Paired(), missing > listed
+	paired, shrunk := p.monitor.Paired(), missing > listed
 	switch err := p.readStatistics(ctx, listed); {
-	case (errors.Is(err, control.ErrForbidden) || errors.Is(err, control.ErrUnsupported)) && len(p.vigil.Last.Pairs) > 0 && !shrunk:
+	case (errors.Is(err, control.ErrForbidden) || errors.Is(err, control.ErrUnsupported)) && len(p.monitor.Last.Pairs) > 0 && !shrunk:
 		return "" // this is the listener of the HA hook, which a failed reload closes
 	case err != nil:
 		return fmt.Sprintf("the number of Kea's leases is unknown: %v", err)
@@ -139,7 +139,7 @@ func (p *proof) judge(ctx context.Context, before map[poolID]control.Statistic) 
 		}
 		counted, overlooked := s.Value(), granted
 		if first, ok := before[id]; ok {
-			counted, overlooked = min(counted, first.Value()), overlookedAtMost(first, s, granted)
+			counted, overlooked = min(counted, first.Value()), maxOverlooked(first, s, granted)
 		} else if before == nil {
 			overlooked = 0 // a second list has to show it
 		}
@@ -153,22 +153,22 @@ func (p *proof) judge(ctx context.Context, before map[poolID]control.Statistic) 
 	return ""
 }
 
-// overlookedAtMost is by how many leases a list of a pool can be shorter than both its statistics, from before and after the list. Each of them
-// needs a lease that was removed ahead of the cursor, and one that was granted behind it. granted is the number of grants in all pools.
-func overlookedAtMost(before, after control.Statistic, granted int64) int64 {
+// maxOverlooked returns by how many leases the list of a pool can be shorter than its statistic was both before and after the list. For each, one
+// lease must have been removed ahead of the cursor, and one granted behind it. granted is the number of grants in all pools.
+func maxOverlooked(before, after control.Statistic, granted int64) int64 {
 	if up, down, whole := after.Since(before.Time()); whole {
 		return min(up, down)
 	}
 	return max(0, granted+min(0, before.Value()-after.Value()))
 }
 
-// removed returns the ends of the leases that Kea has removed from its SQL database, and that the statement would keep, because it repeats
-// no lease that is as new (see provable). before has the statistics from before the list. Only a statistic that stood still during the
+// findRemoved returns the ends of the leases that Kea has removed from its SQL database, and that the resync would keep, because it repeats
+// no lease that is as new (see memoryForSQL). before has the statistics from before the list. Only a statistic that stood still during the
 // list can be compared with it exactly; the leases of other pools go into waiting.
 //
 // A failover does not change the statistic. So it fits the list afterwards only if as many leases came back as were lost. Those are not
 // newer than the lost ones, and Kea has not counted up for them.
-func (p *proof) removed(before map[poolID]control.Statistic) (ended []record.Row) {
+func (p *proof) findRemoved(before map[poolID]control.Statistic) (ended []record.Row) {
 	if !p.sql {
 		return nil
 	}
@@ -177,7 +177,7 @@ func (p *proof) removed(before map[poolID]control.Statistic) (ended []record.Row
 		x := p.ledger.pool(id)
 		// Another server may use the same database: the statistic is of use only if this one has made the changes.
 		up, down, whole := s.Since(x.sampled)
-		if busy := !whole && len(s) >= control.Samples; !busy && (x.fresh() > down+x.spare || x.arrived > up) {
+		if busy := !whole && len(s) >= control.Samples; !busy && (x.newlyMissing() > down+x.spare || x.arrived > up) {
 			continue
 		}
 		exact := s.Value()-x.excess == x.listed && before[id].Time() == s.Time()
@@ -185,7 +185,7 @@ func (p *proof) removed(before map[poolID]control.Statistic) (ended []record.Row
 			switch {
 			case m.at >= x.oldestArrived, m.at <= p.ledger.repeated && !m.waiting:
 			case exact:
-				ended = append(ended, m.end())
+				ended = append(ended, sentLease{at: m.at, bits: m.bits, kind: m.kind}.end(m.address))
 			default:
 				p.waiting[m.address] = true
 			}
@@ -239,7 +239,7 @@ func (p *proof) readAll(ctx context.Context, into map[poolID]control.Statistic) 
 // readEach asks for one statistic after the other, with pauses as between pages, so that Kea goes on serving its clients.
 func (p *proof) readEach(ctx context.Context, into map[poolID]control.Statistic) error {
 	const turn = 10 * time.Millisecond // about as long as a page takes
-	pause, began := p.pacer(), time.Now()
+	pause, began := p.newPacer(), time.Now()
 	for id := range into {
 		name := p.control.Spell(id.statistic())
 		one, err := p.control.Statistics(ctx, name)
@@ -258,7 +258,7 @@ func (p *proof) readEach(ctx context.Context, into map[poolID]control.Statistic)
 	return nil
 }
 
-// statistic is Kea's name for the number of the pool's leases.
+// statistic returns Kea's name for the number of the pool's leases.
 func (id poolID) statistic() string {
 	if id.prefixes {
 		return fmt.Sprintf("subnet[%d].assigned-pds", id.subnet)
@@ -266,9 +266,9 @@ func (id poolID) statistic() string {
 	return fmt.Sprintf("subnet[%d].assigned-nas", id.subnet)
 }
 
-// settle makes this list and the statistics that were read the ones with which the next list is compared. After a loss Kea goes on
-// counting the lost leases: that is no reason to doubt it again.
-func (p *proof) settle(lost bool) {
+// commit stores this list and its statistics, for the comparison with the next list. After a loss Kea goes on counting the lost leases, which must
+// not look like another loss.
+func (p *proof) commit(lost bool) {
 	for id, x := range p.ledger.pools {
 		s, read := p.read[id]
 		if !read {
@@ -276,7 +276,7 @@ func (p *proof) settle(lost bool) {
 			continue
 		}
 		_, down, whole := s.Since(x.sampled)
-		x.spare = max(0, min(down, down+x.spare-x.fresh()))
+		x.spare = max(0, min(down, down+x.spare-x.newlyMissing()))
 		if !whole && (x.sampled != "" || len(s) >= control.Samples) {
 			x.spare = math.MaxInt32 // not known
 		}
@@ -289,5 +289,5 @@ func (p *proof) settle(lost bool) {
 		p.ledger.counted = p.counted
 	}
 	p.ledger.doubted = lost
-	p.ledger.settle(p.keaTime(p.began), p.waiting)
+	p.ledger.commit(p.keaTime(p.began), p.waiting)
 }

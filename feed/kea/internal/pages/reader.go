@@ -53,7 +53,7 @@ type PageReader struct {
 	control *control.Control
 	log     *slog.Logger
 	hurry   input.Signal
-	vigil   *control.Monitor
+	monitor *control.Monitor
 	Subnets control.LinkReader
 	level   slog.Level    // log level of the messages about a resync
 	Cost    time.Duration // how long Kea was busy with the pages of the last resync
@@ -78,7 +78,7 @@ func NewPageReader(c PageReaderConfig) *PageReader {
 	if c.Looks == nil {
 		c.Looks = func() bool { return false }
 	}
-	w := &PageReader{Config: c, control: c.Kea.Control, log: c.Kea.Log, vigil: control.NewMonitor(c.Kea.Control), Subnets: c.Kea.NewLinkReader(c.Kea.Log),
+	w := &PageReader{Config: c, control: c.Kea.Control, log: c.Kea.Log, monitor: control.NewMonitor(c.Kea.Control), Subnets: c.Kea.NewLinkReader(c.Kea.Log),
 		hurry: input.NewSignal()}
 	if c.Roles.Pusher && !c.Roles.Journal { // a Journal has every change, so missing pushes do no harm
 		w.pushes.pushes = &c.Report.Pushed
@@ -93,15 +93,15 @@ func NewPageReader(c PageReaderConfig) *PageReader {
 func (w *PageReader) Hurry() { w.hurry.Raise() }
 
 // NoteSent implements input.Lister.
-func (w *PageReader) NoteSent(r *record.Row) { w.Config.Ledger.Note(r) }
+func (w *PageReader) NoteSent(r *record.Row) { w.Config.Ledger.Note(*r) }
 
 // Read makes resyncs until ctx ends, or one resync if there is a Journal.
-func (w *PageReader) Read(ctx context.Context, ring <-chan struct{}, out input.Send) error {
+func (w *PageReader) Read(ctx context.Context, requests <-chan struct{}, send input.Send) error {
 	reason := "the beginning"
 	if time.Since(w.read) < 2*control.DefaultPoll { // the caller requests a resync every minute
 		reason = scheduled
 	} else {
-		w.introduce(ctx)
+		w.logVersion(ctx)
 	}
 	defer func() { w.read = time.Now() }()
 	for {
@@ -109,30 +109,28 @@ func (w *PageReader) Read(ctx context.Context, ring <-chan struct{}, out input.S
 			w.level, reason = slog.LevelDebug, "the schedule"
 		}
 		began := time.Now()
-		if err := w.Statement(ctx, reason, out); err != nil || w.Config.Roles.Journal {
+		if err := w.Resync(ctx, reason, send); err != nil || w.Config.Roles.Journal {
 			return err
 		}
 		var err error
-		if reason, err = w.await(ctx, ring, began); err != nil {
+		if reason, err = w.awaitResync(ctx, requests, began); err != nil {
 			return err
 		}
 	}
 }
 
-// introduce logs Kea's address, version and hooks. It ignores errors: those that matter occur again in the resync, and are logged there.
-func (w *PageReader) introduce(ctx context.Context) {
+// logVersion logs Kea's address, version and hooks. It ignores errors: those that matter occur again in the resync, and are logged there.
+func (w *PageReader) logVersion(ctx context.Context) {
 	_ = w.control.Identify(ctx)
 	version, err := w.control.Version(ctx)
 	if err != nil {
 		return
 	}
 	log := w.log.With("address", w.control.Config.URL, "version", version)
-	names, err := w.control.Commands(ctx)
-	if err != nil {
-		log.Info("connected to Kea")
-		return
+	if names, err := w.control.Commands(ctx); err == nil {
+		log = log.With("lease_cmds", slices.Contains(names, w.control.Spell("lease6-get-page")), "ha", slices.Contains(names, "ha-heartbeat"))
 	}
-	log.Info("connected to Kea", "lease_cmds", slices.Contains(names, w.control.Spell("lease6-get-page")), "ha", slices.Contains(names, "ha-heartbeat"))
+	log.Info("connected to Kea")
 }
 
 // scheduled is the empty reason: only the schedule requests the resync.
@@ -153,9 +151,9 @@ func (w *PageReader) Interval() time.Duration {
 	return w.Config.Every
 }
 
-// await waits until the next resync is due, and returns why. began is when the last resync began. If that resync has waited long for the cluster,
-// its data is old, and the next one is due immediately. await returns an error only when ctx ends.
-func (w *PageReader) await(ctx context.Context, ring <-chan struct{}, began time.Time) (reason string, err error) {
+// awaitResync waits until the next resync is due, and returns why. began is when the last resync began. If that resync has waited long for the cluster,
+// its data is old, and the next one is due immediately. It returns an error only when ctx ends.
+func (w *PageReader) awaitResync(ctx context.Context, requests <-chan struct{}, began time.Time) (reason string, err error) {
 	due := time.NewTimer(retry.Jittered(w.Interval() - time.Since(began)))
 	defer due.Stop()
 	watched := time.Now()
@@ -165,21 +163,21 @@ func (w *PageReader) await(ctx context.Context, ring <-chan struct{}, began time
 		select {
 		case <-ctx.Done():
 			return "", context.Cause(ctx)
-		case <-ring:
+		case <-requests:
 			return "requested", nil
 		case <-due.C:
 			return scheduled, nil
 		case <-w.hurry:
 			return scheduled, nil
 		case <-w.grantTimer():
-			if w.lookForGrants(ctx) {
+			if w.checkGrants(ctx) {
 				return "Kea gave leases and did not push them", nil
 			}
 		case status := <-polls:
 			if status.Err != nil || status.Began.Before(watched) { // the list has seen a newer status
 				continue
 			}
-			switch change := w.vigil.Compare(status.Health); {
+			switch change := w.monitor.Compare(status.Health); {
 			case change != "":
 				return change, nil
 			case w.isRecovering():

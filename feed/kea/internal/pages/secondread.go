@@ -17,100 +17,91 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// rereadings bounds how often in a row the same leases are asked for: a client that renews every few seconds differs each time.
-const rereadings = 5
+// maxRereads limits how often the same leases are read again: a client that renews every few seconds differs each time.
+const maxRereads = 5
 
-// secondRead puts right what a statement of a Kea with an HA partner made older than it was. What the partner does its own agent states at
-// once; a page that Kea had made before it heard of that may be stated later, and counts then. Nobody else would notice before the next
-// statement.
+// secondRead corrects the leases that a list of a Kea with an HA partner has made older. The partner's agent sends a change at once. A page that
+// Kea built before it learned of that change may reach the cluster later, and then wins. Nothing else would notice that before the next resync.
 //
-// So when the cluster has everything that was stated, and Kea has what its partner did until then, all leases are read once more, and what
-// is not as it was stated is stated anew. That may come too late in the same way: these leases are asked for again, one by one, until
-// everything is as it was stated.
+// So secondRead waits until the cluster has the list, and Kea has its partner's changes up to then. It reads all leases again, and sends those that
+// differ. These may be out of date in the same way, so it asks for them one by one, until none differs.
 type secondRead struct {
 	*PageReader
-	stated sentLeases // of which it is not known yet whether it came too late
-	sql    bool       // Kea's database may lack leases: see input.Begin
-	out    input.Send
+	sent sentLeases // leases that may have been out of date when the cluster got them
+	sql  bool       // Kea's database may lack leases: see input.Begin
+	send input.Send
 }
 
 func (r *secondRead) run(ctx context.Context) error {
-	if err := r.settle(ctx); err != nil {
-		return err
-	}
-	if err := r.all(ctx); err != nil {
-		return err
-	}
-	for n := 0; n < rereadings && len(r.stated) > 0; n++ {
-		if err := r.settle(ctx); err != nil {
+	reread := r.rereadAll
+	for n := 0; n == 0 || n <= maxRereads && len(r.sent) > 0; n, reread = n+1, r.rereadEach {
+		if err := r.awaitPartner(ctx); err != nil {
 			return err
 		}
-		if err := r.each(ctx); err != nil {
+		if err := reread(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// settle waits until the cluster has what was stated, and Kea has what its partner did before that, so that its pages can be
-// read again. The error wraps errRestart if Kea is not what it was any more, or if the cluster was away for so long that
-// very many leases are not.
-func (r *secondRead) settle(ctx context.Context) error {
-	stated := time.Now()
+// awaitPartner waits until the cluster has all that was sent, and Kea has its partner's changes up to then. The error wraps errRestart if Kea's state
+// has changed, or if the cluster took so long that very many leases have changed.
+func (r *secondRead) awaitPartner(ctx context.Context) error {
+	began := time.Now()
 	receipt := make(input.ReceiptRequest, 1)
-	if err := r.out(ctx, receipt); err != nil {
+	if err := r.send(ctx, receipt); err != nil {
 		return err
 	}
-	select {
-	case acknowledged := <-receipt:
+	var acknowledged <-chan struct{}
+	for waiting := true; waiting; {
 		select {
+		case acknowledged = <-receipt:
 		case <-acknowledged:
+			waiting = false
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
-	if took := time.Since(stated); took > r.Config.Stale {
+	if took := time.Since(began); took > r.Config.Stale {
 		return fmt.Errorf("%w: the cluster took %v to acknowledge", errRestart, took.Round(time.Second))
 	}
 	if err := retry.PauseFor(ctx, r.Config.Lag); err != nil {
 		return err
 	}
-	return r.unchanged(ctx)
+	return r.checkUnchanged(ctx)
 }
 
-// all reads all pages again, and states those that are not as they were stated. These are left in stated, with those that
-// Kea does not list any more: whoever is asked for them later may have them again.
-func (r *secondRead) all(ctx context.Context) error {
+// rereadAll reads all pages again, and sends the leases that differ. It leaves these in sent, and also those that Kea no longer lists.
+func (r *secondRead) rereadAll(ctx context.Context) error {
 	changed := sentLeases{}
-	t, err := r.Pages(ctx, func(ctx context.Context, c input.Snapshot) error {
-		differ := slices.DeleteFunc(slices.Clone(c.Rows), func(lease record.Row) bool { return r.stated.has(&lease) })
-		r.stated.remove(c.Rows)
+	t, err := r.ReadPages(ctx, func(ctx context.Context, c input.Snapshot) error {
+		differ := slices.DeleteFunc(slices.Clone(c.Rows), func(lease record.Row) bool { return r.sent.has(&lease) })
+		r.sent.remove(c.Rows)
 		if len(differ) == 0 {
 			return nil
 		}
 		changed.add(differ)
-		r.note(differ)
-		return r.out(ctx, input.Snapshot{Rows: differ, Asked: c.Asked})
+		r.Config.Ledger.Note(differ...)
+		return r.send(ctx, input.Snapshot{Rows: differ, Asked: c.Asked})
 	})
 	r.Cost += t.busy
-	maps.Copy(r.stated, changed)
+	maps.Copy(r.sent, changed)
 	return err
 }
 
-// each asks Kea for each lease of stated, and leaves there what is not as it was stated.
-func (r *secondRead) each(ctx context.Context) error {
-	before, pause := r.stated, r.pacer()
-	r.stated = sentLeases{}
+// rereadEach asks Kea for each lease of sent, and leaves there those that differ.
+func (r *secondRead) rereadEach(ctx context.Context) error {
+	before, pause := r.sent, r.newPacer()
+	r.sent = sentLeases{}
 	for _, end := range before.ends() {
-		c, gone, err := r.one(ctx, end)
+		c, gone, err := r.readOne(ctx, end)
 		if err != nil {
 			return err
 		}
 		took := time.Since(c.Asked)
 		r.Cost += took
-		if err := r.compare(ctx, before, c, gone); err != nil {
+		if err := r.sendIfChanged(ctx, before, c, gone); err != nil {
 			return err
 		}
 		if err := retry.PauseFor(ctx, pause(ctx, took)); err != nil {
@@ -120,8 +111,8 @@ func (r *secondRead) each(ctx context.Context) error {
 	return nil
 }
 
-// one asks Kea for the lease of an address. If Kea has none, the result has the row end, and gone is true. It has no row if the lease cannot be read.
-func (r *secondRead) one(ctx context.Context, end record.Row) (c input.Snapshot, gone bool, err error) {
+// readOne asks Kea for the lease of an address. If Kea has none, the result has the row end, and gone is true. It has no row if the lease cannot be read.
+func (r *secondRead) readOne(ctx context.Context, end record.Row) (c input.Snapshot, gone bool, err error) {
 	failed, err := r.retry(ctx, func() error {
 		lease, found, asked, err := r.control.Lease(ctx, end.Prefix.Addr(), end.Kind)
 		if errors.As(err, new(*scan.RecordError)) { // the pages have reported it
@@ -135,63 +126,56 @@ func (r *secondRead) one(ctx context.Context, end record.Row) (c input.Snapshot,
 		return err
 	})
 	if (failed || gone) && err == nil {
-		err = r.unchanged(ctx) // a Kea that has restarted without its leases would not find it either
+		err = r.checkUnchanged(ctx) // a Kea that has restarted without its leases would not find it either
 	}
 	return c, gone, err
 }
 
-// compare states what Kea's pages tell otherwise than was stated before, and notes it.
-func (r *secondRead) compare(ctx context.Context, before sentLeases, c input.Snapshot, gone bool) error {
+// sendIfChanged sends the result of readOne if it differs from before.
+func (r *secondRead) sendIfChanged(ctx context.Context, before sentLeases, c input.Snapshot, gone bool) error {
 	c.Rows = slices.DeleteFunc(c.Rows, func(lease record.Row) bool { return before.has(&lease) })
 	if len(c.Rows) == 0 || gone && r.sql {
 		return nil
 	}
-	r.stated.add(c.Rows)
-	r.note(c.Rows)
+	r.sent.add(c.Rows)
+	r.Config.Ledger.Note(c.Rows...)
 	if gone {
-		return r.out(ctx, input.Removed(c))
+		return r.send(ctx, input.Removed(c))
 	}
-	return r.out(ctx, c)
+	return r.send(ctx, c)
 }
 
-func (r *secondRead) note(rows []record.Row) {
-	for i := range rows {
-		r.Config.Ledger.Note(&rows[i])
-	}
-}
-
-// sentLeases is what was stated of each address, some 50 octets each. An address is never leased and a delegated prefix at once.
+// sentLeases has what was sent for each address, in some 50 octets each. An address is never leased and a delegated prefix at once.
 type sentLeases map[[16]byte]sentLease
 
-// sentLease is what was stated of an address.
 type sentLease struct {
-	said uint64 // the same for leases of which the same is said; saidEnded: that it is not leased
+	hash uint64 // of the content and the last transaction
 	at   uint32 // the last transaction of a lease in force, in seconds since 1970
 	bits uint8
 	kind binding.Kind
 }
 
-// saidEnded is what an end says. No lease in force has it.
-const saidEnded = 0
+// hashEnded is the hash of an end. No lease has it.
+const hashEnded = 0
 
-func listedOf(r *record.Row) sentLease {
-	l := sentLease{said: saidEnded, bits: uint8(r.Prefix.Bits()), kind: r.Kind}
+func newSentLease(r *record.Row) sentLease {
+	l := sentLease{hash: hashEnded, bits: uint8(r.Prefix.Bits()), kind: r.Kind}
 	if r.Leased() {
-		l.said, l.at = max(record.ContentOf(r)^uint64(r.Transaction()), saidEnded+1), uint32(r.Transaction())
+		l.hash, l.at = max(record.ContentOf(r)^uint64(r.Transaction()), hashEnded+1), uint32(r.Transaction())
 	}
 	return l
 }
 
 func (l sentLeases) add(rows []record.Row) {
 	for i := range rows {
-		l[rows[i].Prefix.Addr().As16()] = listedOf(&rows[i])
+		l[rows[i].Prefix.Addr().As16()] = newSentLease(&rows[i])
 	}
 }
 
-// has tells whether exactly this was stated of an address on Kea's pages.
+// has reports whether exactly this row was sent.
 func (l sentLeases) has(r *record.Row) bool {
-	stated, ok := l[r.Prefix.Addr().As16()]
-	return ok && stated == listedOf(r)
+	sent, ok := l[r.Prefix.Addr().As16()]
+	return ok && sent == newSentLease(r)
 }
 
 func (l sentLeases) remove(rows []record.Row) {
@@ -200,16 +184,15 @@ func (l sentLeases) remove(rows []record.Row) {
 	}
 }
 
-// ends are the ends of leases that Kea's pages do not list any more, in their order.
+// ends returns an end for each address, in the order of the addresses.
 func (l sentLeases) ends() []record.Row {
-	out := make([]record.Row, 0, len(l))
+	ends := make([]record.Row, 0, len(l))
 	for _, a := range slices.SortedFunc(maps.Keys(l), func(a, b [16]byte) int { return bytes.Compare(a[:], b[:]) }) {
-		out = append(out, l[a].end(a))
+		ends = append(ends, l[a].end(a))
 	}
-	return out
+	return ends
 }
 
-// end is the end of a lease that Kea's pages do not list any more.
 func (l sentLease) end(a [16]byte) record.Row {
 	return record.Row{Prefix: netip.PrefixFrom(netip.AddrFrom16(a).Unmap(), int(l.bits)), Kind: l.kind, Expire: int64(l.at)}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Change is one message that is filled anew for each lease.
+// Change is a message for the cluster that is reused for each lease, so that sending a lease allocates nothing.
 type Change struct {
 	Message ingestv1.Change
 	Lease   ingestv1.Lease
@@ -17,15 +17,15 @@ type Change struct {
 	ipv6    ingestv1.Change_Upsert
 }
 
-// NewChange makes the message of a Kea lease, which can be filled again and again.
+// NewChange returns an empty Change.
 func NewChange() *Change {
 	c := new(Change)
 	c.ipv6.Upsert, c.Message.Change = &c.Lease, &c.ipv6
 	return c
 }
 
-// Fill states the lease of a row of Kea: shift is added to its times, in seconds; now is in milliseconds since 1970. The
-// error says why the lease goes without OPTION_CLIENT_FQDN; c is filled all the same. c aliases the row.
+// Fill sets the message to the lease of r, whose octets it shares. shift is added to the times, in seconds; now is in milliseconds since 1970. An
+// error says why OPTION_CLIENT_FQDN was left out; the message is still usable.
 func (c *Change) Fill(r *Row, shift, now int64) error {
 	transaction := r.Transaction() + shift
 	if r.IPv4() {

@@ -53,7 +53,7 @@ const absent = ","
 // maxColumns bounds a header; Kea 3.3 writes 18.
 const maxColumns = 64
 
-// keaHeader is what the newest release that is known writes. Releases only add columns at the end.
+// keaHeader is the header of the newest known release. Releases only add columns at the end.
 const keaHeader = "address,duid,valid_lifetime,expire,subnet_id,pref_lifetime,lease_type,iaid,prefix_len,fqdn_fwd,fqdn_rev,hostname,hwaddr,state," +
 	"user_context,hwtype,hwaddr_source,pool_id"
 
@@ -74,17 +74,15 @@ type Columns struct {
 	kea    bool             // they are in Kea's order: another release may have written lines with more of them than the header, or fewer
 }
 
-// fit reports whether a line of Kea's lease file may have n columns. Kea goes on with the file of another release when it
-// cannot rotate it.
-func (c *Columns) fit(n int) bool {
+// allows reports whether a line may have n columns. Kea appends to the file of another release if it cannot rotate that file.
+func (c *Columns) allows(n int) bool {
 	if c.Family == scan.IPv4 {
 		return n == c.Count || c.kea && slices.Contains(keaWidths4, n)
 	}
 	return n == c.Count || c.kea && slices.Contains(KeaWidths, n)
 }
 
-// ParseHeader reads the first line of Kea's lease file, the names of its columns. Columns may be in any order; those that
-// the reader does not use are passed over. The error wraps ErrHeader.
+// ParseHeader parses the line with the names of the columns. They may be in any order, and unknown ones are ignored. The error wraps ErrHeader.
 func ParseHeader(line []byte) (Columns, error) {
 	c, first := Columns{comma: ',', Family: scan.IPv6}, line
 	for i := range c.At {
@@ -94,7 +92,7 @@ func ParseHeader(line []byte) (Columns, error) {
 		return c, fmt.Errorf("%w: it is compressed by gzip (unpack it, or pipe it from zcat and read /dev/stdin)", scan.ErrHeader)
 	}
 	if !bytes.HasPrefix(line, []byte(columnNames[0]+",")) || bytes.ContainsAny(line, "'\" \t") {
-		line = c.tidy(line)
+		line = c.normalize(line)
 	}
 	header, wanted := keaHeader, &columnNames
 	if bytes.Contains(line, []byte("client_id")) && !bytes.Contains(line, []byte("duid")) {
@@ -121,14 +119,14 @@ func ParseHeader(line []byte) (Columns, error) {
 	}
 	for i := range requiredColumns {
 		if wanted[i] != absent && (c.At[i] < 0 || c.At[i] >= c.Count) {
-			return c, fmt.Errorf("%w: its first line, %s, has no column %q. %s", scan.ErrHeader, beginning(first), wanted[i], rightFile)
+			return c, fmt.Errorf("%w: its first line, %s, has no column %q. %s", scan.ErrHeader, quoteStart(first), wanted[i], rightFile)
 		}
 	}
 	return c, nil
 }
 
-// tidy makes of a header that was saved again what Kea wrote.
-func (c *Columns) tidy(line []byte) []byte {
+// normalize converts a header that a spreadsheet or an editor has saved to the form that Kea writes.
+func (c *Columns) normalize(line []byte) []byte {
 	for _, comma := range []byte{';', '\t', '|'} {
 		if bytes.IndexByte(line, ',') < 0 && bytes.IndexByte(line, comma) > 0 {
 			c.comma = comma
@@ -138,13 +136,13 @@ func (c *Columns) tidy(line []byte) []byte {
 	for i, name := range names {
 		names[i] = bytes.ReplaceAll(bytes.ToLower(bytes.Trim(name, "'\" \t")), []byte{' '}, []byte{'_'})
 	}
-	tidied := bytes.Join(names, []byte{','})
-	c.other = !bytes.Equal(line, tidied)
-	return tidied
+	normalized := bytes.Join(names, []byte{','})
+	c.other = !bytes.Equal(line, normalized)
+	return normalized
 }
 
-// beginning shows the first line of a file that is none of Kea's lease files.
-func beginning(line []byte) string {
+// quoteStart quotes the start of a line, for an error.
+func quoteStart(line []byte) string {
 	const most = 60 // octets worth showing
 	if len(line) > most {
 		return fmt.Sprintf("%q…", line[:most])
@@ -152,10 +150,10 @@ func beginning(line []byte) string {
 	return fmt.Sprintf("%q", line)
 }
 
-// rightFile says where Kea's lease file is, to somebody who has given another.
+// rightFile is advice for an operator who has named another file.
 const rightFile = "Kea's configuration has the path of the right file: lease-database > name"
 
-// otherServer is the family of a lease file that is not the source's. It is an ErrHeader.
+// otherServer is the error for a lease file of this family, which is not the source's. It is an ErrHeader.
 type otherServer scan.Family
 
 func (o otherServer) Error() string {

@@ -2,6 +2,8 @@ package record
 
 import (
 	"bytes"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -14,12 +16,9 @@ func (r *Row) Clone() Row {
 	c := *r
 	c.DUID, c.Hostname, c.Subnet = bytes.Clone(r.DUID), bytes.Clone(r.Hostname), bytes.Clone(r.Subnet)
 	c.ClientID, c.AgentInfo = bytes.Clone(r.ClientID), bytes.Clone(r.AgentInfo)
-	if len(r.Relays) > 0 {
-		c.Relays = make([]Relay, len(r.Relays))
-		for i := range r.Relays {
-			c.Relays[i] = r.Relays[i]
-			c.Relays[i].Options = bytes.Clone(r.Relays[i].Options)
-		}
+	c.Relays = slices.Clone(r.Relays)
+	for i := range c.Relays {
+		c.Relays[i].Options = bytes.Clone(r.Relays[i].Options)
 	}
 	return c
 }
@@ -49,13 +48,7 @@ func ContentOf(r *Row) uint64 {
 		b = append(b, byte(n>>24), byte(n>>16), byte(n>>8), byte(n))
 	}
 	b = append(append(append(b, r.Subnet...), 0), r.Hostname...)
-	for _, flag := range [...]bool{r.FQDNFwd, r.FQDNRev} {
-		if flag {
-			b = append(b, 1)
-		} else {
-			b = append(b, 0)
-		}
-	}
+	b = strconv.AppendBool(strconv.AppendBool(b, r.FQDNFwd), r.FQDNRev)
 	for i := range r.Relays {
 		level := &r.Relays[i]
 		link, peer := level.Link.As16(), level.Peer.As16()

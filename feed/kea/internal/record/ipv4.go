@@ -20,7 +20,7 @@ var (
 // IPv4 reports whether the row is of Kea's DHCPv4 server.
 func (r *Row) IPv4() bool { return r.Prefix.Addr().Is4() }
 
-// Lease4 is the lease of such a row, and uses its octets. Kea does not keep the hardware type: the cluster takes Ethernet.
+// Lease4 returns the lease of such a row, which shares its octets. Kea does not keep the hardware type, so the cluster assumes Ethernet.
 func (r *Row) Lease4() binding.Lease4 {
 	return binding.Lease4{Address: r.Prefix.Addr(), HardwareAddress: r.DUID, ClientID: r.ClientID, HostName: r.Hostname, RelayAgentInfo: r.AgentInfo}
 }
@@ -69,7 +69,7 @@ func (r *Row) finish4(f fields4, context func() (*UserContext, error)) error {
 	return r.checkTransaction()
 }
 
-// Lost returns the field that a lease goes without, and why. It is for a row with RelaysFail; context is the name of the user context.
+// Lost returns the field that had to be left out of a row with RelaysFail, and why. context is the name of the user context.
 func (r *Row) Lost(context string) (field string, err error) {
 	if f, ok := errors.AsType[*scan.FieldError](r.RelaysFail); ok {
 		return f.Field, f.Err
@@ -105,12 +105,12 @@ func (u *UserContext) subOptions() error {
 		return err
 	}
 	if u.AgentInfo, ok = binding.AppendHex(u.AgentInfo[:0], text); !ok || len(text) > 0 && !bytes.HasPrefix(text, []byte("0x")) {
-		u.complain("relay-agent-info %q is not hex with 0x before it", scan.Clip(text))
+		u.noteProblem("relay-agent-info %q is not hex with 0x before it", scan.Clip(text))
 	}
 	return nil
 }
 
-// checkTransaction returns an error if the last transaction of a lease in force is no time that the cluster has.
+// checkTransaction returns an error if the last transaction does not fit into the cluster's 32 bits.
 func (r *Row) checkTransaction() error {
 	if at := r.Transaction(); at < 0 || at > 1<<32-1 {
 		return &scan.FieldError{Field: "expire", Err: fmt.Errorf("%w: the last transaction would be %d seconds after 1970", scan.ErrNumber, at)}

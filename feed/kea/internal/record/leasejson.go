@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// ErrMissing tells that a lease in JSON lacks a member that no lease can do without.
+// ErrMissing means that a lease in JSON lacks a required member.
 var ErrMissing = errors.New("missing")
 
 // The numbers of a lease in JSON.
@@ -28,7 +28,7 @@ const (
 	numberCount
 )
 
-// leaseNumbers are their names, and how large each may be.
+// leaseNumbers has the name and the largest value of each.
 var leaseNumbers = [numberCount]struct {
 	name string
 	most uint64
@@ -43,8 +43,8 @@ var leaseNumbers = [numberCount]struct {
 //	{"cltt": 1795424333, "duid": "00:03:…", "fqdn-fwd": false, "fqdn-rev": false, "hostname": "", "hw-address": "02:00:…", "iaid": 7,
 //	 "ip-address": "2001:db8::1", "preferred-lft": 3600, "state": 0, "subnet-id": 1, "type": "IA_NA", "user-context": {…}, "valid-lft": 7200}
 //
-// A prefix is of type IA_PD and has prefix-len. lease6-bulk-apply has expire (cltt + valid-lft) in place of cltt. hw-address is not
-// looked at (see the package's comment), and neither is a member that is not known. Members that a script may leave out, as with
+// A prefix is of type IA_PD and has prefix-len. lease6-bulk-apply has expire (cltt + valid-lft) in place of cltt. Unknown members
+// are ignored, and so is hw-address (see feed/kea/DESIGN.md). Members that a script may leave out, as with
 // lease6-add: type (IA_NA), state (0), subnet-id, hostname, fqdn-fwd and fqdn-rev.
 //
 // A lease of the DHCPv4 server has hw-address and client-id in place of duid, iaid, type and preferred-lft.
@@ -60,10 +60,8 @@ type leaseJSON struct {
 	row      Row
 }
 
-// ParseLease reads a lease from Kea's JSON. The row owns its octets. The error is a *fieldError; into is then as it was.
-//
-// As in the lease file, only what is needed to end a lease is looked at when it is not in force, and relay data that cannot be used
-// is no error, but the row's relaysFail.
+// ParseLease parses a lease in Kea's JSON. The row owns its octets. The error is a *scan.FieldError; into is then unchanged. As in the lease file,
+// only the necessary members of an end are read, and unusable relay data is no error: see Row.RelaysFail.
 func ParseLease(family scan.Family, text []byte, into *Row) error {
 	l := leaseJSON{json: scan.Reader{Src: text, Octets: true}, family: family}
 	err := l.json.Object(l.member)
@@ -77,14 +75,12 @@ func ParseLease(family scan.Family, text []byte, into *Row) error {
 		*into = l.row
 		return nil
 	}
-	var field *scan.FieldError
-	if !errors.As(err, &field) {
-		return &scan.FieldError{Field: "", Err: err}
+	if field, ok := errors.AsType[*scan.FieldError](err); ok {
+		return field
 	}
-	return field
+	return &scan.FieldError{Err: err}
 }
 
-// member takes the value of a member of a lease in Kea's JSON.
 func (l *leaseJSON) member(key []byte) error {
 	var err error
 	switch string(key) {
@@ -108,8 +104,7 @@ func (l *leaseJSON) member(key []byte) error {
 	case "fqdn-rev":
 		l.row.FQDNRev, err = l.boolean("fqdn-rev")
 	case "user-context":
-		l.json.Next()
-		start := l.json.Pos
+		start := l.json.Offset()
 		err = l.json.Skip()
 		l.context = l.json.Src[start:l.json.Pos]
 	default:
@@ -118,7 +113,7 @@ func (l *leaseJSON) member(key []byte) error {
 	return err
 }
 
-// text takes a string of a lease in Kea's JSON, and copies it.
+// text reads a string, and copies it.
 func (l *leaseJSON) text(field string) ([]byte, error) {
 	s, err := l.json.String()
 	if err != nil {
@@ -135,25 +130,21 @@ func (l *leaseJSON) boolean(field string) (bool, error) {
 	return v, nil
 }
 
+var leaseKinds = map[string]binding.Kind{"IA_NA": binding.NA, "IA_TA": binding.TA, "IA_PD": binding.PD}
+
 func (l *leaseJSON) kind() error {
 	text, err := l.text("type")
 	if err != nil {
 		return err
 	}
-	switch string(text) {
-	case "IA_NA":
-		l.row.Kind = binding.NA
-	case "IA_TA":
-		l.row.Kind = binding.TA
-	case "IA_PD":
-		l.row.Kind = binding.PD
-	default:
+	var known bool
+	if l.row.Kind, known = leaseKinds[string(text)]; !known {
 		return scan.NewFieldError("type", errors.New("neither IA_NA, IA_TA nor IA_PD"), text)
 	}
 	return nil
 }
 
-// number takes one of the numbers of a lease in Kea's JSON, or passes over a member of any other name.
+// number reads a member that is in leaseNumbers, and skips any other.
 func (l *leaseJSON) number(key []byte) error {
 	for i := range leaseNumbers {
 		n := &leaseNumbers[i]
@@ -170,7 +161,7 @@ func (l *leaseJSON) number(key []byte) error {
 	return l.json.Skip()
 }
 
-// finish makes the row of the members of a lease in Kea's JSON.
+// finish builds the row from the members that were read.
 func (l *leaseJSON) finish() error {
 	for _, i := range []int{numValid, numIAID} {
 		if !l.seen[i] && (i == numValid || l.family != scan.IPv4) {
@@ -201,17 +192,17 @@ func (l *leaseJSON) finish() error {
 	if r.Prefix, err = leasePrefix(l.address, r.Kind, int(l.values[numPrefixLen]), "ip-address"); err != nil {
 		return err
 	}
-	return l.client()
+	return l.finishClient()
 }
 
-// client reads whose the lease in Kea's JSON is, and of a lease in force what came with it.
-func (l *leaseJSON) client() error {
+// finishClient adds the DUID, and for a lease also its relays.
+func (l *leaseJSON) finishClient() error {
 	r := &l.row
 	var ok bool
 	if r.DUID, ok = binding.AppendHex(nil, l.duid); !ok || len(r.DUID) > binding.MaxDUID {
 		return scan.NewFieldError("duid", fmt.Errorf("%w of 1 to %d octets in hex", scan.ErrDUID, binding.MaxDUID), l.duid)
 	}
-	if noDUID(r.DUID) {
+	if isNoDUID(r.DUID) {
 		r.DUID = nil
 	}
 	if !r.Leased() {
@@ -244,8 +235,8 @@ func (l *leaseJSON) userContext() (*UserContext, error) {
 	return context, context.read(l.context)
 }
 
-// leasePrefix is an address, or a prefix of so many bits, as Kea knows it: a prefix that is reserved off its boundary has bits behind its
-// length. The error is a *fieldError that names the field.
+// leasePrefix parses an address, or a prefix of the given length. It keeps host bits, which a reserved prefix can have in Kea. The error is a
+// *scan.FieldError.
 func leasePrefix(text []byte, kind binding.Kind, bits int, addressField string) (netip.Prefix, error) {
 	a, ok := scan.ParseAddr(text)
 	if !ok || a.Is4In6() || a.IsUnspecified() || a.IsMulticast() || a.IsLinkLocalUnicast() {

@@ -22,19 +22,18 @@ type Relay struct {
 //	2.2:  {"ISC": {"relays":     [{"hop": 1, "link": "2001:db8::1", "options": "0x0012…", "peer": "fe80::1"}, …]}}
 //	2.4:  {"ISC": {"relay-info": [{… the same …, "relay-id": "0002…", "remote-id": "00007ED9…"}, …]}}
 //
-// The outermost relay is first. relay-id and remote-id are passed over: options holds them, and in both releases.
+// The outermost relay is first. relay-id and remote-id are ignored, because options has them in both releases.
 type UserContext struct {
 	json      scan.Reader
 	text      []byte  // unescaped
 	Relays    []Relay // reused
 	AgentInfo []byte  // of IPv4; reused
 	octets    []byte  // of all options
-	Problem   error   // why the relay data cannot be used; the JSON itself is sound
+	Problem   error   // why the relay data cannot be used; the JSON itself is valid
 	current   bool    // relays came from the key of 2.4
 }
 
-// Parse reads the escaped column user_context of Kea's lease file, which has the relay data. The error says why the text is
-// not JSON; what is wrong with relay data in sound JSON is in problem, and relays is then empty.
+// Parse parses the escaped column user_context. It returns an error only for invalid JSON. For invalid relay data it sets Problem, and Relays is empty.
 func (u *UserContext) Parse(escaped []byte) (err error) {
 	if len(escaped) == 0 {
 		u.reset()
@@ -44,13 +43,12 @@ func (u *UserContext) Parse(escaped []byte) (err error) {
 	return u.read(u.text)
 }
 
-// reset forgets what the user context of the last Kea lease had.
 func (u *UserContext) reset() {
 	u.AgentInfo = u.AgentInfo[:0]
 	u.Relays, u.octets, u.Problem, u.current = u.Relays[:0], u.octets[:0], nil, false
 }
 
-// read reads the user context of a Kea lease as JSON, without escapes.
+// read is Parse for a text without escapes.
 func (u *UserContext) read(text []byte) error {
 	u.reset()
 	u.json.Src, u.json.Pos, u.json.Depth = text, 0, 0
@@ -86,23 +84,22 @@ func (u *UserContext) isc(key []byte) error {
 	}
 	u.Relays, u.octets, u.Problem, u.current = u.Relays[:0], u.octets[:0], nil, current
 	if u.json.Next() != '[' {
-		u.complain("%s is not a list", key)
+		u.noteProblem("%s is not a list", key)
 		return u.json.Skip()
 	}
 	return u.json.Array(u.relay)
 }
 
-// complain keeps the first thing that is wrong with the relay data that Kea keeps with a lease.
-func (u *UserContext) complain(format string, args ...any) {
+// noteProblem stores the first error in the relay data.
+func (u *UserContext) noteProblem(format string, args ...any) {
 	if u.Problem == nil {
 		u.Problem = fmt.Errorf("%w: "+format, append([]any{scan.ErrRelays}, args...)...)
 	}
 }
 
-// relay takes one relay of the list in the user context of a Kea lease.
 func (u *UserContext) relay() error {
 	if u.json.Next() != '{' {
-		u.complain("a relay is not an object")
+		u.noteProblem("a relay is not an object")
 		return u.json.Skip()
 	}
 	u.Relays = append(u.Relays, Relay{})
@@ -125,7 +122,7 @@ func (u *UserContext) relay() error {
 		return u.json.Skip()
 	})
 	if err == nil && seen != 7 {
-		u.complain("a relay without hop, link or peer")
+		u.noteProblem("a relay without hop, link or peer")
 	}
 	return err
 }
@@ -135,17 +132,17 @@ func (u *UserContext) hop(this *Relay) error {
 	v, err := u.json.Unsigned(255)
 	if err != nil {
 		u.json.Pos = start
-		u.complain("hop is not a number from 0 to 255")
+		u.noteProblem("hop is not a number from 0 to 255")
 		return u.json.Skip()
 	}
 	this.Hop = uint8(v)
 	return nil
 }
 
-// string takes a string of the user context of a Kea lease; ok is false, with the value skipped, when it is none.
+// string reads a string. It skips a value of another type, and ok is then false.
 func (u *UserContext) string(key string) (text []byte, ok bool, err error) {
 	if u.json.Next() != '"' {
-		u.complain("%s is not a string", key)
+		u.noteProblem("%s is not a string", key)
 		return nil, false, u.json.Skip()
 	}
 	text, err = u.json.String()
@@ -157,12 +154,9 @@ func (u *UserContext) address(into *netip.Addr, key string) error {
 	if !ok {
 		return err
 	}
-	a, ok := scan.ParseAddr(text)
-	if !ok {
-		u.complain("%s %q is not an IPv6 address", key, scan.Clip(text))
-		return nil
+	if *into, ok = scan.ParseAddr(text); !ok {
+		u.noteProblem("%s %q is not an IPv6 address", key, scan.Clip(text))
 	}
-	*into = a
 	return nil
 }
 
@@ -173,14 +167,14 @@ func (u *UserContext) options(this *Relay) error {
 	}
 	start := len(u.octets)
 	if u.octets, ok = binding.AppendHex(u.octets, text); !ok || (!bytes.HasPrefix(text, []byte("0x")) && len(text) > 0) {
-		u.complain("options %q are not hex with 0x before it", scan.Clip(text))
+		u.noteProblem("options %q are not hex with 0x before it", scan.Clip(text))
 		return nil
 	}
 	this.Options = u.octets[start:len(u.octets):len(u.octets)]
 	return nil
 }
 
-// checkChain holds the relay data that Kea keeps with a lease against what a binding may carry.
+// checkChain checks the relay data against the limits of a binding.
 func (u *UserContext) checkChain() error {
 	if len(u.Relays) > binding.MaxHops {
 		return fmt.Errorf("%w: %d relays, at most %d", scan.ErrRelays, len(u.Relays), binding.MaxHops)

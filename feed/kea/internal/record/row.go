@@ -21,9 +21,9 @@ const (
 	StateRegistered
 )
 
-// Row is what one line says. Its slices hold until the next line is parsed.
+// Row is one record of Kea: a lease, or the end of one. The slices of a Parser's row are valid until the next line is parsed.
 type Row struct {
-	Prefix     netip.Prefix // /128 for an address; as Kea has it, by whose address it is asked for: Masked is the network that is bound
+	Prefix     netip.Prefix // /128 for an address; with the host bits that Kea has. The cluster gets Masked
 	Kind       binding.Kind
 	DUID       []byte // of IPv4: the hardware address; empty for a declined lease
 	ClientID   []byte // of IPv4
@@ -43,7 +43,7 @@ type Row struct {
 	Older      bool  // one of them is newer
 }
 
-// Until is when the lease in a row of Kea is over, in seconds since 1970.
+// Until returns when the lease expires, in seconds since 1970; shared.Forever if it never does.
 func (r *Row) Until() int64 {
 	if at, ends := r.RunsOut(); ends {
 		return at
@@ -51,14 +51,13 @@ func (r *Row) Until() int64 {
 	return shared.Forever
 }
 
-// maxExpire bounds when leases run out, so that arithmetic with times cannot overflow. The last transaction of a lease in force has
-// the cluster's 32 bits of seconds, and so has its lifetime.
+// maxExpire limits the time of expiry, so that sums of times cannot overflow. The cluster has 32 bits each for a last transaction and a lifetime.
 const maxExpire = 2 * math.MaxUint32
 
-// Transaction is when the client last spoke to Kea, in seconds since 1970.
+// Transaction returns the time of the client's last transaction, in seconds since 1970.
 func (r *Row) Transaction() int64 { return r.Expire - int64(r.Valid) }
 
-// Leased tells whether the row of Kea is of a lease that is in force until it runs out.
+// Leased reports whether the row is a lease, and not an end. The lease may have expired.
 func (r *Row) Leased() bool { return r.State == StateDefault && r.Valid > 0 }
 
 // Expired reports whether Kea has reclaimed the lease because it ran out by Kea's clock. Since 2.4 Kea also reclaims released leases, but
@@ -68,7 +67,7 @@ func (r *Row) Expired() bool {
 	return r.State == StateReclaimed && (r.Valid > 0 || r.Preferred > 0 || r.IPv4())
 }
 
-// RunsOut is when the lease in a row of Kea runs out; ok is false when it never does.
+// RunsOut returns when the lease expires; ok is false if it never does.
 func (r *Row) RunsOut() (seconds int64, ok bool) { return r.Expire, r.Valid != binding.Infinity }
 
 // Parser turns lines of one file into rows, without allocating once its buffers have grown.
@@ -81,7 +80,7 @@ type Parser struct {
 	context UserContext
 }
 
-// field is the octets of a column of Kea's lease file; empty when the line does not have it.
+// field returns a column of the newest line, or nil if the line does not have it.
 func (p *Parser) field(c column) []byte {
 	if at := p.Columns.At[c]; at >= 0 && at < p.Width {
 		return p.fields[at]
@@ -89,14 +88,12 @@ func (p *Parser) field(c column) []byte {
 	return nil
 }
 
-// Read is Parse of a line of Kea's lease file that came with an error. A last line without its end is read if nothing is
-// missing before that: it has as many columns as the line before.
+// Read is Parse for a result of scan.Lines.Next. It accepts a last line without a newline if that has as many columns as the line before.
 func (p *Parser) Read(line []byte, err error) error {
 	if errors.Is(err, scan.ErrTorn) {
-		if width := p.Width; p.Parse(line) != nil || p.Width < width {
-			return err
+		if width := p.Width; p.Parse(line) == nil && p.Width >= width {
+			return nil
 		}
-		return nil
 	}
 	if err != nil {
 		return err
@@ -104,8 +101,7 @@ func (p *Parser) Read(line []byte, err error) error {
 	return p.Parse(line)
 }
 
-// Parse reads a line of Kea's lease file into p.row. The error is a *fieldError. Of a line that is not of a lease in force
-// only what is needed to end the address's lease is looked at.
+// Parse parses a line into p.Row. The error is a *scan.FieldError. Of an end, it reads only what is needed to end the lease.
 func (p *Parser) Parse(line []byte) error {
 	if err := p.split(line); err != nil {
 		return err
@@ -140,12 +136,13 @@ func (p *Parser) Parse(line []byte) error {
 	}
 	r.Valid, r.Expire, r.Subnet, r.Preferred = uint32(numbers[0].value), int64(numbers[1].value), bytes.TrimSuffix(p.field(colSubnet), pointZero), uint32(numbers[3].value)
 	r.Kind, r.IAID = binding.Kind(numbers[4].value), uint32(numbers[5].value)
-	r.Expire = expiry(r.Expire, r.Valid)
+	r.Expire = normalizeExpire(r.Expire, r.Valid)
 	r.FQDNFwd, r.FQDNRev, r.State = numbers[7].value == 1, numbers[8].value == 1, uint8(numbers[9].value)
 	if p.Columns.Family == scan.IPv4 {
 		return p.parse4()
 	}
-	if err := p.parsePrefix(int(numbers[6].value)); err != nil {
+	var err error
+	if r.Prefix, err = leasePrefix(p.field(ColAddress), r.Kind, int(numbers[6].value), "address"); err != nil {
 		return err
 	}
 	return p.parseClient()
@@ -181,15 +178,10 @@ func numberHint(text []byte) string {
 	return ", but a date, as in Kea's database (kea-admin lease-dump writes numbers since Kea 2.2; with an older one use --control)"
 }
 
-// pointZero is behind whole numbers where a program has saved the file that takes columns with gaps for fractions.
+// pointZero follows whole numbers if the file was saved by a program that takes columns with empty cells for fractions.
 var pointZero = []byte(".0")
 
-func (p *Parser) parsePrefix(bits int) (err error) {
-	p.Row.Prefix, err = leasePrefix(p.field(ColAddress), p.Row.Kind, bits, "address")
-	return err
-}
-
-// parseClient reads from a line of Kea's lease file what only a lease in force needs: whose it is, its name and its relays.
+// parseClient parses the DUID, and for a lease also its name and its relays.
 func (p *Parser) parseClient() error {
 	r := &p.Row
 	text := p.field(colDUID)
@@ -200,7 +192,7 @@ func (p *Parser) parseClient() error {
 	if r.DUID, ok = binding.AppendHex(r.DUID, text); !ok || len(r.DUID) > binding.MaxDUID {
 		return scan.NewFieldError("duid", fmt.Errorf("%w of 1 to %d octets in hex", scan.ErrDUID, binding.MaxDUID), text)
 	}
-	if noDUID(r.DUID) {
+	if isNoDUID(r.DUID) {
 		r.DUID = r.DUID[:0]
 	}
 	if !r.Leased() {
@@ -220,12 +212,12 @@ func (p *Parser) parseClient() error {
 	return nil
 }
 
-// noDUID tells whether these octets stand for no DUID: Kea writes 00 (2.2) or 00:00:00 (since 2.4) for a declined lease.
-func noDUID(duid []byte) bool {
+// isNoDUID reports whether a DUID stands for none: Kea writes 00 (2.2) or 00:00:00 (since 2.4) for a declined lease.
+func isNoDUID(duid []byte) bool {
 	return len(duid) == 0 || (len(duid) == 1 && duid[0] == 0) || (len(duid) == 3 && duid[0]|duid[1]|duid[2] == 0)
 }
 
-// Address reads only the address in a line of Kea's lease file: where superseding lines meet.
+// Address parses only the address of a line.
 func (p *Parser) Address(line []byte) (netip.Addr, bool) {
 	if p.Columns.other {
 		err := p.splitOther(line)
@@ -240,16 +232,16 @@ func (p *Parser) Address(line []byte) (netip.Addr, bool) {
 	return p.Columns.Family.ParseAddr(field)
 }
 
-// parseNegative reads an IAID as PostgreSQL has those from 1<<31 on, and kea-admin lease-dump writes them: 1<<32 less than they are.
+// parseNegative parses a negative IAID. PostgreSQL stores those from 1<<31 on as signed numbers, and kea-admin lease-dump writes them so.
 func parseNegative(text []byte) (v uint64, ok bool) {
 	digits, negative := bytes.CutPrefix(text, []byte{'-'})
 	v, ok = scan.ParseUint(digits, 1<<31)
 	return 1<<32 - v, ok && negative && v > 0
 }
 
-// expiry is the expire of a lease, in seconds since 1970. That of an infinite one is the last transaction in Kea's databases, and in what
-// kea-admin lease-dump writes of them; in Kea's own file it is the sum with the lifetime.
-func expiry(expire int64, valid uint32) int64 {
+// normalizeExpire returns the column expire as Kea's own file has it: the last transaction plus the lifetime. For an infinite lease, Kea's databases
+// and kea-admin lease-dump have only the last transaction.
+func normalizeExpire(expire int64, valid uint32) int64 {
 	if valid == binding.Infinity && expire < int64(binding.Infinity) {
 		return expire + int64(binding.Infinity)
 	}

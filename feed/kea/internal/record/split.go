@@ -9,8 +9,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// split cuts a line of Kea's lease file at its commas. Kea quotes nothing and escapes the commas in its texts; a spreadsheet
-// quotes what has quotes in it.
+// split splits a line at its commas. Kea quotes nothing, and escapes the commas in its texts. A spreadsheet quotes a field that has quotes in it.
 func (p *Parser) split(line []byte) error {
 	if p.Columns.other {
 		return p.splitOther(line)
@@ -18,7 +17,7 @@ func (p *Parser) split(line []byte) error {
 	n := 0
 	for rest, more := line, true; more; n++ {
 		if n == len(p.fields) {
-			return &scan.FieldError{Field: "", Err: fmt.Errorf("%w: %d, want %d", scan.ErrColumns, n+1+bytes.Count(rest, []byte{','}), p.Columns.Count)}
+			return &scan.FieldError{Err: fmt.Errorf("%w: %d, want %d", scan.ErrColumns, n+1+bytes.Count(rest, []byte{','}), p.Columns.Count)}
 		}
 		var field []byte
 		field, rest, more = bytes.Cut(rest, []byte{','})
@@ -27,8 +26,8 @@ func (p *Parser) split(line []byte) error {
 		}
 		p.fields[n] = field
 	}
-	if !p.Columns.fit(n) {
-		return &scan.FieldError{Field: "", Err: fmt.Errorf("%w: %d, want %d", scan.ErrColumns, n, p.Columns.Count)}
+	if !p.Columns.allows(n) {
+		return &scan.FieldError{Err: fmt.Errorf("%w: %d, want %d", scan.ErrColumns, n, p.Columns.Count)}
 	}
 	p.Width = n
 	return nil
@@ -44,8 +43,8 @@ func (p *Parser) splitOther(line []byte) error {
 	r := csv.NewReader(bytes.NewReader(line))
 	r.Comma, r.LazyQuotes, r.FieldsPerRecord = rune(comma), true, -1
 	fields, err := r.Read()
-	if err != nil || !p.Columns.fit(len(fields)) {
-		return &scan.FieldError{Field: "", Err: fmt.Errorf("%w: %d, want %d", scan.ErrColumns, len(fields), p.Columns.Count)}
+	if err != nil || !p.Columns.allows(len(fields)) {
+		return &scan.FieldError{Err: fmt.Errorf("%w: %d, want %d", scan.ErrColumns, len(fields), p.Columns.Count)}
 	}
 	for i, field := range fields {
 		p.fields[i] = []byte(strings.TrimSpace(field))
@@ -57,8 +56,7 @@ func (p *Parser) splitOther(line []byte) error {
 	return nil
 }
 
-// swapQuotes makes single quotes of double ones in a line of the lease file, and the other way round: package csv knows the
-// double ones alone.
+// swapQuotes swaps single and double quotes, because package csv knows only double ones.
 func swapQuotes(text []byte) []byte {
 	out := bytes.Clone(text)
 	for i, c := range out {

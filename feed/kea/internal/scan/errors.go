@@ -63,7 +63,7 @@ type FieldError struct {
 	Err   error
 }
 
-// Error names the field of Kea's lease that is wrong.
+// Error returns the field, followed by the cause.
 func (e *FieldError) Error() string {
 	if e.Field == "" {
 		return e.Err.Error()
@@ -71,10 +71,10 @@ func (e *FieldError) Error() string {
 	return "field " + e.Field + ": " + e.Err.Error()
 }
 
-// Unwrap is what is wrong with the field of Kea's text.
+// Unwrap returns the cause.
 func (e *FieldError) Unwrap() error { return e.Err }
 
-// NewFieldError is the error of a field in Kea's text, with the beginning of its value.
+// NewFieldError returns a *FieldError whose text has the beginning of the value.
 func NewFieldError(field string, err error, value []byte) error {
 	const most = 64 // octets of a value worth showing
 	if len(value) > most {

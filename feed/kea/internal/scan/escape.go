@@ -2,9 +2,8 @@ package scan
 
 import "bytes"
 
-// AppendUnescaped appends text as Kea's CSVFile writes it, with every escape undone: &#x and two hex digits, without a semicolon,
-// stand for one octet. It is one pass from left to right: what an escape stands for is not looked at again, so that &#x26#x2c is
-// the text &#x2c. As for Kea, any other & stands for itself: kea-admin lease-dump escapes commas alone.
+// AppendUnescaped appends text with the escapes of Kea's CSV files decoded: &#x and two hex digits, without a semicolon, are one octet. It makes
+// one pass, so &#x26#x2c gives the text &#x2c. As in Kea, any other & is kept, because kea-admin lease-dump escapes only commas.
 func AppendUnescaped(dst, text []byte) []byte {
 	for {
 		i := bytes.IndexByte(text, '&')

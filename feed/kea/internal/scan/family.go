@@ -8,7 +8,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Family says which of Kea's two servers something is of. The zero value is not known; Kea is then spoken to as the DHCPv6 server.
+// Family is the address family of one of Kea's two servers. The zero value means unknown; Kea then gets the commands of the DHCPv6 server.
 type Family ingestv1.Family
 
 // Kea's servers.
@@ -28,7 +28,7 @@ func (f Family) Other() Family {
 var to4 = strings.NewReplacer("lease6-", "lease4-", "leases6", "leases4", "hcp6", "hcp4", "subnet6", "subnet4", "pkt6-", "pkt4-", "-nas", "-addresses",
 	"IPv6", "IPv4", "DHCPv6", "DHCPv4")
 
-// Spell takes a command, key, statistic or sentence as it is for the DHCPv6 server, and returns it as it is for this family's.
+// Spell converts a command, key, statistic or sentence from its form for the DHCPv6 server to that for this family.
 func (f Family) Spell(text string) string {
 	if f == IPv4 {
 		return to4.Replace(text)
@@ -48,8 +48,8 @@ func (f Family) ParseAddr(text []byte) (netip.Addr, bool) {
 	return a, err == nil && a.Is4()
 }
 
-// SourceFamily is the family of a source. Whichever way to Kea learns it first sets it, and the others refuse what is of the other server.
-// It may be used by several goroutines.
+// SourceFamily is the family of a source. The first input that learns it sets it, and the others then refuse data of the other server. It is safe
+// for concurrent use.
 type SourceFamily struct{ value atomic.Int32 }
 
 // Get returns the family; 0 while it is not known.

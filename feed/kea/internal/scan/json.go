@@ -16,20 +16,19 @@ const maxDepth = 100
 // ErrJSON is wrapped by every syntax error.
 var ErrJSON = errors.New("bad JSON")
 
-// SyntaxError tells where JSON is broken, or is not what was expected.
+// SyntaxError says where JSON is invalid, or is not what was expected.
 type SyntaxError struct {
 	Offset int
 	Err    error
 }
 
-// Error names the place in Kea's JSON.
+// Error returns the offset, followed by the cause.
 func (e *SyntaxError) Error() string { return fmt.Sprintf("at octet %d: %v", e.Offset, e.Err) }
 
-// Unwrap is what is wrong at that place of Kea's JSON.
+// Unwrap returns the cause.
 func (e *SyntaxError) Unwrap() error { return e.Err }
 
-// Reader walks over JSON (RFC 8259) without building a tree: the caller says what it expects next. Each method begins at the next
-// value and leaves pos behind it.
+// Reader reads JSON (RFC 8259) without building a tree: the caller says what it expects next. Each method reads the next value, and leaves Pos after it.
 type Reader struct {
 	Src       []byte
 	Pos       int
@@ -39,12 +38,11 @@ type Reader struct {
 	unescaped []byte // of the newest string that had escapes
 }
 
-// fail makes a syntaxError at the present position in Kea's JSON.
 func (r *Reader) fail(format string, args ...any) error {
 	return &SyntaxError{r.Pos, fmt.Errorf("%w: "+format, append([]any{ErrJSON}, args...)...)}
 }
 
-// Next skips white space and is the octet that, in Kea's JSON, the next value or mark begins with, 0 at the end.
+// Next skips white space, and returns the next octet without reading it; 0 at the end.
 func (r *Reader) Next() byte {
 	for r.Pos < len(r.Src) {
 		switch c := r.Src[r.Pos]; c {
@@ -57,17 +55,16 @@ func (r *Reader) Next() byte {
 	return 0
 }
 
-// expect reads one octet of Kea's JSON, which must be c.
 func (r *Reader) expect(c byte, what string) error {
 	if r.Next() != c || r.Pos >= len(r.Src) {
-		return r.fail("%s, want %s", r.found(), what)
+		return r.fail("%s, want %s", r.describeNext(), what)
 	}
 	r.Pos++
 	return nil
 }
 
-// found names what is at the present position in Kea's JSON.
-func (r *Reader) found() string {
+// describeNext describes the next character, for an error.
+func (r *Reader) describeNext() string {
 	if r.Pos >= len(r.Src) {
 		return "the end"
 	}
@@ -75,8 +72,8 @@ func (r *Reader) found() string {
 	return strconv.QuoteRune(c)
 }
 
-// members runs f for each member of an object or array in Kea's JSON, between its brackets.
-func (r *Reader) members(opening, closing byte, what string, f func() error) error {
+// readList calls f for each member of an object, or element of an array.
+func (r *Reader) readList(opening, closing byte, what string, f func() error) error {
 	if err := r.expect(opening, what); err != nil {
 		return err
 	}
@@ -101,15 +98,14 @@ func (r *Reader) members(opening, closing byte, what string, f func() error) err
 				r.Pos++
 			}
 		default:
-			return r.fail("%s, want ',' or '%c'", r.found(), closing)
+			return r.fail("%s, want ',' or '%c'", r.describeNext(), closing)
 		}
 	}
 }
 
-// Object runs f for each member of an object in Kea's JSON; key holds until the next string is read, and f must take the
-// value.
+// Object calls f for each member of an object. f must read the value. key is valid until the next string is read.
 func (r *Reader) Object(f func(key []byte) error) error {
-	return r.members('{', '}', "an object", func() error {
+	return r.readList('{', '}', "an object", func() error {
 		key, err := r.String()
 		if err != nil {
 			return err
@@ -121,11 +117,29 @@ func (r *Reader) Object(f func(key []byte) error) error {
 	})
 }
 
-// Array runs f for each element of an array in Kea's JSON, which f must take.
-func (r *Reader) Array(f func() error) error { return r.members('[', ']', "an array", f) }
+// Members has, for some keys of an object, the function that reads the value.
+type Members map[string]func() error
 
-// String takes a string of Kea's JSON; it holds until the next one is read. Control characters in it are let pass, except
-// line ends: a string that holds one has lost its end.
+// Members reads an object, and skips the keys that m lacks.
+func (r *Reader) Members(m Members) error {
+	return r.Object(func(key []byte) error {
+		if read := m[string(key)]; read != nil {
+			return read()
+		}
+		return r.Skip()
+	})
+}
+
+// Offset skips white space, and returns the offset of the next value.
+func (r *Reader) Offset() int {
+	r.Next()
+	return r.Pos
+}
+
+// Array calls f for each element of an array. f must read the element.
+func (r *Reader) Array(f func() error) error { return r.readList('[', ']', "an array", f) }
+
+// String reads a string, which is valid until the next one is read. It accepts control characters, except a newline: that shows a missing quote.
 func (r *Reader) String() ([]byte, error) {
 	if err := r.expect('"', "a string"); err != nil {
 		return nil, err
@@ -147,7 +161,7 @@ func (r *Reader) String() ([]byte, error) {
 	return s, nil
 }
 
-// escapedString goes on with a string of Kea's JSON at its first escape.
+// escapedString continues a string at its first escape.
 func (r *Reader) escapedString(start int) ([]byte, error) {
 	r.unescaped = append(r.unescaped[:0], r.Src[start:r.Pos]...)
 	for r.Pos < len(r.Src) {
@@ -170,8 +184,7 @@ func (r *Reader) escapedString(start int) ([]byte, error) {
 	return nil, r.fail("string without end")
 }
 
-// escape takes one escape in a string of Kea's JSON. A \u of a surrogate alone becomes the replacement character: such text
-// is never compared.
+// escape reads one escape. A surrogate becomes the replacement character, which does no harm: such text is never compared.
 func (r *Reader) escape() error {
 	if r.Pos+1 >= len(r.Src) {
 		return r.fail("string without end")
@@ -198,14 +211,14 @@ func (r *Reader) escape() error {
 	return nil
 }
 
-// Unsigned takes from Kea's JSON a whole number from 0 to most.
+// Unsigned reads a whole number from 0 to most.
 func (r *Reader) Unsigned(most uint64) (uint64, error) {
 	c := r.Next()
 	start := r.Pos
 	if c < '0' || c > '9' {
-		return 0, r.fail("%s, want a number", r.found())
+		return 0, r.fail("%s, want a number", r.describeNext())
 	}
-	r.number()
+	r.skipNumber()
 	v, ok := ParseUint(r.Src[start:r.Pos], most)
 	if !ok {
 		r.Pos = start
@@ -214,13 +227,13 @@ func (r *Reader) Unsigned(most uint64) (uint64, error) {
 	return v, nil
 }
 
-func (r *Reader) number() {
+func (r *Reader) skipNumber() {
 	for r.Pos < len(r.Src) && bytes.IndexByte([]byte("+-.0123456789Ee"), r.Src[r.Pos]) >= 0 {
 		r.Pos++
 	}
 }
 
-// Boolean takes true or false from Kea's JSON.
+// Boolean reads true or false.
 func (r *Reader) Boolean() (bool, error) {
 	r.Next()
 	for _, word := range []string{"true", "false"} {
@@ -229,10 +242,10 @@ func (r *Reader) Boolean() (bool, error) {
 			return word == "true", nil
 		}
 	}
-	return false, r.fail("%s, want true or false", r.found())
+	return false, r.fail("%s, want true or false", r.describeNext())
 }
 
-// Skip passes over a value of any sort in Kea's JSON.
+// Skip skips a value of any type.
 func (r *Reader) Skip() error {
 	switch c := r.Next(); {
 	case c == '{':
@@ -244,7 +257,7 @@ func (r *Reader) Skip() error {
 		return err
 	case c == '+' || c == '-' || c == '.' || (c >= '0' && c <= '9'): // Kea takes .45, +1 and 1. as well
 		start := r.Pos
-		r.number()
+		r.skipNumber()
 		if _, err := strconv.ParseFloat(string(r.Src[start:r.Pos]), 64); err != nil && !errors.Is(err, strconv.ErrRange) {
 			r.Pos = start
 			return r.fail("bad number")
@@ -257,18 +270,18 @@ func (r *Reader) Skip() error {
 			return nil
 		}
 	}
-	return r.fail("%s, want a value", r.found())
+	return r.fail("%s, want a value", r.describeNext())
 }
 
-// End checks that nothing follows the value in Kea's JSON.
+// End checks that nothing follows the value.
 func (r *Reader) End() error {
 	if r.Next() != 0 || r.Pos < len(r.Src) {
-		return r.fail("%s behind the end of the value", r.found())
+		return r.fail("%s behind the end of the value", r.describeNext())
 	}
 	return nil
 }
 
-// ParseUint reads from a text of Kea a decimal number from 0 to most, digits only.
+// ParseUint parses a decimal number from 0 to most, without a sign.
 func ParseUint(text []byte, most uint64) (v uint64, ok bool) {
 	if len(text) == 0 || len(text) > 20 {
 		return 0, false
@@ -283,7 +296,7 @@ func ParseUint(text []byte, most uint64) (v uint64, ok bool) {
 	return v, v <= most
 }
 
-// ParseAddr reads from a text of Kea an IPv6 address without zone.
+// ParseAddr parses an IPv6 address without a zone.
 func ParseAddr(text []byte) (netip.Addr, bool) {
 	if len(text) > len("ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255") {
 		return netip.Addr{}, false

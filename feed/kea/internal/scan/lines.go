@@ -14,17 +14,17 @@ const MaxLine = 256 << 10
 type Position struct {
 	Offset int64 // of the octet after it
 	Number int   // of the line before it, from 1; 0 at the beginning
-	Long   bool  // in the middle of a line that is too long and was told of: its rest is to be passed over
+	Long   bool  // inside a line that is too long and was reported: the rest of it is to be skipped
 	Trace  PrecedingOctets
 }
 
-// PrecedingOctets is the last octets before a place, mostly a line and more: the place is known again by them.
+// PrecedingOctets has the last octets before a position, usually more than a line. If they change, the file was rewritten.
 type PrecedingOctets struct {
 	Octets [512]byte
-	N      int // so many of them
+	N      int // how many are used
 }
 
-// Add notes that the place in Kea's file moved on over these octets.
+// Add appends octets that were just read, and drops the oldest.
 func (t *PrecedingOctets) Add(b []byte) {
 	b = b[max(0, len(b)-len(t.Octets)):]
 	keep := min(t.N, len(t.Octets)-len(b))
@@ -39,22 +39,22 @@ type Lines struct {
 	Number int             // of the newest line, from 1
 	Start  int64           // where it begins in the file
 	End    int64           // where the next one begins
-	Torn   bool            // it has no end
+	Torn   bool            // it has no newline
 	long   bool            // in a line that is too long
-	trace  PrecedingOctets // before end, or before start if it is torn
-	ended  bool            // the file's end was met: what is appended from then on is for another reading
+	trace  PrecedingOctets // before End, or before Start if the line is torn
+	ended  bool            // the end of the file was reached; lines that are appended later need a Reset
 }
 
-// NewLines makes a reader of the lines of Kea's files, without a file: Reset gives it one.
+// NewLines returns a Lines without a file. Call Reset first.
 func NewLines() *Lines { return &Lines{In: bufio.NewReaderSize(nil, MaxLine)} }
 
-// Reset begins at a place of another file of Kea, or of the same; r is what comes after it.
+// Reset starts to read r, which begins at the given position of its file.
 func (l *Lines) Reset(r io.Reader, at Position) {
 	l.In.Reset(r)
 	*l = Lines{In: l.In, Number: at.Number, Start: at.Offset, End: at.Offset, long: at.Long, trace: at.Trace}
 }
 
-// Mark is where to read on in Kea's file another time: behind the newest line, or before it if it is torn.
+// Mark returns where to continue later: after the newest line, or before it if it is torn.
 func (l *Lines) Mark() Position {
 	if l.Torn {
 		return Position{l.Start, l.Number - 1, false, l.trace}
@@ -62,9 +62,8 @@ func (l *Lines) Mark() Position {
 	return Position{l.End, l.Number, l.long, l.trace}
 }
 
-// Next is the next line of Kea's file without its end; it holds until the one after it is read. A line that is too long is
-// passed over: the error is ErrTooLong, and the line may be followed by others. A last line without end is given with
-// ErrTorn; then, as after the last whole line, the error is io.EOF.
+// Next returns the next line without its newline. The line is valid until the next call. For a line that is too long, Next returns only ErrTooLong,
+// and reading can go on. A last line without a newline comes with ErrTorn. After the last line, the error is io.EOF.
 func (l *Lines) Next() ([]byte, error) {
 	if l.long {
 		if err := l.discard(); err != nil {
@@ -97,7 +96,7 @@ func (l *Lines) Next() ([]byte, error) {
 	return nil, err
 }
 
-// discard passes over the rest of a line of Kea's file that is too long. The error is io.EOF if its end was not there.
+// discard skips the rest of a line that is too long. The error is io.EOF if the file ends first.
 func (l *Lines) discard() error {
 	for {
 		rest, err := l.In.ReadSlice('\n')
@@ -116,13 +115,12 @@ func (l *Lines) discard() error {
 	}
 }
 
-// Clip shortens a value in Kea's text for the message of an error.
+// Clip shortens a value for the text of an error.
 func Clip(b []byte) []byte { return b[:min(len(b), 64)] }
 
-// NewLineError gives a fieldError its place in Kea's file.
+// NewLineError adds the file and the line to an error, which may be a *FieldError.
 func NewLineError(err error, file string, line int, kept bool) *LineError {
-	var f *FieldError
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*FieldError](err); ok {
 		return &LineError{File: file, Line: line, Field: f.Field, Kept: kept, Err: f.Err}
 	}
 	return &LineError{File: file, Line: line, Kept: kept, Err: err}

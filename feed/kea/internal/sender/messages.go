@@ -120,10 +120,11 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 	}
 	ended, next := r.Merge.EndResync(from)
 	r.requestResync(next)
-	if !ended && next != merge.Nobody {
-		return r.sink.Flush(ctx)
-	} else if !ended {
-		return nil
+	if !ended {
+		if next == merge.Nobody {
+			return nil
+		}
+		return r.sink.Flush(ctx) // the cluster need not wait for the list
 	}
 	r.strays.End(r.Kea.Log)
 	r.repaired.Store(r.lostAtBegin)
