@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/internal/problem"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -33,7 +33,7 @@ type LinkReader struct {
 
 	Reserved  keaconfig.Reservations // as of the last read
 	NoUpdates bool                   // as of the last read: see ErrNoUpdates
-	setup     record.Setup           // as of the last read
+	setup     input.Setup            // as of the last read
 
 	Refusal string // why the last read could not get the links; empty: it got them, or has no input for them
 	Notice  string // the text of NoRelayData, as of the last read; empty: Kea stores relay data
@@ -155,7 +155,7 @@ var sendsNoUpdates = regexp.MustCompile(`"send-lease-updates"\s*:\s*false`)
 var hasPartner = regexp.MustCompile(`"mode"\s*:\s*"(hot-standby|load-balancing)"`)
 
 // Setup returns what the last read has found about Kea's partners and lease times.
-func (s *LinkReader) Setup() record.Setup { return s.setup }
+func (s *LinkReader) Setup() input.Setup { return s.setup }
 
 // Parse reads the links from Kea's configuration, and logs the parts that are skipped.
 func (s *LinkReader) Parse(text *keaconfig.FlatConfig) ([]binding.Link, error) {
@@ -183,7 +183,7 @@ func (s *LinkReader) Parse(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	}
 	s.Notice = notice
 	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)
-	s.setup = record.Setup{Known: s.Database.Known, Partner: hasPartner.Match(text.Text), NoUpdates: s.NoUpdates, Name: keaconfig.ReadServerName(text),
+	s.setup = input.Setup{Known: s.Database.Known, Partner: hasPartner.Match(text.Text), NoUpdates: s.NoUpdates, Name: keaconfig.ReadServerName(text),
 		Database: s.Database.Identify(s.Control.machineID()), LongestLease: keaconfig.LongestLease(text)}
 	return links, nil
 }

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -19,7 +20,7 @@ type Begin struct {
 	Links    []binding.Link            // of Kea's configuration
 	AllLinks bool                      // whether Links is complete
 	Reserved map[netip.Prefix][]string // see keaconfig.Reservations
-	Setup    record.Setup
+	Setup    Setup
 
 	Memory uint64 // see feed.Statement
 	Lost   bool   // see feed.Statement
@@ -123,4 +124,18 @@ type Push struct {
 // IsLate reports whether r is a lease that was pushed more than LateAfter after its transaction.
 func (p *Push) IsLate(r *record.Row) bool {
 	return r.Leased() && p.KeaTime.Sub(time.Unix(r.Transaction(), 0)) > LateAfter
+}
+
+// Setup is what Kea's configuration says about the other servers that may give leases of its pools, and about its lease times.
+type Setup struct {
+	Known     bool // the configuration could be read
+	Partner   bool // Kea's HA hook has a partner that serves clients too
+	NoUpdates bool // Kea's HA hook sends no lease updates
+
+	Name     feed.ServerName
+	Database uint64 // see feed.Proof; 0: the leases are in no SQL database
+
+	Unstored string // see feed.Condition
+
+	LongestLease uint32 // see feed.Statement
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -18,17 +18,17 @@ func (s *State) NewLinkReader(log *slog.Logger) control.LinkReader {
 }
 
 // Setup returns what NoteSetup was given last, or nil.
-func (s *State) Setup() *record.Setup { return s.setup.Load() }
+func (s *State) Setup() *input.Setup { return s.setup.Load() }
 
 // NoteSetup stores what Kea's configuration says, and logs a new warning.
-func (s *State) NoteSetup(setup record.Setup) {
+func (s *State) NoteSetup(setup input.Setup) {
 	if before := s.setup.Swap(&setup); setup.Unstored != "" && (before == nil || before.Unstored != setup.Unstored) {
 		s.Log.Warn(setup.Unstored)
 	}
 }
 
 // ReadSetup asks Kea for its configuration, and reads the file if Kea does not answer.
-func (s *State) ReadSetup(ctx context.Context) record.Setup {
+func (s *State) ReadSetup(ctx context.Context) input.Setup {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the agent's start waits meanwhile
 	defer cancel()
 	kea := s.Control
@@ -42,7 +42,7 @@ func (s *State) ReadSetup(ctx context.Context) record.Setup {
 			return setup
 		}
 	}
-	return record.Setup{}
+	return input.Setup{}
 }
 
 // ReadIPv4Links returns the links of the DHCPv4 server, from Kea or else from its configuration file, and whether these are all.

@@ -13,7 +13,6 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
@@ -42,7 +41,7 @@ type State struct {
 	Unread   UnreadLeases
 	PollSoon input.Signal // raise it when Kea may have stopped, started or changed
 
-	setup    atomic.Pointer[record.Setup] // as it was read last; nil: not tried yet
+	setup    atomic.Pointer[input.Setup] // as it was read last; nil: not tried yet
 	problems problem.Set
 	failures atomic.Uint64
 	poller   poller

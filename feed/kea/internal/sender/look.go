@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -185,4 +186,41 @@ func (r *Run) flushForLook(ctx context.Context, q flushRequest) error {
 	r.progress.pushedUntil = r.Pusher.CompleteUntil()
 	q.done <- r.progress
 	return nil
+}
+
+// progress is what a run has sent so far. A look gets a copy after a flush.
+type progress struct {
+	setup        input.Setup
+	journalBegan time.Time     // when the newest resync of the Journal began
+	listBegan    time.Time     // when the newest list began, which may not have ended
+	listBegin    *input.Begin  // of that list
+	list         completeList  // the newest list of which all pages were sent
+	listEnded    chan struct{} // closed when another list has ended
+	pushedUntil  time.Time     // see input.Pusher.CompleteUntil
+}
+
+type completeList struct {
+	began    time.Time // zero: there was none
+	took     time.Duration
+	loads    uint64 // see input.Begin
+	informed bool   // see input.Begin
+}
+
+func (p *progress) noteBegin(from merge.Role, b *input.Begin) {
+	if b.Setup.Known {
+		p.setup = b.Setup
+	}
+	if from == merge.Journal {
+		p.journalBegan = time.Now()
+	} else {
+		p.listBegan, p.listBegin = time.Now(), b
+	}
+}
+
+func (p *progress) noteEnd(from merge.Role, end input.End) {
+	if b := p.listBegin; from == merge.Lister && b != nil {
+		p.list = completeList{began: end.CompleteUntil, took: time.Since(end.CompleteUntil), loads: b.Loads, informed: b.Informed}
+		close(p.listEnded)
+		p.listEnded = make(chan struct{})
+	}
 }

@@ -5,31 +5,31 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 func TestPartnerOfALook(t *testing.T) {
 	const none, shared, apart = ingestv1.Partner_PARTNER_NONE, ingestv1.Partner_PARTNER_SHARED, ingestv1.Partner_PARTNER_APART
-	known := record.Setup{Known: true}
+	known := input.Setup{Known: true}
 	for name, tc := range map[string]struct {
-		setup      record.Setup
+		setup      input.Setup
 		state      string
 		cut, stale bool
 		want       ingestv1.Partner
 	}{
 		"alone":                     {setup: known, want: none},
 		"only a backup peer":        {setup: known, state: "passive-backup", want: none},
-		"database":                  {setup: record.Setup{Known: true, Database: 7}, want: shared},
+		"database":                  {setup: input.Setup{Known: true, Database: 7}, want: shared},
 		"pair":                      {setup: known, state: "load-balancing", want: shared},
 		"interrupted":               {setup: known, state: "hot-standby", cut: true, want: apart},
 		"no fresh status":           {setup: known, state: "hot-standby", stale: true, want: apart},
 		"unknown configuration":     {state: "hot-standby", want: apart},
-		"no updates":                {setup: record.Setup{Known: true, NoUpdates: true}, state: "hot-standby", want: apart},
-		"pair with one database":    {setup: record.Setup{Known: true, NoUpdates: true, Database: 7}, state: "partner-down", want: shared},
-		"pair with a database each": {setup: record.Setup{Known: true, Database: 7}, state: "partner-down", want: apart},
-		"the HA hook has stopped":   {setup: record.Setup{Known: true, Partner: true}, want: apart},
+		"no updates":                {setup: input.Setup{Known: true, NoUpdates: true}, state: "hot-standby", want: apart},
+		"pair with one database":    {setup: input.Setup{Known: true, NoUpdates: true, Database: 7}, state: "partner-down", want: shared},
+		"pair with a database each": {setup: input.Setup{Known: true, Database: 7}, state: "partner-down", want: apart},
+		"the HA hook has stopped":   {setup: input.Setup{Known: true, Partner: true}, want: apart},
 	} {
 		kea, status := new(control.Control), &control.Health{Process: true}
 		if kea.PairState.Store(&tc.state); tc.state != "" {

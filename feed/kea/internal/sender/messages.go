@@ -260,3 +260,26 @@ func (r *Run) noteSent(row *record.Row) {
 		r.lister.NoteSent(row)
 	}
 }
+
+// dataAge keeps the oldest transaction of the Journal for feed.DataSince. With a Lister, most resyncs come without a new read of the Journal.
+type dataAge struct {
+	reading bool // between a Begin and its End. A file that Kea does not write sends only an End
+	known   bool
+	oldest  int64
+}
+
+// note takes a message of the Journal.
+func (a *dataAge) note(m input.Message) {
+	switch m := m.(type) {
+	case *input.Begin:
+		*a = dataAge{reading: true}
+	case input.End:
+		*a = dataAge{known: a.reading, oldest: m.Oldest}
+	case input.Gap: // the data may be gone
+		a.known = false
+	case input.Changes:
+		if a.oldest == 0 && len(m.Rows) > 0 {
+			a.oldest = max(m.Rows[0].Transaction(), 0)
+		}
+	}
+}
