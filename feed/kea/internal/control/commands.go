@@ -51,8 +51,7 @@ func (p *Page) Read(arguments json.RawMessage, place string) error {
 	if err := json.Unmarshal(arguments, &content); err != nil {
 		return fmt.Errorf("%s: %w: %w", place, ErrReply, err)
 	}
-	p.Listed = len(content.Leases)
-	p.Rows = make([]record.Row, 0, len(content.Leases))
+	p.Listed, p.Rows = len(content.Leases), make([]record.Row, 0, len(content.Leases))
 	for i, text := range content.Leases {
 		var r record.Row
 		if err := record.ParseLease(p.Family, text, &r); err != nil {

@@ -36,14 +36,14 @@ type Runner struct {
 	Messages  chan Message
 	OnRequest bool   // call Read once for each request, and not at the start
 	ListNeeds Signal // raised for each ListNeeded, which must not wait for the cluster; may be nil
-	OnBegin   func() // called before a Begin is passed on; may be nil
+	OnBegin   func() // called before a Begin is passed on
 
 	failures problem.Set
 }
 
 // NewRunner returns a Runner for r. It starts nothing.
 func NewRunner(r Reader) *Runner {
-	return &Runner{Reader: r, Requests: NewSignal(), Messages: make(chan Message)}
+	return &Runner{Reader: r, Requests: NewSignal(), Messages: make(chan Message), OnBegin: func() {}}
 }
 
 // Problems returns the current problems of the Runner and of its Reader. It is safe for concurrent use.
@@ -93,9 +93,7 @@ func (r *Runner) Send(ctx context.Context, m Message) error {
 		r.ListNeeds.Raise()
 		return nil
 	case *Begin:
-		if r.OnBegin != nil {
-			r.OnBegin()
-		}
+		r.OnBegin()
 	}
 	select {
 	case r.Messages <- m:

@@ -140,10 +140,7 @@ func (d Database) file() (path string, hasFolder bool) {
 	if filepath.IsAbs(name) {
 		return name, true
 	}
-	if d.folder != "" {
-		return filepath.Join(d.folder, name), true
-	}
-	return filepath.Join("/var/lib/kea", name), false
+	return filepath.Join(cmp.Or(d.folder, "/var/lib/kea"), name), d.folder != ""
 }
 
 // builtFolders are the default folders of a Kea built from source, and of FreeBSD's.

@@ -30,9 +30,10 @@ type FileChain struct {
 	held  []*FileCursor // read to their end, and kept open because a resync reads them again
 	holds bool          // whether files that were read to their end are held
 
-	Broken                         *chainBreak // not nil: the file that has the name now may not succeed the last one
-	missing                        time.Time   // since when no file has the name; zero: one has
-	removed                        bool        // somebody other than Kea has removed it
+	Broken  *chainBreak // not nil: the file that has the name now may not succeed the last one
+	missing time.Time   // since when no file has the name; zero: one has
+	removed bool        // somebody other than Kea has removed it
+
 	reportedBreak, reportedRemoval bool
 }
 

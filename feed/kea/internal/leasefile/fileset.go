@@ -159,15 +159,13 @@ func openHint(err error) string {
 func sameFiles(d disk, names []string, files []LeaseFile) (bool, error) {
 	for i, name := range names {
 		now, err := d.Stat(name)
-		switch {
-		case errors.Is(err, fs.ErrNotExist) && files[i] == nil:
-			continue
-		case errors.Is(err, fs.ErrNotExist):
-			return false, nil
-		case err != nil:
+		switch absent := errors.Is(err, fs.ErrNotExist); {
+		case err != nil && !absent:
 			return false, fmt.Errorf("look at lease file again: %w", err)
-		case files[i] == nil:
+		case absent != (files[i] == nil):
 			return false, nil
+		case absent:
+			continue
 		}
 		then, err := files[i].Stat()
 		if err != nil {

@@ -62,11 +62,10 @@ func (c *FileChain) lastLine() []byte {
 		trace = c.Broken.read
 	}
 	text := bytes.TrimRight(trace.Octets[:trace.N], "\r\n")
-	begin := bytes.LastIndexByte(text, '\n') + 1
-	if begin == 0 {
-		return nil
+	if newline := bytes.LastIndexByte(text, '\n'); newline >= 0 {
+		return bytes.Clone(text[newline+1:])
 	}
-	return bytes.Clone(text[begin:])
+	return nil
 }
 
 // hasLine reports whether the lease file has this line, below the header.

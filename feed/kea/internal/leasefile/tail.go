@@ -25,7 +25,7 @@ type FollowRun struct {
 	sending     *FileIndex // of the resync that is being sent; nil: none is
 	resyncDue   bool
 	nextAttempt time.Time
-	lastAttempt time.Time //
+	lastAttempt time.Time
 	pause       time.Duration
 	resyncErr   error // why the last attempt failed
 
@@ -76,14 +76,13 @@ func (s *FollowRun) step() error {
 func (s *FollowRun) tryResync() error {
 	s.resyncDue, s.resyncErr, s.lastAttempt = false, nil, s.Clock()
 	err := s.makeResync()
-	var lost *chainBreak
-	switch {
+	switch lost, isBreak := errors.AsType[*chainBreak](err); {
 	case err == nil:
 		s.pause = resyncPause
 		s.addCount(func(c *FollowCounts) { c.Resyncs++ })
 	case s.isFatal(err):
 		return err
-	case errors.As(err, &lost):
+	case isBreak:
 		s.resyncDue = true
 		if s.Tail != nil && s.Tail.Broken == lost {
 			err = s.reportChain()

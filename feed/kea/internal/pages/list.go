@@ -315,11 +315,7 @@ func (p *PagePace) isIdle(ctx context.Context) bool {
 		return false
 	}
 	n, err := p.Control.Received(ctx)
-	if err != nil {
-		p.noStatistic = true
-		return false
-	}
-	idle := p.known && n == p.received
-	p.received, p.known = n, true
+	idle := err == nil && p.known && n == p.received
+	p.received, p.known, p.noStatistic = n, true, err != nil
 	return idle
 }

@@ -77,7 +77,7 @@ type pushWatch struct {
 	more    bool // Kea has granted more since
 }
 
-// count is how many pushes have come. It is read before Kea is asked how many leases it has granted, because Kea counts before it pushes.
+// count returns the number of pushes. Call it before Kea is asked how many leases it has granted, because Kea counts before it pushes.
 func (w *pushWatch) count() uint64 {
 	if w.pushes == nil {
 		return 0

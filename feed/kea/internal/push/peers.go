@@ -150,9 +150,6 @@ type wrongServers struct {
 func (f *wrongServers) add(conn uint64, from string) (isNew bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.open == nil {
-		f.open = map[uint64]string{}
-	}
 	isNew, f.open[conn], f.last = f.last != from, from, from
 	return isNew
 }

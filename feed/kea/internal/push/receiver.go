@@ -67,7 +67,8 @@ var _ input.Pusher = (*Receiver)(nil)
 // NewReceiver returns a Receiver. It starts nothing.
 func NewReceiver(c Config) *Receiver {
 	return &Receiver{Queue: &Queue{config: c, ready: input.NewSignal()}, LongRequests: make(chan struct{}, MaxLongRequests),
-		config: c, kea: c.Kea, report: c.Report, user: sha256.Sum256([]byte(c.User)), password: sha256.Sum256([]byte(c.Password))}
+		wrongServers: wrongServers{open: map[uint64]string{}},
+		config:       c, kea: c.Kea, report: c.Report, user: sha256.Sum256([]byte(c.User)), password: sha256.Sum256([]byte(c.Password))}
 }
 
 // HasTwoSenders implements input.Pusher.

@@ -76,9 +76,8 @@ func (e *FieldError) Unwrap() error { return e.Err }
 
 // NewFieldError returns a *FieldError whose text has the beginning of the value.
 func NewFieldError(field string, err error, value []byte) error {
-	const most = 64 // octets of a value worth showing
-	if len(value) > most {
-		return &FieldError{field, fmt.Errorf("%w: %q…", err, value[:most])}
+	if start := Clip(value); len(start) < len(value) {
+		return &FieldError{field, fmt.Errorf("%w: %q…", err, start)}
 	}
 	return &FieldError{field, fmt.Errorf("%w: %q", err, value)}
 }

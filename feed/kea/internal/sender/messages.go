@@ -124,7 +124,7 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 		if next == merge.Nobody {
 			return nil
 		}
-		return r.sink.Flush(ctx) // the cluster need not wait for the list
+		return r.sink.Flush(ctx) // the Journal's leases must not wait for the list
 	}
 	r.strays.End(r.Kea.Log)
 	r.repaired.Store(r.lostAtBegin)

@@ -40,9 +40,6 @@ type linkPrefix struct {
 }
 
 func (t *prefixTable) add(p netip.Prefix, l *binding.Link) {
-	if t.has == nil {
-		t.has = map[linkPrefix]bool{}
-	}
 	t.has[linkPrefix{l, p}], t.has[linkPrefix{nil, p}] = true, true
 	if !slices.Contains(t.bits, p.Bits()) {
 		t.bits = append(t.bits, p.Bits())
@@ -61,8 +58,8 @@ func (t *prefixTable) contains(l *binding.Link, p netip.Prefix) bool {
 
 // Begin begins the count of a resync. links is empty if Kea's configuration is not known; all means that Kea has no other links.
 func (s *Counter) Begin(links []binding.Link, all bool, reserved keaconfig.Reservations) {
-	s.reserved = reserved
-	s.links, s.prefixes, s.pools, s.allKnown, s.count = map[string]*binding.Link{}, prefixTable{}, prefixTable{}, all && len(links) > 0, 0
+	s.links, s.reserved, s.allKnown, s.count = map[string]*binding.Link{}, reserved, all && len(links) > 0, 0
+	s.prefixes, s.pools = prefixTable{has: map[linkPrefix]bool{}}, prefixTable{has: map[linkPrefix]bool{}}
 	for i := range links {
 		l := &links[i]
 		s.allKnown = s.allKnown && len(l.Names) > 0
