@@ -66,7 +66,7 @@ type Gap struct {
 // ListNeeded reports that a Journal should be compared with Kea's list. Sending it never blocks.
 type ListNeeded struct{}
 
-// ReceiptRequest, of capacity 1, is sent a channel that is closed when the cluster has acknowledged all earlier messages.
+// ReceiptRequest has capacity 1. The sender puts a channel into it that is closed when the cluster has acknowledged all earlier messages.
 type ReceiptRequest chan (<-chan struct{})
 
 // Question asks for the lease of one address.
