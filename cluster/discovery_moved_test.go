@@ -5,7 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // While a node is away, all others move, and then it moves itself: its log has only addresses at which nobody is, and nobody knows its own.

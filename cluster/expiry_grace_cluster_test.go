@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // TestLeadersWaitForAgents stops the cluster for longer than some leases last. The next leader waits for the agent of these leases: for the first

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // restoreReleased restores the snapshot of the released version into a data directory.

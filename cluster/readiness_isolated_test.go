@@ -7,7 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // TestIsolatedIsTold: a node that reaches no majority says so long before its answers are too old, leader or follower; those who

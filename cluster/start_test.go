@@ -24,8 +24,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/health"
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // gatedMachine is a state machine that waits before it restores, and before it applies, until the gate is opened.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // requireAnswers ends the test unless Raft answers everybody; all nodes have stopped. It reads the stacks of the whole process, so the test

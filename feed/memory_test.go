@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestPendingIsBoundedInMemory: Config.MaxPending bounds what is kept in memory too, also when every batch is a single change, as

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // drawHashedLog is a random log in which the level is raised somewhere and checkpoints, as leaders propose them, follow.

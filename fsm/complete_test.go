@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/store"
-	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/proof"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestGoldenOfLevel10 goes on from the snapshot of level 9 with what came with level 10: proofs, and overdue leases.

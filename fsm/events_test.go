@@ -10,10 +10,10 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/leaseevent"
-	"github.com/leasehold/leasehold/internal/rapidtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/rapidtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 func eventsAfter(l *leaseevent.Log, p leaseevent.Position) (all []leaseevent.Event) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/store"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestLongestLeaseOfAnEnd: an entry may have the time from level 10 on, with and without the age of the data.

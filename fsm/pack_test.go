@@ -11,8 +11,8 @@ import (
 	"github.com/klauspost/compress/s2"
 	"pgregory.net/rapid"
 
-	"github.com/leasehold/leasehold/internal/rapidtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/rapidtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // leaseEntry is a sealed log entry with so many leases.

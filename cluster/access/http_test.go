@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 func TestWhoMayReadWhatOverHTTP(t *testing.T) {

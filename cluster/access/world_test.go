@@ -21,9 +21,9 @@ import (
 	"github.com/leasehold/leasehold/cluster/access"
 	"github.com/leasehold/leasehold/cluster/audit"
 	"github.com/leasehold/leasehold/cluster/mtls"
-	"github.com/leasehold/leasehold/internal/catest"
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/logtest"
+	"github.com/leasehold/leasehold/internal/test/catest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/logtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/leasehold/leasehold/cluster/audit"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

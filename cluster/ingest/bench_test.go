@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // BenchmarkFeed feeds new leases over loopback to a single node, directly and through one that passes the session on, until each

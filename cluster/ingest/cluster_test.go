@@ -18,9 +18,9 @@ import (
 	"github.com/leasehold/leasehold/cluster/rpc"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/randtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
-	"github.com/leasehold/leasehold/internal/waittest"
+	"github.com/leasehold/leasehold/internal/test/randtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 

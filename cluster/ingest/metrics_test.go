@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/testing/protocmp"
 
-	"github.com/leasehold/leasehold/internal/logtest"
+	"github.com/leasehold/leasehold/internal/test/logtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 

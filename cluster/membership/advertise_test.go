@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // A name that is a loopback address on the machine itself, as Debian's 127.0.1.1, is told once, and not told to others.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/logtest"
-	"github.com/leasehold/leasehold/internal/waittest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/logtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
 )
 
 // member is a node whose part in the gossip a test has in its hands.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/logtest"
-	"github.com/leasehold/leasehold/internal/waittest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/logtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
 )
 
 // harmful are the streams that end memberlist 0.6.

@@ -6,8 +6,8 @@ import (
 	"net"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/waittest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
 )
 
 // keys are keys for tests: each is made of one number.

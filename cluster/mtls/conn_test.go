@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/keyfile"
-	"github.com/leasehold/leasehold/internal/logtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/logtest"
 )
 
 func TestEachModeMeetsEachMode(t *testing.T) {

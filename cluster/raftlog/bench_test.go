@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // BenchmarkOpen opens logs of 256 MiB, of entries of two sizes: what a start costs before anything is read of the log, and how

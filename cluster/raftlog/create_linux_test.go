@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestOpenAfterCreationRanOutOfSpace lets the first Open fail after each page that it writes. With enough space, the next Open must succeed.

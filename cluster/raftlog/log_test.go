@@ -15,9 +15,9 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/randtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/randtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 func openTest(t testing.TB, path string) *Log {

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestNewestSnapshotStaysNoted notes an older snapshot after a newer one, as happens when a node's own ends after the leader's.

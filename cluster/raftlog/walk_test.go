@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestInspectionFindsWhatBboltWouldPanicOn damages the structure of a file. bbolt's scan for free pages may then panic in a separate

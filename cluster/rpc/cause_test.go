@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster"
-	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/notfresh"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 func TestCauseOfNotFreshDoesNotDependOnTheText(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
 )

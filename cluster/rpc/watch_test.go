@@ -7,7 +7,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestStopEndsHealthWatchers sees that a server that stops ends the watchers of its health itself, and does not wait for them.

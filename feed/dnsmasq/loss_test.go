@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestWhatDnsmasqForgot: a lease that the file lacks has ended if dnsmasq went on writing it, and is kept if it may have forgotten it.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestRecallKeepsRelays: a lease file that is read once beside a running agent has no relays, but that agent's state file has them. Of it nothing is

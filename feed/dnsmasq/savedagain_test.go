@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestLeaseFileSavedAgain: however people and Windows save a lease file, it says the same. One whose last line has no end may have been cut in

@@ -14,7 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestBackupLacksOneClient: dnsmasq has no script, and gets a backup that lacks only its newest client. That has the same text as the file

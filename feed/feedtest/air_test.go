@@ -17,7 +17,7 @@ import (
 	other "github.com/insomniacslk/dhcp/dhcpv6"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // Air is what the messages of any number of clients go through: the link itself for clients on the server's link, a relay for

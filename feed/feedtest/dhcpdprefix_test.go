@@ -16,7 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestDHCPDPrefixAlone: a client that has a prefix and no address is on the link whose prefix6 has the prefix, though dhcpd, without the recipe,

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
-	"github.com/leasehold/leasehold/internal/randtest"
+	"github.com/leasehold/leasehold/internal/test/randtest"
 )
 
 // pushAndPull is the flags of an agent that Kea pushes to, and that compares all leases so often.

@@ -21,7 +21,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/hosted"
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // network4 is a cluster with sites that are served by Kea (read from its file, and from its pushes), by a pair of ISC dhcpd, and by dnsmasq.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // Kea is an ISC Kea DHCPv6 server on a host. Its process, once started, is embedded: Kill, Stop, Output, …

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestReplacedWhileDHCPDRuns: somebody edits the lease file, and dhcpd goes on writing to the one that it has open. What it writes there counts, also

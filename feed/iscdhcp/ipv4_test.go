@@ -15,7 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // at4 is a time of the day of the recordings of dhcpd -4.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 func TestReadConfig(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestLeaseFileThroughAPipe: people read a compressed lease file with `zcat FILE |` and /dev/stdin. Otherwise they are told to do that.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/doorbell"
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 const ofIPv4 = "lease 192.0.2.10 {\n  ends never;\n  binding state active;\n}\n"

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestLeaseOfANetwork: the cluster gets the lease that was renewed last, in whatever order the lines come, and when that ends, the one before.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestWhatKeaTakesIsRead: kea-dhcp6 -t takes each of these, started in the folder above the file. A part that cannot be a link costs only itself.

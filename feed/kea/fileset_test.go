@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/randtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/randtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // setContents are the leases of an opened set, read naively.

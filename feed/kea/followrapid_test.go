@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // randomJourney is what a server does, at random: it writes rows at once and in two pieces, crashes in a row or beside one, rotates,

@@ -19,8 +19,8 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/leasetest"
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // TestLeaseFileThatKeaDoesNotWrite: both files are named, and the same file by another path is none of these.

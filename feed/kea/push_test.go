@@ -13,7 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/push"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 func TestWhatElseAPeerMayAsk(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // BenchmarkPush is requests a second with one lease each on one connection, as Kea sends them, down to a sink that acknowledges at

@@ -14,7 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/push"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // instantHandler answers without a cluster: everything that is put is acknowledged. The rows are kept.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/push"
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/waittest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
 )
 
 // dial is a connection to a rig's listener, that is closed at the end.

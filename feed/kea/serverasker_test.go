@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/pages"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 func newAsker(c keastate.Config) *pages.Asker {

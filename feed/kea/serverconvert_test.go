@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // inOneNetwork are prefixes that Kea takes for different ones, and routers do not.

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/sender"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestPushesShareBatches: those that Kea does not wait for are sent together, while earlier ones are on their way; one that it waits for

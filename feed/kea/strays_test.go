@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestLeasesOfSubnetsNumberedAgain has the same leases beside configurations that number their subnets in other ways. What a lease of a

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	iana "github.com/insomniacslk/dhcp/dhcpv6"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // TestEverythingDueIsFound has so many clients that their pages lie three nodes deep. Those in the first pages end first, and these pages go;

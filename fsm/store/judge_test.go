@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/proof"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // checkMemory returns an error unless each page and leaf that the pools have handed out is in a tree, kept for a view, or free. The garbage

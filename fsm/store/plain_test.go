@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/rapidtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/rapidtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // TestPlainClientsAreThoseOfNext: a walk that AppendPlain and Next share comes to the same clients as one of Next alone, also where places

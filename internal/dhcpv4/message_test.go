@@ -15,7 +15,7 @@ import (
 
 	other "github.com/insomniacslk/dhcp/dhcpv4"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 func unhex(s string) []byte {

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/catest"
-	"github.com/leasehold/leasehold/internal/errtest"
 	"github.com/leasehold/leasehold/internal/keyfile"
+	"github.com/leasehold/leasehold/internal/test/catest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 func TestNoPartOfAJoinedFileIsSkipped(t *testing.T) {

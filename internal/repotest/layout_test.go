@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 const module = "github.com/leasehold/leasehold"

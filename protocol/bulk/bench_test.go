@@ -7,7 +7,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // listen is a loopback listener that the server under test closes.

@@ -3,8 +3,8 @@ package bulk
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/waittest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 

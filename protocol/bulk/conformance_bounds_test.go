@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
-	"github.com/leasehold/leasehold/internal/waittest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
 )
 
 // RFC 5460 7.1: octets that trickle do not renew the time in which a message must be there.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 func TestRule11DiscardedMessages(t *testing.T) {

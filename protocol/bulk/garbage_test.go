@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
-	"github.com/leasehold/leasehold/internal/waittest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
 )
 
 // descriptors is how many file descriptors the process has open; ok is false where the system does not tell.

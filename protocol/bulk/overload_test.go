@@ -18,7 +18,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/watch"
-	"github.com/leasehold/leasehold/internal/randtest"
+	"github.com/leasehold/leasehold/internal/test/randtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	subscriber "github.com/leasehold/leasehold/protocol/requestor"

@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/leasehold/leasehold/internal/slowtest"
-	"github.com/leasehold/leasehold/internal/waittest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
 )
 
 // Only a little of a long answer that nobody reads waits in the kernel, which may have to keep it for hundreds of vanished relays.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 

@@ -12,9 +12,9 @@ import (
 	other "github.com/insomniacslk/dhcp/dhcpv6"
 	"pgregory.net/rapid"
 
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/rapidtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/rapidtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )

@@ -6,8 +6,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/leasehold/leasehold/internal/rapidtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/rapidtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 

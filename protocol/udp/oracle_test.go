@@ -9,7 +9,7 @@ import (
 	other "github.com/insomniacslk/dhcp/dhcpv6"
 	"github.com/insomniacslk/dhcp/iana"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestOtherDecoderAgrees reads what comes over the socket with another project's decoder, field by field, and writes it again.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // drawn is a history of a group that does everything at one moment, as clients would see it whose operations take up to wide

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // BenchmarkWriteWhileDeleting writes an entry every 5 ms, as the leader of a busy cluster does: first while old entries are deleted that

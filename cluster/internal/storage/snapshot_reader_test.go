@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestSnapshotOfANewerVersionIsRefusedFirst changes the version in a snapshot: the node refuses it before Raft, which would write to the directory, runs.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestFailedSnapshotDoesNotCount begins snapshots that are never finished. The log's growth still counts from the last finished one, so that the next

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestSnapshotThatNobodyMayOpenIsNotDamaged looks at a whole snapshot when the process has no file descriptor left: nobody must be

@@ -9,7 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/feed/text"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestSavedAgain: however people and Windows save a configuration, it says the same.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/bench"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // TestBenchTellsWhatNodesDid runs a small benchmark. Its notes name the nodes' work, so the metrics that it reads are there.

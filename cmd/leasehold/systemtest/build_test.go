@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // building is held during each build. Two builds at the same time would both compile what the later one can take from Go's cache.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/events"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/logtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/logtest"
 )
 
 // inBackground runs a command until kill is called, or the test ends.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
-	"github.com/leasehold/leasehold/internal/randtest"
+	"github.com/leasehold/leasehold/internal/test/randtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 

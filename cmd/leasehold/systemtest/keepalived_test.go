@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // virtual is the address that the nodes share in these tests.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // TestKeepalivedMovesOnlyWhenItMust: once for each planned stop, never back, and not for a delay that a leader outlasts. It does leave a

@@ -9,7 +9,7 @@ import (
 	other "github.com/insomniacslk/dhcp/dhcpv6"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // pageRelayID is the relay-id of pageClient's relay, hex.

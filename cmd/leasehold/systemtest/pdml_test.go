@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // Defects of the dissector (tshark 4.0) on correct messages. Each has a proof: a packet made from the RFC's text that it

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // TestAskedAtTheAck asks a follower for each lease at the instant of its DHCPACK, as a CMTS does. No lease gets a "no": not in a healthy

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
-	"github.com/leasehold/leasehold/internal/randtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/randtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 	"github.com/leasehold/leasehold/protocol/udp"
 )
 

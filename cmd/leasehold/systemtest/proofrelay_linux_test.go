@@ -12,7 +12,7 @@ import (
 	"github.com/insomniacslk/dhcp/iana"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // dhcpStep is a message of a client, in either family.

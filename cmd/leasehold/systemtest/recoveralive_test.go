@@ -7,7 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestRecoverSeesNodesThatWantTLS: of three nodes that take TLS alone one is dead and one runs. A recovery on the third would begin a second

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
-	"github.com/leasehold/leasehold/internal/randtest"
-	"github.com/leasehold/leasehold/internal/slowtest"
+	"github.com/leasehold/leasehold/internal/test/randtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // routesHistory checks the router's table after each step, and each change on the way.

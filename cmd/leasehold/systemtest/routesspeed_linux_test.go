@@ -18,7 +18,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // BenchmarkRoutes measures `leasehold routes` with 100,000 prefixes from a node on the same machine: its memory as a service, and the time

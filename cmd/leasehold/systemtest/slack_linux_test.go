@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestTimerSlack starts a node with Linux's default, and with a timer slack that an operator has chosen, and looks at each of its threads.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestClusterIsRestoredFromASnapshot: a cluster is saved, goes on, and is lost as a whole. One node is restored from the file, the others

@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/internal/randtest"
+	"github.com/leasehold/leasehold/internal/test/randtest"
 )
 
 // TestSubscribersUnderFaults lets subscribers, with filters of every kind, follow a cluster of real processes whose leases change in every

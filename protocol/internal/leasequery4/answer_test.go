@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/dhcpv4"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/protocol/internal/leasequery4"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )

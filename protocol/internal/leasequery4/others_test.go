@@ -17,7 +17,7 @@ import (
 	other "github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // The queries that ISC dhcpd got are sent to a node that has the leases of its answers.

@@ -14,7 +14,7 @@ import (
 
 	other "github.com/insomniacslk/dhcp/dhcpv4"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/protocol/udp"
 )
 

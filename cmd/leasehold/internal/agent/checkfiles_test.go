@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/feed/kea"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestCheckFilesSaysWhatTheAgentWould: `config check --feed` reads the DHCP servers' files, and says good only if the agent can use the leases.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestCheckedUpstreamStarts: `config check --feed` says good only where `leasehold feed` starts, also of a DUID with few colons.

@@ -19,8 +19,8 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/logtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/logtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	lq "github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/internal/certificate"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestInitKeepsAnotherClustersOperator: who begins a second cluster reads that it is new, and the printed command does not replace the first one's key unasked.

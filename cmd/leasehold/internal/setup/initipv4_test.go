@@ -8,7 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 const dualStack = "n1=192.0.2.1 n2=192.0.2.2 n3=192.0.2.3 --kea kea=192.0.2.3 --isc-dhcp isc=192.0.2.9 --relays 198.51.100.0/24"

@@ -3,7 +3,7 @@ package keaconfig
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 func TestLongestLease(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 func server6(members string) *FlatConfig { return Plain("test", []byte(`{"Dhcp6": {`+members+`}}`)) }

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
-	"github.com/leasehold/leasehold/internal/errtest"
-	"github.com/leasehold/leasehold/internal/waittest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
 )
 
 func TestFileThatWasReplacedBeforeTheStart(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // Repository returns the module's root folder, which holds docs and deploy. It is the nearest folder with a go.mod above the test.

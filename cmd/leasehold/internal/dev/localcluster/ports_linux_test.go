@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestHeldPortIsListenedOnByItsNodeOnly: a node may listen on its ports, again and again, while nobody else is given one of them.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/internal/certificate"
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestEnsuredCertificateLasts: a machine that gets its files again gets a certificate that the others believe, and one that they believe stays.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/errtest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 var owners = Owners{NodeUser: 11, NodeGroup: 12, AgentGroup: 13, RoutesUser: 14, RoutesGroup: 15}
