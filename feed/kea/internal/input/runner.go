@@ -29,6 +29,14 @@ func (s Signal) Raise() {
 	}
 }
 
+// Clear takes the signal back, if it is raised.
+func (s Signal) Clear() {
+	select {
+	case <-s:
+	default:
+	}
+}
+
 // Runner runs a Reader, and starts it again after a failure.
 type Runner struct {
 	Reader    Reader

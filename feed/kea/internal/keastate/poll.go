@@ -32,6 +32,7 @@ type poller struct {
 
 	mu       sync.Mutex
 	watchers map[chan Status]bool
+	cancel   context.CancelFunc // ends the newest poll; nil before the first
 }
 
 // Watch returns a channel with the result of the newest poll, until stop is called. The first poll comes after a whole interval.
@@ -44,7 +45,9 @@ func (s *State) Watch() (polls <-chan Status, stop func()) {
 	return c, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		delete(p.watchers, c)
+		if delete(p.watchers, c); len(p.watchers) == 0 && p.cancel != nil {
+			p.cancel() // its failure would be reported after a list that has succeeded
+		}
 		p.changed.Raise()
 	}
 }
@@ -69,9 +72,11 @@ func (s *State) Poll(ctx context.Context) {
 				timer.advance()
 			}
 		case <-due:
-			status := s.AskStatus(ctx)
-			timer.notePoll(status.Err != nil || status.Health.Behind())
-			s.poller.publish(status)
+			poll := s.poller.beginPoll(ctx)
+			if status := s.AskStatus(poll); poll.Err() == nil {
+				timer.notePoll(status.Err != nil || status.Health.Behind())
+				s.poller.publish(status)
+			}
 		}
 	}
 }
@@ -99,11 +104,21 @@ func (s *State) AskStatus(ctx context.Context) Status {
 func (p *poller) isWatched() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	select {
-	case <-p.changed:
-	default:
-	}
+	p.changed.Clear()
 	return len(p.watchers) > 0
+}
+
+// beginPoll returns a context that ends when no input watches any more.
+func (p *poller) beginPoll(ctx context.Context) context.Context {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.cancel != nil {
+		p.cancel()
+	}
+	if ctx, p.cancel = context.WithCancel(ctx); len(p.watchers) == 0 {
+		p.cancel()
+	}
+	return ctx
 }
 
 func (p *poller) publish(status Status) {

@@ -69,6 +69,8 @@ func New(c Config) *State {
 func (s *State) BeginRun() {
 	s.problems.Put(unreachable.With(""))
 	s.poller.failed.Store(false)
+	s.poller.failures.Store(0)
+	s.PollSoon.Clear()
 }
 
 // NoteAnswer records the result of a command to Kea. It logs when commands begin to fail, and when they work again.

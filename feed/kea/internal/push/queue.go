@@ -128,7 +128,9 @@ func (q *Queue) Release(p *input.Push, acknowledged bool) {
 	q.mu.Lock()
 	q.rows, q.octets = q.rows-p.Count, q.octets-p.Octets
 	q.mu.Unlock()
-	if acknowledged && q.stalled.Swap(false) {
+	if !acknowledged {
+		q.span.from = time.Time{}
+	} else if q.stalled.Swap(false) {
 		q.config.Kea.Log.Info("the cluster acknowledges again; pushes from Kea are again answered when it has their leases")
 	}
 }
@@ -159,7 +161,7 @@ func (s *span) extend(p *input.Push, valid uint32, lost uint64) {
 
 func (s *span) completeUntil(lost uint64) time.Time {
 	at := s.to.Add(-input.LateAfter) // later pushes on other connections may not have arrived yet
-	if lost != s.lost || s.longest == 0 || at.Sub(s.from) < s.longest {
+	if lost != s.lost || s.longest == 0 || s.from.IsZero() || at.Sub(s.from) < s.longest {
 		return time.Time{}
 	}
 	return at
