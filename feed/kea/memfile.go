@@ -162,7 +162,7 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	return nil
 }
 
-// read reads Kea's lease files. The caller must close the run, also after an error; the run may then be nil.
+// read opens and indexes Kea's lease files. The caller must close the returned run even after an error; closing a nil run is safe.
 func (m *Memfile) read(ctx context.Context, sink feed.Sink) (*memfileRun, error) {
 	files, err := m.open(ctx)
 	if err != nil {

@@ -21,7 +21,7 @@ type memfileRun struct {
 	ctx      context.Context
 	memfile  *Memfile
 	opened   []leasefile.LeaseFile
-	now      time.Time // by which leases have expired
+	now      time.Time // leases that have expired by this time are not sent
 	reported int
 }
 
@@ -50,7 +50,7 @@ func (p *memfileRun) close() error {
 	return leasefile.CloseFiles(p.opened)
 }
 
-// isOutdated reports whether Kea has written to its lease files since they were read, or has begun a new one. A pipe cannot be read again.
+// isOutdated reports whether Kea has written to its lease files since they were read, or has begun a new file. It ignores pipes, which cannot be read again.
 func (p *memfileRun) isOutdated() bool {
 	return slices.ContainsFunc(p.memfile.config.Files, func(path string) bool {
 		now, err := os.Stat(path)

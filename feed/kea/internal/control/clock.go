@@ -12,7 +12,7 @@ const MaxSkewError = 3 * time.Second
 // request and the arrival, which are far apart when Kea is busy. So each answer gives a range, and DateClock keeps the intersection.
 type DateClock struct {
 	mu        sync.Mutex
-	low, high time.Duration // of Kea's clock minus ours
+	low, high time.Duration // the lower and upper bound of Kea's clock minus ours
 	some      bool
 }
 
@@ -25,7 +25,7 @@ func (c *DateClock) Note(date, asked, received time.Time) {
 		c.low, c.high = max(c.low, low), min(c.high, high)
 		return
 	}
-	c.low, c.high, c.some = low, high, true // the first, or one of the clocks was set
+	c.low, c.high, c.some = low, high, true // this is the first answer, or one of the clocks was set
 }
 
 // Skew returns Kea's clock minus this machine's; ok is false while it is not known.

@@ -19,7 +19,7 @@ type Page struct {
 	Family scan.Family
 	Rows   []record.Row
 	Listed int                 // leases of the page, also those that cannot be read
-	Bad    []*scan.RecordError // of those
+	Bad    []*scan.RecordError // the errors of the leases that cannot be read
 	Unread record.Unread       // the leases of Bad
 	Cursor string              // the last lease's address as Kea writes it, from which the next page goes on
 	Asked  time.Time           // before Kea was asked
@@ -69,7 +69,7 @@ func (p *Page) Read(arguments json.RawMessage, place string) error {
 	return nil
 }
 
-// leaseAddress returns a lease's address exactly as Kea has written it, or nothing if it has no valid one.
+// leaseAddress returns a lease's address exactly as Kea has written it. It returns "" if the lease has no valid address.
 func leaseAddress(text []byte) string {
 	var l struct {
 		Address string `json:"ip-address"`

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// Kea answers no client while it serializes its configuration, also for a hash. So the next request waits this many times as long as the last took.
+// Kea answers no client while it serializes its configuration or hashes it. The pause before the next request is the last request's duration times:
 const (
 	hashRest    = 100 // for a routine check
 	unknownRest = 10  // after a lease has shown an unknown subnet
 )
 
-// configWatch notices that Kea's configuration has changed without a reload: by subnet6-add and its relatives, or in a configuration
-// database.
+// configWatch notices that Kea's configuration has changed without a reload. Commands such as subnet6-add cause such changes, and so do edits in a
+// configuration database.
 type configWatch struct {
 	mu      sync.Mutex
-	hash    string    // of the configuration that was read last; empty: Kea has none (before 2.4)
+	hash    string    // the hash of the configuration that was read last; empty if Kea reports no hash (before 2.4)
 	unknown bool      // a lease has named a subnet that this configuration lacks
 	asked   time.Time // when Kea last serialized its configuration
 	took    time.Duration
-	changes uint64 // that were noticed
+	changes uint64 // the number of changes noticed so far
 }
 
 // UnknownSubnet notes that one of Kea's leases is in a subnet that its configuration did not have when it was read.
@@ -53,7 +53,7 @@ func (c *Control) ConfigChanged(ctx context.Context) bool {
 	return changed
 }
 
-// note takes Kea's answer to config-get or config-hash-get, and returns the hash in it.
+// note stores the hash and the timing of Kea's answer to config-get or config-hash-get. It returns the hash.
 func (w *configWatch) note(r reply) string {
 	var content struct {
 		Hash string `json:"hash"`

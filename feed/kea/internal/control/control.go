@@ -55,25 +55,25 @@ type transport interface {
 // Answer is Kea's answer before it is parsed.
 type Answer struct {
 	Body   []byte
-	Status int       // of HTTP; 0 without
-	date   time.Time // of Kea's clock, in whole seconds; zero: there is none
+	Status int       // the HTTP status; 0 on a unix socket
+	date   time.Time // the HTTP Date header: Kea's time in whole seconds; zero if the answer has no date
 }
 
 // Control is a client of Kea's command API. It is safe for concurrent use.
 type Control struct {
 	Config    ControlConfig
 	transport transport
-	service   bool // name the server in each command: a control agent needs that, and Kea ignores it
+	service   bool // whether each command names its server in "service"; a control agent needs the name, and Kea ignores it
 
 	Family     scan.SourceFamily // the address family of the source; see Identify
 	Prefer     scan.SourceFamily // the server that a control agent is asked for while Family is unknown
-	identified atomic.Int64      // the pid of the Kea that Identify has asked; -1: it is not known; 0: there was none
+	identified atomic.Int64      // the pid of the Kea that Identify last asked; -1 if that pid is unknown, 0 before Identify first succeeds
 
 	clock     DateClock
 	reloads   reloadCounter
 	watch     configWatch
 	Last      atomic.Pointer[Health] // Kea's latest status; nil: none yet
-	PairState atomic.Pointer[string] // in Kea's last answer; nil or empty: it had none
+	PairState atomic.Pointer[string] // the HA state in Kea's last answer; nil or empty if the answer had no HA state
 }
 
 // NewControl returns a Control. It opens no connection. The error wraps ErrConfig.
@@ -128,7 +128,7 @@ func (c *Control) Ask(ctx context.Context, command string, arguments any) (reply
 	return c.ask(ctx, family, family.Spell(command), arguments)
 }
 
-// ask is Ask for the server of a family.
+// ask works like Ask, but sends the command to the server of the given family.
 func (c *Control) ask(ctx context.Context, family scan.Family, command string, arguments any) (reply, error) {
 	request := struct {
 		Command   string   `json:"command"`
@@ -186,7 +186,7 @@ func ParseReply(command string, a Answer) (reply, error) {
 	return r, nil
 }
 
-// decodeOne decodes an answer of Kea: an object, or the only element of a list.
+// decodeOne decodes an answer of Kea. The answer is a JSON object, or a list with exactly one object.
 func decodeOne(text []byte, into any) error {
 	if trimmed := strings.TrimLeft(string(text[:min(len(text), 64)]), " \t\r\n"); strings.HasPrefix(trimmed, "[") {
 		var list []json.RawMessage

@@ -72,7 +72,7 @@ func (e *CommandError) Is(target error) bool {
 func (e *CommandError) ok() bool { return e.Status == 0 || e.Status == http.StatusOK }
 
 func newCommandError(command string, status int, r reply) *CommandError {
-	const most = 300 // octets of a text worth showing
+	const most = 300 // the maximum number of octets of Kea's text that the error shows
 	e := &CommandError{Command: command, Status: status, Result: r.result, Text: strings.ToValidUTF8(r.text[:min(len(r.text), most)], "?")}
 	switch {
 	case errors.Is(e, ErrUnsupported) && strings.HasPrefix(command, "lease"):

@@ -45,9 +45,9 @@ func (c *Control) Identify(ctx context.Context) error {
 	return nil
 }
 
-// probe sends a command to the server of one family, and returns the family of the server that answers. Both servers have the commands of
-// lease_cmds for both families, but each has only its own statistics. The listener of the HA hook may forbid statistics; it then also forbids the
-// other family's pages.
+// probe sends a command to the server of one family, and returns the family of the server that answers. It asks for a statistic, because each server has
+// only its own statistics, while both have all commands of lease_cmds. The listener of the HA hook may forbid statistics. Then probe asks for pages of
+// leases, because that listener also forbids the other family's pages.
 func (c *Control) probe(ctx context.Context, asked scan.Family) (scan.Family, error) {
 	other := asked.Other()
 	name := other.Spell("pkt6-received")

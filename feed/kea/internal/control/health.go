@@ -16,14 +16,14 @@ type Health struct {
 	Pid      int64
 	Started  timeRange        // when the process began
 	Reloaded timeRange        // when its configuration was read
-	reloads  uint64           // how often the Control has seen it read its configuration
-	syncs    uint64           // how often the Control has seen it catch up with its HA partner
+	reloads  uint64           // how often the Control has seen Kea read its configuration
+	syncs    uint64           // how often the Control has seen Kea catch up with its HA partner
 	Pairs    []HARelationship // of the HA hook; none without it
 	Contact  time.Time        // since this time, each partner has reported the same HA state as Kea's own; zero: one has not
 	Leases   string           // the lease file that it writes; empty: it does not say (before 3.0), or has none
 }
 
-// timeRange is an instant that is known within bounds.
+// timeRange has the earliest and the latest possible time of an event.
 type timeRange struct{ earliest, latest time.Time }
 
 // TimeRangeOf returns when an event was, whose age Kea has given in whole seconds.
@@ -87,7 +87,7 @@ func (c *Control) Health(ctx context.Context) (Health, error) {
 	return h, err
 }
 
-// noteHealth stores h in Last, unless another goroutine has got a newer answer. It returns h with its field syncs.
+// noteHealth stores h in Last, unless another goroutine has stored a newer answer. It returns h with the field syncs filled in.
 func (c *Control) noteHealth(h Health) Health {
 	for {
 		last := c.Last.Load()
@@ -174,7 +174,7 @@ func (c *Control) askStatus(ctx context.Context) (Health, error) {
 	return h, nil
 }
 
-// askHeartbeat sends ha-heartbeat. A Kea without the HA hook has no pairs. One that forbids the command has one pair, of unknown state.
+// askHeartbeat gets the status with ha-heartbeat. The result has no pair if Kea lacks the HA hook, and one pair of unknown state if Kea forbids the command.
 func (c *Control) askHeartbeat(ctx context.Context) (Health, error) {
 	r, err := c.Ask(ctx, "ha-heartbeat", nil)
 	switch {

@@ -17,8 +17,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// configRest: unless Kea reloads, its configuration is cached for this many times as long as config-get took. Kea answers no client while it
-// returns thousands of subnets, and with the command API alone there is a resync every minute.
+// configRest sets how long Kea's configuration is cached: configRest times the duration of config-get, or until Kea reloads. Kea answers no client while
+// it returns thousands of subnets, and a source that has only the command API makes a resync every minute.
 const configRest = 600
 
 // LinkReader gets Kea's links from the command API, or from the configuration file if the API does not return them.
@@ -33,7 +33,7 @@ type LinkReader struct {
 
 	Reserved  keaconfig.Reservations // as of the last read
 	NoUpdates bool                   // as of the last read: see ErrNoUpdates
-	setup     input.Setup            // as of the last read
+	setup     input.Setup            // what the last read found about Kea's partners and lease times
 
 	Refusal string // why the last read could not get the links; empty: it got them, or has no input for them
 	Notice  string // the text of NoRelayData, as of the last read; empty: Kea stores relay data
@@ -42,7 +42,7 @@ type LinkReader struct {
 	Last    struct {
 		links   []binding.Link
 		of      Health
-		changes uint64 // see configWatch
+		changes uint64 // the number of changes that configWatch had noticed before links were read
 		at      time.Time
 		Took    time.Duration
 	}
@@ -65,7 +65,7 @@ func (s *LinkReader) ReadCached(ctx context.Context, h Health) (links []binding.
 	return links, known, err
 }
 
-// logChanges logs what is wrong with Kea's configuration, if it is not the same as the last time.
+// logChanges logs a message about Kea's configuration, unless the message repeats the previous one.
 func (s *LinkReader) logChanges(level slog.Level, message string, args ...any) {
 	if text := fmt.Sprint(append(args, message)...); text != s.logged {
 		s.logged = text
@@ -143,7 +143,7 @@ func (s *LinkReader) Report(set *problem.Set) {
 	set.Put(NoRelayData.With(s.Notice))
 }
 
-// recordsRelays matches a configuration that has Kea record relays: all, or those of a network or a subnet.
+// recordsRelays matches a configuration in which Kea stores relay data, either globally or for a shared network or a subnet.
 var recordsRelays = regexp.MustCompile(`"store-extended-info"\s*:\s*true`)
 
 // ErrNoUpdates says that Kea's configuration turns off pushes. Kea's manual does so for servers that share a database.
@@ -202,7 +202,7 @@ func (c *Control) Configuration(ctx context.Context) (*keaconfig.FlatConfig, err
 	return keaconfig.Plain(command, r.Arguments), nil
 }
 
-// machineID identifies the machine on which Kea runs. With a nil Control that is this one.
+// machineID identifies the machine on which Kea runs. If c is nil, it identifies the local machine.
 func (c *Control) machineID() string {
 	if c != nil {
 		if u, err := url.Parse(c.Config.URL); err == nil && !keaconfig.IsLocal(u.Hostname()) {

@@ -10,10 +10,10 @@ import (
 
 // Memory keeps the feed.Statement.Memory of Kea's lists, from one resync to the next. It is used by one goroutine at a time.
 type Memory struct {
-	number  uint64    // 0: the next resync gets a new one
-	of      Health    // at the newest resync
-	doubted bool      // its database has lost leases since it loaded them
-	loaded  uint64    // the last result of load
+	number  uint64    // the current feed.Statement.Memory; if it is 0, the next resync gets a new number
+	of      Health    // Kea's status at the newest resync
+	doubted bool      // Kea's database has lost leases since Kea loaded them
+	loaded  uint64    // the last result of the function load that Begin and Reloaded are given
 	asked   time.Time // when load was called
 }
 
@@ -74,7 +74,7 @@ func (h *Health) restartedSince(before Health) bool {
 	return h.Process && before.Process && (h.Pid != before.Pid || h.Started.After(before.Started))
 }
 
-// loadedSince reports whether Kea has loaded its leases since the status before.
+// loadedSince reports whether Kea has loaded its leases again, by a restart or a reload, between the older status before and h.
 func (h *Health) loadedSince(before Health) bool {
 	return h.restartedSince(before) || h.Process && before.Process && (h.reloads != before.reloads || h.Reloaded.After(before.Reloaded))
 }

@@ -51,8 +51,8 @@ func (v *Monitor) Compare(h Health) (change string) {
 // Paired reports whether an HA partner may wait for this Kea, as of the last check.
 func (v *Monitor) Paired() bool { return v.Last.Paired() }
 
-// driftDivisor allows Kea's clock to be slower than ours by a thousandth. A clock that loses more can look like a reload, which costs a
-// resync.
+// driftDivisor allows Kea's clock to be slower than ours by a thousandth. If Kea's clock is even slower, the drift can look like a reload, and causes a
+// needless resync.
 const driftDivisor = 1000
 
 // reloadCounter counts how often Kea has read its configuration. Kea reports only how many whole seconds ago that was, and a slow answer
@@ -62,11 +62,11 @@ type reloadCounter struct {
 	mu     sync.Mutex
 	count  uint64
 	pid    int64
-	latest time.Time // the lowest timeRange.latest of the answers about the counted reload
+	latest time.Time // the latest possible time of the last counted reload, according to all answers so far
 	noted  time.Time // when the last answer came
 }
 
-// note takes Kea's answer that it read its configuration so many seconds ago, and returns how many reloads were seen so far.
+// note records a status in which Kea says how many seconds ago it read its configuration. It returns the number of reloads seen so far.
 func (c *reloadCounter) note(pid int64, asked, received time.Time, seconds int64) uint64 {
 	reloaded := TimeRangeOf(asked, received, seconds)
 	c.mu.Lock()

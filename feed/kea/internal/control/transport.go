@@ -84,7 +84,7 @@ var ErrReplyTooLong = fmt.Errorf("%w: too long", ErrReply)
 // unixTransport opens a connection for each command, because Kea closes it after the answer.
 type unixTransport struct {
 	path    string
-	longest int // octets of an answer
+	longest int // the maximum length of an answer, in octets
 }
 
 func (u *unixTransport) closeIdle() {}
@@ -104,7 +104,7 @@ func (u *unixTransport) roundTrip(ctx context.Context, command []byte) (a Answer
 	return Answer{Body: body}, preferContextError(ctx, err)
 }
 
-// preferContextError returns the error of ctx if that has caused err, and else err.
+// preferContextError returns ctx.Err() if err is not nil and ctx has ended. Otherwise it returns err.
 func preferContextError(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
 		return ctx.Err()

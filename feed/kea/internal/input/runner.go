@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/retry"
 )
 
-// After Read has returned an error, readFailed lasts until a resync begins, and readStale until it ends.
+// The problems after Read has returned an error: readFailed lasts until the next resync begins, and readStale lasts until that resync ends.
 var (
 	readFailed = problem.Problem{About: "the reading of Kea's leases", Code: problem.Fault, MissesLeases: true}
 	readStale  = problem.Problem{About: readFailed.About, Code: problem.Lagging, MissesLeases: true, Text: "no resync has ended since reading failed"}

@@ -61,19 +61,19 @@ type configReader struct {
 	json     scan.Reader
 	links    []binding.Link
 	warnings []Warning
-	ids      map[uint32]int // offset of the subnet that has an id
-	labels   map[string]int // offset of the link that has a label
+	ids      map[uint32]int // maps each subnet id to the offset of its subnet in the text
+	labels   map[string]int // maps each label to the offset of its link in the text
 }
 
-// subnet is a subnet's part of a link.
+// subnet has what one subnet of the configuration contributes to a link.
 type subnet struct {
 	prefix        netip.Prefix
-	id            uint32 // 0: none given
+	id            uint32 // 0 if the configuration gives no id
 	relays        []netip.Addr
 	pools         []netip.Prefix
-	ranges        []serverconf.Range // of addresses
+	ranges        []serverconf.Range // the address pools
 	title         string
-	byInterfaceID bool // its relays may then have any link-address
+	byInterfaceID bool // Kea selects the subnet by interface-id, so its relays may have any link-address
 }
 
 func (c *configReader) failAt(offset int, format string, args ...any) error {
@@ -128,7 +128,7 @@ func (c *configReader) server(key []byte) error {
 	return c.json.Skip()
 }
 
-// subnetLink reads a subnet that is a link of its own.
+// subnetLink reads one subnet, and adds a link that has only this subnet.
 func (c *configReader) subnetLink() error {
 	at := c.json.Offset()
 	s, err := c.subnet()
@@ -213,7 +213,7 @@ func (c *configReader) id() (uint32, error) {
 // spaces removes spaces and tabs from a subnet's prefix, as Kea does before it reads it.
 var spaces = strings.NewReplacer(" ", "", "\t", "")
 
-// plainPrefix removes from a prefix what Kea accepts and netip does not: spaces, and zeros before the length.
+// plainPrefix removes spaces from a prefix, and leading zeros from its length. Kea accepts both, but netip does not.
 func plainPrefix(text []byte) string {
 	plain := spaces.Replace(string(text))
 	address, length, _ := strings.Cut(plain, "/")

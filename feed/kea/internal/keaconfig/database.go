@@ -29,11 +29,11 @@ const SubnetsElsewhere = `links may be missing, because Kea has subnets in a dat
 type Database struct {
 	Known    bool   // whether there is a configuration
 	Kind     string // of lease-database: memfile, mysql, postgresql
-	volatile bool   // a memfile that is only in memory
+	volatile bool   // Kea keeps its leases only in memory (a memfile with "persist": false)
 	Name     string // of the memfile or the SQL database; empty: Kea's default
 	host     string
 	port     uint64
-	folder   string // of the memfile, unless Name is absolute; empty: Kea's default
+	folder   string // the memfile's folder, used unless Name is absolute; empty for Kea's default folder
 
 	family scan.Family
 

@@ -16,7 +16,7 @@ import (
 // Limits on a configuration, with everything that it includes.
 const (
 	MaxConfigOctets = 64 << 20
-	maxNested       = 10 // includes within includes; Kea's own limit
+	maxNested       = 10 // the maximum depth of nested includes; Kea has the same limit
 	maxIncludes     = serverconf.MaxIncludes
 )
 
@@ -53,17 +53,17 @@ type FlatConfig struct {
 	Text   []byte
 	Want   scan.Family // the server whose part is read; 0: see Server
 	pieces []piece
-	path   string // of the outermost file
+	path   string // the path of the main configuration file
 
 	includes int
 }
 
 // piece is a contiguous part of the text that comes from one file.
 type piece struct {
-	start  int // in the text
+	start  int // where the piece begins in FlatConfig.Text
 	file   string
 	source []byte
-	offset int // in source
+	offset int // where the piece begins in source
 }
 
 // Flatten makes one text of Kea's configuration file and those that it includes. Includes with a relative name are looked up
@@ -126,7 +126,7 @@ func (f *FlatConfig) add(file string, source []byte, depth int) error {
 	return nil
 }
 
-// stringLength returns the length of the string literal at the start of b. An unterminated one ends with its line.
+// stringLength returns the length of the string literal at the start of b. A literal without a closing quote ends at the end of its line.
 func stringLength(b []byte) int {
 	for i := 1; i < len(b); i++ {
 		switch b[i] {
@@ -141,7 +141,7 @@ func stringLength(b []byte) int {
 	return len(b)
 }
 
-// blankOut replaces all but newlines by spaces, so that lines and columns stay the same.
+// blankOut replaces every octet except newlines by a space, so that line and column numbers stay the same.
 func blankOut(b []byte) {
 	for i := range b {
 		if b[i] != '\n' {
@@ -150,7 +150,7 @@ func blankOut(b []byte) {
 	}
 }
 
-// include appends the file of the include directive at an offset, and returns the length of the directive.
+// include handles the include directive at the offset at: it appends the included file, and returns the length of the directive.
 func (f *FlatConfig) include(file string, source []byte, at, depth int) (int, error) {
 	fail := func(format string, args ...any) (int, error) {
 		return 0, &ConfigError{placeIn(file, source, at), fmt.Errorf("%w: "+format, append([]any{ErrInclude}, args...)...)}
@@ -190,9 +190,9 @@ func placeIn(file string, source []byte, offset int) Place {
 	return Place{file, bytes.Count(before, []byte{'\n'}) + 1, len(before) - bytes.LastIndexByte(before, '\n')}
 }
 
-// guessFileKind names the kind of a file that is no Kea configuration.
+// guessFileKind describes a file that is not a Kea configuration, for an error message.
 func guessFileKind(source []byte) string {
-	const most = 40 // octets worth showing
+	const most = 40 // the maximum number of octets to quote
 	line, _, _ := bytes.Cut(source, []byte{'\n'})
 	switch {
 	case len(line) == 0:

@@ -46,7 +46,7 @@ func (c *configReader) sharedNetwork4() error {
 	return err
 }
 
-// finish4 makes the pools of a DHCPv4 subnet. Its link has no relays, because Kea does not keep a lease's giaddr.
+// finish4 computes the pools of a DHCPv4 subnet. The subnet's link gets no relays, because Kea does not keep a lease's giaddr.
 func (c *configReader) finish4(at int, s *subnet) {
 	var leftOut int
 	if s.pools, leftOut = serverconf.Pools(s.prefix, s.ranges); leftOut > 0 {

@@ -45,7 +45,7 @@ func ReadReservations(flat *FlatConfig) Reservations {
 	return all
 }
 
-// readHost appends what one element of reservations reserves.
+// readHost reads one element of "reservations", and appends its addresses and prefixes to the given slice.
 func readHost(r *scan.Reader, to *[]netip.Prefix) error {
 	ipv4 := func() error {
 		text, err := r.String()

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// sameFile reports whether two paths lead to one file, or will when there is one: Kea takes it away for a moment when it rotates it.
+// sameFile reports whether two paths lead to the same file. The file need not exist, because it is missing for a moment while Kea rotates it.
 func sameFile(a, b string) bool {
 	a, b = BehindLinks(a), BehindLinks(b)
 	return a == b || sameInode(a, b) || filepath.Base(a) == filepath.Base(b) && sameInode(filepath.Dir(a), filepath.Dir(b))
@@ -48,14 +48,14 @@ func Absent(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// mounted reports whether a file is on another file system than the machine itself. Then Kea may write it under another
-// path, on another machine.
+// isMounted reports whether a file is on a file system other than the root file system. Then Kea may run on another machine, and write the file under
+// another path.
 func isMounted(path string) bool {
 	var file, root syscall.Stat_t
 	return syscall.Stat(path, &file) == nil && syscall.Stat("/", &root) == nil && file.Dev != root.Dev
 }
 
-// newer reports whether the file a was written later than b, or only a is there.
+// isNewer reports whether file a was written later than file b, or a exists and b does not.
 func isNewer(a, b string) bool {
 	x, err := os.Stat(a)
 	if err != nil {

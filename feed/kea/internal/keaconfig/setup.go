@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// readMembers is r.Members, but skips a value that is no object: the parameters of a hook may be anything.
+// readMembers works like r.Members, but skips a value that is not an object. The parameters of a hook may have any type.
 func readMembers(r *scan.Reader, m scan.Members) error {
 	if r.Next() != '{' {
 		return r.Skip()
@@ -57,7 +57,7 @@ func ReadServerName(text *FlatConfig) (n feed.ServerName) {
 	return n
 }
 
-// readPair reads one relationship of the HA hook. It returns no name if Kea has no partner in it, or is only a backup.
+// readPair reads one relationship of the HA hook, and returns Kea's own name in it. The name is empty if Kea has no partner there, or is only a backup.
 func readPair(r *scan.Reader) (own string, err error) {
 	mode, roles := "", map[string]string{}
 	peer := func() error {
@@ -73,10 +73,10 @@ func readPair(r *scan.Reader) (own string, err error) {
 	return own, err
 }
 
-// defaultLifetime is Kea's valid-lifetime in both families, in seconds.
+// defaultLifetime is Kea's default valid-lifetime for DHCPv4 and DHCPv6, in seconds.
 const defaultLifetime = 7200
 
-// lifetimes matches at every level: server, shared network, subnet and client class.
+// lifetimes matches valid-lifetime and max-valid-lifetime at every level: server, shared network, subnet and client class.
 var lifetimes = regexp.MustCompile(`"(?:max-)?valid-lifetime"\s*:\s*(\d+)`)
 
 // LongestLease returns the longest finite lease time that Kea's configuration allows, in seconds.

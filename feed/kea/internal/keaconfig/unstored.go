@@ -47,8 +47,8 @@ func FindUnstored(text *FlatConfig, d Database, leases string, asked bool) strin
 	return ""
 }
 
-// hasPoolID reports whether a lease file has the column that Kea 2.2 lacks. Kea 2.6, whose cache is off by default, and Kea 3 write the same
-// header.
+// hasPoolID reports whether a lease file has the column pool_id, which Kea 2.2 lacks. The column does not prove Kea 3: Kea 2.6 writes the same header,
+// and its cache is off by default.
 func hasPoolID(leases string) bool {
 	if info, err := os.Stat(leases); err != nil || !info.Mode().IsRegular() {
 		return false
@@ -63,7 +63,7 @@ func hasPoolID(leases string) bool {
 	return bytes.Contains(header, []byte("pool_id"))
 }
 
-// limit is what a scope says of one of the cache's two limits.
+// limit is the setting of "cache-threshold" or "cache-max-age" in one scope: unset, off (zero) or on (above zero).
 type limit uint8
 
 const (
@@ -72,7 +72,7 @@ const (
 	on
 )
 
-// cacheScope is the server, a shared network or a subnet.
+// cacheScope has the lease cache settings of the server, of a shared network or of a subnet.
 type cacheScope struct {
 	threshold, maxAge limit
 	subnet            bool
@@ -103,8 +103,8 @@ func (s *cacheScope) read(r *scan.Reader) error {
 	return readMembers(r, scan.Members{"cache-threshold": number(&s.threshold), "cache-max-age": number(&s.maxAge), "subnet6": scopes(true), "shared-networks": scopes(false)})
 }
 
-// caches reports whether a subnet of the scope uses the cache, given the limits that the scope inherits. Either limit turns the cache on, and
-// either turns it off.
+// caches reports whether any subnet in the scope uses the lease cache. The arguments are the limits that the scope inherits. A subnet uses the cache if
+// at least one limit is on and neither limit is off.
 func (s *cacheScope) caches(threshold, maxAge limit) bool {
 	threshold, maxAge = cmp.Or(s.threshold, threshold), cmp.Or(s.maxAge, maxAge)
 	for i := range s.inner {

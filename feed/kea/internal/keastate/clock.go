@@ -25,8 +25,8 @@ type Clock struct {
 
 	mu       sync.Mutex
 	lastLead time.Duration
-	lastSkew *time.Duration // at the last CheckKeaStep
-	lastStep int64          // when a clock was set last, in seconds since 1970 by the new time; 0: never
+	lastSkew *time.Duration // the skew at the last CheckKeaStep; nil until a skew is known
+	lastStep int64          // when either clock was last set, in seconds since 1970 as that clock showed afterwards; 0 if never
 }
 
 // Skew returns Kea's clock minus this machine's clock: as the command API reports it, or else as estimated from the pushes.
@@ -99,7 +99,7 @@ func (c *Clock) MayHaveDeleted(r *record.Row) bool {
 type SkewEstimate struct {
 	mu                      sync.Mutex
 	spanBegan               time.Time
-	current, previous       time.Duration // the highest skews of this span and of the one before
+	current, previous       time.Duration // the highest skew in the current one-minute span, and in the previous span
 	hasCurrent, hasPrevious bool
 	outlier                 time.Duration // a skew that no second report has confirmed
 	hasOutlier              bool

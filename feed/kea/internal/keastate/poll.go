@@ -24,7 +24,7 @@ type Status struct {
 	Failures uint64 // the number of failed polls so far. It shows a failure also to a watcher that has missed its Status
 }
 
-// poller has the inputs that watch Kea's status.
+// poller passes the result of each poll of Kea's status to the inputs that watch it.
 type poller struct {
 	failures atomic.Uint64
 	failed   atomic.Bool  // the last poll has failed
@@ -100,7 +100,7 @@ func (s *State) AskStatus(ctx context.Context) Status {
 	return status
 }
 
-// isWatched reports whether any input watches. That covers all changes so far, so it takes back their signal.
+// isWatched reports whether any input watches Kea's status. It also clears the signal changed, because the result includes all changes so far.
 func (p *poller) isWatched() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

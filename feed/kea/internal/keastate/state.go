@@ -41,7 +41,7 @@ type State struct {
 	Unread   UnreadLeases
 	PollSoon input.Signal // raise it when Kea may have stopped, started or changed
 
-	setup    atomic.Pointer[input.Setup] // as it was read last; nil: not tried yet
+	setup    atomic.Pointer[input.Setup] // the setup that was read last; nil before the first attempt to read it
 	problems problem.Set
 	failures atomic.Uint64
 	poller   poller

@@ -14,12 +14,12 @@ import (
 
 // UnreadLeases has the leases that Kea has and the agent cannot read, for feed.Proof.LeftOut. It is safe for concurrent use.
 type UnreadLeases struct {
-	inUse atomic.Bool // keeps Remove free of locks until a lease is left out
+	inUse atomic.Bool // whether any unreadable lease may be recorded; while it is false, Remove takes no lock
 
 	mu    sync.Mutex
-	all   *look.LeftOut // nil: none
-	since *look.LeftOut // those that were found since the newest resync began; nil: none. They replace all when it ends
-	why   string        // the reason for the newest one
+	all   *look.LeftOut // all unreadable leases; nil if there are none
+	since *look.LeftOut // the unreadable leases found since the newest resync began, or nil; EndResync replaces the field all by this set
+	why   string        // why the most recently added lease cannot be read
 }
 
 func (u *UnreadLeases) add(p netip.Prefix, until time.Time, why string) {
@@ -74,7 +74,7 @@ func (u *UnreadLeases) List(now time.Time) (prefixes []netip.Prefix, why string)
 	return u.all.Prefixes(now), u.why
 }
 
-// notice says how many leases are left out, and why; empty: none is.
+// notice returns a text that says how many leases are left out, and why. It returns "" if no lease is left out.
 func (u *UnreadLeases) notice(now time.Time) string {
 	prefixes, why := u.List(now)
 	if len(prefixes) == 0 {

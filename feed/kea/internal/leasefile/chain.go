@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// maxChained is the most files that may wait to be read while Kea goes on rotating. Each keeps a descriptor, and its space on the disk.
+// maxChained is the maximum number of rotated files that may wait to be read. Each waiting file holds a descriptor and disk space.
 const maxChained = 16
 
 // maxAbsence is how long the lease file may be missing before that is a problem.
@@ -27,23 +27,23 @@ type FileChain struct {
 	Clock func() time.Time
 	Path  string
 	Files []*FileCursor // the first is being read; the last had the name at the last check
-	held  []*FileCursor // read to their end, and kept open because a resync reads them again
-	holds bool          // whether files that were read to their end are held
+	held  []*FileCursor // files that were read to their end, and stay open because a resync reads them again
+	holds bool          // whether nextFile keeps a finished file open in held, instead of closing it
 
 	Broken  *chainBreak // not nil: the file that has the name now may not succeed the last one
-	missing time.Time   // since when no file has the name; zero: one has
-	removed bool        // somebody other than Kea has removed it
+	missing time.Time   // since when no file exists at Path; zero while a file exists there
+	removed bool        // somebody other than Kea has removed the lease file
 
 	reportedBreak, reportedRemoval bool
 }
 
-// chainBreak is why a chain cannot be continued.
+// chainBreak says why a FileChain cannot be continued.
 type chainBreak struct {
 	reason        string
-	at            time.Time            // when it was noticed
+	at            time.Time            // when the break was noticed
 	mayLackLeases bool                 // whether Kea may know leases that its files do not have
-	read          scan.PrecedingOctets // the last octets that were read before the file was truncated or rewritten; none: it was not
-	rewritten     bool                 // whether it was truncated or rewritten
+	read          scan.PrecedingOctets // the last octets read before the file was truncated or rewritten; empty for other breaks
+	rewritten     bool                 // whether the file was truncated or rewritten
 }
 
 func (g *chainBreak) Error() string { return g.reason }
@@ -93,8 +93,8 @@ func (c *FileChain) checkRead(from scan.Position) error {
 	return err
 }
 
-// breakOff breaks the chain because the read position is lost. Lines that Kea appends later are still read: if the file has lost its header, no
-// resync can read them.
+// breakOff marks the chain as broken because the read position is lost. Reading continues at the offset size, so lines that Kea appends later are still
+// read. This matters if the file has lost its header, because then no resync can read those lines.
 func (c *FileChain) breakOff(size int64, why string) {
 	last := c.Files[len(c.Files)-1]
 	c.Broken = &chainBreak{reason: why, at: c.Clock(), mayLackLeases: true, read: last.Next.Trace, rewritten: true}
@@ -119,8 +119,8 @@ func (c *FileChain) noteAbsence(last *FileCursor) error {
 	return fmt.Errorf("look at lease file %s: %w", c.Path, fs.ErrNotExist)
 }
 
-// addSuccessor adds the file that now has the name, if it is the direct successor of last. It opens the file first. If last has the suffix .1 after
-// that, Kea cannot have rotated twice, because it never replaces a file .1.
+// addSuccessor adds the file that is now at c.Path to the chain, if that file directly follows last. It opens the new file before it checks. If last
+// then still has the suffix .1, Kea cannot have rotated twice, because Kea never replaces a .1 file.
 func (c *FileChain) addSuccessor(last *FileCursor) error {
 	file, err := c.Disk.Open(c.Path)
 	switch {
@@ -140,8 +140,8 @@ func (c *FileChain) addSuccessor(last *FileCursor) error {
 	return errors.Join(err, file.Close())
 }
 
-// checkSuccessor breaks the chain unless the file that was just opened succeeds last. It also does after lease6-write, which writes Kea's memory to
-// a new file: last then has the suffix .bak, and LFC has not run since. If the folder cannot be listed, a lease6-write cannot be ruled out.
+// checkSuccessor breaks the chain unless the newly opened file directly follows last. That is so after one rotation, or after lease6-write (which dumps Kea's leases
+// to a new file and renames last to .bak) if LFC has not run since. If the folder cannot be listed, a lease6-write cannot be ruled out, so the chain breaks.
 func (c *FileChain) checkSuccessor(last *FileCursor) error {
 	rotated, err := c.hasName(last, c.Path+".1")
 	if err != nil {
@@ -176,8 +176,8 @@ func (c *FileChain) hasName(last *FileCursor, name string) (bool, error) {
 	return err == nil && os.SameFile(info, last.info), nil
 }
 
-// findBackups reports whether lease6-write has replaced last, and whether it has replaced a successor that was never seen (again). The command
-// renames the old file to .bak and a number. Such a successor was written later than last.
+// findBackups looks at the files that lease6-write has renamed to .bak plus a number. replaced is true if last is such a file. again is true if another
+// such file is at least as new as last: then lease6-write has replaced a file that the chain never saw.
 func (c *FileChain) findBackups(last *FileCursor) (replaced, again bool, err error) {
 	names, err := c.Disk.Siblings(c.Path + ".bak")
 	if err != nil {
@@ -200,7 +200,7 @@ func (c *FileChain) findBackups(last *FileCursor) (replaced, again bool, err err
 	return replaced, again, nil
 }
 
-// isKeaBackup reports whether lease6-write has made a file name with this ending. It adds a number to .bak, which people rarely do.
+// isKeaBackup reports whether a file name's ending is .bak plus a number. lease6-write makes such names, and people rarely do.
 func isKeaBackup(ending string) bool {
 	number, ok := strings.CutPrefix(ending, ".bak")
 	return ok && number != "" && strings.Trim(number, "0123456789") == ""

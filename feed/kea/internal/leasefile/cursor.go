@@ -16,7 +16,7 @@ import (
 // FileCursor is an open lease file and how far it was read.
 type FileCursor struct {
 	File    LeaseFile
-	info    fs.FileInfo    // which file it is
+	info    fs.FileInfo    // identifies the file, for os.SameFile
 	Columns record.Columns // zero until the header was read
 	Next    scan.Position  // where the next read begins
 	known   int64          // the errors of lines before this offset were reported already
@@ -53,7 +53,7 @@ func (r *FileCursor) isAtRest() bool {
 	return err == nil && time.Since(info.ModTime()) > Rest
 }
 
-// beatLines is the number of lines between two calls of the function beat of Each.
+// beatLines is how many lines Each reads between two calls of its callback beat.
 const beatLines = 4096
 
 // Each continues to read the file, at most up to the offset end, and calls f for each line except the header and empty lines. A line that is too

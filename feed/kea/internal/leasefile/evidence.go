@@ -23,21 +23,21 @@ type Evidence struct {
 	kea *keastate.State
 
 	mu         sync.Mutex
-	newest     int64     // transaction in the file, in seconds since 1970
+	newest     int64     // the newest transaction in the file, in seconds since 1970
 	listed     int64     // newest transaction that Kea has listed since the file last grew
-	since      time.Time // when listed was first newer, or the follower last read something
+	since      time.Time // when listed first became newer than the file, or when the follower last read something
 	waits      bool      // the follower waits for the cluster, and so may be behind
 	unreadable bool      // the file has a line that may have the newest lease
-	grown      bool      // since the last call of ListIsDue
-	alive      bool      // it has grown since Kea last loaded its leases
-	loggedDead bool      // that it is dead
+	grown      bool      // the file has grown since the last call of ListIsDue
+	alive      bool      // the file has grown since Kea last loaded its leases
+	loggedDead bool      // the log already says that the file is dead
 
 	// Only ListIsDue uses these fields.
-	granted        int64     // the number of leases that Kea had given; below 0: not known
-	grantedAt      time.Time // when that was read
+	granted        int64     // how many leases Kea had given at the time grantedAt; negative if unknown
+	grantedAt      time.Time // when granted was read from Kea
 	lastList       time.Time // when a list was last due, or the run began
-	lastUrgentList time.Time // when it was last due because of unwrittenGrant
-	unwrittenGrant bool      // Kea has given a lease since, and the file has not grown
+	lastUrgentList time.Time // when a list was last due because of unwrittenGrant
+	unwrittenGrant bool      // Kea has given a lease, but the file has not grown
 }
 
 // NewEvidence returns an Evidence that has seen nothing yet.
@@ -89,14 +89,14 @@ func (e *Evidence) noteReload() {
 	e.alive = false
 }
 
-// mayBeDead reports whether the file is dead, or may be: guessed says that Kea's configuration does not name the file's folder.
+// mayBeDead reports whether Kea may not be writing this file. The argument guessed means that Kea's configuration does not name the file's folder.
 func (e *Evidence) mayBeDead(guessed bool) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.listed > e.newest || guessed && !e.alive
 }
 
-// trouble returns the text of deadFile; empty: the file is not known to be dead. It logs when this changes.
+// trouble returns the text for the problem deadFile, or "" if the file is not known to be dead. It logs when the file becomes dead or alive again.
 func (e *Evidence) trouble() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -130,7 +130,7 @@ func OpenWithHeader(ctx context.Context, d disk, path string) ([]LeaseFile, erro
 	return OpenSet(ctx, d, path)
 }
 
-// openNames opens those of Kea's lease files that exist; the others are nil.
+// openNames opens the named files, and returns one element for each name. The element is nil if the file does not exist.
 func openNames(d disk, names []string) ([]LeaseFile, error) {
 	files := make([]LeaseFile, len(names))
 	for i, name := range names {
@@ -155,7 +155,7 @@ func openHint(err error) string {
 	return ""
 }
 
-// sameFiles reports whether each name still belongs to the file that was opened by it.
+// sameFiles reports whether each name still refers to the file that was opened under that name.
 func sameFiles(d disk, names []string, files []LeaseFile) (bool, error) {
 	for i, name := range names {
 		now, err := d.Stat(name)

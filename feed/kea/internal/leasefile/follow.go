@@ -64,7 +64,7 @@ type Follower struct {
 
 	problems  problem.Set
 	looks     look.Requests[bool]
-	following atomic.Bool // Read runs and makes no resync, so it answers a look at once
+	following atomic.Bool // true while Read runs and is not in a resync; only then can Read answer a look at once
 
 	mu    sync.Mutex
 	count FollowCounts
@@ -187,11 +187,11 @@ type sendError struct{ err error }
 func (e *sendError) Error() string { return e.err.Error() }
 func (e *sendError) Unwrap() error { return e.err }
 
-// replacedFile is the problem of FollowRun.replaced.
+// replacedFile is the problem that is reported while FollowRun.replaced is true.
 var replacedFile = problem.Problem{About: "the replaced lease file", Code: problem.Notice,
 	Text: "the lease file was replaced and has not grown since, so it does not prove that a lease is missing: if Kea ran at that time, restart Kea"}
 
-// abandonedFile is the problem of FollowRun.abandoned.
+// abandonedFile is the problem that is reported while FollowRun.abandoned is true.
 var abandonedFile = replacedFile.With("a DHCP server runs, but does not have the lease file open, so the file does not prove that a lease is " +
 	"missing: if it was replaced while Kea ran, restart Kea")
 
@@ -206,8 +206,8 @@ func (s *FollowRun) isCurrent() bool {
 	return chainIsWhole && !s.resyncDue && !s.replaced && !s.abandoned
 }
 
-// checkAbandoned finds a file that was replaced before this run. Once the answer is no, the run itself sees what happens to the file.
-// It also notes a Kea that keeps running after the run has seen a replacement.
+// checkAbandoned checks whether Kea runs without having the lease file open, which shows that the file was replaced before this run. After the first
+// "no" that check stops, because the run sees later replacements itself. It also sets s.lost if Kea keeps running after such a later replacement.
 func (s *FollowRun) checkAbandoned() {
 	s.lost = s.lost || s.replaced && s.Config.Family.Get() != scan.IPv6 && s.Abandoned(s.Config.Path)
 	if s.abandoned && s.Tail != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// place is where a line begins: the number of its file in the upper 16 bits, its offset below.
+// place is where a line begins. The upper 16 bits are the number of the file, and the lower 48 bits are the offset in that file.
 type place uint64
 
 const (
@@ -31,13 +31,13 @@ type FileIndex struct {
 	Last     map[[16]byte]place // by address alone, as in Kea: an address is never leased and a delegated prefix at once
 	Ends     bool               // whether Last also has lines that say that an address is not leased: true for a Follower
 	shared   shared.Leases[struct{}]
-	ranOut   map[[16]byte]int64       // addresses whose last line has a lease that ran out between since and now: when it did
+	ranOut   map[[16]byte]int64       // the expiry time of each address whose last line has a lease that expired between since and now
 	released map[[16]byte]bool        // IPv4 addresses whose line in Last is a release
-	leased   map[[4]byte]runningLease // the newest running lease of each IPv4 address; nil: not needed
-	since    int64                    // seconds since 1970; 0: ranOut is not needed
+	leased   map[[4]byte]runningLease // the newest running lease of each IPv4 address; nil turns noteOrder off
+	since    int64                    // the start of the period that ranOut covers, in seconds since 1970; if it is 0, ranOut stays empty
 	now      int64
 	Totals   Totals
-	oldest   int64           // transaction of any line, seconds since 1970; 0: none
+	oldest   int64           // the oldest transaction of all lines, in seconds since 1970; 0 if there is none
 	First    *scan.LineError // the first line that is left out, also of those that were reported already
 	Unread   record.Unread   // the leases of the lines that are left out, unless a later line has the same address
 	report   func(*scan.LineError)
@@ -86,7 +86,7 @@ func (s *FileIndex) CheckHeader() error {
 	return nil
 }
 
-// headless is the error for the named file, which has no line. It is an ErrHeader, but its text does not claim that the file is not Kea's.
+// headless is the error for a lease file that has no header line yet; its value is the file's name. It wraps ErrHeader, but does not say that the file is not Kea's.
 type headless string
 
 func (h headless) Error() string {
@@ -139,14 +139,14 @@ func (s *FileIndex) indexLine(i int, line []byte, err error) {
 	}
 }
 
-// runningLease is a lease of a file that has not run out.
+// runningLease describes a lease in the file that has not expired.
 type runningLease struct {
 	transaction uint32 // seconds since 1970
 	overwritten bool   // a later line has an older lease
 }
 
-// noteOrder notes whether a line replaces a running IPv4 lease by an older one. After its connection to the HA partner was cut, Kea stores the
-// late updates of that partner even over newer leases. Threads may swap the lines of neighbouring seconds.
+// noteOrder notes whether a line replaces a running IPv4 lease by an older one. This happens after Kea's connection to its HA partner was cut: Kea stores the
+// partner's late updates even over newer leases. A difference of one second is ignored, because Kea's threads may write such lines out of order.
 func (s *FileIndex) noteOrder(r *record.Row) {
 	if s.leased == nil || !r.IPv4() {
 		return
@@ -163,7 +163,7 @@ func (s *FileIndex) noteOrder(r *record.Row) {
 	}
 }
 
-// hasOverwritten reports whether Kea has lost a running lease in the way that noteOrder finds.
+// hasOverwritten reports whether an older lease has replaced any running IPv4 lease in the file, as recorded by noteOrder.
 func (s *FileIndex) hasOverwritten() bool {
 	for _, l := range s.leased {
 		if l.overwritten {
@@ -173,8 +173,8 @@ func (s *FileIndex) hasOverwritten() bool {
 	return false
 }
 
-// reclaimsReleased reports whether a line of the DHCPv4 server only reclaims a lease that was released. Then the line of the release stays the
-// last one: this one would look like an expiry, which is not reported.
+// reclaimsReleased reports whether the DHCPv4 line r only reclaims a lease that was already released. The index then keeps the line of the release,
+// because r would look like an expiry, and expiries are not sent.
 func (s *FileIndex) reclaimsReleased(key [16]byte, r *record.Row) bool {
 	switch r.State {
 	case record.StateReclaimed:
@@ -187,7 +187,7 @@ func (s *FileIndex) reclaimsReleased(key [16]byte, r *record.Row) bool {
 	return false
 }
 
-// noteNetwork notes what a line says of a delegated prefix, so that EachLastLine knows the newest lease of its network before it gets there.
+// noteNetwork records the lease or the end of a delegated prefix. EachLastLine then knows in advance which lease of each network is the newest.
 func (s *FileIndex) noteNetwork(r *record.Row) {
 	switch {
 	case r.Kind != binding.PD:

@@ -40,20 +40,20 @@ type Input struct {
 	kea      *keastate.State
 	roles    input.Roles
 	links    control.LinkReader // only the goroutine of Read uses it
-	orphan   orphanState        // likewise
-	problems problem.Set        // of the command API and of Kea's configuration
+	orphan   orphanState        // only the goroutine of Read uses it
+	problems problem.Set        // the problems with the command API and with Kea's configuration
 	failed   atomic.Bool        // Read has failed, and no resync has begun since
 	guessed  atomic.Bool        // Kea does not say in which folder its lease file is
 
-	linksStamp  atomic.Pointer[fileStamp] // of Kea's configuration file, from before the links were read
-	lookStamp   fileStamp                 // the one for which CatchUp has last raised staleLinks
+	linksStamp  atomic.Pointer[fileStamp] // the stamp of Kea's configuration file just before the links were read
+	lookStamp   fileStamp                 // the stamp for which CatchUp last raised staleLinks
 	staleLinks  input.Signal
 	configWatch configWatch
 
 	mu       sync.Mutex
 	monitor  *control.Monitor // nil: Kea has no command API
-	lastPoll time.Time        // when the poll began that monitor has seen last
-	failures uint64           // of the last successful poll
+	lastPoll time.Time        // the start time of the last poll that CheckStatus handled
+	failures uint64           // Status.Failures as of the last successful poll
 }
 
 var _ input.Journal = (*Input)(nil)
@@ -216,10 +216,10 @@ func (in *Input) checkUnreported(ctx context.Context, send input.Send) (resync b
 	return in.monitor != nil && in.kea.Control.ConfigChanged(ctx)
 }
 
-// fileStamp changes when a file is written.
+// fileStamp is a file's modification time and size. It changes when the file is written.
 type fileStamp struct{ modified, size int64 }
 
-// stampOf returns the zero stamp for a file that does not exist.
+// stampOf returns the stamp of a file, or the zero stamp if the file does not exist.
 func stampOf(path string) fileStamp {
 	info, err := os.Stat(path)
 	if err != nil {

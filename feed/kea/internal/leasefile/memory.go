@@ -15,9 +15,9 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// newBegin describes the resync that is made from Kea's lease files. Kea has lost nothing since the last resync if only Kea has written
-// to the files, and has not rotated them. LFC always leaves a compacted file. If that is missing, the other files have only the newest
-// leases.
+// newBegin returns the Begin message for a resync from Kea's lease files. The resync keeps the previous memory (see feed.Statement) only if Kea alone
+// has written to the files since the last resync, and has not rotated them. LFC always leaves a compacted file. If that file has disappeared, the resync
+// is partial, because the other files have only the newest leases.
 func (t *resync) newBegin() *input.Begin {
 	first := t.memory == 0
 	if first {
@@ -41,12 +41,12 @@ func (t *resync) newBegin() *input.Begin {
 	return b
 }
 
-// lostNothing reports whether Kea's lease files have certainly lost no lease since the last resync. After a rotation that is unknown: if
-// somebody has removed a lease from the files that were set aside, it looks as if LFC had left it out. That does no harm, because each end
-// was sent when Kea wrote it.
+// lostNothing reports whether Kea's lease files have certainly lost no lease since the last resync. After a rotation it returns false, because a lease
+// that somebody removed from the older files looks like a lease that LFC left out. Returning false does no harm, because the end of each lease was sent
+// when Kea wrote it.
 //
-// An editor may have written the current file. Then it still has the last line that was read, and all its lines are readable. A backup, or
-// a copy that was cut short, lacks that line.
+// An editor may have saved the current file without loss. Then the file still has the last line that was read, and all its lines are readable. A backup,
+// or a copy that was cut short, lacks that line.
 func (t *resync) lostNothing(recalled, asideUnchanged bool) bool {
 	if t.rotated || !asideUnchanged {
 		return false
@@ -92,20 +92,20 @@ func statAll(files []LeaseFile) (out []fs.FileInfo) {
 	return out
 }
 
-// isUnchanged reports whether nobody has written to a lease file that was set aside.
+// isUnchanged reports whether a and b describe the same file, with the same size and modification time.
 func isUnchanged(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
 // Past is what one run that follows Kea's lease file leaves to the next run in the same process. After a restart of the agent it is empty.
 type Past struct {
-	memory     uint64 // see feed.Statement; 0: there was no run
-	compacted  bool   // for this and the next three fields see FollowRun
+	memory     uint64 // the last run's feed.Statement.Memory; 0 if there was no run
+	compacted  bool   // this field and the next four are copies of the FollowRun fields with the same names
 	aside      []fs.FileInfo
 	rotated    bool
 	lastResync int64
 	replaced   bool
-	file       fs.FileInfo // the current lease file then; nil: it was not followed to the end
+	file       fs.FileInfo // the lease file that the last run was reading; nil if that run did not follow it to the end
 	read       scan.Position
 }
 
@@ -122,8 +122,8 @@ func (s *FollowRun) savePast() {
 	}
 }
 
-// restorePast takes over the memory of the run before, if that run followed the current lease file to its end. Otherwise nobody saw whether Kea
-// copied all leases into this file.
+// restorePast takes over the previous run's memory (see feed.Statement), if that run followed the current lease file to its end. Otherwise it restores
+// nothing, because no run saw whether Kea copied all leases into this file.
 func (s *FollowRun) restorePast(current *FileCursor) {
 	past := s.Config.Past
 	if past == nil || past.memory == 0 || past.file == nil || !os.SameFile(past.file, current.info) {

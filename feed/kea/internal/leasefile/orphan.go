@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// pushedPause is the time between two lists of a Kea whose file is an orphan, and that pushes. They are needed because pushes may be lost.
+	// pushedPause is the time between two lists if Kea does not write the followed file but sends pushes. Lists are still needed, because pushes may be lost.
 	pushedPause = 5 * time.Minute
 	// AbandonedAfter is the time without a write after which the lease file counts as abandoned by Kea. It is longer than the pause between two
 	// attempts to follow the file, so that one attempt sees each write.
@@ -23,11 +23,11 @@ const (
 type orphanState struct {
 	reason   string    // the last reported reason why Kea does not write the file
 	listed   time.Time // when a list was last requested for that reason
-	followed bool      // whether it has ever been the file that Kea writes
+	followed bool      // whether Kea has ever been found to write the followed file
 }
 
-// checkOrphan returns an error if Kea's status or configuration shows that Kea does not write the lease file. It then requests a list, at each
-// attempt to follow the file. So the cluster has the leases while the operator looks for the right file. A Kea that pushes is asked less often.
+// checkOrphan returns an error if Kea's status or configuration shows that Kea does not write the lease file. It then also requests a list of Kea's leases,
+// so that the cluster has them while the operator looks for the right file. It requests a list at each call, or once in pushedPause if Kea sends pushes.
 func (in *Input) checkOrphan(ctx context.Context, send input.Send) error {
 	o, d, reported := &in.orphan, in.links.Database, ""
 	if in.monitor != nil {
@@ -61,7 +61,7 @@ func (in *Input) checkOrphan(ctx context.Context, send input.Send) error {
 
 // configWatch is what configChanged remembers.
 type configWatch struct {
-	hash  [sha256.Size]byte // of Kea's configuration file, with what it includes, or of why it cannot be read
+	hash  [sha256.Size]byte // the hash of Kea's configuration file with its includes, or of the error from reading it
 	moved time.Time         // when configChanged last reported that Kea writes another file
 }
 
@@ -89,9 +89,9 @@ func (in *Input) configChanged() bool {
 	return true
 }
 
-// hasMovedTo reports whether Kea has begun to use the database d instead of the followed lease file. If d is another file, that file then exists.
-// If d is no file, only the age of the old file shows it: Kea writes that file until it is restarted. With a Lister the file is not needed, so the
-// result is then true.
+// hasMovedTo reports whether Kea has begun to use the database d instead of the followed lease file. If d is another file, Kea has moved when that file
+// exists. If d is not a file, Kea has moved when the old file is no longer written; Kea writes it until a restart. With a Lister the old file is not
+// needed, so its age is not checked and the result is true.
 func (in *Input) hasMovedTo(d keaconfig.Database) bool {
 	if other := d.OtherFile(in.kea.LeaseFile); other != "" {
 		return !keaconfig.Absent(other)

@@ -15,8 +15,8 @@ import (
 type resync struct {
 	*FollowRun
 	index *FileIndex
-	older []LeaseFile // files that were set aside before
-	next  *FileChain  // begins with the file that is current
+	older []LeaseFile // the older lease files, which Kea's rotation and cleanup have set aside
+	next  *FileChain  // the chain that becomes the new Tail; it begins with the current lease file
 }
 
 // makeResync sends the contents of all lease files. Afterwards Tail continues where the resync has ended.
@@ -124,8 +124,8 @@ func (t *resync) keepUp() error {
 	return nil
 }
 
-// sendLeases sends the Begin and the leases of the index, and between them the lines that Kea appends. The Begin goes out before the newest
-// lines are indexed, so that the resync has every lease that another input has sent before it.
+// sendLeases sends the Begin, and then the leases of the index, mixed with the lines that Kea appends meanwhile. It sends the Begin before it indexes
+// the newest lines. So the resync includes every lease that another input sent before the Begin.
 func (t *resync) sendLeases() error {
 	if err := t.Out(t.newBegin()); err != nil {
 		return err

@@ -22,22 +22,22 @@ type FollowRun struct {
 	parser record.Parser
 
 	Tail        *FileChain // nil: no resync was possible yet
-	sending     *FileIndex // of the resync that is being sent; nil: none is
+	sending     *FileIndex // the index of the resync that is being sent; nil at other times
 	resyncDue   bool
 	nextAttempt time.Time
 	lastAttempt time.Time
 	pause       time.Duration
 	resyncErr   error // why the last attempt failed
 
-	memory     uint64        // see feed.Statement; 0: none yet
+	memory     uint64        // the feed.Statement.Memory of the newest resync; 0 before the first resync
 	compacted  bool          // whether the files of the newest resync included one that LFC had compacted
-	aside      []fs.FileInfo // the files of that resync that Kea had set aside
-	rotated    bool          // Kea has rotated its file since
+	aside      []fs.FileInfo // the older lease files (.1, .2, .completed) that the newest resync read
+	rotated    bool          // Kea has rotated its file since the newest resync
 	replaced   bool          // somebody else has replaced the file, and it has not grown since: Kea may still write to the old one
-	abandoned  bool          // the same may have happened before this run; see checkAbandoned
-	lost       bool          // Kea ran while the file was replaced, so it may have written leases to the former one
+	abandoned  bool          // the file may have been replaced before this run began; checkAbandoned checks that
+	lost       bool          // Kea ran while the file was replaced, so Kea may have written leases to the old file
 	lastResync int64         // when the newest resync began, in seconds since 1970; 0: there was none
-	sendsEnds  bool          // whether resyncs also send the ends in the files: with a new memory, a missing lease does not end
+	sendsEnds  bool          // whether resyncs also send ended leases; this is needed after a new memory, when the cluster keeps missing leases
 }
 
 // isFatal reports whether an error ends the run.
@@ -107,7 +107,7 @@ func (s *FollowRun) retrySoon() {
 	}
 }
 
-// reportChain reports, once each, that the chain has broken and that the file was removed.
+// reportChain reports a broken chain, and a removed lease file. It reports each of these events only once.
 func (s *FollowRun) reportChain() error {
 	c := s.Tail
 	if c.Broken != nil && !c.reportedBreak {

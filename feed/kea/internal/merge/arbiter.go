@@ -12,9 +12,9 @@ import (
 
 const (
 	recentFor   = time.Minute      // how long the report about an address is remembered
-	MaxRecent   = 1 << 16          // addresses that are remembered
-	maxContents = 16               // contents from the Journal that are remembered for one address and second
-	clockStep   = 20               // seconds. A push that is so much older than the last one was not reordered: Kea's clock was set back
+	MaxRecent   = 1 << 16          // the maximum number of addresses that are remembered
+	maxContents = 16               // the maximum number of content hashes from the Journal that are remembered for one address and second
+	clockStep   = 20               // in seconds; a push that is older than the last report by more than this means that Kea's clock was set back
 	tieWithin   = time.Second      // the order of pushes that arrive within this time is unknown
 	partnerLag  = 15 * time.Second // how long Kea may lack a lease that its HA partner has just given
 )
@@ -27,32 +27,32 @@ const (
 //	snapshot  the newer wins. In the same second it wins if it was read after the push had arrived, because Kea stores before it pushes
 type arbiter struct {
 	roles       input.Roles
-	lateUpdates bool // Kea has an HA partner, whose late update it may store over a newer lease
+	lateUpdates bool // Kea has an HA partner, and may store a late update from the partner over a newer lease
 	journalLive bool // the Journal has sent a change
 
 	now       time.Time
 	known     map[netip.Addr]*report
-	order     []touch   // oldest first
-	forgotten time.Time // the newest arrival that was forgotten
-	resync    uint64    // the number of the resync that is open, or was last
-	keepSince time.Time // while a resync is open, no report since this time is forgotten; zero: none is open
-	loaded    time.Time // when Kea had surely loaded its leases. It may have lost earlier ones; zero: not known
+	order     []touch   // the queue for forgetting reports, oldest first
+	forgotten time.Time // the latest arrival time of all forgotten reports
+	resync    uint64    // the number of the open resync, or else of the last resync
+	keepSince time.Time // reports since this time are kept while a resync is open; zero if no resync is open
+	loaded    time.Time // when Kea had surely loaded its leases, or zero if unknown; Kea may have lost leases from before this time
 
-	released map[netip.Addr]int64 // the last transactions of leases whose release was pushed, until the Journal shows their end
+	released map[netip.Addr]int64 // the last transaction of each lease whose release was pushed; kept until the Journal shows the lease's end
 }
 
 // report is the newest report about an address.
 type report struct {
-	row         record.Row // of an end, only the address and the last transaction
+	row         record.Row // the lease; for an ended lease, only the address and the last transaction
 	leased      bool
 	content     uint64
 	cltt        int64
-	arrived     time.Time // of a snapshot: when it was read
-	conn        uint64    // the connection of a push; 0: another input
+	arrived     time.Time // when the report arrived; for a snapshot, when it was read
+	conn        uint64    // the number of the connection that pushed the report; 0 if the report is not a push
 	mixed       bool      // other connections or inputs have reported the same cltt
 	fromJournal bool
-	resync      uint64   // the last one in which it was sent
-	journaled   []uint64 // the contents with this cltt that the Journal has sent
+	resync      uint64   // the number of the last resync in which the report was sent
+	journaled   []uint64 // the hashes of the contents that the Journal has sent with this cltt
 	touched     time.Time
 }
 
@@ -138,8 +138,8 @@ func (a *arbiter) acceptChange(r *record.Row) bool {
 	return true
 }
 
-// markRelease gives a change that deletes a lease the state of a release, if Kea has pushed that. Kea before 3.0 writes both alike, but only a
-// release also ends the lease of an HA partner.
+// markRelease marks the Journal's deletion r as a release, if Kea has pushed a release of that lease. Kea before 3.0 writes the same line for a deletion
+// and a release. The difference matters, because only a release also ends the HA partner's lease.
 func (a *arbiter) markRelease(r *record.Row) {
 	at, pushed := a.released[r.Prefix.Addr()]
 	if !pushed || r.Transaction() < at || r.Transaction() == at && r.Leased() {
@@ -151,7 +151,7 @@ func (a *arbiter) markRelease(r *record.Row) {
 	}
 }
 
-// compareSnapshot decides on a row of a snapshot that was read at the time asked.
+// compareSnapshot decides whether to send a row of a snapshot. asked is when the snapshot was read.
 func (a *arbiter) compareSnapshot(r *record.Row, asked time.Time, fromJournal bool) Decision {
 	last := a.known[r.Prefix.Addr()]
 	if last == nil {
@@ -172,7 +172,7 @@ func (a *arbiter) compareSnapshot(r *record.Row, asked time.Time, fromJournal bo
 	return Decision{Send: true}
 }
 
-// claimForResync reports whether last is a lease that arrived since a time, and that the open resync lacks. It then counts as sent.
+// claimForResync reports whether last is a lease that the open resync lacks, and that arrived at since or later. If so, it marks last as sent in this resync.
 func (a *arbiter) claimForResync(last *report, since time.Time) bool {
 	if !last.leased || last.resync == a.resync || last.arrived.Before(since) {
 		return false

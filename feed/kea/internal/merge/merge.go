@@ -28,22 +28,22 @@ const (
 type Merge struct {
 	arbiter
 	runState
-	authority      Role   // whose resyncs end missing leases
-	memory         uint64 // of the latest resync that had one
-	sql            bool   // see input.Begin
+	authority      Role   // the input whose resyncs end missing leases
+	memory         uint64 // the feed.Statement.Memory of the latest resync that had a memory
+	sql            bool   // Kea's leases are in an SQL database, which may lose the newest ones (input.Begin.SQL)
 	lostWhenRepair uint64 // the number of lost pushes when a resync was last requested for them
 }
 
 // runState is the part of a Merge that each run starts anew.
 type runState struct {
-	open             Role      // whose resync is open
+	open             Role      // the input whose resync is open, or Nobody
 	firstRead        time.Time // when the open resync first read from Kea
 	mayBeStale       bool      // a row of the open resync may be older than a report that was forgotten
-	overwritten      bool      // see input.Begin; no complete resync has reported it yet
-	reportsLoss      bool      // the open resync reports it
-	journalGrew      bool      // since the last scheduled resync
+	overwritten      bool      // Kea has overwritten a lease with an older one (input.Begin.Overwritten), and no complete resync has reported that yet
+	reportsLoss      bool      // the open resync reports the overwritten lease as a loss
+	journalGrew      bool      // the Journal has sent a change since the last scheduled resync
 	lastRepairResync time.Time
-	lastReread       time.Time // see ResyncForOlderLease
+	lastReread       time.Time // when ResyncForOlderLease last requested a resync
 }
 
 // New returns a Merge for inputs with the given roles. Beside a Lister, the Journal ends no missing lease: it may lack leases that Kea has, for

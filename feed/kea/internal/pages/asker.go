@@ -20,7 +20,7 @@ import (
 const (
 	// LagAsk is the delay before a lease is looked up that Kea may be about to get from its HA partner.
 	LagAsk     = 2 * time.Second
-	maxLookups = 4096 // that wait. Beyond that, only a resync helps
+	maxLookups = 4096 // how many lookups may wait. More are refused, and then a resync is needed
 )
 
 // Lookup is a question that waits to be asked.
@@ -39,7 +39,7 @@ type Asker struct {
 
 	mu      sync.Mutex
 	waiting []Lookup
-	queued  map[netip.Addr]bool // the addresses in waiting
+	queued  map[netip.Addr]bool // the addresses that have a Lookup in the slice waiting
 }
 
 var _ input.Asker = (*Asker)(nil)
@@ -105,7 +105,7 @@ func (a *Asker) Run(ctx context.Context, send input.Send) {
 	}
 }
 
-// lookUp asks Kea one question. ok is false if Kea refuses it, or ctx ends.
+// lookUp asks Kea one question. ok is false if Kea refuses the question, if the lease cannot be read, or if ctx ends.
 func (a *Asker) lookUp(ctx context.Context, l Lookup) (answer input.Answer, ok bool) {
 	kea := a.kea.Control
 	lease, found, asked, err := kea.Lease(ctx, l.Prefix.Addr(), l.Kind)
@@ -131,13 +131,13 @@ func (a *Asker) lookUp(ctx context.Context, l Lookup) (answer input.Answer, ok b
 
 // Kea answers no client while it executes a command. These limits keep queries from taking its time.
 const (
-	keysTime  = 200 * time.Millisecond // the longest time for the keys of one look
-	keysShare = 5                      // in the long run, keys take one part in so many of Kea's time
+	keysTime  = 200 * time.Millisecond // the longest time that one look may spend asking Kea for the keys of a query
+	keysShare = 5                      // in the long run, asking for keys takes at most 1/keysShare of Kea's time
 )
 
-// keysBudget limits the time that looks spend on keys.
+// keysBudget limits the time that looks spend asking Kea for the keys of queries.
 type keysBudget struct {
-	keysPaid time.Time // when Kea will have had enough time for its clients to make up for the keys so far
+	keysPaid time.Time // when the budget is full again; each look moves this time forward by keysShare times its duration
 }
 
 // keysLeft returns how long a look may ask for keys.
@@ -145,7 +145,7 @@ func (b *keysBudget) keysLeft(now time.Time) time.Duration {
 	return keysTime - max(0, b.keysPaid.Sub(now))/keysShare
 }
 
-// spend notes that a look has asked for keys between two times.
+// spend charges the time that a look has spent asking for keys to the budget.
 func (b *keysBudget) spend(from, to time.Time) {
 	b.keysPaid = record.Later(b.keysPaid, from).Add(keysShare * to.Sub(from))
 }

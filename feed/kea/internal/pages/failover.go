@@ -12,16 +12,16 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// newestLease notices that an SQL database has lost leases while Kea's pages were read, as in a failover, which loses the newest ones. The pages
-// from before would then prove that leases have ended which only the later pages lack (see memoryForSQL). So the newest lease that was read must
-// still be there at the end, and whenever a newer one takes its place, which may have been given after the loss.
+// newestLease detects that an SQL database has lost leases while Kea's pages were read. A failover loses the newest leases, and the pages read before it
+// would make the lost leases look ended (see memoryForSQL). So newestLease checks that Kea still has the newest lease read so far. It checks at the end
+// of the list, and also before it moves on to a newer lease, because Kea may have given that lease after the loss.
 type newestLease struct {
 	reader *PageReader
 	row    record.Row
 	known  bool
 }
 
-// read takes the leases that Kea has just listed. The error is that of check.
+// read remembers the newest lease of rows, if it is newer than the remembered lease. Before that it calls check, and returns any error from check.
 func (n *newestLease) read(ctx context.Context, rows []record.Row) error {
 	newest := -1
 	for i := range rows {
@@ -39,8 +39,8 @@ func (n *newestLease) read(ctx context.Context, rows []record.Row) error {
 	return nil
 }
 
-// check asks Kea for the newest lease. The error wraps errRestart when Kea does not have it any more, or is the end of ctx. The client may also
-// have released it: then the pages are read again without need.
+// check asks Kea for the remembered lease. The error wraps errRestart if Kea no longer has the lease; any other error means that ctx has ended. If the
+// client has only released the lease, the pages are read again needlessly.
 func (n *newestLease) check(ctx context.Context) error {
 	if !n.known {
 		return nil

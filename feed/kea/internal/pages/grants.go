@@ -14,9 +14,9 @@ import (
 
 // grantCount is a sample of Kea's statistics and of the number of pushes.
 type grantCount struct {
-	granted  int64  // -1: the statistics could not be read
-	assigned int64  // only where a partner's leases come by lists: Kea does not count those as granted
-	pushed   uint64 // read first, because Kea counts before it pushes
+	granted  int64  // how many leases Kea has given since its start; -1 if the statistics could not be read
+	assigned int64  // how many leases Kea has; read only for an HA pair without pushes, because granted omits the partner's leases
+	pushed   uint64 // the number of pushed leases; it is read before granted, because Kea counts a lease before it pushes it
 	late     bool   // at the last check Kea had granted more, and no push had come
 }
 
@@ -36,8 +36,8 @@ func (w *PageReader) countGrants(ctx context.Context) (c grantCount, err error) 
 	return c, err
 }
 
-// grantTimer fires when Kea is to be asked whether it has given leases of IPv4 that have not arrived. It is nil for IPv6, and once the
-// answer was yes.
+// grantTimer returns a channel that fires when checkGrants is due. The channel is nil if no check is needed or possible: for IPv6, when the last list is
+// already known to be out of date, without Kea's statistics, or when the cluster sends looks.
 func (w *PageReader) grantTimer() <-chan time.Time {
 	if w.control.Family.Get() != scan.IPv4 || w.isListOld() || w.grants.granted < 0 || w.Config.Looks() {
 		return nil

@@ -18,14 +18,14 @@ type Ledger struct {
 	list   uint16 // the number of the list that is being read, or was read last
 
 	memory     uint64
-	counted    uint64 // when Kea began its statistics, as a number of Control.LoadMemory; 0: not known
-	inherited  bool   // the cluster may have leases with this memory that the ledger lacks: an earlier agent has sent them
-	doubted    bool   // the next memory is new although Kea has not counted its leases again
-	settled    uint32 // a lease with an older transaction was in the last complete list, if Kea had it then
-	complete   uint16 // the number of that list
-	repeated   uint32 // the newest transaction that was known by then, and is listed again
-	sent       bool   // see beginList
-	unreadable int    // leases of this list
+	counted    uint64 // the result of Control.LoadMemory, which identifies when Kea began its statistics; 0 if unknown
+	inherited  bool   // an earlier agent may have sent leases with this memory, so the cluster may have leases that the ledger lacks
+	doubted    bool   // the last list showed a loss, so the memory will change although Kea has not counted its leases again
+	settled    uint32 // when the last complete list began, minus clockError; that list included every older lease that Kea had
+	complete   uint16 // the number of the last complete list
+	repeated   uint32 // the newest transaction before settled that both the last complete list and this list have
+	sent       bool   // whether this list is sent to the cluster; if not, it only checks the previous list
+	unreadable int    // how many leases of this list cannot be read
 	pools      map[poolID]*pool
 }
 
@@ -33,10 +33,10 @@ type Ledger struct {
 type ledgerEntry struct {
 	at, until uint32 // its last transaction, and when it runs out
 	subnet    uint32
-	list      uint16 // the last one that had it, or during which it was noted
+	list      uint16 // the number of the last list that had the lease, or during which Note recorded it
 	bits      uint8
 	kind      binding.Kind
-	waiting   bool // it is missing, and the cluster keeps it until Kea's statistic proves its removal
+	waiting   bool // the lease is missing from the list, but the cluster keeps it until Kea's statistic proves its removal
 }
 
 // poolID names the leases that one of Kea's statistics counts: the addresses of a subnet, or its delegated prefixes.
@@ -47,19 +47,19 @@ type poolID struct {
 
 // pool has what the lists and Kea's statistic show about the leases of one poolID.
 type pool struct {
-	listed  int64          // in this list, as Kea counts: declined addresses too
+	listed  int64          // the number of leases in this list, including declined addresses as in Kea's statistic
 	missing []missingLease // the leases in force that this list lacks
 
-	arrived       int64  // leases that were listed first since the last complete list
-	returned      int64  // those of them that are so old that the last complete list should have had them
-	oldestArrived uint32 // their oldest transaction
+	arrived       int64  // the number of leases that are new since the last complete list
+	returned      int64  // how many of the arrived leases are so old that the last complete list should have had them
+	oldestArrived uint32 // the oldest transaction of the arrived leases
 
-	sampled string // the time of the statistic's newest sample, when it was read last; empty: never
-	spare   int64  // how far it had gone down then for leases that were not missing yet: they were removed behind the cursor
-	excess  int64  // by how much it is known to be too high
+	sampled string // the time of the statistic's newest sample at the last read; empty before the first read
+	spare   int64  // removals that the statistic showed at the last read, but the list did not, because their pages were already read
+	excess  int64  // how many lost leases the statistic is known to include
 }
 
-// newlyMissing counts the missing leases that the list before still had.
+// newlyMissing counts the missing leases that the previous list still had.
 func (p *pool) newlyMissing() (n int64) {
 	for _, m := range p.missing {
 		if !m.waiting {
@@ -109,7 +109,7 @@ func (l *Ledger) set(r *record.Row) {
 	}
 }
 
-// setMemory starts again if Kea's memory is another one. known says that the cluster may have leases with it already.
+// setMemory empties the ledger if Kea's memory (see feed.Statement) has changed. known means that the cluster may already have leases with the new memory.
 func (l *Ledger) setMemory(memory uint64, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -122,7 +122,7 @@ func (l *Ledger) setMemory(memory uint64, known bool) {
 	l.leases, l.memory, l.inherited, l.doubted, l.settled = map[[16]byte]ledgerEntry{}, memory, known, false, 0
 }
 
-// beginList begins a list of all leases. sent is false for one that only checks the list before, and is not sent to the cluster.
+// beginList begins a list of all leases. sent is false if the list only checks the previous list, and is not sent to the cluster.
 func (l *Ledger) beginList(sent bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -134,7 +134,7 @@ func (l *Ledger) beginList(sent bool) {
 	}
 }
 
-// addListed takes leases of the list.
+// addListed records leases of the current list, and counts them in their pools.
 func (l *Ledger) addListed(rows []record.Row) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -168,7 +168,7 @@ func (l *Ledger) addListed(rows []record.Row) {
 	}
 }
 
-// endList finds the leases that the list lacks. It leaves out those that have run out by the time now: no resync ends these.
+// endList finds the leases that the list lacks. It forgets the leases that have expired by now, because no resync ends an expired lease.
 func (l *Ledger) endList(now int64, unreadable int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -185,7 +185,7 @@ func (l *Ledger) endList(now int64, unreadable int) {
 	}
 }
 
-// commit forgets the missing leases, except those that are to wait. began is when the list began, by Kea's clock.
+// commit forgets the missing leases, except those whose address is in waiting. began is when the list began, by Kea's clock.
 func (l *Ledger) commit(began int64, waiting map[[16]byte]bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -205,5 +205,5 @@ func (l *Ledger) commit(began int64, waiting map[[16]byte]bool) {
 	l.settled, l.complete, l.repeated, l.inherited = uint32(began-clockError), l.list, 0, false
 }
 
-// clockError is how exactly Kea's clock is known, in seconds.
+// clockError is the assumed maximum error of the agent's estimate of Kea's clock, in seconds.
 const clockError = 10

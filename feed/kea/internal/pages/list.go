@@ -42,7 +42,7 @@ func (w *PageReader) Resync(ctx context.Context, reason string, send input.Send)
 	}
 }
 
-// faultError is why a resync cannot continue although Kea answers.
+// faultError is an error that stops a resync although Kea answers.
 type faultError struct{ err error }
 
 func (e *faultError) Error() string { return e.err.Error() }
@@ -158,12 +158,12 @@ func (w *PageReader) endResync(ctx context.Context, proof *proof, t pageTally, n
 	return send(ctx, input.End{CompleteUntil: proof.began})
 }
 
-// memoryForSQL returns the memory for a resync of a Kea whose database may lose leases while Kea keeps running. Usually it is 0: then a missing lease
-// ends only if the resync repeats another lease that is as new. A failover loses the newest leases, and a replica that has a lease has all older
-// ones.
+// memoryForSQL returns the feed.Statement.Memory for a resync of a Kea whose database may lose leases while Kea keeps running. Usually it returns 0.
+// Then the cluster ends a missing lease only if the resync repeats another lease that is at least as new. That is safe, because a failover loses only
+// the newest leases: a replica that has a lease also has all older leases.
 //
-// But the newest leases that an earlier session sent may have been given after a failover, and then do not prove that. The same is true for
-// leases from before Kea loaded its leases again. In these cases the memory is a new one, so that no missing lease ends.
+// The rule does not hold for leases that an earlier session sent, because Kea may have given them after a failover. It also does not hold for leases
+// from before Kea loaded its leases again. In these cases memoryForSQL returns a new memory, so that no missing lease ends.
 func (w *PageReader) memoryForSQL(remembered uint64) uint64 {
 	if remembered == w.ended {
 		return 0
@@ -280,8 +280,8 @@ func (c *cycleDetector) Advance(last, next string) bool {
 // resync's time. If clients are active, Kea spends at most a fifth of its time on pages. If not, the pauses are short: a client that comes then
 // waits for one page, and the long pauses begin within eight pages. TestPagesBesideClients measures 3.5 s with long pauses, and 1.1 s with short ones.
 const (
-	busyPause    = 4           // times as long as the page took
-	idlePause    = 0.25        // likewise, if no client is active
+	busyPause    = 4           // the pause after a page is this many times as long as the page took
+	idlePause    = 0.25        // replaces busyPause if no client is active
 	LongestPause = time.Second // between pages
 	IdleLook     = 8           // pages from one check for clients to the next: Kea logs each command
 )
@@ -291,9 +291,9 @@ type PagePace struct {
 	Control     *control.Control
 	Served      bool  // an HA partner may wait for Kea, so it never counts as idle
 	noStatistic bool  // Kea does not return its count of messages
-	received    int64 // messages of clients, as of the last page
+	received    int64 // the number of client messages that Kea had received at the last check
 	known       bool  // whether received is known
-	quiet       bool  // the result of the last check
+	quiet       bool  // no client was active at the last check
 	Pages       int
 }
 

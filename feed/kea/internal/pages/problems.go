@@ -22,7 +22,7 @@ var (
 		Text: "Kea's statistics do not show when it gives a lease, so no address counts as free: add --leases or --push"}
 	// Kea's configuration turns off the expected pushes. The leases are read every minute instead.
 	pushesOff = problem.Problem{About: control.AboutPushes, Code: problem.Fault, Text: control.ErrNoUpdates.Error()}
-	// Kea has given leases since the last push: see pushWatch.
+	// Kea has given leases since the last push; pushWatch detects this.
 	noPushes = problem.Problem{About: control.AboutPushes, Code: problem.Notice, MissesLeases: true,
 		Text: "Kea gives leases, but no push has come for them, so they arrive up to a minute late: " +
 			`check that "peers" of Kea's HA hook has this agent as backup, and that Kea can reach it`}
@@ -66,15 +66,15 @@ func (w *PageReader) isListOld() bool {
 	return w.problems.Has(oldList) || w.Config.Kea.Failures() != w.failuresAtEnd.Load()
 }
 
-// pushWatch notices that Kea's pushes do not arrive: Kea has given leases since the last one.
+// pushWatch detects that Kea's pushes do not arrive. The sign is that Kea has given leases since the last push.
 type pushWatch struct {
-	pushes *atomic.Uint64 // the number of pushes so far; nil: none are expected
+	pushes *atomic.Uint64 // the number of pushes so far; nil if no pushes are expected
 
 	mu      sync.Mutex
 	known   bool
 	pushed  uint64 // the number of pushes when granted was read
 	granted int64
-	more    bool // Kea has granted more since
+	more    bool // Kea has given more leases since granted was read
 }
 
 // count returns the number of pushes. Call it before Kea is asked how many leases it has granted, because Kea counts before it pushes.

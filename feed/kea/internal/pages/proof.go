@@ -25,12 +25,12 @@ type proof struct {
 	*PageReader
 	ledger  *Ledger
 	sql     bool
-	load    func() uint64                     // see Memory.Begin
-	subnets []uint32                          // of Kea's configuration
-	total   func(context.Context, int) string // see NewTotalCheck; nil: not used
+	load    func() uint64                     // returns a number that identifies when Kea loaded its leases, or 0
+	subnets []uint32                          // the ids of the subnets in Kea's configuration
+	total   func(context.Context, int) string // compares the list with Kea's total number of leases (see NewTotalCheck); may be nil
 
-	began   time.Time // when the list began that is sent
-	granted int64     // Kea's Granted before the last list
+	began   time.Time // when the list for the cluster began; a second list, which only checks, does not change it
+	granted int64     // how many leases Kea had given just before the last list
 	counted uint64    // what load returned when the statistics were read
 	read    map[poolID]control.Statistic
 	waiting map[[16]byte]bool // removed leases that a later resync has to prove
@@ -51,7 +51,7 @@ func (w *PageReader) newProof(ctx context.Context, begin *input.Begin, load func
 	return p
 }
 
-// list is ReadPages, and notes the leases in the ledger. With a nil send, the list only checks the one before.
+// list calls ReadPages, and records the leases in the ledger. If send is nil, nothing is sent, and the list only checks the previous list.
 func (p *proof) list(ctx context.Context, send func(context.Context, input.Snapshot) error) (pageTally, error) {
 	if send != nil {
 		p.began = time.Now()
@@ -76,8 +76,8 @@ func (p *proof) keaTime(t time.Time) int64 {
 	return t.Add(skew).Unix()
 }
 
-// check checks the list that was just read. lacks says why Kea may have lost leases; empty: it has not. ended has the leases that Kea has certainly
-// removed, although the resync would not end them. The error is that of ReadPages.
+// check looks for lost leases in the list that was just read. lacks says why Kea may have lost leases, and is empty if Kea has lost none. ended has the
+// leases that Kea has certainly removed, but that the resync alone would not end. Errors come from ReadPages.
 func (p *proof) check(ctx context.Context, t pageTally) (lacks string, ended []record.Row, err error) {
 	if p.total != nil {
 		if lacks = p.total(ctx, t.Listed); lacks != "" {
@@ -100,8 +100,8 @@ func (p *proof) check(ctx context.Context, t pageTally) (lacks string, ended []r
 	return "", p.findRemoved(before), nil
 }
 
-// findLoss reads the statistics that are needed, and says why Kea may have lost leases; empty: it has not. before has the statistics from
-// before the list, as far as they were read.
+// findLoss reads the statistics that it needs, and returns why Kea may have lost leases, or "" if Kea has lost none. before has the statistics that were
+// read before the list; it may be nil or incomplete.
 func (p *proof) findLoss(ctx context.Context, before map[poolID]control.Statistic) (lacks string) {
 	var missing, listed int64
 	for _, x := range p.ledger.pools {
@@ -153,8 +153,8 @@ func (p *proof) findLoss(ctx context.Context, before map[poolID]control.Statisti
 	return ""
 }
 
-// maxOverlooked returns by how many leases the list of a pool can be shorter than its statistic was both before and after the list. For each, one
-// lease must have been removed ahead of the cursor, and one granted behind it. granted is the number of grants in all pools.
+// maxOverlooked returns how many leases a list of one pool may lack without any loss, compared with the statistic before and after the list. Each such
+// lease needs one removal on a page not yet read, and one grant on a page already read. granted is the number of grants in all pools.
 func maxOverlooked(before, after control.Statistic, granted int64) int64 {
 	if up, down, whole := after.Since(before.Time()); whole {
 		return min(up, down)
@@ -162,12 +162,12 @@ func maxOverlooked(before, after control.Statistic, granted int64) int64 {
 	return max(0, granted+min(0, before.Value()-after.Value()))
 }
 
-// findRemoved returns the ends of the leases that Kea has removed from its SQL database, and that the resync would keep, because it repeats
-// no lease that is as new (see memoryForSQL). before has the statistics from before the list. Only a statistic that stood still during the
-// list can be compared with it exactly; the leases of other pools go into waiting.
+// findRemoved returns an end for each lease that Kea has removed from its SQL database, but that the resync would keep. The resync keeps a missing lease
+// if it repeats no lease that is at least as new (see memoryForSQL). before has the statistics from before the list. An exact comparison needs a
+// statistic that did not change during the list; the missing leases of other pools go into p.waiting.
 //
-// A failover does not change the statistic. So it fits the list afterwards only if as many leases came back as were lost. Those are not
-// newer than the lost ones, and Kea has not counted up for them.
+// A failover does not change the statistic. So after a failover, the statistic matches the list only if as many old leases came back as were lost. The
+// leases that came back are not newer than the lost leases, and Kea has not counted up for them.
 func (p *proof) findRemoved(before map[poolID]control.Statistic) (ended []record.Row) {
 	if !p.sql {
 		return nil
@@ -194,7 +194,7 @@ func (p *proof) findRemoved(before map[poolID]control.Statistic) (ended []record
 	return ended
 }
 
-// readStatistics reads the statistics of the pools that lack leases; of all pools, if the ledger does not know what they may lack.
+// readStatistics reads the statistics of the pools that have missing leases. It reads those of all pools if the cluster may have leases that the ledger lacks.
 func (p *proof) readStatistics(ctx context.Context, listed int64) (err error) {
 	wanted := map[poolID]control.Statistic{}
 	for id, x := range p.ledger.pools {
@@ -210,7 +210,7 @@ func (p *proof) readStatistics(ctx context.Context, listed int64) (err error) {
 		}
 	}
 	p.read = nil
-	const worth = 10 // one command for a statistic costs Kea about as much as so many subnets in the answer for all
+	const worth = 10 // asking for one statistic costs Kea about as much as this many subnets in statistic-get-all
 	// Statistics that have seldom changed have few samples. Then all of them cost Kea no more than its configuration does.
 	short := len(p.subnets) <= control.StatisticsMost || max(p.granted, listed) <= control.StatisticsMost*control.Samples
 	all := len(wanted) > 0 && short && len(p.subnets) <= worth*len(wanted)
@@ -266,8 +266,8 @@ func (id poolID) statistic() string {
 	return fmt.Sprintf("subnet[%d].assigned-nas", id.subnet)
 }
 
-// commit stores this list and its statistics, for the comparison with the next list. After a loss Kea goes on counting the lost leases, which must
-// not look like another loss.
+// commit stores this list and its statistics, for the comparison with the next list. If lost is true, it also stores how many lost leases Kea still
+// counts, so that they do not look like another loss.
 func (p *proof) commit(lost bool) {
 	for id, x := range p.ledger.pools {
 		s, read := p.read[id]

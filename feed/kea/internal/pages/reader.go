@@ -19,9 +19,9 @@ import (
 
 // Defaults of PageReaderConfig, and the limits of the retry backoff.
 const (
-	defaultPage  = 200              // leases: Kea answers no client while it builds a page, about 10 ms for this size
+	defaultPage  = 200              // leases per page; Kea answers no client while it builds a page, which takes about 10 ms for this size
 	defaultEvery = time.Hour        // between scheduled resyncs
-	defaultStale = time.Minute      // with Kea's usual lifetimes, one client in thirty renews in this time
+	defaultStale = time.Minute      // the default of Stale; with Kea's usual lifetimes, one client in thirty renews in this time
 	firstRetry   = time.Second / 4  // the first pause after a failure
 	lastRetry    = 10 * time.Second // the longest pause: Kea is back soon, or the operator is working on it
 )
@@ -59,13 +59,13 @@ type PageReader struct {
 	Cost    time.Duration // how long Kea was busy with the pages of the last resync
 	ended   uint64        // the value of Kea's memory when this reader last completed a resync
 	pushes  pushWatch
-	grants  grantCount // see noteGrants
+	grants  grantCount // the sample of Kea's statistics that checkGrants compares with
 	read    time.Time  // when Read last returned
 
 	unpushed bool // Kea's configuration turns off the pushes that are expected; only for the goroutine of Read
 	problems problem.Set
 
-	failuresAtBegin, failuresAtEnd atomic.Uint64 // keastate.State.Failures when a resync last began, and ended
+	failuresAtBegin, failuresAtEnd atomic.Uint64 // the values of keastate.State.Failures at the last begin and the last end of a resync
 }
 
 var _ input.Lister = (*PageReader)(nil)
@@ -133,10 +133,10 @@ func (w *PageReader) logVersion(ctx context.Context) {
 	log.Info("connected to Kea")
 }
 
-// scheduled is the empty reason: only the schedule requests the resync.
+// scheduled is the reason for a resync that only the schedule requests.
 const scheduled = ""
 
-// idleFactor: with PageReaderConfig.Sooner, the interval between resyncs is this many times as long as Kea was busy with the last one. So Kea
+// idleFactor is used with PageReaderConfig.Sooner. The interval between resyncs is idleFactor times as long as Kea was busy with the last resync. So Kea
 // spends a hundredth of its time on pages.
 const idleFactor = 100
 
@@ -189,7 +189,7 @@ func (w *PageReader) awaitResync(ctx context.Context, requests <-chan struct{}, 
 	}
 }
 
-// errRestart is why a resync starts again: Kea's state has changed while the pages were read.
+// errRestart means that a resync must start again, because Kea's state changed while the pages were read.
 var errRestart = errors.New("what was read from Kea cannot be used")
 
 // retry calls try until it succeeds. failed is true if the first attempt failed. retry returns an error only when ctx ends.

@@ -17,14 +17,14 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// maxRereads limits how often the same leases are read again: a client that renews every few seconds differs each time.
+// maxRereads limits how often the same leases are read again. Without a limit, a client that renews every few seconds would cause endless reads.
 const maxRereads = 5
 
-// secondRead corrects the leases that a list of a Kea with an HA partner has made older. The partner's agent sends a change at once. A page that
-// Kea built before it learned of that change may reach the cluster later, and then wins. Nothing else would notice that before the next resync.
+// secondRead corrects outdated leases that a list has sent to the cluster, if Kea has an HA partner. The partner's agent sends a change at once. A page
+// that Kea built before it learned of the change may reach the cluster later, and overwrite the change. Only the next resync would repair that.
 //
 // So secondRead waits until the cluster has the list, and Kea has its partner's changes up to then. It reads all leases again, and sends those that
-// differ. These may be out of date in the same way, so it asks for them one by one, until none differs.
+// differ. The corrections may be outdated in the same way, so it then asks for these leases one by one, until none differs.
 type secondRead struct {
 	*PageReader
 	sent sentLeases // leases that may have been out of date when the cluster got them
@@ -72,7 +72,7 @@ func (r *secondRead) awaitPartner(ctx context.Context) error {
 	return r.checkUnchanged(ctx)
 }
 
-// rereadAll reads all pages again, and sends the leases that differ. It leaves these in sent, and also those that Kea no longer lists.
+// rereadAll reads all pages again, and sends the leases that differ. Afterwards r.sent has only these leases, and the leases that Kea no longer lists.
 func (r *secondRead) rereadAll(ctx context.Context) error {
 	changed := sentLeases{}
 	t, err := r.ReadPages(ctx, func(ctx context.Context, c input.Snapshot) error {
@@ -90,7 +90,7 @@ func (r *secondRead) rereadAll(ctx context.Context) error {
 	return err
 }
 
-// rereadEach asks Kea for each lease of sent, and leaves there those that differ.
+// rereadEach asks Kea for each lease in r.sent, and sends the leases that differ. Afterwards r.sent has only these leases.
 func (r *secondRead) rereadEach(ctx context.Context) error {
 	before, pause := r.sent, r.newPacer()
 	r.sent = sentLeases{}
@@ -111,7 +111,7 @@ func (r *secondRead) rereadEach(ctx context.Context) error {
 	return nil
 }
 
-// readOne asks Kea for the lease of an address. If Kea has none, the result has the row end, and gone is true. It has no row if the lease cannot be read.
+// readOne asks Kea for the lease at the address of end. If Kea has no such lease, c contains end, and gone is true. If the lease is unreadable, c has no row.
 func (r *secondRead) readOne(ctx context.Context, end record.Row) (c input.Snapshot, gone bool, err error) {
 	failed, err := r.retry(ctx, func() error {
 		lease, found, asked, err := r.control.Lease(ctx, end.Prefix.Addr(), end.Kind)
@@ -131,7 +131,7 @@ func (r *secondRead) readOne(ctx context.Context, end record.Row) (c input.Snaps
 	return c, gone, err
 }
 
-// sendIfChanged sends the result of readOne if it differs from before.
+// sendIfChanged sends the result of readOne, unless the map before shows that the same lease was already sent.
 func (r *secondRead) sendIfChanged(ctx context.Context, before sentLeases, c input.Snapshot, gone bool) error {
 	c.Rows = slices.DeleteFunc(c.Rows, func(lease record.Row) bool { return before.has(&lease) })
 	if len(c.Rows) == 0 || gone && r.sql {
@@ -145,7 +145,7 @@ func (r *secondRead) sendIfChanged(ctx context.Context, before sentLeases, c inp
 	return r.send(ctx, c)
 }
 
-// sentLeases has what was sent for each address, in some 50 octets each. An address is never leased and a delegated prefix at once.
+// sentLeases records what was sent for each address, in about 50 octets each. The address is enough as a key: it is never both an address lease and a prefix.
 type sentLeases map[[16]byte]sentLease
 
 type sentLease struct {
@@ -155,7 +155,7 @@ type sentLease struct {
 	kind binding.Kind
 }
 
-// hashEnded is the hash of an end. No lease has it.
+// hashEnded is the hash of an ended lease. No lease in force has this hash.
 const hashEnded = 0
 
 func newSentLease(r *record.Row) sentLease {
@@ -184,7 +184,7 @@ func (l sentLeases) remove(rows []record.Row) {
 	}
 }
 
-// ends returns an end for each address, in the order of the addresses.
+// ends returns, for each address, a row that ends its lease. The rows are sorted by address.
 func (l sentLeases) ends() []record.Row {
 	ends := make([]record.Row, 0, len(l))
 	for _, a := range slices.SortedFunc(maps.Keys(l), func(a, b [16]byte) int { return bytes.Compare(a[:], b[:]) }) {

@@ -19,7 +19,6 @@ var (
 	commands4 = []string{"build-report", "ha-heartbeat", "lease4-add", "lease4-del", "lease4-update", "list-commands", "status-get", "version-get"}
 )
 
-// execute executes a command, and returns its answer.
 func (h *Receiver) execute(r request) response {
 	family := h.kea.Family.Get()
 	switch r.Command {
@@ -103,7 +102,7 @@ func (h *Receiver) applyFromHook4(r request) response {
 	return h.submitFromHook(r, rows, response{Text: "IPv4 lease updated."})
 }
 
-// submitFromHook submits leases, and returns success or an error. Their transactions have just happened, so they also show Kea's clock.
+// submitFromHook submits the rows, and returns the response success or an error response. It also estimates Kea's clock from the rows' fresh transactions.
 func (h *Receiver) submitFromHook(r request, rows []record.Row, success response) response {
 	if newest := record.NewestTransaction(rows); newest > 0 {
 		h.kea.Clock.Pushed.Note(newest, r.arrived)
@@ -242,7 +241,7 @@ func (l rawList) each(f func(i int, text json.RawMessage)) error {
 	return nil
 }
 
-// describeFailure returns the entry for a failed lease, with those of its members that can be read.
+// describeFailure returns the entry for a failed lease in the answer to Kea. The entry repeats the lease's type, address and subnet id, if they are readable.
 func describeFailure(text json.RawMessage, err error) failedLease {
 	const maxEcho = 100 // octets of the longest member that is sent back
 	var f failedLease

@@ -96,7 +96,7 @@ func (h *Receiver) isAuthorized(r *http.Request) bool {
 	return subtle.ConstantTimeCompare(u[:], h.user[:])&subtle.ConstantTimeCompare(p[:], h.password[:]) == 1
 }
 
-// readBody reads the body of a request. To limit memory, a long one waits for a place in LongRequests. Call release when the request is done.
+// readBody reads the body of a request. To limit memory, a long request waits for a slot in LongRequests. Call release when the request is done.
 func (h *Receiver) readBody(w http.ResponseWriter, r *http.Request) (text []byte, release func(), err error) {
 	release = func() {}
 	limited := http.MaxBytesReader(w, r.Body, MaxBody)
@@ -158,7 +158,7 @@ func parseRequest(body []byte) (r request, err error) {
 	return r, nil
 }
 
-// family returns which of Kea's servers a command belongs to; 0 if it does not show that.
+// family returns the address family of the command, or 0 if the command does not show its family.
 func (r *request) family() scan.Family {
 	switch {
 	case strings.HasPrefix(r.Command, "lease6-"):
@@ -169,8 +169,8 @@ func (r *request) family() scan.Family {
 	return 0
 }
 
-// isFromHook reports whether Kea's HA hook has sent leases, and not a script. For IPv4 both use the same commands, but only the hook names the
-// service and always gives the time.
+// isFromHook reports whether the request is a lease update from Kea's HA hook, rather than from a script. For IPv4 both use the same commands, but only
+// the hook names the service and always sends "expire".
 func (r *request) isFromHook() bool {
 	return r.Command == "lease6-bulk-apply" || (r.Command == "lease4-update" || r.Command == "lease4-del") && len(r.Service) > 0 &&
 		bytes.Contains(r.Arguments, []byte(`"expire"`))

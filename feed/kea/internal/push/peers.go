@@ -56,7 +56,7 @@ func (n *connections) admit(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, peerKey{}, p)
 }
 
-// chooseVictim returns the oldest connection that has not sent a command, or else the newest one.
+// chooseVictim returns the connection to close: the oldest one that has sent no command. If all have sent a command, it returns newest.
 func (n *connections) chooseVictim(newest net.Conn) net.Conn {
 	oldest := newest
 	for c, p := range n.open {
@@ -67,7 +67,7 @@ func (n *connections) chooseVictim(newest net.Conn) net.Conn {
 	return oldest
 }
 
-// noteState forgets a closed connection. If it was Kea's, Kea may have stopped.
+// noteState forgets a connection when it closes. If the connection had sent a command, Kea may have stopped, so Kea's status is polled soon.
 func (n *connections) noteState(c net.Conn, state http.ConnState) {
 	if state != http.StateClosed {
 		return
@@ -95,13 +95,13 @@ func (h *Receiver) noteCommand(r *http.Request) uint64 {
 	return p.number
 }
 
-// senders are the machines from which Kea's servers push leases. There are two if both servers of a pair have this agent as their
-// backup peer. If the connection between the two servers is cut, each gives leases that the other does not list, and this agent reads the
-// list of only one.
+// senders tracks the addresses from which Kea servers push leases. There are two addresses if both servers of a pair have this agent as their backup
+// peer. That is a risk: if the connection between the servers is cut, each gives leases that the other does not list, and this agent reads the list of
+// only one server.
 type senders struct {
 	mu            sync.Mutex
-	newest, other string    // the address of the last push, and that of the last one from elsewhere
-	at, both      time.Time // when the last push came, and when the pushes last changed back to the address before
+	newest, other string    // newest is the address of the last push; other is the most recent different address
+	at, both      time.Time // at is when the last push came; both is when the pushes last switched back to the address other
 }
 
 // sendersFor is how long two servers still count as senders after one of them has stopped pushing.
@@ -120,7 +120,7 @@ func (s *senders) note(from string, now time.Time) {
 	s.at = now
 }
 
-// notice returns a notice for the operator if two servers push; else nothing.
+// notice returns a notice for the operator if two servers push. Otherwise it returns "".
 func (s *senders) notice() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +142,7 @@ func hostOf(r *http.Request) string {
 // who has put the peer into the wrong configuration sees no error there.
 type wrongServers struct {
 	mu   sync.Mutex
-	open map[uint64]string // their addresses, by connection
+	open map[uint64]string // maps the number of each open connection to the server's address
 	last string            // the address that was added last
 }
 
@@ -160,7 +160,7 @@ func (f *wrongServers) remove(conn uint64) {
 	delete(f.open, conn)
 }
 
-// trouble describes one of the connected servers; empty: there is none. own is the family of the source.
+// trouble returns a text about one connected server of the wrong family, or "" if there is none. own is the family of the source.
 func (f *wrongServers) trouble(own scan.Family) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

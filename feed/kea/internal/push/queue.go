@@ -14,7 +14,7 @@ import (
 // The limits of a Queue. They count the pushes that the cluster has not acknowledged.
 const (
 	MaxRows      = 1 << 16
-	maxOctets    = 64 << 20 // of the requests
+	maxOctets    = 64 << 20 // the maximum total size of the requests
 	MaxEarlyRows = 1 << 14  // above this, no push is answered early
 
 	AckTimeout        = 9500 * time.Millisecond // the longest wait for the cluster's acknowledgement; Kea waits 10 s
@@ -39,7 +39,7 @@ type Queue struct {
 
 	mu           sync.Mutex
 	waiting      []*input.Push
-	rows, octets int // of the pushes that are not released
+	rows, octets int // the total size of the pushes that are not released yet
 }
 
 // Submit queues the rows of a request, and waits until the cluster has acknowledged them or stop is closed.
@@ -140,16 +140,16 @@ func (q *Queue) CompleteUntil() time.Time {
 	return q.span.completeUntil(q.config.Report.LostPushes.Load())
 }
 
-// span is the time in which pushes have come without a sign of a gap. Kea does not repeat a lost push. But when the span is as long as the
-// longest lifetime, each lease that is still valid was given or renewed within the span.
+// span is the period in which pushes have come without a sign of a gap. Kea does not repeat a lost push. But once the span is as long as the longest
+// lifetime, every valid lease was given or renewed within the span, and so was pushed.
 type span struct {
 	from, to time.Time
 	longest  time.Duration
 	conn     uint64 // the newest connection. Kea opens another one after a push has failed
-	lost     uint64 // the number of lost pushes at the time from
+	lost     uint64 // the number of lost pushes when the span began
 }
 
-// extend takes a lease that Kea has pushed just after its transaction.
+// extend extends the span to the push p, which has a fresh lease with the lifetime valid. A new connection or a lost push restarts the span.
 func (s *span) extend(p *input.Push, valid uint32, lost uint64) {
 	if s.from.IsZero() || p.Conn > s.conn || lost != s.lost {
 		s.from, s.conn, s.lost = p.Arrived, max(s.conn, p.Conn), lost

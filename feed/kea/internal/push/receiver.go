@@ -24,8 +24,8 @@ const (
 	ReadTimeout    = 30 * time.Second // for reading a request
 	writeTimeout   = 60 * time.Second // for handling a request and writing its answer
 	idleTimeout    = time.Hour        // Kea keeps its connections, and may lose an update when one is closed
-	drainTimeout   = 2 * time.Second  // for running requests at shutdown
-	MaxConnections = 256              // that are open
+	drainTimeout   = 2 * time.Second  // how long running requests may take to finish at shutdown
+	MaxConnections = 256              // the maximum number of open connections
 )
 
 // The problems of a Receiver.
@@ -124,7 +124,7 @@ func (h *Receiver) Serve(ctx context.Context) error {
 	return err
 }
 
-// logLimits logs which changes Kea does not push, unless a Journal supplies them at once.
+// logLimits logs which changes Kea does not push. It logs nothing if the source has a Journal, which supplies these changes at once.
 func (h *Receiver) logLimits() {
 	h.kea.ReadFamily()
 	lacks := h.kea.Family.Get().Spell("Kea pushes neither changes by operators (lease6-add, lease6-update, lease6-del, lease6-wipe) nor leases that it removes by itself")

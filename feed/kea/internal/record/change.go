@@ -11,7 +11,7 @@ type Change struct {
 	Message ingestv1.Change
 	Lease   ingestv1.Lease
 	levels  []*ingestv1.RelayLevel
-	octets  []byte // of addresses
+	octets  []byte // the buffer for the addresses in the message
 	options []byte
 	ipv4    lease4.Upsert
 	ipv6    ingestv1.Change_Upsert
@@ -71,7 +71,7 @@ func (c *Change) address(a [16]byte) []byte {
 	return c.octets[len(c.octets)-16:]
 }
 
-// appendFQDN appends OPTION_CLIENT_FQDN as Kea answered it; nothing when there is no name.
+// appendFQDN appends OPTION_CLIENT_FQDN as Kea sent it to the client. It appends nothing if the lease has no host name.
 func appendFQDN(dst []byte, r *Row) ([]byte, error) {
 	if len(r.Hostname) == 0 {
 		return dst, nil

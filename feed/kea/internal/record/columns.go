@@ -35,7 +35,7 @@ const (
 	colClientID
 	columnCount
 
-	requiredColumns = colHostname + 1 // Kea itself accepts no file with fewer
+	requiredColumns = colHostname + 1 // Kea itself rejects a file with fewer columns
 )
 
 var columnNames = [columnCount]string{
@@ -43,13 +43,13 @@ var columnNames = [columnCount]string{
 	"hostname", "state", "user_context", absent,
 }
 
-// columnNames4 are those of the DHCPv4 server.
+// columnNames4 has the column names in the lease file of the DHCPv4 server.
 var columnNames4 = [columnCount]string{
 	"address", "hwaddr", "valid_lifetime", "expire", "subnet_id", absent, absent, absent, absent, "fqdn_fwd", "fqdn_rev",
 	"hostname", "state", "user_context", "client_id",
 }
 
-// absent stands for a column that only the other server has. No column of a file can have this name.
+// absent is the placeholder name for a column that only the other family's server writes. No real column can have this name.
 const absent = ","
 
 // maxColumns bounds a header; Kea 3.3 writes 18.
@@ -71,9 +71,9 @@ type Columns struct {
 	Family scan.Family
 	Count  int              // of the header
 	At     [columnCount]int // index of each, or -1
-	comma  byte             // between two columns: spreadsheets of some countries save a semicolon
-	other  bool             // a spreadsheet or people have saved the file: there may be quotes, and spaces at the ends of columns
-	kea    bool             // they are in Kea's order: another release may have written lines with more of them than the header, or fewer
+	comma  byte             // the column separator; spreadsheets of some countries save a semicolon
+	other  bool             // a spreadsheet or an editor has saved the file, so fields may have quotes or spaces around them
+	kea    bool             // the columns are in Kea's order, so lines from another Kea release may have more or fewer columns than the header
 }
 
 // allows reports whether a line may have n columns. Kea appends to the file of another release if it cannot rotate that file.
@@ -145,7 +145,7 @@ func (c *Columns) normalize(line []byte) []byte {
 
 // quoteStart quotes the start of a line, for an error.
 func quoteStart(line []byte) string {
-	const most = 60 // octets worth showing
+	const most = 60 // the maximum number of octets to quote
 	if len(line) > most {
 		return fmt.Sprintf("%q…", line[:most])
 	}
@@ -155,7 +155,7 @@ func quoteStart(line []byte) string {
 // rightFile is advice for an operator who has named another file.
 const rightFile = "Kea's configuration has the path of the right file: lease-database > name"
 
-// otherServer is the error for a lease file of this family, which is not the source's. It is an ErrHeader.
+// otherServer is the error for a lease file of the wrong address family; its value is the file's family. It wraps ErrHeader.
 type otherServer scan.Family
 
 func (o otherServer) Error() string {
@@ -167,8 +167,8 @@ func (otherServer) Unwrap() error { return scan.ErrHeader }
 
 // FindHeader reads the header of the named lease file. It returns no columns and no error if Kea has created the file and not yet written it.
 func FindHeader(l *scan.Lines, file string) (Columns, error) {
-	const maxTitle = 10 // lines above the header of a file that a person or a spreadsheet has saved: a title, blank lines, sep=;
-	var wrong error     // about the first line, or about the first that is a damaged header
+	const maxTitle = 10 // how many lines may come before the header; a person or a spreadsheet may add a title, blank lines or "sep=;"
+	var wrong error     // the error of the first damaged header, or else of the first line
 	for isHeader := false; l.Number <= maxTitle && !isHeader; {
 		line, err := l.Next()
 		if errors.Is(err, io.EOF) || errors.Is(err, scan.ErrTorn) {
@@ -218,7 +218,7 @@ func (p *Parser) split(line []byte) error {
 	return nil
 }
 
-// splitOther cuts a line of a lease file that a spreadsheet or an editor has saved again.
+// splitOther splits a line into its fields, for a lease file that a spreadsheet or an editor has saved.
 func (p *Parser) splitOther(line []byte) error {
 	comma := p.Columns.comma
 	single := bytes.Contains(line, []byte{comma, '\''}) && !bytes.Contains(line, []byte{comma, '"'})

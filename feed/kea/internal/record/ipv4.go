@@ -25,14 +25,14 @@ func (r *Row) Lease4() binding.Lease4 {
 	return binding.Lease4{Address: r.Prefix.Addr(), HardwareAddress: r.DUID, ClientID: r.ClientID, HostName: r.Hostname, RelayAgentInfo: r.AgentInfo}
 }
 
-// fields4 are the texts of a DHCPv4 lease, and what the lease file or Kea's JSON calls them.
+// fields4 has the unparsed fields of a DHCPv4 lease. For error messages, it also has their names in the lease file or in Kea's JSON.
 type fields4 struct {
 	address, hardware, clientID                          []byte
 	addressName, hardwareName, clientIDName, contextName string
 }
 
-// finish4 completes a row that has its numbers and its host name. context reads the user context, if the lease is in force. A part that cannot
-// be used is left out, and named in RelaysFail: only a lease without address or client is an error.
+// finish4 completes a DHCPv4 row whose numbers and host name are already set. It calls context to read the user context, if the lease is in force. An
+// unusable optional part is left out and recorded in RelaysFail. A lease without a usable address, client or transaction time is an error.
 func (r *Row) finish4(f fields4, context func() (*UserContext, error)) error {
 	a, ok := scan.IPv4.ParseAddr(f.address)
 	if !ok || !lease4.Leasable(a) {

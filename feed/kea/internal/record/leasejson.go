@@ -15,7 +15,7 @@ import (
 // ErrMissing means that a lease in JSON lacks a required member.
 var ErrMissing = errors.New("missing")
 
-// The numbers of a lease in JSON.
+// The indexes of the numeric members of a lease in JSON.
 const (
 	numCLTT = iota
 	numExpire
@@ -28,7 +28,7 @@ const (
 	numberCount
 )
 
-// leaseNumbers has the name and the largest value of each.
+// leaseNumbers has the name and the largest allowed value of each numeric member.
 var leaseNumbers = [numberCount]struct {
 	name string
 	most uint64
@@ -54,9 +54,9 @@ type leaseJSON struct {
 	seen     [numberCount]bool
 	address  []byte
 	family   scan.Family
-	duid     []byte // of IPv4: hw-address
+	duid     []byte // the DUID; for IPv4, the hw-address
 	clientID []byte
-	context  []byte // JSON
+	context  []byte // the unparsed JSON of user-context
 	row      Row
 }
 
@@ -195,7 +195,7 @@ func (l *leaseJSON) finish() error {
 	return l.finishClient()
 }
 
-// finishClient adds the DUID, and for a lease also its relays.
+// finishClient adds the DUID to the row. If the lease has not ended, it also adds the relay data.
 func (l *leaseJSON) finishClient() error {
 	r := &l.row
 	var ok bool

@@ -25,12 +25,12 @@ type Relay struct {
 // The outermost relay is first. relay-id and remote-id are ignored, because options has them in both releases.
 type UserContext struct {
 	json      scan.Reader
-	text      []byte  // unescaped
+	text      []byte  // the user context with its escapes decoded
 	Relays    []Relay // reused
 	AgentInfo []byte  // of IPv4; reused
-	octets    []byte  // of all options
+	octets    []byte  // the buffer for the options of all relays
 	Problem   error   // why the relay data cannot be used; the JSON itself is valid
-	current   bool    // relays came from the key of 2.4
+	current   bool    // Relays came from "relay-info", the key that Kea uses since 2.4
 }
 
 // Parse parses the escaped column user_context. It returns an error only for invalid JSON. For invalid relay data it sets Problem, and Relays is empty.
@@ -48,7 +48,7 @@ func (u *UserContext) reset() {
 	u.Relays, u.octets, u.Problem, u.current = u.Relays[:0], u.octets[:0], nil, false
 }
 
-// read is Parse for a text without escapes.
+// read works like Parse, but for a text that has no CSV escapes.
 func (u *UserContext) read(text []byte) error {
 	u.reset()
 	u.json.Src, u.json.Pos, u.json.Depth = text, 0, 0

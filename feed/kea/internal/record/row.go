@@ -167,7 +167,7 @@ func (p *Parser) Use(c Columns) error {
 	return nil
 }
 
-// numberHint returns advice if the text, in the place of a number, is a date, or was rounded by a spreadsheet; else nothing.
+// numberHint returns advice for the operator if a numeric column holds a date, or a number that a spreadsheet has rounded. Otherwise it returns "".
 func numberHint(text []byte) string {
 	if bytes.Contains(text, []byte("E+")) || bytes.Contains(text, []byte("e+")) {
 		return ", but one that a spreadsheet has rounded (copy Kea's file again, and do not save it in a spreadsheet)"
@@ -178,10 +178,10 @@ func numberHint(text []byte) string {
 	return ", but a date, as in Kea's database (kea-admin lease-dump writes numbers since Kea 2.2; with an older one use --control)"
 }
 
-// pointZero follows whole numbers if the file was saved by a program that takes columns with empty cells for fractions.
+// pointZero is a suffix that some programs add to whole numbers when they save the file. They treat a column with empty cells as floating point.
 var pointZero = []byte(".0")
 
-// parseClient parses the DUID, and for a lease also its name and its relays.
+// parseClient parses the DUID. If the lease has not ended, it also parses the host name and the relay data.
 func (p *Parser) parseClient() error {
 	r := &p.Row
 	text := p.field(colDUID)
@@ -212,7 +212,7 @@ func (p *Parser) parseClient() error {
 	return nil
 }
 
-// isNoDUID reports whether a DUID stands for none: Kea writes 00 (2.2) or 00:00:00 (since 2.4) for a declined lease.
+// isNoDUID reports whether a DUID is empty or a placeholder. Kea writes 00 (2.2) or 00:00:00 (since 2.4) for a declined lease.
 func isNoDUID(duid []byte) bool {
 	return len(duid) == 0 || (len(duid) == 1 && duid[0] == 0) || (len(duid) == 3 && duid[0]|duid[1]|duid[2] == 0)
 }
@@ -232,15 +232,15 @@ func (p *Parser) Address(line []byte) (netip.Addr, bool) {
 	return p.Columns.Family.ParseAddr(field)
 }
 
-// parseNegative parses a negative IAID. PostgreSQL stores those from 1<<31 on as signed numbers, and kea-admin lease-dump writes them so.
+// parseNegative parses a negative IAID. PostgreSQL stores IAIDs of 1<<31 and above as negative numbers, and kea-admin lease-dump writes them that way.
 func parseNegative(text []byte) (v uint64, ok bool) {
 	digits, negative := bytes.CutPrefix(text, []byte{'-'})
 	v, ok = scan.ParseUint(digits, 1<<31)
 	return 1<<32 - v, ok && negative && v > 0
 }
 
-// normalizeExpire returns the column expire as Kea's own file has it: the last transaction plus the lifetime. For an infinite lease, Kea's databases
-// and kea-admin lease-dump have only the last transaction.
+// normalizeExpire converts the column expire to its meaning in Kea's own file: the last transaction plus the lifetime. This is needed for an infinite
+// lease, for which Kea's databases and kea-admin lease-dump have only the last transaction.
 func normalizeExpire(expire int64, valid uint32) int64 {
 	if valid == binding.Infinity && expire < int64(binding.Infinity) {
 		return expire + int64(binding.Infinity)

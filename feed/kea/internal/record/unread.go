@@ -81,7 +81,7 @@ func (u *Unread) add(family scan.Family, address, length []byte, end time.Time) 
 	}
 }
 
-// endOf returns the end of a lease from its lifetime and a time in seconds since 1970. That time is the end, or with begin the last transaction.
+// endOf returns when a lease ends, or zero if that is unknown or never. seconds (since 1970) is the expiry, or the last transaction if begin is true.
 func endOf(valid, seconds []byte, begin bool) time.Time {
 	lifetime, okLifetime := scan.ParseUint(valid, math.MaxUint32)
 	at, ok := scan.ParseUint(seconds, maxExpire)

@@ -19,7 +19,7 @@ func AppendUnescaped(dst, text []byte) []byte {
 	}
 }
 
-// hexDigit is the value of a hex digit, or 255.
+// hexDigit maps each hex digit to its value, and every other octet to 255.
 var hexDigit = func() (t [256]byte) {
 	for i := range t {
 		t[i] = 255

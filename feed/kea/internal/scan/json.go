@@ -35,7 +35,7 @@ type Reader struct {
 	Trailing  bool // any number of commas may follow a member or element, as in Kea's configuration
 	Octets    bool // \u0000 to \u00ff stand for one octet each, as Kea's commands write what is not ASCII
 	Depth     int
-	unescaped []byte // of the newest string that had escapes
+	unescaped []byte // the decoded text of the last string that had escapes
 }
 
 func (r *Reader) fail(format string, args ...any) error {
@@ -161,7 +161,7 @@ func (r *Reader) String() ([]byte, error) {
 	return s, nil
 }
 
-// escapedString continues a string at its first escape.
+// escapedString reads the rest of a string that has an escape at r.Pos. start is where the string's text begins.
 func (r *Reader) escapedString(start int) ([]byte, error) {
 	r.unescaped = append(r.unescaped[:0], r.Src[start:r.Pos]...)
 	for r.Pos < len(r.Src) {

@@ -40,8 +40,8 @@ type Lines struct {
 	Start  int64           // where it begins in the file
 	End    int64           // where the next one begins
 	Torn   bool            // it has no newline
-	long   bool            // in a line that is too long
-	trace  PrecedingOctets // before End, or before Start if the line is torn
+	long   bool            // reading has stopped inside a line that is too long
+	trace  PrecedingOctets // the last octets before End, or before Start if the line is torn
 	ended  bool            // the end of the file was reached; lines that are appended later need a Reset
 }
 

@@ -21,10 +21,10 @@ type converter struct {
 	change    *record.Change
 	shared    shared.Leases[record.Row] // delegated prefixes that differ only in their host bits
 	findOlder func(ended *record.Row, now time.Time)
-	newSubnet bool // a lease had a subnet id that no link had
+	newSubnet bool // a lease had a subnet id that is in none of the links
 }
 
-// keaTime returns what Kea's clock showed when the current batch was begun.
+// keaTime returns the time of the current batch for the cluster, converted to Kea's clock.
 func (c *converter) keaTime() time.Time { return c.sink.Now().Add(c.Kea.Clock.Correction()) }
 
 func (c *converter) isExpired(r *record.Row) bool {
@@ -52,7 +52,7 @@ func (c *converter) send(ctx context.Context, r *record.Row, noticed time.Time) 
 	return c.sendLease(ctx, r, now)
 }
 
-// sendUncovered sends the valid leases of networks in which a newer lease has expired.
+// sendUncovered handles delegated prefixes that have several leases. When the newest lease of such a prefix has expired, it sends an older one that is still valid.
 func (c *converter) sendUncovered(ctx context.Context, now time.Time) error {
 	for _, older := range c.shared.Overdue(c.Merge.ResyncNumber(), now.Unix()) {
 		if err := c.sendLease(ctx, older, now); err != nil {
@@ -62,7 +62,7 @@ func (c *converter) sendUncovered(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// addToNetwork remembers the lease of a delegated prefix, and reports whether it is the one of its network that was renewed last.
+// addToNetwork remembers the lease of a delegated prefix. It reports whether r is the most recently renewed of the leases for that prefix, ignoring host bits.
 func (c *converter) addToNetwork(r *record.Row, now time.Time) (newest bool) {
 	if r.Shared {
 		c.shared.Expect(r.Prefix)
@@ -109,11 +109,11 @@ func (c *converter) sendLease(ctx context.Context, r *record.Row, now time.Time)
 	return c.sink.Change(ctx, &c.change.Message)
 }
 
-// sendEnd sends that an address is not leased. Kea does not always record since when: it does not write the time of a release, may list a declined
-// lease for a day, and with flush-reclaimed-timer-wait-time 0 deletes an expired lease like a released one.
+// sendEnd sends that an address is no longer leased. Kea does not always record when the lease ended. It does not write the time of a release, and may
+// list a declined lease for a day. With flush-reclaimed-timer-wait-time 0, it deletes an expired lease like a released one.
 //
-// So the end is dated only a little after the last transaction that this Kea knows. Then it ends the lease of that transaction, whichever
-// agent has reported it, but no lease that another server has given later. If the row has no transaction, the address counts as free since
+// So sendEnd dates the end only a little after the last transaction that this Kea knows. The cluster then ends the lease of that transaction, whichever
+// agent has reported it, but keeps a lease that another server has given later. If the row has no transaction, the address counts as free since the time
 // noticed.
 func (c *converter) sendEnd(ctx context.Context, r *record.Row, now, noticed time.Time) error {
 	age := c.sink.Now().Sub(noticed).Milliseconds()

@@ -12,10 +12,10 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// announceAfter is the interval at which the sender checks whether the inputs fail, until they have sent links.
+// announceAfter is the interval at which announceSubnets checks whether the inputs are failing. The checks stop once links have been sent.
 const announceAfter = 200 * time.Millisecond
 
-// sendConfiguredLinks sends the links of Kea's configuration file, if no input brings them with a resync.
+// sendConfiguredLinks sends the links of Kea's configuration file. It does nothing if an input makes resyncs, because resyncs include the links.
 func (r *Run) sendConfiguredLinks(ctx context.Context) error {
 	if r.Roles.CanResync() {
 		return nil

@@ -15,11 +15,11 @@ import (
 
 const (
 	lookTimeout = 300 * time.Millisecond // the leader waits about 400 ms for a look
-	looksLast   = 10 * time.Second       // a cluster that has sent no Look for this long is taken for one that sends none
+	looksLast   = 10 * time.Second       // after this long without a Look, the sender assumes that the cluster does not send looks
 
-	// Kea answers no client while it executes a command. These limits keep the lists that queries bring forward from taking its time.
-	listShare = 10                     // in the long run, they take one part in so many of Kea's time
-	listPause = 100 * time.Millisecond // the shortest time between their begins: each is a resync for the cluster
+	// A query can make the next list start early. Kea answers no client while it executes a command, so these constants limit such early lists.
+	listShare = 10                     // in the long run, early lists take at most 1/listShare of Kea's time
+	listPause = 100 * time.Millisecond // the shortest time between the starts of two lists, because each list is a resync for the cluster
 )
 
 // Look implements feed.Looker. It runs beside the current run.
@@ -51,15 +51,15 @@ type look struct {
 	run     *Run
 	request *ingestv1.Look
 	began   time.Time
-	queried bool // a DHCPv4 query waits. Other looks come every second, and send Kea no command
+	queried bool // a DHCPv4 query waits for this look. Other looks come every second, and send no command to Kea
 
-	status      *control.Health // Kea's newest; nil: none
+	status      *control.Health // Kea's newest status; nil if there is none
 	fresh       bool            // whether status is new enough for this look
-	progress    progress        // as of the last flush
-	listedApart bool            // the proof is that of a list from before Kea got the leases of its HA partner
+	progress    progress        // a copy of the run's progress, taken at the last flush
+	listedApart bool            // the proof rests on a list that was read before Kea got the leases of its HA partner
 }
 
-// prove returns the fields Began and Checked of the proof.
+// prove returns a proof in which only Began and Checked are set. The proof is empty if the inputs can prove nothing.
 func (l *look) prove(ctx context.Context) feed.Proof {
 	r := l.run
 	caughtUp := r.Roles.Journal && r.journal.CatchUp(ctx, l.queried)
@@ -81,7 +81,7 @@ func (l *look) prove(ctx context.Context) feed.Proof {
 	return l.proveByList(ctx)
 }
 
-// proveByList returns the begin of the last list. For a query it also asks Kea for the keys.
+// proveByList returns a proof whose Began is the start of the last complete list. If a query waits, it also asks Kea for the query's keys.
 func (l *look) proveByList(ctx context.Context) (proof feed.Proof) {
 	if keys := l.request.GetKeys(); l.queried && l.run.Kea.IPv4() && l.fresh {
 		checked, found := l.run.Asker.CheckKeys(ctx, keys)
@@ -99,7 +99,7 @@ func (l *look) proveByList(ctx context.Context) (proof feed.Proof) {
 	return proof
 }
 
-// hurryList brings the next list forward, unless the last one was too recent. It waits for that list if it may end within the look.
+// hurryList starts the next list early, unless the last list was too recent. It waits for the new list if that list can end before the look's deadline.
 func (l *look) hurryList(ctx context.Context) {
 	r, took := l.run, l.progress.list.took
 	deadline, _ := ctx.Deadline()
@@ -151,7 +151,7 @@ type flushRequest struct {
 	done  chan progress // capacity 1
 }
 
-// flush makes the run send the leases that were found, and all messages that it has got. It returns false if that did not happen.
+// flush makes the run send the leases in found, and all messages that the run has received. It returns false if the run or ctx ends first.
 func (l *look) flush(ctx context.Context, found []input.Snapshot) bool {
 	q := flushRequest{found: found, done: make(chan progress, 1)}
 	for requests := l.run.flushes; ; requests = nil {
@@ -193,17 +193,17 @@ type progress struct {
 	setup        input.Setup
 	journalBegan time.Time     // when the newest resync of the Journal began
 	listBegan    time.Time     // when the newest list began, which may not have ended
-	listBegin    *input.Begin  // of that list
+	listBegin    *input.Begin  // the Begin message of the newest list
 	list         completeList  // the newest list of which all pages were sent
 	listEnded    chan struct{} // closed when another list has ended
-	pushedUntil  time.Time     // see input.Pusher.CompleteUntil
+	pushedUntil  time.Time     // the time up to which every lease that Kea has given was pushed (input.Pusher.CompleteUntil)
 }
 
 type completeList struct {
-	began    time.Time // zero: there was none
+	began    time.Time // when the list began; zero if no list is complete yet
 	took     time.Duration
-	loads    uint64 // see input.Begin
-	informed bool   // see input.Begin
+	loads    uint64 // the count of Kea's starts and reloads when the list began (input.Begin.Loads)
+	informed bool   // Kea was getting the leases of its HA partner, if it has one, when the list began
 }
 
 func (p *progress) noteBegin(from merge.Role, b *input.Begin) {

@@ -85,7 +85,7 @@ func (r *Run) beginEndless(ctx context.Context) error {
 	return r.sendBegin(ctx, feed.Statement{Memory: feed.NewMemory()})
 }
 
-// resendApart carries out merge.Plan.NewMemory.
+// resendApart sends the leases that arrived at since or later again, in a separate resync that never ends. merge.Plan.NewMemory explains why.
 func (r *Run) resendApart(ctx context.Context, since, now time.Time) error {
 	begun := false
 	for row := range r.Merge.LeasesSince(since) {
@@ -237,7 +237,7 @@ func (r *Run) sendAnswer(ctx context.Context, a input.Answer) error {
 	return r.sink.Flush(ctx)
 }
 
-// askKea has Kea asked for the lease of a row's address. If too many questions wait, a resync takes their place.
+// askKea queues a question to Kea about the lease at the row's address. If the queue is full, it records a lost push, so that a resync follows.
 func (r *Run) askKea(row *record.Row, cause input.Cause) {
 	r.Report.Asked.Add(1)
 	if !r.Asker.Ask(input.Question{Prefix: row.Prefix, Kind: row.Kind, Transaction: row.Transaction(), Cause: cause}) {
@@ -245,7 +245,7 @@ func (r *Run) askKea(row *record.Row, cause input.Cause) {
 	}
 }
 
-// findOlderLease looks for a lease of the same network as an ended one, but without host bits. The agent may not have remembered it.
+// findOlderLease looks in Kea for a lease of the ended lease's prefix without its host bits. Kea may have such a lease that the agent does not remember.
 func (r *Run) findOlderLease(ended *record.Row, now time.Time) {
 	if r.Roles.Lister {
 		r.Asker.Ask(input.Question{Prefix: ended.Prefix.Masked(), Kind: ended.Kind, Transaction: ended.Transaction(), Cause: input.OlderLease})
@@ -254,21 +254,22 @@ func (r *Run) findOlderLease(ended *record.Row, now time.Time) {
 	}
 }
 
-// noteSent passes a row that is sent outside of a list to the Lister.
+// noteSent tells the Lister, if there is one, about a row that is sent to the cluster outside of a list.
 func (r *Run) noteSent(row *record.Row) {
 	if r.Roles.Lister {
 		r.lister.NoteSent(row)
 	}
 }
 
-// dataAge keeps the oldest transaction of the Journal for feed.DataSince. With a Lister, most resyncs come without a new read of the Journal.
+// dataAge remembers the time of the Journal's oldest transaction, for feed.DataSince. It is kept between resyncs, because with a Lister most resyncs do
+// not read the Journal again.
 type dataAge struct {
-	reading bool // between a Begin and its End. A file that Kea does not write sends only an End
+	reading bool // true between a Begin and its End. If Kea does not write the file, the Journal sends an End without a Begin
 	known   bool
 	oldest  int64
 }
 
-// note takes a message of the Journal.
+// note updates the age from a message of the Journal.
 func (a *dataAge) note(m input.Message) {
 	switch m := m.(type) {
 	case *input.Begin:

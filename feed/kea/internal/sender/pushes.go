@@ -13,7 +13,7 @@ const receiptRows = 512
 // pendingPush is a push that the cluster has not acknowledged.
 type pendingPush struct {
 	*input.Push
-	receipt <-chan struct{} // nil: none was requested yet
+	receipt <-chan struct{} // closed when the cluster acknowledges the push; nil until a receipt is requested
 }
 
 // SendPushes sends all pushes that wait.
@@ -92,7 +92,7 @@ func (r *Run) resendPushes(ctx context.Context) error {
 	return r.requestReceipt(ctx, len(r.pending))
 }
 
-// requestReceipt gets a receipt for all that was sent, and gives it to those of the first n pending pushes that have none.
+// requestReceipt gets a receipt for everything sent so far. Each of the first n pending pushes gets this receipt, unless it already has one.
 func (r *Run) requestReceipt(ctx context.Context, n int) error {
 	receipt, err := r.sink.Receipt(ctx)
 	for i := n - 1; err == nil && i >= 0 && r.pending[i].receipt == nil; i-- {

@@ -22,7 +22,7 @@ type Run struct {
 
 	journal input.Journal
 	lister  input.Lister
-	runners []*input.Runner // those with a Reader
+	runners []*input.Runner // Journal and Lister, but only if they have a Reader
 	answers *input.Runner   // only carries the messages of the Asker
 	flushes chan flushRequest
 	ended   <-chan struct{}
@@ -33,7 +33,7 @@ type Run struct {
 
 	flushTimer, repairTimer, announceTimer *time.Timer
 
-	flushDue              bool // flushTimer runs
+	flushDue              bool // flushTimer is running
 	lastFlush             time.Time
 	linksSent, familySent bool
 	lostAtBegin           uint64 // the number of lost pushes when the open resync began
@@ -145,8 +145,8 @@ func (r *Run) handleNext(ctx context.Context, schedule <-chan time.Time) error {
 	return nil
 }
 
-// flushSoon flushes changes that nobody waits for: at once, but at most once in FlushAfter. Each batch costs every node a write to its disk. If
-// many changes come one by one, these writes are most of the nodes' work.
+// flushSoon flushes changes that nobody waits for. It flushes at once, unless the last flush was less than FlushAfter ago; then it starts flushTimer.
+// Each batch costs every node a disk write. If many changes were flushed one by one, these writes would be most of the nodes' work.
 func (r *Run) flushSoon(ctx context.Context) error {
 	if r.flushDue {
 		return nil

@@ -44,7 +44,7 @@ type Sender struct {
 	// Only the goroutine of the current run uses these fields.
 	Merge   *merge.Merge
 	pending []pendingPush   // sent and not acknowledged, in order
-	subnets map[string]bool // the ids that links or leases have had
+	subnets map[string]bool // the subnet ids seen so far in links or leases
 
 	strays    strays.Counter
 	repaired  atomic.Uint64 // the number of lost pushes when the last complete resync began

@@ -25,12 +25,12 @@ type Counter struct {
 	allKnown bool // whether every link is known, and has an id
 	count    int
 
-	last atomic.Int64 // the count of the last complete resync
+	last atomic.Int64 // the number of stray leases in the last complete resync
 }
 
-// prefixTable has the links by their prefixes, or by their pools. Several may have the same.
+// prefixTable records which links have which prefixes (or pools). Several links may have the same prefix.
 type prefixTable struct {
-	has  map[linkPrefix]bool // each prefix with each of its links, and with nil
+	has  map[linkPrefix]bool // has an entry for each link and prefix, and an entry with a nil link for each prefix
 	bits []int               // the prefix lengths that occur
 }
 
@@ -46,7 +46,7 @@ func (t *prefixTable) add(p netip.Prefix, l *binding.Link) {
 	}
 }
 
-// contains reports whether the link l contains p; for nil, whether any link does.
+// contains reports whether the link l contains p. If l is nil, it reports whether any link contains p.
 func (t *prefixTable) contains(l *binding.Link, p netip.Prefix) bool {
 	for _, bits := range t.bits {
 		if within, err := p.Addr().Prefix(bits); err == nil && bits <= p.Bits() && t.has[linkPrefix{l, within}] {
