@@ -39,7 +39,7 @@ type archiver struct {
 
 	lastWrite   time.Time // the local time at which the cluster's time was last written to the file
 	lastPurge   time.Time // when the last purge ended
-	purgeCursor int64     // the row id after which the current purge continues
+	purgeCursor int64     // the id of the last row that the current purge has checked; its next step starts after this row
 }
 
 // Command returns the command `leasehold archive`.
@@ -191,8 +191,8 @@ func (a *archiver) recordEvents(ctx context.Context) (err error) {
 	})
 }
 
-// applyRetention deletes the next batch of rows that are older than --keep. It uses the earlier of the local time and the cluster's time,
-// so that one wrong clock cannot delete rows too early.
+// applyRetention deletes the next batch of rows that ended longer ago than --keep. As the present time it uses the local time or the cluster's
+// time, whichever is earlier. So one wrong clock cannot delete rows too early.
 func (a *archiver) applyRetention(ctx context.Context, w *writer) (err error) {
 	if time.Since(a.lastPurge) < min(a.keep/10, time.Hour) || w.until == 0 {
 		return nil

@@ -39,7 +39,7 @@ func wrapFileError(path string, err error) error {
 	}
 	if e, ok := errors.AsType[*sqlite.Error](err); ok {
 		switch e.Code() & 0xff {
-		case codes.SQLITE_CORRUPT, codes.SQLITE_NOTADB, codes.SQLITE_ERROR: // the last: a table or column is missing
+		case codes.SQLITE_CORRUPT, codes.SQLITE_NOTADB, codes.SQLITE_ERROR: // SQLITE_ERROR means that a table or column is missing
 			return fmt.Errorf("%s: %w: %w", path, errDamaged, err)
 		case codes.SQLITE_FULL, codes.SQLITE_IOERR:
 			return fmt.Errorf("%s: the disk is full, or fails: %w", path, err)
@@ -48,7 +48,8 @@ func wrapFileError(path string, err error) error {
 	return fmt.Errorf("%s: %w", path, err)
 }
 
-// database is one connection to an SQLite file. After an error its methods do nothing, until transaction or takeError returns that error.
+// database is one connection to an SQLite file. It remembers the first error, and its methods then do nothing. transaction and takeError
+// return that error and clear it.
 type database struct {
 	path       string
 	db         *sql.DB
@@ -84,7 +85,8 @@ func (d *database) exec(query string, args ...any) (id, changed int64) {
 	return id, changed
 }
 
-// scanEach runs a query, and scans one row into targets for each iteration. The loop body must not use the database.
+// scanEach returns an iterator over the rows of a query. Each iteration copies the columns of one row into targets. The loop body must not use
+// the database.
 func (d *database) scanEach(targets []any, query string, args ...any) func(yield func() bool) {
 	return func(yield func() bool) {
 		s, ok := d.prepare(query)

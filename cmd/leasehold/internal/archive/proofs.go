@@ -15,7 +15,7 @@ type source struct {
 	id                  int64
 	name, reason        string
 	ipVersion           uint32
-	from, proven, until int64 // in milliseconds; until is the constant never, unless the source was forgotten
+	from, proven, until int64 // when the source was added, last proved complete, and forgotten (or never), in milliseconds
 }
 
 func (d *database) loadSources() (all []source) {
@@ -31,7 +31,7 @@ func (s *source) whyUnproven() string {
 	return "source " + s.name + ": " + cmp.Or(s.reason, "an agent was away or gave no proof, or the cluster had no leader")
 }
 
-// recordProof stores up to which time a source is complete, and adds gaps for the times that the proof does not cover.
+// recordProof stores the time up to which the cluster had all leases of a source. It adds gaps for the times that the proof does not cover.
 func (w *writer) recordProof(e *adminv1.LeaseEvent) {
 	p := e.GetProof()
 	s := w.sources[p.GetSource()]
@@ -62,7 +62,7 @@ func (w *writer) recordProof(e *adminv1.LeaseEvent) {
 	w.exec("UPDATE sources SET proven_ms = ?, reason = ? WHERE rowid = ?", s.proven, s.reason, s.id)
 }
 
-// recordDoubt records the time in which it is unknown who used an address.
+// recordDoubt handles a DOUBT event: it adds a gap for the period in which the user of an address is unknown. If the doubt is settled, it ends the gap.
 func (w *writer) recordDoubt(e *adminv1.LeaseEvent) {
 	const missing = "its lease was missing at the server, and nobody had seen the end"
 	address, from, until := e.GetLease().GetAddress(), e.GetLastTransactionMs(), cmp.Or(e.GetExpiresMs(), never)
@@ -81,7 +81,7 @@ func (w *writer) recordDoubt(e *adminv1.LeaseEvent) {
 	}
 }
 
-// addGap adds a gap, or lengthens one that it touches.
+// addGap stores a gap. If a stored gap with the same source, prefix and reason overlaps or touches the new one, addGap extends the stored gap instead.
 func (w *writer) addGap(source, prefix string, from, until int64, reason string) {
 	if _, n := w.exec(`UPDATE gaps SET from_ms = min(from_ms, ?3), until_ms = max(until_ms, ?4)
 		WHERE source = ?1 AND prefix = ?2 AND until_ms >= ?3 AND from_ms <= ?4 AND reason = ?5`, source, prefix, from, until, reason); n == 0 {

@@ -12,7 +12,7 @@ import (
 
 const (
 	day       = 24 * time.Hour
-	purgeStep = 4096 // rows that one transaction looks at
+	purgeStep = 4096 // how many rows purge checks in one transaction
 )
 
 // parseKeep parses --keep: a number of days such as 180d, or a Go duration.
@@ -50,7 +50,7 @@ func (w *writer) purge(cutoff, after int64) (next int64, err error) {
 }
 
 // compact removes the remains of deleted rows. SQLite overwrites a deleted row, but older copies stay in the write-ahead log, and in pages
-// from which the row was once moved. Only VACUUM clears those pages. It runs at most once in the interval every.
+// from which the row was once moved. Only VACUUM clears those pages. The argument every is the minimum time between two runs of VACUUM.
 func (w *writer) compact(ctx context.Context, now int64, every time.Duration) error {
 	if w.scanOne([]any{new(int)}, "SELECT 1 FROM archive WHERE deleted > 0 AND compacted_ms <= ?", now-every.Milliseconds()) {
 		clear(w.places)

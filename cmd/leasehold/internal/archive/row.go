@@ -12,17 +12,18 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// The end reasons of a row whose lease continues in the next row. Each is "new" and the reason of the move.
+// newLine and newSource are the end reasons of a row whose lease has moved to another line or source, and continues in the next row. Each
+// value must be "new " followed by the reason in the MOVE event.
 const newLine, newSource = "new line", "new source"
 
 // row is a row of the table leases, joined with its row of the table places.
 type row struct {
-	id, from, until int64 // times in milliseconds; until is the constant never while the lease has not ended
+	id, from, until int64 // from and until are in milliseconds; until has the value never while the lease has not ended
 	reason          string
 	lease           *adminv1.EventLease
 }
 
-// selectRows iterates over the lease rows that rest selects. rest is the SQL from WHERE on. The loop body must not use the database.
+// selectRows iterates over rows of the table leases. rest is the end of the SQL query, starting with WHERE. The loop body must not use the database.
 func (d *database) selectRows(rest string, args ...any) iter.Seq[row] {
 	return func(yield func(row) bool) {
 		r, l, sum := row{}, &adminv1.EventLease{}, int32(0)
@@ -54,7 +55,7 @@ func checksumOf(l *adminv1.EventLease, from int64) int32 {
 // whereBeganBefore selects the rows of an address that began before a time, the newest first.
 const whereBeganBefore = "WHERE address = ? AND from_ms < ? ORDER BY from_ms DESC, l.id DESC"
 
-// sameHolding reports whether two leases of one address belong in one row.
+// sameHolding reports whether two leases of one address have the same client, line, relay and source, so that they belong in one row.
 func sameHolding(a, b *adminv1.EventLease) bool {
 	a = proto.CloneOf(a)
 	if a.HostName, a.Link = b.GetHostName(), b.GetLink(); len(a.GetClient()) > 0 {
@@ -69,14 +70,15 @@ func searchTermsOf(l *adminv1.EventLease) [5][]byte {
 	return [...][]byte{text(l.GetClient()), text(l.GetMac()), text(l.GetPort()), text(l.GetRemoteId()), text(l.GetSubscriberId())}
 }
 
-// keyOf returns the entry of the table keys that leads from a search term to a row. From high to low, its bits are: the row id without its
-// low 16 bits, 24 bits of the term's hash, and the low 16 bits of the row id. So new rows touch only the last pages of the table, and a
-// search needs one step for each 65,536 rows. Five ordinary indexes would double the file, and write five pages for each row.
+// keyOf returns the value that the table keys stores so that a row can be found by a search term. From high to low, its bits are: the row id
+// without its low 16 bits, 24 bits of the term's hash, and the low 16 bits of the row id. So new rows touch only the last pages of the table,
+// and a search needs one step for each 65,536 rows. Five ordinary indexes would double the file, and write five pages for each row.
 func keyOf(term []byte, id int64) int64 {
 	return id>>16<<40 | int64(xxhash.Sum64(term)>>40)<<16 | id&0xffff
 }
 
-// keysOf returns the six keys of a row: one for each search term, and one for the address. The address's key also replaces each empty term.
+// keysOf returns the six keys of a row: one for each of the five search terms, and one for the address. For an empty term, it repeats the key
+// of the address.
 func keysOf(l *adminv1.EventLease, id int64) []any {
 	keys := slices.Repeat([]any{keyOf([]byte(l.GetAddress()), id)}, 6)
 	for i, term := range searchTermsOf(l) {
@@ -87,7 +89,8 @@ func keysOf(l *adminv1.EventLease, id int64) []any {
 	return keys
 }
 
-// whereSearchTerm selects the rows that may have a term, the newest first. Its argument is keyOf(term, 0).
+// whereSearchTerm selects the rows that may contain a search term, the newest first. Its arguments are keyOf(term, 0), and then the end and
+// the start of the time range.
 const whereSearchTerm = `WHERE l.id IN (
 	WITH RECURSIVE part(n) AS (SELECT (SELECT min(key) FROM keys) >> 40 UNION ALL
 		SELECT (SELECT min(key) FROM keys WHERE key >= (n+1) << 40) >> 40 FROM part WHERE n IS NOT NULL)

@@ -82,11 +82,11 @@ func (s *search) addStoredGaps(source string, prefixes ...string) {
 	}
 }
 
-// jsonList returns addresses as an argument for json_each.
+// jsonList formats addresses as a JSON array, for SQLite's function json_each.
 func jsonList(addresses []string) string { return `["` + strings.Join(addresses, `","`) + `"]` }
 
-// addUnprovenGaps adds a gap for each time in which a source has no proof. If always is set, this includes the times before the source was
-// added and after it was forgotten.
+// addUnprovenGaps adds a gap for each period in which no proof shows that the cluster had all leases of a source. If always is set, it also
+// adds gaps for the periods before the source was added and after it was forgotten.
 func (s *search) addUnprovenGaps(name string, always bool) {
 	s.addStoredGaps(name, "")
 	unwatched, since := "source "+name+": no agent looked at its server", s.since
@@ -141,13 +141,14 @@ func (f *File) Address(ctx context.Context, asked netip.Prefix, from, until time
 	})
 }
 
-// prefixOf reads an address or a prefix of the file.
+// prefixOf parses an address or a prefix that is stored in the archive.
 func prefixOf(name string) netip.Prefix {
 	p, _ := typed.AddressOrPrefix(name) // a node wrote it
 	return p
 }
 
-// checkNobodyHeld adds the sources and the gaps that matter for the claim that nobody had an address.
+// checkNobodyHeld runs when no single lease covers the whole time asked for. It adds to the map sources each source that may have leased the
+// address a. It also records as gaps the times when a lease could have been missed.
 func (s *search) checkNobodyHeld(a netip.Addr, around []row, sources map[string]bool) {
 	watched := false
 	for _, x := range s.known {
@@ -210,9 +211,9 @@ func (s *search) addRow(r row) bool {
 	return !s.More
 }
 
-// addPoolGaps adds a gap for each time in which an address was in no pool, and reports whether it ever was in one. Outside of pools, a
-// server without an agent may have leased the address, or a host may use it without DHCP. No gap is added for an address that was leased
-// but never in a pool: then the pools of its server are not known.
+// addPoolGaps adds a gap for each period in which an address was in no pool, and reports whether the address was ever in a pool. Outside of
+// pools, a server without an agent may have leased the address, or a host may use it without DHCP. If the address was leased but was never in
+// a pool, no gap is added, because this means that the pools of its server are not known.
 func (s *search) addPoolGaps(a netip.Addr, leased bool) (pooled bool) {
 	const reason = "the address was in no known pool"
 	var from, until int64
@@ -259,8 +260,8 @@ func (f *File) Client(ctx context.Context, text string, from, until time.Time) (
 	})
 }
 
-// addGapsOfClient adds the gaps of the addresses that were found. If none was found, it adds the gaps of all addresses, because the client
-// may have had any of them.
+// addGapsOfClient adds the stored gaps of the addresses that the client had. If the search found no lease of the client, it adds the gaps of
+// all addresses, because the client may have had any of them.
 func (s *search) addGapsOfClient() {
 	var from, until int64
 	var name, reason string
@@ -275,13 +276,13 @@ func (s *search) addGapsOfClient() {
 	}
 }
 
-// setVerdict sets the verdict and the holders. It needs proofs from the given sources and from those of the found rows. The map's values
-// are the argument always of addUnprovenGaps.
+// setVerdict sets the verdict and the holders of the answer. First it calls addUnprovenGaps for each source in the map, and for the source of
+// each found row. A value in the map says whether the periods before the source was added and after it was forgotten are gaps too.
 func (s *search) setVerdict(sources map[string]bool) {
 	slices.SortFunc(s.found, func(a, b row) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.id, b.id)) })
 	instant, inside := s.from == s.until, false
 	var holders []Holder
-	continues := map[string]bool{} // by address: whether the next row is of the same lease
+	continues := map[string]bool{} // for each address: whether its next row continues the same lease
 	for _, r := range s.found {
 		sources[r.lease.GetSource()] = true
 		holders = append(holders, Holder{clientinfo.EventLeaseOf(r.lease), r.from / 1000, max(min(r.until, s.written), r.from) / 1000, r.until == never, r.reason})

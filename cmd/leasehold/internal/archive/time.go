@@ -13,7 +13,8 @@ import (
 
 var (
 	unixSeconds = regexp.MustCompile(`^@?\d{9,10}(\.\d+)?$`)
-	// A name such as CST or IST stands for several zones, so only an offset counts. A mail may have a comment behind it.
+	// zone matches a time that ends with UTC or a numeric offset. Names such as CST or IST do not match, because each stands for several zones. A
+	// comment in parentheses may follow, as in the date of a mail.
 	zone = regexp.MustCompile(`^(.*:\d\d(?:[.,]\d+)?) ?(?:Z|UTC|GMT|UT|(?:UTC|GMT)?([+-]\d\d)(?::?(\d\d))?)(?: ?\(.*\))?$`)
 )
 

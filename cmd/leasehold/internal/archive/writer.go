@@ -12,12 +12,12 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// checkpointEvery is how often the write-ahead log is emptied. A size limit instead would be too slow for a busy archive, or too large for
-// a quiet one.
+// checkpointEvery is how often the write-ahead log is emptied. The limit is a time and not a size: a small size would slow down a busy
+// archive, and a large size would be too large for a quiet one.
 const checkpointEvery = 2 * time.Second
 
-// halfSecond is added to a time from a DHCP server, in milliseconds. Servers round down to whole seconds. The middle of a second stays
-// within that second even if the clocks differ a little.
+// halfSecond, in milliseconds, is added to a time from a DHCP server. Servers round down to whole seconds, so the sum is the middle of that
+// second. It stays within that second even if the clocks differ a little.
 const halfSecond = 500
 
 // maxPlaces is how many rows of the table places a writer caches.
@@ -28,7 +28,7 @@ type writer struct {
 	*database
 	position       string
 	until          int64           // the file has all events before this time, in milliseconds
-	lastGapStart   int64           // when events were last missed; later leases may come from an old backup, and must not change what is recorded before
+	lastGapStart   int64           // when the archive last began to miss events. Later leases may come from an old backup, so they must not change earlier history
 	lastCheckpoint time.Time       // when the write-ahead log was last emptied
 	lengths        map[string]bool // the prefix lengths that this writer has added to the table lengths
 	places         map[[4]string]int64
@@ -68,7 +68,7 @@ func openWriter(path string) (*writer, error) {
 	return w, nil
 }
 
-// close moves the write-ahead log into the file. SQLite would not do that for a file that was renamed.
+// close moves the write-ahead log into the file, and closes the file. SQLite would not move the log by itself if the file was renamed.
 func (w *writer) close() error {
 	w.exec("PRAGMA main.wal_checkpoint(truncate)")
 	return cmp.Or(w.takeError(), wrapFileError(w.path, w.db.Close()))
@@ -193,8 +193,8 @@ func (w *writer) placeID(l *adminv1.EventLease) int64 {
 	return id
 }
 
-// setPools ends the pools that are gone, and adds the new ones. If they changed while the archive did not run, the time of the change is
-// unknown.
+// setPools stores the current pools: it sets an end time for pools that are gone, and adds the new pools. If the pools changed while the
+// archive did not run, the time of the change is unknown.
 func (w *writer) setPools(pools *adminv1.Pools) {
 	gone := map[[2]string]int64{}
 	var id int64

@@ -43,7 +43,7 @@ type Client struct {
 
 // Client4 is what only a DHCPv4 client has, from its newest lease. Octets are in hex.
 type Client4 struct {
-	Name           string `json:"-"` // see NameOf
+	Name           string `json:"-"` // the hardware address, or else the client-id
 	HardwareType   uint32 `json:"hardware_type,omitempty"`
 	ClientID       string `json:"client_id,omitempty"`
 	VendorClass    string `json:"vendor_class,omitempty"`
@@ -52,7 +52,7 @@ type Client4 struct {
 
 // Related is a client of the other family that seems to be the same customer. It is in the answer, too.
 type Related struct {
-	Client  string   `json:"client"` // its ID
+	Client  string   `json:"client"` // the result of Client.ID for that client
 	Link    string   `json:"link"`
 	Leases  []string `json:"leases"` // its prefixes and addresses in force
 	Reasons []string `json:"reasons"`

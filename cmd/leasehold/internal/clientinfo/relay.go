@@ -57,7 +57,7 @@ func PathOf(b *adminv1.Binding, names []string) Path {
 	return path
 }
 
-// hopOfOption82 decodes option 82. The result has no address, because DHCP servers do not store the address of the relay.
+// hopOfOption82 decodes option 82 into a Hop. The Hop has no address, because DHCP servers do not store the address of the relay.
 func hopOfOption82(info []byte, name string) Hop {
 	return Hop{
 		Name: name, RelayID: binding.FormatDUID(binding.SubOption(info, binding.SubOptionRelayID)), CircuitID: Printable(binding.SubOption(info, binding.SubOptionCircuitID)),

@@ -7,7 +7,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// archiveGrace is how long an archive may lag or be silent without a finding, as during its restart.
+// archiveGrace is how long an archive may be behind or send no report before this causes a finding. It leaves time for a restart of the archive.
 const archiveGrace = time.Minute
 
 func archiveRules() []Rule {

@@ -54,7 +54,7 @@ func clusterRules() []Rule {
 
 const stateUnreachable = "unreachable" // the state of a node that does not answer
 
-// hasReason reports whether a node is not ready for a reason of one of the kinds.
+// hasReason reports whether a node is not ready, and gives a reason of one of these kinds.
 func hasReason(n *adminv1.NodeStatus, kinds ...notready.Kind) bool {
 	return notready.Has(n.GetReasons(), kinds...)
 }
@@ -136,7 +136,7 @@ func unresolvedNames(o *adminv1.Overview) []*Finding {
 	return []*Finding{{Title: "DNS does not resolve the names of nodes", Evidence: strings.Join(evidence, "; ")}}
 }
 
-// unstableLeaderLosses is the number of leader losses at one node in 15 minutes that causes a finding.
+// unstableLeaderLosses is how often one node must lose its leader within 15 minutes to cause a finding.
 const unstableLeaderLosses = 4
 
 func leaderUnstable(o *adminv1.Overview) []*Finding {
@@ -152,8 +152,8 @@ func leaderUnstable(o *adminv1.Overview) []*Finding {
 	return []*Finding{{Title: "The cluster loses its leader again and again", Evidence: "in 15 minutes: " + strings.Join(counts, ", ")}}
 }
 
-// describeDifferences lists the value of each node. It returns "" if all nodes have the same value. It skips empty values, which are
-// unknown.
+// describeDifferences returns a text that lists each node with its value. It returns "" if all nodes have the same value. It skips nodes with
+// an empty value, because empty means unknown.
 func describeDifferences[T interface{ GetName() string }](nodes []T, value func(T) string) string {
 	var values, parts []string
 	for _, n := range nodes {
@@ -172,7 +172,7 @@ func PoliciesDiffer(status *adminv1.StatusResponse) bool {
 	return describeDifferences(status.GetNodes(), (*adminv1.NodeStatus).GetPolicy) != ""
 }
 
-// upgradeGrace is how long after the start of a node an upgrade is assumed to be in progress.
+// upgradeGrace is how long different versions are only a note after a node has started. In this time an upgrade is probably still in progress.
 const upgradeGrace = time.Hour
 
 func nodesDiffer(o *adminv1.Overview) []*Finding {

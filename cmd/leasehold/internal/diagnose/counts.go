@@ -11,8 +11,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// minWithoutRelayData is how many leases on links with a relay must lack relay data to cause a warning. A few clients on such a link may
-// reach the DHCP server directly.
+// minWithoutRelayData is the minimum number of leases without relay data that causes a warning. Only leases on links with a relay count. Fewer
+// can be normal, because some clients on such a link may reach the DHCP server directly.
 const minWithoutRelayData = 10
 
 // StoreRelayData says how leases get relay data.
@@ -57,8 +57,8 @@ func NoSuchRelayID(c *adminv1.LeaseCounts) string {
 	return explainMissingRelayID(c, "lease", "option 53", "relay data")
 }
 
-// explainMissingRelayID explains why no lease has the requested relay-id. lease, option and relayData are the terms that the address family
-// uses for a lease, for the option with the relay-id, and for relay data.
+// explainMissingRelayID explains why no lease has the requested relay-id. The arguments lease, option and relayData are words for the text,
+// which differ between DHCPv4 and DHCPv6. They name a lease, the option with the relay-id, and relay data.
 func explainMissingRelayID(c *adminv1.LeaseCounts, lease, option, relayData string) string {
 	lines := []string{"no " + lease + " has this relay-id"}
 	if n := int(c.GetRelayIdCount()); n > 0 {

@@ -132,8 +132,8 @@ func peerBlocked(o *adminv1.Overview) (out []*Finding) {
 }
 
 const (
-	minSnapshotSize = 32 << 20        // octets: the least space that is assumed for a snapshot and its log
-	slowWriteGrace  = 5 * time.Minute // uptime before slow writes are reported: they are usual while a node catches up
+	minSnapshotSize = 32 << 20        // the minimum size, in octets, that is assumed for a snapshot and its log
+	slowWriteGrace  = 5 * time.Minute // how long after a node's start slow writes are not reported; they are normal while it catches up
 )
 
 func diskFullOrSlow(o *adminv1.Overview) (out []*Finding) {

@@ -13,7 +13,7 @@ const (
 	Prefixes      = "prefixes"
 )
 
-// fullPoolRatio is the used share of a link's pools that causes a warning.
+// fullPoolRatio is the fraction of a link's pools that must be leased to cause a warning.
 const fullPoolRatio = 0.9
 
 // PoolSeverity returns the severity of the finding for pools with this use, from 0 to 1. It is empty if they have room.
@@ -46,7 +46,7 @@ func PoolUse(p *adminv1.PoolCount) string {
 	return fmt.Sprintf("%d of %.0f %s", p.GetLeases(), p.GetSize(), PoolKind(p))
 }
 
-// poolFull returns one finding for a link, about its fullest kind of pool.
+// poolFull returns one finding for each link whose pools are full or nearly full. The title names the fullest kind of pool on that link.
 func poolFull(o *adminv1.Overview) (out []*Finding) {
 	byLink := map[string]*Finding{}
 	for _, p := range o.GetRelays().GetCounts().GetLinkPools() {

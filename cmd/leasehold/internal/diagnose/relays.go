@@ -13,7 +13,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// How long a relay's problem lasts before it is a finding: a relay that loses its node needs some time to ask another.
+// How long a relay's problem must last before it causes a finding. A relay that loses its node needs some time to ask another node.
 const (
 	retryGrace       = 10 * time.Second
 	resubscribeGrace = 30 * time.Second
@@ -112,8 +112,8 @@ func relayQuiet(o *adminv1.Overview) []*Finding {
 	return nil
 }
 
-// findRelayProblems returns a Rule.Find that reports each relay that has had a problem of this kind for at least grace. title is a format
-// with a %s for the relay's name.
+// findRelayProblems returns a function for Rule.Find. The function reports each relay whose problem of this kind has lasted for the duration
+// grace or longer. title is a format with a %s for the relay's name.
 func findRelayProblems(kind adminv1.RelayProblem_Kind, grace time.Duration, title string) func(*adminv1.Overview) []*Finding {
 	return func(o *adminv1.Overview) (out []*Finding) {
 		report := o.GetRelays()
@@ -135,7 +135,7 @@ func isUnproven(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayP
 	counts := countsFor(report, p.GetQuery())
 	triesNextNode := p.GetKind() == adminv1.RelayProblem_CUT_OFF || p.GetKind() == adminv1.RelayProblem_GONE || p.GetKind() == adminv1.RelayProblem_LIMIT
 	switch q := p.GetQuery(); {
-	case triesNextNode && slices.ContainsFunc(report.GetNodes(), (*adminv1.RelayWitness).GetRuns): // that node may have answered it, as during an upgrade
+	case triesNextNode && slices.ContainsFunc(report.GetNodes(), (*adminv1.RelayWitness).GetRuns): // a node that sent no records may have answered, as during an upgrade
 		return true
 	case p.GetKind() == adminv1.RelayProblem_HIDDEN, p.GetKind() == adminv1.RelayProblem_CERTIFICATE, p.GetKind() == adminv1.RelayProblem_NO_ROUTE:
 		return false
@@ -288,7 +288,7 @@ func relayDataUnasked(o *adminv1.Overview) []*Finding {
 	return []*Finding{{Title: "Answers have no relay data for " + formatNames(names, len(names)), Customers: customers, Evidence: "the queries did not ask for option 47, or the policy hides it"}}
 }
 
-// formatNames lists at most maxListedNames names, and says how many of all n are left out.
+// formatNames joins at most maxListedNames names with commas. n is the total number of names; if some are not listed, the text ends with "and 3 more".
 func formatNames(names []string, n int) string {
 	names = names[:min(len(names), maxListedNames)]
 	if n > len(names) {

@@ -32,7 +32,8 @@ func explainProblem(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.Re
 	return f
 }
 
-// cureOf returns the specific cure for a problem, and its commands. The cure is empty if the rule's general cure fits.
+// cureOf returns the advice for one problem of a relay, and the commands that the operator should run. It returns "" if the rule's own Cure
+// text should be used.
 func cureOf(r *adminv1.Relay, p *adminv1.RelayProblem) (string, []string) {
 	q, stanza := p.GetQuery(), "the stanza "+cmp.Or(r.GetEntry(), "of the relay")
 	look := []string{shell.Command("leasehold relays %s", r.GetName())}

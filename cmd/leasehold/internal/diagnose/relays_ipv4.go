@@ -10,7 +10,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// effectIPv4Blocked is the effect on a relay that gets no answer about IPv4 leases.
+// effectIPv4Blocked is the Effect text of findings about a relay that gets no answer about IPv4 leases.
 const effectIPv4Blocked = "The relay cannot verify its hosts' IPv4 addresses, and may drop their packets until they renew."
 
 // AsksOnlyIPv4 reports whether a relay has sent queries of DHCPv4, and no others. Its addresses do not show that: over TCP, DHCPv6 queries
@@ -45,7 +45,7 @@ func WithoutOption82(c *adminv1.LeaseCounts) string {
 	return fmt.Sprintf("%d of %s have no option 82", c.GetWithoutRelayData(), binding.FormatCount(c.GetLeases(), "IPv4 lease", "IPv4 leases"))
 }
 
-// countsFor returns the counts of the leases that a query is about.
+// countsFor returns the cluster's IPv4 lease counts for a DHCPv4 query, and the IPv6 lease counts for other queries.
 func countsFor(report *adminv1.RelayReport, q *adminv1.RelayQuery) *adminv1.LeaseCounts {
 	if q.GetIpv4() {
 		return report.GetCounts().GetIpv4()
@@ -53,7 +53,8 @@ func countsFor(report *adminv1.RelayReport, q *adminv1.RelayQuery) *adminv1.Leas
 	return report.GetCounts()
 }
 
-// option82Step is relayDataStep for DHCPv4. It never fails: many relays send no option 82, and need none.
+// option82Step checks whether the IPv4 leases have relay data (option 82). The step never has the state Failed, because many relays send no
+// option 82, and need none.
 func option82Step(counts *adminv1.LeaseCounts) Step {
 	switch {
 	case counts.GetLeases() == 0:
@@ -64,7 +65,7 @@ func option82Step(counts *adminv1.LeaseCounts) Step {
 	return Step{State: Unknown, Evidence: WithoutOption82(counts)}
 }
 
-// noSuchRelayID4 is NoSuchRelayID for DHCPv4.
+// noSuchRelayID4 explains why a DHCPv4 query by a relay-id finds no lease.
 func noSuchRelayID4(c *adminv1.LeaseCounts) string {
 	if c.GetLeases() == 0 {
 		return "the cluster has no IPv4 leases"

@@ -11,7 +11,7 @@ import (
 
 const sizeNoCustomer = "No customer is known to be affected."
 
-// addSize sets how many customers a finding may affect, unless its rule has already set that.
+// addSize fills in the fields Customers and Size of a finding, which say how many customers may be affected. It keeps values that the rule has set.
 func addSize(o *adminv1.Overview, f *Finding) {
 	if f.GetCustomers() == 0 {
 		f.Customers = customersOf(o, f)
@@ -39,7 +39,7 @@ func MayConcernCustomers(f *Finding) bool {
 	return (f.GetCustomers() > 0 || f.GetAbout() == Relay) && f.GetSilenced() == ""
 }
 
-// customersOf counts the leases of a finding's subject.
+// customersOf returns the number of leases that a finding may affect, or 0 if that is not known.
 func customersOf(o *adminv1.Overview, f *Finding) (n uint64) {
 	counts := o.GetRelays().GetCounts()
 	switch {

@@ -12,14 +12,14 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// effectMissedLeases is the effect of a source whose leases do not reach the cluster.
+// effectMissedLeases is the Effect text of findings about a source whose leases do not reach the cluster.
 const effectMissedLeases = "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time."
 
-// effectMissedLeasesIPv4 is effectMissedLeases for a DHCPv4 server.
+// effectMissedLeasesIPv4 is the Effect text of findings about a DHCPv4 source whose leases do not reach the cluster.
 const effectMissedLeasesIPv4 = "Queries for its addresses get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out."
 
-// doubtGrace is how long an IPv4 source may be in doubt without a finding. A source is in doubt for a moment after each election, and while
-// its agent restarts.
+// doubtGrace is how long an IPv4 source may be in doubt before this causes a finding. "In doubt" means that the cluster may lack some of its
+// leases. That happens for a moment after each election, and while the source's agent restarts.
 const doubtGrace = 15 * time.Second
 
 func sourceInDoubt(o *adminv1.Overview) (out []*Finding) {
@@ -88,7 +88,7 @@ func sourceProvesLess(o *adminv1.Overview) (out []*Finding) {
 	return out
 }
 
-// effectOf returns the effect of a finding about a source whose leases do not arrive. It returns "" if the rule's effect fits.
+// effectOf returns the Effect text for an IPv4 source whose leases do not arrive. For other sources it returns "", so the rule's own text is used.
 func effectOf(s *adminv1.Source) string {
 	if s.GetIpv4() {
 		return effectMissedLeasesIPv4
@@ -204,8 +204,8 @@ func agentProblem(a *adminv1.Agent, codes ...string) *adminv1.Problem {
 	return nil
 }
 
-// findAgentProblems returns a Rule.Find that reports each source with an agent that has a problem with one of the codes. title is a format
-// with a %s for the source's name.
+// findAgentProblems returns a function for Rule.Find. The function reports a source if one of its agents has a problem with one of the codes.
+// title is a format with a %s for the source's name.
 func findAgentProblems(title string, codes ...string) func(*adminv1.Overview) []*Finding {
 	return func(o *adminv1.Overview) []*Finding {
 		return findAtAgents(o, func(s *adminv1.Source, a *adminv1.Agent) *Finding {

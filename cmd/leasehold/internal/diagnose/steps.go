@@ -58,7 +58,7 @@ func Steps(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) [
 	return steps
 }
 
-// failedStep returns a failed step with the cure of the rule id.
+// failedStep returns a Step in the state Failed. Its cure and commands come from the rule that has this id.
 func failedStep(id, evidence string) Step {
 	f := New(id, &Finding{})
 	return Step{State: Failed, Evidence: evidence, Finding: id, Cure: f.GetCure(), Commands: f.GetCommands()}
@@ -100,8 +100,8 @@ func ConcernsRelays(f *Finding) bool {
 	return f.GetAbout() != Relay && (f.GetSeverity() == Critical || f.GetSeverity() == Warning && aboutLeases)
 }
 
-// manyUnrenewed is how many of a relay's leases must be near their end to suggest a fault. They must also be more than half of its leases.
-// Fewer may belong to clients that were switched off.
+// manyUnrenewed is the minimum number of a relay's leases that must be near their end before a fault is suspected. They must also be more than
+// half of the relay's leases. A smaller number may belong to clients that were switched off.
 const manyUnrenewed = 10
 
 func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {

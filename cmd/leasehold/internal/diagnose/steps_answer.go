@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// answerStep passes only if the newest answer in each address family shows that the relay has its leases. An answer over UDP neither proves
-// nor disproves that.
+// answerStep checks whether a relay got all its leases. The step passes only if the newest answer in each address family shows this. An answer
+// over UDP counts neither for nor against the relay.
 func answerStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
 	if step, ok := stepFailedByFinding(r, findings, NoQuorum, NodeDown); ok {
 		return step

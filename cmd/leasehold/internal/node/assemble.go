@@ -248,7 +248,8 @@ func (n *Process) RegisterGossipMetric(r prometheus.Registerer) {
 	}))
 }
 
-// provingNode is the state that the leasequery engine answers from, and the prover that asks the agents to look at their servers.
+// provingNode gives the leasequery engine two things. The Node has the leases for the answers. The Prover asks the agents to check their DHCP
+// servers for new leases.
 type provingNode struct {
 	*cluster.Node
 	proof.Prover

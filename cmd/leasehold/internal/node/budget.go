@@ -12,20 +12,21 @@ import (
 	"github.com/leasehold/leasehold/protocol/bulk"
 )
 
-// Descriptors that a node needs whatever its configuration says.
+// Numbers of file descriptors that a node needs with any configuration.
 const (
-	ownFiles         = 160 // disk, listeners, connections to and from other nodes, and the 32 at Raft's port that have sent nothing yet
-	closingBulkConns = 48  // connections of relays that were refused or evicted, and are not closed yet
+	ownFiles         = 160 // for files, listeners, connections between nodes, and 32 connections to the Raft port that have sent nothing yet
+	closingBulkConns = 48  // for connections of relays that were refused or evicted, and are not closed yet
 	gossipConns      = 32
-	minRelayConns    = 10 // BULK_LQ_MAX_CONNS of RFC 5460 5.6: a node allows so many even if no descriptors are left
+	minRelayConns    = 10 // bulk.max_connections is never lowered below this, even if no descriptors are left (BULK_LQ_MAX_CONNS, RFC 5460 5.6)
 )
 
-// fileBudget divides the file descriptors of the process among its ports, so that no port can use up those of other ports, or of the disk.
+// fileBudget divides the file descriptors of the process among its ports. So connections to one port cannot use up the descriptors that other
+// ports or files need.
 type fileBudget struct {
 	http, grpc, gossip connlimit.Limit
 	reserved           int // descriptors for everything except the connections of relays
-	strangers          int // tls.max_strangers, lowered to what fits. Like that key, it changes only at a start
-	families           int // the number of address families: each has a TCP server with the limits of bulk
+	strangers          int // tls.max_strangers, lowered to fit the available descriptors. A reload does not change it
+	families           int // the number of address families in use. Each has its own TCP server, and the bulk.* limits apply to each
 }
 
 func newFileBudget(cfg *config.Config, files int) fileBudget {
@@ -49,8 +50,8 @@ func newFileBudget(cfg *config.Config, files int) fileBudget {
 	return b
 }
 
-// lowerLimits lowers the limits for relays until they fit into the remaining file descriptors, and logs each change. Waiting connections get
-// only the descriptors that other connections leave.
+// lowerLimits lowers the limits for relays until they fit into the remaining file descriptors, and logs each change. bulk.max_waiting is set
+// last, so waiting connections get only the descriptors that are still free.
 func (b fileBudget) lowerLimits(c bulk.Config, files int, log *slog.Logger) bulk.Config {
 	strangers := 0
 	if c.TLS.Credentials != nil {
@@ -84,6 +85,6 @@ func (b fileBudget) lowerLimits(c bulk.Config, files int, log *slog.Logger) bulk
 	return c
 }
 
-// advisedFiles returns a limit of open files that leaves others descriptors beside those of the HTTP and gRPC ports. These ports take up to
-// 5/16 of the limit.
+// advisedFiles returns the limit of open files to recommend to the operator. others is the number of descriptors that the node needs for
+// everything except the HTTP and gRPC ports. These two ports take up to 5/16 of the limit.
 func advisedFiles(others int) int { return others*16/11 + 32 }

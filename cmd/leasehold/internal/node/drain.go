@@ -102,8 +102,9 @@ func (n *Process) stopBulk(servers []*daemon.Service, stopSignals <-chan os.Sign
 // cut off, the handover of leadership, pending proposals and a last snapshot.
 const stopMargin = 40 * time.Second
 
-// stopAll stops the services in the order that disturbs others least. Ingest is first, because its feeders continue at another node at once.
-// Then follow the answers, and Raft, which hands over leadership if no node has taken it yet. The gRPC and HTTP servers are last.
+// stopAll stops the services in the order that disturbs other machines least. Ingest stops first, because its agents continue at another node
+// at once. Then the leasequery servers stop. Then Raft stops, and hands over leadership if this node still leads. The gRPC and HTTP servers
+// stop last.
 func (n *Process) stopAll(parts services, stopSignals <-chan os.Signal) error {
 	n.ingest.Stop()
 	var err error

@@ -73,8 +73,8 @@ func (n *Process) ownFacts() *adminv1.NodeFacts {
 	return f
 }
 
-// describeLimits describes the settings that a relay notices when it moves to this node. Settings that a reload cannot change are taken from
-// started.
+// describeLimits returns a text with the settings that a relay notices when it moves to this node. started is the configuration at the start,
+// and is used for settings that a reload cannot change. now is the current configuration.
 func describeLimits(started, now *config.Config) string {
 	text := fmt.Sprintf("bulk.max_connections %d, udp.enabled %t, tls.mode %s, active.enabled %t, active.sensitive_options %v",
 		now.Bulk.MaxConnections, started.UDP.Enabled, started.TLS.Mode, started.Active.Enabled, now.Active.Sensitive)

@@ -41,7 +41,7 @@ func (l *listeners) listenIPv4(ctx context.Context, at netip.AddrPort, log *slog
 	return fmt.Errorf("leasequery.listen_ipv4: %w", err)
 }
 
-// assembleIPv4 builds the servers of DHCPv4 leasequery, if it is on. They count in the same metrics as those of DHCPv6.
+// assembleIPv4 builds the servers of DHCPv4 leasequery, if it is on. They share their metrics with the DHCPv6 servers.
 func (n *Process) assembleIPv4(engine *leasequery.Engine, policy *leasequery.Policy, overTCP *bulk.Metrics, overUDP *udp.Metrics) {
 	if n.listeners.tcp4 == nil {
 		return
@@ -53,7 +53,8 @@ func (n *Process) assembleIPv4(engine *leasequery.Engine, policy *leasequery.Pol
 	n.udp4 = udp.NewIPv4(u, engine, policy, n.log.With("part", "udp ipv4"), overUDP)
 }
 
-// bulkConfigIPv4 returns the same limits as for IPv6. It does not log lowered limits, because that is already done for IPv6.
+// bulkConfigIPv4 returns the configuration of the DHCPv4 bulk server, which has the same limits as the DHCPv6 server. It does not log lowered
+// limits, because they are already logged for DHCPv6.
 func (n *Process) bulkConfigIPv4(cfg *config.Config) bulk.Config {
 	return n.budget.lowerLimits(BulkConfig(*cfg, n.tls), daemon.OpenFiles(), slog.New(slog.DiscardHandler))
 }

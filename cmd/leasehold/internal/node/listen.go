@@ -13,7 +13,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 )
 
-// How long, and how often, a node tries an address that is tentative. Duplicate address detection takes up to two seconds by default.
+// How long, and how often, a node tries to listen at an IPv6 address that is still tentative. Duplicate address detection takes up to two
+// seconds by default.
 const (
 	tentativeWait = 5 * time.Second
 	tentativePoll = 100 * time.Millisecond
@@ -92,7 +93,8 @@ func listenForRelays(ctx context.Context, addr string, log *slog.Logger) (net.Li
 	return l, nil
 }
 
-// listenTCP listens at NAME.listen of the configuration. It waits for an address that is tentative, as after a boot.
+// listenTCP listens at addr. name is the section of the configuration that has the address, such as "raft". If the address is still tentative,
+// as after a boot, listenTCP waits for it.
 func listenTCP(ctx context.Context, name, addr string) (net.Listener, error) {
 	ctx, cancel := context.WithTimeout(ctx, tentativeWait)
 	defer cancel()
@@ -126,7 +128,8 @@ func isTentative(err error) bool {
 	})
 }
 
-// listenHint returns advice for an operator whose node cannot listen at NAME.listen of its configuration. It returns "" if it has none.
+// listenHint returns advice for the operator after listening has failed, or "" if it has no advice. name is the section of the configuration
+// that has the address, such as "raft".
 func listenHint(name string, err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRNOTAVAIL) && (name == "http" || name == "leasequery"):
@@ -142,7 +145,8 @@ func listenHint(name string, err error) string {
 	return ""
 }
 
-// lowPortsHint is the advice for a port that the node may not open. In a container, only root gets capabilities.
+// lowPortsHint is the advice when the node has no permission to open a port below 1024. It names a sysctl for containers, because there only
+// root gets capabilities.
 const lowPortsHint = "ports below 1024 need root or CAP_NET_BIND_SERVICE, which the unit leasehold.service gives; " +
 	"in a container, lower the sysctl net.ipv4.ip_unprivileged_port_start to this port instead"
 

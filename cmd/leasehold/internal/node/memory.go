@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	heapHeadroom       = 64 << 20 // octets that may be allocated between two garbage collections, however small the heap is
-	minHeadroomPercent = 7        // the least headroom of a large heap, which includes returned parts of the store's slabs
+	heapHeadroom       = 64 << 20 // how many octets the heap may grow between two garbage collections
+	minHeadroomPercent = 7        // a large heap may grow by at least this percentage. Its size includes returned parts of the store's slabs
 	tuneGCInterval     = 2 * time.Second
 )
 

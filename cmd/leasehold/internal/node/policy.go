@@ -19,22 +19,23 @@ import (
 // nodePolicy says who may query the node. It merges the cluster's policy with the node's file.
 type nodePolicy struct {
 	store  *policy.Store
-	digest atomic.Pointer[string] // of merged
+	digest atomic.Pointer[string] // a hash of the field merged, by which nodes compare their policies
 
 	mu         sync.Mutex         // held while the policy or the file changes, until the servers have the result
-	cluster    config.Policy      // the version in force
-	merged     config.Policy      // cluster, merged with the node's file
-	requestors *leasequery.Policy // made from merged
+	cluster    config.Policy      // the version of the cluster's policy that is in force
+	merged     config.Policy      // the cluster's policy, merged with the node's file
+	requestors *leasequery.Policy // the rules for requestors, built from the field merged
 }
 
-// inForce returns the node's policy, and the requestors that were made from it.
+// inForce returns the node's current policy, and the rules for requestors that were built from it.
 func (r *nodePolicy) inForce() (config.Policy, *leasequery.Policy) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.merged, r.requestors
 }
 
-// merge merges a version of the cluster's policy with the node's file, stores the result, and returns its requestors. The caller holds mu.
+// merge merges a version of the cluster's policy with the node's file, and stores the result. It returns the rules for requestors that follow
+// from the result. The caller holds mu.
 func (r *nodePolicy) merge(cluster config.Policy, cfg *config.Config) (*leasequery.Policy, error) {
 	merged := policydoc.Merge(cluster, cfg.Policy())
 	requestors, err := policydoc.Requestors(merged, cfg.Active.Sensitive)
@@ -47,7 +48,7 @@ func (r *nodePolicy) merge(cluster config.Policy, cfg *config.Config) (*leaseque
 	return requestors, nil
 }
 
-// loadInitial returns the requestors that apply until the node has read its log.
+// loadInitial returns the rules for requestors that apply until the node has read the cluster's policy from its Raft log.
 func (r *nodePolicy) loadInitial(cfg *config.Config) (_ *leasequery.Policy, err error) {
 	_, noLog := os.Stat(filepath.Join(cfg.DataDir, "snapshots")) // a node makes that folder at its first start
 	if r.store, err = policy.NewStore(cfg.Cluster.FirstPolicy, noLog != nil && cfg.Cluster.BootstrapExpect > 0); err != nil {
@@ -75,7 +76,7 @@ func (n *Process) enforcePolicy(d fsm.Document) error {
 	return nil
 }
 
-// enforceFile puts the stanzas and limits of a configuration in force.
+// enforceFile applies the requestor stanzas and the limits of the node's configuration file to the running servers.
 func (n *Process) enforceFile(cfg *config.Config) error {
 	n.nodePolicy.mu.Lock()
 	defer n.nodePolicy.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// raftMetric is a metric of the Raft library that also has a name by Prometheus's conventions.
+// raftMetric describes a metric of the Raft library that is also exported under a second name, which follows Prometheus's conventions.
 type raftMetric struct {
 	key, name, help string // key is the name in the library, without the prefix "raft."
 }
@@ -44,7 +44,7 @@ type RaftMetrics struct {
 	counters []metricWithPath[prometheus.Counter]
 	times    []metricWithPath[prometheus.Histogram]
 
-	writes, slowWrites, losses atomic.Uint64 // for the findings: see adminv1.NodeFacts
+	writes, slowWrites, losses atomic.Uint64 // log writes, slow log writes and leader losses since the start, for adminv1.NodeFacts
 }
 
 type metricWithPath[M any] struct {
@@ -71,7 +71,8 @@ func NewRaftMetrics(r prometheus.Registerer) *RaftMetrics {
 // slowWriteMS is the duration in milliseconds above which a write to the log is slow.
 const slowWriteMS = 100
 
-// raftSink passes all metrics to the library's own sink, whose metric names are released and must stay. It also passes some to RaftMetrics.
+// raftSink passes all metrics to the library's own Prometheus sink, because earlier releases exported its metric names and these must stay. It
+// also passes some metrics to RaftMetrics.
 type raftSink struct {
 	*gometricsprometheus.PrometheusSink
 	conventional *RaftMetrics
@@ -121,7 +122,7 @@ func collectRaftMetrics(registry *prometheus.Registry, conventional *RaftMetrics
 	}
 	c := gometrics.DefaultConfig("leasehold")
 	c.EnableHostname, c.EnableRuntimeMetrics = false, false
-	c.BlockedPrefixes = []string{"leasehold.raft.boltdb"} // several samples for each entry, under names that would have to stay
+	c.BlockedPrefixes = []string{"leasehold.raft.boltdb"} // these cost several samples for each entry, and their names could never be removed again
 	if _, err := gometrics.NewGlobal(c, raftSink{sink, conventional}); err != nil {
 		return fmt.Errorf("collect raft's metrics: %w", err)
 	}

@@ -22,7 +22,7 @@ import (
 
 // security controls who may connect to the cluster's own ports, and what they may do there.
 type security struct {
-	credentials *mtls.Credentials // nil: clear text
+	credentials *mtls.Credentials // nil if TLS is off on the cluster's own ports
 	guard       *access.Guard
 	audit       *audit.Log
 	revoked     *revocation.Store
@@ -85,8 +85,8 @@ func (n *Process) guardHTTP(next http.Handler) http.Handler {
 	return n.security.guard.HTTP(next, mtls.FromRequest)
 }
 
-// gossipEncryption returns the encryption settings of gossip. How the keys are used depends on cluster.tls.mode, so gossip follows the steps
-// by which a cluster changes to TLS.
+// gossipEncryption returns the encryption settings of gossip. cluster.tls.mode decides whether gossip is sent encrypted, and whether clear
+// text is accepted. So gossip changes to encryption in the same steps as the cluster changes to TLS.
 func gossipEncryption(cfg *config.Config) (membership.Encryption, error) {
 	if cfg.Gossip.Keys == "" {
 		return membership.Encryption{}, nil

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 )
 
-// reload reads the certificates of the cluster again and opens the audit log again, which may have been moved away.
+// reload reads the certificates of the cluster again. It also reopens the audit log, because its file may have been moved away.
 func (s *security) reload(log *slog.Logger) {
 	if s.credentials != nil {
 		if err := s.credentials.Reload(); err != nil {
@@ -26,9 +26,9 @@ func (s *security) reload(log *slog.Logger) {
 	}
 }
 
-// reloadSecurity applies the new TLS mode, roles and gossip keys, or refuses all of them. TLS itself can only be switched on or off when
-// the node starts. For such a change it keeps the present mode until then, and also the present gossip keys, because the mode decides how
-// keys are used: with new keys in the old mode, this node and the others would discard each other's gossip.
+// reloadSecurity applies the new TLS mode, roles and gossip keys, or refuses all of them. TLS can be switched on or off only when the node
+// starts. If the new configuration does that, the node keeps its present mode and its present gossip keys until the next start. The keys must
+// wait too: with new keys in the old mode, this node and the others would discard each other's gossip.
 func (n *Process) reloadSecurity(ctx context.Context, now, next *config.Config) error {
 	credentials, from := n.security.credentials, now.Cluster.TLS.Mode
 	if next.Cluster.TLS.Mode != from && (credentials == nil || !next.Cluster.TLS.Mode.TakesTLS()) {
@@ -51,11 +51,12 @@ func (n *Process) reloadSecurity(ctx context.Context, now, next *config.Config) 
 // memberTimeout is how long a member may take to report its TLS mode.
 const memberTimeout = 2 * time.Second
 
-// errNodesNotReady says that other nodes are not ready for this node's next mode.
+// errNodesNotReady says that other nodes cannot yet work with the new cluster.tls.mode of this node.
 var errNodesNotReady = errors.New("not all nodes are ready for this step; put the former mode back into the file, because a restart would use the new one unchecked")
 
-// checkTLSModeChange returns an error if any member cannot work with this node's new TLS mode. All nodes must take each step before any
-// takes the next, because a node that is two steps ahead would be cut off. A step back is always allowed.
+// checkTLSModeChange returns an error if any member cannot work with this node's new TLS mode. A cluster changes to TLS in the steps accept,
+// prefer and required. All nodes must take each step before any node takes the next, because a node that is two steps ahead would be cut off.
+// A step back is always allowed.
 func (n *Process) checkTLSModeChange(ctx context.Context, from, to mtls.Mode) error {
 	if to == from || from == mtls.Required || to != mtls.Prefer && to != mtls.Required {
 		return nil
@@ -77,7 +78,7 @@ func (n *Process) checkTLSModeChange(ctx context.Context, from, to mtls.Mode) er
 	return errors.Join(err, pool.Close())
 }
 
-// checkMemberTLSMode returns an error if a member cannot work with a node in the mode to.
+// checkMemberTLSMode returns an error if the member m cannot work with a node that uses the given TLS mode.
 func checkMemberTLSMode(ctx context.Context, peers *rpc.Peers, m cluster.Member, to mtls.Mode) error {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()

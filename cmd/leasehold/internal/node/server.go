@@ -77,7 +77,7 @@ func runServer(ctx context.Context, cfg config.Config, from *configOrigin, versi
 // services are the servers of the process.
 type services struct {
 	http, rpc, node *daemon.Service
-	bulk, udp       []*daemon.Service // one for each family that is on
+	bulk, udp       []*daemon.Service // each list has one server for each address family that is enabled
 	tls             *daemon.Service   // nil where TLS with relays is off
 	clusterTLS      *daemon.Service   // nil where TLS on the cluster's own ports is off
 }
@@ -137,7 +137,7 @@ func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 	return errors.Join(err, n.pool.Close(), n.security.audit.Close())
 }
 
-// watchReadiness keeps the gRPC health service, and systemd, in step with /readyz.
+// watchReadiness reports the node's readiness, as /readyz shows it, to the gRPC health service and to systemd. It also serves systemd's watchdog.
 func (n *Process) watchReadiness(ctx context.Context) {
 	var alive <-chan time.Time
 	if every := n.systemd.Watchdog(); every > 0 {

@@ -82,7 +82,8 @@ func overviewFromStatus(ctx context.Context, admin adminv1.AdminClient, sources 
 	return o, nil
 }
 
-// scoreOverview rates an overview by the nodes that have answered. One member is worth more than all nodes that still wait for a cluster.
+// scoreOverview returns a score that grows with the number of nodes that have answered. One member of a cluster scores more than any number of
+// nodes that still wait to found a cluster.
 func scoreOverview(o *adminv1.Overview) int {
 	n := min(len(o.GetStatus().GetFounding().GetNodes()), 9)
 	for _, node := range o.GetStatus().GetNodes() {

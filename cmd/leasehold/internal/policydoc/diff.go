@@ -44,7 +44,7 @@ func Diff(old, next config.Policy) []Change {
 	return out
 }
 
-// entriesOnlyIn returns the entries of a that b lacks. added is the value for their field Added.
+// entriesOnlyIn returns a Change for each entry that is in the policy a but not in b. It sets the field Added of each Change to added.
 func entriesOnlyIn(a, b config.Policy, added bool) (out []Change) {
 	if a.RelayData != b.RelayData && a.RelayData != (config.RelayData{}) {
 		out = append(out, Change{Added: added, What: "relay_data", Value: Compact(a.RelayData)})

@@ -82,8 +82,8 @@ func stanzas(p config.Policy, activeSensitive []uint16) (list []leasequery.Reque
 	return list
 }
 
-// withGlobalSettings adds to a stanza the settings that the policy has for all requestors. So replacing the policy changes everything that a
-// requestor sees in one step.
+// withGlobalSettings copies into a stanza the settings that the policy has for all requestors. Each stanza is then complete, so a new policy
+// changes everything that a requestor sees in one step.
 func withGlobalSettings(r leasequery.Requestor, p config.Policy, activeSensitive []uint16) leasequery.Requestor {
 	r.Sensitive = append(r.Sensitive, optionCodes(p.Sensitive)...)
 	r.SensitiveIPv4 = append(r.SensitiveIPv4, optionCodesIPv4(p.SensitiveIPv4)...)

@@ -34,7 +34,8 @@ func ToYAML(p config.Policy) ([]byte, error) {
 	return out, nil
 }
 
-// restyle makes YAML write the outer levels of a value with one line for each entry, and with quotes only where they are needed.
+// restyle sets the YAML style of n. In the outermost levels of n, each entry gets its own line; the argument levels says how many. Strings get
+// quotes only where they need them.
 func restyle(n *yaml.Node, levels int) {
 	if n.Kind == yaml.ScalarNode || levels > 0 {
 		n.Style = 0

@@ -14,7 +14,7 @@ import (
 
 const (
 	MaxText      = 1024 // octets: the longest DUID with colons has 389
-	minHexOctets = 3    // the shortest hex text that is searched as octets: fewer would match by chance
+	minHexOctets = 3    // the minimum number of octets for a search by hex value; fewer would match by chance
 	macOctets    = typed.MACOctets
 )
 

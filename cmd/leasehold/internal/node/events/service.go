@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	maxReaders   = 32                     // the limit for each node
-	pollInterval = 100 * time.Millisecond // readers poll, so that the writer need not wake them
-	maxStall     = 30 * time.Second       // how long a reader may block a send. Sending the present state holds a view, and so its memory
-	messageSize  = 256 << 10              // octets: a batch of this size is sent at once
+	maxReaders   = 32                     // how many readers may follow the events of one node at the same time
+	pollInterval = 100 * time.Millisecond // how often a reader checks for new events. With polling, the writer need not wake readers
+	maxStall     = 30 * time.Second       // how long a reader may block a send; a blocked send can keep an old view of the leases in memory
+	messageSize  = 256 << 10              // a batch is sent at once when it reaches this many octets
 )
 
 // FromState is the position from which a reader gets the present state first.
@@ -61,7 +61,7 @@ func (s *Service) Follow(r *adminv1.FollowRequest, stream grpc.ServerStreamingSe
 	}
 }
 
-// follower serves one reader.
+// follower sends events to one reader, which is one caller of Follow.
 type follower struct {
 	*Service
 	request *adminv1.FollowRequest
@@ -123,8 +123,8 @@ func (f *follower) requireReady() error {
 	return nil
 }
 
-// seekStart sets the position at which the reader starts. If the reader asks for the present state, or its position is lost, seekStart sends
-// that state.
+// seekStart sets the position in the events at which the reader starts. It first sends all current leases if the reader asks for them, or if
+// this node does not have the reader's position.
 func (f *follower) seekStart(ctx context.Context) error {
 	if err := f.requireReady(); err != nil {
 		return err
@@ -155,7 +155,7 @@ func (f *follower) seekStart(ctx context.Context) error {
 	return f.sendState()
 }
 
-// sendState sends all leases of one view, and moves to the last event that this view has.
+// sendState sends all current leases, from one view of the store. It sets the reader's position to the last event that this view includes.
 func (f *follower) sendState() error {
 	f.at = f.ring.Newest()
 	view := f.Node.StaleView()
@@ -189,7 +189,7 @@ func (f *follower) sendState() error {
 	return f.send(f.at.String(), view.Clock())
 }
 
-// addStateEvent adds an event of the present state to the batch, and sends the batch when it is full.
+// addStateEvent adds an event that describes a current lease or doubt to the batch. It sends the batch when the batch is full.
 func (f *follower) addStateEvent(e *leaseevent.Event, now int64) error {
 	out := toWire(e)
 	if out.Position, out.TimeMs = FromState, now; e.Kind == leaseevent.Begin {

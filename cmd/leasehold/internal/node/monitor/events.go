@@ -13,15 +13,15 @@ import (
 
 const (
 	maxEvents        = 200
-	maxAnswers       = 20     // the limit for events about answers: relays that ask every minute must not push out other events
-	maxTrackedRelays = 10_000 // the limit for relays whose last node is remembered
+	maxAnswers       = 20     // how many events about answers are kept, so that relays that ask every minute cannot push out other events
+	maxTrackedRelays = 10_000 // for how many relays the tracker remembers the node that answered last
 )
 
-// eventTracker derives events from the differences between one overview and the next.
+// eventTracker compares each overview of the cluster with the previous one, and records the differences as events.
 type eventTracker struct {
 	kept    []*adminv1.Event               // the newest first
 	answers []*adminv1.Event               // the newest answer to each relay, the newest first
-	open    []*diagnose.Finding            // findings whose start was an event, and that have not ended yet
+	open    []*diagnose.Finding            // findings that were reported in an event, and have not ended yet
 	relays  map[string]*adminv1.RelayQuery // the newest answer, by the relay's name
 }
 
@@ -71,13 +71,13 @@ func keysOf(all []*diagnose.Finding) map[findingKey]bool {
 	return keys
 }
 
-// stillReported reports whether the overview still has f as a warning or worse. Such a finding is not exported if its rule has more than
-// maxSubjects findings.
+// stillReported reports whether the overview still has f as a warning or worse. This can be true although findingsToExport leaves f out,
+// because that function returns at most maxSubjects findings of one rule.
 func stillReported(o *adminv1.Overview, f *diagnose.Finding) bool {
 	return slices.ContainsFunc(o.GetFindings(), func(x *diagnose.Finding) bool { return x.GetSeverity() != diagnose.Note && keyOf(x) == keyOf(f) })
 }
 
-// isHidden reports whether one of the found findings hides f (see Rule.HiddenBy).
+// isHidden reports whether f is hidden because another finding explains it (see Rule.HiddenBy). found has the keys of the current findings.
 func isHidden(rules []diagnose.Rule, found map[findingKey]bool, f *diagnose.Finding) bool {
 	return slices.ContainsFunc(rules, func(r diagnose.Rule) bool {
 		return r.ID == f.GetId() && slices.ContainsFunc(r.HiddenBy, func(id string) bool {

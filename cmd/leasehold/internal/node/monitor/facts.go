@@ -11,10 +11,10 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// countWindow is the period that the counts in a node's facts cover.
+// countWindow is the period over which a node counts its writes, leader losses and conflicts for NodeFacts.
 const countWindow = 15 * time.Minute
 
-// totals are a node's counts since its start, at one time.
+// totals is one sample of a node's counters. The counters run from the start of the node.
 type totals struct {
 	at                                    time.Time
 	writes, slowWrites, losses, conflicts uint64
@@ -23,7 +23,7 @@ type totals struct {
 // ownFacts is what a monitor remembers of its own node.
 type ownFacts struct {
 	mu          sync.Mutex
-	earlier     []totals // within the window, the oldest first
+	earlier     []totals // the samples of the last countWindow, the oldest first
 	unreachable []string
 }
 
@@ -33,8 +33,8 @@ func (o *ownFacts) setUnreachable(members []string) {
 	o.unreachable = members
 }
 
-// applyWindow replaces the totals in f by the counts within countWindow, and adds the unreachable members. The counts are 0 until the node
-// is first ready, because until then it replays old entries.
+// applyWindow changes the counters in f from totals since the start to counts within the last countWindow. It also adds the unreachable
+// members to f. The counts are 0 until the node is ready for the first time, because until then it replays old entries.
 func (o *ownFacts) applyWindow(f *adminv1.NodeFacts, ready bool, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

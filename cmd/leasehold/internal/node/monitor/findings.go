@@ -13,7 +13,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// applySilences turns the findings that the configuration silences into notes.
+// applySilences lowers the severity of a finding to Note if the configuration (findings.silence) lists it.
 func applySilences(all []*diagnose.Finding, silences []config.Silence) {
 	for _, f := range all {
 		for _, s := range silences {
@@ -28,7 +28,8 @@ func applySilences(all []*diagnose.Finding, silences []config.Silence) {
 // maxSubjects is how many findings of one rule are logged and exported.
 const maxSubjects = 20
 
-// findingsToExport returns the findings for the log and the gauge. It leaves out notes, because anybody who sends a packet can cause one.
+// findingsToExport returns the findings that go into the log and the metric. It leaves out findings of the severity Note, because anybody can
+// cause one by sending a packet.
 func findingsToExport(all []*diagnose.Finding) (out []*diagnose.Finding) {
 	count, seen := map[string]int{}, map[findingKey]bool{}
 	for _, f := range all {

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	askTimeout       = 2 * time.Second        // for a member to answer
-	reconnectWait    = 300 * time.Millisecond // for the connection to a member that may just have come back
-	restartGrace     = time.Minute            // for a member to come back after a planned stop
-	blockedPortDelay = 20 * time.Second       // for gossip to notice that a silent member is down. After that, a blocked port is assumed
+	askTimeout       = 2 * time.Second        // how long to wait for a member's answer
+	reconnectWait    = 300 * time.Millisecond // how long to wait for the connection to a member that may just have come back
+	restartGrace     = time.Minute            // how long a member may be away after a planned stop, without a finding
+	blockedPortDelay = 20 * time.Second       // if a member does not answer but stays alive in gossip for this long, a blocked port is assumed
 )
 
 // gather asks all members in parallel for their facts, and returns the overview.
@@ -69,7 +69,7 @@ func (m *Monitor) reconnect(ctx context.Context, members []cluster.Member) {
 	}
 }
 
-// factsOf returns nil for a member that does not answer, or whose version has no facts.
+// factsOf asks a member for its facts. It returns nil if the member does not answer, or if its version is too old to send facts.
 func (m *Monitor) factsOf(ctx context.Context, member cluster.Member) *adminv1.NodeFacts {
 	if member.ID == m.deps.Node.ID() {
 		return m.facts()
@@ -88,8 +88,8 @@ func (m *Monitor) factsOf(ctx context.Context, member cluster.Member) *adminv1.N
 // absence describes a member that does not answer.
 type absence struct {
 	since   time.Time
-	planned bool      // the stop was planned. Gossip forgets that when the member starts again, before it answers
-	heard   time.Time // since when gossip has the member as alive, or zero if it does not
+	planned bool      // whether the stop was planned. It is kept here because gossip forgets it when the member restarts, before the member answers
+	heard   time.Time // since when gossip reports the member as alive; zero if gossip does not report it as alive
 }
 
 // trackAbsences records which members do not answer, and whether their stop was planned. before is the state of gossip when the gathering

@@ -9,7 +9,7 @@ import (
 
 const (
 	historySpan    = 6 * time.Hour
-	fineSpan       = 10 * time.Minute // newer samples are sampleInterval apart, and older ones are merged to one a minute
+	fineSpan       = 10 * time.Minute // samples younger than this are sampleInterval apart; older samples are merged to one a minute
 	sampleInterval = 5 * time.Second
 )
 

@@ -42,7 +42,7 @@ type Monitor struct {
 	own     ownFacts
 
 	// Only the goroutine of Run uses these fields.
-	absences map[string]*absence // of members, by name
+	absences map[string]*absence // the members that do not answer, by name
 	sources  map[string]*activity
 	findings findingTracker
 	history  history
@@ -53,7 +53,7 @@ type gathering struct {
 	overview *adminv1.Overview // read-only, and nil before the first gathering
 	history  *adminv1.History
 	began    time.Time
-	replaced chan struct{} // closed when there is a newer one
+	replaced chan struct{} // closed when a newer gathering replaces this one
 }
 
 // New makes a monitor. It starts nothing.
@@ -64,8 +64,8 @@ func New(deps Deps) *Monitor {
 }
 
 const (
-	gatherInterval = 10 * time.Second       // between gatherings for the log and the gauge, whose alerts wait longer
-	gatherPause    = 100 * time.Millisecond // after each gathering, so that callers cannot keep the nodes busy
+	gatherInterval = 10 * time.Second       // how often facts are gathered for the log and the metric; alerts wait longer than this
+	gatherPause    = 100 * time.Millisecond // the pause after each gathering, so that callers cannot keep the nodes busy
 )
 
 // Run gathers the facts every gatherInterval, and whenever a caller waits for them, until ctx ends.

@@ -8,19 +8,19 @@ import (
 )
 
 const (
-	minPauses       = 5                // pauses between changes that are needed to compute a source's usual pause
-	averagedPauses  = 100              // the usual pause is the average of about so many recent pauses
-	changeTolerance = time.Second      // times that differ by less belong to one change, because the delay of reports varies
-	refusalWindow   = 10 * time.Minute // how long a source is shown as refusing after its last refused change or record
+	minPauses       = 5                // how many pauses between lease changes must be seen before a source's usual pause is used
+	averagedPauses  = 100              // the usual pause is the average of about this many recent pauses
+	changeTolerance = time.Second      // two reported times closer than this count as the same change, because the delay of reports varies
+	refusalWindow   = 10 * time.Minute // how long a source is marked as Refusing after one of its changes or records was refused
 )
 
-// activity is what a monitor has seen of a source. The monitor sees only the newest change at each gathering, so it may measure pauses as
-// too long, but never as too short.
+// activity records how often the leases of a source change. The monitor sees only the newest change at each gathering. So it may measure the
+// pauses between changes as too long, but never as too short.
 type activity struct {
-	changed time.Time // the newest change
+	changed time.Time // the time of the newest change
 	pauses  int
 	usual   time.Duration
-	alive   bool // whether the pauses were between real changes
+	alive   bool // whether the source was seen to send real changes, and not only resyncs of the same leases
 
 	refused   uint64
 	refusedAt time.Time
@@ -60,7 +60,7 @@ func (m *Monitor) trackSources(r *adminv1.SourcesResponse, now time.Time) (out [
 
 // update reads the reports of a source's connected agents. It returns false if no agent is connected.
 func (a *activity) update(s *adminv1.Source, now time.Time) (fed bool) {
-	quiet, refused := uint64(math.MaxUint32), uint64(0) // milliseconds: 49 days stand for never
+	quiet, refused := uint64(math.MaxUint32), uint64(0) // quiet is in milliseconds; MaxUint32 (49 days) means that no change was seen
 	for _, agent := range s.GetAgents() {
 		if !agent.GetConnected() {
 			continue
@@ -87,7 +87,8 @@ func (a *activity) update(s *adminv1.Source, now time.Time) (fed bool) {
 	return true
 }
 
-// neverChanged reports whether no connected agent of a source has sent anything new since its first resync, and for how many milliseconds.
+// neverChanged reports whether all connected agents of a source have sent nothing new since their first resync. If so, ms is how long that has
+// lasted, in milliseconds.
 func neverChanged(s *adminv1.Source) (ms uint64, never bool) {
 	for _, agent := range s.GetAgents() {
 		if !agent.GetConnected() {

@@ -23,7 +23,7 @@ import (
 
 const (
 	answeredFile = "answered.json" // in the data directory
-	answeredDays = 400             // how long a requestor counts as in use: many relays ask only when they start
+	answeredDays = 400             // for how many days after its last query a requestor counts as in use; many relays ask only when they start
 	saveInterval = 5 * time.Second
 )
 
@@ -32,7 +32,7 @@ type Answered struct {
 	path    string
 	queries *querylog.Log
 	log     *slog.Logger
-	earlier *adminv1.PolicyFile // the content of the file at the start, which never changes
+	earlier *adminv1.PolicyFile // what the file contained when the node started; this value never changes
 }
 
 // NewAnswered reads the requestors that the node has saved in its data directory. If there is no such file, the record begins now.
@@ -82,8 +82,8 @@ func digestOf(f *adminv1.PolicyFile) (sum uint64) {
 
 func dayOf(t time.Time) uint32 { return uint32(t.Unix() / 86400) }
 
-// listRequestors returns the requestors that were answered since the start, and those from before it, up to the size of the query log. brief is
-// passed to querylog.Log.Records.
+// listRequestors returns the requestors that the node has answered since its start. It adds the saved requestors from earlier runs, until the
+// list has querylog.MaxRequestors entries. brief is passed to querylog.Log.Records.
 func (a *Answered) listRequestors(brief bool) *adminv1.PolicyFile {
 	f := &adminv1.PolicyFile{Answered: answeredRequestors(a.queries.Records(brief)), AnsweredSinceMs: a.earlier.GetAnsweredSinceMs()}
 	key := func(r *adminv1.AnsweredRequestor) string { return fmt.Sprint(r.GetAddress(), r.GetNames()) }
@@ -101,8 +101,8 @@ func (a *Answered) listRequestors(brief bool) *adminv1.PolicyFile {
 	return f
 }
 
-// answeredRequestors returns the requestors that got an answer. Queries over UDP are listed as a separate requestor, because they show no
-// certificate.
+// answeredRequestors returns the requestors that got an answer. If a requestor with a certificate also asked over UDP, it gets a second entry
+// for those queries, because UDP has no certificates.
 func answeredRequestors(records []querylog.Record) (out []*adminv1.AnsweredRequestor) {
 	type key struct {
 		address netip.Addr

@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// addEffects adds to out the requestors in use that the new policy would refuse. It also adds notes on what other requestors would no longer
-// see, and on changes that would not have their full effect.
+// addEffects writes the effects of a policy change to out. It lists the requestors that are in use and that the new policy would refuse. It
+// adds notes on what other requestors would no longer see, and on changes that would not have their full effect.
 func addEffects(out *adminv1.ChangePolicyResponse, old, next config.Policy, changes []policydoc.Change, files []*adminv1.PolicyFile, u *usage) error {
 	before, err := policydoc.Requestors(old, nil)
 	if err != nil {
@@ -61,9 +61,9 @@ func addEffects(out *adminv1.ChangePolicyResponse, old, next config.Policy, chan
 	return nil
 }
 
-// liftedRestrictions returns the names of the relays and stanzas that would get more rights, probably by mistake. These are relays that lose
-// a limiting stanza and get no other: an operator who deletes a stanza usually means to take rights away. They are also stanzas that lose
-// their key restricted, as at the end of a truncated file.
+// liftedRestrictions returns the names of the relays and stanzas that would get more rights, probably by mistake. There are two cases. A relay
+// loses the stanza that limits it, and gets no other; an operator who deletes a stanza usually means to take rights away. Or a stanza loses
+// its key "restricted", as when the end of the file was cut off.
 func liftedRestrictions(old, next config.Policy) (relays []string) {
 	restricted := map[string]bool{}
 	for _, r := range old.Requestors {
@@ -144,7 +144,7 @@ func notesOnOverrides(next config.Policy, changes []policydoc.Change, file confi
 	return notes
 }
 
-// sameEffect reports whether a requestor would notice no difference if it got the stanza got instead of want.
+// sameEffect reports whether the stanza `got` gives a requestor the same rights and limits as the stanza `want`.
 func sameEffect(want, got *leasequery.Requestor) bool {
 	limits := func(r *leasequery.Requestor) [6]float64 {
 		return [...]float64{r.Rate, float64(r.Burst), float64(r.MaxConnections), float64(r.MaxQueries), float64(r.MaxQueriesPerConnection), float64(r.MaxSubscriptions)}

@@ -13,13 +13,13 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// Limits of the former versions that a document has. Each change writes all of them to the log.
+// Limits on the former versions that the policy document keeps. They are needed because each change writes all former versions to the Raft log.
 const (
 	maxFormerVersions = 20
 	maxFormerOctets   = 1 << 20
 )
 
-// formerVersion is an earlier policy. Its JSON form is stored.
+// formerVersion is an earlier version of the policy. It is stored as JSON.
 type formerVersion struct {
 	Version uint64       `json:"version"`
 	Author  string       `json:"author"`
@@ -27,10 +27,10 @@ type formerVersion struct {
 	Data    []byte       `json:"data"` // from policydoc.Encode
 }
 
-// versions returns the versions that a document keeps, each as a document of its own, the current one first.
+// versions splits the policy document into one document for each version that it keeps. The current version is first.
 //
-// The former versions are a second gzip member (RFC 1952 2.2) after the policy. Older releases stop reading before that member, so it needs
-// no format level.
+// The former versions are stored in a second gzip member (RFC 1952 2.2) after the policy. Older releases stop reading before that member, so
+// storing it does not need a new format level.
 func versions(d fsm.Document) []fsm.Document {
 	rest := bytes.NewReader(d.Data)
 	r, err := gzip.NewReader(rest)

@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	leaderWait  = 5 * time.Second // how long a call waits for a leader: the time of an election
-	fileTimeout = 3 * time.Second // for a member to send the policy in its file
+	leaderWait  = 5 * time.Second // how long a call waits for a leader; this is long enough for an election
+	fileTimeout = 3 * time.Second // how long to wait for a member to send the policy in its file
 )
 
 // Service is the gRPC service Policy of a node.
@@ -107,7 +107,7 @@ func (s *Service) Change(ctx context.Context, r *adminv1.ChangePolicyRequest) (*
 	})
 }
 
-// plan checks a new policy, and compares it with the one in a document and with the members' files.
+// plan validates a new policy, and works out what it would change. It compares the new policy with the current one in d, and with the members' files.
 func (s *Service) plan(ctx context.Context, d fsm.Document, r *adminv1.ChangePolicyRequest, files []*adminv1.PolicyFile) (*adminv1.ChangePolicyResponse, config.Policy, error) {
 	next, err := policydoc.FromJSON(r.GetPolicy())
 	if err == nil {
@@ -149,7 +149,7 @@ func (s *Service) plan(ctx context.Context, d fsm.Document, r *adminv1.ChangePol
 	return out, next, err
 }
 
-// maxChanges is how many lines of a difference are returned.
+// maxChanges is the maximum number of diff lines in the response to a change of the policy.
 const maxChanges = 2000
 
 // Files returns what the file of each member adds to the policy.

@@ -54,7 +54,7 @@ func (s *Store) Of(d fsm.Document) (config.Policy, error) {
 	return s.newest, nil
 }
 
-// storeFirstInterval is how often a node checks whether it can store the first policy.
+// storeFirstInterval is how often a node checks whether it can store the file cluster.first_policy as the cluster's policy.
 const storeFirstInterval = 250 * time.Millisecond
 
 // StoreFirst makes the first policy version 1 when this node leads a cluster that has none. It returns when the cluster has one, or ctx ends.

@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// compareTimeout limits how long a change counts the leases that requestors would no longer see.
+// compareTimeout limits the time that the check of a policy change spends on counting the leases that requestors would no longer see.
 const compareTimeout = 10 * time.Second
 
 // Leases counts the cluster's leases by what a policy can say about them.
@@ -32,17 +32,17 @@ type Leases interface {
 	Hidden(who *adminv1.AnsweredRequestor, old, next *leasequery.Restriction) (all, own uint64, links []string)
 }
 
-// usage collects the rights that requestors in use would lose by a change of the policy.
+// usage collects what the requestors that are in use would lose by a change of the policy.
 type usage struct {
-	leases            func() Leases // may return nil
-	mayMissRequestors bool          // the nodes may not remember all requestors in use
+	leases            func() Leases // returns the lease counts, or nil if counting takes too long
+	mayMissRequestors bool          // true if the nodes may not remember all requestors in use
 	until             time.Time     // when to stop counting leases
 
 	shutOut, notes []string
 }
 
-// mayMissRequestors reports whether the nodes' lists of answered requestors may be incomplete. That is so if a node does not answer, or if
-// its list began after the first version of the policy.
+// mayMissRequestors reports whether the nodes' lists of answered requestors may be incomplete. That is the case if a node does not answer, or
+// if a node began its list after the first version of the policy was stored.
 func mayMissRequestors(d fsm.Document, files []*adminv1.PolicyFile) bool {
 	all := versions(d)
 	i := slices.IndexFunc(all, func(d fsm.Document) bool { return d.Version == 1 })
@@ -79,7 +79,8 @@ func (u *usage) compare(was, next *leasequery.Policy, changes []policydoc.Change
 	}
 }
 
-// compareGiaddrs treats all IPv4 addresses in the entry of a DHCPv4 requestor as in use, because its answers may go to any of them.
+// compareGiaddrs adds to u.shutOut the IPv4 addresses in a DHCPv4 requestor's policy entry that the change would refuse. All these addresses
+// count as in use, because the requestor may use any of them as giaddr, to which its answers go.
 func (u *usage) compareGiaddrs(was, next *leasequery.Policy, changes []policydoc.Change, r *adminv1.AnsweredRequestor) {
 	from, _ := netip.ParseAddr(r.GetAddress()) // a node wrote it
 	for _, c := range changes {
@@ -100,8 +101,8 @@ func shutsOut(was, next *leasequery.Policy, a netip.Addr) bool {
 	return before && !after
 }
 
-// compareByLeases treats a relay as in use if leases came through it. Many relays ask only when they start, which may be before the nodes'
-// records begin.
+// compareByLeases adds to u.shutOut the relays that the change would refuse, and through which leases came. Such a relay counts as in use even
+// if no node remembers a query from it, because many relays ask only when they start.
 func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []policydoc.Change) {
 	refused := func(a netip.Addr) bool { return shutsOut(was, next, a) }
 	for _, c := range changes {
@@ -128,7 +129,7 @@ func stanzaOf(p *leasequery.Policy, r *adminv1.AnsweredRequestor) *leasequery.Re
 	return stanza
 }
 
-// entryName returns the name that changes use for a stanza. changes must be sorted.
+// entryName returns the name under which a stanza appears in the list of changes, such as "relay bng-7". The list must be sorted.
 func entryName(r *leasequery.Requestor, changes []policydoc.Change) string {
 	for _, what := range []string{"requestor " + nameOf(r), "relay " + nameOf(r)} {
 		if _, found := slices.BinarySearchFunc(changes, what, func(c policydoc.Change, what string) int { return strings.Compare(c.What, what) }); found {
@@ -138,7 +139,7 @@ func entryName(r *leasequery.Requestor, changes []policydoc.Change) string {
 	return nameOf(r)
 }
 
-// refusesMore reports whether a new stanza refuses queries that a requestor sends, and that its present stanza allows.
+// refusesMore reports whether the new stanza (after) refuses a kind of query that the requestor r sends and that the old stanza (before) allows.
 func refusesMore(before, after *leasequery.Requestor, r *adminv1.AnsweredRequestor) bool {
 	seesIPv4 := func(s *leasequery.Requestor) bool { return s.Restricted == nil || s.Restricted.MatchesIPv4() }
 	losesSubscription := r.GetSubscribed() && after.NoActive && !before.NoActive

@@ -15,20 +15,20 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// maxPaths limits the memory of a census. Leases on further paths are in the totals, but are assigned to no relay.
+// maxPaths is the maximum number of relayPaths in a census, and limits its memory. Leases on further paths count in the totals, but for no relay.
 const maxPaths = 1 << 18
 
-// relayPath counts the leases of one source on one link that came through the same relays.
+// relayPath counts the leases that have the same source and link, and came through the same relays. "Path" in this package means one relayPath.
 type relayPath struct {
 	link   binding.LinkID
 	source string
 	leases uint64
-	oldest binding.Time // the earliest of their last transactions
+	oldest binding.Time // the oldest last-transaction time among these leases
 
 	unrenewed uint64 // leases with less than a quarter of their lifetime left
 }
 
-// pathAddress is the address of a relay on a path: the sender of its messages, or a link-address.
+// pathAddress connects an address of a relay to a path through that relay. The address is the source address of the relay's messages, or a link-address.
 type pathAddress struct {
 	address netip.Addr
 	path    int
@@ -36,7 +36,7 @@ type pathAddress struct {
 
 type linkCount struct {
 	leases, withoutRelayData uint64
-	pooled                   uint64 // leases in its pools of addresses
+	pooled                   uint64 // the leases that are inside the link's address pools
 }
 
 type poolCount struct {
@@ -44,9 +44,9 @@ type poolCount struct {
 	used   float64 // the used share of the pool's address space
 }
 
-// census holds the lease counts of one address family, from one walk over all leases. It never changes.
+// census holds the lease counts of one address family, from one walk over all leases. It does not change after it is built.
 type census struct {
-	change, linksChanged uint64 // of the state that was counted
+	change, linksChanged uint64 // the change numbers of the view that was counted; they show whether the census is still current
 	at                   time.Time
 	took                 time.Duration
 	table                *link.Links
@@ -57,7 +57,7 @@ type census struct {
 	links                  map[binding.LinkID]*linkCount
 	pools                  map[netip.Prefix]*poolCount
 	paths                  []relayPath
-	byRelayID              map[string][]int // indexes of paths
+	byRelayID              map[string][]int // for each relay-id, the indexes of its entries in paths
 	byAddress              []pathAddress    // sorted by address
 	falls                  []fall
 
@@ -66,17 +66,17 @@ type census struct {
 	// Only the IPv6 census has these fields.
 	ipv4    *census                              // the IPv4 census of the same view
 	shared  map[sharedNetwork]*adminv1.PoolCount // the pool use of IPv4 shared networks
-	fullest []*adminv1.PoolCount                 // see LeaseCounts.LinkPools
+	fullest []*adminv1.PoolCount                 // the use of the fullest pools, at most maxFullest entries
 }
 
 // walker builds a census. It allocates only when it sees a link, source, pool or path for the first time.
 type walker struct {
 	*census
 	view                    *store.View
-	known                   map[string]int // paths by their keys
+	known                   map[string]int // for each path key that countOnPath builds, the index in paths
 	key                     []byte
-	sources                 []uint64 // leases by the number of their source
-	sourcesWithoutRelayData []uint64 // leases without relay data, by the number of their source
+	sources                 []uint64 // lease counts, indexed by source number
+	sourcesWithoutRelayData []uint64 // counts of leases without relay data, indexed by source number
 }
 
 // takeCensus counts the leases in a view. It returns nil if ctx ends first.
@@ -102,7 +102,7 @@ func (c *census) ofFamily(ipv4 bool) *census {
 	return c
 }
 
-// ofLink returns the census that has the leases of a link.
+// ofLink returns the census of the address family that a link belongs to.
 func (c *census) ofLink(id binding.LinkID) *census {
 	prefixes := c.table.Prefixes(id)
 	return c.ofFamily(len(prefixes) > 0 && prefixes[0].Addr().Is4())
@@ -186,7 +186,8 @@ func (w *walker) countInPool(id binding.LinkID, prefix netip.Prefix) {
 	}
 }
 
-// countOnPath counts a lease that has relay data. An IPv4 lease has no chain, but may have relayID4.
+// countOnPath counts a lease that has relay data on its path, and adds the path if it is new. An IPv4 lease has no relay chain; relayID4 is
+// the relay-id from its option 82, if it has one.
 func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byte) {
 	sender := e.Chain.Sender().As16()
 	w.key = append(binary.BigEndian.AppendUint64(w.key[:0], uint64(id)<<16|uint64(e.Source)), sender[:]...)
@@ -248,7 +249,7 @@ func (c *census) addressesIn(p netip.Prefix) []pathAddress {
 	return c.byAddress[i:end]
 }
 
-// pathsThrough returns the paths on which a relay has an address in one of the prefixes.
+// pathsThrough returns the indexes of the paths that go through a relay with an address in one of the prefixes.
 func (c *census) pathsThrough(prefixes []netip.Prefix) (paths []int) {
 	for _, p := range prefixes {
 		for _, s := range c.addressesIn(p) {

@@ -14,14 +14,15 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// certificateWarning is how long before its expiry any relay certificate is a problem, even one with a short lifetime.
+// certificateWarning is how long before its expiry a relay's certificate is reported at the latest. It also applies to certificates with a short lifetime.
 const certificateWarning = 48 * time.Hour
 
-// quietAfter is how long a query proves that a relay reaches the nodes. After that time, the relay may have restarted.
+// quietAfter is the time without a query after which a relay counts as quiet. The relay may have restarted since, so its last query no longer
+// proves that it reaches the nodes.
 const quietAfter = time.Minute
 
-// compareAnswers compares the answers that a relay got with the leases that the cluster has for it. It compares sets of leases, because
-// their numbers change all the time.
+// compareAnswers compares the answers that a relay got with the leases that the cluster has for that relay. It checks which leases the queries
+// select, and not how many, because the number of leases changes all the time.
 func (j *joinedRelays) compareAnswers(x *relay) {
 	for i := range x.families {
 		f := &x.families[i]
@@ -68,8 +69,8 @@ func succeeded(q *adminv1.RelayQuery) bool {
 	return wasAnswered(q) || q.GetEnd() == adminv1.RelayQuery_RUNNING
 }
 
-// decisiveQuery returns the query by which the relay is judged: the newest one that succeeded, or whose failure no other query has resolved.
-// It prefers queries for lists of leases to queries for one customer.
+// decisiveQuery returns the query that decides which result is shown for the relay. This is the newest query, except that a failed query is
+// skipped if another query has resolved the failure. Queries for lists of leases are preferred to queries for one customer.
 func (f *family) decisiveQuery() *adminv1.RelayQuery {
 	for _, q := range f.queries {
 		switch {
@@ -81,7 +82,8 @@ func (f *family) decisiveQuery() *adminv1.RelayQuery {
 	return f.queries[0]
 }
 
-// hiddenOptions returns which of the options that locate a customer are hidden by a stanza.
+// hiddenOptions returns the codes of the options that a stanza hides, and that say where a customer is connected: option 82, or interface-id
+// and relay data.
 func hiddenOptions(stanza *leasequery.Requestor, ipv4 bool) (codes []uint32) {
 	const relayAgentInfo = 82
 	if ipv4 && slices.Contains(stanza.SensitiveIPv4, relayAgentInfo) {
@@ -145,7 +147,8 @@ func (f *family) asksAgain() bool {
 	return q.GetCount() > 1 || slices.ContainsFunc(f.listings[len(f.round):], func(o *adminv1.RelayQuery) bool { return selectorOf(o) == selectorOf(q) })
 }
 
-// isUpToDate reports whether q still shows the relay's state: the nodes cannot have forgotten a better query that came after q.
+// isUpToDate reports whether q still shows the relay's state. That is the case if q is a running subscription. It is also the case if q is
+// younger than maxProblemAge and the nodes' records are complete since q, so that no later query can be missing.
 func (j *joinedRelays) isUpToDate(q *adminv1.RelayQuery) bool {
 	return q.GetEnd() == adminv1.RelayQuery_RUNNING || q.GetLastMs() >= j.records.since && j.now.Sub(time.UnixMilli(q.GetLastMs())) < maxProblemAge
 }
@@ -155,9 +158,9 @@ func (c *census) pathsOutside(paths []int, v visibility) []int {
 	return slices.DeleteFunc(slices.Clone(paths), func(i int) bool { return v.has(c.paths[i].link, i) })
 }
 
-// currentQueries returns the queries by which a relay gets its leases now. It returns nil if the relay asks for all leases, or if some of
-// its queries are not known. A relay may ask for a single link when that link comes up, so earlier queries are included. They are left out
-// if the relay has begun to ask for an unknown link, or for the link of another relay.
+// currentQueries returns the queries by which a relay gets its leases now. It returns nil if the relay asks for all leases, or if some of its
+// queries are not known. For a relay that asks by link-address, the result includes earlier rounds, because a relay may ask for a single link
+// when that link comes up. Earlier rounds are left out if the relay has begun to ask for an unknown link, or for the link of another relay.
 func (j *joinedRelays) currentQueries(x *relay, f *family) []*adminv1.RelayQuery {
 	by := func(kind string) bool {
 		return slices.ContainsFunc(f.round, func(q *adminv1.RelayQuery) bool { return q.GetType() == kind })
@@ -173,7 +176,8 @@ func (j *joinedRelays) currentQueries(x *relay, f *family) []*adminv1.RelayQuery
 	return f.listings
 }
 
-// compareWithOthers finds relays that ask for the same leases: one of them has a new address, or a copied configuration.
+// compareWithOthers adds a problem if another relay asks for the same leases as x. This happens when a relay has a new address, or when its
+// configuration was copied from another relay.
 func (j *joinedRelays) compareWithOthers(x *relay) {
 	if p := diagnose.ProblemOf(x.Relay, adminv1.RelayProblem_STRANGER); p != nil {
 		for _, o := range j.otherAskers(x, p.GetQuery()) {

@@ -14,18 +14,19 @@ import (
 )
 
 const (
-	// A census is reused for 500 times as long as its walk took, but at most for maxCensusAge. So walks cost 0.2 % of a core.
+	// A census is reused for censusReuseFactor times the duration of its walk, so walks cost 0.2 % of a core. The reuse ends after maxCensusAge at the latest.
 	censusReuseFactor = 500
 	maxCensusAge      = time.Minute
-	// A report does not wait for a walk that takes longer than this. Otherwise the web page would stall once a minute.
+	// If the last walk took longer than longWalk, a report uses the old census and does not wait for a new one. Otherwise the web page would stall
+	// once a minute.
 	longWalk = 50 * time.Millisecond
 
 	fallWindow = 10 * time.Minute
-	minFall    = 100 // leases
-	maxListed  = 20  // entries of each list in a summary
+	minFall    = 100 // the smallest loss of leases that is reported
+	maxListed  = 20  // the maximum number of entries in each list of a summary
 )
 
-// counter keeps the newest census. It walks only when somebody asks and the leases have changed.
+// counter keeps the newest census. It counts the leases again only when a caller asks for a census and the leases have changed.
 type counter struct {
 	view             func() *store.View
 	wanted           chan struct{} // holds a token when run should take a new census
@@ -40,7 +41,7 @@ func newCounter(view func() *store.View) *counter {
 	return &counter{view: view, wanted: make(chan struct{}, 1), next: make(chan struct{})}
 }
 
-// run does the walks, one at a time, until ctx ends.
+// run takes a new census each time that get asks for one, until ctx ends. It takes only one census at a time.
 func (c *counter) run(ctx context.Context) {
 	var last *census
 	for {
@@ -65,8 +66,8 @@ func (c *counter) run(ctx context.Context) {
 	}
 }
 
-// get returns a census that is recent enough. If fresh is set, the census must show the leases as they are now. After timeout, get returns
-// an older census, or nil.
+// get returns a census that is recent enough. If fresh is set, the census must show the leases as they are now. If no such census is ready
+// within timeout, get returns an older census, or nil if there is none.
 func (c *counter) get(ctx context.Context, fresh bool, timeout time.Duration) *census {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -103,7 +104,7 @@ func (c *counter) get(ctx context.Context, fresh bool, timeout time.Duration) *c
 // holder is a source or a relay-id whose leases are counted. The zero value stands for the whole cluster.
 type holder struct{ source, relayID string }
 
-// peak has the highest number of leases that each holder had within about a minute.
+// peak records, for one period of about a minute, the highest number of leases that each source or relay-id had.
 type peak struct {
 	from, until time.Time
 	leases      map[holder]uint64
@@ -112,11 +113,11 @@ type peak struct {
 // peakHistory has the peaks within fallWindow, the oldest first.
 type peakHistory struct{ peaks []peak }
 
-// fall records that a holder has lost many leases.
+// fall records that a source or a relay-id has lost many leases.
 type fall struct {
 	holder
 	before, now uint64
-	until       time.Time // when the peak leaves fallWindow
+	until       time.Time // when the fall is no longer reported, because its peak is older than fallWindow
 }
 
 // leasesByHolder returns the number of leases of the cluster, of each source and of each relay-id.
@@ -131,8 +132,8 @@ func (c *census) leasesByHolder() map[holder]uint64 {
 	return all
 }
 
-// findFalls sets the falls of a new census. A holder has a fall only if the whole cluster has lost at least half as many leases, because
-// leases that have moved to another source or relay are not lost.
+// findFalls sets counted.falls to the sources and relay-ids that have lost many leases. A loss counts only if the whole cluster has lost at
+// least half as many leases, because leases that have moved to another source or relay are not lost.
 func (c *peakHistory) findFalls(last, counted *census) {
 	if last == nil {
 		return

@@ -16,7 +16,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// maxQueries is how many queries of one relay are sent to a caller. Three nodes remember so many for one address.
+// maxQueries is the maximum number of queries of one relay that are sent to a caller. It is as many as three nodes together remember for one address.
 const maxQueries = 48
 
 // relay is the gRPC message about a relay, with the data that joinRelays needs to fill it.
@@ -25,24 +25,24 @@ type relay struct {
 	prefixes []netip.Prefix
 	links    []binding.LinkID // the links of its leases
 
-	group     *config.Relay         // the policy's entry for a group of addresses that includes this relay, or nil
-	certified *adminv1.Requestor    // the record with its newest certificate, or nil
-	noRoute   []*adminv1.RelayQuery // its last query at each node that has lost the route to it
-	forgotten bool                  // whether nodes have dropped some of its queries
-	families  [2]family             // DHCPv6, DHCPv4
+	group     *config.Relay         // the policy entry that allows this relay as part of a group of addresses (see isGroup), or nil
+	certified *adminv1.Requestor    // the node's record that has the relay's newest certificate, or nil
+	noRoute   []*adminv1.RelayQuery // for each node that has lost its route to the relay, the relay's last query at that node
+	forgotten bool                  // whether a node's record of this relay is full, so that some queries may be missing
+	families  [2]family             // index 0 is DHCPv6, and index 1 is DHCPv4
 }
 
 // joinedRelays combines the policy, the nodes' records of queries and the lease counts for each relay.
 type joinedRelays struct {
 	roster  *roster
 	records queryRecords
-	census  *census // nil while the first walk runs
+	census  *census // nil until the leases have been counted for the first time
 	now     time.Time
 	seen    []*relay                 // the relays that have asked, sorted by name
-	known   map[*config.Relay]*relay // the relays in seen that the policy names
-	owners  map[string]string        // names by relay-id
-	groups  map[*config.Relay]bool   // groups from which a relay has asked, even one with a name of its own
-	askers  map[selector][]*relay    // the relays whose newest queries have this selector
+	known   map[*config.Relay]*relay // for each policy entry that names one relay, that relay if it has asked
+	owners  map[string]string        // relay names by relay-id
+	groups  map[*config.Relay]bool   // true for a group entry of the policy if a relay in its addresses has asked, even one with its own entry
+	askers  map[selector][]*relay    // for each selector, the relays that used it in their newest round of queries
 }
 
 func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRelays {
@@ -105,7 +105,7 @@ func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRela
 	return j
 }
 
-// unnamedRelay returns the relay at an address that the policy does not name as a device.
+// unnamedRelay returns a new relay value for an address that has no relay entry of its own in the policy.
 func (r *roster) unnamedRelay(a netip.Addr) *relay {
 	x := &relay{Relay: &adminv1.Relay{Name: a.String(), Addresses: []string{a.String()}}, prefixes: []netip.Prefix{netip.PrefixFrom(a, a.BitLen())}}
 	if x.group, _ = r.byAddress.Lookup(a); x.group == nil {
@@ -118,7 +118,8 @@ func configuredRelay(r *config.Relay) *relay {
 	return &relay{Relay: &adminv1.Relay{Name: r.Name, Addresses: r.Addresses, RelayId: r.RelayIDBytes(), Configured: true}, prefixes: r.Prefixes()}
 }
 
-// markTrials marks connections that ended before their first query as trials, if all real queries of the relay are trials.
+// markTrials handles an address from which only trials came, which are test queries that a person has sent. It marks that address's
+// connections without a query as trials too.
 func markTrials(queries []*adminv1.RelayQuery) {
 	own := func(q *adminv1.RelayQuery) bool { return !q.GetTrial() && q.GetKind() != adminv1.RelayQuery_CONNECTION }
 	if slices.ContainsFunc(queries, (*adminv1.RelayQuery).GetTrial) && !slices.ContainsFunc(queries, own) {
@@ -197,7 +198,8 @@ func (j *joinedRelays) report() *adminv1.RelayReport {
 	return out
 }
 
-// list returns all relays, or those that have this name, address or relay-id. Those with problems come first, and strangers last.
+// list returns the relays whose name, address or relay-id equals name, or all relays if name is empty. Relays with problems come first.
+// Strangers, which the policy does not allow, come last.
 func (j *joinedRelays) list(name string) (out []*adminv1.Relay) {
 	all := slices.Clone(j.seen)
 	for i := range j.roster.relays {
@@ -249,7 +251,7 @@ func filterByName(all []*relay, name string) []*relay {
 	})
 }
 
-// linksOf returns the links behind a relay that have most leases.
+// linksOf returns the links behind a relay, sorted so that the link with most leases is first. It returns at most maxListed links.
 func (j *joinedRelays) linksOf(x *relay) (out []*adminv1.LinkCount) {
 	for _, id := range x.links {
 		if l := j.census.linkCount(id); l.GetLeases() > 0 {

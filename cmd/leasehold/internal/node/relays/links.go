@@ -12,7 +12,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// linkCount returns the counts of a link; nil if it has no prefix.
+// linkCount returns the lease counts and the pool use of a link. It returns nil if the link has no prefix.
 func (c *census) linkCount(id binding.LinkID) *adminv1.LinkCount {
 	prefixes := c.table.Prefixes(id)
 	if len(prefixes) == 0 {

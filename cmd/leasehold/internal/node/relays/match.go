@@ -13,10 +13,11 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// roundGap is the longest pause within a round. A round is a series of queries that belong together, such as those of a relay that starts.
+// roundGap is the longest pause between two queries of one round. A round is a series of queries that belong together, such as the queries
+// that a relay sends when it starts.
 const roundGap = 5 * time.Second
 
-// selector is what a query for a list of leases asks for.
+// selector identifies the leases that a query asks for: the address family, the query type, and the value, such as a relay-id.
 type selector struct {
 	ipv4      bool
 	by, value string
@@ -26,16 +27,16 @@ func selectorOf(q *adminv1.RelayQuery) selector {
 	return selector{q.GetIpv4(), q.GetType(), q.GetValue()}
 }
 
-// family is what is known of a relay in DHCPv6, or in DHCPv4. All queries are sorted, the newest first.
+// family holds a relay's queries and leases in one protocol, DHCPv6 or DHCPv4. Each list of queries is sorted, the newest first.
 type family struct {
 	queries    []*adminv1.RelayQuery
-	listings   []*adminv1.RelayQuery // the bulk queries for lists of leases, or if there are none, the subscriptions to such lists
-	round      []*adminv1.RelayQuery // the newest listings that belong together: see roundGap
+	listings   []*adminv1.RelayQuery // the bulk queries by relay-id, by link-address or for all leases; if there are none, such subscriptions
+	round      []*adminv1.RelayQuery // the newest entries of listings, as long as they follow each other within roundGap
 	subscribed bool
 
 	paths   []int // the paths of the relay's leases
-	byLinks bool  // the leases were found only by the relay's links, which other relays may share
-	certain bool  // the policy or the relay data proves that the leases are this relay's
+	byLinks bool  // true if the leases were matched only by the relay's links, which other relays may share
+	certain bool  // true if the policy or the relay data proves that the leases are this relay's
 }
 
 // classifyQueries fills in the queries, listings and round of each family of a relay.
@@ -83,8 +84,8 @@ func (j *joinedRelays) otherAskers(x *relay, q *adminv1.RelayQuery) []*relay {
 	return slices.DeleteFunc(slices.Clone(firstN(j.askers[selectorOf(q)], maxListed)), func(o *relay) bool { return o == x || o.Stranger })
 }
 
-// askedRelayID returns the relay-id that a relay's queries show to be its own. If a relay changes to another id, it keeps the former id as
-// long as leases have that id and no other relay asks for it. For a program that asks by many ids, the result is the newest id.
+// askedRelayID guesses a relay's own relay-id from its queries. If the relay has changed to a new id, the result is still the old id, as long
+// as leases have the old id and no other relay asks for it. For a program that asks by many ids, the result is the newest id.
 func (j *joinedRelays) askedRelayID(x *relay, f *family, c *census) (id []byte) {
 	var oldest *adminv1.RelayQuery
 	ids := map[string]bool{}
@@ -123,8 +124,9 @@ func (j *joinedRelays) matchLeases(x *relay) {
 	slices.Sort(x.Sources)
 }
 
-// ownPaths returns the paths of a relay's leases. First it tries the relay-id in the policy. Then it tries the relay-id that the relay asks
-// by, unless the relay's addresses appear only in the relay data of other leases. In that case it uses these addresses.
+// ownPaths returns the paths of a relay's leases. It first tries the relay-id in the policy (configured). If no lease has that id, it uses the
+// relay-id that the relay asks by (asked). But if leases came through the relay's addresses, and none of them has the asked id, it returns the
+// paths of those leases.
 func (x *relay) ownPaths(c *census, configured, asked []byte) (paths []int, by string, certain bool) {
 	if paths = c.byRelayID[string(configured)]; len(paths) > 0 {
 		return paths, diagnose.ByRelayID, true
@@ -136,8 +138,9 @@ func (x *relay) ownPaths(c *census, configured, asked []byte) (paths []int, by s
 	return through, diagnose.ByAddress, true
 }
 
-// matchFamily adds the relay's leases of one family. It uses ownPaths, and if that finds none, the links that the relay asks for. IPv4
-// leases do not contain their relay's address, but a relay that asks for them has an address on each of its links, as giaddr.
+// matchFamily finds the relay's leases in one address family, and adds their counts to x. It uses ownPaths. If that finds no leases, it uses
+// the links that the relay asks for. For DHCPv4 it then also uses the links that contain an address of the relay: IPv4 leases do not store
+// their relay's address, but a relay has an address (giaddr) on each of its links.
 func (x *relay) matchFamily(c *census, ipv4 bool, f *family, configured, asked []byte) {
 	paths, by, certain := x.ownPaths(c, configured, asked)
 	links := map[binding.LinkID]bool{}
@@ -182,7 +185,7 @@ func (x *relay) matchFamily(c *census, ipv4 bool, f *family, configured, asked [
 	}
 }
 
-// pathIndex finds the paths of a census by other keys.
+// pathIndex lists the paths on each link, and says which paths have a relay-id. It is built on first use.
 type pathIndex struct {
 	once       sync.Once
 	onLink     map[binding.LinkID][]int

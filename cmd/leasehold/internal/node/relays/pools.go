@@ -12,7 +12,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// maxFullest bounds the pools in a summary, and so the series of their metrics.
+// maxFullest is the maximum number of pools in a summary. It also limits the number of metric series.
 const maxFullest = 100
 
 type sharedNetwork struct{ source, name string }
@@ -40,7 +40,7 @@ func fullerFirst(a, b *adminv1.PoolCount) int {
 	return cmp.Or(cmp.Compare(b.GetUsed(), a.GetUsed()), cmp.Compare(a.GetPrefix(), b.GetPrefix()), cmp.Compare(a.GetKind(), b.GetKind()))
 }
 
-// addressUse returns the use of the address pools of links together; nil if they have none.
+// addressUse returns how full the address pools of the given links are, counted together. It returns nil if the links have no address pools.
 func (c *census) addressUse(name string, links ...binding.LinkID) *adminv1.PoolCount {
 	p, lowest := &adminv1.PoolCount{Name: name, Kind: diagnose.IPv6Addresses}, c.table.Prefixes(links[0])[0]
 	var ranges []binding.Range

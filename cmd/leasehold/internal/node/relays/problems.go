@@ -14,16 +14,17 @@ import (
 )
 
 const (
-	// A failure is a problem for a day, unless a later query resolves it. After that time, the relay may have been taken out of service.
+	// maxProblemAge is how long a failed query is reported, unless a later query resolves it. After that time, the relay may have been taken out of service.
 	maxProblemAge = 24 * time.Hour
-	// Requestors retry UDP queries by themselves, and strangers come and go. So these failures are problems only while they repeat.
+	// maxTransientAge is the shorter limit for failed UDP queries, and for addresses that the policy does not allow. Requestors retry UDP queries
+	// by themselves, and unknown addresses come and go. So these failures are reported only while they repeat.
 	maxTransientAge = 10 * time.Minute
-	// A relay may ask two nodes at once and close the slower connection, and the clocks of nodes differ. So an answer at another node resolves a
-	// failure even if it seems to have come this much earlier.
+	// clockSlack is how much earlier than a failure an answer at another node may be, and still resolve that failure. A relay may ask two nodes at
+	// once and close the slower connection, and the clocks of nodes differ.
 	clockSlack = 5 * time.Second
-	// minDelay is the least delay of a subscription that is a problem.
+	// minDelay is the smallest delay of a subscription that counts as a problem.
 	minDelay = time.Second
-	// A DHCPv4 requestor repeats a query without an answer at least this often (RFC 4388 6.6).
+	// retryIPv4 is the longest time that a DHCPv4 requestor waits before it repeats a query that got no answer (RFC 4388 6.6).
 	retryIPv4 = 70 * time.Second
 )
 
@@ -97,8 +98,9 @@ func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*ad
 	return kind, q.GetFirstMs()
 }
 
-// failingSince returns when a series of failures began. q may stand for several failures. If the relay got an answer after the first of
-// them, only the last is certain. A relay whose subscriptions are refused has been failing since its last subscription ended.
+// failingSince returns when a series of failures began, in Unix milliseconds. The record q may stand for several failed queries. If the relay
+// got an answer after the first of them, the result is the time of the last one. For subscriptions that are refused at a limit, the result is
+// not earlier than the end of the relay's last subscription.
 func failingSince(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) int64 {
 	if q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION && q.GetEnd() == adminv1.RelayQuery_LIMITED {
 		since := q.GetFirstMs()

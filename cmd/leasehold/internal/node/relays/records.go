@@ -92,7 +92,7 @@ type queryRecords struct {
 	nodes      []*adminv1.RelayWitness
 	requestors []*adminv1.Requestor
 	since      int64 // the records are complete from this time on, in Unix milliseconds
-	heard      int64 // like since, but for a silent node it uses the time of the last answer
+	heard      int64 // like since, but a node that does not answer counts from its last answer, not from its first failure
 }
 
 // fetchRecords asks all members in parallel for their records.
@@ -126,12 +126,12 @@ func (s *Service) fetchRecords(ctx context.Context, brief bool, timeout time.Dur
 	return m
 }
 
-// contact has the time of a node's last answer, and the time at which it first failed to answer after that. Both are in Unix milliseconds.
+// contact records when a node last answered (heard), and when it first failed to answer after that (silent). Both are in Unix milliseconds.
 type contact struct{ heard, silent int64 }
 
-// recordsCompleteSince returns the time before which a failure proves nothing. Before since, the relay may have got its answer at a node
-// that has restarted, or that no longer answers. For refusals the earlier time heard applies: all nodes have the same policy, so another
-// node would have refused too.
+// recordsCompleteSince returns two times from which the nodes' records of queries can be trusted. A failed query before `since` is ignored,
+// because the relay may then have got its answer at a node that has restarted or no longer answers. For refused queries the earlier time
+// `heard` is the limit: all nodes have the same policy, so another node would have refused too.
 func (s *Service) recordsCompleteSince(nodes []*adminv1.RelayWitness) (since, heard int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

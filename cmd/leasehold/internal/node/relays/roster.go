@@ -15,7 +15,7 @@ type roster struct {
 	requestors    *leasequery.Policy // identifies the version: each version has another pointer
 	relays        []config.Relay
 	byAddress     bart.Table[*config.Relay]
-	owners        map[string]string // names by relay-id
+	owners        map[string]string // relay names by relay-id
 	nobodyAllowed bool
 }
 
@@ -33,7 +33,7 @@ func newRoster(p config.Policy, requestors *leasequery.Policy) *roster {
 	return r
 }
 
-// stanzaName returns the name of the stanza that is about this one address; empty if there is none.
+// stanzaName returns the name of the stanza that covers the address a and no other address. It returns "" if there is no such stanza.
 func (r *roster) stanzaName(a netip.Addr) string {
 	if stanza, ok := r.requestors.Lookup(a); ok && len(stanza.Prefixes) == 1 && stanza.Prefixes[0].IsSingleIP() {
 		return stanza.Name
@@ -44,7 +44,8 @@ func (r *roster) stanzaName(a netip.Addr) string {
 // initEntryName is the name of the entry with which `leasehold init` allows all relays.
 const initEntryName = "relays"
 
-// isGroup reports whether an entry of the policy only allows addresses, and is not known to be one device.
+// isGroup reports whether a relay entry of the policy may stand for several devices. Such an entry has no relay-id, and either contains a
+// whole prefix or is the entry that `leasehold init` wrote.
 func isGroup(r *config.Relay) bool {
 	return r.RelayID == "" && (r.Name == initEntryName || slices.ContainsFunc(r.Prefixes(), func(p netip.Prefix) bool { return !p.IsSingleIP() }))
 }

@@ -11,8 +11,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// checkRoutes marks the relays to which this node has lost its route. Their next connection will leave no trace. An address that never
-// had a route in the main table, as with policy routing, is not marked.
+// checkRoutes sets NoRoute for each relay to which this node had a route, and now has none. The next connection of such a relay would fail
+// without appearing in the query log. An address that never had a route in the main table, as with policy routing, is not marked.
 func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
 	s.mu.Lock()
 	before := s.routed

@@ -21,8 +21,8 @@ import (
 
 const (
 	reportTimeout = time.Second     // how long a report waits for other nodes and for a census
-	listTimeout   = 3 * time.Second // how long a person's request waits for them
-	perMessage    = 64              // relays or requestors in one message. Each has at most maxQueries queries of under 1 KiB, and gRPC accepts 4 MiB
+	listTimeout   = 3 * time.Second // how long a request from a command or the web page waits for other nodes and for a census
+	perMessage    = 64              // how many relays or requestors one message holds. Each has at most maxQueries queries of under 1 KiB; gRPC accepts 4 MiB
 )
 
 // Config is what the Service of a node reads.

@@ -15,7 +15,8 @@ import (
 // unsentBudget is how long findUnsent may read leases for one report. The next report continues the work.
 const unsentBudget = 200 * time.Millisecond
 
-// unsentCache keeps the counts of findUnsent. After a new census, findUnsent renews as many of them as unsentBudget allows.
+// unsentCache keeps the lease counts that findUnsent has computed for each query. After a new census, findUnsent computes as many of them
+// again as it can within unsentBudget.
 type unsentCache struct {
 	mu    sync.Mutex
 	older map[queryKey]olderCount
@@ -32,9 +33,9 @@ type queryKey struct {
 	ms int64
 }
 
-// findUnsent finds answers that lacked leases. It compares the size of each answer with the number of matching leases that are older than
-// the query. Newer leases do not matter, because a relay learns them from the messages that it relays. The cause may be a late agent, or a
-// stanza that was wrong at that time.
+// findUnsent finds answers that lacked leases, for example because an agent was late or a stanza was wrong at that time. It compares the
+// number of leases in each answer with the number of matching leases that are older than the query. Newer leases do not matter, because a
+// relay learns them from the messages that it relays.
 func (j *joinedRelays) findUnsent(view *store.View, cache *unsentCache) {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()

@@ -93,7 +93,7 @@ type visibility struct {
 
 func (v visibility) has(id binding.LinkID, path int) bool { return v.links[id] || v.paths[path] }
 
-// visible returns what a requestor at an address sees under a restriction; nil is no restriction.
+// visible returns the links and paths that a requestor at the address from may see under the restriction r. If r is nil, the requestor sees all links.
 func (c *census) visible(r *leasequery.Restriction, from netip.Addr) visibility {
 	return c.visibleOn(maps.Keys(c.links), r, from)
 }

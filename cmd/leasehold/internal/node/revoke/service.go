@@ -26,7 +26,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// leaderWait is how long a call waits for a leader: the time of an election.
+// leaderWait is how long a call waits for a leader. It is long enough for an election.
 const leaderWait = 5 * time.Second
 
 // Service is the gRPC service Revocations of a node. Make one with NewService.
@@ -34,7 +34,7 @@ type Service struct {
 	adminv1.UnimplementedRevocationsServer
 	node        *cluster.Node
 	store       *revocation.Store
-	credentials *mtls.Credentials // nil: TLS is off on the cluster's own ports
+	credentials *mtls.Credentials // nil if TLS is off on the cluster's own ports
 	dialer      forward.Dialer
 	level       func() uint32 // the cluster's format level
 	log         *slog.Logger
@@ -92,7 +92,7 @@ func (s *Service) Revoke(ctx context.Context, r *adminv1.RevokeRequest) (*adminv
 	})
 }
 
-// newEntry returns the entry for a target, made by the caller of ctx.
+// newEntry returns the revocation entry for the certificate or holder t. The entry's author is the gRPC caller in ctx.
 func newEntry(ctx context.Context, t *adminv1.RevocationTarget) (revocation.Entry, error) {
 	now := time.Now()
 	e, err := revocation.OfTarget(t, now)
@@ -156,8 +156,8 @@ func (s *Service) Unrevoke(ctx context.Context, r *adminv1.UnrevokeRequest) (*ad
 	})
 }
 
-// relatedEntries returns the entries of a list that may revoke a target's certificate, or other certificates of its holder. e is the
-// target's own entry.
+// relatedEntries returns the entries of l that concern the target t. If t is a certificate, these are the entries that revoke it. Otherwise
+// they are the entries with the same holder as e, which is the entry made from t.
 func relatedEntries(l revocation.List, e revocation.Entry, t *adminv1.RevocationTarget) revocation.List {
 	c, _ := x509.ParseCertificate(t.GetCertificate()) // nil for a holder
 	return slices.DeleteFunc(slices.Clone(l), func(other revocation.Entry) bool {

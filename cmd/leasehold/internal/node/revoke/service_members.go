@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	memberTimeout = time.Second // for a member's certificate: a revocation must not wait long for a lost node
+	memberTimeout = time.Second // how long to wait for a member's certificate; a revocation must not wait long for a lost node
 	fetchTimeout  = 2 * time.Second
 	fetchInterval = time.Second
 )
@@ -81,7 +81,8 @@ func (s *Service) certificateOf(ctx context.Context, m cluster.Member) (*adminv1
 
 func mayBeNode(e revocation.Entry) bool { return e.Role == "" || e.Role == string(mtls.Node) }
 
-// endsQuorum reports whether some voters are shut out, and the remaining voters that answer are not a majority.
+// endsQuorum reports whether a revocation would leave the cluster without a quorum: it shuts out at least one voter, and the remaining voters
+// that answer are not a majority.
 func endsQuorum(nodes []*adminv1.AffectedNode) bool {
 	var voters, shutOut, left int
 	for _, n := range nodes {

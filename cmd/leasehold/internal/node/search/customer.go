@@ -20,13 +20,13 @@ import (
 // example, some switches send their own MAC address as the remote-id of all ports.
 const maxClientsPerTrait = 8
 
-// A trait is an identifier that a client may share with a client of the other family. It is encoded as one of these octets, followed by the
-// value.
+// A trait is an identifier that a client may share with a client of the other address family. A trait is encoded as one of these constants,
+// which gives its kind, followed by its value.
 const (
 	traitMAC      = 'm'
 	traitDUID     = 'd'
-	traitRemoteID = 'r' // without the enterprise number
-	traitPort     = 'p' // length and value of the relay-id, then interface-id or circuit-id: ports of different relays have the same names
+	traitRemoteID = 'r' // the value is the remote-id without its enterprise number
+	traitPort     = 'p' // the value is the relay-id with its length, then the interface-id or circuit-id; port names are unique only within one relay
 )
 
 // describeTrait returns a text for people, which says that two clients share the trait.
@@ -111,9 +111,9 @@ func (t *traitReader) readLease6(duid []byte, e *binding.Entry) {
 // customerFinder finds the clients of the other family that share a trait with the clients that a search has found.
 type customerFinder struct {
 	view    binding.View
-	sharing map[string]*[2][]hit // the clients with each trait, by family: at most maxClientsPerTrait+1
+	sharing map[string]*[2][]hit // for each trait, the clients that have it, by family. A list holds at most maxClientsPerTrait+1 clients
 	traits  [][]string           // the traits of each client that was found
-	wanted  []binding.Family     // the other family of each client that was found
+	wanted  []binding.Family     // for each client that was found, the address family in which to look for related clients
 }
 
 // newCustomerFinder collects the traits of the clients that were found. It collects none if there are many clients, because then the search
@@ -137,15 +137,15 @@ func newCustomerFinder(view binding.View, found []hit) *customerFinder {
 	return x
 }
 
-// needsScan reports whether the view has any client of the other family.
+// needsScan reports whether a scan for related clients is useful: the view has clients in the other address family than a found client.
 func (x *customerFinder) needsScan() bool {
 	return slices.ContainsFunc(x.wanted, func(f binding.Family) bool {
 		return x.view.Select(binding.Query{Ended: true, Family: f}).Next(new(binding.Client))
 	})
 }
 
-// scan finds the clients that have the collected traits. It reads both families, because a trait may be too common in only one of them. It
-// returns false if ctx ends first.
+// scan finds the clients that have the collected traits. It reads both address families, because a trait is ignored if too many clients of
+// either family share it. It returns false if ctx ends first.
 func (x *customerFinder) scan(ctx context.Context) (complete bool) {
 	var client *binding.Client
 	t := traitReader{each: func(trait []byte) {
@@ -166,13 +166,13 @@ func (x *customerFinder) scan(ctx context.Context) (complete bool) {
 	})
 }
 
-// relation says that two clients of a list belong together.
+// relation records that two clients belong to the same customer. one and other are their indexes in the list of results.
 type relation struct {
 	one, other int
 	reason     string
 }
 
-// addRelated appends to found the clients of the same customers, and returns the reasons as relations.
+// addRelated returns the found clients, followed by the other clients of the same customers. The relations say which clients belong together, and why.
 func (x *customerFinder) addRelated(found []hit) (all []hit, relations []relation) {
 	all = found
 	for i, own := range x.traits {

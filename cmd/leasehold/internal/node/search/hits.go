@@ -28,7 +28,7 @@ type hit struct {
 	duid   []byte
 	family binding.Family
 	match
-	live bool // it has a lease in force
+	live bool // whether the client has a lease in force
 }
 
 // sameClient reports whether two hits are the same client.
@@ -44,7 +44,8 @@ func (h *hit) read(view binding.View) (c binding.Client) {
 	return c
 }
 
-// rank sorts whole matches before partial ones, and clients with leases before those without.
+// rank returns the sort order of a hit, from 0 (best) to 3. Whole matches come before partial ones. Within each group, clients with a lease in
+// force come first.
 func (h *hit) rank() (rank int) {
 	if !h.whole {
 		rank += 2
@@ -55,11 +56,12 @@ func (h *hit) rank() (rank int) {
 	return rank
 }
 
-// hits collects the best matches of one search: "cpe-1" must find cpe-1, however many clients are called cpe-1234.
+// hits collects the matches of one search, and keeps the best ones. For example, a search for "cpe-1" must return the client cpe-1, even if
+// very many clients have names such as cpe-1234.
 type hits struct {
 	view   binding.View
 	export bool
-	ranks  [4][]hit // by rank. Each list holds up to one hit more than fits into an answer, to show that there are more
+	ranks  [4][]hit // the hits of each rank. A list may hold one hit more than fits into an answer, to show that there are more
 	seen   map[clientKey]bool
 }
 
@@ -81,7 +83,7 @@ func (h *hits) rankFull(rank int) bool {
 	return len(h.ranks[rank]) > most
 }
 
-// full reports whether no other client can get into the answer.
+// full reports whether the answer is already filled with hits of the best rank, so that the search can stop.
 func (h *hits) full() bool { return h.rankFull(0) }
 
 func (h *hits) add(c *binding.Client, m match) {
@@ -143,7 +145,7 @@ func (h *hits) addHolders(field string, key binding.Key) (found bool) {
 	return h.addSelected(field, binding.Query{By: binding.ByAddress, Key: key})
 }
 
-// addSelected adds the clients that a query selects, also by leases that have ended.
+// addSelected adds the clients that a query selects, including clients whose matching leases have ended.
 func (h *hits) addSelected(field string, q binding.Query) (found bool) {
 	q.Ended = true
 	var c binding.Client

@@ -26,21 +26,21 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// Limits on a search. The times together are less than the usual --timeout of a command.
+// Limits on a search. The sum of the three times is less than the usual --timeout of a command.
 const (
-	leaderWait = time.Second     // for a leader to confirm that the node's copy is the newest
-	turnWait   = 3 * time.Second // for other scans to end
+	leaderWait = time.Second     // how long to wait for a leader to confirm that the node's copy is the newest
+	turnWait   = 3 * time.Second // how long to wait for other scans to end
 	scanTime   = 5 * time.Second
 
-	maxLeases     = 100     // the limit for one client's leases and ends together, and for its conflicts
-	maxAnswerSize = 3 << 20 // octets; gRPC accepts 4 MiB
+	maxLeases     = 100     // the maximum number of leases (in force or ended) shown for one client. It also limits the client's conflicts
+	maxAnswerSize = 3 << 20 // the maximum size of an answer in octets; gRPC accepts 4 MiB
 )
 
 // Service is the gRPC service Search of a node.
 type Service struct {
 	adminv1.UnimplementedSearchServer
 	node     *cluster.Node
-	admin    *admin.Service // has the conflicts
+	admin    *admin.Service // provides the list of lease conflicts
 	policies *policy.Store
 
 	turn               chan struct{} // holds a token while a scan runs, so that searches never use more than one processor
@@ -49,7 +49,7 @@ type Service struct {
 }
 
 type versionedNames struct {
-	version uint64 // of the policy
+	version uint64 // the version of the policy that the names come from
 	*clientinfo.RelayNames
 }
 
@@ -102,8 +102,9 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 	return out, nil
 }
 
-// view returns the node's copy of the leases, and notes in the answer how old it may be. People search most when the cluster has trouble,
-// so an old copy is better than none. The caller must add downtime to the node's cluster time.
+// view returns the node's copy of the leases, and notes in out how old the copy may be. People search most when the cluster has trouble, so an
+// old copy is better than none. downtime is how long the node was down, if its cluster time does not include that yet. The caller must add
+// downtime to the node's cluster time.
 func (s *Service) view(ctx context.Context, out *adminv1.FindResponse) (view *store.View, downtime time.Duration, err error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
@@ -131,7 +132,7 @@ func (s *Service) view(ctx context.Context, out *adminv1.FindResponse) (view *st
 	return view, downtime, nil
 }
 
-// scan calls read when no other scan runs. If read did not finish, cutShort has the reason.
+// scan waits until no other scan runs, and then calls read with a time limit. If read did not finish, cutShort has the reason.
 func (s *Service) scan(ctx context.Context, read func(context.Context) (complete bool)) (cutShort string, err error) {
 	select {
 	case s.turn <- struct{}{}:
@@ -162,8 +163,8 @@ func (s *Service) relayNames() (*clientinfo.RelayNames, error) {
 	return n.RelayNames, nil
 }
 
-// addConflictWinners adds the clients that have won a lease from a matching client. The store may have no other record of the client that
-// lost.
+// addConflictWinners handles conflicts in which the client that lost matches the search text. It adds the client that holds the address now,
+// because the store may have no other record of the client that lost.
 func (h *hits) addConflictWinners(t *searchtext.Text, conflicts []*adminv1.Conflict) {
 	m := newMatcher(t)
 	for _, c := range conflicts {
