@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 )
 
-// version is stamped by `make build` from git.
+// version is set by `make build`, which takes it from git.
 var version string
 
 // builtVersion returns the version that leasehold prints. A binary that was built without make, as by `go install`, gets the version from
@@ -35,7 +35,7 @@ func main() {
 		root.SuggestionsMinimumDistance = 1 // with the default of two changes, any short word would match
 	}
 	stopSignals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) && !daemon.Reloading(root, os.Args[1:]) { // nohup ignores it
+	if !signal.Ignored(syscall.SIGHUP) && !daemon.Reloading(root, os.Args[1:]) { // nohup ignores SIGHUP
 		stopSignals = append(stopSignals, syscall.SIGHUP) // the terminal is gone: stop in order, and leave no node behind
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), stopSignals...)

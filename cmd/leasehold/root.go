@@ -42,8 +42,8 @@ func newRoot(version string) *cobra.Command {
 	return root
 }
 
-// leadingSwitch is the value of a switch that stands before the command's name. The command itself reads the switch. Without a command, the
-// switch is an error.
+// leadingSwitch is the pflag.Value of a switch (a flag without a value) that is typed before a subcommand's name. The subcommand reads the
+// switch itself. So Set is called only if the subcommand is missing, and it always returns an error.
 type leadingSwitch struct{}
 
 func (leadingSwitch) String() string   { return "" }
@@ -55,7 +55,7 @@ var errNoCommand = errors.New("a command is missing")
 // allowSwitchesFirst lets users type `leasehold --json status`. Cobra takes the word after an unknown flag as that flag's value, and here
 // that word is the command's name. So the root gets a hidden copy of each flag that never takes a value.
 func allowSwitchesFirst(root *cobra.Command) {
-	takesValue := map[string]bool{} // a flag may be a switch of one command only
+	takesValue := map[string]bool{} // a name may be a switch in one command, and take a value in another
 	var visitCommand func(*cobra.Command)
 	visitCommand = func(c *cobra.Command) {
 		note := func(f *pflag.Flag) { takesValue[f.Name] = takesValue[f.Name] || f.NoOptDefVal == "" }

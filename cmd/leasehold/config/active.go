@@ -6,7 +6,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/active"
 )
 
-// The timeouts that RFC 7653 6.4 recommends as the lowest values. They are also the defaults.
+// The lowest timeouts that RFC 7653 6.4 recommends. They are also the defaults.
 const (
 	activeReceiveTimeout = 120 * time.Second // ACTIVE_LQ_RCV_TIMEOUT
 	activeSendTimeout    = active.DefaultDataTimeout

@@ -27,7 +27,8 @@ func (c *Config) Changes(from *Config) []Change {
 	return differences("", "", reflect.ValueOf(from).Elem(), reflect.ValueOf(c).Elem())
 }
 
-// differences returns the keys at or below key whose values differ in a and b. reload is the tag that applies to key.
+// differences compares the values a and b of a configuration key, and returns the keys that differ, including nested keys. The argument reload
+// is the value of the key's reload tag, which may be inherited from its section.
 func differences(key, reload string, a, b reflect.Value) (out []Change) {
 	when, whole := strings.CutSuffix(reload, ",whole")
 	if whole || !hasKeys(a.Type()) {
@@ -43,7 +44,7 @@ func differences(key, reload string, a, b reflect.Value) (out []Change) {
 	return out
 }
 
-// effectOf converts the value of a reload tag.
+// effectOf converts the value of a field's reload tag to an Effect.
 func effectOf(when string) Effect {
 	switch when {
 	case "now":

@@ -23,7 +23,7 @@ type checker struct {
 	denied   bool      // one of the errors is that a file could not be read for lack of permission
 }
 
-// recordLines records the line of each key below n.
+// recordLines stores the line number of each key in the YAML node n, including nested keys, in c.lines.
 func (c *checker) recordLines(path string, n *yaml.Node) {
 	switch n.Kind {
 	case yaml.MappingNode:

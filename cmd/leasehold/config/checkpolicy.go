@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// queryTypes returns the names that a requestor stanza may list, with their numbers (RFC 5007 4.1.2.1, RFC 5460 5.1). The last two exist
-// only for DHCPv4: leasequery.QueryByMAC and QueryForAll.
+// queryTypes maps the name of each query type that a requestor stanza may list to the type's number (RFC 5007 4.1.2.1, RFC 5460 5.1). "mac" and
+// "all" exist only for DHCPv4; their numbers are leasequery.QueryByMAC and QueryForAll.
 func queryTypes() map[string]uint8 {
 	return map[string]uint8{"address": 1, "client-id": 2, "relay-id": 3, "link-address": 4, "remote-id": 5, "mac": 6, "all": 7}
 }

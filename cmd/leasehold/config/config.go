@@ -98,7 +98,7 @@ type Leasequery struct {
 	AlsoTCP []netip.AddrPort `yaml:"also_tcp"` // more addresses for bulk and active leasequery
 
 	ListenIPv4   netip.AddrPort `yaml:"listen_ipv4"`    // for DHCPv4 leasequery over UDP and TCP; the zero value turns DHCPv4 off
-	ServerIDIPv4 netip.Addr     `yaml:"server_id_ipv4"` // option 54; the zero value: the address at which the query arrived
+	ServerIDIPv4 netip.Addr     `yaml:"server_id_ipv4"` // sent in option 54; if unset, the address at which the query arrived is used
 }
 
 // Bulk has the limits and timeouts of bulk leasequery over TCP (RFC 5460).

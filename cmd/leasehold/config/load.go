@@ -19,7 +19,7 @@ import (
 // maxFileSize bounds how much of a configuration file is read, in octets.
 const maxFileSize = 4 << 20
 
-// maxProblems limits the reported errors, and also the warnings. With YAML aliases, a small file can have millions of them.
+// maxProblems is the maximum number of errors that are reported, and also of warnings. With YAML aliases, a small file can have millions of problems.
 const maxProblems = 100
 
 // Problem is one error or warning about a configuration.
@@ -107,7 +107,8 @@ func readFile(file string) ([]byte, error) {
 	return data, nil
 }
 
-// parse applies the file's content and then sets to the defaults in c, and checks the result.
+// parse reads a configuration. It starts with the defaults in c, applies the file's content (data), and then applies the "key=value" overrides
+// in sets. It validates the result with the function check.
 func parse[T any](file string, data []byte, sets []string, c T, check func(*checker, *T)) (T, []Problem, error) {
 	var none T
 	root, problems := parseDocument(data)
@@ -182,15 +183,16 @@ func parseDocument(data []byte) (*yaml.Node, []Problem) {
 	return root, nil
 }
 
-// Limits on a YAML document. The library compares each key of a mapping with all others, and no valid mapping comes near maxKeys.
+// Limits on the size of a YAML document. maxKeys limits the keys of one mapping, because the YAML library compares each key with all others. No
+// valid mapping comes near that limit.
 const (
 	maxKeys   = 200
-	maxValues = 4 << 20 // counted after aliases are expanded; a file without aliases cannot reach it
+	maxValues = 4 << 20 // the most values in a document after aliases are expanded; a file without aliases cannot have so many
 )
 
 // findOversized returns a problem if the document is so large that decoding it would take long.
 func findOversized(root *yaml.Node) (problems []Problem) {
-	sizes := map[*yaml.Node]int{} // of nodes that have an anchor
+	sizes := map[*yaml.Node]int{} // the number of values in each node that has an anchor
 	var size func(n *yaml.Node) int
 	size = func(n *yaml.Node) int {
 		if n.Kind == yaml.AliasNode {

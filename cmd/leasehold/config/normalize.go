@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// unclearf records a value that may not do what its author expects. In a policy that is being applied, this is an error. Elsewhere it is a
-// warning, because a file that a node has accepted before must not stop the node after an upgrade.
+// unclearf records a configuration value that may not do what its author expects. Such a value is an error in a policy that is being applied. In
+// other files it is only a warning, because a node must still start with its old file after an upgrade.
 func (c *checker) unclearf(line int, key, format string, args ...any) {
 	if len(c.unclear) < maxProblems {
 		c.unclear = append(c.unclear, Problem{Line: line, Key: key, Text: fmt.Sprintf(format, args...)})
@@ -29,7 +29,7 @@ func (c *checker) normalize(root *yaml.Node, t reflect.Type) {
 
 type rewriter struct {
 	*checker
-	seen map[anchorUse]bool // ends the recursion if a mapping is merged into itself
+	seen map[anchorUse]bool // the anchors already visited; this ends the recursion if a mapping is merged into itself
 }
 
 type anchorUse struct {
@@ -37,11 +37,11 @@ type anchorUse struct {
 	into reflect.Type
 }
 
-// rewriteValue returns the node to read in place of the written node. It copies a scalar, because an alias may also use that scalar as
-// text.
+// rewriteValue returns the YAML node that the library should decode instead of the node in the argument written. A scalar is changed only in a
+// copy, because an alias may use the same scalar as text.
 func (r *rewriter) rewriteValue(key string, written *yaml.Node, t reflect.Type) *yaml.Node {
 	n := cmp.Or(written.Alias, written)
-	section := hasKeys(t) || t.Kind() == reflect.Slice && hasKeys(t.Elem()) // its lines may all be comments
+	section := hasKeys(t) || t.Kind() == reflect.Slice && hasKeys(t.Elem()) // a section may be empty, if all its lines are comments
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -120,7 +120,7 @@ func plainForm(text string, t reflect.Type) string {
 			return p.String()
 		}
 	case t == reflect.TypeFor[netip.Addr]():
-		if a, err := typed.Address(text); err == nil && a.Is6() { // these are addresses in DHCPv6 messages, where a mapped one stays mapped
+		if a, err := typed.Address(text); err == nil && a.Is6() { // in DHCPv6 messages, an IPv4-mapped address stays mapped
 			return a.String()
 		}
 	}

@@ -44,7 +44,7 @@ type Relay struct {
 func (r *Relay) Prefixes() []netip.Prefix {
 	out := make([]netip.Prefix, len(r.Addresses))
 	for i, a := range r.Addresses {
-		// An older version may have stored an IPv4-mapped prefix. Until the next change it matches nobody, at old and new nodes alike.
+		// An older version may have stored an IPv4-mapped prefix. Until the policy is changed, such a prefix matches no address, on both old and new nodes.
 		if strings.Contains(a, "/") {
 			out[i], _ = netip.ParsePrefix(a)
 		} else {

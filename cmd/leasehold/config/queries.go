@@ -63,7 +63,7 @@ func (l *Link) Definition() (*binding.Link, error) {
 	return out, out.Validate()
 }
 
-// parseRemoteID reads ENTERPRISE:HEX.
+// parseRemoteID parses a remote-id that is written as ENTERPRISE:HEX.
 func parseRemoteID(s string) (dhcpv6.RemoteID, error) {
 	b, err := typed.RemoteID(s)
 	if err != nil {

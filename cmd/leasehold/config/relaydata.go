@@ -36,7 +36,7 @@ func (r *RelayData) UnmarshalYAML(n *yaml.Node) error {
 	return n.Load((*plain)(r), yaml.WithKnownFields())
 }
 
-// checkRelayData checks a relay data setting. Its fields may be empty only in a stanza.
+// checkRelayData checks a relay_data setting. The argument stanza allows empty fields, as in a requestor stanza.
 func (c *checker) checkRelayData(key string, r RelayData, stanza bool) {
 	mode, place := key+".mode", key+".place"
 	if _, mapping := c.lines[mode]; !mapping {

@@ -17,7 +17,7 @@ type Requestor struct {
 	Name       string         `yaml:"name" json:"name,omitempty"`
 	Prefixes   []netip.Prefix `yaml:"prefixes" json:"prefixes,omitempty"`
 	Names      []string       `yaml:"names" json:"names,omitempty"`                                       // DNS names, URIs, IP or mail addresses in the requestor's certificate
-	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty" empty:"allows every type"` // see queryTypes
+	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty" empty:"allows every type"` // the function queryTypes lists the names
 	Restricted *Restricted    `yaml:"restricted" json:"restricted,omitempty"`                             // if nil, the requestor sees all leases
 	Sensitive  []uint16       `yaml:"sensitive_options" json:"sensitive_options,omitempty"`
 	RelayData  RelayData      `yaml:"relay_data" json:"relay_data,omitzero"`                       // if empty, the top-level relay_data setting applies
@@ -133,8 +133,8 @@ func (c *checker) warnIfNeverMatched(key string, r *Requestor, mode TLSMode) {
 	}
 }
 
-// isInFile reports whether a key is in the file. YAML reads a key without a value as absent, so without this check an empty restriction would
-// allow everything.
+// isInFile reports whether a key is written in the file, even without a value. The decoder treats a key without a value as absent. Without this
+// check, "restricted:" with no value would let the requestor see everything.
 func (c *checker) isInFile(key string) bool {
 	_, ok := c.lines[key]
 	return ok
@@ -155,7 +155,7 @@ func (c *checker) checkRestricted(key string, r *Requestor) {
 	for i, id := range x.RelayIDs {
 		if b, err := typed.ID(id); err != nil || len(b) == 0 || len(b) > 130 {
 			c.errorf(fmt.Sprintf("%s.relay_ids[%d]", key, i), "%q, want 1 to 130 octets in hex, or text:ID", id)
-		} else if _, err := binding.ParseHex(id); err != nil { // older nodes read the cluster's policy too
+		} else if _, err := binding.ParseHex(id); err != nil { // store the id as hex, which older nodes can also read
 			x.RelayIDs[i] = hex.EncodeToString(b)
 		}
 	}

@@ -58,7 +58,8 @@ type FixedID struct {
 	Hex       string  `yaml:"hex"`
 }
 
-// encodings returns the octet strings that the Interface-Id may have, or nil if f is invalid. Relays write numbers in either byte order.
+// encodings returns each sequence of octets that may represent this Interface-Id, or nil if f is invalid. A number has two encodings, because
+// relays differ in byte order.
 func (f FixedID) encodings() []string {
 	if f.Number != nil && f.Hex == "" {
 		return []string{string(binary.BigEndian.AppendUint32(nil, *f.Number)), string(binary.LittleEndian.AppendUint32(nil, *f.Number))}

@@ -16,9 +16,9 @@ const (
 	maxLinesBack    = 30        // how many lines the search goes back from the line that the YAML library names
 )
 
-// explainSyntaxError describes what is wrong with a configuration file that is not valid YAML. The YAML library uses the terms of its
-// grammar, and often names the line after the mistake. So this function tries the fix for each common mistake in turn. If the library then
-// reads further, that was the mistake.
+// explainSyntaxError describes what is wrong with a configuration file that is not valid YAML. The YAML library's own message is hard to
+// understand, and often names the line after the mistake. So this function tries the fix for each common mistake in turn. If a fix lets the
+// library read further, the function reports the mistake that this fix corrects.
 func explainSyntaxError(data []byte, err error) Problem {
 	var e *yaml.LoadError
 	lines := strings.Split(string(data), "\n")
@@ -79,8 +79,8 @@ func failingLine(lines []string) int {
 	return 0
 }
 
-// findMistake looks for a common mistake in line number at, and in the line before it. failed is the line at which the YAML library fails.
-// The result is nil if no fix helps.
+// findMistake looks for a common YAML mistake in one line, whose number is the argument at, and in the line before it. The argument failed is
+// the number of the line at which the YAML library fails. The result is nil if no fix helps.
 func findMistake(lines []string, at, failed int) *Problem {
 	fixes := func(i int, line string) bool {
 		fixed := slices.Clone(lines)
@@ -150,7 +150,7 @@ func formatSpaces(n int) string {
 	return fmt.Sprintf("%d spaces", n)
 }
 
-// unquotedAddress matches an IPv6 address with a port and without quotes. To YAML, its bracket begins a list.
+// unquotedAddress matches an IPv6 address with a port and without quotes, such as [::1]:547. YAML reads the opening bracket as the start of a list.
 var unquotedAddress = regexp.MustCompile(`(?:^|[:,\[{-]\s*)(\[[0-9a-fA-F:.]*:[0-9a-fA-F:.]*(?:%\w+)?\]:\d+)`)
 
 // findUnquotedAddress returns a problem for the first match of unquotedAddress. It is used when the file is not valid YAML.
@@ -166,7 +166,7 @@ func findUnquotedAddress(data []byte) []Problem {
 	return nil
 }
 
-// addSpaceAfterKey turns "key:value" into "key: value". It returns "" unless text has this mistake, with a key of the type t.
+// addSpaceAfterKey turns "key:value" into "key: value". It returns "" if text does not have this mistake, or if the struct type t has no such key.
 func addSpaceAfterKey(text string, t reflect.Type) string {
 	key, _, _ := strings.Cut(text, ":")
 	for i := 0; hasKeys(t) && i < t.NumField(); i++ {
@@ -179,7 +179,7 @@ func addSpaceAfterKey(text string, t reflect.Type) string {
 
 const missingSpaceMessage = "a space is missing after the colon"
 
-// guess describes a mistake that a line may have (text), and has the corrected line (line).
+// guess is a mistake that a YAML line may have. The field text describes the mistake, and the field line is the corrected line.
 type guess struct {
 	text, line string
 	or         string // a second suggestion, if there is one
@@ -226,7 +226,8 @@ func guessMistakes(text, quote, brackets string) []guess {
 	return gs
 }
 
-// scanLine returns a line without its comment, the quote that the line leaves open, and the closing brackets that it lacks.
+// scanLine examines one YAML line. It returns the line without its comment, the quote character that is still open, and the closing brackets
+// that are missing.
 func scanLine(line string) (text, quote, brackets string) {
 	before := ' ' // the last character other than a space: a quote begins a string only after certain characters
 	end := -1     // where a comment may begin

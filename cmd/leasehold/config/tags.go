@@ -15,17 +15,18 @@ import (
 type fileKind string
 
 const (
-	fileRead        fileKind = "read"        // any other file or folder that the program reads
+	fileRead        fileKind = "read"        // a file or folder that the program reads, if no other kind fits
 	fileWrite       fileKind = "write"       // a file or socket that the program creates
 	fileServer      fileKind = "server"      // a file of a DHCP server; it may appear later, but must not be a directory
 	fileURL         fileKind = "url"         // a URL, which names a file only if it is unix:PATH or an absolute path
 	filePassword    fileKind = "password"    // a file that contains a password
 	fileCA          fileKind = "ca"          // PEM certificates of trusted authorities
 	fileCertificate fileKind = "certificate" // a PEM certificate with its chain
-	fileKey         fileKind = "key"         // the PEM key of the certificate in the field before it
+	fileKey         fileKind = "key"         // a PEM private key; the preceding struct field names its certificate
 )
 
-// walkTagged calls visit for each field below v that has the named tag, in the order of the fields. key is the dotted key of v.
+// walkTagged calls visit for each field of v that has the named struct tag, including nested fields, in the order of the fields. The argument
+// key is the dotted configuration key of v itself.
 func walkTagged(key string, v reflect.Value, tag string, visit func(key string, v reflect.Value, tags reflect.StructTag)) {
 	switch v = reflect.Indirect(v); {
 	case !v.IsValid() || !hasTag(v.Type(), tag): // saves walking a policy's relays: up to 30,000, without tags
@@ -44,7 +45,7 @@ func walkTagged(key string, v reflect.Value, tag string, visit func(key string, 
 	}
 }
 
-// hasTag reports whether any field below t has the named tag.
+// hasTag reports whether any field of t, including nested fields, has the named struct tag.
 func hasTag(t reflect.Type, tag string) bool {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
@@ -60,7 +61,8 @@ func hasTag(t reflect.Type, tag string) bool {
 	return false
 }
 
-// applyTags checks the ranges of the configuration that cfg points to, and resolves its relative paths. Call it once, before other checks.
+// applyTags applies the struct tags of the configuration that cfg points to. It checks each value against its range tag, and resolves each
+// relative path that has a file tag. Call it once, before other checks.
 func (c *checker) applyTags(cfg any) {
 	walkTagged("", reflect.ValueOf(cfg), "range", c.checkRange)
 	walkTagged("", reflect.ValueOf(cfg), "file", c.resolvePath)
@@ -80,7 +82,7 @@ func (c *checker) checkRange(key string, v reflect.Value, tags reflect.StructTag
 type valueRange struct {
 	low, high     string  // the limits as the tag writes them; high is empty if there is no upper limit
 	min, max      float64 // the same limits as numbers; durations are in nanoseconds
-	above, orZero bool    // min itself is excluded; 0 is also allowed
+	above, orZero bool    // above means that min itself is excluded; orZero means that 0 is also allowed
 }
 
 func parseRange(tag string, t reflect.Type) (r valueRange, err error) {
@@ -105,7 +107,7 @@ func (r valueRange) contains(x float64) bool {
 	return x == 0 && r.orZero || (x > r.min || x == r.min && !r.above) && (r.high == "" || x <= r.max)
 }
 
-// describe returns the range in words, for an error message. zero is the meaning of 0, or empty.
+// describe returns the range in words, for an error message. The argument zero explains what the value 0 means; it may be empty.
 func (r valueRange) describe(zero string) string {
 	switch {
 	case r.above && r.high == "":

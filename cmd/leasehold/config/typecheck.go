@@ -12,8 +12,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// explainDecodeProblems returns a problem for each unknown key and each value of the wrong type, in the configuration's own terms.
-// fromLibrary has the YAML library's problems. They are kept for lines that get no better message.
+// explainDecodeProblems returns a problem for each unknown key and each value of the wrong type, with a clearer message than the YAML library's.
+// The argument fromLibrary has the library's own problems. A library problem is also returned if its line gets no clearer message.
 func explainDecodeProblems(root *yaml.Node, t reflect.Type, fromLibrary []Problem) []Problem {
 	if len(fromLibrary) == 0 {
 		return nil
@@ -105,7 +105,7 @@ func (f *typeChecker) suggestKey(path, name string, t reflect.Type) string {
 	return ": " + cmp.Or(path, "the file") + " has " + strings.Join(here, ", ")
 }
 
-// findKey returns the dotted path of the first key below t that has the name.
+// findKey searches the type t and its nested types for a key with the given name. It returns the dotted path of the first match, or "".
 func findKey(path string, t reflect.Type, name string) string {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		if t.Kind() == reflect.Slice {

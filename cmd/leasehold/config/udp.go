@@ -36,8 +36,8 @@ func (c *checker) checkUDP(cfg *Config) {
 	}
 }
 
-// warnBurstWithoutRate warns of a burst that has no effect because there is no rate. Do not use it for a stanza: a stanza's burst can apply
-// to the node's rate.
+// warnBurstWithoutRate warns if a burst is set without a rate, because the burst then has no effect. Do not use it for a requestor stanza: a
+// stanza without a rate can use its burst with the node's rate.
 func (c *checker) warnBurstWithoutRate(key string, rate float64, burst int) {
 	if rate == 0 && burst > 0 {
 		c.warnf(key+".burst", "has no effect without %s.rate", key)

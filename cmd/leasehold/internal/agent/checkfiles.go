@@ -100,7 +100,8 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 const noServerConfigWarning = "is not set, so the agent knows no pools: an address without a lease is DHCPLEASEUNKNOWN, never DHCPLEASEUNASSIGNED. " +
 	"The agent also cannot check that the server writes this lease file"
 
-// checkOrphan returns an error if the configuration of dhcpd or dnsmasq names another lease file. For Kea see config.Feeder.Orphans.
+// checkOrphan returns an error if dhcpd or dnsmasq is configured to write a different lease file than the agent reads. config.Feeder.Orphans
+// does the same check for Kea.
 func checkOrphan(c config.Source) (key string, err error) {
 	switch {
 	case c.ISC != nil && mayExist(c.ISC.Config):
@@ -144,8 +145,9 @@ func checkLinks(c config.Source) (key string, err error) {
 	return "", nil
 }
 
-// checkKea returns the result of kea.FindUnstored. For a source with push, it also returns the error of kea.CheckPush. It asks Kea only if
-// Kea runs on this machine, because a check of files must not wait for the network.
+// checkKea checks the settings of a Kea server. unstored is a warning if a setting lets clients hold more than Kea has stored. For a source with
+// push, err is kea.ErrNoUpdates if Kea is configured to send no lease updates. checkKea asks Kea only if Kea runs on this machine, because a
+// check of files must not wait for the network.
 func checkKea(ctx context.Context, c *config.Kea) (unstored string, err error) {
 	if c == nil {
 		return "", nil

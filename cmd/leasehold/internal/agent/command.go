@@ -69,7 +69,7 @@ func runFeeder(cmd *cobra.Command, cfg config.Feeder, from string, nodes *cli.No
 	return f.Run(cmd.Context(), hangup)
 }
 
-// feederFlags are the flags of an agent with one source.
+// feederFlags holds the command-line flags for an agent that has a single source and no configuration file.
 type feederFlags struct {
 	source   string
 	cluster  []string
@@ -79,8 +79,8 @@ type feederFlags struct {
 	resync   time.Duration
 	level    string
 	once     bool
-	giveUp   time.Duration // with once
-	quiet    bool          // with once
+	giveUp   time.Duration // used only with --once
+	quiet    bool          // used only with --once
 }
 
 // addFlags adds the flags that all commands below `leasehold feed` share. defaultResync describes the default interval between resyncs, for
@@ -98,7 +98,7 @@ func (f *feederFlags) addFlags(c *cobra.Command, defaultResync string) {
 	_ = c.MarkFlagRequired("source") // the flag was defined above
 }
 
-// addOnceFlags adds the flags with which a command below `leasehold feed` reads a lease file once.
+// addOnceFlags adds --once and its related flags to a subcommand of `leasehold feed`. With --once, the subcommand reads a lease file one time and ends.
 func (f *feederFlags) addOnceFlags(c *cobra.Command) {
 	fl := c.Flags()
 	fl.BoolVar(&f.once, "once", false, "read the lease file once, then end; leases that it lacks are not removed")
@@ -125,7 +125,7 @@ func (f *feederFlags) run(cmd *cobra.Command, s config.Source) error {
 	return runFeeder(cmd, cfg, "command line", f.flag, warnings, nil)
 }
 
-// noArguments refuses arguments of a command below `leasehold feed`. instead is what the user should type.
+// noArguments returns a cobra check that refuses all positional arguments. The error includes the text instead, which tells the user what to type.
 func noArguments(instead string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) > 0 {
@@ -138,7 +138,8 @@ func noArguments(instead string) cobra.PositionalArgs {
 // leasesFlagAdvice is the advice if a lease file is given without its flag.
 const leasesFlagAdvice = "a lease file goes after --leases"
 
-// checkFlagsNeed returns an error if one of flags is given without the flag named by with.
+// checkFlagsNeed checks flags that depend on another flag. It returns an error if the user has set any of flags, but not the flag that the
+// argument with names.
 func checkFlagsNeed(cmd *cobra.Command, with string, flags ...string) error {
 	if cmd.Flags().Changed(with) {
 		return nil

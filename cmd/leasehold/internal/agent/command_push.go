@@ -20,7 +20,7 @@ import (
 // ExitLines is the exit status if some lines were refused, or a resync was not completed. The cluster has all other lines.
 const ExitLines = 3
 
-// jsonImport feeds JSON lines.
+// jsonImport holds the settings of `leasehold feed push`, which reads lease changes as JSON lines and sends them to a cluster.
 type jsonImport struct {
 	source  string
 	cluster []string

@@ -30,22 +30,22 @@ import (
 // restartPause is the pause before an agent starts again after the cluster has refused it (too many sources, or an invalid name).
 const restartPause = time.Minute
 
-// otherFamilyPause replaces restartPause if the cluster has the other address family for the source. It is short, because an operator may
-// be putting the right file back.
+// otherFamilyPause is used instead of restartPause if the agent ended because its source sent leases of the wrong address family. The pause is
+// short, because an operator may be about to restore the right lease file.
 const otherFamilyPause = 5 * time.Second
 
-// stopTimeout is the longest time that a stop may take. The agent reports it to systemd.
+// stopTimeout is the longest time that the agent may take to shut down. The agent reports this time to systemd.
 const stopTimeout = 20 * time.Second
 
 // FeederProcess is a process that feeds a cluster from DHCP servers: an agent for each source.
 type FeederProcess struct {
 	cfg         config.Feeder
 	Log         *slog.Logger
-	Advice      string // what the log advises while no node accepts the feed; empty: to start one, or to correct the addresses
+	Advice      string // the advice to log while no node accepts the feed; if empty, a default advice is used
 	Sources     []FeederSource
 	metrics     *feed.Metrics
-	credentials *mtls.Credentials // the agent's certificate; nil: it connects without TLS
-	listener    net.Listener      // nil where HTTP is off
+	credentials *mtls.Credentials // the agent's certificate; if nil, the agent connects without TLS
+	listener    net.Listener      // the HTTP listener; nil if HTTP is off
 	names       dnscache.Cache
 	health      *health.Server
 	Supervisor  daemon.SystemdNotifier
@@ -56,7 +56,7 @@ type FeederProcess struct {
 type FeederSource struct {
 	Name       string
 	source     feed.Source
-	persistent *feed.PersistentSource      // wraps source, and restarts it whenever that is due
+	persistent *feed.PersistentSource      // wraps source, and restarts it when needed
 	serve      func(context.Context) error // runs the source's listener until ctx ends; nil if it has none
 	close      func() error                // releases what the source has opened; may be nil
 }

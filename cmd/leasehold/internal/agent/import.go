@@ -24,11 +24,11 @@ import (
 	"google.golang.org/grpc"
 )
 
-// onceProvesNothing is logged after an import of IPv4 leases.
+// onceProvesNothing is the message that is logged after a one-time import of IPv4 leases. It says that the cluster will not learn of later leases.
 const onceProvesNothing = "a single import proves nothing for later: the cluster does not learn of the leases that the server gives from now on. " +
 	"If the server still runs, feed it without --once"
 
-// KeaImport feeds Kea lease files, once.
+// KeaImport sends the leases in Kea's lease files to a cluster, one time.
 type KeaImport struct {
 	Files     []string
 	KeaConfig string
@@ -150,7 +150,8 @@ func RunAgent(ctx context.Context, c feed.Config, s feed.Source) (*feed.Agent, e
 	return agent, agent.Run(ctx)
 }
 
-// RunCommand is RunAgent for a command with --give-up. If flag, which may be nil, names a certificate, the agent shows it to nodes.
+// RunCommand is like RunAgent, for a command that has --give-up. If flag names a certificate, the agent presents that certificate to the nodes.
+// flag may be nil.
 func RunCommand(ctx context.Context, flag *cli.NodesFlag, c feed.Config, s feed.Source) (*feed.Agent, error) {
 	c.Epoch = func() uint64 { return ingestv1.CommandEpoch(rand.Uint64()) }
 	if c.Advice = flag.Advice(); c.Advice != "" {

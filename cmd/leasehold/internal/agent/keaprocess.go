@@ -25,11 +25,12 @@ const (
 	keaRunsAgainFormat = "a %s runs on this machine again"
 )
 
-// keaProcess wraps a source that only follows Kea's lease file, and reports when Kea stops. In the file, a stopped Kea looks like an idle one.
-// A stop is reported only if a Kea process was seen before, because the source's Kea may run on another machine. Any process with Kea's name counts.
+// keaProcess wraps a source that only follows Kea's lease file, and reports when Kea stops. The file alone cannot show whether Kea is stopped or
+// idle. A stop is reported only if a Kea process was seen before, because the source's Kea may run on another machine. Any process with Kea's
+// name counts.
 //
-// Our systemd unit for agents hides other users' processes (ProtectProc=invisible), so under it nothing is reported. Showing Kea would expose
-// the arguments of all processes. There, the agent detects a stop through `control` in its configuration.
+// Our systemd unit for agents hides other users' processes (ProtectProc=invisible), because otherwise the agent could read the arguments of all
+// processes. Under that unit, keaProcess reports nothing. The agent then detects a stop only if `control` is set in its configuration.
 type keaProcess struct {
 	feed.Reporter
 	runs func() bool
@@ -38,8 +39,8 @@ type keaProcess struct {
 	mu             sync.Mutex
 	checkedAt      time.Time
 	ranAtLastCheck bool // Kea ran at the last check
-	running        bool // Kea ran at the last two checks that agreed; this ignores a restart, or `kea-dhcp6 -t`
-	seen           bool // running was true at some time
+	running        bool // whether Kea runs; it changes only when two checks in a row agree, so a restart or `kea-dhcp6 -t` is ignored
+	seen           bool // the field running has been true at least once
 }
 
 // watchKea wraps a source in a keaProcess if the source reads only Kea's lease file. It returns other sources unchanged.
@@ -79,7 +80,7 @@ func (k *keaProcess) Condition() feed.Condition {
 
 var _ feed.Looker = (*keaProcess)(nil)
 
-// Look returns the source's proof. The file of a stopped DHCPv4 server that seems to work alone proves nothing: another Kea may have taken over.
+// Look returns the source's proof. The proof is empty if a DHCPv4 server without a known partner has stopped, because another Kea may have taken over.
 func (k *keaProcess) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 	p := feed.Look(ctx, k.Reporter, request)
 	if p.Partner == ingestv1.Partner_PARTNER_NONE && k.IPv4() && k.stopped(time.Now()) {
@@ -114,7 +115,7 @@ func (k *keaProcess) checkProcess() {
 	k.seen = true
 }
 
-// keaRuns reports whether this machine has a process of this program that the agent may see.
+// keaRuns reports whether the named program runs on this machine. It finds only processes that the agent may see.
 func keaRuns(program string) bool {
 	names, _ := filepath.Glob("/proc/[0-9]*/comm") // only a wrong pattern gives an error
 	return slices.ContainsFunc(names, func(name string) bool {

@@ -17,8 +17,8 @@ import (
 // mountCheckInterval is the time between two checks of the mounts.
 const mountCheckInterval = 10 * time.Second
 
-// mountWatch wraps a source, and reports trouble while the lease file is mounted without its folder. The source still sends the leases in that
-// file.
+// mountWatch wraps a source, and reports trouble while the lease file is mounted alone, without its folder. Such a mount still shows the old
+// file after the DHCP server has replaced it. The source continues to send the leases of the mounted file.
 type mountWatch struct {
 	feed.Reporter
 	leases   string
@@ -28,8 +28,8 @@ type mountWatch struct {
 	checkedAt time.Time
 }
 
-// replacedFile returns the path and the configuration key of a lease file that the DHCP server replaces regularly. Both are empty for other
-// sources. dnsmasq always writes into the same file.
+// replacedFile returns the path and the configuration key of the source's lease file, if the DHCP server regularly replaces that file. Kea and
+// ISC dhcpd do so; dnsmasq always writes into the same file. For all other sources, both results are empty.
 func replacedFile(c config.Source) (path, key string) {
 	switch {
 	case c.Kea != nil:
@@ -78,7 +78,8 @@ func (m *mountWatch) Condition() feed.Condition {
 	return c
 }
 
-// familyReporter is a source that finds out by itself whether its leases are IPv4. A wrapper inside a mountWatch must forward the method.
+// familyReporter is a source that detects by itself whether its leases are IPv4. Any wrapper between a mountWatch and such a source must forward
+// the method IPv4.
 type familyReporter interface{ IPv4() bool }
 
 var (

@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/feed"
 )
 
-// readinessLogPause is how long the agents' readiness is not logged after the start, and after each logged change. So an agent whose
-// readiness changes often does not fill the log.
+// readinessLogPause is the minimum time between two log messages about readiness, and also before the first message. It keeps an agent whose
+// readiness changes often from filling the log.
 const readinessLogPause = time.Second
 
 // runningAgents holds the current agent of each source. An entry is nil while the source has no agent.
@@ -51,7 +51,8 @@ func (r *runningAgents) Run(ctx context.Context, i int, a *feed.Agent) error {
 	return err
 }
 
-// notRunningReason returns the readiness reason for a source without an agent. It names the cause only if that is a wrong address family.
+// notRunningReason returns the "not ready" reason for source i while that source has no agent. If the last agent ended because of a wrong
+// address family, the reason is that error. Otherwise the reason is a general text.
 func (r *runningAgents) notRunningReason(i int) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -102,8 +103,8 @@ func (f *FeederProcess) notReadyReasons() (out []string) {
 	return out
 }
 
-// shortenReasons joins the reasons into one short line for the log. If it cuts any, it names two commands that show them in full. systemctl
-// works even if the agent has no session with the cluster, and `leasehold sources` works without systemd.
+// shortenReasons joins the "not ready" reasons into one short line for the log. If it shortens a reason, it adds two commands that show the full
+// text. Both are needed: systemctl works even if the agent has no session with the cluster, and `leasehold sources` works without systemd.
 func shortenReasons(reasons []string) string {
 	const most = 100 // characters of a reason
 	short, cut := make([]string, len(reasons)), false
@@ -134,7 +135,7 @@ func (f *FeederProcess) WatchReadiness(ctx context.Context) {
 	// is overwritten, so it follows the newest error.
 	refresh := time.NewTicker(readinessLogPause)
 	defer refresh.Stop()
-	var shown []string // in the status line; nil: ready, or nothing yet
+	var shown []string // the reasons now in the status line; nil if the agents are ready, or nothing was shown yet
 	for {
 		select {
 		case <-refresh.C:

@@ -35,7 +35,7 @@ func resyncInterval(d time.Duration) time.Duration {
 	return d
 }
 
-// openDnsmasq makes a source of dnsmasq.
+// openDnsmasq creates the source for a dnsmasq server.
 func openDnsmasq(name string, c *config.Dnsmasq, log *slog.Logger) (FeederSource, error) {
 	var links []binding.Link
 	for i := range c.Links {
@@ -50,7 +50,7 @@ func openDnsmasq(name string, c *config.Dnsmasq, log *slog.Logger) (FeederSource
 	return FeederSource{Name: name, source: s}, err
 }
 
-// openISC makes a source of ISC dhcpd.
+// openISC creates the source for an ISC dhcpd server.
 func openISC(name string, c *config.ISC, log *slog.Logger) (FeederSource, error) {
 	s, err := iscdhcp.New(iscdhcp.Config{Leases: c.Leases, Config: c.Config, Resync: resyncInterval(c.Resync), Logger: log})
 	return FeederSource{Name: name, source: s}, err

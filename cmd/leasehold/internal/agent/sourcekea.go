@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// openKea makes a source of Kea, and opens the listener that Kea pushes to.
+// openKea creates the source for a Kea server. If push is configured, it also opens the listener to which Kea sends lease changes.
 func openKea(name string, c *config.Kea, log *slog.Logger) (_ FeederSource, err error) {
 	k := kea.ServerConfig{Leases: c.Leases, KeaConfig: c.Config, IPv4: c.IPv4, Resync: c.Resync, Page: c.Page, Logger: log}
 	if c.Control.URL != "" {
@@ -49,7 +49,8 @@ func newControl(c *config.Control, log *slog.Logger) (*kea.Control, error) {
 		CA: c.TLS.CA, Certificate: c.TLS.Certificate, Key: c.TLS.Key, ServerName: c.TLS.ServerName, Logger: log})
 }
 
-// listenForKea opens the listener of a backup peer.
+// listenForKea opens the listener at which the agent receives lease changes, as a backup peer of Kea's HA hook. It stores the listener and its
+// credentials in k.
 func listenForKea(k *kea.ServerConfig, p *config.Push, log *slog.Logger) (err error) {
 	k.PushUser, k.PushEarly = p.User, p.Early
 	if p.PasswordFile != "" {

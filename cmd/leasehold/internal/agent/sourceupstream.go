@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
-// OpenUpstream makes a source of a server that speaks leasequery. That server must not be the cluster that the agent feeds. To check this,
+// OpenUpstream creates the source for an upstream leasequery server. That server must not be the cluster that the agent feeds. To check this,
 // the source asks the nodes in cluster for their DUID, with the credentials in the argument as.
 func OpenUpstream(name string, c *config.Upstream, cluster []string, as *mtls.Credentials, log *slog.Logger) (FeederSource, error) {
 	u, err := c.Source()
@@ -33,7 +33,7 @@ func OpenUpstream(name string, c *config.Upstream, cluster []string, as *mtls.Cr
 	return FeederSource{Name: name, source: s}, err
 }
 
-// serverDUID asks the cluster for the DUID that it answers relays with.
+// serverDUID asks the cluster for the server DUID that it uses in answers to relays.
 func serverDUID(ctx context.Context, cluster []string, as *mtls.Credentials) (duid []byte, err error) {
 	call := cli.AdminCall{Cluster: cluster, Timeout: 5 * time.Second, As: as}
 	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {

@@ -53,7 +53,8 @@ func verify(file string) (fsm.SnapshotInfo, error) {
 	return fsm.VerifySnapshot(bufio.NewReaderSize(f, 1<<16))
 }
 
-// removeOldest removes the files of a folder that chosen selects. It keeps the last keep of them, in the order of their names.
+// removeOldest removes old files from a folder. It considers only the files for which chosen returns true, sorted by name. The argument keep is
+// how many files at the end of that list stay.
 func removeOldest(folder string, keep int, chosen func(name string) bool) error {
 	files, err := os.ReadDir(folder)
 	files = slices.DeleteFunc(files, func(f os.DirEntry) bool { return !f.Type().IsRegular() || !chosen(f.Name()) })

@@ -20,7 +20,7 @@ const recordFile = "backup.json"
 type record struct {
 	EverySeconds float64   `json:"every_seconds"`
 	Newest       time.Time `json:"newest,omitzero"`
-	Error        string    `json:"error,omitempty"` // of the last attempt
+	Error        string    `json:"error,omitempty"` // why the last backup failed; empty if it succeeded
 }
 
 func readRecord(file string) (r record, err error) {

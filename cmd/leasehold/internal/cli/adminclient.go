@@ -55,16 +55,17 @@ const (
 	grpcNoPreface       = "error reading server preface"
 )
 
-// errNoAnswer is wrapped when a node has not answered in the time that it was given.
+// errNoAnswer means that a node has not answered before the timeout. It is always wrapped in another error.
 var errNoAnswer = errors.New("no answer")
 
 // ErrAskNext is returned by a callback of Ask if this node cannot know the answer yet, but another node may.
 var ErrAskNext = errors.New("it has not joined its cluster yet")
 
-// ErrAskBetter is ErrAskNext for a callback that already has a usable answer. Ask then skips nodes that do not connect at once.
+// ErrAskBetter is like ErrAskNext, but the callback already has a usable answer. Ask then skips nodes that do not connect at once.
 var ErrAskBetter = fmt.Errorf("%w", ErrAskNext)
 
-// ErrInterrupted is wrapped, together with the cause, by a callback of Ask that has failed halfway, if no other node can continue the call.
+// ErrInterrupted means that a callback of Ask has failed halfway, and that no other node can continue the call. The callback wraps it together
+// with the cause.
 var ErrInterrupted = errors.New("interrupted")
 
 // CallError is the error of a gRPC call. Its message omits the prefixes that gRPC adds.
@@ -113,7 +114,7 @@ func explainNoLeader(err error) string {
 // NoLeader reports whether a call has failed because the node knows no leader, or cannot prove that its state is up to date.
 func NoLeader(err error) bool { return explainNoLeader(err) != "" }
 
-// isUnreachable reports whether nothing has answered at a node's address. A certificate cannot be the cause of such an error.
+// isUnreachable reports whether err means that nothing has answered at a node's address. A certificate cannot be the cause of such an error.
 func isUnreachable(err error) bool {
 	call, _ := errors.AsType[CallError](err)
 	return errors.Is(err, errNoAnswer) || strings.Contains(status.Convert(call.Err).Message(), grpcDialFailed)

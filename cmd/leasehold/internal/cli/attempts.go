@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// attemptPrinter prints which servers did not answer, and why. It does not repeat a server's error. At the first repetition it prints one
-// line, which says that the command tries again.
+// attemptPrinter prints which servers did not answer, and why. It does not print the same error of a server twice in a row. The first time an
+// error repeats, it prints a single line saying that the command is trying again.
 type attemptPrinter struct {
 	out          io.Writer
 	lastError    map[string]string

@@ -16,12 +16,13 @@ import (
 const (
 	// maxAnswer limits the size of a node's answer, in octets. A list of a million links fits.
 	maxAnswer = 256 << 20
-	// headStart is how long a command waits for the connection to a node before it asks the next nodes first. It takes
-	// seconds to find out whether a machine is off or only far away.
+	// headStart is how long a command waits for the connection to one node. After that, it tries the other nodes first. The wait is short, because
+	// it would take seconds to find out whether a machine is off or only far away.
 	headStart = 500 * time.Millisecond
-	// maxRedials is how often a single address is tried again. With one of three nodes down, one command in 100,000 then fails.
+	// maxRedials is the maximum number of new connections if a command has only one address, which may be a load balancer. With one of three nodes
+	// down behind that address, only one command in 100,000 fails.
 	maxRedials = 10
-	// redialPeriod is how long a single address is tried again. It leaves room for one connection that times out.
+	// redialPeriod is how long a command with only one address keeps trying new connections. It is long enough for one connection to time out.
 	redialPeriod = 5 * time.Second
 )
 
@@ -37,11 +38,11 @@ type candidates struct {
 type candidate struct {
 	addr          string
 	conn          *grpc.ClientConn
-	skipHeadStart bool // do not wait for its connection a second time
+	skipHeadStart bool // use this node when its turn comes, without waiting headStart for the connection
 }
 
-// dial prepares connections to the nodes, but sends nothing yet. If inOrder is set, a slow node keeps its place. Close the candidates, even
-// after an error.
+// dial prepares connections to the nodes, but sends nothing yet. If inOrder is set, the nodes are asked strictly in order, even if one is slow
+// to connect. The caller must close the result, even after an error.
 func dial(cluster []string, as *mtls.Credentials, names *dnscache.Cache, inOrder bool) (c candidates, err error) {
 	c.options = append(rpc.Vigilant(), rpc.WithNames(names), grpc.WithTransportCredentials(Transport(as)),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
@@ -66,9 +67,9 @@ func (c *candidates) add(addr string, skipHeadStart bool) error {
 	return nil
 }
 
-// redial adds a new connection to the command's only address, and reports whether it did. Behind a load balancer, the new connection may
-// lead to another node. reached means that the last node has answered that it cannot help. Then the other nodes probably cannot either, so
-// redial gives up sooner.
+// redial adds a new connection to the command's only address, and reports whether it did. Behind a load balancer, the new connection may lead to
+// another node. The argument reached is true if the previous node answered, but could not serve the call. The other nodes then probably cannot
+// serve it either, so redial gives up sooner.
 func (c *candidates) redial(addr string, reached bool) bool {
 	within := redialPeriod
 	if reached {

@@ -41,7 +41,7 @@ func identityParts(i *config.Identity) []identityPart {
 	}
 }
 
-// addIdentity adds the flags that name the certificate to show.
+// addIdentity adds the flags for the client certificate that the command presents to nodes.
 func (f *NodesFlag) addIdentity(flags *pflag.FlagSet) {
 	for _, p := range identityParts(&f.Identity) {
 		flags.StringVar(p.path, p.flag, "", p.what+" (default: see leasehold help connecting)")
@@ -72,7 +72,7 @@ func (f *NodesFlag) findIdentity(flags *pflag.FlagSet) error {
 	return nil
 }
 
-// IdentityFromUser takes the certificate that the user has named once for all commands, in the environment or in a file, if there is one.
+// IdentityFromUser sets Identity from the user's settings for all commands: the environment, or else client.yaml. These settings are optional.
 func (f *NodesFlag) IdentityFromUser() error {
 	for _, p := range identityParts(&f.Identity) {
 		if value, set := os.LookupEnv(p.variable); set {
@@ -97,8 +97,8 @@ func (f *NodesFlag) IdentityFromUser() error {
 	return nil
 }
 
-// checkIdentity returns an error if only some of certificate, key and CA are set. named means that the user has set the certificate's path.
-// If that path is empty, the command uses clear text.
+// checkIdentity returns an error if only some of certificate, key and CA are set. The argument named is true if the user has set the
+// certificate's path explicitly. An explicitly empty path clears the identity, so the command uses clear text.
 func (f *NodesFlag) checkIdentity(named bool) error {
 	if named && f.Identity.Certificate == "" {
 		f.Identity = config.Identity{}

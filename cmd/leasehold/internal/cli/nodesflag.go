@@ -52,10 +52,10 @@ type NodesFlag struct {
 	Local bool      // if --cluster is not given, ask only this machine's node
 	Agent bool      // if there is no node here, the command may ask the nodes that this machine's agent feeds
 
-	Identity         config.Identity // the certificate to show to nodes; the zero value: none, clear text
+	Identity         config.Identity // the certificate to present to nodes; with the zero value, clear text is used
 	identityFrom     string          // where Identity came from, for messages
-	usesNodeIdentity bool            // the certificate is that of this machine's node
-	agentIdentity    config.Identity // the certificate of this machine's agent, if its nodes are asked
+	usesNodeIdentity bool            // Identity is the certificate of this machine's node
+	agentIdentity    config.Identity // the certificate of this machine's agent; set only if the addresses come from the agent's file
 }
 
 // AddNodesFlag adds --cluster to a command. FindNodes sets nodes before the command runs. more is appended to the flag's help.
@@ -125,7 +125,7 @@ func FindNodes(c *cobra.Command, _ []string) error {
 	return f.findIdentity(c.Flags())
 }
 
-// FromUser takes the nodes that the user has named once for all commands, if there are any.
+// FromUser sets the nodes from the user's settings for all commands: the environment, or else client.yaml. These settings are optional.
 func (f *NodesFlag) FromUser() error {
 	if s := os.Getenv(ClusterVariable); s != "" {
 		nodes, err := parseNodeList(s)
@@ -152,7 +152,8 @@ func (f *NodesFlag) FromUser() error {
 	return nil
 }
 
-// UsualHosts returns the other machines of the nodes that the user has set for all commands; none if nothing is set, or the setting cannot be read.
+// UsualHosts returns the hosts of the nodes that the user has set for all commands, without loopback addresses. The result is empty if nothing
+// is set, or the setting cannot be read.
 func UsualHosts() (hosts []string) {
 	var nodes []string
 	if err := (&NodesFlag{Nodes: &nodes}).FromUser(); err != nil {
@@ -206,7 +207,7 @@ func (f *NodesFlag) FromNode() {
 	}
 }
 
-// fromAgent takes the nodes and the certificate from the configuration of this machine's agent. It returns false if there is none.
+// fromAgent takes the nodes and the certificate from the configuration of this machine's agent. It returns false if that file is missing or cannot be loaded.
 func (f *NodesFlag) fromAgent() bool {
 	agent, _, err := config.LoadFeeder(AgentFile(), FindSets("feed", AgentFile()))
 	switch {
@@ -220,10 +221,11 @@ func (f *NodesFlag) fromAgent() bool {
 	return true
 }
 
-// fromDefault is the prefix of From if the default addresses are used.
+// fromDefault is the text with which NodesFlag.From begins if the default addresses are used.
 const fromDefault = "the default"
 
-// isExtraDevAddress reports whether an address is asked only because another node of `leasehold dev` may listen there.
+// isExtraDevAddress reports whether address is a default address other than the first. Such addresses are tried only because further nodes of
+// `leasehold dev` may listen there.
 func (f *NodesFlag) isExtraDevAddress(address string) bool {
 	return f != nil && strings.HasPrefix(f.From, fromDefault) && address != (*f.Nodes)[0]
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// FindNodeSets returns the --set of this machine's node, if it runs.
+// FindNodeSets returns the --set flags with which this machine's node was started. The result is nil if the node does not run.
 func FindNodeSets() []string { return FindSets("server", NodeFile()) }
 
 // FindSets returns the --set flags of the process that runs a command (server, feed or routes) with a configuration file. These flags are
@@ -40,8 +40,9 @@ func FindSets(command, file string) []string {
 	return found[0]
 }
 
-// isTrusted reports whether a process is this program in this network, and belongs to root, to this user, or to the user or group of the
-// file. Other users must not choose where root's commands connect.
+// isTrusted reports whether the command line of a process may be trusted. The process must run this program, in this network namespace. It must
+// also belong to root, to this user, or to the user or group of the configuration file. Otherwise other users could choose where root's commands
+// connect.
 func isTrusted(process string, file os.FileInfo) bool {
 	for _, link := range []string{"/exe", "/ns/net"} {
 		ours, _ := os.Readlink("/proc/self" + link) // after an error it is empty, and matches nothing
@@ -58,7 +59,8 @@ func isTrusted(process string, file os.FileInfo) bool {
 	return slices.Contains([]uint32{0, uint32(os.Geteuid()), f.Uid}, p.Uid) || p.Gid == f.Gid
 }
 
-// readArguments returns a path to the configuration file of a process, and its --set. The path is empty if it runs another command.
+// readArguments reads the command line of a process from /proc. It returns a path to the process's configuration file, and the values of its
+// --set flags. The path is empty if the process does not run the given leasehold command.
 func readArguments(process, command string) (file string, sets []string) {
 	args := readStrings(process + "/cmdline")
 	flags := pflag.NewFlagSet(command, pflag.ContinueOnError)

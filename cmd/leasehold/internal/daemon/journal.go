@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 )
 
-// isJournal reports whether w goes to systemd's journal, which accepts a priority in front of each line (sd-daemon(3)). The variable
-// JOURNAL_STREAM identifies the journal's stream (systemd.exec(5)). If the comparison with it fails, the result is false.
+// isJournal reports whether w goes to systemd's journal, which accepts a priority in front of each line (sd-daemon(3)). It compares standard
+// error with the stream that the variable JOURNAL_STREAM names (systemd.exec(5)). After an error, it returns false.
 func isJournal(w io.Writer) bool {
 	is, err := journal.StderrIsJournalStream()
 	return err == nil && is && w == os.Stderr

@@ -10,22 +10,22 @@ import (
 )
 
 const (
-	maxQueued    = 1 << 20         // octets of lines that wait for the log's reader
-	flushTimeout = 2 * time.Second // how long a process waits for that reader before it exits
+	maxQueued    = 1 << 20         // the most octets that may wait for the log's reader, by default
+	flushTimeout = 2 * time.Second // how long an exiting process waits for the log's reader
 )
 
 // logQueue is a log writer that never blocks and never fails, because answers to relays must not depend on the reader of standard error.
 // Lines that do not fit into the queue, or cannot be written, are dropped and counted.
 type logQueue struct {
 	to       io.Writer
-	capacity int                        // octets that may wait; 0 means maxQueued
-	report   func(dropped uint64) error // writes to `to` how many lines are missing
+	capacity int                        // the most octets that may wait; 0 selects maxQueued
+	report   func(dropped uint64) error // writes a message with the number of dropped lines directly to the output
 	dropped  atomic.Uint64
 
 	mu      sync.Mutex
 	lines   [][]byte
 	queued  int           // octets in the queue, including those being written
-	drained chan struct{} // closed when the goroutine that writes ends; nil while none runs
+	drained chan struct{} // closed when the drain goroutine ends; nil while that goroutine does not run
 
 	reported uint64 // how many dropped lines were reported; only drain uses it
 }
@@ -70,7 +70,8 @@ func (q *logQueue) drain() {
 	}
 }
 
-// takeLines frees the space of the octets that were written, and returns the waiting lines. If there are none, drain must return.
+// takeLines removes the waiting lines from the queue and returns them. written is the size of the previous lines in octets; their space is
+// freed. If the result is empty, the caller (drain) must return.
 func (q *logQueue) takeLines(written int) (lines [][]byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

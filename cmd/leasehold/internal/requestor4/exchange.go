@@ -20,9 +20,9 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// QueryTCP asks servers, each host or host:port, as requestor.QueryAny does. It calls each with every DHCPLEASEACTIVE and
-// DHCPLEASEUNASSIGNED of the first complete answer; a message is valid during the call. A status in a *requestor.StatusError is that of
-// DHCPv6 with the same name.
+// QueryTCP sends a query to servers, as requestor.QueryAny does. The servers are given as host or host:port. The callback each gets every
+// DHCPLEASEACTIVE and DHCPLEASEUNASSIGNED of the first complete answer. A message is valid only during that call. A *requestor.StatusError has
+// the DHCPv6 status code with the same name as the DHCPv4 status.
 func QueryTCP(ctx context.Context, servers []string, config requestor.Config, q Query, each func(*dhcpv4.Message) error) error {
 	return raceServers(ctx, servers, config, each, func(ctx context.Context, server string, heard func(), found func([]byte) error) error {
 		dialer := net.Dialer{Timeout: cmp.Or(config.DialTimeout, requestor.DefaultDialTimeout),

@@ -22,9 +22,9 @@ const DefaultTries = 4
 // ErrRelayPort is wrapped, beside requestor.ErrSilent, if a server was silent and its answer may have gone to port 67.
 var ErrRelayPort = errors.New("cannot listen at port 67 for the answer")
 
-// QueryUDP asks servers, each host or host:port, and calls each with the first answer, which may also be DHCPLEASEUNASSIGNED or
-// DHCPLEASEUNKNOWN. A server that is silent for Config.MinBackoff is asked again, after twice as long each time, up to Config.Tries times;
-// and the next server is asked as well. Of config, SourcePort and Report also count.
+// QueryUDP sends a query to servers, which are given as host or host:port. It passes the first answer to the callback each. That answer may also
+// be DHCPLEASEUNASSIGNED or DHCPLEASEUNKNOWN. If a server is silent for Config.MinBackoff, QueryUDP repeats the query, and also asks the next
+// server. The wait doubles each time, for up to Config.Tries tries. QueryUDP also uses Config.SourcePort and Config.Report.
 //
 // The giaddr is the address from which this machine reaches the server. Servers without RFC 8357, such as ISC dhcpd, answer to its port 67.
 // So QueryUDP listens there too, if the port is free and the process may open it.
@@ -93,7 +93,7 @@ func (x *udpQuery) ask(ctx context.Context, server string, _ func(), found func(
 	return fmt.Errorf("%w after %d tries", requestor.ErrSilent, x.config.Tries)
 }
 
-// rootCause returns the error of a socket without its addresses, which differ from try to try.
+// rootCause returns the innermost wrapped error. This removes the addresses from a socket error, because they differ from try to try.
 func rootCause(err error) error {
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
@@ -101,7 +101,7 @@ func rootCause(err error) error {
 	return err
 }
 
-// listen returns the socket at an address, which it opens at the first call. It shares the port with no other program.
+// listen returns the socket for a local address. The first call for that address opens the socket. The port is not shared with other programs.
 func (x *udpQuery) listen(at netip.AddrPort) (*net.UDPConn, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -19,17 +19,17 @@ import (
 const (
 	nextServerDelay = 300 * time.Millisecond // how long to wait for a silent server before the next one is asked too
 	dataTimeout     = 30 * time.Second       // how long a server may stall within its answer; then the round is repeated
-	maxEndRetention = 24 * time.Hour         // the longest time for which a cluster keeps the ends of leases
+	maxEndRetention = 24 * time.Hour         // the longest time for which a cluster remembers ended leases
 )
 
 // round is the result of one bulk query for each link.
 type round struct {
 	links    []netip.Prefix
 	answered int
-	unknown  []netip.Prefix // the server answered NotConfigured
+	unknown  []netip.Prefix // the links for which the server answered NotConfigured
 	err      error          // the error of the first link that failed
-	aborted  bool           // no server answers, so the other links were not asked for
-	base     *uint32        // a base time from before the first query; nil: the answers had none
+	aborted  bool           // no server answered, so the remaining links were not queried
+	base     *uint32        // a base time from before the first query; nil if the answers had no base time
 	took     time.Duration
 }
 
@@ -71,7 +71,7 @@ func (s *service) askNewLinks(ctx context.Context, keep *requestor.Connections) 
 	return r
 }
 
-// askLinks asks for each link of a round.
+// askLinks sends a bulk query for each link in r.links, and records the results in r.
 func (s *service) askLinks(ctx context.Context, client requestor.Config, r *round) {
 	began := time.Now()
 	for _, link := range r.links {
@@ -103,8 +103,8 @@ func (s *service) askLinks(ctx context.Context, client requestor.Config, r *roun
 	}
 }
 
-// askMissing queries again for the leases that were missing from the answers of a round. It ignores failures, which only leave less
-// evidence about these leases.
+// askMissing queries again for known leases that were missing from the answers of a round, to find out whether they have ended. It ignores
+// failed queries: a failure only means that less is known about these leases.
 func (s *service) askMissing(ctx context.Context, client requestor.Config, links []netip.Prefix, complete bool) {
 	var missing map[netip.Prefix]uint32
 	s.withTable(func(t *table.Table) { missing = t.Missing(complete) })
@@ -127,14 +127,15 @@ func (s *service) askMissing(ctx context.Context, client requestor.Config, links
 	}
 }
 
-// askLink asks for the clients of one link, or for those that have changed since a base time. found gets them only if the answer is complete.
+// askLink sends a bulk query for the clients of one link. If since is not nil, it asks only for clients that have changed since that base time.
+// It calls found for each client, but only if the answer is complete.
 func (s *service) askLink(ctx context.Context, client requestor.Config, link netip.Prefix, since *uint32, found func(*requestor.Client)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	failed := map[string]bool{}
 	client.Report = func(a requestor.Attempt) {
 		if notConfigured(a.Err) {
-			cancel(a.Err) // the others are of the same cluster, and one of them may be silent
+			cancel(a.Err) // do not wait for the other servers: they are in the same cluster, and one may be silent
 		} else {
 			failed[a.Server] = true
 		}
@@ -184,7 +185,7 @@ func notConfigured(err error) bool {
 	return anyStatus(err, func(s *requestor.StatusError) bool { return s.Status == dhcpv6.StatusNotConfigured && !s.Partial })
 }
 
-// affectsOneLink reports whether a query's error may concern only its link, so that the query for another link may succeed.
+// affectsOneLink reports whether a query's error may be specific to the queried link. If so, queries for other links may still succeed.
 func affectsOneLink(err error) bool {
 	linkStatus := anyStatus(err, func(s *requestor.StatusError) bool { return s.Partial || s.Status != dhcpv6.StatusQueryTerminated })
 	badAnswer := errors.Is(err, requestor.ErrProtocol) || errors.Is(err, requestor.ErrTooLarge)

@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// exitIncomplete is the exit status of a single run that has left customers without a route.
+// exitIncomplete is the exit status of --once and --dry-run if the result is incomplete, for example if a prefix has no route.
 const exitIncomplete = 2
 
 // ConfigFile is the configuration file of this machine's `leasehold routes`, in the folder of the node's.

@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// A round and a subscription never run together. The subscription begins at a base time from before the round, so what it reports is at
-// least as new as the round's answers, and the two need not be merged.
+// A round (one bulk query for each link) and a subscription never run at the same time. The subscription starts from a base time before the
+// round. So the subscription's data is at least as new as the round's answers, and no merging is needed.
 
 const (
 	// While a router boots, its network may come up at any moment, and TCP would repeat a lost SYN only after a second. So during
@@ -28,26 +28,26 @@ const (
 
 	firstBackoff       = 250 * time.Millisecond
 	maxRoundBackoff    = 10 * time.Second // the longest pause between rounds while no server answers: LQ_MAX_RT (RFC 5007 4.1.4)
-	subscribedInterval = time.Hour        // the time between rounds while subscribed: a server cannot report that a link was redefined
+	subscribedInterval = time.Hour        // the time between rounds while subscribed; a subscription does not report redefined links
 
-	lifetimeRounding = time.Second     // lifetimes come in whole seconds
-	endDelay         = 3 * time.Second // how long a server may take to report an end to its subscribers
+	lifetimeRounding = time.Second     // the rounding error of lifetimes, which servers send in whole seconds
+	endDelay         = 3 * time.Second // how long a server may take to tell its subscribers that a lease has ended
 	checkEvery       = 500 * time.Millisecond
 )
 
-// errSubscribed ends a subscription that has served only to get a base time.
+// errSubscribed is returned to end a subscription that was opened only to learn the server's base time.
 var errSubscribed = errors.New("subscribed")
 
-// follower decides when to make a round, and subscribes in between.
+// follower decides when to run the next round of bulk queries. Between rounds, it subscribes to lease changes.
 type follower struct {
 	*service
-	since       *uint32       // base time up to which the table has all changes; nil: not known
+	since       *uint32       // the base time up to which the table has all changes; nil if that time is unknown
 	backoff     time.Duration // the last pause after a failure
 	subscribed  atomic.Bool   // a subscription runs, and has caught up
 	hasCaughtUp atomic.Bool   // the current or just ended subscription has caught up at some time
-	searching   bool          // the next round searches for a lease that may belong to this router
-	lastSearch  time.Time     // when the last such round began
-	logged      bool          // the lack of a subscription was already logged
+	searching   bool          // the next round is needed to find out whether a reported lease belongs to this router
+	lastSearch  time.Time     // when the last round with searching set began
+	logged      bool          // a failure to subscribe was already logged
 }
 
 // follow keeps the table current until ctx ends.
@@ -96,8 +96,7 @@ func (f *follower) nextBackoff(most time.Duration) time.Duration {
 	return f.backoff - rand.N(f.backoff/10+1)
 }
 
-// waitForNextRound subscribes, if the servers allow it, and returns when another round is needed. If retry is not 0, it returns after that
-// time at the latest.
+// waitForNextRound subscribes, if the servers allow it, and returns when another round is needed. If retry is not 0, it is the longest time to wait.
 func (f *follower) waitForNextRound(ctx context.Context, last round, retry time.Duration) {
 	began, servers, ended := time.Now(), f.servers, make(chan error, 1)
 	retryIn := func(d time.Duration) { retry = min(cmp.Or(retry, math.MaxInt64), time.Since(began)+max(d, 1)) }
@@ -174,8 +173,8 @@ func (f *follower) isRoundDue(waited, took time.Duration) (due bool) {
 	return due || waited >= interval
 }
 
-// subscribe follows the changes until ctx ends, data is missing, or all servers refuse. only selects one link by its address. The zero Addr
-// selects all links.
+// subscribe receives lease changes by active leasequery. It returns when ctx ends, when the server no longer has all changes, or when all
+// servers refuse. The argument only limits the subscription to the link with that address; the zero Addr selects all links.
 func (f *follower) subscribe(ctx context.Context, servers []string, only netip.Addr) error {
 	defer f.setSubscribed(false)
 	q := requestor.ActiveQuery{Query: requestor.Query{RelayData: true, StartTime: f.since}, NoTable: true}

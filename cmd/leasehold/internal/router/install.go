@@ -13,11 +13,11 @@ import (
 const (
 	inspectEvery     = 10 * time.Second       // how often next hops are checked, and refused routes are tried again
 	kernelErrorPause = 250 * time.Millisecond // the pause after an error of the kernel
-	minKernelReadGap = 10 * time.Millisecond  // the shortest time between two reads of notifications: one interface causes several
-	readyTimeout     = 20 * time.Second       // report readiness after this time at the latest: a hanging server must not delay the boot
+	minKernelReadGap = 10 * time.Millisecond  // the shortest time between two reads of notifications, which come in bursts
+	readyTimeout     = 20 * time.Second       // the longest wait before reporting readiness: a hanging server must not delay the boot
 )
 
-// keepInstalled makes the kernel's routes follow the table until ctx ends.
+// keepInstalled keeps the kernel's routes equal to the routes that s.table computes, until ctx ends.
 func (s *service) keepInstalled(ctx context.Context) error {
 	inspect := time.NewTicker(inspectEvery)
 	defer inspect.Stop()
@@ -62,7 +62,8 @@ func (s *service) keepInstalled(ctx context.Context) error {
 	}
 }
 
-// reportOverdue logs when the first lease becomes overdue, and when the last one has been renewed or has ended.
+// reportOverdue logs when the first lease becomes overdue, and again when no lease is overdue any more. A lease is overdue if the leasequery
+// server extends it without news from the DHCP server.
 func (s *service) reportOverdue() {
 	var overdue bool
 	s.withTable(func(t *table.Table) { overdue = t.Overdue() > 0 })
@@ -76,14 +77,15 @@ func (s *service) reportOverdue() {
 	s.overdue = overdue
 }
 
-// handleKernelError handles an error that may be temporary. It requests another read of the kernel, which also shows which changes were
-// made.
+// handleKernelError logs a kernel error, which may be temporary. It then requests a new read of the kernel's state, which shows which route
+// changes were made.
 func (s *service) handleKernelError(err error) {
 	s.kernelErrorLog.Do(func() { s.log.Error("cannot use the kernel's routes; retrying", "error", err) })
 	notify(s.kernelChanged)
 }
 
-// readKernel passes the kernel's changes to the table. It reads all routes if routes is true, or if the notifications are not enough.
+// readKernel passes the kernel's changes to s.table. It also reads all routes again if the argument routes is true, or if the notifications do
+// not say exactly what has changed.
 func (s *service) readKernel(routes bool) error {
 	u, err := s.kernel.Update()
 	if err != nil {
@@ -105,7 +107,7 @@ func (s *service) readKernel(routes bool) error {
 	return nil
 }
 
-// install makes the changes that the table asks for, and reports them.
+// install applies the route changes that s.table has planned to the kernel, and reports them.
 func (s *service) install() error {
 	for {
 		var changes []table.Change
@@ -175,8 +177,8 @@ func (s *service) reportChanges(changes []table.Change, failed map[int]error, pr
 	}
 }
 
-// inspectNextHops reports routes whose next hop has stopped answering, or answers again. The routes stay (RFC 8987 S-2). The kernel knows
-// this only of next hops that it has had packets for.
+// inspectNextHops reports routes whose next hop has stopped answering, or answers again. The routes stay (RFC 8987 S-2). The kernel notices a
+// silent next hop only when it has packets to send there.
 func (s *service) inspectNextHops() error {
 	failed, err := s.kernel.FailedNeighbours()
 	if err != nil {

@@ -45,8 +45,8 @@ func Examine(ctx context.Context, cfg config.Routes) (_ Report, err error) {
 	return report, err
 }
 
-// savedOverdue returns the prefixes that the running service has found overdue. A single answer cannot show this, because an overdue lease
-// looks like a lease near its end.
+// savedOverdue reads the state file, and returns the prefixes whose leases the running service has marked as overdue. A single query cannot find
+// these leases, because in one answer an overdue lease looks like a lease near its end.
 func savedOverdue(stateFile string, now time.Time) (prefixes []netip.Prefix) {
 	saved, _ := readState(stateFile, now) // only the service's user and root may read it
 	for _, l := range saved {
@@ -57,7 +57,7 @@ func savedOverdue(stateFile string, now time.Time) (prefixes []netip.Prefix) {
 	return prefixes
 }
 
-// onceRounds is how many rounds a single run tries while no server answers. The cluster may be electing a leader.
+// onceRounds is the maximum number of rounds that syncOnce tries while no server answers. It tries again because the cluster may be electing a leader.
 const onceRounds = 3
 
 // syncOnce queries each link once, and changes the routes. saved has the leases that are already known.

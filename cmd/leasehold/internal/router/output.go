@@ -25,9 +25,9 @@ const (
 	eventRemove   = "remove"
 	eventUnplaced = "unplaced"
 	eventKept     = "kept"    // the route stays, but no lease confirms it
-	eventRefused  = "refused" // by the kernel
+	eventRefused  = "refused" // the kernel has refused the route
 	eventSilent   = "silent"  // the next hop does not answer
-	eventAnswers  = "answers" // the kernel no longer has the next hop as failed
+	eventAnswers  = "answers" // the kernel no longer marks the next hop as failed
 )
 
 // Event is a line of --json.
@@ -44,7 +44,7 @@ func routeEvent(kind string, r table.Route, name string) Event {
 	return Event{Event: kind, Prefix: r.Prefix, Via: r.Via, Interface: name, Unreachable: !r.Via.IsValid()}
 }
 
-// append appends the event in the words of ip-route(8).
+// append formats the event in the style of ip-route(8), and appends the text to b.
 func (e Event) append(b []byte) []byte {
 	b = e.Prefix.AppendTo(append(append(b, e.Event...), ' '))
 	if e.Unreachable {
@@ -61,7 +61,7 @@ func (e Event) append(b []byte) []byte {
 // output passes every event to onEvent, and logs the events that are warnings.
 type output struct {
 	onEvent    func(Event)  // may be nil
-	to         io.Writer    // nil: events are not printed
+	to         io.Writer    // where events are printed; if nil, they are not printed
 	lines      bytes.Buffer // the lines to print at the next flush
 	log        *slog.Logger
 	limit      *rate.Limiter // limits the rate of warnings
@@ -73,10 +73,10 @@ func newOutput(log *slog.Logger) *output {
 	return &output{log: log, limit: rate.NewLimiter(rate.Every(time.Second), 20)}
 }
 
-// eventQueueSize is how many octets of events may wait for a slow reader: those of more than 100,000 routes.
+// eventQueueSize is how many octets of events may wait for a slow reader. That is enough for more than 100,000 routes.
 const eventQueueSize = 16 << 20
 
-// stream prints each event as JSON, and never waits for the reader. Call the result before the process ends.
+// stream makes the output print each event to w as JSON, without ever waiting for the reader. Call the returned function before the process ends.
 func (o *output) stream(w io.Writer) (flush func()) {
 	queue, flush := daemon.NewLineQueue(w, eventQueueSize, func(uint64) error {
 		o.log.Warn("the reader of --json was too slow, and has lost events")
@@ -87,7 +87,7 @@ func (o *output) stream(w io.Writer) (flush func()) {
 	return flush
 }
 
-// printTo prints each event as a line, at the next flush.
+// printTo makes the output print each event to w as one line. The lines are buffered until the next flush.
 func (o *output) printTo(w io.Writer, asJSON bool) {
 	o.to = w
 	encoder := safejson.NewEncoder(&o.lines)

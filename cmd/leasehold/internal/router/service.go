@@ -30,7 +30,7 @@ type routingKernel interface {
 	FailedNeighbours() (map[table.NextHop]bool, error)
 }
 
-// service keeps the routes of one router.
+// service maintains the kernel routes for the delegated prefixes of one router.
 type service struct {
 	cfg     config.Routes
 	kernel  routingKernel
@@ -41,7 +41,7 @@ type service struct {
 	names   dnscache.Cache
 
 	// Only the goroutine that sends queries uses these fields.
-	servers []string // the one that works comes first
+	servers []string // the servers' addresses; a server that fails is moved to the end
 	client  requestor.Config
 	unknown []netip.Prefix // links that the server did not know in the last round
 	trouble string         // why the last round failed
@@ -49,11 +49,11 @@ type service struct {
 	// Only the goroutine that installs routes uses these fields.
 	silent         map[table.Route]bool
 	refused        map[netip.Prefix]bool // the prefixes whose refusal was already reported
-	overdue        bool                  // the log has reported overdue leases
+	overdue        bool                  // whether the last log message on this subject said that leases are overdue
 	kernelErrorLog rate.Sometimes        // limits how often errors of the kernel are logged
 
-	// newLinksMu is held while new links are queried during a subscription. The subscription's changes wait for it, so they are at least as
-	// new as the answers.
+	// newLinksMu is held while new links are queried during a subscription. Changes from the subscription wait for this lock. So they are applied
+	// after the answers, and an older answer cannot overwrite them.
 	newLinksMu sync.Mutex
 
 	mu    sync.Mutex
@@ -61,7 +61,7 @@ type service struct {
 
 	tableChanged   chan struct{} // the table has changed
 	kernelChanged  chan struct{} // the kernel has changed
-	newLinks       chan struct{} // there may be a link that nobody has asked for
+	newLinks       chan struct{} // there may be a link that has not been queried yet
 	unlocatedLease chan struct{} // the subscription has reported a lease that may be this router's
 	firstRoundDone chan struct{} // closed when the first round is over
 	alive          chan struct{} // the install loop receives from it, which proves that the loop is not stuck
@@ -98,7 +98,7 @@ func newService(cfg config.Routes, k routingKernel, log *slog.Logger, out *outpu
 	return s, nil
 }
 
-// lookup resolves the name of a server. It adds the addresses to the table, so that no route covers them.
+// lookup resolves the name of a server. It also passes the addresses to s.table, which gives no route to a prefix that contains a server's address.
 func (s *service) lookup(ctx context.Context, host string) ([]netip.Addr, error) {
 	addresses, err := s.names.Lookup(ctx, host)
 	for _, a := range addresses {

@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/internal/atomicfile"
 )
 
-// The state file has JSON lines: a stateHeader, then one table.Lease each. It has leases, not routes, because the indexes of interfaces
-// differ after a restart.
+// stateFormat is the format version of the state file. The file has JSON lines: first a stateHeader, then one table.Lease per line. It stores
+// leases and not routes, because the indexes of interfaces differ after a restart.
 
 const stateFormat = 1
 
@@ -27,7 +27,8 @@ type stateHeader struct {
 	Leases int       `json:"leases"`
 }
 
-// readState returns the leases of a state file; none if there is no such file. Their times are on the monotonic clock of now.
+// readState returns the leases in a state file, or no leases if the file does not exist. It converts their times to the monotonic clock, using
+// the argument now.
 func readState(file string, now time.Time) ([]*table.Lease, error) {
 	f, err := os.Open(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -65,7 +66,7 @@ func readState(file string, now time.Time) ([]*table.Lease, error) {
 	return leases, nil
 }
 
-// writeState replaces the state file in one step, so that a crash leaves the old one or the new one.
+// writeState replaces the state file atomically, so that a crash leaves either the old file or the new file.
 func writeState(file string, leases []*table.Lease, now time.Time) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err

@@ -11,17 +11,18 @@ import (
 	"sync"
 )
 
-// cookieName is the cookie of a browser that has used the one-time address.
+// cookieName is the name of the session cookie. A browser gets this cookie when it opens the page's one-time URL.
 const cookieName = "leasehold"
 
-// desktopAuth admits the first browser that opens the page's address. Browsers send a cookie to all ports of a host, so the cookie is
-// limited to the random path of that address. Other programs on loopback then do not get it.
+// desktopAuth controls access to a single user's page. It admits the first browser that opens the page's URL, which has a random path, and gives
+// that browser a cookie. The cookie is limited to the random path, because browsers send a cookie to all ports of a host. So other programs on
+// loopback do not get the cookie.
 type desktopAuth struct {
-	base    string // "/RANDOM/"
+	base    string // the random path of the page's URL, as "/RANDOM/"
 	session string // the cookie's value
 
 	mu    sync.Mutex
-	used  bool   // the address has been opened
+	used  bool   // a browser has already opened the URL
 	spare string // a token that admits one more browser; empty if none was printed
 }
 
@@ -33,7 +34,8 @@ func constantTimeEqual(a, b string) bool {
 	return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1
 }
 
-// admit reports whether a request below base is allowed. If not, spare is a new token to print, or empty if one was already printed.
+// admit reports whether a request for a path below d.base is allowed. After a refusal, spare is a new token that admits one more browser; the
+// caller prints it. spare is empty if an unused token was already printed.
 func (d *desktopAuth) admit(w http.ResponseWriter, r *http.Request) (ok bool, spare string) {
 	if slices.ContainsFunc(r.CookiesNamed(cookieName), func(c *http.Cookie) bool { return constantTimeEqual(c.Value, d.session) }) {
 		return true, ""
@@ -63,7 +65,8 @@ func (s *Server) isAllowedHost(hostPort string) bool {
 		s.cfg.Certificate != nil && s.cfg.Certificate.VerifyHostname(host) == nil
 }
 
-// admit checks access, and returns the requested page and the person who asks. If ok is false, it has already sent a refusal.
+// admit checks whether a request is allowed. It returns the path of the requested page, and the user's name. If ok is false, admit has already
+// sent the response.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request) (path, person string, ok bool) {
 	path = strings.TrimLeft(r.URL.Path, "/")
 	switch {

@@ -19,7 +19,7 @@ type chart struct {
 	Remark cell    `json:"remark"`
 	Points []point `json:"points"`
 
-	Top, Line, Area, Bars, BadBars string   `json:"-"` // the label of the upper edge; paths of SVG
+	Top, Line, Area, Bars, BadBars string   `json:"-"` // the label of the upper edge (Top), and SVG paths (the others)
 	Times                          []string `json:"-"`
 }
 
@@ -42,7 +42,8 @@ type timeAxis struct {
 	span time.Duration
 }
 
-// axisFor chooses the shortest usual span that contains all samples, so that the chart of a newly started node is readable.
+// axisFor returns the time axis for the charts. It chooses the shortest of four fixed spans that contains all samples, so that the chart of a
+// newly started node is readable.
 func axisFor(o *adminv1.Overview) timeAxis {
 	a, samples := timeAxis{end: o.GetTimeMs()}, o.GetHistory().GetSamples()
 	for _, a.span = range []time.Duration{2 * time.Minute, 10 * time.Minute, time.Hour, 6 * time.Hour} {

@@ -14,22 +14,22 @@ import (
 )
 
 const (
-	callTimeout  = 8 * time.Second         // for one node; a search may take 5 s
-	refreshAfter = 1500 * time.Millisecond // a request refreshes a view that is older than this
-	refreshWait  = 100 * time.Millisecond  // how long that request waits for the refresh, unless the view is too old
-	maxViewAge   = 6 * time.Second         // an older view is not shown as current
+	callTimeout  = 8 * time.Second         // the timeout of a call to one node; a search may take 5 s
+	refreshAfter = 1500 * time.Millisecond // an HTTP request starts a refresh if the view is older than this
+	refreshWait  = 100 * time.Millisecond  // how long a request waits for a refresh, unless the view is older than maxViewAge
+	maxViewAge   = 6 * time.Second         // a view that is older than this is not shown as current
 	maxListAge   = 3 * time.Second         // how long a list is cached for all browser tabs
 )
 
 // view is the state of the cluster as the nodes reported it at one time. All browser tabs share it, and it never changes.
 type view struct {
-	overview *adminv1.Overview // nil: no node has answered
+	overview *adminv1.Overview // nil if no node has answered
 	err      error             // why no node has answered
-	since    time.Time         // since when no node has answered
-	relays   relayList         // empty if no node has listed them
+	since    time.Time         // when the nodes stopped answering; used only with err
+	relays   relayList         // empty if no node has returned the list of relays
 	counts   relayCounts
 	at       time.Time
-	role     string        // the role in the page's certificate; empty without TLS
+	role     string        // the role in the certificate that the UI presents to nodes; empty without TLS
 	replaced chan struct{} // closed when there is a newer view
 }
 
@@ -43,7 +43,7 @@ type cluster struct {
 
 	mu     sync.Mutex
 	newest *view
-	nodes  []string // the one that has answered last comes first
+	nodes  []string // the nodes' addresses; the node that answered last comes first
 }
 
 func newCluster(cfg Config) *cluster {
@@ -108,8 +108,8 @@ func (c *cluster) fetchView(ctx context.Context) *view {
 	return v
 }
 
-// nodesOf returns the addresses to call: first the members, then the given addresses. So the page keeps working if the given node fails.
-// The node that has answered stays first, because each node has its own charts and events.
+// nodesOf returns the node addresses to call: first the cluster's members, then the addresses that the user gave. So the page keeps working if a
+// given node fails. The node that sent the overview o comes first, because charts and events would change with another node.
 func nodesOf(o *adminv1.Overview, given []string) (nodes []string) {
 	for _, n := range o.GetStatus().GetNodes() {
 		if n.GetName() == o.GetNode() {
@@ -157,7 +157,7 @@ func (c *cluster) view(ctx context.Context) *view {
 	}
 }
 
-// cachedList is a list that one request fetches for all browser tabs.
+// cachedList caches a list from the cluster for maxListAge. All browser tabs share the list, so only one request has to fetch it.
 type cachedList[T any] struct {
 	mu    sync.Mutex
 	value T

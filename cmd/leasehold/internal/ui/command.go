@@ -61,7 +61,7 @@ func Command() *cobra.Command {
 	return c
 }
 
-// minToken is the least length of a team page's password, in octets. It must be long, because the number of guesses is not limited.
+// minToken is the minimum length of the password from --token-file, in octets. The password must be long, because the number of guesses is not limited.
 const minToken = 20
 
 func (f *flags) run(cmd *cobra.Command) (err error) {
@@ -98,7 +98,8 @@ func (f *flags) run(cmd *cobra.Command) (err error) {
 	return s.Run(ctx)
 }
 
-// checkRole returns an error if the certificate cannot be read, or if its role has too many rights for a team's page.
+// checkRole returns an error if the UI's client certificate cannot be read. If a team shares the page, it also refuses a certificate whose role
+// can change the cluster.
 func checkRole(cfg Config, team bool) error {
 	as, err := cfg.Credentials()
 	if err != nil || as == nil || !team {
@@ -127,8 +128,8 @@ func isLoopback(host string) bool {
 	return host == "localhost" || err == nil && a.IsLoopback()
 }
 
-// listenUnix listens at a Unix socket, and replaces one that an earlier run has left. The user header of every connection is trusted, so
-// only the owner and the group may connect.
+// listenUnix listens at a Unix socket. It replaces a socket file that an earlier run has left. Only the file's owner and group may connect,
+// because the UI trusts the header with the user's name on every connection.
 func listenUnix(path string) (net.Listener, error) {
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == os.ModeSocket {
 		if conn, err := net.Dial("unix", path); err == nil {
@@ -166,7 +167,7 @@ func (f *flags) listenTLS(cfg *Config) (err error) {
 	return err
 }
 
-// openBrowser asks the desktop to open an address, if there is a desktop. If that fails, the user has the printed address.
+// openBrowser opens a URL in the desktop's browser, if there is a desktop. It ignores failures, because the URL was also printed.
 func openBrowser(ctx context.Context, url string) {
 	program := "xdg-open"
 	if runtime.GOOS == "darwin" {

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 )
 
-// customer is a client, with the leases of its device in both families.
+// customer is a client together with all IPv4 and IPv6 leases of the same device.
 type customer struct {
 	clientinfo.Client
 	leases []string
@@ -41,7 +41,7 @@ func groupCustomers(clients []clientinfo.Client) (out []customer) {
 	return out
 }
 
-// compareNames puts cpe-2.example before cpe-10.example.
+// compareNames compares host names in natural order, so that cpe-2.example comes before cpe-10.example.
 func compareNames(a, b string) int {
 	x, _, _ := strings.Cut(strings.ToLower(a), ".")
 	y, _, _ := strings.Cut(strings.ToLower(b), ".")

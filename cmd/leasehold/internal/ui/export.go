@@ -19,7 +19,7 @@ func refuseExport(clients []clientinfo.Client, cutShort string) *page {
 		"The search was cut short: "+cutShort+". To export any number of leases, use leasehold bindings --csv, with --link or --relay-id.")}
 }
 
-// leasesExport has a row for each lease in force of the clients.
+// leasesExport returns the table for a CSV export. It has one row for each current lease of the clients.
 func leasesExport(clients []clientinfo.Client) *table {
 	t := &table{Head: []string{"Lease", "Valid seconds", "DUID", "Host name", "Link", "Source", "Relay", "Interface-id", "Remote-id"}}
 	for _, c := range clients {

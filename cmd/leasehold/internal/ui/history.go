@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
 )
 
-// askArchive searches the archive at one time, or at all times if at is zero. Call it only after a node has answered the same search,
-// because the node checks the role and writes the audit log.
+// askArchive searches the archive for leases at the given time, or at all times if that time is zero. Call it only after a node has answered the
+// same search, because the node checks the role and writes the audit log.
 func (s *Server) askArchive(ctx context.Context, words string, at time.Time) (out archive.AnswerObject, err error) {
 	file, err := archive.Open(s.cfg.History) // each time: the archive may start after the page, or begin a new file
 	if err != nil {
@@ -59,7 +59,8 @@ func (s *Server) searchAt(r *request, words string) *page {
 	return p
 }
 
-// addHistory adds all that the archive has about the words, and about the client if the page shows one.
+// addHistory adds tables with the archive's leases that match the search text (words). If the page shows one client, it also adds that client's
+// archived leases.
 func (s *Server) addHistory(r *request, p *page, words string) {
 	if s.cfg.History == "" || r.format() == "csv" {
 		return
@@ -92,7 +93,7 @@ func (s *Server) addHistory(r *request, p *page, words string) {
 	}
 }
 
-// holdersTable lists the newest holders first.
+// holdersTable returns a table of the clients that held leases according to the archive, the newest first.
 func holdersTable(title string, holders []archive.Holder) *table {
 	t := &table{Title: text(title).Text, Remark: dim("from the archive"), Empty: "No lease is recorded.",
 		Head: []string{"Address or prefix", "Client", "From", "Until", "Line", "Relay and source"}}

@@ -10,14 +10,14 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// poolBar returns a bar for the used share of a pool, in the colour of the pool's finding.
+// poolBar returns a cell with a bar that shows how full a pool is. The bar's colour shows the severity for that level of use.
 func poolBar(used float64) cell {
 	c := percent(used)
 	c.Tone = diagnose.PoolSeverity(used)
 	return c
 }
 
-// fullestPools is the overview's table of pools.
+// fullestPools returns the table of the fullest pools, for the overview page.
 func fullestPools(counts *adminv1.LeaseCounts) *table {
 	t := &table{Title: "Fullest pools", Remark: link("All links", "links"), Head: []string{"Link", "Pool", "Kind", "Used"}, labels: map[string]string{"Pool": ""}, Plain: true,
 		Empty: "No source has named a pool that is in use."}

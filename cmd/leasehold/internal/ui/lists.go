@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 )
 
-// listVerdict sorts a list, worst row first, and returns a verdict that counts the healthy rows. It has the state of the worst row.
+// listVerdict sorts the table's rows, worst first, and returns the page's summary. The summary counts the healthy rows, and has the state of the worst row.
 func listVerdict(t *table, one, many, lead string) verdict {
 	if sortWorstFirst(t.Rows); len(t.Rows) == 0 {
 		return newVerdict(unknown, "No "+one+" is known", lead)

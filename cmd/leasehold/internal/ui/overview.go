@@ -28,8 +28,8 @@ func (s *Server) overviewPage(r *request) *page {
 	return p
 }
 
-// verdictOf returns the overview's verdict. It names the worst finding, or else what is not known yet. Only without either is it "All is
-// well".
+// verdictOf returns the summary for the overview page. The summary names the worst finding. If there is no finding, it says what is still
+// unknown. It is "All is well" only if there is no finding and nothing is unknown.
 func verdictOf(o *adminv1.Overview, t relayCounts) verdict {
 	found, report := slices.DeleteFunc(slices.Clone(o.GetFindings()), func(f *diagnose.Finding) bool { return !problemsAbout()(f) }), o.GetRelays()
 	nodes := o.GetStatus().GetNodes()
@@ -73,7 +73,7 @@ func newCard(title, href, remark string, rows [][]cell) card {
 	return card{link(title, href), remark, rows}
 }
 
-// stateCell returns a cell with the text how. The cell is coloured only if the state s is a warning or critical.
+// stateCell returns a cell that describes a state. The argument how is the text. The cell is coloured only if the state s is warning or critical.
 func stateCell(s, how string) cell {
 	if s == warning || s == critical {
 		return cell{Text: text(how).Text, Class: s}

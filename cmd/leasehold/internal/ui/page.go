@@ -17,7 +17,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// The states that a page shows, each with a colour, a shape and a word.
+// The health states that a page can show. Each state has its own colour, shape and word.
 const (
 	good     = "ok"
 	unknown  = "unknown"
@@ -64,21 +64,21 @@ func newVerdict(state, headline, lead string) verdict {
 	return verdict{state, terminal.Text(headline), terminal.Text(lead)}
 }
 
-// card is a short list: of sources, nodes or relays, or of what is known of one hop.
+// card is a box with a short list on a page. It lists sources, nodes or relays, or the details of one hop between a client and its DHCP server.
 type card struct {
 	Title  cell     `json:"title"`
 	Remark string   `json:"remark"`
 	Rows   [][]cell `json:"rows"`
 }
 
-// step is one of the five checks on the way from the DHCP server to a relay.
+// step is the result of one check on a relay's page. Five checks follow the leases from the DHCP server to the relay.
 type step struct {
 	State    string   `json:"state"`
 	Title    string   `json:"title"`
 	Evidence []string `json:"evidence"`
 }
 
-// finding is a finding as a page shows it.
+// finding is a problem that the cluster reports (a diagnose.Finding), prepared for display on a page.
 type finding struct {
 	ID       string   `json:"id"`
 	State    string   `json:"severity"`

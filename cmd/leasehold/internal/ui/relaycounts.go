@@ -13,10 +13,10 @@ type relayCounts struct {
 	known      int
 	served     int
 	subscribed int            // served relays that have a subscription
-	silent     int            // relays of which no node remembers a query
-	unproven   int            // relays that have asked, are not seen to be served, and have no finding of their own
+	silent     int            // relays for which no node has a recorded query
+	unproven   int            // relays without a finding of their own that are neither served nor silent
 	failing    int            // unproven relays that have a failed step
-	byNode     map[string]int // relays by the node at which they are subscribed, or else have asked last
+	byNode     map[string]int // the number of relays at each node; a relay counts where it is subscribed, or else where it last asked
 	since      time.Time      // when the nodes' query records begin
 }
 
@@ -50,7 +50,7 @@ func countRelays(o *adminv1.Overview, list relayList) relayCounts {
 	return t
 }
 
-// servedSentence says how many relays are served. It returns "" if none is seen to be served.
+// servedSentence returns a sentence that says how many relays are served. It returns "" if no relay is known to be served.
 func (t relayCounts) servedSentence() string {
 	if t.served == 0 {
 		return ""
@@ -58,7 +58,7 @@ func (t relayCounts) servedSentence() string {
 	return formatNOfAll(t.served, t.known, "relay", "relays") + " served."
 }
 
-// silentSentence says how many relays have not asked. It returns "" if all have.
+// silentSentence returns a sentence that says how many relays have sent no query. It returns "" if there is no such relay.
 func (t relayCounts) silentSentence() string {
 	if t.silent == 0 {
 		return ""
@@ -66,7 +66,7 @@ func (t relayCounts) silentSentence() string {
 	return formatCount(t.silent, "relay has", "relays have") + " not asked since " + formatClockTime(t.since) + ", when the nodes' records begin. Some relays ask only when they start."
 }
 
-// unknownSentence says about which relays too little is known. It returns "" if all are served.
+// unknownSentence returns a sentence about the relays that are not known to be served. It returns "" if all relays are served.
 func (t relayCounts) unknownSentence(report *adminv1.RelayReport) string {
 	switch {
 	case t.known == 0:

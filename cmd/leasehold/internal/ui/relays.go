@@ -23,7 +23,7 @@ type relayList struct {
 	relays []*adminv1.Relay
 }
 
-// stepState returns the state in which a step is shown. A failed step is critical if its finding is critical, and otherwise a warning.
+// stepState returns the state to show for one check (step) of a relay. A failed step is critical if its finding is critical, and otherwise a warning.
 func stepState(o *adminv1.Overview, r *adminv1.Relay, s diagnose.Step) string {
 	switch {
 	case s.State == diagnose.Passed:

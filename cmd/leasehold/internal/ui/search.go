@@ -80,7 +80,8 @@ func (r *request) rewriteToRelay(name string) {
 	r.path, r.query = "relay", url.Values{"name": {name}, "format": r.query["format"]}
 }
 
-// matchingRelays returns the relays that have the words as their address, or in their name.
+// matchingRelays returns the relays that match a search text. If words is an IP address, a relay must have that address. Otherwise the relay's
+// name must contain words.
 func matchingRelays(all []*adminv1.Relay, words string) []*adminv1.Relay {
 	address, err := typed.Address(words)
 	return slices.DeleteFunc(slices.Clone(all), func(x *adminv1.Relay) bool {
@@ -128,7 +129,7 @@ func resultsPage(r *request, answer *adminv1.FindResponse) *page {
 	return p
 }
 
-// isOneCustomer reports whether all clients but the first belong to the first, whose page then shows them.
+// isOneCustomer reports whether all other clients are related to the first client. The first client's page then shows all of them.
 func isOneCustomer(clients []clientinfo.Client) bool {
 	return len(clients[0].Related) == len(clients)-1
 }

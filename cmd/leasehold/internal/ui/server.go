@@ -100,7 +100,7 @@ func (s *Server) Run(ctx context.Context) error {
 // request is a request for a page.
 type request struct {
 	ctx    context.Context
-	path   string // without a slash
+	path   string // the page's name in the URL, without a leading slash
 	query  url.Values
 	person string
 	view   *view
@@ -108,10 +108,10 @@ type request struct {
 
 func (r *request) format() string { return r.query.Get("format") }
 
-// at returns the time that the user has typed beside the search. Empty means now.
+// at returns the time that the user has typed into the search form. An empty result means the present time.
 func (r *request) at() string { return typed.Trim(r.query.Get("at")) }
 
-// href returns the address of this page with some of its parameters changed; an empty value removes one.
+// href returns the URL of this page with some query parameters changed. pairs has names and values in turn. An empty value removes the parameter.
 func (r *request) href(pairs ...string) string {
 	query := url.Values{}
 	for _, key := range []string{"q", "at", "name", "duid", "link", "filter", "id"} {

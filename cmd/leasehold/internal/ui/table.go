@@ -22,7 +22,7 @@ type cell struct {
 	Bar     string // how much of a bar is full, in percent; empty: no bar
 	Tone    string // the state whose colour the bar has
 	Stacked bool   // each part of the text has its own line
-	value   any    // for JSON and CSV, if that is not the text
+	value   any    // the value for JSON and CSV; if nil, Text is used
 }
 
 func text(s string) cell       { return cell{Text: terminal.Text(s)} }
@@ -39,7 +39,7 @@ func stacked(parts ...string) cell {
 
 func count(n uint64) cell { return cell{Text: formatNumber(n), Class: "number", value: n} }
 
-// bar shows a share, 0 to 1.
+// bar returns a cell with the text s and a bar. share, from 0 to 1, is how full the bar is.
 func bar(share float64, s string) cell {
 	return cell{Text: s, Class: "number", Bar: fmt.Sprintf("%.0f", 100*min(max(share, 0), 1))}
 }
@@ -102,7 +102,7 @@ type table struct {
 	Pager  *pager // set only for the page's main list, which has a filter and can be exported
 	Plain  bool   // the head is only for screen readers
 
-	labels map[string]string // labels to show instead of some heads; the heads are the keys of JSON and CSV, so they must not change
+	labels map[string]string // replaces some column heads on screen; Head itself must not change, because it gives the keys of JSON and CSV
 	export *table            // the table to export as CSV; nil if there is none
 }
 
@@ -156,7 +156,7 @@ func (t *table) writeCSV(w io.Writer) error {
 	return cmp.Or(err, out.Flush())
 }
 
-// pageRows is how many rows of a list one page shows. JSON and CSV have all.
+// pageRows is how many rows of a list one page shows. The JSON and CSV formats include all rows.
 const pageRows = 100
 
 // pager says which rows of a list are shown.
@@ -165,7 +165,7 @@ type pager struct {
 	Query                         string // the search that has produced the list
 }
 
-// addList adds the page's main list: filtered and cut to one page as the request says.
+// addList adds t as the page's main list. It applies the request's filter, and keeps only the rows for the requested page number.
 func (p *page) addList(r *request, t *table) {
 	filter, all := strings.ToLower(strings.TrimSpace(r.query.Get("filter"))), len(t.Rows)
 	t.Rows = slices.DeleteFunc(t.Rows, func(row []cell) bool {

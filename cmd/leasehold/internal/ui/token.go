@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// readToken returns the only token in a file. It ignores spaces, empty lines and comments, which nobody would type as part of a password.
-// Its errors never contain the token.
+// readToken reads the page's password (the token) from a file, which must contain only one token. It ignores surrounding spaces, empty lines and
+// comments, because nobody would type them as part of a password. Its errors never contain the token.
 func readToken(file string) (token string, err error) {
 	text, err := keyfile.ReadPassword(file)
 	if err != nil {

@@ -8,7 +8,7 @@ const Protocol = 139
 
 // Config selects the routing table and the interfaces.
 type Config struct {
-	Table    uint32 // 0: the main table, or that of the VRF
-	VRF      string // the name of the VRF's device; "": none
+	Table    uint32 // the routing table; 0 selects the main table, or the VRF's table
+	VRF      string // the name of the VRF's device; empty if no VRF is used
 	ReadOnly bool   // Open does not check the right to change routes, and Apply fails
 }

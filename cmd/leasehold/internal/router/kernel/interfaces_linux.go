@@ -24,8 +24,8 @@ type link struct {
 	table.Interface // without addresses and peers
 	loopback        bool
 	pointToPoint    bool
-	vrfTable        uint32 // not 0 if the device is a VRF
-	inVRF           int    // the index of the VRF that it belongs to, or 0
+	vrfTable        uint32 // the routing table of the VRF, if the device is a VRF; otherwise 0
+	inVRF           int    // the index of the VRF that the device belongs to, or 0
 }
 
 // ifAddress is an IPv6 address of a device.
@@ -41,7 +41,7 @@ type ifAddress struct {
 type devices struct {
 	links     map[int]link
 	addresses map[int][]ifAddress
-	vrf       int // the index of Config.VRF; -1 while it does not exist
+	vrf       int // the interface index of the configured VRF; 0 if none is configured, -1 while it does not exist
 }
 
 // forEachAttribute calls f for each attribute of a netlink message.
@@ -170,8 +170,8 @@ func (d *devices) findVRF(name string) error {
 	return fmt.Errorf("the VRF %q does not exist", name)
 }
 
-// listDevices replaces the copy of the kernel's devices with a new dump. The copy is exact once the notifications since the start of the
-// dump are applied.
+// listDevices replaces k.devices with a new dump from the kernel. The result is exact only after the caller has applied the notifications that
+// arrived since the dump began.
 func (k *Kernel) listDevices() error {
 	const skipStats = 1 << 3 // RTEXT_FILTER_SKIP_STATS
 	withoutCounters, err := netlink.MarshalAttributes([]netlink.Attribute{{Type: unix.IFLA_EXT_MASK, Data: binary.NativeEndian.AppendUint32(nil, skipStats)}})
@@ -206,7 +206,7 @@ func (k *Kernel) useVRF() error {
 	return err
 }
 
-// fillUpdate adds the interfaces with these indexes to an update, as changed or as removed.
+// fillUpdate adds the interfaces with the given indexes to u. Usable interfaces go into u.Interfaces, and all others into u.Removed.
 func (d *devices) fillUpdate(u *table.Update, indexes map[int]bool) {
 	for _, index := range slices.Sorted(maps.Keys(indexes)) {
 		if i, ok := d.usableInterface(index); ok {

@@ -22,10 +22,10 @@ type Kernel struct {
 	read, write, events *netlink.Conn
 	sequence            uint32   // the sequence number of the last message sent on write
 	buffer              []byte   // for the messages of a batch
-	metrics             []uint32 // the metrics that our routes have had, for the filter on events
-	lockFD              int      // the socket that locks the table; -1: none
+	metrics             []uint32 // the metrics that our routes have had; the notification filter passes routes with these metrics
+	lockFD              int      // the socket that locks the table, or -1 if there is no lock
 	devices             devices
-	devicesInSync       bool // no notification was lost since devices was listed
+	devicesInSync       bool // the field devices is up to date: no notification was lost since the last dump
 }
 
 // Open opens the sockets. It fails if the VRF does not exist, and, unless cfg.ReadOnly is set, if the process may not change routes or
@@ -63,7 +63,8 @@ func (k *Kernel) open() (err error) {
 	return k.lockTable()
 }
 
-// checkPermission removes a route that does not exist. Only the kernel knows whether a capability counts in this network namespace.
+// checkPermission tests whether this process may change routes, by asking the kernel to remove a route that does not exist. Only the kernel
+// knows whether the process's capabilities are valid in this network namespace.
 func (k *Kernel) checkPermission() error {
 	none := table.Route{Prefix: netip.PrefixFrom(netip.IPv6Unspecified(), 128), Metric: math.MaxUint32}
 	failed := map[int]error{}
@@ -90,11 +91,11 @@ func (k *Kernel) Close() (err error) {
 	return err
 }
 
-// dumpAttempts limits how often a dump is requested while the kernel reports that the list changed during the dump.
+// dumpAttempts is the maximum number of tries for one netlink dump. A dump is repeated if the kernel reports that the list changed meanwhile.
 const dumpAttempts = 3
 
-// dump requests a list from the kernel, and calls f with each entry. If the list changes meanwhile, the dump may miss even an unchanged
-// entry. While thousands of interfaces are being added, every dump is interrupted, so f gets the entries of all attempts.
+// dump requests a list from the kernel, and calls f with each entry. If the list changes meanwhile, the dump may miss even an unchanged entry,
+// so it is repeated. While thousands of interfaces are being added, every attempt is interrupted. So f gets the entries of all attempts.
 func dump(c *netlink.Conn, kind netlink.HeaderType, filter []byte, f func(entry []byte)) error {
 	for n, interrupted := 0, true; interrupted && n < dumpAttempts; n++ {
 		if _, err := c.Send(netlink.Message{Header: netlink.Header{Type: kind, Flags: netlink.Request | netlink.Dump}, Data: filter}); err != nil {

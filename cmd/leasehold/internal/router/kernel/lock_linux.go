@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockTimeout is how long Open waits for the table's owner to end, as in a restart.
+// lockTimeout is how long Open waits for another process to release the routing table's lock. During a restart, the old process may still hold it.
 const lockTimeout = time.Second
 
 // lockTable makes this process the only one that changes the table. Two processes would remove each other's routes. The lock is a Unix

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// batchSize is how many changes go into one system call. The refusals of a whole batch fit into the default receive buffer.
+	// batchSize is how many route changes go into one system call. Even if the kernel refuses all of them, its replies fit into the default receive buffer.
 	batchSize = 64
-	// answerTimeout ends the wait for an acknowledgement that the kernel has dropped.
+	// answerTimeout limits the wait for the kernel's acknowledgement, because the kernel may have dropped that message.
 	answerTimeout = 10 * time.Second
 )
 
@@ -81,14 +81,14 @@ func (k *Kernel) parseRoute(b []byte) (_ table.Route, ours bool) {
 
 // request is one message that changes a route.
 type request struct {
-	change int // the index of the change that it belongs to
+	change int // the index of this request's change in the argument of Apply
 	route  table.Route
 	kind   netlink.HeaderType
 	flags  netlink.HeaderFlags
 }
 
-// Apply makes the changes in order. failed has those that the kernel refused, by index; the others are made. After an error it is
-// unknown which are made.
+// Apply makes the changes in order. failed maps the index of each change that the kernel refused to the reason. All other changes were made. If
+// err is not nil, it is unknown which changes were made.
 //
 // A new route never overwrites or joins another program's: it is refused with EEXIST. Removing a route that is gone is no failure. A
 // changed route is replaced in one step; if its metric changes, the old one is removed a little later, and only if the new one stands.
@@ -142,9 +142,9 @@ func (k *Kernel) applyBatch(changes []table.Change, first int, failed map[int]er
 	return k.send(slices.DeleteFunc(outdated, func(r request) bool { return failed[r.change] != nil }), failed)
 }
 
-// occupiedByUs reports whether the existing route with r's prefix and metric is ours. That happens if Routes has missed it. The kernel can
-// look up only the route that it would use for a packet. So the result is also false if the route is unreachable, or hidden by a better
-// one.
+// occupiedByUs reports whether the kernel already has a route of ours with r's prefix and metric. This can happen if Routes has missed that
+// route. The kernel can look up only the route that it would use for a packet. So the result is also false if our route has the type
+// unreachable, or if a better route hides it.
 func (k *Kernel) occupiedByUs(r table.Route) bool {
 	m := rtnetlink.RouteMessage{
 		Family: unix.AF_INET6, DstLength: 128, Flags: unix.RTM_F_FIB_MATCH,
@@ -220,8 +220,9 @@ func (k *Kernel) sendBuffer() error {
 	return cmp.Or(err, sendErr)
 }
 
-// appendRequest appends a message of rtnetlink(7). It does not use the library's encoder, whose allocations would add a third to the
-// kernel's own time. A removal also names the next hop, so that a next hop which another program has appended stays.
+// appendRequest encodes r as an rtnetlink(7) message, and appends it to b. It does not use the library's encoder, whose allocations would take a
+// third as long as the kernel's own work. A request to remove a route names our next hop, so the kernel keeps any next hop that another program
+// has appended.
 func appendRequest(b []byte, r request, tableID, sequence uint32) []byte {
 	order, start, kind := binary.NativeEndian, len(b), uint8(unix.RTN_UNICAST)
 	if r.route.Index == 0 && !r.route.Via.IsValid() {

@@ -60,7 +60,7 @@ func (k *Kernel) Update() (u table.Update, err error) {
 	return u, nil
 }
 
-// readNotifications applies the waiting notifications to the copy of the devices. It adds the index of each affected device to changed.
+// readNotifications applies the kernel's waiting notifications to k.devices and to u. It adds the index of each affected device to changed.
 func (k *Kernel) readNotifications(u *table.Update, changed map[int]bool) error {
 	raw, err := k.events.SyscallConn()
 	for k.buffer = slices.Grow(k.buffer[:0], 1<<16); err == nil; {
@@ -130,8 +130,8 @@ func (k *Kernel) subscribe() error {
 	return nil
 }
 
-// watchMetric lets the filter pass routes with this metric. When another program overwrites a route of ours, the only notification is
-// of the new route, which has only prefix and metric in common with ours.
+// watchMetric makes the notification filter pass all routes with this metric. This detects when another program overwrites one of our routes.
+// The kernel then reports only the new route, which shares just its prefix and metric with our route.
 func (k *Kernel) watchMetric(metric uint32) error {
 	if slices.Contains(k.metrics, metric) {
 		return nil
@@ -140,8 +140,9 @@ func (k *Kernel) watchMetric(metric uint32) error {
 	return k.setFilter()
 }
 
-// setFilter makes the kernel drop the notifications of routes that are not our concern. A routing daemon's full table, or a large
-// batch of our own, would overflow the socket, and every overflow makes the caller read all routes again.
+// setFilter installs a BPF filter that drops the notifications about other programs' unrelated routes, and about our own changes. Without the
+// filter, a routing daemon's full table or a large batch of our changes would overflow the socket. After every overflow, the caller must read
+// all routes again.
 func (k *Kernel) setFilter() error {
 	const (
 		typeOffset       = 4  // in struct nlmsghdr
@@ -157,7 +158,7 @@ func (k *Kernel) setFilter() error {
 	word := func(v uint32) uint32 { return binary.BigEndian.Uint32(binary.NativeEndian.AppendUint32(nil, v)) }
 	var program []bpf.Instruction
 	add := func(more ...bpf.Instruction) { program = append(program, more...) }
-	loadAttribute := func(kind uint32) { // every IPv6 route has the two that are used here
+	loadAttribute := func(kind uint32) { // every IPv6 route has both attributes that the filter loads
 		add(bpf.LoadConstant{Dst: bpf.RegA, Val: attributesOffset}, bpf.LoadConstant{Dst: bpf.RegX, Val: kind},
 			bpf.LoadExtension{Num: bpf.ExtNetlinkAttr}, bpf.TAX{}, bpf.LoadIndirect{Off: unix.SizeofRtAttr, Size: 4})
 	}

@@ -12,16 +12,17 @@ import (
 // policy may hide them, or the cluster was restored from a backup. Times are compared on the server's clock, by the base time of RFC 7653.
 // A server that sends no base time is assumed to be the DHCP server itself, whose leases are always current.
 
-// evidence holds the newest Transaction of each relay in the answer for one link. The key is the relay's link-address. Relays are kept
-// apart because the policy may hide the clients of one relay, such as the partner router's.
+// evidence shows how recent the answer for one link is. It maps each relay's link-address to the newest Lease.Transaction from that relay in the
+// answer. Each relay has its own entry, because the policy may hide the clients of one relay, such as the partner router's relay.
 type evidence map[netip.Addr]uint32
 
 func (e evidence) add(l *Lease) {
 	e[clientLink(l.Levels)] = max(e[clientLink(l.Levels)], l.Transaction)
 }
 
-// provesEnded reports whether the answer is new enough to prove that a lease which it lacks has ended. For an adopted route the relay is
-// unknown, so any relay counts.
+// provesEnded reports whether the lease l, which is missing from the answer, has certainly ended. That is so if the answer has a newer
+// transaction from l's relay, or if the server sends no base time. If l was adopted from a kernel route, its relay is unknown, so any relay
+// counts.
 func (e evidence) provesEnded(l *Lease) bool {
 	for relay, newest := range e {
 		if newest == 0 || newest > l.Transaction && (l.adopted != nil || relay == clientLink(l.Levels)) {
@@ -33,7 +34,7 @@ func (e evidence) provesEnded(l *Lease) bool {
 
 // doubt describes a lease that the servers do not confirm.
 type doubt struct {
-	why   string // why its route stays
+	why   string // why the lease keeps its route
 	older *Lease // the older lease that the servers report instead
 	ended bool   // ApplyChange has seen a newer change, which ends the lease
 }
@@ -44,7 +45,7 @@ const (
 	whyOlder   = "the servers lack its lease, and have no newer one from its relay; see this router's stanza and leasehold sources"
 )
 
-// transactionOf returns the value for Lease.Transaction.
+// transactionOf returns the time of a client's last transaction, as a base time for Lease.Transaction. It returns 0 if the server sent no base time.
 func transactionOf(c *requestor.Client) uint32 {
 	if !c.HasBaseTime {
 		return 0
@@ -52,8 +53,9 @@ func transactionOf(c *requestor.Client) uint32 {
 	return max(c.BaseTime-min(c.LastTransaction, c.BaseTime), 1)
 }
 
-// isOlder reports whether a client's last transaction was before the transaction of a lease. Both times are differences of whole seconds,
-// so a newer transaction may seem one second older. That second is tolerated for a change (asked is zero), because a change is always new.
+// isOlder reports whether the last transaction of the reported client c is older than the transaction of the stored lease l. Both times are
+// computed from whole seconds, so a newer transaction may seem one second older. If c is a reported change (asked is zero), that second is
+// tolerated, because a change is always new.
 func isOlder(c *requestor.Client, l *Lease, asked netip.Prefix) bool {
 	slack := uint32(1)
 	if asked.IsValid() {
@@ -62,7 +64,8 @@ func isOlder(c *requestor.Client, l *Lease, asked netip.Prefix) bool {
 	return c.HasBaseTime && transactionOf(c)+slack < l.Transaction && l.Transaction <= c.BaseTime+1 // else the server's clock was set back
 }
 
-// applyOlder handles a reported lease l that is older than the stored lease.
+// applyOlder handles a reported lease (l) that is older than the stored lease (lease). If both have the same client at the same place, they are
+// merged. Otherwise the stored lease stays, and is marked as in doubt.
 func (t *Table) applyOlder(l, lease *Lease) {
 	sameLevel := func(a, b Level) bool { return a.Link == b.Link && a.Peer == b.Peer && bytes.Equal(a.ID, b.ID) }
 	if bytes.Equal(l.DUID, lease.DUID) && l.Address == lease.Address && slices.EqualFunc(l.Levels, lease.Levels, sameLevel) {
@@ -79,7 +82,8 @@ func (t *Table) applyOlder(l, lease *Lease) {
 	t.doubts[l.Prefix], t.dirty[l.Prefix] = d, struct{}{}
 }
 
-// whyKept returns why a lease stays although the answers for its links lack it. It returns "" if an answer proves that the lease has ended.
+// whyKept returns the reason for keeping a lease that is missing from the answers for the given links. It returns "" if an answer proves that
+// the lease has ended.
 func (t *Table) whyKept(l *Lease, links []netip.Prefix) (why string) {
 	for _, p := range links {
 		switch lastAnswer := t.links[p].lastAnswer; {

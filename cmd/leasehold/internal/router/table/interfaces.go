@@ -9,13 +9,13 @@ import (
 // A router may have thousands of interfaces that come and go. So when one changes, only the prefixes that are routed to it, or wait for it,
 // are planned again.
 
-// port is an interface with the data that is needed to place leases. Its Addresses also include the addresses of its virtual routers
-// (VRRP), and those in lost.
+// port is a network interface, with the data that is needed to find the routes of leases. Its field Addresses also includes the addresses of its
+// virtual routers (VRRP), and the addresses in the field lost.
 type port struct {
 	Interface
-	customer bool           // it matches Config.Interfaces
-	lost     []netip.Prefix // addresses that the kernel has removed: see keepLostAddresses
-	wentDown bool           // it has had no address since it was down
+	customer bool           // customers may be behind this interface: its name matches Config.Interfaces
+	lost     []netip.Prefix // addresses that the kernel has removed, but that keepLostAddresses still assigns to this port
+	wentDown bool           // the interface is down, or has got no address since it was down
 }
 
 // ports is a set of indexes of interfaces.
@@ -84,8 +84,8 @@ func (t *Table) isCustomerInterface(name string) bool {
 	})
 }
 
-// effectiveIndex returns the index of the interface that i counts as. The interface of a virtual router counts as its parent, because it
-// exists only while this router is the master.
+// effectiveIndex returns the interface index to use for i. That is normally i's own index. For a virtual router (VRRP) on a customer interface,
+// it is the index of that parent, because the virtual interface exists only while this router is the master.
 func (t *Table) effectiveIndex(i *Interface) int {
 	if parent := t.reported[i.Parent]; parent != nil && t.isCustomerInterface(parent.Name) {
 		return parent.Index
@@ -134,8 +134,8 @@ func samePortState(a, b *port) bool {
 	return a.Name == b.Name && a.Up == b.Up && sameAddresses && slices.Equal(a.Peers, b.Peers)
 }
 
-// keepLostAddresses lets a port keep its old addresses while the interface is down, or has no other address. The kernel removes the
-// addresses when an interface goes down. Without this, if several interfaces share an address, the customers would be placed on an
+// keepLostAddresses copies to p the addresses of old that the kernel has removed, if the interface is down or has no other address. The kernel
+// removes all addresses when an interface goes down. If several interfaces share an address, the customers would otherwise be routed to another
 // interface that is still up.
 func (t *Table) keepLostAddresses(p, old *port) {
 	if old == nil || !p.customer || p.Up && len(p.Addresses) > 0 {
@@ -150,8 +150,8 @@ func (t *Table) keepLostAddresses(p, old *port) {
 	p.Addresses = slices.Concat(p.Addresses, p.lost)
 }
 
-// takeOverAddresses handles addresses that have moved to p. For each new address of p, it removes that link from the ports that have kept
-// it as lost.
+// takeOverAddresses handles addresses that have moved from another interface to p. If p has a new address on a link, the other ports drop their
+// lost addresses on that link.
 func (t *Table) takeOverAddresses(p, old *port) {
 	for _, a := range p.Addresses {
 		if old != nil && slices.Contains(old.Addresses, a) {
@@ -202,7 +202,7 @@ func (t *Table) indexPort(p *port, add bool) {
 	}
 }
 
-// indexOwnAddress adds an address to the indexes of all interfaces, including the uplinks, or removes it.
+// indexOwnAddress adds an interface's address to the lookup tables that cover all interfaces, including the uplinks. If add is false, it removes the address.
 func (t *Table) indexOwnAddress(a netip.Prefix, index int, add bool) {
 	link, had := a.Masked(), len(t.ownLinks[a.Masked()]) > 0
 	t.own.update(a.Addr(), index, add)
@@ -218,7 +218,7 @@ func (t *Table) indexOwnAddress(a netip.Prefix, index int, add bool) {
 	}
 }
 
-// indexCustomerAddress adds an address to the indexes of the customer interfaces, or removes it.
+// indexCustomerAddress adds an interface's address to the lookup tables that cover only the customer interfaces. If add is false, it removes the address.
 func (t *Table) indexCustomerAddress(a netip.Prefix, index int, add bool) {
 	t.byAddress.update(a.Addr(), index, add)
 	if t.onLink.update(a.Masked(), index, add); len(t.onLink[a.Masked()]) == 2 {

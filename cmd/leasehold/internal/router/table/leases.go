@@ -55,7 +55,8 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (u
 	return unlocated
 }
 
-// inheritFrom completes a reported lease with data from the same client's previous lease. age and valid come from the report, in seconds.
+// inheritFrom completes the reported lease l with data from old, the same client's previous lease. age is the reported time since the last
+// transaction, and valid is the reported valid lifetime, both in seconds.
 func (l *Lease) inheritFrom(old *Lease, age, valid uint32) {
 	if isOverdue(old.Lifetime, age, valid) {
 		l.Lifetime, l.Overdue = old.Lifetime, true
@@ -67,9 +68,9 @@ func (l *Lease) inheritFrom(old *Lease, age, valid uint32) {
 	}
 }
 
-// isOverdue reports whether a server has moved the end of a lease without a transaction. All times are in seconds. Then age is greater than
-// valid, and their sum is greater than the lifetime that was first reported. The slack ignores the moment that a server needs to end a
-// lease.
+// isOverdue reports whether a server has extended a lease although the client has not renewed it. lifetime is the lifetime that was first
+// reported, age is the time since the last transaction, and valid is the remaining lifetime, all in seconds. In an overdue lease, age is greater
+// than valid, and their sum is greater than lifetime. One second of slack allows for the time that a server needs to end a lease.
 func isOverdue(lifetime, age, valid uint32) bool {
 	const slack = 1
 	return lifetime > 0 && int64(age) > int64(valid)+slack && int64(age)+int64(valid) > int64(lifetime)+slack
@@ -126,7 +127,8 @@ func (t *Table) locateClient(c *requestor.Client, asked netip.Prefix, now time.T
 	return l
 }
 
-// applyAddress updates the leases whose next hop is the address. Their packets must not go to the next client that gets this address.
+// applyAddress handles a reported address that is the next hop of stored leases. It extends the address, or removes it from these leases if it
+// has ended or has a new client. Packets for a prefix must not go to the next client that gets the address.
 func (t *Table) applyAddress(duid []byte, a requestor.Address, now time.Time) {
 	for _, p := range slices.Clone(t.byNextHop[a.Address]) {
 		l := *t.leases[p]

@@ -9,18 +9,19 @@ import (
 	"github.com/gaissmai/bart"
 )
 
-// link is a link that the router asks for. It stays while it has leases, also when its interface is down (RFC 8987 S-2).
+// link is a link whose leases the router queries. It is kept as long as it has leases, even if its interface is down (RFC 8987 S-2).
 type link struct {
 	address    netip.Addr // the link-address to use in queries
-	further    bool       // it is in Config.Further
-	interfaces int        // how many addresses of interfaces are on it
-	answered   uint32     // the last round in which a server has reported all its clients
-	asked      uint32     // the last round that has asked for it
-	shared     bool       // several interfaces have been on it at once
-	lastAnswer evidence   // from the link's newest answer
+	further    bool       // the link is behind another relay (Config.Further)
+	interfaces int        // how many addresses the router's customer interfaces have on this link
+	answered   uint32     // the last round in which a server reported all clients of this link
+	asked      uint32     // the last round in which this link was queried
+	shared     bool       // several interfaces have been on this link at the same time
+	lastAnswer evidence   // the transaction times in the newest answer for this link
 }
 
-// linkOf returns the link of an interface's address. It is at most a /64, because a server may divide a larger prefix into several links.
+// linkOf returns the link that an interface's address is on. A prefix shorter than /64 is narrowed to /64, because a server may divide a larger
+// prefix into several links.
 func linkOf(address netip.Prefix) netip.Prefix {
 	return netip.PrefixFrom(address.Addr(), max(address.Bits(), 64))
 }

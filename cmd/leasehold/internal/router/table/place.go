@@ -10,23 +10,24 @@ import (
 )
 
 const (
-	// shortestPrefix is the fewest bits that a delegated prefix can have. A wrong lease must not take over the default route.
+	// shortestPrefix is the minimum length of a delegated prefix, in bits. It keeps a wrong lease from taking over the default route.
 	shortestPrefix = 16
 	// sessionSlack is the tolerance when the age of a session is compared with the age of its lease.
 	sessionSlack   = 5 * time.Second
 	dependencyBits = 64
 )
 
-// placement is the route of a lease, or why it has none.
+// placement is the result of finding ("placing") the route for a lease. It has the route, or the reason why there is no route.
 type placement struct {
 	route        Route
 	why          string
-	unsure       bool          // the lease cannot be placed, but nothing shows that the customer has moved
-	last         Route         // if unsure: the previous route, even while its interface is down
-	dependencies [2]dependency // the lease is placed again when one of these changes
+	unsure       bool          // the interface or next hop cannot be found, but nothing shows that the customer has moved
+	last         Route         // the previous route, set only if unsure is true; it is remembered while its interface is down
+	dependencies [2]dependency // when one of these dependencies changes, the lease is placed again
 }
 
-// dependency is what a placement depends on: the interface with a name, or the interfaces on a link. The zero value means any interface.
+// dependency names the interfaces whose change can alter a placement: either one interface by name, or all interfaces on a link. The zero value
+// means any interface.
 type dependency struct {
 	name string
 	link netip.Prefix
@@ -87,10 +88,10 @@ func (t *Table) place(l *Lease) placement {
 	return t.routeOn(l, l.Levels[own].Peer, i)
 }
 
-// ownLevel returns the index of the level of relay data that this router's relay, or its partner, may have written. A customer can forge
-// any level inside that one, and the customers of other routers can forge a level that looks like this router's. So ownLevel takes the
-// outermost level, but skips the levels of upstream relays. An upstream relay is counted in Config.Upstream, or has the address of an
-// uplink as its peer.
+// ownLevel returns the index of the relay data level that this router's relay, or its partner's relay, may have written. Inner levels cannot be
+// trusted: a customer can forge them, and another router's customer can forge a level that looks like this router's. So ownLevel takes the
+// outermost level that is not from an upstream relay. A level is from an upstream relay if its index is below Config.Upstream, or if its
+// peer-address is the address of an uplink.
 func (t *Table) ownLevel(levels []Level) (own int) {
 	for ; own < len(levels)-1 && len(t.byAddress[levels[own].Link]) == 0; own++ {
 		if own >= t.config.Upstream && !t.isUplink(levels[own].Peer) {
@@ -106,9 +107,9 @@ func (t *Table) isUplink(a netip.Addr) bool {
 	return len(t.own[a]) > 0 && (len(t.byAddress[a]) == 0 || slices.Contains(t.config.Interfaces, "*"))
 }
 
-// ingressPort returns the interface on which the client's message arrived. If that is unknown, it returns nil and a placement with the
-// reason. inner is the link-address of a relay behind this router's relay, if there is one. An Interface-Id may be a number from before a
-// restart, so it counts only if the configuration maps it to an interface.
+// ingressPort returns the interface on which the client's message arrived. If that interface is unknown, it returns nil and a placement with the
+// reason. inner is the link-address of a relay behind this router's relay, if there is one. An Interface-Id is used only if the configuration
+// maps it to an interface, because it may be an outdated number from before a restart.
 func (t *Table) ingressPort(level Level, inner netip.Addr) (*port, placement) {
 	at, fit := level.Link, t.byAddress[level.Link]
 	viaPartner := len(fit) == 0
@@ -158,8 +159,8 @@ func (p *port) isOn(a netip.Addr) bool {
 	return slices.ContainsFunc(p.Addresses, func(link netip.Prefix) bool { return link.Contains(a) })
 }
 
-// singlePort returns the only interface in on, which has the interfaces on the link of a. If there are none or several, it returns nil and
-// a placement with the reason.
+// singlePort chooses the interface for the address a. The argument on is the set of interfaces on a's link. If the set has exactly one
+// interface, singlePort returns it. Otherwise it returns nil and a placement with the reason.
 func (t *Table) singlePort(on ports, a netip.Addr) (*port, placement) {
 	const advice = "on the link of %v, and no Interface-Id says which is meant (see interface_ids)"
 	if len(on) > 2 {
@@ -174,7 +175,8 @@ func (t *Table) singlePort(on ports, a netip.Addr) (*port, placement) {
 	return nil, unknownPlace(linkDependency(a), "no interface is on the link of %v", a)
 }
 
-// routeOn returns the route of a lease to a next hop, unless that would send its packets to somebody else.
+// routeOn returns a placement that routes the lease's prefix to the next hop via, on interface i. If that route is unusable, or could send
+// packets to the wrong receiver, the placement has only the reason.
 func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 	c := dependency{name: i.Name}
 	switch {
@@ -201,8 +203,8 @@ func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 	return placement{route: Route{Prefix: l.Prefix, Via: via, Index: i.Index, Metric: t.config.Metric}, dependencies: [2]dependency{c, c}}
 }
 
-// hasMoved reports whether the new lease l proves that the route of the old lease is wrong. Relay data from behind the router's relay
-// proves nothing if it cannot be placed: anybody can send such data, even with another customer's DUID.
+// hasMoved reports whether the new lease l proves that the route of the old lease is wrong. If l came through a further relay and its interface
+// cannot be found, l proves nothing. Anybody can send such relay data, even with another customer's DUID.
 func (t *Table) hasMoved(old, l *Lease) bool {
 	switch {
 	case old.adopted == nil && !bytes.Equal(old.DUID, l.DUID):

@@ -29,7 +29,7 @@ func (t *Table) SetRoutes(routes []Route) {
 	t.replanAll()
 }
 
-// setInstalled records the kernel's route for a prefix. The zero Route means that there is none.
+// setInstalled records the kernel's route for a prefix. The zero Route means that the kernel has no route for it.
 func (t *Table) setInstalled(p netip.Prefix, r Route) {
 	t.routesOn.update(t.installed[p].Index, p, false)
 	if delete(t.installed, p); r != (Route{}) {
@@ -38,7 +38,7 @@ func (t *Table) setInstalled(p netip.Prefix, r Route) {
 	}
 }
 
-// forgetRoutes notes that the kernel has dropped the routes of an interface, which it may do without a notification.
+// forgetRoutes records that the kernel has dropped all routes of an interface. The kernel may do that without a notification.
 func (t *Table) forgetRoutes(index int) {
 	for p := range t.routesOn[index] {
 		t.setInstalled(p, Route{})
@@ -46,20 +46,20 @@ func (t *Table) forgetRoutes(index int) {
 	}
 }
 
-// replanRoutesOn marks the routes of some interfaces for the next Plan.
+// replanRoutesOn marks all routes on the given interfaces, so that the next Plan computes them again.
 func (t *Table) replanRoutesOn(interfaces ports) {
 	for index := range interfaces {
 		maps.Copy(t.dirty, t.routesOn[index])
 	}
 }
 
-// replanWaiting marks the leases whose problem depends on c for the next Plan.
+// replanWaiting marks the prefixes that have a problem with the dependency c, so that the next Plan computes their routes again.
 func (t *Table) replanWaiting(c dependency) {
 	maps.Copy(t.dirty, t.waiting[c])
 	delete(t.waiting, c)
 }
 
-// replanAll marks every prefix for the next Plan.
+// replanAll marks every prefix, so that the next Plan computes all routes again.
 func (t *Table) replanAll() {
 	for p := range t.leases {
 		t.dirty[p] = struct{}{}
@@ -105,7 +105,8 @@ func (t *Table) Plan() (changes []Change, problems []Problem) {
 	return append(changes, removals...), problems // a prefix that was divided or joined is never without a route
 }
 
-// decideRoute returns the route that a prefix should have. A lease that can no longer be placed keeps its route, unless its customer has moved.
+// decideRoute returns the route that a prefix should have. If the lease's interface or next hop can no longer be found, the prefix keeps its
+// previous route, unless the customer has moved.
 func (t *Table) decideRoute(p netip.Prefix) placement {
 	l := t.leases[p]
 	if l == nil {
@@ -123,7 +124,8 @@ func (t *Table) decideRoute(p netip.Prefix) placement {
 	return x
 }
 
-// recordProblem stores the result of decideRoute, and reports whether it is a new problem.
+// recordProblem stores the placement x as the problem of prefix p, or clears that problem if x has none. It returns true if the problem is new
+// or has changed.
 func (t *Table) recordProblem(p netip.Prefix, x placement) bool {
 	old, had := t.problems[p]
 	if had {

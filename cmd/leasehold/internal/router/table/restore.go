@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// adoptionGrace is how long a kernel route stays unconfirmed if the state file says that its lease has ended. The lease may have been
-// renewed.
+// adoptionGrace is how long a kernel route is kept after the start, if the state file says that its lease has ended. The lease may have been
+// renewed, and a server can confirm that in this time.
 const adoptionGrace = time.Minute
 
 // Restore is called once, after Update and SetRoutes, with the leases of the state file. The kernel's routes may be newer than

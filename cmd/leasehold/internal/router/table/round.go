@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// A round asks for each link once. Leases that its answers do not have are removed only at its end, so that the route of a customer who has
-// moved to another link changes in one step. evidence.go decides whether such a lease has ended.
+// A round queries each link once. Leases that are missing from the answers are removed only at the end of the round. So if a customer has moved
+// to another link, the route changes in one step. evidence.go decides whether a missing lease has ended.
 
 // BeginRound returns the links to query, each with the link-address for its query. Links that an aborted round has left out come first.
 func (t *Table) BeginRound() []netip.Prefix {
@@ -43,8 +43,8 @@ func (t *Table) Asking(link netip.Prefix) {
 // Answered records that Apply has received all clients of a link in this round. It is not called for a link that the server does not know.
 func (t *Table) Answered(link netip.Prefix) { t.links[link.Masked()].answered = t.round }
 
-// EndRound removes the leases that the answers of this round show to have ended. The other missing ones become problems. complete says
-// that a link was answered, and no query has failed.
+// EndRound removes the leases that have ended according to this round's answers. Other leases that are missing from the answers become problems.
+// complete is true if at least one link was answered, and no query has failed.
 func (t *Table) EndRound(complete bool) {
 	for p, links := range t.missingLeases(complete) {
 		d := t.doubts[p]
@@ -78,7 +78,8 @@ func (t *Table) Missing(complete bool) map[netip.Prefix]uint32 {
 	return out
 }
 
-// ApplyChange takes a client that has changed since a time of Missing. What it says about a missing lease is newer than that lease.
+// ApplyChange applies a client from a query for changes since a time that Missing has returned. Such data about a missing lease is newer than
+// the stored lease.
 func (t *Table) ApplyChange(c *requestor.Client) {
 	for _, reported := range c.Prefixes {
 		p := reported.Prefix.Masked()
@@ -96,14 +97,15 @@ func (t *Table) ApplyChange(c *requestor.Client) {
 // HasDoubts reports whether there is a lease that the servers do not confirm.
 func (t *Table) HasDoubts() bool { return len(t.doubts) > 0 }
 
-// missingLeases returns the leases that this round has not confirmed, each with the answered links that should have had it.
+// missingLeases returns the prefixes of the leases that this round has not confirmed. Each prefix maps to the answered links whose answers
+// should have contained the lease.
 func (t *Table) missingLeases(complete bool) map[netip.Prefix][]netip.Prefix {
 	if t.unreadableClients[""] {
 		return nil
 	}
 	answered := func(p netip.Prefix) bool { return t.links[p] != nil && t.links[p].answered == t.round }
 	// An adopted route may belong to any link of its interface, or to one behind it.
-	open := map[string]bool{} // interfaces with a further link that has no answer; "": any
+	open := map[string]bool{} // interfaces with a further link that has no answer; the key "" stands for all interfaces
 	for _, f := range t.config.Further {
 		open[f.Interface] = open[f.Interface] || !answered(f.Prefix.Masked())
 	}

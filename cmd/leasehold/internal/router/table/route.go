@@ -21,21 +21,21 @@ type Change struct{ Old, New Route }
 type Interface struct {
 	Index     int
 	Name      string
-	Up        bool           // administratively; it takes routes then, also without a carrier
+	Up        bool           // administratively up; the interface then accepts routes, even without a carrier
 	Addresses []netip.Prefix // its global IPv6 addresses, tentative ones too, each with the length of its on-link prefix
 	Peers     []netip.Addr   // the link-local addresses of the other end of a point-to-point interface
-	Session   bool           // it belongs to one session, as those of PPP do, so its name goes from customer to customer
-	Parent    int            // if it is a virtual router's (VRRP): the index of the interface below it
+	Session   bool           // the interface belongs to one session, as with PPP, so the next customer may get the same name
+	Parent    int            // for the interface of a virtual router (VRRP), the index of the underlying interface
 	PeerSince time.Time      // when it got its peer
 }
 
 // Update is what has changed in the kernel.
 type Update struct {
 	All        bool        // Interfaces has every interface, not only those that have changed
-	Interfaces []Interface // that are new, or have changed
+	Interfaces []Interface // the interfaces that are new or have changed
 	Removed    []int       // indexes of interfaces
 	WentDown   []int       // indexes of interfaces that have lost their routes; they may be up again
-	Deleted    []Route     // by the kernel or another program
+	Deleted    []Route     // the routes that the kernel or another program has deleted
 	ReadRoutes bool        // routes have changed in another way: call SetRoutes
 }
 

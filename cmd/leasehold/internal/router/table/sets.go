@@ -1,6 +1,6 @@
 package table
 
-// sets has a set of values for each key. It keeps no empty set.
+// sets maps each key to a set of values. A key is deleted when its set becomes empty.
 type sets[K, V comparable] map[K]map[V]struct{}
 
 // update adds a value to the set of a key, or removes it.

@@ -22,7 +22,7 @@ type Config struct {
 // FurtherLink is a link whose relay forwards to this router's relay.
 type FurtherLink struct {
 	Prefix    netip.Prefix
-	Interface string // the interface that leads to the relay; "": any
+	Interface string // the interface that leads to the relay; empty allows any interface
 }
 
 // Lease is a delegated prefix, and where its client is. The state file has it as JSON.
@@ -30,7 +30,7 @@ type Lease struct {
 	Prefix netip.Prefix `json:"prefix"`
 	DUID   []byte       `json:"duid"`
 	Link   netip.Prefix `json:"link"`             // the link whose answer contains the lease
-	Levels []Level      `json:"levels,omitempty"` // of its relay data, the outermost first
+	Levels []Level      `json:"levels,omitempty"` // the levels of the client's relay data, the outermost first
 	Until  time.Time    `json:"until"`
 
 	// Without Levels, the client's address on the link is the next hop.
@@ -47,7 +47,7 @@ type Lease struct {
 
 	transactionTime time.Time // the last transaction by this router's clock
 	round           uint32    // the round in which the lease was last reported
-	adopted         *Route    // the kernel had this route at the start, and no server has reported its lease yet
+	adopted         *Route    // the route that the kernel had at the start; set only until a server reports the lease
 }
 
 // Level is what one relay wrote about a client's message (RFC 8415 9).
@@ -57,8 +57,8 @@ type Level struct {
 	ID   []byte     `json:"interface_id,omitempty"`
 }
 
-// end returns when the lease stops giving a route. That is earlier than Until if the next hop's address ends first, because the address may
-// then go to another customer.
+// end returns the time at which the lease's route must be removed. That is Until, or earlier if the lease of the next hop's address ends first,
+// because another customer may then get that address.
 func (l *Lease) end() time.Time {
 	if l.Address.IsValid() && l.AddressUntil.Before(l.Until) {
 		return l.AddressUntil
@@ -76,7 +76,7 @@ type Table struct {
 	// interfaces.go
 	reported    map[int]*Interface
 	byName      map[string]int
-	virtual     sets[int, int] // the interfaces of virtual routers, by parent
+	virtual     sets[int, int] // the indexes of virtual routers' interfaces, by the index of their parent
 	ports       map[int]*port
 	byAddress   sets[netip.Addr, int]   // the customer interfaces, by address
 	onLink      sets[netip.Prefix, int] // the customer interfaces, by link
@@ -98,13 +98,13 @@ type Table struct {
 	leaseTree bart.Lite                     // the keys of leases
 	byNextHop map[netip.Addr][]netip.Prefix // the prefixes of each Lease.Address
 	previous  Lease                         // the last result of locateClient
-	firstEnd  time.Time                     // no lease ends earlier; zero: there is none
+	firstEnd  time.Time                     // no lease ends before this time; zero if no lease has an end
 	version   uint64
 	overdue   int // how many leases are overdue
 
 	// round.go
 	round             uint32
-	unreadableClients map[string]bool // DUIDs of clients that this round could not read; "": any
+	unreadableClients map[string]bool // DUIDs of clients that this round could not read; the key "" means an unknown client
 	doubts            map[netip.Prefix]doubt
 
 	// plan.go
@@ -114,7 +114,7 @@ type Table struct {
 	dirty     map[netip.Prefix]struct{}
 	moved     map[netip.Prefix]bool // prefixes whose customer has changed or moved since the last Plan
 	problems  map[netip.Prefix]placement
-	kept      int // how many problems still have a route
+	kept      int // how many prefixes in problems still have a route
 	waiting   sets[dependency, netip.Prefix]
 	refused   map[netip.Prefix]string
 }
