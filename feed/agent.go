@@ -49,8 +49,8 @@ type Agent struct {
 	clock  *clockCheck
 	family sourceFamily
 
-	hasInstance bool       // whether the operator has named the agent
-	server      ServerName // of the present epoch
+	hasInstance bool       // whether the operator has set Config.Instance
+	server      ServerName // the DHCP server's name in the current epoch
 
 	leftOut look.LeftOut // the leases that the cluster has refused
 
@@ -58,8 +58,8 @@ type Agent struct {
 
 	nodeIndex      int       // index in Config.Cluster of the address in use
 	failedSessions int       // number of sessions that have failed since the cluster last accepted everything
-	failingSince   time.Time // when the first of these sessions failed
-	causes         causes    // why these sessions failed
+	failingSince   time.Time // when the first session counted in failedSessions failed
+	causes         causes    // the last error of each node since failingSince
 }
 
 // New returns an agent that sends the changes of source to the cluster. It starts nothing. The error wraps ErrConfig.
@@ -153,8 +153,8 @@ func (a *Agent) deliver(ctx context.Context, w *window, epoch uint64) error {
 	}
 }
 
-// awaitUpgrade waits after a session with a cluster that does not support IPv4. It returns nil if the next session is to start. The changes stay
-// in the window.
+// awaitUpgrade handles a cluster that does not support IPv4. A command that runs once gets ErrNeedsUpgrade. A long-running agent selects the next node,
+// and keeps the changes in the window. A nil result means that the next session can start.
 func (a *Agent) awaitUpgrade(ctx context.Context, epoch uint64) error {
 	if ingestv1.OfCommand(epoch) {
 		return ErrNeedsUpgrade

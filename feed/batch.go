@@ -32,8 +32,7 @@ const (
 	fieldEndLost       = 4 // ResyncEnd.lost
 )
 
-// The octets that are counted for each batch in addition to its body. wireOverhead covers headers and framing. memoryOverhead also covers
-// bookkeeping.
+// These overheads, in octets, are added to the size of each batch's body. wireOverhead covers headers and framing. memoryOverhead also covers bookkeeping.
 const (
 	wireOverhead   = 64
 	memoryOverhead = 256
@@ -74,7 +73,7 @@ func (t *tally) count(c *ingestv1.Change) {
 	}
 }
 
-// wireSize returns the octets that count against the limit for batches in flight. memorySize returns those that count against
+// wireSize returns the batch's size in octets, as counted against the limit for batches in flight. memorySize returns the size as counted against
 // Config.MaxPending.
 func (b *batch) wireSize() int   { return b.body.Len() + wireOverhead }
 func (b *batch) memorySize() int { return b.body.Len() + memoryOverhead }

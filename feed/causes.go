@@ -2,7 +2,7 @@ package feed
 
 import "strings"
 
-// causes has the last error of each address, in the order of Config.Cluster; nil for an address that was not tried.
+// causes holds the last error of each node, in the order of Config.Cluster. The entry is nil for a node that was not tried.
 type causes []error
 
 // Error returns one line for each address that has failed, without the prefixes of gRPC.
@@ -26,7 +26,7 @@ func (c causes) Unwrap() (out []error) {
 	return out
 }
 
-// gRPC gives the errors below no type, so they are recognized by their texts, and only here.
+// The functions below recognize gRPC errors by their text, because these errors have no type of their own. No other file depends on these texts.
 
 // isNotGRPC reports whether the peer did not answer as a gRPC server does.
 func isNotGRPC(err error) bool { return strings.Contains(err.Error(), "error reading server preface") }

@@ -22,7 +22,7 @@ var (
 	ErrNeedsUpgrade = errors.New(ingestv1.NeedsUpgrade)
 )
 
-// errNewHandshake ends a session that began before the source was known to be IPv4. The next session asks whether the cluster supports IPv4.
+// errNewHandshake ends a session when the source turns out to be IPv4 after the handshake. The next session asks whether the cluster supports IPv4.
 var errNewHandshake = errors.New("the source is IPv4")
 
 // sourceFamily is the address family of an agent's source. The first resync or change that has a family sets it permanently.
@@ -31,7 +31,8 @@ type sourceFamily struct{ value atomic.Int32 }
 func (f *sourceFamily) get() ingestv1.Family { return ingestv1.Family(f.value.Load()) }
 func (f *sourceFamily) ipv4() bool           { return f.get() == ingestv1.Family_FAMILY_IPV4 }
 
-// claim records the family of a resync or a change, which may be unspecified. The error wraps ErrOtherFamily.
+// claim sets the source's family, if none is set yet. It ignores FAMILY_UNSPECIFIED. If the source already has the other family, claim returns an error
+// that wraps ErrOtherFamily.
 func (f *sourceFamily) claim(family ingestv1.Family) error {
 	switch had := f.get(); {
 	case family == had || family == ingestv1.Family_FAMILY_UNSPECIFIED:

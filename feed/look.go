@@ -14,8 +14,8 @@ import (
 // Looker is a Source that can prove that it has sent all leases of its server. The cluster needs this proof to answer "no lease" in DHCPv4,
 // and to end a lease by the clock.
 //
-// A Source without the method Look is taken at its word: whatever it has flushed counts as all that its server has, unless Condition.Away is
-// set. That is right only for a source that flushes each lease before the client gets it.
+// If a Source has no method Look, the agent assumes that the source has flushed all leases of its server, unless Condition.Away is set. That is right only
+// for a source that flushes each lease before the client gets it.
 type Looker interface {
 	Source
 	// Look looks at the server, and returns when everything that it has found was passed to the Sink of Run and flushed. DHCPv4 queries wait
@@ -47,8 +47,8 @@ type Proof struct {
 	LeftOut []netip.Prefix
 }
 
-// Look calls the method Look of the source. For a source that is no Looker it returns what that interface describes. A wrapper around a
-// Source uses it for its own method Look.
+// Look calls the method Look of the source. If the source is not a Looker, Look returns a proof for the current time, or the zero Proof while
+// Condition.Away is set. A wrapper around a Source uses it for its own method Look.
 func Look(ctx context.Context, source Source, request *ingestv1.Look) Proof {
 	if l, ok := source.(Looker); ok {
 		return l.Look(ctx, request)
@@ -87,7 +87,7 @@ func (s *session) answerLooks(ctx context.Context) {
 	}
 }
 
-// look makes the source look at its server, and waits until the cluster has acknowledged what it found.
+// look asks the source to check its server for new leases. It waits until the cluster has acknowledged these leases, and returns the answer for the node.
 func (s *session) look(ctx context.Context, request *ingestv1.Look) *ingestv1.Looked {
 	a, asked := s.agent, time.Now()
 	if !a.status.hasResynced() {
@@ -129,7 +129,7 @@ func (a *Agent) leaveOut(c *ingestv1.Change) {
 	}
 }
 
-// prefixOf returns the address or prefix of a lease or an end; the zero prefix if it has none.
+// prefixOf returns the address or prefix that the change c is about. It returns the zero prefix if c is neither a lease nor the end of a lease.
 func prefixOf(c *ingestv1.Change) netip.Prefix {
 	var six interface {
 		GetKind() ingestv1.Kind

@@ -35,8 +35,8 @@ func CheckMount(path string) error {
 // mountEscapes decodes the escapes in the paths of mountinfo.
 var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
-// mountedAlone reports whether a file is a mount point, by the text of mountinfo (proc(5)). A file that is mounted on itself, as by systemd's
-// ReadOnlyPaths, is not alone: that mount follows the file when it is renamed.
+// mountedAlone reports whether the file itself is a mount point. mountinfo is the text of /proc/self/mountinfo (proc(5)). The result is false for a file
+// that is mounted on itself, as by systemd's ReadOnlyPaths, because such a mount follows the file when it is renamed.
 func mountedAlone(mountinfo, file string) bool {
 	var mounted, below string // device and path of the mounted file, and of the file that the mount hides
 	deepest := ""

@@ -28,10 +28,11 @@ func NameServer(ctx context.Context, source Source) ServerName {
 	return ServerName{}
 }
 
-// errRenamed ends an epoch, because the cluster knows all resyncs of an epoch under one name.
+// errRenamed ends the epoch when the DHCP server's name changes. A new epoch is needed, because the cluster uses one name for all resyncs of an epoch.
 var errRenamed = errors.New("the DHCP server's name or its partners have changed, or have become known")
 
-// nameServer returns the name for the Hello.
+// nameServer returns the DHCP server's name for the Hello message. If the server has a name and the operator has set Config.Instance, Config.Instance
+// replaces that name.
 func (a *Agent) nameServer(ctx context.Context) ServerName {
 	n := NameServer(ctx, a.source)
 	if a.hasInstance && n.Name != "" { // a name that the operator has chosen is as lasting as the server's

@@ -81,8 +81,8 @@ func (o *outageLog) logNeedsUpgrade(log *slog.Logger, now time.Time) {
 	}
 }
 
-// end ends the outage, and logs that if the outage was logged. It is called when a node acknowledges a batch, or accepts the session while no
-// batch is pending.
+// end records that the outage is over. If the outage was logged, its end is logged too. end is called when a node acknowledges a batch, or accepts the
+// session while no batch is pending.
 func (o *outageLog) end(log *slog.Logger, node string, w *window, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -83,7 +83,7 @@ func (w *window) remove(at, change int) (removed *ingestv1.Change) {
 	return removed
 }
 
-// replace replaces the batch at the index at with others. The session must have ended.
+// replace removes the batch at the index at, and inserts the batches in others in its place. No session may be running.
 func (w *window) replace(at int, others ...*batch) {
 	old := w.pending[at]
 	w.octets -= old.memorySize()

@@ -35,7 +35,7 @@ func (a *Agent) Reasons() []string { return a.status.reasons() }
 // noticed within a second.
 func (a *Agent) ReadinessChanged() <-chan struct{} { return a.status.watch() }
 
-// condition returns the source's condition; it is zero for a source that is no Reporter.
+// condition returns the source's condition, or the zero value if the source does not implement Reporter.
 func (a *Agent) condition() Condition {
 	if r, ok := a.source.(Reporter); ok {
 		return r.Condition()

@@ -38,7 +38,7 @@ type session struct {
 	node   string // the node's address
 
 	looks  chan *ingestv1.Look   // capacity 1: the node's request for a look
-	looked chan *ingestv1.Looked // capacity 1: the answer to send
+	looked chan *ingestv1.Looked // capacity 1: passes the result of a look to the sending goroutine
 
 	welcomed bool // whether the node has accepted the session
 	ipv4     bool // whether the session was opened for an IPv4 source
@@ -159,8 +159,8 @@ func (s *session) recordAck(done tally, ack *ingestv1.Ack) {
 	}
 }
 
-// send sends the batches of the window until all are acknowledged, and then closes the sending side. It reads answered only to learn that the
-// receiver has ended, and puts the error back.
+// send sends the batches of the window until all are acknowledged, and then closes the sending side. The channel answered carries the result of the
+// receiving goroutine. If send reads that result, it puts the result back for the caller and returns.
 func (s *session) send(ctx context.Context, answered chan error) error {
 	signal(s.agent.status.due)
 	for {

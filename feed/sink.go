@@ -20,8 +20,8 @@ import (
 // errTooLarge is the reason for refusing a change that is larger than MaxBatchOctets.
 var errTooLarge = errors.New("too large for a batch")
 
-// bufferPool reuses the buffers of acknowledged batches. It is their mem.BufferPool, so a buffer returns only when neither the window nor gRPC
-// needs it.
+// bufferPool reuses the buffers of acknowledged batches. It implements mem.BufferPool, so a buffer returns to the pool only when neither the window nor
+// gRPC needs the buffer.
 type bufferPool struct {
 	octets int
 	pool   sync.Pool
@@ -46,8 +46,8 @@ func (p *bufferPool) Put(b *[]byte) {
 	}
 }
 
-// The optional methods of a Sink. Sink is released and cannot grow, so they are found by type assertion. A wrapper around a sink hides each
-// method that it does not forward.
+// These interfaces are the optional methods of a Sink. Sink is a released API and cannot get new methods, so callers find these methods by type assertion.
+// A wrapper around a sink hides each method that it does not forward.
 type (
 	resyncSink interface {
 		BeginStatement(ctx context.Context, s Statement) error
@@ -72,15 +72,15 @@ type sink struct {
 	now             func() time.Time
 	onRefused       func(c *ingestv1.Change, err error)
 	onChanges       func(at time.Time) // called for each batch of changes
-	onLeaseChanges  func()             // called for each batch with leases that is no part of a resync; nil: none, in tests
+	onLeaseChanges  func()             // called for each batch that has leases or ends and is not part of a resync; may be nil in tests
 	expectCalled    bool
-	clock           *clockCheck // nil: none, in tests
+	clock           *clockCheck // detects that a clock was set; may be nil in tests
 	family          *sourceFamily
 	onSourceFailure func()        // called when the source has failed and will be restarted
 	onNoResync      func()        // called when the source announces that it makes no resync
-	leftOut         *look.LeftOut // nil: none, in tests
+	leftOut         *look.LeftOut // the leases that the cluster has refused; may be nil in tests
 
-	checkName func() error // ends the epoch if the server's name has changed; nil: none, in tests
+	checkName func() error // ends the epoch if the server's name has changed; may be nil in tests
 
 	body       *[]byte   // the batch being filled; nil before its first change
 	taken      time.Time // the reference time of the ages in the current batch
@@ -88,10 +88,10 @@ type sink struct {
 	takenIsSet bool // whether taken is valid for the next change
 
 	resync      Statement // the description of the newest resync
-	oldest      *int64    // see DataSince; nil: not known
+	oldest      *int64    // time of the server's oldest transaction, from DataSince; nil if unknown
 	familyErr   error     // set if the source has sent a change of the other family; the current resync must then not end
 	resyncing   bool
-	trustsClock bool // whether the current resync may end missing leases only if no clock was set
+	trustsClock bool // whether the current resync relies on the clocks; if a clock is set meanwhile, the resync fails with errClockSet
 }
 
 // Expect begins the progress stage that counts acknowledged leases, with their expected number.

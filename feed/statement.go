@@ -112,8 +112,8 @@ func ClockSetForward(sink Sink) {
 // ClockSetForward notes that the clock of the source's DHCP server was set forward.
 func (s *sink) ClockSetForward() { s.clock.setForward() }
 
-// clockCheck detects that this machine's clock was set forward. Leases then only seem to have expired, also to a DHCP server on this machine. So
-// leases that a resync lacks must not end: the cluster keeps them until they expire by cluster time.
+// clockCheck detects that this machine's clock was set forward. After such a step, valid leases look expired, both to the agent and to a DHCP server on
+// this machine. So a resync must not end the leases that it lacks: the cluster keeps them until they expire by cluster time.
 //
 // The same applies when the clock is set back: it may have been ahead before this agent started, and the server may have dropped leases then.
 type clockCheck struct {
@@ -163,13 +163,13 @@ func (c *clockCheck) setForward() {
 	}
 }
 
-// beginDoubt begins the period in which leases may only seem to have expired. The caller holds mu.
+// beginDoubt starts the period after a clock step. In this period, valid leases may look expired. The caller holds mu.
 func (c *clockCheck) beginDoubt() {
 	const usual = 24 * time.Hour // the longest lifetime, while none is known
 	c.until = c.uptime() + cmp.Or(c.longest, usual)
 }
 
-// doubtful reports whether a resync may lack leases that only seem to have expired.
+// doubtful reports whether a clock was set recently. A resync may then lack valid leases, because they look expired.
 func (c *clockCheck) doubtful() bool {
 	if c == nil {
 		return false

@@ -23,12 +23,12 @@ type agentStatus struct {
 	dialedNode   string // the address of the node that the agent is connected to, or is trying to reach
 	sessionError string // why there is no session
 	resynced     bool   // whether a resync of the present epoch is acknowledged
-	noResync     bool   // whether the source makes no resync
-	behind       bool   // whether the source has failed since a resync was acknowledged
+	noResync     bool   // whether the source never sends resyncs, only changes
+	behind       bool   // whether the source has failed, and no resync was acknowledged since
 	lastChange   time.Time
 	lastResync   time.Time
 	firstResync  time.Time
-	sawChanges   bool      // whether the source has sent more than the leases of its first resync
+	sawChanges   bool      // whether the source has sent any change of a lease beyond its first resync
 	condition    Condition // the source's condition at the last poll
 	changed      chan struct{}
 
@@ -121,7 +121,7 @@ func (s *agentStatus) recordStored() {
 	s.sawChanges = s.sawChanges || !s.firstResync.IsZero()
 }
 
-// unchangedSince returns when the first resync ended, if the source has sent nothing new since; otherwise the zero time.
+// unchangedSince returns the time when the first resync ended. It returns the zero time if the source has sent anything new since then.
 func (s *agentStatus) unchangedSince() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -163,15 +163,15 @@ func (s *agentStatus) isBehind() bool {
 	return s.behind
 }
 
-// recordNoResync records that the source makes no resync, so looks must not wait for one.
+// recordNoResync records that the source makes no resync, so looks must not wait for a resync.
 func (s *agentStatus) recordNoResync() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.noResync = true
 }
 
-// hasResynced reports whether the cluster has acknowledged a resync of this epoch, and the source has not failed since. It is also true for a
-// source that makes none.
+// hasResynced reports whether the cluster has acknowledged a resync of this epoch, and the source has not failed since. The result is always true for a
+// source that never sends resyncs.
 func (s *agentStatus) hasResynced() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -17,7 +17,7 @@ var errProtocol = errors.New("answer out of order")
 //	acknowledged │ sent in this session │ not sent │
 //	        base ┘                 next ┘
 type window struct {
-	limit int // octets
+	limit int // the maximum memory size of all pending batches, in octets
 
 	mu             sync.Mutex
 	pending        []*batch
@@ -27,7 +27,7 @@ type window struct {
 	octets         int    // memory size of all pending batches
 	octetsInFlight int    // wire size of pending[:next]
 	maxInFlight    int    // the node's limit for octetsInFlight
-	suspects       int    // number of batches, from base on, that are sent one at a time to find the refused one
+	suspects       int    // number of batches at the start of pending that are sent one at a time, to find the batch that the node refuses
 	closed         bool   // whether the source has pushed its last batch
 
 	room  chan struct{} // capacity 1: signalled when octets has decreased
@@ -122,9 +122,9 @@ func (w *window) take() (*batch, uint64) {
 	return b, sequence
 }
 
-// resume starts a session with the values from the node's welcome: the last applied batch, and the limit for octets in flight. It returns the
-// tally of the batches that this acknowledges. The error wraps errEpochLost if applied is lower than an earlier acknowledgement, or higher
-// than any batch that was sent. The node's numbers then do not belong to this epoch.
+// resume prepares the window for a new session, with two values from the node's welcome. applied is the sequence number of the last batch that the cluster
+// has applied. allowed is the limit for octets in flight. resume removes the applied batches, and returns their tally. The error wraps errEpochLost if
+// applied is lower than an earlier acknowledgement, or higher than any batch that was sent. The node's numbers then do not belong to this epoch.
 func (w *window) resume(applied uint64, allowed int) (tally, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

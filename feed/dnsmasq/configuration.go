@@ -37,13 +37,14 @@ func (r *configReader) checkLeasePath(leases string) error {
 
 // configuration is the part of dnsmasq's configuration that a follower uses.
 type configuration struct {
-	read  *configReader // nil: not read
+	read  *configReader // the parsed configuration; nil if it was not read
 	links []binding.Link
-	known bool      // whether links has all links
-	retry time.Time // when the configuration is tried again; zero: the last read succeeded
+	known bool      // whether the list in links is complete
+	retry time.Time // when to read the configuration again after an error; zero if the last read succeeded
 }
 
-// checkConfig reads dnsmasq's configuration if it may have changed. Other links or a longer lease time make a resync due.
+// checkConfig reads dnsmasq's configuration if it may have changed. A resync becomes due if the links have changed, or if the longest lease time has
+// grown.
 func (f *follower) checkConfig() {
 	s, c := f.source, &f.config
 	if s.config.Config == "" {

@@ -114,12 +114,12 @@ func deliver(ctx context.Context, socket string, line []byte) error {
 type event struct {
 	lease lease
 	gone  bool // the lease has ended
-	added bool // the lease is new, so the event's relay data is authoritative
+	added bool // whether the lease is new; the event's relay data then replaces the known data
 	// remaining is the lease's remaining time, in seconds. It is 0 if the time is not reported or is infinite.
 	remaining int64
 }
 
-// hasRelayData reports whether the event shows where the client is. That is true for a new lease, and for an IPv4 renewal through a relay.
+// hasRelayData reports whether the event has current data about the client's relay. That is true for a new lease, and for an IPv4 renewal through a relay.
 func (e *event) hasRelayData() bool { return e.added || e.lease.info != "" }
 
 // ends reports whether the event is the end of the lease l. An event may arrive late, and refer to an earlier lease of the same client.

@@ -37,21 +37,21 @@ type follower struct {
 	config    configuration
 	linksSent bool // whether the cluster has got the family and the links
 
-	looks          look.Round[feed.Proof] // the requests that wait for a whole file
-	looksSince     time.Time              // when the oldest of these requests arrived
-	completeAt     time.Time              // start of the newest read that has certainly found all leases
-	leftOut        look.LeftOut           // the leases of the accepted file that cannot be read
+	looks          look.Round[feed.Proof] // the look requests that wait for a complete lease file
+	looksSince     time.Time              // when the oldest waiting look request arrived
+	completeAt     time.Time              // start time of the latest read that certainly found all leases
+	leftOut        look.LeftOut           // the leases whose lines in the accepted file cannot be parsed
 	acceptedReadAt time.Time              // when the accepted file was first read
-	unwritten      error                  // the result of checkEvents; it is kept until the file is written
+	unwritten      error                  // the error from checkEvents; it is kept until dnsmasq writes the lease file again
 
 	accepted        *content      // the contents that were accepted last
-	mayBeIncomplete bool          // whether the first accepted file was still being written, and none was accepted since
-	candidate       *content      // the contents that were read last; they are accepted if they do not change
+	mayBeIncomplete bool          // whether the only accepted file so far was read while dnsmasq was still writing it
+	candidate       *content      // the latest contents of the file; they are accepted if they stay unchanged for a moment
 	readAt          time.Time     // when the candidate was first read; without a candidate, when the accepted contents were read
-	waitingSince    time.Time     // when the first read began that is not accepted yet; zero: there is none
-	rereadDelay     time.Duration // delay until the file is read again; 0: at its next change
+	waitingSince    time.Time     // when the agent first read a change of the file that is not accepted yet; zero if there is no such change
+	rereadDelay     time.Duration // delay until the file is read again; 0 means to wait for the file's next change
 
-	// open keeps the accepted file open, so that no other file can get its inode number after it is removed; nil: none.
+	// open is the accepted file, or nil. The file stays open, so that no other file can get its inode number after it is removed.
 	open   *os.File
 	writes *filewatch.Writes // reports the writes to the accepted file
 }
@@ -91,7 +91,7 @@ func (f *follower) run(ctx context.Context) (err error) {
 	}
 }
 
-// openState opens the state file, Config.State. Leases that are known from an earlier Run take precedence over those in the file.
+// openState opens the state file, Config.State, and loads its leases. If an earlier Run already knows a lease, the state file does not replace that lease.
 func (f *follower) openState() {
 	k := f.source.known
 	if f.source.config.State == "" {
@@ -197,7 +197,7 @@ func (f *follower) handleEvent(ctx context.Context, d delivery) error {
 	return f.sendChanges(ctx, &all, d.received.UnixMilli())
 }
 
-// checkFile reads dnsmasq's lease file if it differs from the accepted one, and accepts it if it has not changed since the previous read.
+// checkFile reads dnsmasq's lease file if the file may have changed. It accepts the new contents when two reads in a row give the same result.
 func (f *follower) checkFile(ctx context.Context) error {
 	f.rereadDelay = 0
 	path := f.source.config.Leases
@@ -296,7 +296,7 @@ func (f *follower) acceptBusyFile(ctx context.Context, c *content) error {
 	return err
 }
 
-// acceptFile applies the contents of the lease file; whole means that the file is certainly complete.
+// acceptFile applies the contents of the lease file to the lease table, and sends the changes. whole is true if the file is certainly complete.
 func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error {
 	f.source.setProblem(leaseFile, nil)
 	parse := parseLine

@@ -24,15 +24,15 @@ import (
 type journal struct {
 	path          string
 	server        serverFacts
-	writtenServer serverFacts // the facts that the file already has
+	writtenServer serverFacts // the value of server that was last written to the journal file
 	file          *os.File
 	lines         int
 }
 
-// serverFacts are what the journal knows of dnsmasq itself.
+// serverFacts is the data about dnsmasq itself that the journal stores.
 type serverFacts struct {
 	duid     string
-	keptOpen bool // see writers
+	keptOpen bool // whether the agent has seen dnsmasq itself write the lease file: a copy of writers.keptOpen
 }
 
 // entry is a line of the journal.

@@ -15,17 +15,17 @@ import (
 type lease struct {
 	address     netip.Addr
 	kind        binding.Kind
-	duid        string // octets; of IPv4: see binding.AppendDUID4
+	duid        string // the raw octets of the DUID; for IPv4, the client key from binding.AppendDUID4
 	iaid        uint32
 	name        string     // empty: none
 	expires     int64      // seconds since 1970; 0: never
 	transaction int64      // time of the last transaction in seconds since 1970; may be an estimate
 	valid       uint32     // seconds
-	guessed     bool       // whether transaction is only the latest possible time
+	guessed     bool       // whether the real time is unknown, so that transaction holds the latest possible time
 	relay       netip.Addr // link-address of the relay; invalid when not known
 
-	clientID, info, vendor       string // of IPv4: the values of options 61, 82 and 60
-	infoFromFile, vendorFromFile bool   // whether the value is from the lease file; it then overrides the script's value, which may be truncated
+	clientID, info, vendor       string // IPv4 only: the values of options 61, 82 and 60
+	infoFromFile, vendorFromFile bool   // whether info or vendor is from the lease file; the script's value, which may be truncated, is then ignored
 }
 
 // copyScriptData copies from o the data that only dnsmasq's script reports.

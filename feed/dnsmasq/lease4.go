@@ -19,7 +19,7 @@ var (
 	errHardware = errors.New("not a hardware address")
 )
 
-// parseLine4 is parseLine for the leases of DHCPv4: expiry, hardware address, address, name or *, client-id or *.
+// parseLine4 is like parseLine, but parses a DHCPv4 lease. The fields are: expiry, hardware address, address, name or *, client-id or *.
 func parseLine4(line string) (l lease, ok bool, err error) {
 	fields := strings.Fields(line)
 	switch {
@@ -69,7 +69,7 @@ func (s *parsedFile) parseOptionLine(line []byte) {
 	s.leases[a] = l
 }
 
-// wholeSubOptions returns option 82 without a last sub-option that is cut short.
+// wholeSubOptions returns the value of option 82. If the last sub-option is truncated, it is removed.
 func wholeSubOptions(info []byte) []byte {
 	n := 0
 	for n+2 <= len(info) && n+2+int(info[n+1]) <= len(info) {
@@ -131,8 +131,8 @@ func (l *lease) parseEvent4(m *message) (err error) {
 	return l.setClient4(m.Args[1], m.Environment["DNSMASQ_CLIENT_ID"])
 }
 
-// asText returns a value of the script's environment if it is printable ASCII, and else nothing. dnsmasq cuts a value at its first zero, so
-// the binary remote-ids of many customers would be the same.
+// asText returns a value from the script's environment if the value is printable ASCII, and "" otherwise. dnsmasq truncates a value at its first zero
+// octet, so the binary remote-ids of many customers would look the same.
 func asText(value string) string {
 	if len(value) > math.MaxUint8 || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return ""

@@ -31,7 +31,8 @@ func (c *content) same(o *content) bool {
 	return c.modified.Equal(o.modified) && bytes.Equal(c.text, o.text)
 }
 
-// writeBlock divides the size of each part in which dnsmasq writes a large file: the C library's buffer has one or more such blocks.
+// writeBlock is a block size in octets. dnsmasq writes a large file in parts. The size of each part is that of the C library's buffer, which is a multiple
+// of writeBlock.
 const writeBlock = 1024
 
 // mayBeCut reports whether the file's size is typical for an unfinished write: zero, or a whole number of blocks. A slow disk or a busy
@@ -114,15 +115,15 @@ func (f *follower) closeFile() {
 
 // parsedFile is the parsed content of a lease file.
 type parsedFile struct {
-	leases   map[netip.Addr]lease     // of one family; transaction and valid are not set
+	leases   map[netip.Addr]lease     // the leases of one address family; their fields transaction and valid are not set
 	refused  map[netip.Addr]bool      // addresses of lines that cannot be used
-	unnamed  map[netip.Addr]LineError // leases without DUID: dnsmasq writes * when a client comes back whose lease it has lost
+	unnamed  map[netip.Addr]LineError // leases without a DUID; dnsmasq writes * if it has lost a client's lease and the client returns
 	problems []LineError              // File is not set in these errors
 	server   string                   // the server's DUID, as it is written
 	replaced bool                     // whether the file has replaced the previous one, or was copied over it; set by acceptFile
-	first    bool                     // whether it is the first whole file of a Run, so its writer is unknown; set by acceptFile
+	first    bool                     // whether this is the first complete file of a Run, so the agent did not see who wrote it; set by acceptFile
 	order    []netip.Addr             // the addresses in the order of the file
-	damage   int                      // how many lines are damaged so much that not even the address can be read
+	damage   int                      // number of lines in which not even the address can be read
 
 	// replaced4 means that an IPv4 file was replaced. Such a file has no DUID that would show a fresh start, and the previous file may have had
 	// leases that were never read. So dnsmasq may have lost leases, even if the new file lacks no known lease.

@@ -124,7 +124,7 @@ func (l *listener) handleConn(ctx context.Context, c net.Conn) {
 	}
 }
 
-// answer writes to dnsmasq's script whether its event was accepted. An error in writing is left to the script.
+// answer writes to dnsmasq's script whether its event was accepted. A write error is ignored, because the script notices the missing answer.
 func answer(c net.Conn, err error) {
 	text := answerOK
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// lookTimeout is how long a look waits for a file that dnsmasq is writing. After that it returns the last proof.
+// lookTimeout is how long a look waits while dnsmasq writes the lease file. After this time, the look uses the last complete read of the file.
 const lookTimeout = 300 * time.Millisecond
 
 // Look reads the lease file if it may have changed, and returns when its leases were sent: see feed.Looker. A file that may be half written
@@ -27,8 +27,8 @@ func (f *follower) takeLooks() {
 	f.looks = append(f.looks, f.source.looks.Begin()...)
 }
 
-// answerLooks answers the requests for a look, unless they wait for a file that is being written. The newest read began at the time began.
-// unwritten is the result of checkFormer.
+// answerLooks answers the pending look requests. While dnsmasq writes the file, the requests keep waiting, for at most lookTimeout. began is the start
+// time of the latest read. unwritten is the error from checkFormer.
 func (f *follower) answerLooks(began time.Time, unwritten error) {
 	s := f.source
 	if unwritten == nil {
@@ -53,7 +53,7 @@ func (f *follower) answerLooks(began time.Time, unwritten error) {
 	}
 }
 
-// lacks reports whether the lease of the event g is not in the file, or expires earlier there.
+// lacks reports whether the lease file is behind the event g: the file does not have the event's lease, or has an earlier expiry for it.
 func (k *leaseTable) lacks(g *pendingEvent) bool {
 	h, held := k.leases[g.event.lease.address]
 	return !held || h.expiresBefore(&g.event.lease)
@@ -63,7 +63,8 @@ func (k *leaseTable) lacks(g *pendingEvent) bool {
 // script. But the event may be late, and the lease may have ended meanwhile.
 const eventTimeout = 2 * time.Second
 
-// checkEvents returns an error if dnsmasq's script has reported a lease, and the lease file lacks it and was not written since.
+// checkEvents detects that dnsmasq does not write the lease file. It returns an error if the file still lacks a lease eventTimeout after dnsmasq's script
+// reported the lease, and the file has not changed since that report.
 func (f *follower) checkEvents(now time.Time) error {
 	k := f.source.known
 	if f.accepted == nil || f.candidate != nil || f.unwritten != nil {
@@ -79,7 +80,7 @@ func (f *follower) checkEvents(now time.Time) error {
 	return nil
 }
 
-// leaveOut replaces f.leftOut with the leases of the unusable lines of the new lease file.
+// leaveOut records which leases cannot be sent, because their lines in the new lease file are unusable. It replaces the contents of f.leftOut.
 func (f *follower) leaveOut(problems []LineError) {
 	f.leftOut.Clear()
 	var why error

@@ -47,15 +47,15 @@ func (k *leaseTable) mayHaveLostLeases(s *parsedFile, now int64) bool {
 	return s.first || k.order == nil || lacksNewest || k.missingAtEdges(s) > 1
 }
 
-// displaces reports whether l gives the address of the lease known to another client with an earlier expiry, although known is active and was
-// not released. Usually that client had the address before, and the file is an older version.
+// displaces reports whether the lease l replaces the lease known in a suspicious way: l has another client and an earlier expiry, although known is still
+// active and was not released. Usually the client of l had the address earlier, and the file is an old version.
 func (k *leaseTable) displaces(l, known *lease, now int64) bool {
 	return !l.sameClient(known) && l.expiresBefore(known) && known.activeAt(now) && !k.released(known)
 }
 
-// newestUnchanged returns the grant time of the newest lease that is unchanged in the file. The file is at least that new. So if an older
-// lease now expires earlier, its client has renewed it and got a shorter lifetime. If a newer lease expires earlier, the file may be an old
-// version.
+// newestUnchanged returns the grant time of the newest lease that is unchanged in the file. The file was written at that time or later. The caller uses
+// this time to judge a lease whose expiry has become earlier. If that lease was granted before this time, its client has renewed it with a shorter
+// lifetime. Otherwise the file may be an old version.
 func (k *leaseTable) newestUnchanged(s *parsedFile) (given int64) {
 	for a, h := range k.leases {
 		if n, there := s.leases[a]; there && !h.guessed && n.expires == h.expires && n.sameClient(&h) {
@@ -65,17 +65,18 @@ func (k *leaseTable) newestUnchanged(s *parsedFile) (given int64) {
 	return given
 }
 
-// endsBefore reports whether a client's lease in dnsmasq's file ends earlier than the known one.
+// endsBefore reports whether l and known belong to the same client, and l expires earlier than known.
 func (l *lease) endsBefore(known *lease) bool {
 	return l.sameClient(known) && l.expiresBefore(known)
 }
 
-// expiresBefore reports whether the lease runs out earlier than another; 0 is never.
+// expiresBefore reports whether l expires earlier than other. An expiry of 0 means never.
 func (l *lease) expiresBefore(other *lease) bool {
 	return l.expires != 0 && (other.expires == 0 || l.expires < other.expires)
 }
 
-// dateBefore sets the grant time of a lease from an old file to a time before that of known. The cluster then keeps the expiry of known.
+// dateBefore sets the grant time of l, a lease from an old file, to a time before the grant of the lease known. The cluster then treats l as the older
+// lease, and keeps the expiry of known.
 func (l *lease) dateBefore(known *lease) {
 	given := l.expires - int64(known.valid) // assumes the same lifetime
 	if known.expires == 0 {

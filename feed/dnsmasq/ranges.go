@@ -52,12 +52,12 @@ func readConfig(path string) (*configReader, error) {
 
 type configReader struct {
 	serverconf.Subnets
-	read  map[string]bool // dnsmasq reads each file once
+	read  map[string]bool // the paths that were already read; like dnsmasq, the reader reads each file only once
 	files filewatch.Files
 
-	leases   string // dhcp-leasefile; empty: not set
-	readOnly bool   // leasefile-ro
-	longest  uint32 // see feed.Statement.LongestLease
+	leases   string // the value of dhcp-leasefile; empty if it is not set
+	readOnly bool   // whether leasefile-ro is set
+	longest  uint32 // the longest finite lease time in seconds, for feed.Statement.LongestLease
 }
 
 func (r *configReader) file(path string) error {
@@ -189,7 +189,7 @@ var (
 	timeUnits     = map[string]uint64{"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
 )
 
-// recordLeaseTime records the lease time among the values of a line, and reports whether there is one.
+// recordLeaseTime looks for a lease time in the values of a configuration line, and updates r.longest. It reports whether the line has a lease time.
 func (r *configReader) recordLeaseTime(values []string) bool {
 	for _, v := range values {
 		if m := leaseTimeForm.FindStringSubmatch(strings.ToLower(v)); m != nil {

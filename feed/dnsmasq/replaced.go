@@ -7,19 +7,20 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 )
 
-// maxFormer is how many replaced files are watched in addition to the first. Each needs one of the user's 128 inotify instances.
+// maxFormer limits the watches on replaced lease files: the oldest file is watched, and at most maxFormer others. Each watch needs one of the user's 128
+// inotify instances.
 const maxFormer = 3
 
-// formerFiles detects that dnsmasq writes to a lease file that was replaced, for example by sed -i, an editor or mv. dnsmasq opens its file
-// only when it starts. The new file is complete until dnsmasq writes to the former file.
+// formerFiles detects that dnsmasq still writes to an old lease file after a program such as sed -i, an editor or mv has replaced that file. This happens
+// because dnsmasq opens its file only when it starts. From dnsmasq's first write to the old file, the new file is out of date.
 type formerFiles struct {
 	watches   []*filewatch.Writes
-	written   *filewatch.Writes // the one that dnsmasq has written to, and has not closed; nil: none
-	lost      bool              // whether dnsmasq has written leases to a former file, and no resync has reported that since it closed the file
-	abandoned bool              // whether the file may have no writer; a file that was replaced before this run has no watch
+	written   *filewatch.Writes // the watch of the old file that dnsmasq has written to and still has open; nil if there is no such file
+	lost      bool              // whether dnsmasq has written leases to an old file; the first resync after dnsmasq closes that file reports the loss and clears this
+	abandoned bool              // whether to check that dnsmasq has the current file open; no watch covers a file that was replaced before this Run
 }
 
-// add takes over the watch of a file that was replaced; nil: there is none.
+// add stores the watch w of a lease file that was replaced. It does nothing if w is nil.
 func (o *formerFiles) add(w *filewatch.Writes) {
 	if w == nil {
 		return

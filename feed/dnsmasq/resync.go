@@ -15,8 +15,9 @@ import (
 // missing.
 func (f *follower) canResync() bool { return f.accepted != nil && !f.mayBeIncomplete }
 
-// unknownEndDelay is added to the time of a lease's last transaction to get the time of its end, if the real time is unknown. It is more than
-// the clocks of two servers may differ. So this lease ends, but a lease that another server has granted later does not.
+// unknownEndDelay is used when the time of a lease's end is unknown. The end is then dated this long after the lease's last transaction. The delay is
+// larger than the allowed difference between the clocks of two servers. So the end applies to this lease, but not to a lease that another server has
+// granted later.
 const unknownEndDelay = 5 * time.Second
 
 // sendChanges sends the changed and the ended leases to the cluster. at is the latest possible time of these changes, in milliseconds since
@@ -50,8 +51,8 @@ func (f *follower) sendChanges(ctx context.Context, d *differences, at int64) er
 	return f.sink.Flush(ctx)
 }
 
-// resyncIfDue makes a resync if one is due. An IPv4 source that cannot read its leases sends the beginning of one: the cluster then knows for
-// which addresses it lacks the leases.
+// resyncIfDue sends a resync if one is due. If an IPv4 source cannot read its lease file, resyncIfDue sends only the begin of a resync, with the links.
+// The cluster then knows the subnets whose leases are missing.
 func (f *follower) resyncIfDue(ctx context.Context) error {
 	switch {
 	case f.canResync() && (f.resyncDue || !time.Now().Before(f.nextResync)):

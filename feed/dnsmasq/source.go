@@ -52,11 +52,11 @@ type bell interface {
 type Source struct {
 	config    Config
 	newBell   func() bell
-	abandoned func(path string) bool // see filewatch.Abandoned
+	abandoned func(path string) bool // reports whether dnsmasq runs without having the file open; normally calls filewatch.Abandoned
 
 	known         *leaseTable     // only the goroutine of Run uses it
 	file          fs.FileInfo     // the lease file that was accepted last; only the goroutine of Run uses it
-	former        *formerFiles    // outlasts a Run, because a file without a name cannot be watched again
+	former        *formerFiles    // watches replaced lease files; it is kept between Runs, because a deleted file cannot be watched again
 	reportedLines map[string]bool // the unusable lines of the accepted file
 
 	looks    look.Requests[feed.Proof]

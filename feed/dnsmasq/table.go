@@ -21,7 +21,7 @@ type pendingEvent struct {
 type missingLease struct {
 	lease   lease
 	noticed time.Time
-	kept    bool // the cluster keeps it, because dnsmasq may have lost it; dnsmasq's script may still report the end
+	kept    bool // whether the cluster keeps the lease, because dnsmasq may have lost it; dnsmasq's script may still report its end
 }
 
 // missingLeaseTimeout is how long a pendingEvent waits for the file, and how long a missingLease is remembered. It is longer than the minute
@@ -35,16 +35,16 @@ type leaseTable struct {
 	pendingEnds     map[netip.Addr]pendingEvent // leases whose end dnsmasq's script has reported, but the file does not show yet
 	missing         map[netip.Addr]missingLease // leases that have recently disappeared from the file
 	lacked          map[netip.Addr]bool         // addresses that the last accepted file lacked, if that file may have been incomplete
-	journal         *journal                    // nil: none
+	journal         *journal                    // the state file; nil if there is none
 	fileWasRead     bool                        // whether a lease file was applied
-	writers         writers                     // of the lease file
-	server          string                      // dnsmasq's own DUID, as it is written; empty: not known
-	doubt           bool                        // dnsmasq may have lost leases since a complete file was used last: see applyFile
-	order           []netip.Addr                // the order of the leases in the complete file that was used last; nil: not known
-	damage          int                         // how many lines of the file that was used last are damaged so much that not even the address can be read
-	memory          uint64                      // see feed.Statement.Memory
+	writers         writers                     // tracks which program writes the lease file
+	server          string                      // dnsmasq's own DUID, as written in the lease file; empty if unknown
+	doubt           bool                        // whether applyFile has seen a sign of lost leases since the last complete file
+	order           []netip.Addr                // the addresses in the order of the last complete file; nil if unknown
+	damage          int                         // number of lines in the last applied file in which not even the address can be read
+	memory          uint64                      // the current feed.Statement.Memory; it changes when dnsmasq may have lost leases
 	lastResync      int64                       // when the last resync began, in seconds since 1970; 0: never
-	scriptWorks     bool                        // dnsmasq's script works and will report each end, so the file alone ends no lease
+	scriptWorks     bool                        // whether dnsmasq's script reports events; if so, only an event ends a lease, not its absence from the file
 	lastEvent       time.Time                   // when the script last reported an event
 	unreportedSince time.Time                   // when the file first had a new lease that the script has not reported; zero: none
 	losses          uint32                      // how often dnsmasq may have forgotten leases
@@ -134,7 +134,7 @@ func (l *lease) applyEvent(e event) {
 type differences struct {
 	changed        []lease
 	ended          []lease
-	endTimeUnknown bool // whether it is unknown when the leases in ended have ended
+	endTimeUnknown bool // whether the end times of the leases in the field ended are unknown
 	mayHaveLost    bool // whether dnsmasq may have lost leases or renewals; lost leases are not in ended
 }
 
@@ -156,8 +156,8 @@ func (k *leaseTable) fillMissingDUIDs(s *parsedFile) {
 	}
 }
 
-// applyFile applies a lease file that was read at the time asked and last modified at the time written. If the file may be incomplete (whole
-// is false), a missing lease ends only if the previous file lacked it too.
+// applyFile updates the table from a lease file, and returns the changes. asked is when the file was read, and written is its modification time. whole is
+// false if the file may be incomplete. In that case a missing lease ends only if the previous file lacked the lease too.
 func (k *leaseTable) applyFile(s *parsedFile, whole bool, asked, written time.Time) differences {
 	var d differences
 	k.fillMissingDUIDs(s)
@@ -241,9 +241,9 @@ func (k *leaseTable) applyFile(s *parsedFile, whole bool, asked, written time.Ti
 
 // upsert returns the change that sends the lease l. now is in milliseconds since 1970.
 //
-// If a server still has a lease unchanged, it has lost no lease of the same age, so the cluster ends the missing ones. But all leases that
-// the agent found when it first read the file seem to have the same age, because their time is guessed. So after each time that dnsmasq may
-// have lost leases, such leases get another stamp, and then prove nothing.
+// The cluster uses an unchanged lease as proof that the server has lost no lease of the same age, and ends the missing leases of that age. This proof is
+// wrong for leases with a guessed time: all leases from the agent's first read of the file seem to have the same age. So upsert gives these leases a new
+// stamp after each possible loss. The cluster then does not see them as unchanged.
 func (k *leaseTable) upsert(l *lease, now int64) *ingestv1.Change {
 	c := l.upsert(now)
 	switch {
@@ -255,8 +255,8 @@ func (k *leaseTable) upsert(l *lease, now int64) *ingestv1.Change {
 	return c
 }
 
-// merge completes the lease n from the file with data from events and from h, the previous lease of the address. held is false if there is no
-// h.
+// merge returns the lease n from the file, with the times and relay data that the file lacks. This data comes from events, and from h, the previous lease
+// of the address. held is false if the address had no previous lease.
 func (k *leaseTable) merge(n, h lease, held bool, asked, written time.Time) lease {
 	if o, ok := k.missing[n.address]; !held && ok && o.lease.sameClient(&n) {
 		if n.copyScriptData(&o.lease); n.expires != 0 && n.expires == o.lease.expires {

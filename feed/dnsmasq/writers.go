@@ -2,16 +2,17 @@ package dnsmasq
 
 import "time"
 
-// closeTimeout is how long a program that copies may take to close the lease file, after it has written it.
+// closeTimeout is how long the agent waits for a writer to close the lease file. A program that copies a file closes it within this time, but dnsmasq
+// keeps it open.
 const closeTimeout = 500 * time.Millisecond
 
 // writers distinguishes dnsmasq's own writes from a copy over the lease file. dnsmasq keeps the file open while it runs. A program that copies
 // closes the file.
 type writers struct {
-	keptOpen bool // a writer has kept the file open, so dnsmasq writes it itself. Otherwise the agent may always get copies of it
-	stopped  bool // that writer has closed the file, or another has copied over it, and dnsmasq has not written since
+	keptOpen bool // whether a writer has kept the file open, as dnsmasq does; if false, the agent may be reading only copies of dnsmasq's file
+	stopped  bool // whether dnsmasq has closed the file, or a program has copied over it; reset when dnsmasq writes again
 	written  bool // whether the file was written since it was last accepted
-	closed   bool // whether the file was closed after such a write
+	closed   bool // whether the file was closed after the write that the field written records
 }
 
 // onWrite records that a program has written to the file.
@@ -26,7 +27,8 @@ func (w *writers) onClose() {
 	}
 }
 
-// unsure reports whether it is still unknown who has written: a restarted dnsmasq, or a program that has not yet closed its copy.
+// unsure reports whether the last writer of the file is still unknown. The writer may be a restarted dnsmasq, or a copying program that has not closed the
+// file yet.
 func (w *writers) unsure() bool { return w.stopped && w.written && !w.closed }
 
 // copied reports whether another program than dnsmasq may have written the file since the last call.

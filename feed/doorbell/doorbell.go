@@ -34,9 +34,9 @@ type Bell struct {
 	folder  string
 	name    string
 	logger  *slog.Logger
-	watcher *fsnotify.Watcher // nil: the kernel's limit of watchers is reached
+	watcher *fsnotify.Watcher // nil if no watcher could be created, because the kernel's limit is reached
 	watched fs.FileInfo       // the folder that is watched; nil: none
-	warned  bool              // whether the missing watch was logged
+	warned  bool              // whether the failure to watch the folder was already logged
 }
 
 // New returns a Bell for the file at path. Neither the file nor its folder has to exist yet. A nil logger logs nothing.

@@ -9,7 +9,7 @@ import (
 var errCached = errors.New("a client that moves to another port stays at the old one until it renews, because dhcpd writes nothing " +
 	`in the first part of a lease (put "dhcp-cache-threshold 0;" beside "on commit")`)
 
-// errCached4 is the same warning for option 82.
+// errCached4 warns that dhcpd -4 does not record option 82 for every request.
 var errCached4 = errors.New("a client that moves to another line keeps its old option 82, because dhcpd writes nothing " +
 	`in the first part of a lease (put "dhcp-cache-threshold 0;" into dhcpd's configuration)`)
 
@@ -23,8 +23,8 @@ type leaseCache struct {
 }
 
 type cacheBlock struct {
-	set, off bool // whether the block sets the threshold, and whether it sets it to 0
-	pools    bool // whether it has pools for which no inner block sets the threshold
+	set, off bool // set is true if the block has a dhcp-cache-threshold; off is true if that threshold is 0
+	pools    bool // whether the block has pools for which no inner block sets the threshold
 }
 
 // statement records a configuration statement of the current block.
@@ -51,8 +51,8 @@ func (c *leaseCache) within(read func() error) error {
 	return err
 }
 
-// notice returns errCached, errCached4 or nil. Call it after the whole configuration was read. option82 means that dhcpd has leases with that
-// option.
+// notice returns errCached or errCached4 if dhcpd's lease cache can leave relay data out of date, and nil otherwise. Call it after the whole configuration
+// was read. option82 is true if dhcpd has leases with option 82.
 func (c *leaseCache) notice(option82 bool) error {
 	switch cached := c.used || c.block.pools && !c.block.off; {
 	case cached && c.ipv4 && option82:

@@ -38,7 +38,7 @@ func CheckLeases(leases, config string) error {
 	return orphanError(leases, c.otherFile(leases, c.onlyFamily()))
 }
 
-// otherFile returns the lease file that the configuration names for a family. It returns "" if there is none, or if that is the file leases.
+// otherFile returns the lease file that the configuration names for a family, if that file differs from the path in leases. Otherwise it returns "".
 func (c *configReader) otherFile(leases string, family ingestv1.Family) string {
 	if c == nil || family == 0 {
 		return ""
@@ -82,10 +82,10 @@ func (f *follower) checkOrphan() error {
 
 // configuration is the part of dhcpd's configuration that a follower uses.
 type configuration struct {
-	read   *configReader   // nil: there is none, or it cannot be read
+	read   *configReader   // the parsed configuration; nil if none is configured, or if it cannot be read
 	family ingestv1.Family // the family for which the configuration was read
 	files  *filewatch.Files
-	again  time.Time // when it is read again; zero: when it changes
+	again  time.Time // when to read the configuration again even if it is unchanged; zero means only after a change
 
 	sent []binding.Link // the links that the cluster has
 }
@@ -183,8 +183,8 @@ func (f *follower) sendLinks(ctx context.Context, links []binding.Link) error {
 	return nil
 }
 
-// announce sends the beginning of a resync for a dhcpd -4 whose leases cannot be read, because of err. The cluster then knows for which
-// addresses it lacks the leases.
+// announce sends only the begin of a resync, with the links, when the lease file of a dhcpd -4 cannot be read. The cluster then knows the subnets whose
+// leases are missing. err is the error from reading the file.
 func (f *follower) announce(ctx context.Context, err error) {
 	read := f.config.read
 	if f.linksSent || f.hasResynced || !f.source.problems.Has(leaseFile) {

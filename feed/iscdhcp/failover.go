@@ -15,7 +15,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// failoverState is the state of this server in a failover pair, and that of its partner; empty: not written.
+// failoverState holds the state of this server in a failover pair, and the state of its partner. A state is empty if the lease file does not have it.
 type failoverState struct {
 	my, partner string
 	since       int64 // when this server entered its state, in seconds since 1970; 0 if unknown
@@ -92,7 +92,8 @@ func (s *Source) NameServer(context.Context) feed.ServerName {
 	return *s.name.Load()
 }
 
-// getsUpdates reports whether dhcpd has a pair in the state normal. Its partner then answers a client first, and sends the update later.
+// getsUpdates reports whether dhcpd has a failover pair in the state normal. In that state, the partner answers a client first, and sends the lease to
+// dhcpd later.
 func (s failoverStates) getsUpdates() bool {
 	for _, state := range s {
 		if state.my == "normal" {
@@ -102,8 +103,8 @@ func (s failoverStates) getsUpdates() bool {
 	return false
 }
 
-// normalSince returns when dhcpd entered the state normal, for which it must have heard its partner. Of several pairs it returns the earliest
-// time. It returns the zero time if a pair is in another state.
+// normalSince returns when dhcpd entered the failover state normal. dhcpd was certainly in contact with its partner at that time. With several pairs, the
+// result is the earliest such time. It is the zero time if any pair is in another state.
 func (s failoverStates) normalSince() time.Time {
 	since := never
 	for _, state := range s {
@@ -119,7 +120,8 @@ func (s failoverStates) normalSince() time.Time {
 
 var errCutOff = errors.New("its partner may give leases that this server does not get, so this agent alone cannot tell which addresses are free")
 
-// partner reports whether dhcpd has the leases of its failover partners. The error explains PARTNER_APART, if an operator should know.
+// partner reports whether dhcpd has the leases of its failover partners. With PARTNER_APART it also returns the reason as an error, if the operator needs
+// to know the reason.
 func (f *follower) partner() (ingestv1.Partner, error) {
 	const apart = ingestv1.Partner_PARTNER_APART
 	pairs, conf, result := f.parser.pairs, f.config.read, ingestv1.Partner_PARTNER_SHARED
@@ -162,8 +164,8 @@ func (f *follower) watchWriter() {
 	}
 }
 
-// stopped reports whether dhcpd is known to have stopped: nothing was written to its file since a writer has closed it, or since the machine
-// has started. dhcpd writes a new file when it starts.
+// stopped reports whether dhcpd is known to have stopped. There are two signs: a writer has closed the lease file and nothing was written since, or the
+// file was last written before the machine booted. dhcpd writes a new file when it starts.
 func (f *follower) stopped() bool {
 	if f.file == nil {
 		return false

@@ -25,9 +25,9 @@ func (c *configReader) onlyFamily() ingestv1.Family {
 	return c.family
 }
 
-// detectFamily sets the source's family, if it is unknown. It uses the leases of a complete lease file. A file without leases looks the same
-// for both families, so then it uses the configuration. An IPv4 file with an IPv6 configuration is refused. An IPv6 file with an IPv4
-// configuration is used, and only its links are missing.
+// detectFamily sets the source's family, if it is unknown. It takes the family from the leases of a complete lease file. If the file has no leases, it
+// takes the family from the configuration. An IPv4 file with an IPv6 configuration is refused. An IPv6 file with an IPv4 configuration is used, but the
+// source then has no links from the configuration.
 func (f *follower) detectFamily() error {
 	if f.source.familyNow() != 0 {
 		return nil

@@ -19,10 +19,10 @@ type fixedHosts struct {
 	ipv4         bool
 	blockIsFixed bool // whether the host that is being read has a fixed address or prefix
 
-	given6 []netip.Prefix // their IPv6 addresses and prefixes; after the whole configuration was read, only those in pools
+	given6 []netip.Prefix // the fixed IPv6 addresses and prefixes; at the end of the configuration, those outside all pools are removed
 }
 
-// inPools returns those of the fixed prefixes that lie in a pool, and so would seem free.
+// inPools returns the fixed prefixes that lie in a pool of one of the links. They have no lease in the file, so they would seem free.
 func inPools(fixed []netip.Prefix, links []binding.Link) []netip.Prefix {
 	var pools []binding.Range
 	for _, l := range links {

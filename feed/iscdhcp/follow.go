@@ -23,25 +23,25 @@ type follower struct {
 	source *Source
 	sink   feed.Sink
 
-	file            *text.File // nil: not open
+	file            *text.File // the lease file that is being read; nil if it is not open
 	info            fs.FileInfo
-	readsFormerFile bool        // whether dhcpd writes to this file, although it was replaced: see formerFile
-	fileAtPath      fs.FileInfo // with readsFormerFile: the file at the configured path; nil: there was none
+	readsFormerFile bool        // whether file is a replaced lease file that dhcpd still writes to (a formerFile)
+	fileAtPath      fs.FileInfo // the file that was at the configured path when readsFormerFile was set; nil if there was none
 	at              place       // where the next read starts
 	reportedUpTo    int64       // errors of records that begin before this offset were reported already
 	split           *splitter
 	parser          *recordParser
-	whole           bool              // whether the file was complete once; an incomplete end then means that dhcpd is still writing
+	whole           bool              // whether the file was found complete before; an incomplete last record then means that dhcpd is still writing
 	completeness    completenessCheck // checks the part that was read
 	oldest          int64             // the oldest transaction that readAllLeases has found, in seconds since 1970; 0: none
-	marks           marks             // of the part that was read
-	earlier         *earlier          // the state before the last rewind; nil after the next resync
+	marks           marks             // identifies two records of the part that was read, to recognize the file after an edit
+	earlier         *earlier          // the memory and the marks from before the file was overwritten; nil after the next resync
 
-	seen         filewatch.Stamp   // of the file when it was last read to its end
-	writes       *filewatch.Writes // of the file
+	seen         filewatch.Stamp   // describes the file at the time when it was last read to its end
+	writes       *filewatch.Writes // reports when a program writes or closes the file
 	leftOut      look.LeftOut      // the leases of the records that cannot be read
-	refusal      error             // why the newest of these records cannot be read
-	partnerState ingestv1.Partner  // the last result of partner
+	refusal      error             // the error of the latest record that could not be read
+	partnerState ingestv1.Partner  // whether dhcpd has its failover partner's leases, as last returned by the method partner
 
 	config       configuration
 	hosts        addedHosts
@@ -149,8 +149,9 @@ func (f *follower) startReading(file *text.File, info fs.FileInfo) {
 	}
 }
 
-// rewind starts at the beginning of a new or overwritten file, with a new memory. dhcpd records the end of a lease before it omits the lease.
-// So if a lease is missing without a recorded end, dhcpd has lost it, or somebody has removed it, or it ended while the agent was not running.
+// rewind restarts reading at the beginning of a new or overwritten file. It picks a new feed.Statement.Memory, so that the next resync does not end
+// missing leases. dhcpd records the end of a lease before it omits the lease. So a lease that is missing without a recorded end has one of three causes:
+// dhcpd has lost it, somebody has removed it, or it ended while the agent was not running.
 func (f *follower) rewind() {
 	f.at, f.reportedUpTo, f.resyncDue, f.whole = place{line: 1}, 0, true, false
 	if f.earlier == nil {
@@ -202,7 +203,7 @@ func (f *follower) keepSinkError(err error) error {
 	return err
 }
 
-// readRecords reads from f.at to the end of the file, and calls each for every lease, in order.
+// readRecords reads from f.at to the end of the file. It passes every lease, in order, to the callback each.
 func (f *follower) readRecords(whole bool, each func(*lease) error) error {
 	f.split.reset(io.NewSectionReader(f.file, f.at.offset, math.MaxInt64-f.at.offset), f.at)
 	for {
@@ -232,7 +233,7 @@ func (f *follower) readRecords(whole bool, each func(*lease) error) error {
 	}
 }
 
-// handleRecord parses one record, reports its errors, and calls each for its leases.
+// handleRecord parses one record, reports its errors, and passes its leases to the callback each.
 func (f *follower) handleRecord(r record, each func(*lease) error) error {
 	f.source.count(func(t *Totals) { t.Records++ })
 	f.completeness.note(r)

@@ -14,12 +14,12 @@ import (
 // makes a new file, up to an hour later.
 type formerFile struct {
 	file         *text.File
-	size         int64 // if the file gets longer than this, dhcpd writes to it; below 0: dhcpd is known to write to it
-	reportedUpTo int64 // see follower.reportedUpTo
+	size         int64 // the file's last known size; growth shows that dhcpd still writes to the file; negative if that is already known
+	reportedUpTo int64 // errors of records that begin before this offset were reported already
 }
 
-// maxFormerFiles is how many replaced files stay open until dhcpd writes to one of them: the operator may edit the file several times before dhcpd
-// writes again.
+// maxFormerFiles is the maximum number of replaced lease files that stay open. Several are needed, because the operator may edit the file several times
+// before dhcpd's next write shows which file dhcpd uses.
 const maxFormerFiles = 4
 
 // formerFileError means that dhcpd writes to a replaced file, and not to the file at the configured path.
@@ -65,8 +65,8 @@ func (f *follower) replaced(now fs.FileInfo) bool {
 	return !os.SameFile(now, f.info)
 }
 
-// keepFormerFile keeps the replaced lease file open. size is its size before it was read to its end. If dhcpd has written to this file, it no
-// longer writes to those that were replaced earlier, so these are closed.
+// keepFormerFile keeps the replaced lease file open. size is the file's size before the last read. If dhcpd has written to this file, dhcpd no longer uses
+// the files that were replaced earlier, so keepFormerFile closes those files.
 func (f *follower) keepFormerFile(size int64) {
 	s := f.source
 	if f.readsFormerFile || size != f.info.Size() {

@@ -13,17 +13,19 @@ type grants map[netip.Addr]grant
 
 type grant struct {
 	starts, ends int64
-	client       string // see binding.AppendDUID4; empty for a client without a hardware address
+	client       string // the client key from binding.AppendDUID4; empty for a client without a hardware address
 }
 
 // classify decides whether the next block of dhcpd -4 ends a lease early. If so, l.status becomes the reason, and l.ends becomes the time
 // until which the lease would have lasted. Every other block that is not active gets the status expired, and is not reported.
 //
-// first means that the agent has just started. It may have missed a release whose lease dhcpd has since dropped from its file. So a free
-// address is reported then. Such a report does not end a renewal, or a lease that expired only because a clock was set forward: see endsAfter.
+// first is true if the agent has just started. The agent may then have missed a release, and dhcpd may have dropped the released lease from its file
+// since. So with first, a block in the state free is reported as an end. This end does not affect a later renewal, or a lease that expired only because a
+// clock was set forward: see endsAfter.
 //
-// A client's release sets the lease's end to the present, and an operator's change of the state (omshell) does not. If that state is free or
-// expired, it looks like an expiry by a wrong clock, so the lease is left to the next resync.
+// When a client releases its lease, dhcpd sets the lease's end to the current time. When an operator changes the state (omshell), the end stays the same.
+// If the operator sets the state free or expired, the block looks like an expiry caused by a wrong clock. So classify leaves such a lease to the next
+// resync.
 func (g grants) classify(l *lease, first bool) {
 	v := l.v4
 	if l.status == active {
@@ -68,8 +70,8 @@ func (g grants) forget(now int64) {
 	maps.DeleteFunc(g, func(_ netip.Addr, x grant) bool { return x.ends <= now })
 }
 
-// updateLast4 updates the entry of l's address in last, which has the leases and ends for the next resync. l must be classified already. A
-// lease that expired before since is removed.
+// updateLast4 applies the IPv4 block l to the map last, which collects the leases and ends for the next resync. grants.classify must have processed l
+// already. If l expired before the time since, its address is removed from the map.
 func updateLast4(last map[netip.Prefix]lease, l *lease, since int64) {
 	before, ok := last[l.key()]
 	switch {

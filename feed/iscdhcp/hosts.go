@@ -66,16 +66,17 @@ func (h addedHosts) take(b *hostBlock) {
 
 func (h addedHosts) addresses() []netip.Addr { return slices.Concat(slices.Collect(maps.Values(h))...) }
 
-// The source reads no lease while it resolves names. So all names together get a short time.
+// These constants limit the DNS lookups of host names: their total time, and how many run in parallel. The time is short, because the source reads no
+// leases meanwhile.
 const (
 	resolveTimeout = 2 * time.Second
 	resolveAtOnce  = 32
 )
 
-// resolver finds the addresses of the names after fixed-address.
+// resolver looks up the host names that fixed-address statements use in place of addresses.
 type resolver struct {
 	lookup func(ctx context.Context, network, name string) ([]netip.Addr, error)
-	found  addedHosts // by name; a name keeps its addresses while it cannot be resolved
+	found  addedHosts // the addresses of each name; if a lookup fails, the name keeps its previous addresses
 }
 
 func (r *resolver) addresses() []netip.Addr { return r.found.addresses() }

@@ -65,9 +65,10 @@ func (l *lease) sameClient(o *lease) bool {
 // deriveTransaction computes the time of the client's last transaction for this address. It counts the lifetimes from that time, so that the
 // lease ends at the time that dhcpd has written.
 //
-// Usually that was max-life before the end: at cltt, or earlier if the association's newest exchange was about other addresses. But after a
-// change of its configuration, dhcpd may write the new max-life with the old end. Then this calculation can give a time later than written,
-// the newest time that the block proves. In that case the transaction was at cltt, and the client got the time that remained until the end.
+// Usually the transaction time is the lease's end minus max-life. That time is cltt, or earlier if the client's latest exchange was about other addresses
+// of the association. But after a change of its configuration, dhcpd may write the new max-life with the old end. The result can then be later than the
+// argument written, which is the latest time known from the block. In that case the transaction was at cltt, and the lifetime is the time from cltt to the
+// end.
 func (l *lease) deriveTransaction(written int64) {
 	if l.status == abandoned && l.ends == never { // ends says here how long the address stays blocked; the client's lease would have lasted max-life
 		l.ends = l.cltt + int64(l.valid)
@@ -86,7 +87,7 @@ func (l *lease) deriveTransaction(written int64) {
 	l.preferred = min(l.preferred, l.valid)
 }
 
-// longest is the threshold for preferred lifetimes: dhcpd sends a configured value of this size or more to the client unchanged.
+// longest is a limit for preferred lifetimes, in seconds. If the configured value is at least this large, dhcpd sends it to the client unchanged.
 const longest = 1<<31 - 1
 
 // lifetime clamps a computed number of seconds to the range of a lifetime.

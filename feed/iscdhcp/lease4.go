@@ -104,7 +104,7 @@ func (r *reader4) take(words []token) (bad *lineError) {
 	return bad
 }
 
-// numbered returns the number of a name, which may be "unknown-" and the number.
+// numbered looks up the number of a name in names. It also accepts dhcpd's form "unknown-N", and then returns N.
 func numbered(names map[string]uint8, name []byte) (uint8, bool) {
 	if digits, is := bytes.CutPrefix(name, []byte("unknown-")); is {
 		n, err := strconv.ParseUint(string(digits), 10, 8)
@@ -114,7 +114,7 @@ func numbered(names map[string]uint8, name []byte) (uint8, bool) {
 	return n, ok
 }
 
-// data reads octets, which dhcpd writes as a string or in hex.
+// data decodes a binary value, which dhcpd writes as a quoted string or in hex.
 func data(t token) ([]byte, bool) {
 	if t.kind != quoted {
 		return hexOctets(t.text)
@@ -182,11 +182,11 @@ func (r *reader4) finish(address token) *lineError {
 
 func (v *block4) hasClient() bool { return len(v.HardwareAddress) > 0 || len(v.ClientID) > 0 }
 
-// endsAfter is the time from a lease's last transaction to its reported end, in milliseconds. Such an end applies to that lease, whichever
-// server of a pair has reported it. It does not apply to a renewal that this server has not seen.
+// endsAfter dates the end of an IPv4 lease: the end is reported this many milliseconds after the lease's last transaction. So the end applies to that
+// lease, even if the other server of a failover pair has reported the lease. The end does not apply to a later renewal that this server has not seen.
 const endsAfter = 250
 
-// change4 is change for a lease of dhcpd -4.
+// change4 returns the upsert or the end for an IPv4 lease. now is in milliseconds since 1970.
 func (l *lease) change4(now int64) *ingestv1.Change {
 	if l.status == active {
 		return new(lease4.Upsert).Fill(&l.v4.Lease4, l.valid, l.transaction, now)

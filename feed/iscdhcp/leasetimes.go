@@ -14,9 +14,9 @@ const (
 
 // leaseTimes finds the longest finite lease time of dhcpd's configuration.
 type leaseTimes struct {
-	depth              int // of the block that is being read, counted across includes
+	depth              int // nesting depth of the current block, counted across included files
 	longest            uint32
-	hasDefault, hasMax bool // whether it is set at the top level, so that dhcpd's default applies nowhere
+	hasDefault, hasMax bool // whether default-lease-time and max-lease-time are set at the top level, which replaces dhcpd's defaults everywhere
 }
 
 func (l *leaseTimes) statement(words []token) {
@@ -35,8 +35,8 @@ func (l *leaseTimes) statement(words []token) {
 	}
 }
 
-// longestLease returns feed.Statement.LongestLease; c may be nil. A DHCPv4 client gets up to max-lease-time. dhcpd -6 gives
-// default-lease-time.
+// longestLease returns the longest finite lease time in seconds, for feed.Statement.LongestLease. It returns 0 if c is nil. dhcpd -4 grants up to
+// max-lease-time, and dhcpd -6 grants default-lease-time.
 func (c *configReader) longestLease() uint32 {
 	switch {
 	case c == nil:

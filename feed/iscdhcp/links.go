@@ -74,20 +74,20 @@ func readConfigOf(path string, family ingestv1.Family, watched *filewatch.Files)
 // configReader parses a configuration and collects its settings.
 type configReader struct {
 	links   []binding.Link
-	skipped []error // why subnets or shared networks are no links
+	skipped []error // one error for each subnet or shared network that could not become a link
 	subnets int
 	labels  map[string]int // how often each label has occurred
 	files   int
-	nested  int             // includes that are being read
-	pools   []netip.Prefix  // of the link being read
-	ranges  []binding.Range // its pools of addresses
+	nested  int             // nesting depth of the included files that are being read
+	pools   []netip.Prefix  // the pools of delegated prefixes of the link that is being read
+	ranges  []binding.Range // the address pools of the link that is being read
 	fixed   fixedHosts
 	cache   leaseCache
 	times   leaseTimes
 	v4      subnets4
-	family  ingestv1.Family // the family that the fields above v4 describe, after everything was read
+	family  ingestv1.Family // the configuration's address family; if it is IPv4, readConfigOf fills links, skipped, fixed and cache from v4
 
-	leases, leases6 string // lease-file-name and dhcpv6-lease-file-name; empty: not set
+	leases, leases6 string // the values of lease-file-name and dhcpv6-lease-file-name; empty if not set
 	subOptions      definitions
 	failover        failoverConfig
 
@@ -273,7 +273,7 @@ func (c *configReader) network(name token, depth int) error {
 	return nil
 }
 
-// subnet reads a subnet6 and its block. network is the shared network around it; nil: none.
+// subnet reads a subnet6 and its block. network is the enclosing shared network, or nil.
 func (c *configReader) subnet(t token, network *binding.Link, depth int) error {
 	address, length, _ := strings.Cut(string(t.text), "/")
 	p, err := netip.ParsePrefix(address + "/" + typed.Decimal(length))

@@ -17,12 +17,12 @@ import (
 type subnets4 struct {
 	serverconf.Subnets
 	fixed    fixedHosts
-	names    []string // after fixed-address
+	names    []string // the host names in fixed-address statements
 	cache    leaseCache
-	unusable []error // Skipped, before the links were made
+	unusable []error // the errors that Skipped had before the method Links added its own
 }
 
-// subnet4 reads "subnet 192.0.2.0 netmask 255.255.255.0". network is the shared network around it; nil: none.
+// subnet4 reads "subnet 192.0.2.0 netmask 255.255.255.0". network is the enclosing shared network, or nil.
 func (c *configReader) subnet4(words []token, network *binding.Link) {
 	a, _ := typed.Address(string(words[1].text)) // dhcpd also takes names
 	mask, _ := typed.Address(string(words[3].text))

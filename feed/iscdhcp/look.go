@@ -12,11 +12,11 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Look reads the lease file to its end, and returns when its leases were sent: see feed.Looker. dhcpd writes a lease before it answers the
-// client, so an incomplete last record is of no client yet.
+// Look reads the lease file to its end, and returns when its leases were sent: see feed.Looker. dhcpd writes a lease before it answers the client, so no
+// client has the lease of an incomplete last record yet.
 func (s *Source) Look(ctx context.Context, _ *ingestv1.Look) feed.Proof { return s.looks.Ask(ctx) }
 
-// prove returns the proof of a look. began is when the look began, and err is its result.
+// prove returns the feed.Proof for a read of the lease file. began is when the read began, and err is the read's error.
 func (f *follower) prove(ctx context.Context, began time.Time, err error) feed.Proof {
 	if err != nil || !f.hasResynced || f.resyncDue {
 		return feed.Proof{}
@@ -46,7 +46,8 @@ var (
 	partOfLease   = regexp.MustCompile(`(?i)\b(?:lease|ia-[ntp][ad]|iaaddr|iaprefix|binding|hardware)\b|\x00`)
 )
 
-// leaveOut records the leases of the parsed record r that could not be read, and forgets those that r replaces.
+// leaveOut updates f.leftOut after the record r was parsed. It adds the leases of r that could not be read, and removes the addresses for which r has a
+// readable lease.
 func (f *follower) leaveOut(r record) {
 	leases := f.parser.leases
 	for i := range leases {

@@ -6,8 +6,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// marks are hashes of two records of dhcpd's lease file: the last record, and the one with the newest transaction. If the file was
-// overwritten and still has both, somebody has edited it. A backup, or a copy that was cut short, lacks at least one of them.
+// marks are hashes of two records of dhcpd's lease file: the last record, and the one with the newest transaction. If an overwritten file still has both
+// records, somebody has only edited the file. A backup, or a copy that was cut short, lacks at least one of them.
 type marks struct {
 	last, newest uint64
 	at           int64 // the time of the newest transaction
@@ -26,11 +26,11 @@ func (m *marks) note(r record, leases []lease) {
 	}
 }
 
-// earlier is what was known of dhcpd's lease file before somebody overwrote it.
+// earlier holds the memory and the marks of dhcpd's lease file from before the file was overwritten.
 type earlier struct {
-	memory       uint64 // see feed.Statement
+	memory       uint64 // the feed.Statement.Memory that the file had
 	marks        marks
-	last, newest bool // whether the file still has these marks
+	last, newest bool // whether the overwritten file still has the records of marks.last and marks.newest
 	damaged      bool // whether the file has leases that cannot be read
 }
 

@@ -29,15 +29,15 @@ func (s *statement) is(first string) bool { return len(s.words) > 0 && s.words[0
 // recordParser reads the records of a lease file.
 type recordParser struct {
 	variables  map[string]Variable
-	order      binary.ByteOrder // of IAIDs
+	order      binary.ByteOrder // the byte order of the IAIDs in the file
 	pairs      failoverStates
 	subOptions definitions
 	unread     unreadSubOptions
-	option82   bool // whether a lease has that option
+	option82   bool // whether any lease so far has option 82
 
 	in       tokens
-	leases   []lease      // of the current record
-	problems []*lineError // of the current record
+	leases   []lease      // the leases of the current record
+	problems []*lineError // the errors in the current record
 	host     *hostBlock   // nil: the record is not a host block
 }
 

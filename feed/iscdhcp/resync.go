@@ -13,8 +13,9 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/retry"
 )
 
-// resync sends all leases of dhcpd's lease file as a resync. A lease that the file lacks ends only if an earlier resync had the same memory.
-// So the first resync with a new memory also reports the ends that the file records: no agent may have read them when they were written.
+// resync sends all leases of dhcpd's lease file. The cluster ends a missing lease only if an earlier resync had the same feed.Statement.Memory. So the
+// first resync with a new memory also sends the ends that the file records. The cluster may not have these ends yet, because perhaps no agent was running
+// when dhcpd wrote them.
 func (f *follower) resync(ctx context.Context) error {
 	last, err := f.readAllLeases(ctx)
 	if err != nil {
@@ -54,9 +55,9 @@ func (f *follower) resync(ctx context.Context) error {
 	return nil
 }
 
-// dropExpired removes all expired leases from last: the cluster ends them by itself. But if dhcpd still lists a lease as active that has expired
-// since the last resync, a clock may have been set, and the lease may still be valid in the cluster. Then the resync gets a new memory, so that
-// the leases that it lacks do not end.
+// dropExpired removes all expired leases from the map last, because the cluster ends them by itself. A lease may have expired since the last resync while
+// dhcpd still lists it as active. Then a clock may have been set, and the lease may still be valid in the cluster. In that case dropExpired picks a new
+// feed.Statement.Memory, so that the resync does not end missing leases.
 func (f *follower) dropExpired(last map[netip.Prefix]lease) {
 	now, doubt := f.sink.Now().Unix(), false
 	maps.DeleteFunc(last, func(_ netip.Prefix, l lease) bool {
@@ -69,8 +70,8 @@ func (f *follower) dropExpired(last map[netip.Prefix]lease) {
 	}
 }
 
-// readAllLeases reads dhcpd's whole lease file, and returns the last record of each address whose lifetime was not over at the last resync. The cluster
-// ends all other leases by itself. The error is an *incompleteError if the file is not complete.
+// readAllLeases reads dhcpd's whole lease file, and returns the last record of each address. It omits leases that had already expired at the last resync,
+// because the cluster ends them by itself. The error is an *incompleteError if the file is not complete.
 func (f *follower) readAllLeases(ctx context.Context) (map[netip.Prefix]lease, error) {
 	last := map[netip.Prefix]lease{}
 	f.at, f.parser, f.completeness, f.marks = place{line: 1}, newRecordParser(f.source.config.Variables), completenessCheck{family: f.source.familyNow()}, marks{}

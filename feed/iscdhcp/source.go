@@ -54,16 +54,16 @@ type Source struct {
 	newBell func() bell
 
 	created     time.Time
-	memory      uint64       // see feed.Statement
+	memory      uint64       // the current feed.Statement.Memory; it changes when dhcpd may have lost leases
 	lastResync  int64        // time of the last resync, in seconds since 1970; 0: never
-	journal     journal      // what was read of the lease file
-	marks       marks        // of the lease file, as it was read last
+	journal     journal      // identifies the part of the lease file that was read
+	marks       marks        // the marks of the lease file at the last read
 	skipped     string       // the last logged list of the skipped parts of the configuration
 	formerFiles []formerFile // lease files that were replaced; they stay open between two Runs
 
-	closed fs.FileInfo // the lease file when a writer closed it; nil: it was written since
+	closed fs.FileInfo // the lease file's state when a writer closed it; nil if the file was written since
 
-	grants     grants      // of IPv4
+	grants     grants      // the last active block of each IPv4 address
 	subOptions definitions // every sub-option that dhcpd's configuration has defined so far
 	names      resolver
 
@@ -197,7 +197,7 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	return err
 }
 
-// step reads what dhcpd has written, reports the problems, and returns what the read proves.
+// step reads what dhcpd has written, reports the problems, and returns the feed.Proof for this read.
 func (f *follower) step(ctx context.Context) feed.Proof {
 	began := time.Now()
 	err := f.readChanges(ctx)

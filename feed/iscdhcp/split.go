@@ -28,14 +28,14 @@ type record struct {
 // record, and an unfinished record before it is torn.
 var blockStart = regexp.MustCompile(`(?:ia-(?:na|ta|pd) (?:"(?:[^"\\\n]|\\[^\n])*"|[0-9a-fA-F:]+)|lease [0-9.]+) \{\s*$`)
 
-// splitter splits a lease file into records. It does not return an incomplete last record: a later read starts there again.
+// splitter splits a lease file into records. It does not return an incomplete last record. The next read starts again at the beginning of that record.
 type splitter struct {
 	in      *bufio.Reader
-	next    place // of the next line
+	next    place // the position of the next line
 	pending []byte
-	start   place // of pending, if there is any
-	long    bool  // pending is too long: its text is not kept
-	depth   int   // of braces
+	start   place // the position at which the text in pending begins
+	long    bool  // whether the pending record is longer than maxRecord; its text is then not kept
+	depth   int   // number of open braces
 	state   byte  // 0, or the current context: '"' in a string, '\\' in an escape, '#' in a comment
 	ready   []record
 	rest    []byte // a last line without a newline

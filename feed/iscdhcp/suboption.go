@@ -21,14 +21,14 @@ var subOptions = map[string]uint8{
 type definition struct {
 	code   uint8
 	fields string // a letter for each field of the type: see fieldLetters
-	array  bool   // the fields repeat
+	array  bool   // whether the type is an array, so that the fields repeat
 }
 
 // definitions are the sub-options that a configuration defines, by their names in lower case.
 type definitions map[string]definition
 
-// fieldLetters maps the last word of a field's type to a letter. The last word of an integer type is its size in bits, and its letter is its
-// size in octets. For types that are not listed, the octets cannot be recovered from the lease file.
+// fieldLetters maps the type of a sub-option's field to a one-character code. The key is the last word of the type's name. For an integer, the key is the
+// size in bits, and the code is the size in octets. For types that are not listed, the octets cannot be recovered from the lease file.
 var fieldLetters = map[string]string{
 	"8": "1", "16": "2", "32": "4", "boolean": "b", "ip-address": "a", "ip6-address": "a", "text": "x", "string": "x",
 }
@@ -87,7 +87,7 @@ func (d definition) value(words []token) (value []byte, ok bool) {
 	return value, true
 }
 
-// fieldValue returns the octets of one field, whose type has a letter of fieldLetters.
+// fieldValue decodes one field of a sub-option to octets. letter is the code of the field's type, from fieldLetters.
 func fieldValue(letter byte, t token) ([]byte, bool) {
 	switch letter {
 	case 'x':

@@ -42,7 +42,7 @@ type tokens struct {
 	at   int
 	line int // line number of text[at]
 
-	lines bool // strings may continue on the next line: dhcpd accepts that in its configuration, and writes none into lease files
+	lines bool // whether a string may span several lines; dhcpd allows that in its configuration, but never writes it in lease files
 }
 
 // next returns the next token. An unterminated string is an error, and is skipped up to the end of its line.
@@ -154,7 +154,8 @@ func unescape(in []byte) (c byte, n int, ok bool) {
 	return in[0], 1, true
 }
 
-// digits parses at most most digits of an escape. n is the number of digits plus skipped.
+// digits parses the number in an escape sequence, and returns it as the octet c. The argument most is the maximum number of digits. n is the length of the
+// escape: the digits, plus the skipped characters before them.
 func digits(in []byte, base, most, skipped int) (c byte, n int, ok bool) {
 	v := 0
 	for n < most && n < len(in) {

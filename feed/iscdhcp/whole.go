@@ -87,8 +87,8 @@ func (f *follower) reportNotices() {
 // completenessCheck checks, record by record, whether a lease file is complete.
 type completenessCheck struct {
 	begun  bool
-	titled bool            // it begins with dhcpd's comment: before 4.3.4, a file of IPv4 has no other header
-	family ingestv1.Family // of the source, or else of the first lease
+	titled bool            // whether the file begins with dhcpd's title comment; before 4.3.4, an IPv4 file has no other header
+	family ingestv1.Family // the source's family; if that is unknown, the family of the first lease
 	flaw   error
 }
 
@@ -117,7 +117,7 @@ func (w *completenessCheck) note(r record) {
 	w.begun = true
 }
 
-// lacks returns why the file that s has read to its end is incomplete, or nil.
+// lacks returns the reason why the file is incomplete, or nil if the file is complete. The splitter s must have read the file to its end.
 func (w *completenessCheck) lacks(s *splitter) error {
 	torn := len(s.pending) > 0 || s.long || len(bytes.TrimSpace(s.rest)) > 0
 	switch {
@@ -152,7 +152,8 @@ func (j *journal) is(info fs.FileInfo) bool { return j.info != nil && os.SameFil
 // unchangedIn reports whether the file still begins with the part that was read.
 func (j *journal) unchangedIn(file io.ReaderAt) bool { return fingerprint(file, j.offset) == j.sum }
 
-// fingerprint hashes the beginning of the file, and the octets just before offset, where a copy of another file has other leases.
+// fingerprint hashes the beginning of the file, and the octets just before offset. If another file was copied over this file, it has other leases at these
+// places, so the hash changes.
 func fingerprint(file io.ReaderAt, offset int64) uint64 {
 	const most = 4096
 	n, h := min(offset, most), xxhash.New()

@@ -19,7 +19,7 @@ type keyObject struct {
 	IAID       *whole   `json:"iaid"`
 	AgeSeconds *seconds `json:"age_seconds"`
 	Source     string   `json:"source"` // printed by `leasehold bindings --json`; ignored
-	State      string   `json:"state"`  // also printed by that command; in a lease it must be "active"
+	State      string   `json:"state"`  // printed by `leasehold bindings --json`; in a lease it must be "active"
 }
 
 // leaseObject is a lease.
@@ -176,8 +176,8 @@ func (o *keyObject) key() (kind binding.Kind, prefix netip.Prefix, duid []byte, 
 // maxSeconds is the limit for times and ages. The receiver later caps them at a hundred years.
 const maxSeconds = 1 << 40
 
-// parseWhen parses the time of a change, which is given as an age or as an absolute time. Without either, the time is now. name is the member
-// of at.
+// parseWhen parses the time of a change, which is given as an age or as an absolute time. Without either, the time is now. name is the JSON member that
+// holds the absolute time, for error messages.
 func parseWhen(age, at *seconds, name string) (timestamp, error) {
 	switch {
 	case age != nil && at != nil:

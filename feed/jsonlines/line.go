@@ -58,9 +58,9 @@ const (
 // line is a parsed line.
 type line struct {
 	verb   verb
-	change *ingestv1.Change // with sendChange; its age is not set yet
-	at     timestamp        // of a lease or an end
-	links  bool             // with begin: whether the resync has the source's links
+	change *ingestv1.Change // the change to send, if verb is sendChange; its age is not set yet
+	at     timestamp        // the time of the lease's last transaction, or of its end
+	links  bool             // whether the resync includes the source's links; used only if verb is begin
 	prefix netip.Prefix     // as written in the line; the cluster stores it masked
 }
 

@@ -106,7 +106,7 @@ func remoteID(name, text string, limit int) ([]byte, error) {
 	return id, err
 }
 
-// optionalAddress reads an IPv6 address in a JSON line; nil when there is none.
+// optionalAddress parses an IPv6 address in a JSON line. It returns nil if text is empty.
 func optionalAddress(name, text string) ([]byte, error) {
 	if text == "" {
 		return nil, nil

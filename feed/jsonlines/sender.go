@@ -11,7 +11,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// flushAfter is how long a line waits for more lines while earlier lines are unacknowledged. Otherwise a line is flushed at once.
+// flushAfter is how long the sender collects lines before it flushes them, while earlier lines are unacknowledged. If all earlier lines are acknowledged,
+// the sender flushes at once.
 const flushAfter = 10 * time.Millisecond
 
 // sender sends the lines to the sink during one Run. Only the sender uses the sink.
@@ -139,8 +140,8 @@ func (p *sender) handleInput(ctx context.Context, in input) error {
 	return p.change(ctx, in.item)
 }
 
-// change sends the change of a new line, unless a newer lease of the same network hides it. It also sends the leases that are no longer
-// hidden.
+// change sends the change of a new line. If several leases are for the same delegated prefix, the cluster gets only the newest. So change skips an older
+// lease, and sends that lease later, when the newer lease has ended or expired.
 func (p *sender) change(ctx context.Context, it item) error {
 	s, now := p.source, p.source.now().Unix()
 	next := s.overdue(now)
@@ -177,7 +178,7 @@ func (p *sender) push(ctx context.Context, items ...item) error {
 // refusedLine is a reason for abandonResync.
 const refusedLine = "a line of it was refused"
 
-// abandonResync leaves the current resync without its end, and logs why.
+// abandonResync gives up the current resync, and logs the reason. The end of the resync is never sent, so the cluster removes no lease.
 func (p *sender) abandonResync(why string) {
 	s := p.source
 	s.begun, s.hasRefused, s.open, s.abandoned = false, false, false, s.resyncs

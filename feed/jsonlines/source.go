@@ -52,12 +52,12 @@ type Source struct {
 
 	logLimit *rate.Limiter // limits the log lines about refused lines
 
-	family ingestv1.Family // of the first line that has one; only the reading goroutine uses it
+	family ingestv1.Family // the family of the first lease or link; only the reading goroutine uses this field
 
 	// Only the goroutine of Run uses these fields.
 	pending    []item // sent and not yet acknowledged
 	begun      bool   // whether a resync was begun, and not completed
-	hasRefused bool   // whether a line of that resync was refused
+	hasRefused bool   // whether a line of the current resync was refused
 	resyncs    uint64 // the number of the newest resync
 	abandoned  uint64 // the number of the newest resync that was abandoned
 	open       bool   // whether the cluster has acknowledged the begin of a resync that is neither complete nor abandoned
@@ -73,14 +73,14 @@ type Source struct {
 type input struct {
 	item
 	refused *LineError
-	err     error // io.EOF, or the input's
+	err     error // io.EOF at the end of the input, or the error from reading it
 }
 
 // item is a line that can be used.
 type item struct {
 	line
 	number int
-	nth    uint64 // with begin: the number of the resync
+	nth    uint64 // the number of the resync, if verb is begin
 	unix   int64  // time of the lease's transaction or of the end, in milliseconds since 1970
 }
 

@@ -96,8 +96,8 @@ func answerTo(m *dhcpv6.Message, packet []byte) *dhcpv6.Message {
 	return in
 }
 
-// message builds a message with the client's DUID and identity associations. It copies the associations from the earlier answer of, unless
-// that is nil.
+// message builds a message with the client's DUID and identity associations. The last argument is an earlier answer of the server, or nil. If it is set,
+// the associations are copied from that answer.
 func (c *Client) message(kind dhcpv6.MessageType, of *dhcpv6.Message) (*dhcpv6.Message, error) {
 	m, err := dhcpv6.NewMessage(dhcpv6.WithClientID(c.DUID))
 	if err != nil {

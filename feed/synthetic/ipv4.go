@@ -14,7 +14,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Subnets are cut from 10.0.0.0/8: the addresses for documentation are too few.
+// The generated subnets are parts of 10.0.0.0/8, because the IPv4 ranges for documentation are too small.
 const (
 	network4     = 10 << 24
 	network4Bits = 24 // number of host bits

@@ -16,8 +16,8 @@ import (
 // pipe, is converted and kept in memory. A File is not safe for concurrent use.
 type File struct {
 	*os.File
-	decoded  *bytes.Reader // nil: the file is read as it is
-	size     int64         // of the file when it was decoded
+	decoded  *bytes.Reader // the converted text; nil if the file is read directly
+	size     int64         // the file's size when it was converted
 	modified time.Time
 }
 
@@ -56,7 +56,8 @@ func (f *File) ReadAt(b []byte, offset int64) (int, error) {
 	return f.decoded.ReadAt(b, offset)
 }
 
-// decode decodes the text file to UTF-8 if it needs that, and was not decoded since it changed.
+// decode converts the file to UTF-8 and keeps the result in memory. It does nothing if the file needs no conversion, or has not changed since the last
+// conversion.
 func (f *File) decode() error {
 	info, err := f.Stat()
 	if err != nil {

@@ -8,17 +8,17 @@ import (
 // epoch2000 is 2000-01-01T00:00:00Z, from which base times count (RFC 7653 6.3.1), in seconds since 1970.
 const epoch2000 = 946684800
 
-// clockSpan is the minimum time for which a base time is used to measure the server's clock. The maximum is twice as long.
+// clockSpan is the length of one period of clock measurement. The estimate uses the base times of the current and the previous period.
 const clockSpan = 10 * time.Minute
 
 // baseLag is the mean error of a base time, in milliseconds: a base time is rounded down to the second.
 const baseLag = 500
 
-// clockSlack is how many milliseconds a base time may be too old when it is sent, because a node of a cluster may lag a little.
+// clockSlack is the allowed age of a base time at the moment when the server sends it, in milliseconds. A node of a cluster may lag a little.
 const clockSlack = 10_000
 
-// clockStep is how many milliseconds a base time may seem older than earlier ones, because its message was delayed. A larger difference means
-// that a clock was set.
+// clockStep is the longest delay of a message that is considered normal, in milliseconds. If a base time differs from the estimate by more, a clock was
+// set.
 const clockStep = 60_000
 
 // clock estimates the server's clock from its base times. Each base time is a little old when it arrives, so the largest offset is the best
@@ -26,20 +26,21 @@ const clockStep = 60_000
 type clock struct {
 	mu               sync.Mutex
 	measured         bool
-	offset           int64 // of the current span: the server's clock minus this machine's, in milliseconds
-	former           int64 // of the span before
+	offset           int64 // the server's clock minus this machine's, in milliseconds: the largest value in the current clockSpan
+	former           int64 // the value of offset in the previous clockSpan
 	until            time.Time
 	checkedOffset    int64 // the offset at the last call of stepped
 	hasCheckedOffset bool
 }
 
-// offsetOf returns the server's clock minus this machine's, in milliseconds, assuming that the server sent base at the local time at.
+// offsetOf returns the server's clock minus this machine's, in milliseconds. base is a base time from the server. The argument at is the local time when
+// the server is assumed to have sent it.
 func offsetOf(base uint32, at time.Time) int64 {
 	return (epoch2000+int64(base))*1000 + baseLag - at.UnixMilli()
 }
 
-// sampleAnswer uses the base time of an answer to a query that was sent at the time asked. The server has read its clock after that time,
-// which gives an upper bound for the offset. If the estimate exceeds this bound, one of the clocks was set, and the estimate is discarded.
+// sampleAnswer updates the estimate with the base time of an answer. asked is when the query was sent. The server read its clock after that time, which
+// gives an upper bound for the offset. If the old estimate exceeds this bound, one of the clocks was set, and the old estimate is discarded.
 func (c *clock) sampleAnswer(base uint32, asked, now time.Time) {
 	c.mu.Lock()
 	c.measured = c.measured && max(c.offset, c.former) <= offsetOf(base, asked)+clockSlack
@@ -47,8 +48,8 @@ func (c *clock) sampleAnswer(base uint32, asked, now time.Time) {
 	c.sample(base, now, 0)
 }
 
-// sample uses the base time of a message that is read at the time now. waited is how long the message may have waited to be read. The result
-// prompt is true if the message was not delayed by more than clockStep.
+// sample updates the estimate with the base time of a message that is read at the time now. waited is how long the message may have waited to be read. The
+// result prompt is true if the message was not delayed by more than clockStep.
 func (c *clock) sample(base uint32, now time.Time, waited time.Duration) (prompt bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,8 +74,8 @@ func (c *clock) skew() (d time.Duration, measured bool) {
 	return time.Duration(max(c.offset, c.former)) * time.Millisecond, c.measured
 }
 
-// stepped reports whether the upstream server's clock was set forward since the last call, as seen from this machine. Another server whose clock is
-// ahead counts as well.
+// stepped reports whether the upstream server's clock has jumped forward since the last call, relative to this machine's clock. A switch to another server
+// whose clock is ahead also counts as a jump.
 func (c *clock) stepped() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

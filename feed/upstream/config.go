@@ -82,7 +82,7 @@ type Link struct {
 type query struct {
 	requestor.Query
 	name string // for logs and problems
-	link int    // number of the link that it asks about; noLink for none
+	link int    // index in Config.Links of the link that the query asks about, or noLink
 }
 
 const noLink = -1

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// By how many seconds two reports of one transaction may differ, because times are rounded to seconds. Two transactions that are this close
-// cannot be distinguished.
+// These constants are the tolerances, in seconds, for comparing the times in two reports of one transaction. The times can differ because they are rounded
+// to seconds. Two transactions that are this close cannot be distinguished.
 const (
 	baseJitter    = 1 // if the message has a base time
 	arrivalJitter = 2 // if times count from the arrival of the message
@@ -39,7 +39,7 @@ func (p bindingKey) prefix() netip.Prefix {
 type lease struct {
 	last      int64 // the client's last transaction
 	valid     uint32
-	preferred uint32 // 0: already over when the binding was reported
+	preferred uint32 // 0 if the preferred lifetime was already over when the binding was reported
 }
 
 // ends returns when the valid lifetime is over.
@@ -52,8 +52,8 @@ func (l lease) end(lifetime uint32) int64 {
 	return l.last + int64(lifetime)
 }
 
-// sameEnds reports whether both lifetimes of the new report news end at the same times as those of l. now is the time of that report, in
-// seconds.
+// sameEnds reports whether l and the newer report news have the same end times, for both the valid and the preferred lifetime. now is the time of the
+// newer report, in seconds.
 func (l lease) sameEnds(news lease, now, jitter int64) bool {
 	if !withinJitter(l.ends(), news.ends(), jitter) {
 		return false
@@ -82,13 +82,13 @@ type entry struct {
 	client    uint64 // a hash of the DUID
 	relay     uint64 // a hash of the relay chain
 	resync    uint32 // number of the last resync that had the binding
-	run       uint32 // the run that first reported its transaction: see released; 0: unknown
-	link      int16  // number of its link, or noLink
+	run       uint32 // number of the connection or bulk answer that first reported this transaction (see table.released); 0 if unknown
+	link      int16  // index of the binding's link in Config.Links, or noLink
 	lastQuery int16  // index of the query that last reported the binding
 }
 
-// table has every binding that was sent and has not ended. It is used to normalize repeated reports, which may come from different queries and
-// with different rounding. So an unchanged binding also looks unchanged to the cluster.
+// table has every binding that was sent and has not ended. Repeated reports of a binding may come from different queries, with differently rounded times.
+// The source then sends the times from the table, so that an unchanged binding also looks unchanged to the cluster.
 type table struct {
 	limit   int
 	seed    maphash.Seed
@@ -129,7 +129,7 @@ func (t *table) put(p bindingKey, e entry) error {
 	return nil
 }
 
-// expire removes the bindings that expired before the time by, in seconds on the server's clock. The cluster ends them by itself.
+// expire removes the bindings that expired before the given time, which is in seconds on the server's clock. The cluster ends these bindings by itself.
 func (t *table) expire(by int64) {
 	for p, e := range t.entries {
 		if e.ends() < by {

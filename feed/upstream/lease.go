@@ -30,15 +30,15 @@ func validateBinding(p netip.Prefix, delegated bool, duid []byte) error {
 	return b.Validate()
 }
 
-// change is a message with its buffers, which are reused for each binding.
+// change holds an ingestv1.Change and its buffers. They are reused for each binding.
 type change struct {
 	message ingestv1.Change
 	lease   *ingestv1.Change_Upsert
 	ending  *ingestv1.Change_End
 	levels  []*ingestv1.RelayLevel
-	octets  []byte // of addresses
+	octets  []byte // buffer for the addresses
 	options []byte
-	relayed []byte // of relays' options
+	relayed []byte // buffer for the options of the relays
 }
 
 func newChange() *change {
@@ -85,7 +85,7 @@ func kindOf(p bindingKey) ingestv1.Kind {
 	return ingestv1.Kind_KIND_NA
 }
 
-// age returns the milliseconds from at to now. at is in seconds on the server's clock.
+// age returns the age of an event at the local time now, in milliseconds. The argument at is the event's time, in seconds on the server's clock.
 func age(now time.Time, m *message, at int64) int64 { return now.UnixMilli() + m.skew - at*1000 }
 
 func (c *change) address(a netip.Addr) []byte {

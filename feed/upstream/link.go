@@ -63,8 +63,8 @@ func (t *changeWriter) findLink(m *message) {
 	}
 }
 
-// linkWith returns the configured link with the longest prefix that contains a. If there is none, it returns a link that has a as a relay
-// address, or noLink.
+// linkWith returns the index of the configured link with the longest prefix that contains the address a. If no prefix matches, it returns a link that
+// lists the address in Relays, or noLink.
 func (c *Config) linkWith(a netip.Addr) int16 {
 	link, bits := int16(noLink), -1
 	for i := range c.Links {

@@ -8,8 +8,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Look returns until when the source has sent everything that the upstream server reports: see feed.Looker. It asks the server nothing.
-// Queries prove the time at which their resync began, and a subscription proves the time of its newest message.
+// Look returns the time up to which the source has sent everything that the upstream server reports: see feed.Looker. Look sends no query. With bulk
+// queries, this time is the start of their resync. With a subscription, it is the time of the newest message.
 func (s *Source) Look(context.Context, *ingestv1.Look) feed.Proof {
 	began := s.proven.Load()
 	if began == nil {
@@ -18,14 +18,15 @@ func (s *Source) Look(context.Context, *ingestv1.Look) feed.Proof {
 	return feed.Proof{Began: *began, LeftOut: s.leftOut.Prefixes(time.Now())}
 }
 
-// prove records that everything that the server had at the time at was flushed.
+// prove records, for Look, that the source has flushed all leases that the server had at the given time.
 func (s *Source) prove(at time.Time) {
 	if before := s.proven.Load(); before == nil || at.After(*before) {
 		s.proven.Store(&at)
 	}
 }
 
-// proveFlushed proves the time up to which all queries have reported everything. The caller holds mu, and has just flushed.
+// proveFlushed finds the time up to which all queries have reported everything, and records that time for Look. The caller holds mu, and has just flushed
+// the sink.
 func (t *changeWriter) proveFlushed() {
 	if !t.proving {
 		return

@@ -16,24 +16,24 @@ type reportedBinding struct {
 	old         entry // the known entry, if sameClient or otherClient is set
 	sameClient  bool  // whether the table has the binding for this client
 	otherClient bool  // whether the table has the binding for another client
-	same        bool  // whether both lifetimes end at the known times
+	same        bool  // whether the valid and the preferred lifetime end at the same times as in the field old
 }
 
 // answerSource describes the query or subscription from which a message comes.
 type answerSource struct {
 	query   int       // index of the query, or of the subscription
 	link    int       // index of the link that was asked about, or noLink
-	live    bool      // whether it comes from a subscription, where a lifetime of 0 is an end
+	live    bool      // whether the message comes from a subscription; there, a lifetime of 0 means that the binding has ended
 	asked   time.Time // when the query was asked; zero for a subscription
-	run     uint32    // see released; 0: unknown
-	guessed bool      // the server did not report this end: a bulk answer lacks the binding, which the server may also have lost
+	run     uint32    // number of the connection or bulk answer that carried the message (see table.released); 0 if unknown
+	guessed bool      // whether an end is only inferred, because a bulk answer lacks the binding; the server may have lost the binding instead
 }
 
-// message is a client from the server's answer, with the values that apply to all its bindings.
+// message holds the data of one client from the server's answer, and the values that apply to all bindings of that client.
 type message struct {
 	*requestor.Client
 	answerSource
-	now    int64 // when the server built it, in seconds since 1970; on the server's clock if it has a base time
+	now    int64 // when the server built the message, in seconds since 1970; on the server's clock if the message has a base time
 	skew   int64 // the server's clock minus this machine's, in milliseconds
 	jitter int64
 	client uint64

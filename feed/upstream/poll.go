@@ -17,7 +17,7 @@ var errIncomplete = errors.New("the answer to a query is incomplete")
 
 const noneReached = "no server can be reached"
 
-// maxAttempts is how many times in a row the server may turn queries away. After that, each query is sent only once.
+// maxAttempts limits retries when the server has no room for queries. After this many rejections in a row, each further query is sent only once.
 const maxAttempts = 3
 
 // poll makes one resync with bulk queries, one at a time, and on one connection as long as the server keeps it open. Missing leases are removed
@@ -89,8 +89,8 @@ func (s *Source) askAll(ctx context.Context, t *changeWriter, queries []query) e
 	return refused
 }
 
-// askWithRetries sends one query, and retries after pauses while the server turns it away. The server may limit connections, or queries that find
-// nothing, and have room again soon. away counts the queries in a row that it has turned away.
+// askWithRetries sends one query, and retries after a pause while the server has no room for the query. The server may limit its connections, or the
+// queries that find nothing, so a later attempt may succeed. away counts the server's consecutive rejections.
 func (s *Source) askWithRetries(ctx context.Context, t *changeWriter, query int, away *int) error {
 	for {
 		within := time.Duration(0)
@@ -127,8 +127,8 @@ func unanswered(err error) bool {
 	return errors.Is(err, requestor.ErrTurnedAway) || errors.Is(err, requestor.ErrUnanswered)
 }
 
-// ask sends one query to the upstream server, and passes the answer to t. within is the timeout for the first message. 0 means the same
-// timeout as for the other messages.
+// ask sends one query to the upstream server, and passes the answer to t. The argument within is the timeout for the first message. If it is 0, the first
+// message has the same timeout as the others.
 func (s *Source) ask(ctx context.Context, t *changeWriter, query int, within time.Duration) error {
 	q, asked, sampled, run := &s.queries[query], time.Now(), false, s.runs.Add(1)
 	heard := func() { s.slowest.Store(max(s.slowest.Load(), int64(time.Since(asked)))) }
@@ -158,7 +158,7 @@ func (s *Source) ask(ctx context.Context, t *changeWriter, query int, within tim
 	return err
 }
 
-// reach finds a reachable upstream server, and makes it the first to be asked. Without one, no resync begins.
+// reach finds a reachable upstream server, and makes it the first to be asked. If no server is reachable, it returns an error, and no resync begins.
 func (s *Source) reach(ctx context.Context) error {
 	var errs []error
 	for i, server := range s.servers() {

@@ -10,7 +10,8 @@ import (
 // in between. Otherwise the resync would only lack these leases. That would not prove that they have ended, because the server may have lost
 // them.
 
-// recordResumePoint records the start time with which a later subscription misses nothing after the event e. The caller holds mu.
+// recordResumePoint stores the base time from which a later subscription can continue after the event e without missing a change. It also starts or stops
+// the timer for the catch-up phase. The caller holds mu.
 func (x *session) recordResumePoint(w *watch, e *requestor.Event) {
 	w.resume, w.resumable = e.Resume, e.HasResume
 	switch {
@@ -23,7 +24,7 @@ func (x *session) recordResumePoint(w *watch, e *requestor.Event) {
 	}
 }
 
-// stopCatchUpTimer is called when the catch-up phase or the subscription has ended. The caller holds the session's mu.
+// stopCatchUpTimer stops the timer w.catchUp. It is called when the catch-up phase or the subscription has ended. The caller holds the session's mu.
 func (w *watch) stopCatchUpTimer() {
 	if w.catchUp != nil {
 		w.catchUp.Stop()

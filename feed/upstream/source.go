@@ -26,31 +26,31 @@ const (
 	maxPause = time.Minute
 )
 
-// errSelf means that the upstream server is the cluster that is fed.
+// errSelf means that the upstream server is the same cluster that receives the leases.
 var errSelf = errors.New("this is the cluster that is fed: it has the same server DUID")
 
 // Source copies the leases of an upstream server by leasequery. It is a feed.Reporter and a feed.Looker.
 type Source struct {
 	config            Config
 	queries           []query
-	away              []bool       // by query: the server turned it away when there was no subscription
+	away              []bool       // for each query, whether the server had no room for it even while no subscription was open
 	tooFewConnections bool         // the server had no room for the subscriptions when they were tried last
-	doubtful          int          // number of consecutive resyncs that have left doubts
+	doubtful          int          // number of consecutive resyncs after which it was unclear whether a binding had ended
 	slowest           atomic.Int64 // the server's longest delay before the first message of an answer, in nanoseconds
 	known             *table
 	resync            uint32                    // number of the latest resync
-	runs              atomic.Uint32             // number of the newest run: see released
-	waiting           map[bindingKey]waitingEnd // kept from one resync to the next
-	resume            []*uint32                 // by subscription: the base time from which the next one continues; nil: from its own start
-	failing           []time.Time               // by query: since when it has failed each time; zero: it has not
-	hasResynced       bool                      // whether a resync was completed, so that known has everything that the cluster knows
+	runs              atomic.Uint32             // counts the subscription connections and bulk answers, to give each a number (see table.released)
+	waiting           map[bindingKey]waitingEnd // the delayed ends of bindings; they are kept from one resync to the next
+	resume            []*uint32                 // for each subscription, the base time at which it continues in the next session; nil means no catch-up
+	failing           []time.Time               // for each query, when its current series of failures began; zero if the query is not failing
+	hasResynced       bool                      // whether a resync was completed; the table known then has every binding that the cluster has
 	first             int                       // number of the server that is asked first
 	clock             clock
 	refused           atomic.Uint64
 	logLimit          *rate.Limiter // limits the log lines about refused data
 	own               atomic.Pointer[[]byte]
 	troubles          troubles
-	proven            atomic.Pointer[time.Time] // see Look; nil: nothing is proven
+	proven            atomic.Pointer[time.Time] // the time up to which all of the server's leases were sent, for Look; nil if there is no such time yet
 	leftOut           look.LeftOut              // the bindings whose times cannot be used
 	conns             requestor.Connections     // connections to the server; they are closed unless another query follows soon
 }
@@ -110,8 +110,8 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	}
 }
 
-// round makes one resync. With subscriptions it continues until the next resync is due. An error that is not fatal is already stored as a
-// problem.
+// round makes one resync. With subscriptions it continues until the next resync is due. If round returns an error that is not fatal, it has already stored
+// the error for Condition.
 func (s *Source) round(ctx context.Context, sink feed.Sink) error {
 	if s.config.Active {
 		err := s.subscribe(ctx, sink)
@@ -190,7 +190,7 @@ func (s *Source) fetchOwnDUID(ctx context.Context) {
 	s.own.Store(&own)
 }
 
-// check refuses an upstream server that is the cluster that is fed.
+// check returns an error if duid, the upstream server's DUID, is the DUID of the cluster that receives the leases. The cluster would then feed itself.
 func (s *Source) check(duid []byte) error {
 	if own := s.own.Load(); own != nil && len(*own) > 0 && string(*own) == string(duid) {
 		return fmt.Errorf("server %s: %w", hex.EncodeToString(duid), errSelf)

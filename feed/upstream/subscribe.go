@@ -21,7 +21,7 @@ func (s *Source) firstAnswerTimeout() time.Duration {
 	return max(minFirstAnswer, 2*time.Duration(s.slowest.Load()))
 }
 
-// maxFailures is how many times each server may fail before the first subscription to a query is given up.
+// maxFailures is the number of failed attempts per server after which the source gives up a subscription that no server has accepted yet.
 const maxFailures = 2
 
 var (
@@ -45,7 +45,7 @@ type session struct {
 	resting     int    // number of watches that were refused, and wait for their next attempt
 	accepted    bool   // whether the server has accepted any subscription
 	resyncEnded bool
-	doubtful    bool // whether the resync has left doubts
+	doubtful    bool // whether an early resync is scheduled, because a binding that was sent may have ended
 	due         *time.Timer
 }
 
@@ -53,17 +53,17 @@ type session struct {
 type watch struct {
 	name         string
 	query        requestor.ActiveQuery
-	accepted     bool      // whether the server has accepted it, and it was not given up since
-	refusedSince time.Time // since when servers refuse or close this subscription after one had accepted it; zero: they do not, or are unreachable
-	refusedBy    string    // the first server that refused or closed it
+	accepted     bool      // whether the server has accepted the subscription, and the source has not given it up since
+	refusedSince time.Time // when servers began to refuse or close this previously accepted subscription; reset by a new acceptance or a DNS failure
+	refusedBy    string    // the first server that refused or closed the subscription; if this server becomes unreachable, refusedSince is reset too
 	complete     bool
 	settled      chan struct{} // closed when the watch is complete or has failed
 	asked        time.Time     // at or before the start of the newest attempt
-	failures     int           // consecutive failures: first of the subscription, then of its bulk query
-	blocked      time.Duration // how long its messages may have waited for a blocked sink; only handleEvent uses it
-	resume       uint32        // the base time from which a later subscription misses nothing, if resumable
+	failures     int           // consecutive failures of the subscription; after it is accepted, those of its bulk query
+	blocked      time.Duration // how long the sink has blocked this subscription's messages; only handleEvent uses this field
+	resume       uint32        // the base time from which a later subscription can continue without a gap; valid if resumable is set
 	resumable    bool
-	run          uint32      // the run of its connection: see released; only handleEvent uses it
+	run          uint32      // number of the current connection (see table.released); only handleEvent uses this field
 	catchUp      *time.Timer // ends the session if the server never reports the end of the catch-up phase
 	giveUp       context.CancelCauseFunc
 }
@@ -210,9 +210,9 @@ func (x *session) endResyncIfReady() error {
 	return nil
 }
 
-// resyncSoonIfInDoubt schedules an early resync if the server may no longer have a binding that was sent. Only a resync can decide that. The
-// delay grows with each consecutive doubt, because some servers leave doubts every time. The subscriptions continue meanwhile. The caller
-// holds mu.
+// resyncSoonIfInDoubt schedules an early resync if the server may no longer have a binding that was sent. Only a resync can decide that. The delay grows
+// each time that this happens in a row, because with some servers it happens after every resync. The subscriptions continue meanwhile. The caller holds
+// mu.
 func (x *session) resyncSoonIfInDoubt() {
 	if x.doubtful || !x.writer.hasDoubts() {
 		return

@@ -14,11 +14,11 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// errNotAccepted ends the attempts at a subscription that no server accepts, while other subscriptions are accepted.
+// errNotAccepted stops the retries of one subscription that no server accepts. It is used when other subscriptions were accepted.
 var errNotAccepted = errors.New("no server accepts this subscription")
 
-// follow runs one subscription until ctx ends, or until an error that also ends the other subscriptions. If no server accepts the
-// subscription, follow uses its bulk query instead, and tries again later, as long as another subscription is running.
+// follow runs one subscription until ctx ends, or until an error ends all subscriptions. If no server accepts the subscription, follow sends the
+// subscription's bulk query instead. It tries to subscribe again later, as long as another subscription is running.
 func (x *session) follow(ctx context.Context, i int, w *watch) error {
 	for {
 		err := x.try(ctx, i, w)
@@ -48,7 +48,7 @@ func (x *session) cancelIfFatal(err error) {
 	}
 }
 
-// allAttempts reports whether the function is returns true for the error of every attempt in err.
+// allAttempts reports whether the error of every attempt in err satisfies the given predicate.
 func allAttempts(err error, is func(error) bool) bool {
 	if all, ok := errors.AsType[*requestor.AttemptsError](err); ok {
 		return !slices.ContainsFunc(all.Attempts, func(a requestor.Attempt) bool { return !is(a.Err) })
@@ -210,8 +210,8 @@ func (x *session) settle(w *watch) {
 	x.settleLocked(w)
 }
 
-// settleLocked lets the next subscription begin. After the last one, it starts the timer for the next resync. That timer leaves enough time
-// for each query to be answered once more, which ends the current resync.
+// settleLocked marks the subscription w as complete or failed, so that the next subscription can begin. After the last subscription, it starts the timer
+// for the next resync. The timer is long enough for each query to be answered once more, which the current resync needs in order to end.
 func (x *session) settleLocked(w *watch) {
 	select {
 	case <-w.settled:

@@ -24,8 +24,8 @@ func (u clientsWithoutLink) note(p bindingKey, e *entry, l *ingestv1.Lease) {
 	delete(u, p)
 }
 
-// found sets the link of those prefixes of c that were sent without one, after a query by link has found c. The rest of the answer is ignored,
-// because it may be older than what was sent. The error is a *sinkError.
+// found is called when a query has found the client c. If the query is by link, found sends that link for the client's prefixes that were sent without a
+// link. The rest of the answer is ignored, because it may be older than what was sent. The error is a *sinkError.
 func (t *changeWriter) found(query int, c *requestor.Client) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

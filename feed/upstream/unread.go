@@ -10,11 +10,11 @@ import (
 // maxUnread is the maximum number of DUIDs in an unreadableClients.
 const maxUnread = 1000
 
-// unreadableClients has the clients of a resync of which at most the DUID could be read.
+// unreadableClients records the clients whose data could not be read during a resync. Their DUIDs are kept where readable, up to maxUnread.
 type unreadableClients struct {
 	count      int
-	hasUnknown bool            // whether the DUID of one of these clients is unknown
-	clients    map[string]bool // the others, by DUID
+	hasUnknown bool            // whether a client's DUID is not stored, because it was unreadable or maxUnread was reached
+	clients    map[string]bool // the set of the stored DUIDs
 }
 
 // add records a client that could not be read. duid may be empty.
@@ -33,15 +33,15 @@ func (u *unreadableClients) add(duid []byte) {
 	u.clients[string(duid)] = true
 }
 
-// mayBe reports whether the client with this DUID may be one that could not be read. ago is the time since the server reported the end of its
-// binding.
+// mayBe reports whether the client with this DUID may be one of the unreadable clients. ago is the time since the server reported the end of this client's
+// binding. If an unreadable client's DUID is unknown, every client matches until ago reaches longestWait.
 func (u *unreadableClients) mayBe(duid []byte, ago time.Duration) bool {
 	return u.hasUnknown && ago < longestWait || u.clients[string(duid)]
 }
 
-// inDoubt returns an error if unreadable clients may still have bindings that the server reported before. A client that was never known
-// affects only itself. first means that this process has not completed a resync yet: the cluster may then know clients that this process does
-// not.
+// inDoubt returns an error if an unreadable client may still have bindings that the server reported before. The resync must then remove nothing. An
+// unreadable client that has no binding in the table causes no error, unless first is true. first means that this process has not completed a resync yet,
+// so the cluster may know clients that the table lacks.
 func (u *unreadableClients) inDoubt(known *table, first bool) error {
 	if !u.hasUnknown && (len(u.clients) == 0 || !first && !known.hasAny(u.clients)) {
 		return nil

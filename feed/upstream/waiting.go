@@ -10,16 +10,16 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// maxReportDelay is how much later one connection may report a client's move than another. It also covers the difference between the clocks of
-// a cluster.
+// maxReportDelay is the longest expected delay between the reports of one client's move on two connections. It also covers the difference between the
+// clocks of a cluster's nodes.
 const maxReportDelay = time.Second
 
-// longestLag is how long a subscription may seem to be behind the others. A longer lag means that its server sends no base times with its
-// changes, or that its clock was set back. The arrival times of the messages are then used instead.
+// longestLag is the longest time for which the source waits for a subscription whose base times are behind. A longer lag means that the server sends no
+// base times with its changes, or that its clock was set back. The arrival times of the messages are then used instead.
 const longestLag = 10 * time.Minute
 
-// longestWait is how long an end waits for a query that keeps failing. A lost subscription is replaced by a query after five minutes, and that
-// query is repeated every five minutes. So a query without an answer for an hour is assumed to have no leases. Time in which the server is
+// longestWait is how long the end of a binding is delayed for a query that keeps failing. A lost subscription is replaced by a query after five minutes,
+// and that query is repeated every five minutes. So a query without an answer for an hour is assumed to have no leases. Time in which the server is
 // unreachable does not count.
 const longestWait = time.Hour
 
@@ -41,7 +41,7 @@ func (s *Source) now() moment {
 // progress is the time up to which a query has reported everything in this resync.
 type progress struct {
 	moment
-	following bool // true: a subscription reports every change, and moment is its newest message; false: moment is when the query was sent
+	following bool // whether a subscription reports every change; moment is then the time of its newest message, otherwise when the query was sent
 }
 
 // passed reports whether the query has reported everything that the server had at the moment m. A subscription may lag behind the others,
@@ -52,8 +52,8 @@ func (p progress) passed(m moment) bool {
 	return later > maxReportDelay && !behind
 }
 
-// passed reports whether every query has reported everything that the server had at the moment m. A client then cannot have moved to another
-// query unnoticed. The caller holds mu.
+// passed reports whether every query has reported everything that the server had at the moment m. If a client has moved to the relay or link of another
+// query, that query has then reported the client. The caller holds mu.
 func (t *changeWriter) passed(m moment) bool {
 	return t.source.hasSingleQuery() || !slices.ContainsFunc(t.progress, func(p progress) bool { return !p.passed(m) })
 }
@@ -98,8 +98,8 @@ func (t *changeWriter) answered(query int, asked time.Time, err error) error {
 	return t.sendDueEnds()
 }
 
-// waitingEnd is an end that a subscription has reported. The client may have moved to another query. So the end is sent only when every query
-// has reported everything up to that time, and none has the lease.
+// waitingEnd is the delayed end of a binding, which a subscription has reported. The client may have moved to a relay or link that another query covers.
+// So the end is sent only when every query has reported everything up to the time of the end, and no query has the binding.
 type waitingEnd struct {
 	message
 	old      entry
@@ -150,8 +150,8 @@ func (t *changeWriter) delayEnd(m *message, p bindingKey, old entry) {
 	t.wakeFlush()
 }
 
-// cancelOlderEnd removes the waiting end of p if the message m, which has the lease, is newer. A message of a lagging subscription may be
-// older.
+// cancelOlderEnd is called when the message m reports the binding p as active. It removes the delayed end of p if m is newer than that end. A message from
+// a lagging subscription may be older.
 func (t *changeWriter) cancelOlderEnd(m *message, p bindingKey) {
 	if w, ok := t.source.waiting[p]; ok && w.client == m.client && (m.live && m.now >= w.now || m.asked.After(w.reported.at)) {
 		delete(t.source.waiting, p)

@@ -34,17 +34,17 @@ func asSinkError(err error) error {
 // concurrent use.
 type changeWriter struct {
 	source *Source
-	ctx    context.Context // of Source.Run, so that the end of a subscription does not cancel a wait for the sink
+	ctx    context.Context // the context of Source.Run, so that the end of a subscription does not cancel a wait for the sink
 	resync uint32
 	began  time.Time
 
 	mu       sync.Mutex
 	unread   unreadableClients
-	unplaced clientsWithoutLink // with a subscription to everything
-	proving  bool               // whether the resync has ended, and every client since then could be read
+	unplaced clientsWithoutLink // the prefixes that were sent without a link; nil unless Config.Everything is set
+	proving  bool               // whether the time for Look may advance: the resync has ended, and no client was unreadable since
 	doubts   bool               // whether a binding that was sent may have ended since; the next resync decides
-	progress []progress         // by query
-	proofs   map[uint32]int64   // by run: the newest transaction, in seconds, that the server has reported before and now repeated; see released
+	progress []progress         // for each query, the time up to which it has reported everything
+	proofs   map[uint32]int64   // for each run, the time in seconds of its newest transaction that the server has repeated unchanged (see table.released)
 	sink     feed.Sink
 	change   *change
 	reported []reportedBinding
@@ -88,8 +88,8 @@ func (t *changeWriter) close() error {
 	return t.sink.Flush(t.ctx)
 }
 
-// end ends the resync. The bindings that it lacks are gone, unless the server may have lost them (see released). If unreadable clients may
-// still have such bindings, end reports a problem instead, and leaves the resync incomplete.
+// end ends the resync. Bindings that are missing from the resync end, unless the server may have lost them (see table.released). If a missing binding may
+// belong to an unreadable client, end reports a problem instead, and leaves the resync incomplete.
 func (t *changeWriter) end() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -198,8 +198,8 @@ func (t *changeWriter) handleClient(c *requestor.Client, from answerSource) erro
 	return nil
 }
 
-// upsert sends a binding that the server has reported. moved means that a binding in the message has new lifetimes or has ended. A newer
-// transaction time then belongs to that binding.
+// upsert sends a binding that the server has reported. moved is true if any binding in the message is new, has new lifetimes or has ended. The server
+// reports one transaction time for the whole message. So if moved is true, an unchanged binding keeps its old transaction time.
 func (t *changeWriter) upsert(m *message, n *reportedBinding, moved bool) error {
 	t.cancelOlderEnd(m, n.key) // also if the lease was forgotten meanwhile
 	e := entry{lease: n.lease, client: m.client, relay: m.relay, resync: t.resync, link: m.on, lastQuery: int16(m.query), run: m.run}

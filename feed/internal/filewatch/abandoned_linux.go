@@ -13,9 +13,9 @@ import (
 // serverSocket matches a line of /proc/net/udp whose local port is 67.
 var serverSocket = regexp.MustCompile(`(?m)^ *\d+: [0-9A-F]{8}:0043 `)
 
-// Abandoned reports whether the program runs as a DHCPv4 server in this network namespace, and no process has the file open for writing. Kea
-// and dnsmasq keep their lease file open, so they then write another one: this one was put in its place. It is false if that cannot be found
-// out: only the file's owner, and a process with CAP_LEASE, may ask.
+// Abandoned reports whether the program runs as a DHCPv4 server in this network namespace, while no process has the file open for writing. Kea and dnsmasq
+// keep their lease file open. So true means that the file was replaced, and that the server still writes the old file. The result is false if the check is
+// not permitted: only the file's owner, or a process with CAP_LEASE, may make it.
 func Abandoned(program, path string) bool {
 	sockets, _ := os.ReadFile("/proc/self/net/udp") // without it nothing shows a server
 	return serverSocket.Match(sockets) && hasNoWriter(path) && runsHere(program)
@@ -34,9 +34,9 @@ func runsHere(program string) bool {
 	})
 }
 
-// hasNoWriter requests a read lease (fcntl(2)), which the kernel grants only while the file has no writer. So a server that has the file open
-// is not affected. A server that opens the file between the two fcntl calls waits for the second one. The kernel then sends SIGIO, which Go
-// ignores.
+// hasNoWriter reports whether no process has the file open for writing. It requests a read lease (fcntl(2)), which the kernel grants only while the file
+// has no writer. So a server that has the file open is not affected. A server that opens the file between the two fcntl calls waits for the second one.
+// The kernel then sends SIGIO, which Go ignores.
 func hasNoWriter(path string) bool {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -33,8 +33,8 @@ func (s Stamp) Fits(now fs.FileInfo) bool {
 	return s.Read.Sub(now.ModTime()) > grain || time.Until(now.ModTime()) > time.Minute
 }
 
-// A generated configuration can have thousands of files. So Files.Changed checks them at most once in an interval: one pause for every
-// filesPerPause files.
+// A generated configuration can have thousands of files. So Files.Changed keeps a minimum interval between two checks. The interval grows by the duration
+// pause for every filesPerPause files.
 const (
 	filesPerPause = 16
 	pause         = 10 * time.Millisecond
@@ -42,7 +42,7 @@ const (
 
 // Files is the files and folders of a configuration. The zero value has none.
 type Files struct {
-	stamps  map[string]Stamp // without Info: the path could not be found
+	stamps  map[string]Stamp // by path; a Stamp has no Info if the path was not found
 	checked time.Time
 }
 

@@ -49,7 +49,7 @@ func (u *Upsert) Fill(l *binding.Lease4, valid uint32, transaction, now int64) *
 	return &u.change
 }
 
-// End returns the change that ends a lease. If the lease names no client, it is for whoever has the address.
+// End returns the change that ends a lease. If the lease names no client, the change ends the lease of any client that has the address.
 func End(l *binding.Lease4, reason ingestv1.Reason, ageMs int64) *ingestv1.Change {
 	return &ingestv1.Change{Change: &ingestv1.Change_End4{End4: &ingestv1.End4{Address: l.Address.AsSlice(), HardwareType: uint32(l.HardwareType),
 		HardwareAddress: l.HardwareAddress, ClientId: l.ClientID, Reason: reason, AgeMs: ageMs}}}

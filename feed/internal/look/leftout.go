@@ -9,13 +9,14 @@ import (
 	"time"
 )
 
-// maxLeftOut is how many leases a LeftOut stores individually. If there are more, any address may be left out.
+// maxLeftOut is the maximum number of leases that a LeftOut stores individually. Beyond this limit it stores the zero prefix, which stands for any
+// address.
 const maxLeftOut = 1 << 16
 
 // LeftOut remembers the leases that a server has and the cluster lacks, because they could not be read or were refused. The zero value is
 // ready, and is safe for concurrent use.
 type LeftOut struct {
-	any   atomic.Bool // keeps Remove free of locks while nothing is left out
+	any   atomic.Bool // whether the map until has entries; it lets Remove skip the lock when the map is empty
 	mu    sync.Mutex
 	until map[netip.Prefix]time.Time
 }

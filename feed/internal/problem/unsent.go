@@ -8,7 +8,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Unsent describes the leases of feed.Proof.LeftOut for the operator; nil: there are none. why is the reason for one of them.
+// Unsent returns an error that describes the leases of feed.Proof.LeftOut to the operator, or nil if there are no such leases. why is the reason why one
+// of the leases was left out.
 func Unsent(leases []netip.Prefix, why error) error {
 	switch {
 	case len(leases) == 0:

@@ -31,8 +31,9 @@ func ParseRange(text string) (Range, error) {
 	return Range{First: first, Last: last}, nil
 }
 
-// Pools returns the fewest prefixes that have the addresses of the ranges within a subnet, in order, for Link.Pools. If a link cannot have so
-// many, it leaves out the smallest, and says how many. That is safe: their free addresses are only reported as unknown.
+// Pools returns the fewest prefixes that have the addresses of the ranges within a subnet, in order, for Link.Pools. If there are more than
+// binding.MaxLinkPools, Pools drops the smallest prefixes, and returns their number in leftOut. That is safe: their free addresses are only reported as
+// unknown.
 func Pools(subnet netip.Prefix, ranges []Range) (pools []netip.Prefix, leftOut int) {
 	all := binding.RangeOf(subnet)
 	for _, r := range binding.MergeRanges(ranges) {
@@ -52,7 +53,8 @@ func Pools(subnet netip.Prefix, ranges []Range) (pools []netip.Prefix, leftOut i
 	return pools, leftOut
 }
 
-// AddressPools returns the ranges for Link.AddressPools; none if a link cannot have so many, because a part of them would seem full too early.
+// AddressPools returns the merged ranges for Link.AddressPools. It returns nil if there are more than binding.MaxLinkPools: with only some of its ranges,
+// the link would seem full too early.
 func AddressPools(ranges []Range) []Range {
 	if ranges = binding.MergeRanges(ranges); len(ranges) > binding.MaxLinkPools {
 		return nil

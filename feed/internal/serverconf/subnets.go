@@ -63,7 +63,7 @@ func (s *Subnets) Links() (links []binding.Link) {
 	return links
 }
 
-// appendUnfixed appends the parts of a range between the fixed addresses.
+// appendUnfixed appends the range r to dst, without the fixed addresses. Each fixed address inside r splits the range.
 func (s *Subnets) appendUnfixed(dst []Range, r Range) []Range {
 	i, _ := slices.BinarySearchFunc(s.Fixed, r.First, netip.Addr.Compare)
 	for ; i < len(s.Fixed) && s.Fixed[i].Compare(r.Last) <= 0; i++ {

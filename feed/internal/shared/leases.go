@@ -15,9 +15,9 @@ const Warning = "two leases are for the same prefix, and the cluster keeps only 
 // Forever is the end of a lease that never runs out.
 const Forever int64 = math.MaxInt64
 
-// maxNetworks is the maximum number of networks that are tracked. Such prefixes are rare, but a server may have no others. For a network
-// beyond this limit, the cluster has the lease that was reported last, and no lease after that one has ended. At the limit, leases of Kea take
-// about 40 MB.
+// maxNetworks is the maximum number of networks that are tracked. Prefixes with bits set after their length are rare, but one server may delegate only
+// such prefixes. For an untracked network, the cluster keeps the lease that was reported last. When that lease ends, no other lease takes its place. At
+// the limit, leases of Kea take about 40 MB.
 const maxNetworks = 1 << 16
 
 // maxLeasesPerNetwork is the maximum number of leases that are tracked for one network.
@@ -28,8 +28,8 @@ const maxLeasesPerNetwork = 16
 // Leases is not safe for concurrent use.
 type Leases[L any] struct {
 	networks map[netip.Prefix]*network[L]
-	last     Lease[L] // the last lease without such bits; in a list sorted by address it comes just before the others of its network
-	due      int64    // when Overdue has something to do; 0: never
+	last     Lease[L] // the latest lease without extra bits; a list sorted by address has it just before the other leases of its network
+	due      int64    // when Overdue must be called next, in seconds since 1970; 0 means never
 }
 
 // Lease is an active lease of a delegated prefix.
@@ -45,7 +45,7 @@ type Lease[L any] struct {
 type network[L any] struct {
 	leases   []Lease[L]     // the lease that the cluster should have comes first
 	reported netip.Prefix   // the lease that the cluster has
-	named    []netip.Prefix // see Other
+	named    []netip.Prefix // the prefixes whose conflict Other has already returned
 }
 
 // Expect starts to track the network of p. Without this call, a lease without extra bits is tracked only if a lease with such bits is already
