@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
 )
 
-// runArchive records the sample's leases in a file, until ctx ends. The command runs without its parent command, so it does not look for the
+// runArchive runs `leasehold archive` to record the sample's leases in a file, until ctx ends. It skips the root command, which would look for the
 // user's certificate.
 func runArchive(ctx context.Context, nodes []string, file string) error {
 	c := archive.Command()

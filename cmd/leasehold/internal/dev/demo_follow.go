@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// demoFollower is a relay that follows a link of the recorded Kea by active leasequery.
+// demoFollower simulates a relay that subscribes to one link by active leasequery. The link is from the Kea lease file that the demo feeds.
 type demoFollower struct {
 	stop      context.CancelFunc
 	running   sync.WaitGroup
@@ -78,7 +78,8 @@ func (f *demoFollower) await(ctx context.Context, condition func() bool) error {
 	return nil
 }
 
-// awaitSubscription waits until a server has accepted the subscription, and returns its address. It ignores the server whose address is gone.
+// awaitSubscription waits until a server has accepted the subscription, and returns that server's address. The argument gone is the address of a
+// server to ignore.
 func (f *demoFollower) awaitSubscription(ctx context.Context, gone string) (server string, err error) {
 	err = f.await(ctx, func() bool {
 		if at := f.at.Load(); at != nil {
@@ -89,8 +90,8 @@ func (f *demoFollower) awaitSubscription(ctx context.Context, gone string) (serv
 	return server, err
 }
 
-// checkSubscriptionResumes shows that the subscription continues at another node. It renews the leases of the recorded Kea, and waits until
-// the relay has received the changes.
+// checkSubscriptionResumes checks that the subscription continues at another node. It feeds the demo's Kea lease file again, and waits until the
+// relay has received the changes.
 func (d *demo) checkSubscriptionResumes() error {
 	f := d.follower
 	server, err := f.awaitSubscription(d.ctx, d.killedServer)

@@ -22,7 +22,7 @@ import (
 
 const (
 	demoReceiveBuffer = 64 << 10        // octets; small, to simulate a relay that reads slowly
-	maxCompletionTime = 5 * time.Second // from the death of the leader to the complete answer
+	maxCompletionTime = 5 * time.Second // the answer must be complete this soon after the leader is killed
 )
 
 // generatedSource returns a source of synthetic leases, all behind one relay.
@@ -115,12 +115,12 @@ func (d *demo) findLeader() (leader *localcluster.Node, others []string, err err
 	return leader, others, nil
 }
 
-// answerCounter counts the octets of an answer as they arrive, and its clients when it is complete.
+// answerCounter counts the octets of an answer as they arrive. When the answer is complete, it also collects the clients.
 type answerCounter struct {
 	clients      []string // DUIDs, in the order of the answer
 	bindings     int
-	octets       atomic.Int64 // read from all connections
-	leaderOctets atomic.Int64 // read from the leader that will be killed
+	octets       atomic.Int64 // octets read from all connections
+	leaderOctets atomic.Int64 // octets read from the leader that will be killed
 	killAt       int64        // kill is called when leaderOctets reaches this value
 	kill         func()
 }

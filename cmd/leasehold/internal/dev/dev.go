@@ -123,7 +123,7 @@ func (f *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 
 // settings returns the configuration of all nodes, as key=value.
 func (f *devFlags) settings() []string {
-	// A trial that is started again feeds its sources only when the nodes are ready, so they must not wait long for agents.
+	// After a restart, `leasehold dev` feeds leases only when the nodes are ready. So the nodes must not wait long for agents.
 	set := []string{"active.enabled=true", "active.insecure=true", "cluster.await_agents=30s"}
 	if f.sample { // add the sample's connections to the default of ten, because all its relays may move to one node
 		set = append(set, fmt.Sprint("bulk.max_connections=", 10+sample.MaxConnections))
@@ -131,8 +131,8 @@ func (f *devFlags) settings() []string {
 	return append(set, f.set...)
 }
 
-// serve runs the sample and the page beside a ready cluster, and prints their addresses. It returns when ctx ends, or when the sample or the
-// page fails.
+// serve starts the web UI for a ready cluster, and the sample network if --sample is set. It prints the addresses of the nodes and of the UI. It
+// returns when ctx ends, or when the sample network or the UI fails.
 func (f *devFlags) serve(ctx context.Context, cluster *localcluster.Cluster, out io.Writer, started func()) error {
 	lease, err := anyLease(ctx, cluster)
 	if err != nil {
@@ -199,7 +199,7 @@ func checkReadable(file string) error {
 	return opened.Close()
 }
 
-// staleRatio decides when a lease file counts as old: it has more than this many expired leases for each active lease.
+// staleRatio is the limit for expired leases per active lease. A lease file above this limit counts as old, and is fed with its times shifted.
 const staleRatio = 9
 
 // feed sends the lease files, if there are any, to the cluster. If nearly all leases have expired, it sends them again with their times

@@ -17,7 +17,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// printHints prints commands that the user can copy to inspect the cluster. lease is the result of anyLease.
+// printHints prints commands that the user can copy to inspect the cluster. lease is a leased address for the examples, or "" if there is none.
 func printHints(out io.Writer, cluster *localcluster.Cluster, lease string) {
 	asked := defaultNodes()
 	unnamed := asked[0] == cluster.GRPC()[0]

@@ -32,7 +32,7 @@ func DeployCommand() *cobra.Command {
 	return c
 }
 
-// deployFlags are what both kinds of deployment have in common.
+// deployFlags holds the flags that `deploy keepalived` and `deploy bird` share.
 type deployFlags struct {
 	call  cli.AdminCall
 	nodes []string
@@ -52,11 +52,11 @@ func (f *deployFlags) add(c *cobra.Command) {
 	_ = c.MarkFlagRequired("out") // the flag was defined above
 }
 
-// recordedFlags are the flags, other than --node, that appear in the command line at the top of each generated file.
+// recordedFlags are the flags that are repeated in the command line at the top of each generated file. --node is added separately.
 var recordedFlags = []string{"address", "peer", "as", "router-id", "router-ids", "interface", "advert", "unicast", "bfd", "http", "binary", "track-file",
 	"birdc", "bird-socket"}
 
-// completePlan fills in the plan's nodes, and the command line that generates the same files again.
+// completePlan sets the plan's nodes. It also sets the plan's command line, with which a user can generate the same files again.
 func (f *deployFlags) completePlan(cmd *cobra.Command) error {
 	var err error
 	if len(f.nodes) > 0 {

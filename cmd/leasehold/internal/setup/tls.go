@@ -168,7 +168,7 @@ func fileName(name string) string {
 	}, name)
 }
 
-// describeUse says what the files are for.
+// describeUse returns instructions on where to copy a new certificate and its key, and how to configure them.
 func describeUse(usage authority.Usage, w certfolder.Files, names []string) string {
 	if usage == authority.Server {
 		return fmt.Sprintf("Copy both and ca.pem to the node; in its configuration:\n"+

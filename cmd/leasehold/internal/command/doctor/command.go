@@ -65,8 +65,8 @@ func Command() *cobra.Command {
 
 // examination is what one run of all checks has found.
 type examination struct {
-	last       bool              // this is the last run: --wait does not wait any longer for a starting node
-	overview   *adminv1.Overview // nil: no node answered
+	last       bool              // whether this is the last run of the checks; with --wait, the command repeats them while a node starts
+	overview   *adminv1.Overview // nil if no node answered
 	routerOnly bool              // this machine was checked as a router, and has no cluster to ask
 	findings   []*diagnose.Finding
 	checked    []string // what was checked, as printed in the summary

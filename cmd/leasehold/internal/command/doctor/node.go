@@ -19,7 +19,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// checkTimeout is how long a program may take to answer, or a disk to write.
+// checkTimeout is how long a program may take to answer, and how long the disk may take for one write.
 const checkTimeout = 2 * time.Second
 
 // checkNode checks this machine's node, if it has one.

@@ -87,7 +87,7 @@ func (e *examination) addRouteFindings(r *router.Report, running bool) {
 	}
 }
 
-// formatFirstPrefixes returns a line for each of the first few prefixes, and the number of the others.
+// formatFirstPrefixes formats the first few prefixes, one on each line. A last line says how many prefixes were left out.
 func formatFirstPrefixes(prefixes []netip.Prefix, line func(netip.Prefix) string) string {
 	const shown = 5
 	var lines []string

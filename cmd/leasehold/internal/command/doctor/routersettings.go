@@ -17,7 +17,7 @@ import (
 
 // checkKernelSettings checks that the settings in /proc/sys suit a router with the given number of routes.
 func (e *examination) checkKernelSettings(sys fs.FS, routes int) {
-	number := func(name string) int { // -1: there is no such setting
+	number := func(name string) int { // returns -1 if there is no such setting
 		text, _ := fs.ReadFile(sys, name)
 		n, err := strconv.Atoi(strings.TrimSpace(string(text)))
 		if err != nil {
@@ -29,7 +29,7 @@ func (e *examination) checkKernelSettings(sys fs.FS, routes int) {
 	if number("net/ipv6/conf/all/forwarding") == 0 && !slices.ContainsFunc(forced, func(name string) bool { return number(name) > 0 }) {
 		e.add(diagnose.RoutesForwarding, &diagnose.Finding{Title: "This router does not forward IPv6", Evidence: "net.ipv6.conf.all.forwarding is 0"})
 	}
-	// Only the first network namespace shows this limit.
+	// This limit is visible only in the initial network namespace.
 	if limit := number("net/ipv6/neigh/default/gc_thresh3"); limit >= 0 && limit < 2*routes {
 		e.add(diagnose.RoutesNeighbours, &diagnose.Finding{
 			Title:    "The neighbour table is too small for the routes",

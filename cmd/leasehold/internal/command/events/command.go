@@ -21,7 +21,7 @@ import (
 type Object struct {
 	Event    string `json:"event"` // begin, move, renew, end or gap
 	Position string `json:"position"`
-	Time     int64  `json:"time"` // when the cluster learned of it, in seconds since 1970
+	Time     int64  `json:"time"` // when the cluster learned of the event, in seconds since 1970
 	Reason   string `json:"reason"`
 	clientinfo.EventLease
 	LastTransaction int64 `json:"last_transaction,omitempty"`

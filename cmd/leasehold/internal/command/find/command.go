@@ -47,7 +47,7 @@ func Command() *cobra.Command {
 	return c
 }
 
-// printAnswer prints the clients of an answer, and on standard error how they were found.
+// printAnswer prints the clients of an answer. On standard error it prints how the search text was interpreted.
 func printAnswer(cmd *cobra.Command, r *adminv1.FindResponse, asJSON bool) error {
 	stderr, clients := cmd.ErrOrStderr(), clientinfo.Present(r)
 	terminal.Fprintf(stderr, "leasehold: read as %s\n", strings.Join(r.GetReadAs(), "; or "))

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 )
 
-// The exit statuses for the verdicts other than held.
+// The exit statuses for the verdicts "nobody" and "not recorded". The verdict "held" has the status 0.
 const (
 	exitNobody      = 3
 	exitNotRecorded = 5

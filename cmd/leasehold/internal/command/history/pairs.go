@@ -49,7 +49,7 @@ func answerPairs(cmd *cobra.Command, file *archive.File, path string, p *printer
 	for lines.Scan() && cmd.Context().Err() == nil {
 		number++
 		line := typed.Trim(lines.Text())
-		if heading := number == 1 && !strings.ContainsAny(line, "01235789"); heading || strings.Trim(line, ",;") == "" || line[0] == '#' { // 4 and 6 may be in "IPv4"
+		if heading := number == 1 && !strings.ContainsAny(line, "01235789"); heading || strings.Trim(line, ",;") == "" || line[0] == '#' { // a heading may say IPv4 or IPv6
 			continue
 		}
 		a, t, err := parsePair(line)

@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/internal/revocation"
 )
 
-// printDocumentVersions prints which policy and which revocations a recovered or restored cluster has. Unlike leases, later changes of
-// these documents are not sent again by any agent.
+// printDocumentVersions prints the versions of the policy and of the revocation list in a recovered or restored cluster. The user must repeat later
+// changes of these two documents, because agents send only leases again.
 func printDocumentVersions(w io.Writer, documents [fsm.DocumentKinds]fsm.Document) {
 	for kind, name := range [fsm.DocumentKinds]string{fsm.DocumentPolicy: "policy", fsm.DocumentRevocations: "list of revoked certificates"} {
 		if d := documents[kind]; d.Version == 0 {
@@ -26,8 +26,8 @@ func printDocumentVersions(w io.Writer, documents [fsm.DocumentKinds]fsm.Documen
 	fmt.Fprintln(w, "later revocations and changes of the policy are missing: see `leasehold tls revoked` and `leasehold policy get`, and repeat them")
 }
 
-// resetRevocations replaces a recovered node's revocation file with the list from its Raft log. The node may have fetched a newer list from
-// a lost member. It would then show certificates as revoked that the joining nodes accept.
+// resetRevocations replaces a recovered node's revocation file with the list from its Raft log. The file may hold a newer list that came from a
+// lost member. With that list, the node would show certificates as revoked although the joining nodes accept them.
 func resetRevocations(dataDir string, d fsm.Document) error {
 	list, err := revocation.Decode(d.Data)
 	if err != nil {

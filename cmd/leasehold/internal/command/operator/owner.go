@@ -59,8 +59,8 @@ func chownTree(dir string, uid, gid int) (err error) {
 }
 
 // resolveDataDir returns the path at which to create a node's data directory. systemd makes /var/lib/leasehold a link to
-// /var/lib/private/leasehold, and a user may have removed either the link or its target. In both cases the result is the target, because
-// systemd does not start the node if a directory is in the place of the link.
+// /var/lib/private/leasehold. If a user has removed the link or its target, resolveDataDir returns the path of the target. A directory in the place
+// of the link would keep systemd from starting the node.
 func resolveDataDir(dir string) string {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return dir

@@ -131,7 +131,7 @@ func loadStoppedNode(cmd *cobra.Command, file string, sets []string) (config.Con
 	return cfg, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn})), err
 }
 
-// explainRecoverError adds the members that this node knows to the error of a refused `leasehold recover`.
+// explainRecoverError extends the error of a refused `leasehold recover` with the list of members that this node knows.
 func explainRecoverError(err error, dir string, log *slog.Logger) error {
 	if !errors.Is(err, cluster.ErrInvalid) && !errors.Is(err, cluster.ErrNoMember) {
 		return err

@@ -57,7 +57,7 @@ func snapshotSaveCommand() *cobra.Command {
 type saver struct {
 	file              string
 	force, consistent bool
-	noLeader          bool // whether the last node that answered could not prove that its state is up to date
+	noLeader          bool // whether the last node that was asked failed because it had no leader to confirm that its state is up to date
 }
 
 func (s *saver) save(cmd *cobra.Command, call *cli.AdminCall) (fsm.SnapshotInfo, error) {
@@ -67,7 +67,7 @@ func (s *saver) save(cmd *cobra.Command, call *cli.AdminCall) (fsm.SnapshotInfo,
 	if err := s.checkTarget(); err != nil {
 		return fsm.SnapshotInfo{}, err
 	}
-	temporary, err := os.CreateTemp(filepath.Dir(s.file), "."+filepath.Base(s.file)+".new-*") // 0600: it has every client's lease
+	temporary, err := os.CreateTemp(filepath.Dir(s.file), "."+filepath.Base(s.file)+".new-*") // the mode is 0600, because a snapshot has all leases
 	if err != nil {
 		return fsm.SnapshotInfo{}, err
 	}

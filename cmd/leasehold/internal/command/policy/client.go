@@ -20,7 +20,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// requiredLevel is the format level that the commands of this package need.
+// requiredLevel is the lowest format level of the cluster at which the commands of this package work.
 const requiredLevel = fsm.DocumentLevel
 
 func fetchPolicy(ctx context.Context, call *cli.AdminCall, request *adminv1.GetPolicyRequest) (p config.Policy, r *adminv1.GetPolicyResponse, err error) {

@@ -102,7 +102,7 @@ func stanzaHint(cmd *cobra.Command, call *cli.AdminCall, p *config.Policy, name 
 	if has(*p) {
 		return ". It has a stanza of that name: remove it with `leasehold policy get` and `policy apply`"
 	}
-	files, _ := AskFiles(cmd.Context(), call) // only for a hint
+	files, _ := AskFiles(cmd.Context(), call) // the error is ignored, because the files are needed only for a hint
 	var nodes []string
 	for _, f := range files {
 		if file, err := policydoc.FromJSON(f.GetPolicy()); err == nil && has(file) {

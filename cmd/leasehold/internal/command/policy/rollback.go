@@ -21,7 +21,7 @@ type VersionObject struct {
 	Summary   string `json:"summary"`
 }
 
-// errNoHistory means that the leader has ignored the request for former versions.
+// errNoHistory means that the leader runs an old release, and has ignored the request for former versions of the policy.
 var errNoHistory = errors.New("the leader is too old to keep former versions of the policy: upgrade all nodes")
 
 func historyCommand() *cobra.Command {
@@ -93,7 +93,7 @@ func rollbackCommand() *cobra.Command {
 	return c
 }
 
-// versionRequest returns the request for the version in a command's optional argument.
+// versionRequest builds the request for the policy version that args names. Without an argument, the request is for the current version.
 func versionRequest(args []string) (*adminv1.GetPolicyRequest, error) {
 	if len(args) == 0 {
 		return &adminv1.GetPolicyRequest{}, nil

@@ -14,7 +14,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// checkArgCount accepts from least to two arguments. If a third argument seems to be a server, the error suggests --server.
+// checkArgCount returns a check that a command has at most two arguments, and no fewer than the number least. If a third argument seems to be a
+// server, the error suggests --server.
 func checkArgCount(least int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 3 && slices.Contains(cmd.ValidArgs, args[0]) {
@@ -63,7 +64,8 @@ func completeQueryType(word string) (only string) {
 	return only
 }
 
-// suggestOtherType returns a hint that names the right query type for a value that does not fit kind. It returns "" if it knows none.
+// suggestOtherType returns a hint for a value that does not fit the query type kind. The hint names a type that fits. The result is "" if no such
+// type is known.
 func suggestOtherType(kind, value string) string {
 	questions, err := Guess(value)
 	if err != nil || questions[0].Kind == kind {
@@ -76,8 +78,8 @@ func suggestOtherType(kind, value string) string {
 	return fmt.Sprintf("; it %s: use %s", questions[0].why, use)
 }
 
-// intendedQueryType returns the query type that the user probably means. That is kind, except for relay-id with an address instead of a
-// DUID: such a relay is found by link-address.
+// intendedQueryType returns the query type that the user probably means. It returns "link-address" if kind is "relay-id" but the value is an
+// address instead of a DUID. Otherwise it returns kind.
 func intendedQueryType(kind, value string) string {
 	if questions, err := Guess(value); kind == "relay-id" && err == nil && (questions[0].Kind == "address" || questions[0].Kind == "link-address") {
 		return "link-address"
@@ -96,7 +98,7 @@ func withServerHint(cmd *cobra.Command, value string, err error) error {
 	return fmt.Errorf("%w%s", err, suggestServerFlag(cmd, value, "VALUE"))
 }
 
-// suggestServerFlag returns the right command for a user who has given a server as an argument.
+// suggestServerFlag returns a hint for a user who has given a server as an argument. The hint shows the same command with --server.
 func suggestServerFlag(cmd *cobra.Command, server string, args ...string) string {
 	return fmt.Sprintf("\nIf %s is the server: %s", server, shell.Command(cmd.CommandPath()+strings.Repeat(" %s", len(args))+" --server %s", append(slices.Clip(args), server)...))
 }

@@ -32,8 +32,8 @@ func (a *lastServer) setDUID(duid []byte) error {
 	return nil
 }
 
-// explainEmptyAnswer returns the text after "nothing found". It asks the nodes that the admin commands would use for their lease counts. It
-// uses the counts only if the same cluster has answered the query.
+// explainEmptyAnswer returns the explanation that is printed after "nothing found". It fetches lease counts from the default nodes of the admin
+// commands. It uses the counts only if these nodes belong to the cluster that has answered the query.
 func (f *QueryFlags) explainEmptyAnswer(cmd *cobra.Command, q requestor.Query, server *lastServer) string {
 	if !f.mayReachAdminAPI(cmd) {
 		return relayDataHint(q.Type)
@@ -45,7 +45,7 @@ func (f *QueryFlags) explainEmptyAnswer(cmd *cobra.Command, q requestor.Query, s
 	return explainFromCounts(q, counts.GetCounts())
 }
 
-// mayReachAdminAPI reports whether the admin commands would probably find the cluster that was queried.
+// mayReachAdminAPI reports whether the default nodes of the admin commands probably belong to the cluster that got the leasequery.
 func (f *QueryFlags) mayReachAdminAPI(cmd *cobra.Command) bool {
 	if !cmd.Flags().Changed("server") || slices.Contains(cli.UsualLeasequery, f.servers[0]) {
 		return true
@@ -55,7 +55,7 @@ func (f *QueryFlags) mayReachAdminAPI(cmd *cobra.Command) bool {
 	return noNode == nil || named.FromUser() == nil && named.From != ""
 }
 
-// countLeases returns nil if no node answers in time, or this user may not ask.
+// countLeases asks a node for the cluster's lease counts. It returns nil if no node answers in time, or if this user may not ask.
 func countLeases(ctx context.Context, relayID []byte) (counts *adminv1.CountLeasesResponse) {
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()

@@ -59,7 +59,7 @@ func (f *QueryFlags) run(cmd *cobra.Command, args []string) error {
 	if f.udp && len(questions) > 1 {
 		questions = slices.DeleteFunc(questions, func(q queryGuess) bool { return q.Kind != "address" && q.Kind != "client-id" })
 	}
-	if f.Link != "" && len(questions) > 1 { // a question about a link takes no other link
+	if f.Link != "" && len(questions) > 1 { // a query by link-address cannot be combined with --link
 		questions = slices.DeleteFunc(questions, func(q queryGuess) bool { return q.Kind == "link-address" })
 	}
 	var nothing, refused error
@@ -82,15 +82,15 @@ func (f *QueryFlags) run(cmd *cobra.Command, args []string) error {
 	return refused
 }
 
-// probeTimeout is how long a server may take to begin its answer to a bulk query of chooseSubscription.
+// probeTimeout is how long a server may take to begin its answer when chooseSubscription tries a query type as a bulk query.
 const probeTimeout = 10 * time.Second
 
-// errClientFound stops a bulk query at its first client.
+// errClientFound is returned by a callback to stop a bulk query as soon as the first client arrives.
 var errClientFound = errors.New("somebody is there")
 
-// chooseSubscription returns the query that `leasehold watch` subscribes to if only a value was given, and prints the choice. A
-// subscription has one type, and with a wrong type it just stays silent. So if several types are possible, each is first tried as a bulk
-// query. The first type that finds a client wins. If none does, the first type that the server does not refuse wins.
+// chooseSubscription chooses the query for `leasehold watch` if the user gave a value without a query type, and prints the choice. A subscription
+// with the wrong type would just stay silent. So if several types are possible, each is first tried as a bulk query. The first type that finds a
+// client is chosen. If no type finds a client, the first type that the server does not refuse is chosen.
 func (f *WatchFlags) chooseSubscription(cmd *cobra.Command, cfg requestor.Config, given string, questions []queryGuess) (requestor.Query, error) {
 	cfg.Rounds, cfg.Stream, cfg.FirstAnswer, cfg.Discarded = 1, true, probeTimeout, nil
 	chosen, clientFound, answered := -1, false, false
@@ -162,15 +162,15 @@ func Guess(value string) ([]queryGuess, error) {
 	return nil, fmt.Errorf("%q %s put a type before it, one of %s", value, what, strings.Join(queryTypes, ", "))
 }
 
-// isMAC reports whether a value without a type is a MAC address. All kinds of DUIDs are longer (RFC 8415 11), and a value with one colon is
-// ENTERPRISE:HEX.
+// isMAC reports whether a value that was given without a query type is a MAC address. Six octets are too short for a DUID (RFC 8415 11). A value
+// with exactly one colon is not a MAC address, but a remote-id in the form ENTERPRISE:HEX.
 func isMAC(value string) bool {
 	mac, _ := typed.MAC(value)
 	return len(mac) == typed.MACOctets && strings.Count(value, ":") != 1
 }
 
-// isDUID reports whether id begins with a known DUID type (RFC 8415 11.1). Eight octets with colons are also a valid IPv6 address. Guess
-// takes them as an address if leading zeros were left out.
+// isDUID reports whether id begins with a known DUID type (RFC 8415 11.1). A DUID of eight octets with colons is also a valid IPv6 address. Guess
+// treats such a value as an address if leading zeros were left out.
 func isDUID(id []byte) bool {
 	lengthFits := len(id) > 2 && len(id) != typed.MACOctets
 	return lengthFits && id[0] == 0 && id[1] >= 1 && id[1] <= 4

@@ -41,8 +41,8 @@ func isUnknownRequestor(refusal *requestor.StatusError) bool {
 	return refusal.Status == dhcpv6.StatusNotAllowed && wording.IsUnknownRequestor(refusal.Text)
 }
 
-// unknownRequestorHint returns advice for the user of `leasehold query` if a node does not know this machine. A known requestor gets NotAllowed too,
-// for a query type that it may not use: only the text of the status shows the difference.
+// unknownRequestorHint returns advice if a node has refused the query because it does not know this machine. The status NotAllowed is not enough to
+// detect this, because a known requestor gets it for a forbidden query type. So the status text is checked too.
 func unknownRequestorHint(failed *requestor.AttemptsError) string {
 	for _, a := range failed.Attempts {
 		if status, ok := errors.AsType[*requestor.StatusError](a.Err); ok && isUnknownRequestor(status) {
@@ -52,8 +52,8 @@ func unknownRequestorHint(failed *requestor.AttemptsError) string {
 	return ""
 }
 
-// addToPolicyHint returns advice on how to add this machine, with the source address from, to the policy. `leasehold init` does not allow a
-// node's own machine, because every user of that machine could then read all leases without a certificate.
+// addToPolicyHint returns advice on how to add this machine to the policy. from is the machine's source address. Even a node's own machine must be
+// added: `leasehold init` leaves it out, because all its users could otherwise read all leases without a certificate.
 func addToPolicyHint(from netip.Addr) string {
 	who, add := "Nodes do not answer this machine. To allow it", "leasehold relays add NAME ADDRESS"
 	switch {
@@ -130,7 +130,7 @@ func tryUDPHint(failed *requestor.AttemptsError, by dhcpv6.QueryType) string {
 	return ""
 }
 
-// usualPortHint names the nodes' usual port if a connection was refused. Otherwise it returns "".
+// usualPortHint returns a hint that names the usual leasequery port, if a connection was refused. Otherwise it returns "".
 func usualPortHint(failed *requestor.AttemptsError) string {
 	for _, a := range failed.Attempts {
 		if !errors.Is(a.Err, syscall.ECONNREFUSED) {

@@ -118,7 +118,7 @@ func (f *QueryFlags) checkFlagsIPv4(cmd *cobra.Command, kind string) error {
 	return nil
 }
 
-// findServerIPv4 is findServer for DHCPv4.
+// findServerIPv4 chooses the DHCPv4 server if --server is not set: this machine's node, or else the cluster of `leasehold dev`.
 func (f *QueryFlags) findServerIPv4(cmd *cobra.Command) error {
 	if cmd.Flags().Changed("server") {
 		return nil
@@ -136,8 +136,8 @@ func (f *QueryFlags) findServerIPv4(cmd *cobra.Command) error {
 	return nil
 }
 
-// runQueryIPv4 sends a DHCPv4 query and prints the answer. Many ids are text, and some text looks like hex, such as a telephone number.
-// Such an id is tried as hex first, and then as text.
+// runQueryIPv4 sends a DHCPv4 query and prints the answer. An id such as a telephone number can be read as hex or as text. Such an id is sent as
+// hex first, and as text if that finds nothing.
 func (f *QueryFlags) runQueryIPv4(cmd *cobra.Command, kind, value string) error {
 	if err := f.checkFlagsIPv4(cmd, kind); err != nil {
 		return err

@@ -34,7 +34,7 @@ type leaseIPv4 struct {
 	RemoteID        string       `json:"remote_id,omitempty"`
 	RelayID         string       `json:"relay_id,omitempty"`
 	Associated      []netip.Addr `json:"associated,omitempty"` // the other addresses that the query matches
-	Options         []optionIPv4 `json:"options,omitempty"`    // of --option
+	Options         []optionIPv4 `json:"options,omitempty"`    // the options that --option has requested
 
 	info dhcpv4.SubOptions
 }
@@ -70,7 +70,7 @@ func readLease(m *dhcpv4.Message, options []uint) leaseIPv4 {
 	l.RelayAgentInfo = hex.EncodeToString(l.info)
 	l.CircuitID, l.RemoteID, l.RelayID = sub(dhcpv4.SubOptionCircuitID), sub(dhcpv4.SubOptionRemoteID), sub(dhcpv4.SubOptionRelayID)
 	for four := range slices.Chunk(value(dhcpv4.OptionAssociatedIP), 4) {
-		if a, ok := netip.AddrFromSlice(four); ok && a != l.Address { // servers differ in whether they list it
+		if a, ok := netip.AddrFromSlice(four); ok && a != l.Address { // only some servers list the lease's own address
 			l.Associated = append(l.Associated, a)
 		}
 	}
@@ -134,7 +134,7 @@ type leasePrinter struct {
 	printFree bool // whether addresses without a lease are printed
 	options   []uint
 	printed   int
-	negative  dhcpv4.MessageType // the answer that was not printed
+	negative  dhcpv4.MessageType // the type of the last negative answer, which is not printed; 0 if there was none
 }
 
 func (p *leasePrinter) print(m *dhcpv4.Message) (err error) {

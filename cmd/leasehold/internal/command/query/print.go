@@ -46,8 +46,8 @@ func (p *clientPrinter) print(c *requestor.Client) error {
 	return err
 }
 
-// partialAnswerHint warns a user who asked for a prefix that the answer has only the lease at its first address, and says how to get the
-// others. It returns "" if the client has the whole prefix.
+// partialAnswerHint returns a warning for a user who asked for a whole prefix, but got only the lease at its first address. The warning says how to
+// get the other leases. The result is "" if the client c holds the whole prefix.
 func partialAnswerHint(asked netip.Prefix, c *requestor.Client) string {
 	if !asked.IsValid() || asked.IsSingleIP() || slices.ContainsFunc(c.Prefixes, func(d requestor.Prefix) bool {
 		return d.Prefix.Bits() <= asked.Bits() && d.Prefix.Contains(asked.Addr())

@@ -226,7 +226,7 @@ func (f *QueryFlags) buildQuery(kind, value string) (q requestor.Query, err erro
 	return q, nil
 }
 
-// baseQuery returns a query without a type that requests the options and the relay data named by the flags.
+// baseQuery returns a query whose type is not set yet. The query requests the options and the relay data that the flags name.
 func (f *QueryFlags) baseQuery() (q requestor.Query, err error) {
 	q.RelayData = f.relayData
 	for _, o := range f.options {
@@ -238,7 +238,7 @@ func (f *QueryFlags) baseQuery() (q requestor.Query, err error) {
 	return q, nil
 }
 
-// requestorDUID returns the DUID of --requestor-id. The default is a trial DUID, which nodes recognize as a person's test query.
+// requestorDUID returns the DUID of --requestor-id. Without that flag it returns a special DUID that tells the nodes that the query is only a test.
 func (f *QueryFlags) requestorDUID() ([]byte, error) {
 	if f.requestorID != "" {
 		b, err := typed.ID(f.requestorID)
@@ -250,9 +250,9 @@ func (f *QueryFlags) requestorDUID() ([]byte, error) {
 	return querylog.TrialDUID(), nil
 }
 
-// findServer chooses the server if --server is not set: this machine's node, or else the cluster of `leasehold dev`. With --udp it is no
-// error if neither accepts a TCP connection, because another DHCP server may listen on UDP only. If suggestUDP is set, the error suggests
-// --udp.
+// findServer chooses the server if --server is not set: this machine's node, or else the cluster of `leasehold dev`. It returns an error if neither
+// accepts a TCP connection. If suggestUDP is set, that error suggests --udp. With --udp there is no such error, because another DHCP server may
+// listen on UDP only.
 func (f *QueryFlags) findServer(cmd *cobra.Command, suggestUDP bool) error {
 	if f.serverChosen || cmd.Flags().Changed("server") {
 		return nil

@@ -9,10 +9,10 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// maxSkipWarnings is how many skipped messages and clients get a warning of their own.
+// maxSkipWarnings is the maximum number of warnings about skipped messages and clients. Further warnings are only counted.
 const maxSkipWarnings = 20
 
-// skipReporter warns of the parts of an answer that are skipped because the server sent them malformed.
+// skipReporter prints warnings about malformed messages and clients that are skipped in an answer.
 type skipReporter struct {
 	stderr io.Writer
 

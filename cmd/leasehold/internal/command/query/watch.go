@@ -126,7 +126,7 @@ func (f *WatchFlags) run(cmd *cobra.Command, args []string) error {
 			hint, refused = cmp.Or(hint, where), true
 		}
 		terminal.Fprintf(stderr, "leasehold: %s: %s%s\n", a.Server, terminal.WithoutAddress(a.Server, a.Err.Error()), hint)
-		hint = "" // once is enough
+		hint = "" // print the hint only once
 	}
 	err = requestor.Watch(cmd.Context(), f.servers, cfg, q, p.print)
 	if p.resumable {
@@ -183,7 +183,7 @@ func (f *WatchFlags) Active(args []string) (q requestor.ActiveQuery, err error) 
 	return q, nil
 }
 
-// checkRecoveryFlags returns an error if --full and --recover do not fit the subscription. typed is true if it has a query type.
+// checkRecoveryFlags returns an error if --full or --recover does not fit the subscription. typed says whether the subscription has a query type.
 func (f *WatchFlags) checkRecoveryFlags(typed bool) error {
 	switch {
 	case typed && len(f.Recover) > 0:

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	hookTimeout   = 5 * time.Second // for a command of --up or --down
-	announceRetry = time.Second     // after an announcement failed
+	hookTimeout   = 5 * time.Second // how long the command of --up or --down may run
+	announceRetry = time.Second     // the pause before a failed announcement is repeated
 )
 
-// readiness is how suitable a node is for the relays' queries. The track file contains this number.
+// readiness says whether a node should get the relays' queries. Its number is written to the track file, which keepalived reads.
 type readiness int
 
 const (
@@ -27,10 +27,10 @@ const (
 	isGone   readiness = 3 // never use this node: it is draining, hangs or does not run
 )
 
-// announceTarget is the file and the commands by which readiness is announced.
+// announceTarget says how the node's readiness is announced to other programs: by a file, by shell commands, or by both.
 type announceTarget struct {
-	file     string // holds the number of the readiness; empty: none
-	up, down string // shell commands to run when the node is ready, and when it is not; empty: none
+	file     string // path of the file to which the readiness is written as a number; may be empty
+	up, down string // up runs when the node is ready, and down when it is not; both are shell commands, and may be empty
 }
 
 // publish announces the node's readiness to other programs, such as keepalived. It runs the command even if it cannot write the file.
@@ -49,7 +49,7 @@ func (a announceTarget) publish(ctx context.Context, r readiness) error {
 	return errors.Join(errs...)
 }
 
-// writeTrackFile atomically replaces the track file.
+// writeTrackFile atomically replaces the file from which keepalived reads the node's readiness.
 func writeTrackFile(path, text string) error {
 	if err := atomicfile.Write(path, []byte(text), 0o644); err != nil {
 		return fmt.Errorf("write track file: %w", err)
@@ -61,7 +61,7 @@ func runHook(ctx context.Context, command string) error {
 	ctx, cancel := context.WithTimeout(ctx, hookTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
-	cmd.WaitDelay = time.Second // for children of the shell that hold its output
+	cmd.WaitDelay = time.Second // limits the wait for children of the shell that keep its output open
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("run %q: %w: %s", command, err, strings.TrimSpace(string(out)))
 	}
@@ -107,8 +107,8 @@ func (a *announcer) currentReadiness() (known bool, is readiness, why string) {
 	return a.known, a.is, a.why
 }
 
-// run announces the node's readiness until ctx ends, and then announces that the node is gone. It announces nothing before the first call
-// of setReadiness, so an earlier announcement stays valid until the node was asked.
+// run announces the node's readiness until ctx ends, and then announces that the node is gone. It waits for the first call of setReadiness. So the
+// announcement of an earlier process stays valid until the node's state is known.
 func (a *announcer) run(ctx context.Context) {
 	again := time.NewTimer(0)
 	defer again.Stop()
@@ -119,7 +119,7 @@ func (a *announcer) run(ctx context.Context) {
 		case <-a.wake:
 		case <-again.C:
 		case <-ctx.Done():
-			_ = a.publishAndLog(context.WithoutCancel(ctx), isGone, "the agent ends", !announced || last != isGone) // it was logged
+			_ = a.publishAndLog(context.WithoutCancel(ctx), isGone, "the agent ends", !announced || last != isGone) // errors are logged
 			return
 		}
 		next := a.repeat

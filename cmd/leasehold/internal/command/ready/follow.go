@@ -17,12 +17,12 @@ import (
 
 const (
 	heartbeat   = health.Heartbeat
-	followPause = 50 * time.Millisecond // between attempts to reach the node
+	followPause = 50 * time.Millisecond // the pause between two attempts to reach the node
 
-	// A node counts as hanging if it is delayed for longer than the leader's lease. Its last line may have come up to one heartbeat before the
-	// delay began, so that margin is added.
+	// leaseMargin is added to Raft's leader lease to get the time for which a node may be silent. A node counts as hanging if it stalls for longer than
+	// that lease. The margin is needed because the node's last line may have come up to one heartbeat before the stall began.
 	leaseMargin    = heartbeat
-	defaultSilence = 600*time.Millisecond + leaseMargin // for a node that has not reported its leader lease
+	defaultSilence = 600*time.Millisecond + leaseMargin // the allowed silence of a node that has not reported its leader lease
 )
 
 // errSilent means that the node's process hangs: its connection is open, but no line arrives.
@@ -32,8 +32,8 @@ var errSilent = errors.New("the node is silent")
 type follower struct {
 	url              string
 	silence          time.Duration
-	silenceFromLease bool                           // derive silence from the leader lease that the node reports
-	report           func(is readiness, why string) // must not block
+	silenceFromLease bool                           // whether to compute silence from the Raft leader lease that the node reports
+	report           func(is readiness, why string) // is called with each new state of the node, and must not block
 }
 
 // run reports each line of the stream to f.report until ctx ends. A node counts as gone if it cannot be reached, closes the connection or sends
@@ -90,7 +90,7 @@ func (f *follower) readStream(ctx context.Context, client *http.Client) error {
 			return fmt.Errorf("%s: unknown line %q", f.url, lines.Text())
 		case len(reasons) == 0:
 			f.report(isReady, "")
-		case notready.Has(reasons, notready.Diverged, notready.Draining, notready.Stopping, notready.Removed): // these do not end by themselves
+		case notready.Has(reasons, notready.Diverged, notready.Draining, notready.Stopping, notready.Removed): // the node does not recover from these states by itself
 			f.report(isGone, notready.Join(reasons))
 		default:
 			f.report(notReady, notready.Join(reasons))
@@ -102,8 +102,9 @@ func (f *follower) readStream(ctx context.Context, client *http.Client) error {
 	return errors.New("the node has closed the stream")
 }
 
-// countDown subtracts one heartbeat from left, in nanoseconds, at each tick. It returns when left is negative or ctx ends. Like the probes
-// of a leader, it counts ticks and not wall time. So if the whole machine pauses, the node has missed only one heartbeat.
+// countDown is a timeout that counts ticks instead of wall time, as the probes of a leader do. So a pause of the whole machine counts as only one
+// missed heartbeat. left is the remaining time in nanoseconds, and each tick subtracts one heartbeat. countDown returns when left is negative or
+// ctx ends.
 func countDown(ctx context.Context, left *atomic.Int64) {
 	tick := time.NewTicker(heartbeat)
 	defer tick.Stop()

@@ -17,7 +17,7 @@ import (
 // so generated files that test for it work with them too.
 const StatusNotListening = 3
 
-// checkListens returns an error unless the node listens at all addresses of --listens, ready or not.
+// checkListens returns an error unless the node listens at all addresses of --listens. It does not matter whether the node is ready.
 func (f *readyFlags) checkListens(ctx context.Context) error {
 	var wanted []netip.Addr
 	for _, s := range f.listens {
@@ -46,7 +46,7 @@ func checkListenAddresses(ctx context.Context, node string, wanted []netip.Addr)
 	}
 	defer r.Body.Close()
 	has := r.Header.Values(notready.ListensHeader)
-	if len(has) == 0 { // an older node, as between an upgrade and the restart: it keeps its addresses
+	if len(has) == 0 { // an older release does not send this header, as between an upgrade and the restart; such a node keeps its addresses
 		return nil
 	}
 	for _, a := range wanted {

@@ -23,7 +23,7 @@ const httpPort = "5473"
 // readyFlags holds the flags of the ready command.
 type readyFlags struct {
 	http    string
-	own     bool // http is from the configuration of this machine's node
+	own     bool // whether the field http was taken from the configuration of this machine's node
 	timeout time.Duration
 	listens []string
 	follow  bool

@@ -77,7 +77,7 @@ func describeTrouble(r *adminv1.Relay) string {
 			all = append(all, "no lease has this relay-id")
 		case kind == adminv1.RelayProblem_EMPTY:
 			all = append(all, "unknown link")
-		case kind != adminv1.RelayProblem_RELAY_DATA_UNASKED: // most relays need none
+		case kind != adminv1.RelayProblem_RELAY_DATA_UNASKED: // most relays need no relay data
 			all = append(all, diagnose.RuleOf(kind))
 		}
 	}

@@ -137,8 +137,8 @@ func (r *revoker) send(ctx context.Context, request *adminv1.RevokeRequest, e re
 	return e, err
 }
 
-// moveToRemainingNodes moves the leadership, and this command's connection, to nodes that stay in the cluster. This avoids an election, and
-// lets the answer arrive.
+// moveToRemainingNodes moves the leadership and this command's connection away from the nodes whose certificates will be revoked. Otherwise the
+// revocation could cause an election, and its answer could be lost.
 func (r *revoker) moveToRemainingNodes(ctx context.Context, nodes []*adminv1.AffectedNode) error {
 	staying := slices.DeleteFunc(slices.Clone(nodes), func(n *adminv1.AffectedNode) bool { return n.GetShutOut() || !n.GetAnswers() || !n.GetVoter() })
 	if len(staying) > 0 && !slices.ContainsFunc(staying, (*adminv1.AffectedNode).GetLeader) {
@@ -193,7 +193,7 @@ func nodeNames(plan *adminv1.PlanRevocationResponse, has func(*adminv1.AffectedN
 	return strings.Join(names, ", ")
 }
 
-// callRevocations calls f with a client of the Revocations service, as cli.AdminCall.Ask does with a connection.
+// callRevocations connects to a node by cli.AdminCall.Ask, and calls f with a client of the Revocations service.
 func callRevocations(ctx context.Context, call *cli.AdminCall, f func(context.Context, adminv1.RevocationsClient) error) error {
 	return call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		err := f(ctx, adminv1.NewRevocationsClient(conn))

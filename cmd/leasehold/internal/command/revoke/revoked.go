@@ -41,7 +41,7 @@ func revokedCommand() *cobra.Command {
 	return c
 }
 
-// fetchNewestList returns the list of the first ready node, or else the newest one that a node has.
+// fetchNewestList returns the revocation list of the first ready node. If no node is ready, it returns the newest list that any node has.
 func fetchNewestList(ctx context.Context, call *cli.AdminCall) (best *adminv1.ListRevocationsResponse, err error) {
 	err = callRevocations(ctx, call, func(ctx context.Context, c adminv1.RevocationsClient) error {
 		r, err := c.ListRevocations(ctx, &adminv1.ListRevocationsRequest{})

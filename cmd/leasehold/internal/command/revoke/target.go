@@ -56,7 +56,7 @@ func parseTarget(arg string, now time.Time) (*adminv1.RevocationTarget, error) {
 	return t, nil
 }
 
-// targetOlderThan returns a target for all certificates of the same holder that were issued before the certificate in file.
+// targetOlderThan reads the certificate in file. It returns a revocation target that covers all older certificates of the same holder.
 func targetOlderThan(file string) (*adminv1.RevocationTarget, error) {
 	c, err := readLeaf(file)
 	if err != nil {

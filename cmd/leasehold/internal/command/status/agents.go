@@ -46,7 +46,7 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 		missing = missing || len(s.GetAgents()) == 0
 		for _, a := range s.GetAgents() {
 			state := agentState(a)
-			if a.GetMaintenanceMs() != 0 && !a.GetConnected() { // the leader has no report of it
+			if a.GetMaintenanceMs() != 0 && !a.GetConnected() { // the leader has no report from this agent
 				rows = append(rows, []string{s.GetName(), a.GetInstance(), state, "-", "-", "-", "-", "-", "-", "-"})
 				continue
 			}
@@ -77,16 +77,16 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 // to notice that a machine is off.
 const agentReconnectMS = 15_000
 
-// mayStillReconnect reports whether an agent may still reconnect to the new leader, which has led for leading milliseconds. Such an agent may be
-// working normally.
+// mayStillReconnect reports whether an agent may be disconnected only because the leader has just changed. leading is how long the new leader has
+// led, in milliseconds.
 func mayStillReconnect(a *adminv1.Agent, leading uint64) bool {
 	return !a.GetConnected() && leading > 0 && leading < agentReconnectMS && a.GetReportAgeMs() >= leading
 }
 
-// agentSilentMS is the age of its last report at which an agent counts as silent. It is several times the interval between reports.
+// agentSilentMS is how long a connected agent may send no report before it is shown as silent. It is several times the interval between reports.
 const agentSilentMS = 30_000
 
-// agentState returns an agent's STATE in `leasehold sources`. For a gone or silent agent it includes the age of the last report.
+// agentState returns the text for an agent in the STATE column of `leasehold sources`. If the agent is gone or silent, the text says for how long.
 func agentState(a *adminv1.Agent) string {
 	switch heard := formatDuration(a.GetReportAgeMs()); {
 	case a.GetMaintenanceMs() != 0:

@@ -29,7 +29,7 @@ type bindingFilter struct {
 	consistent, conflicts, ipv4, ipv6                       bool
 }
 
-// noBindingArgs refuses arguments of `leasehold bindings`, and names the flag that takes the value of the first one.
+// noBindingArgs returns an error if `leasehold bindings` has arguments. The error suggests the flag that fits the first argument.
 func noBindingArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -159,7 +159,7 @@ func (f *bindingFilter) request() (*adminv1.ListBindingsRequest, error) {
 	return req, nil
 }
 
-// parseAddressOrPrefix is like query.ParsePlace, but also accepts IPv4.
+// parseAddressOrPrefix parses an IPv4 or IPv6 address or prefix. For a prefix it returns the address before the slash.
 func parseAddressOrPrefix(s string) (netip.Addr, error) {
 	address, _, _ := strings.Cut(s, "/")
 	if a, err := typed.Address(address); err == nil && a.Is4() {
@@ -168,8 +168,8 @@ func parseAddressOrPrefix(s string) (netip.Addr, error) {
 	return query.ParsePlace(s)
 }
 
-// interpretations returns the filters that the flags may mean, the most likely first: a DHCPv4 id may be hex or text. A node accepts only
-// one id in a request.
+// interpretations returns one filter for each possible meaning of the flags, the most likely first. There may be two, because a DHCPv4 id can be
+// read as hex or as text. Only the first id flag that is set is considered, because a node accepts only one id in a request.
 func (f bindingFilter) interpretations() (all []bindingFilter) {
 	for _, id := range []*string{&f.clientID, &f.relayID, &f.remoteID} {
 		if *id != "" && f.ipv4 {
@@ -182,7 +182,7 @@ func (f bindingFilter) interpretations() (all []bindingFilter) {
 	return []bindingFilter{f}
 }
 
-// maxSorted is the most bindings that are sorted by address, which takes about 50 MB. A longer list is printed as it arrives.
+// maxSorted is the maximum number of bindings that are sorted by address. Sorting that many takes about 50 MB. A longer list is printed as it arrives.
 const maxSorted = 100_000
 
 // listBindings prints the bindings that a node returns, and returns their number.
@@ -233,14 +233,14 @@ func prefixOf(b *adminv1.Binding) netip.Prefix {
 	return netip.PrefixFrom(a, a.BitLen())
 }
 
-// warnOfUnknownSource explains an empty list: if no source has the requested name, it says so, and names the existing sources.
+// warnOfUnknownSource prints a warning if the cluster has no source with the given name. The warning lists the existing sources.
 func warnOfUnknownSource(ctx context.Context, admin adminv1.AdminClient, name string, to io.Writer) {
 	if name == "" {
 		return
 	}
 	r, err := admin.Sources(ctx, &adminv1.SourcesRequest{})
 	if err != nil {
-		return // the answer was complete without this
+		return // the warning is optional, so the error is ignored
 	}
 	var names []string
 	for _, s := range r.GetSources() {

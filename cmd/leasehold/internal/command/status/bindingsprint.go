@@ -138,7 +138,7 @@ func bindingJSON(b *adminv1.Binding) bindingObject {
 	return o
 }
 
-// binding4Object is bindingObject for an IPv4 lease.
+// binding4Object is a line of `bindings --json` for an IPv4 lease. As in bindingObject, add only keys that `feed push` already knows.
 type binding4Object struct {
 	Address         string `json:"address"`
 	MAC             string `json:"mac,omitempty"`

@@ -37,7 +37,7 @@ type conflictObject struct {
 type claimObject struct {
 	Source          string `json:"source"`
 	DUID            string `json:"duid"`
-	MAC             string `json:"mac,omitempty"` // of a DHCPv4 client, which has no DUID
+	MAC             string `json:"mac,omitempty"` // identifies a DHCPv4 client, which has no DUID
 	IAID            uint32 `json:"iaid"`
 	Valid           uint32 `json:"valid"`
 	LastTransaction int64  `json:"last_transaction"`
@@ -86,7 +86,7 @@ func (f *bindingFilter) printConflicts(out io.Writer, r *adminv1.ListConflictsRe
 	return w.Flush()
 }
 
-// warnOfMissingConflicts prints which conflicts may be missing from the output of `leasehold bindings --conflicts`.
+// warnOfMissingConflicts prints a warning if the node's list of conflicts may be incomplete, and gives the reason.
 func warnOfMissingConflicts(w io.Writer, r *adminv1.ListConflictsResponse) error {
 	if since := r.GetSinceMs(); since > 0 {
 		if _, err := terminal.Fprintf(w, "Conflicts from before %s, when this node started or took a snapshot, appear after each source has sent all leases again.\n", formatUnixMilli(since)); err != nil {

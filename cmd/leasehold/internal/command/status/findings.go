@@ -18,7 +18,8 @@ import (
 // findingsTimeout is how long `leasehold status` waits for the findings after it has printed its table.
 const findingsTimeout = 5 * time.Second
 
-// printFindings prints the warnings and critical findings. If no node sends them, it derives them from the status r.
+// printFindings asks a node for the cluster's findings, and prints the warnings and the critical findings. If no node answers, the findings are
+// computed from the status r.
 func printFindings(ctx context.Context, w io.Writer, call *cli.AdminCall, r *adminv1.StatusResponse) {
 	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)
 	defer cancel()

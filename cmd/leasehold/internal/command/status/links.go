@@ -74,7 +74,8 @@ type poolObject struct {
 	Pools  []string `json:"pools"`
 }
 
-// linkObjects joins links with their counts. Two links may begin with the same prefix, but then they have different labels.
+// linkObjects combines each link with its counts. It matches them by the first prefix and the first label, because two links may have the same
+// first prefix.
 func linkObjects(links []*adminv1.Link, counts []*adminv1.LinkCount) []linkObject {
 	byKey, out := map[[2]string]*adminv1.LinkCount{}, []linkObject{}
 	for _, c := range counts {
@@ -112,7 +113,7 @@ func printLinks(w io.Writer, links []linkObject) error {
 	return cli.PrintTable(w, head, rows)
 }
 
-// orEmpty makes an absent list in the JSON of `leasehold links` print as [] rather than null.
+// orEmpty replaces a nil slice with an empty slice, so that JSON shows [] instead of null.
 func orEmpty(s []string) []string {
 	if s == nil {
 		return []string{}

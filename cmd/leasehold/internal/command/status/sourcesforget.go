@@ -40,7 +40,7 @@ func forgetCommand() *cobra.Command {
 			if all == (missing || agent != "") {
 				return cli.WithUsage(cmd, errors.New("set what to forget: --missing, --agent NAME, or --all"))
 			}
-			if agent == "" && cmd.Flags().Changed("agent") { // as from a variable that is not set
+			if agent == "" && cmd.Flags().Changed("agent") { // this happens if a script passes an unset shell variable
 				return cli.WithUsage(cmd, errors.New("--agent is empty: name one, or leave the flag out for all agents"))
 			}
 			if keep && (missing || agent == "") {
@@ -79,7 +79,7 @@ func forgetCommand() *cobra.Command {
 	return c
 }
 
-// checkKeepsLeases returns an error if a node may not know ForgetRequest.KeepLeases. Such a node would end the leases.
+// checkKeepsLeases returns an error if a node may be too old to support ForgetRequest.KeepLeases. Such a node would ignore the field and end the leases.
 func checkKeepsLeases(ctx context.Context, conn grpc.ClientConnInterface) error {
 	r, err := adminv1.NewAdminClient(conn).Sources(ctx, &adminv1.SourcesRequest{})
 	if err == nil && r.GraceMs == nil {

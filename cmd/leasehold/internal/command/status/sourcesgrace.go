@@ -55,7 +55,7 @@ func graceCommand() *cobra.Command {
 	return c
 }
 
-// getOrSetGrace sets the cluster's grace time unless set is nil, and returns it in milliseconds.
+// getOrSetGrace returns the cluster's grace time in milliseconds. If the request set is not nil, it changes the grace time first.
 func getOrSetGrace(ctx context.Context, conn grpc.ClientConnInterface, set *adminv1.SetGraceRequest) (uint64, error) {
 	if set != nil {
 		_, err := adminv1.NewGraceClient(conn).SetGrace(ctx, set)

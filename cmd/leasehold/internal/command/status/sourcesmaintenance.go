@@ -69,7 +69,7 @@ func markServerAbsent(cmd *cobra.Command, call *cli.AdminCall, args []string, ab
 		who, result = "the partner in "+args[0], "is in maintenance; it counts again when it returns"
 	}
 	if len(args) == 2 {
-		if r.Instance, who = args[1], args[1]+" of "+args[0]; r.Instance == "" { // as from a variable that is not set
+		if r.Instance, who = args[1], args[1]+" of "+args[0]; r.Instance == "" { // this happens if a script passes an unset shell variable
 			return cli.WithUsage(cmd, errors.New("the name of the server is empty"))
 		}
 	}

@@ -61,8 +61,8 @@ func Command() *cobra.Command {
 	return c
 }
 
-// fetchStatus asks the nodes in turn until one knows a leader, because a node that has just started knows no members yet. If none knows a
-// leader, it returns the answer that lists the most nodes.
+// fetchStatus returns the status from the first node that knows a leader. Other nodes are skipped, because a node that has just started knows no
+// members yet. If no node knows a leader, fetchStatus returns the answer that lists the most nodes.
 func fetchStatus(ctx context.Context, call cli.AdminCall, hash bool) (best *adminv1.StatusResponse, err error) {
 	err = call.Do(ctx, func(ctx context.Context, admin adminv1.AdminClient) error {
 		r, err := admin.Status(ctx, &adminv1.StatusRequest{StateHash: hash})
@@ -113,7 +113,7 @@ type nodeObject struct {
 	State        string   `json:"state"`
 	Voter        bool     `json:"voter"`
 	AppliedIndex uint64   `json:"applied_index"`
-	FreshMS      uint64   `json:"fresh_ms"` // 2^64-1: never, or not known; scripts find such nodes by `> 30000`
+	FreshMS      uint64   `json:"fresh_ms"` // 2^64-1 means never or unknown; scripts find such nodes by `> 30000`
 	Bindings     uint64   `json:"bindings"`
 	Ready        bool     `json:"ready"`
 	Reasons      []string `json:"reasons,omitempty"`
@@ -171,7 +171,7 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse) error {
 	for _, n := range r.GetNodes() {
 		row := []string{n.GetName(), n.GetState(), cli.YesNo(n.GetVoter()), fmt.Sprint(n.GetAppliedIndex()), formatFreshness(n.GetFreshMs()),
 			fmt.Sprint(n.GetBindings()), cmp.Or(n.GetVersion(), "-"), formatReadiness(n)}
-		if n.GetState() == "unreachable" { // what it has is not known
+		if n.GetState() == "unreachable" { // the node's numbers are not known
 			row[3], row[4], row[5] = "-", "-", "-"
 		}
 		if secure {
@@ -194,7 +194,7 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse) error {
 	return nil
 }
 
-// printFounding prints what a node is waiting for before its cluster exists.
+// printFounding prints the status of a cluster that does not exist yet: what the node waits for, and which nodes it has found.
 func printFounding(w io.Writer, f *adminv1.Founding) error {
 	rows := make([][]string, 0, len(f.GetNodes()))
 	founders := 0
@@ -226,7 +226,7 @@ func formatReadiness(n *adminv1.NodeStatus) string {
 	return cli.YesNo(n.GetReady()) + " (" + strings.Join(n.GetReasons(), "; ") + ")"
 }
 
-// formatFreshness formats the age of the newest proof that a node was up to date.
+// formatFreshness formats the FRESH column: how long ago a node last proved that it was up to date.
 func formatFreshness(ms uint64) string {
 	if ms == math.MaxUint64 {
 		return "never"

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	followers      = 100  // subscribers, spread evenly over the nodes
+	followers      = 100  // number of subscribers; they are spread evenly over the nodes
 	followedRelays = 90   // this many subscribers follow one relay each; the others follow all leases
-	windowBatches  = 1000 // batches in one window, which lasts 10 s
+	windowBatches  = 1000 // number of batches that are fed in one measurement window of 10 s
 	followName     = "active leasequery, 100 subscribers on three nodes, 5,000 changes/s, "
 	// followPatience is how long subscribers may take to get the last change, after the cluster has acknowledged it.
 	followPatience = 2 * time.Minute
@@ -22,13 +22,13 @@ var errTooLate = errors.New("it takes too long")
 
 // window holds the latencies that subscribers measured in one period of a run.
 type window struct {
-	took     []time.Duration // from the acknowledgement of a change to each subscriber's socket, sorted
-	sent     []time.Duration // the same from when the feeder sent the change, sorted
-	acks     []time.Duration // from when the feeder sent a batch to its acknowledgement, sorted
+	took     []time.Duration // times from the acknowledgement of a change to its arrival at each subscriber, sorted
+	sent     []time.Duration // times from the sending of a change to its arrival at each subscriber, sorted
+	acks     []time.Duration // times from the sending of a batch to its acknowledgement, sorted
 	slowest  time.Duration
 	at       time.Time // when the slowest change arrived
 	server   string    // the node that sent the slowest change
-	from, to time.Time // when its first batch was sent, and its last one acknowledged
+	from, to time.Time // from is when the window's first batch was sent; to is when its last batch was acknowledged
 }
 
 func (w *window) quantile(percent int) time.Duration { return percentile(w.took, percent) }
@@ -62,9 +62,9 @@ func (m *benchRun) measureSubscriptions() error {
 	return nil
 }
 
-// figures returns the rows of the window, with two medians. About half of the subscribers get a change before the feeder gets its
-// acknowledgement. So the median from the acknowledgement is near 0, and differs by factors between runs. The median from the sending is
-// steady.
+// figures returns the result rows of the window. One median is measured from the acknowledgement of a change, and another from its sending. The
+// first is near 0 and varies widely between runs, because about half of the subscribers get a change before the feeder gets the acknowledgement.
+// The second is steady.
 func (w *window) figures(echo quantiles) []Row {
 	return []Row{
 		row("subscriptions.p50", followName+"acknowledgement to socket, p50", ms(w.quantile(50)), "ms", ms(echo.p50), "loopback echo, p50"),
@@ -73,7 +73,7 @@ func (w *window) figures(echo quantiles) []Row {
 	}
 }
 
-// noteWindows adds the figures of each window, if there are several.
+// noteWindows adds result rows for each measurement window. It does nothing if there is only one window.
 func (m *benchRun) noteWindows(windows []window, beside timeline) {
 	if len(windows) == 1 {
 		return
@@ -87,7 +87,7 @@ func (m *benchRun) noteWindows(windows []window, beside timeline) {
 	}
 }
 
-// describe says what happened while the slowest change was on its way.
+// describe returns a text about the window's slowest change: when it arrived, and what the nodes and the machine did meanwhile.
 func (w *window) describe(beside timeline) string {
 	return fmt.Sprintf("at %s from %s; around that time: %s; the slowest acknowledgement took %.0f ms", w.at.Format("15:04:05.000"), w.server,
 		beside.during(w.at.Add(-w.slowest), w.at), ms(percentile(w.acks, 100)))
@@ -102,7 +102,7 @@ func (m *benchRun) followRecorded(windows, batchesEach int) (told []window, resu
 	return told, resumed, beside, err
 }
 
-// follow starts the subscribers, feeds batchesEach batches in each window, and returns the latencies of each window.
+// follow starts the subscribers, and feeds batchesEach batches of leases in each measurement window. It returns the latencies of each window.
 func (m *benchRun) follow(ctx context.Context, windows, batchesEach int) (_ []window, resumed int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

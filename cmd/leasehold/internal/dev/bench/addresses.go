@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	manyAddresses = 16_000     // addresses of the one measured client, which acts like a broken router that asks again and again
-	fewAddresses  = 16         // addresses of each client in the reference measurement
+	manyAddresses = 16_000     // how many addresses the measured client has had; it acts like a broken router that asks again and again
+	fewAddresses  = 16         // how many addresses each client has had in the reference measurement
 	churnLink     = 0xace00000 // each measurement uses a new link, numbered upward from here
 )
 
-// churn is a feed.Source whose clients get one address after the other, and release each.
+// churn is a feed.Source whose clients repeatedly get a new address and release it.
 type churn struct {
 	link     uint32
-	from, to int // numbers of the addresses
+	from, to int // the range of address numbers to send; to is excluded
 	each     int // how many consecutive addresses one client gets
 }
 

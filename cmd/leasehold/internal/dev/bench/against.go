@@ -32,7 +32,7 @@ func Against(ctx context.Context, c Config, other string) ([]Row, error) {
 	return []Row{beside("against.ingest", "new bindings", ingest), beside("against.renewals", "renewals", renewals)}, nil
 }
 
-// feedNewCluster returns how many new bindings, and then renewals, a new cluster takes in a second.
+// feedNewCluster starts a new cluster, feeds it new bindings, and then renews them. It returns both rates, in bindings per second.
 func (c Config) feedNewCluster(ctx context.Context) (fed, renewed float64, err error) {
 	const folder = "against"
 	m, err := c.start(ctx, folder)

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	bareEntryBindings = 1024 // bindings that one log entry of the reference represents
+	bareEntryBindings = 1024 // one log entry of the bare Raft cluster counts as this many bindings
 	bareBindingOctets = 200  // octets of each binding
-	bareInFlight      = 4    // entries proposed and not yet committed
+	bareInFlight      = 4    // how many entries may wait for their commit at the same time
 )
 
 // emptyFSM is a state machine that keeps nothing.
@@ -29,7 +29,7 @@ func (emptyFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 func (emptyFSM) Persist(s raft.SnapshotSink) error   { return s.Close() }
 func (emptyFSM) Release()                            {}
 
-// bareNode is one node of the reference cluster.
+// bareNode is one node of a cluster that runs only hashicorp/raft. The benchmark compares Leasehold with this cluster.
 type bareNode struct {
 	raft      *raft.Raft
 	transport *raft.NetworkTransport
@@ -70,7 +70,7 @@ func measureBareRaft(ctx context.Context, dir string, entry []byte, during time.
 	return float64(committed*bareEntryBindings) / elapsed.Seconds(), ctx.Err()
 }
 
-// measureBareStart returns how long a new reference cluster takes to elect its first leader.
+// measureBareStart returns how long a new cluster of hashicorp/raft alone takes to elect its first leader.
 func measureBareStart(ctx context.Context, dir string) (took time.Duration, err error) {
 	begin := time.Now()
 	nodes, err := openBare(dir, 3)

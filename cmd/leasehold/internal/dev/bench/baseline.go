@@ -26,17 +26,17 @@ func Read(file string) ([]Row, error) {
 // Worse is a figure whose ratio got worse than that of the baseline.
 type Worse struct {
 	Row              // as it is now
-	What     string  // which of its ratios
+	What     string  // which ratio got worse: "ratio" or "processor time"
 	Was, Now float64 // the ratio
 	Allowed  float64 // the relative difference that counts as noise
 }
 
-// usualNoise is the usual relative difference of a ratio between two runs of the same program on the same machine. Within one run the
-// difference may be smaller.
+// usualNoise is how much a result's ratio to its reference usually differs between two runs of the same program on the same machine. 0.15 means 15
+// %. Within one run the difference may be smaller.
 const usualNoise = 0.15
 
-// expectedNoise returns the relative noise of the figure with this key. The noise is larger if the figure depends on chance, for example on
-// which node first asks for votes, or if it is the slowest of many values.
+// expectedNoise returns how much the result with this key may differ between runs by chance, as a fraction. The value is larger for results that
+// depend on random events, such as which node first asks for votes. It is also larger for the slowest of many measured times.
 func expectedNoise(key string) float64 {
 	for _, n := range []struct {
 		prefix string

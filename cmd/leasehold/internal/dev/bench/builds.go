@@ -15,7 +15,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// builds returns the builds to measure in turns: this one, and Config.Other if that is set. reference describes the other build for Row.Note.
+// builds returns a Config for each binary to measure: first this program, and then Config.Other if that is set. reference is a text for Row.Note
+// that names the other binary.
 func (c Config) builds() (builds []Config, reference string) {
 	if c.Other == "" {
 		return []Config{c}, ""
@@ -25,7 +26,8 @@ func (c Config) builds() (builds []Config, reference string) {
 	return []Config{c, other}, "the nodes of " + filepath.Base(c.Other) + ", in turns"
 }
 
-// partsCompareBuilds reports whether all chosen parts measure the other build themselves. Against is then not needed.
+// partsCompareBuilds reports whether each benchmark part in the list only has its own comparison with the binary of --against. If so, the function
+// Against need not run.
 func partsCompareBuilds(only []string) bool {
 	return len(only) > 0 && !slices.ContainsFunc(only, func(name string) bool {
 		return !slices.Contains([]string{"crowd", "dual-stack", "failover", "rest"}, name)

@@ -179,8 +179,8 @@ func (m *benchRun) measureBulk() error {
 	return err
 }
 
-// measureBulkRow measures how fast a node answers queries by relay-id, in turns with a reference, and notes the result under the key and name
-// of r. It returns the mean size of a message in octets.
+// measureBulkRow measures how fast a node answers queries by relay-id, alternating with the function reference. It records the result under the key
+// and the name of r, and returns the mean size of a message in octets.
 func (m *benchRun) measureBulkRow(r Row, relays [][]byte, reference func(streamTotals) (float64, error)) (octets float64, err error) {
 	server := m.cluster.Nodes[0]
 	processor, err := newMeter(server)

@@ -20,7 +20,7 @@ import (
 // exitWorse is the exit status of a benchmark that finds figures worse than the baseline.
 const exitWorse = 3
 
-// fullGrowth is the largest number of bindings for --growth if the user gives none.
+// fullGrowth is the number of bindings up to which --growth measures if the flag has no value.
 const fullGrowth = 10_000_000
 
 // bench holds the flags of the bench command.
@@ -135,7 +135,8 @@ func (b *bench) run(cmd *cobra.Command) error {
 	return cli.ExitStatus{Code: exitWorse, Message: binding.FormatCount(len(worse), "figure is", "figures are") + " worse than the baseline " + b.baseline}
 }
 
-// compare finds the figures that are worse than the baseline, and measures those again: a busy machine rarely disturbs the same part twice.
+// compare returns the results that are worse than the baseline in two measurements. It repeats each part that was worse, because other load on the
+// machine rarely disturbs the same part twice.
 func (b *bench) compare(ctx context.Context, rows, baseline []Row) ([]Worse, error) {
 	worse := Compare(rows, baseline)
 	if len(worse) == 0 {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// measureDualStack measures IPv6 in a cluster that has as many IPv4 leases as IPv6 leases. The reference cluster has no IPv4 leases, and runs
-// the other build if there is one.
+// measureDualStack measures the IPv6 rates of a cluster that has as many IPv4 leases as IPv6 leases. The reference is a cluster without IPv4
+// leases, which runs the binary of --against if that flag is set.
 func (m *benchRun) measureDualStack() error {
 	n, alone := m.Bindings/2, m.Config
 	alone.Binary = cmp.Or(m.Other, m.Binary)
@@ -47,7 +47,7 @@ func (m *benchRun) measureRates6() (renewals, bulk, udp float64, err error) {
 	if err != nil {
 		return 0, 0, 0, err
 	}
-	if err := wait(m.ctx, 2*time.Second); err != nil { // for followers, and for a snapshot that the renewals have caused
+	if err := wait(m.ctx, 2*time.Second); err != nil { // lets the followers catch up, and lets the nodes finish a snapshot
 		return 0, 0, 0, err
 	}
 	node := m.cluster.Nodes[0]

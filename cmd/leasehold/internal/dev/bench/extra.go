@@ -11,7 +11,7 @@ import (
 
 // extraLease is a lease that the benchmark adds to the generated leases. Its relay is on a separate link.
 type extraLease struct {
-	link   uint32 // third and fourth group of the link's address in 2001:db8::/32; must differ from the generated links, which count from 0
+	link   uint32 // groups 3 and 4 of the link's address in 2001:db8::/32; the generated leases use numbers from 0, so choose a high one
 	relay  []byte // the relay-id
 	duid   []byte
 	number uint32 // index of the address on the link
@@ -33,11 +33,11 @@ func (l extraLease) change() (*ingestv1.Change, error) {
 	}}}, nil
 }
 
-// crowdLink is the link of the first relay of a crowd.
+// crowdLink is the link number (extraLease.link) of a crowd's first relay. Each further relay uses the next number.
 const crowdLink = 0xacf10000
 
 // crowd is a feed.Source with many relays that have few clients each. The generated leases have no such relays.
-type crowd struct{ relays, clients int } // clients is the number for each relay
+type crowd struct{ relays, clients int } // clients is the number of clients behind each relay
 
 func (crowd) id(relay int) []byte {
 	return binary.BigEndian.AppendUint16([]byte("\x00\x02\x00\x00\x7e\xd9crowd"), uint16(relay))

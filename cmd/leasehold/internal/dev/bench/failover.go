@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	failoverBindings = 2000            // few: the election is measured, and not the answer
-	failoverRounds   = 5               // for each build and each way to lose the leader
-	failoverLed      = 3 * time.Second // how long the leader must have led before a round: followers wait longer for a leader that they have just elected
+	failoverBindings = 2000            // small, so that the election is measured and not the size of the answer
+	failoverRounds   = 5               // number of measurements for each build and for each kind of failure (killed, frozen)
+	failoverLed      = 3 * time.Second // minimum time in office before the leader is stopped; followers wait longer for a newly elected leader
 	failoverPace     = 5 * time.Millisecond
-	failoverQueries  = 800 // sent over UDP to each follower, one every failoverPace; this lasts longer than an election by Raft's timeouts
+	failoverQueries  = 800 // number of UDP queries to each follower, one every failoverPace; together they outlast a normal Raft election
 )
 
-// measureFailover measures what relays notice when the leader is lost. The reference is the other build, or else this build with the Raft
-// probes turned off.
+// measureFailover measures what relays notice when the leader is lost. The reference is the binary of --against. Without that flag, the reference
+// is this binary with the Raft probes turned off.
 func (m *benchRun) measureFailover() error {
 	builds, reference := m.builds()
 	if len(builds) == 1 {
@@ -174,7 +174,8 @@ func askOnceEach(ctx context.Context, address string, queries [][]byte) (unanswe
 	return len(queries) - len(answered), err
 }
 
-// collectAnswers adds the transaction-ids of answers with client data to answered. It returns when all answers have come, or at the time until.
+// collectAnswers reads answers, and records the transaction-id of each answer with client data in the map answered. It returns when the map has as
+// many entries as the argument all, or when the deadline until has passed.
 func (c *udpClient) collectAnswers(answered map[dhcpv6.TransactionID]bool, all int, until time.Time) error {
 	for len(answered) < all {
 		n, err := c.read(time.Until(until))

@@ -13,7 +13,7 @@ import (
 
 const (
 	followBatch = 50                    // changes in a batch
-	followPace  = 10 * time.Millisecond // between batches: 5,000 changes/s
+	followPace  = 10 * time.Millisecond // time between two batches; this gives 5,000 changes/s
 )
 
 // batchTimes holds when a batch was sent and acknowledged, in nanoseconds since the start of the measurement. 0 means not yet.
@@ -85,7 +85,8 @@ func (p *pacedSource) sendBatches(ctx context.Context, sink feed.Sink, receipts 
 	return nil
 }
 
-// followedLink is the base for the links of the leases that subscribers follow. Each run of follow uses the next link.
+// followedLink is the base link number (extraLease.link) of the leases that are fed for the subscribers. Each call of benchRun.follow uses the next
+// number.
 const followedLink = 0xacf00000
 
 // followedChange returns a new lease for the subscribers. Consecutive leases belong to different relays.

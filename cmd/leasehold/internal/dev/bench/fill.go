@@ -19,7 +19,7 @@ func (m *benchRun) leases(n int) (*synthetic.Source, error) {
 	return synthetic.New(synthetic.Config{Leases: n, Relays: m.Relays, Seed: 1, Valid: 86400, Preferred: 43200})
 }
 
-// agent makes a feeder of the measured cluster.
+// agent returns an agent that sends the leases of source to the measured cluster.
 func (m *benchRun) agent(name string, source feed.Source) (*feed.Agent, error) {
 	return feed.New(feed.Config{Source: name, Cluster: m.cluster.GRPC(), Logger: slog.New(slog.DiscardHandler),
 		DialOptions: []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}}, source)
@@ -38,7 +38,7 @@ func (m *benchRun) feed(ctx context.Context, name string, source feed.Source) (t
 	return time.Since(begin), nil
 }
 
-// fill brings the measured cluster to n generated leases, if it has fewer.
+// fill feeds generated leases until the measured cluster has at least n of them.
 func (m *benchRun) fill(n int) error {
 	_, err := m.fillTimed(n)
 	return err

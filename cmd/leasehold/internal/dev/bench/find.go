@@ -14,7 +14,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// findRate is how many queries a second relays send over UDP while somebody searches.
+// findRate is the number of UDP queries per second that a node gets while `leasehold find` is measured.
 const findRate = 5000
 
 // measureFind measures searches that read all leases of one node, and how long that node takes to answer relays meanwhile.
@@ -27,7 +27,7 @@ func (m *benchRun) measureFind() error {
 		return err
 	}
 	c := source.Client(0)
-	for i := 1; c.DUID[1] != 1; i++ { // a DUID-LLT has a MAC address that no index finds
+	for i := 1; c.DUID[1] != 1; i++ { // choose a client with a DUID-LLT, because no index covers the MAC address in it
 		c = source.Client(i)
 	}
 	mac := binding.FormatDUID(c.DUID[len(c.DUID)-6:])

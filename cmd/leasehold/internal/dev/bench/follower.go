@@ -19,10 +19,10 @@ import (
 type follower struct {
 	server string
 	name   string // name of the node
-	relay  []byte // relay-id whose leases it follows; nil: all
+	relay  []byte // the relay-id to subscribe to; nil subscribes to all leases
 	begin  time.Time
-	want   int    // number of clients that it must receive
-	run    uint16 // the run of benchRun.follow that feeds these clients
+	want   int    // number of clients that the subscriber must receive
+	run    uint16 // number of the call of benchRun.follow that feeds these clients; clients of other calls are ignored
 
 	seen     []uint64 // a bit for each client that has arrived
 	count    int
@@ -30,12 +30,12 @@ type follower struct {
 	resumed  int              // number of subscriptions that ended before all clients had arrived
 	ended    error            // why the last subscription ended
 	base     *dhcpv6.BaseTime // where the next subscription resumes
-	caughtUp bool             // whether the newest subscription has caught up; changes that are missing after that were not sent by the server
+	caughtUp bool             // whether the current subscription has finished its catch-up; if changes are missing then, the server has not sent them
 }
 
 // arrival records when a follower received a client.
 type arrival struct {
-	at    time.Duration // since follower.begin
+	at    time.Duration // time since follower.begin
 	batch int32
 }
 
@@ -46,7 +46,7 @@ func (f *follower) reserve(changes int) {
 	f.arrivals = slices.Repeat([]arrival{{}}, f.want)[:0] // writing makes the system map the pages now
 }
 
-// readFrame reads one message of the benchmark as it comes over TCP (RFC 5460 5.1), into b if there is room.
+// readFrame reads one length-prefixed message from a TCP stream (RFC 5460 5.1). It reuses the buffer b if b is large enough.
 func readFrame(r io.Reader, b []byte) ([]byte, error) {
 	var head [2]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -61,7 +61,7 @@ func readFrame(r io.Reader, b []byte) ([]byte, error) {
 	return b, err
 }
 
-// query is the follower's ACTIVELEASEQUERY (RFC 7653 6.2.1).
+// query returns the subscriber's ACTIVELEASEQUERY message, framed for TCP (RFC 7653 6.2.1).
 func (f *follower) query() ([]byte, error) {
 	options, err := requestorID().AppendBinary(nil)
 	if err == nil && f.relay != nil {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// growthTime is how long each throughput is measured at each size.
+// growthTime is the duration of each throughput measurement of --growth.
 const growthTime = 2 * time.Second
 
 // Grow measures how costs grow: first with the number of bindings, in three steps up to c.Bindings; then, with all of these, with the
@@ -43,7 +43,7 @@ func Grow(ctx context.Context, c Config) (rows []Row, err error) {
 	return rows, nil
 }
 
-// noteAt adds a figure that was measured at a size.
+// noteAt records a result of --growth. size is the number of bindings, requestors or relays at which the result was measured.
 func (m *benchRun) noteAt(size int, r Row) {
 	r.At = float64(size)
 	m.note(r)
@@ -112,7 +112,7 @@ func (m *benchRun) growIngest(n int) error {
 	return nil
 }
 
-// growRestart restarts the nodes of the measured cluster and notes how long that takes, and what is on disk then.
+// growRestart restarts all nodes. It records the duration of the restart, and the sizes of a node's snapshot and data folder.
 func (m *benchRun) growRestart(n int) error {
 	if err := m.stopNodes(); err != nil {
 		return err

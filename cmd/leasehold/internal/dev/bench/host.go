@@ -22,7 +22,8 @@ func readHostTime() (hostTime, error) {
 	return parseHostTime(string(b))
 }
 
-// parseHostTime reads the first line of /proc/stat (proc_stat(5)). The numbers after the eighth are parts of the first two.
+// parseHostTime parses the first line of /proc/stat (proc_stat(5)). It uses only the first eight numbers, because the later ones are already
+// included in the first two.
 func parseHostTime(stat string) (h hostTime, err error) {
 	line, _, _ := strings.Cut(stat, "\n")
 	fields := strings.Fields(line)

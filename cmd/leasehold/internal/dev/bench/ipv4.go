@@ -16,10 +16,10 @@ import (
 	"github.com/leasehold/leasehold/internal/dhcpv4"
 )
 
-// comparedLeases limits the number of leases when DHCPv4 is compared with other servers, because these need minutes to read millions.
+// comparedLeases is the maximum number of leases in the DHCPv4 comparison with ISC dhcpd and Kea. These servers need minutes to load millions of leases.
 const comparedLeases = 100_000
 
-// leases4 are n generated IPv4 leases, each with a client-id and an option 82 of 43 octets.
+// leases4 returns a source of n generated IPv4 leases. Each lease has a client-id, and an option 82 of 43 octets.
 func (c Config) leases4(n int) (*synthetic.Source, error) {
 	return synthetic.New(synthetic.Config{Leases: n, Relays: c.Relays, Seed: 1, Valid: 86400, Preferred: 43200, Links: true, IPv4: true})
 }
@@ -49,8 +49,8 @@ func (m *benchRun) withIPv4Cluster(measure func(*benchRun) error) (err error) {
 	return measure(c)
 }
 
-// measureMemory4 notes the octets that the largest node of the cluster c needs for a lease. It fills the cluster in the same way as for IPv6:
-// it feeds half of the leases, restarts the nodes, and feeds the rest. It measures again after a second restart.
+// measureMemory4 measures the memory per IPv4 lease, in octets, on the node of cluster c that uses the most memory. It fills the cluster in the
+// same way as for IPv6: it feeds half of the leases, restarts the nodes, and feeds the rest. It measures again after a second restart.
 func (m *benchRun) measureMemory4(c *benchRun) error {
 	source, err := c.leases4(c.Bindings)
 	if err != nil {
@@ -105,8 +105,8 @@ func (m *benchRun) measureDHCPv4() error {
 	})
 }
 
-// compareWithServer measures a node (which is 0) in turns with another server (which is 1), and notes the row. If missing is not nil, the
-// other server could not be started, and the row has no reference.
+// compareWithServer alternately measures a node and another DHCP server, and records the result. It calls measure(0) for the node, and measure(1)
+// for the other server. If the other server could not be started, missing is the reason, and only the node is measured.
 func (m *benchRun) compareWithServer(r Row, missing error, measure func(which int) (float64, error)) error {
 	var rates [2]samples
 	for i := range 2 * turns {
@@ -125,7 +125,7 @@ func (m *benchRun) compareWithServer(r Row, missing error, measure func(which in
 	return nil
 }
 
-// udp4 measures queries by address with one socket, because ISC dhcpd answers only to port 67.
+// udp4 measures the rate of DHCPv4 queries by address over UDP. It uses only one socket, because ISC dhcpd answers only to port 67.
 func (m *benchRun) udp4(node netip.AddrPort, source *synthetic.Source) error {
 	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(node.Addr(), 0)))
 	if err != nil {
@@ -160,7 +160,7 @@ func flood4(ctx context.Context, c *udpClient, source *synthetic.Source, during 
 	}, time.Now().Add(during))
 }
 
-// bulk4 measures answers by relay-id, one after the other on one connection.
+// bulk4 measures the rate of DHCPv4 bulk answers by relay-id, for a node and for Kea. The queries follow each other on one connection.
 func (m *benchRun) bulk4(node netip.AddrPort, source *synthetic.Source) error {
 	servers := [2]netip.AddrPort{node}
 	kea, missing := m.startKea(source)
@@ -172,7 +172,8 @@ func (m *benchRun) bulk4(node netip.AddrPort, source *synthetic.Source) error {
 	return m.compareWithServer(r, missing, func(which int) (float64, error) { return m.stream4(servers[which], source, referenceTime) })
 }
 
-// stream4 asks for the leases of one relay after the other, at least once, and returns how many came in a second.
+// stream4 sends DHCPv4 bulk queries for one relay after the other, for the given duration. It sends at least one query, and returns the leases
+// received per second.
 func (m *benchRun) stream4(server netip.AddrPort, source *synthetic.Source, during time.Duration) (float64, error) {
 	conn, err := dialClear(m.ctx, server.String())
 	if err != nil {

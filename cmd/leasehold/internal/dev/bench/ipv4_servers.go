@@ -17,7 +17,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// otherServer is a DHCP server that is the reference for DHCPv4. It has the generated leases, and no client can reach it.
+// otherServer is an ISC dhcpd or Kea process with which the benchmark compares DHCPv4 leasequery. The server has the generated leases, and no DHCP
+// client can reach it.
 type otherServer struct {
 	cmd     *exec.Cmd
 	output  bytes.Buffer
@@ -58,7 +59,7 @@ func (s *otherServer) stop() {
 	}
 }
 
-// await waits until the server answers, and stops it if it does not.
+// await waits until the server answers. If the server ends or does not answer in time, await stops it and returns an error.
 func (s *otherServer) await(ctx context.Context, answers func() bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()

@@ -19,12 +19,12 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// subnets is a DHCP server whose subnets are all behind one relay, which has the same link-address for all.
+// subnets is a feed.Source that simulates a DHCP server with many subnets. All subnets are behind one relay, and share its link-address.
 type subnets struct {
 	count  int
-	leases int  // how many to send; half of them are delegated prefixes
+	leases int  // number of leases to send; half of them are delegated prefixes
 	shared bool // whether the subnets are one shared network
-	relay  bool // whether the subnets name the relay
+	relay  bool // whether the definitions of the subnets include the relay's address
 }
 
 func (subnets) relayAddress() netip.Addr { return netip.MustParseAddr("2001:db8:ffff:ffff::1") }
@@ -74,9 +74,9 @@ func (s subnets) Run(ctx context.Context, sink feed.Sink) error {
 	return sink.Flush(ctx)
 }
 
-// relinkCost holds the cost of a change of links.
+// relinkCost holds what was measured while a cluster applied new link definitions.
 type relinkCost struct {
-	took, processor time.Duration // time until all nodes have moved all bindings, and the processor time of all nodes
+	took, processor time.Duration // took is the time until all bindings are on their new links; processor is the processor time of all nodes
 	slowest         time.Duration // latency of the slowest query during the change
 	unready         int           // how often a node said that it is not ready
 }
@@ -156,7 +156,7 @@ func (c Config) relink(ctx context.Context, before, after subnets) (r relinkCost
 	return r, err
 }
 
-// relinkEvery is how often each node is asked while links change.
+// relinkEvery is the time between two queries to a node while the link definitions change.
 const relinkEvery = 50 * time.Millisecond
 
 // watch repeatedly asks a node for a leased address and for its readiness, until done is closed.
@@ -184,7 +184,8 @@ func (r *relinkCost) watch(ctx context.Context, done <-chan struct{}, client *ht
 	}
 }
 
-// awaitMoves waits until no node has bindings left to move. A node that has answered a query has applied all that was acknowledged before.
+// awaitMoves waits until every node has moved all bindings to their new links. It first sends each node a query, because a node answers only after
+// it has applied all acknowledged changes.
 func awaitMoves(ctx context.Context, client *http.Client, nodes []*localcluster.Node, leased netip.Addr) error {
 	const moving = "leasehold_links_moving"
 	tick := time.NewTicker(4 * relinkEvery)

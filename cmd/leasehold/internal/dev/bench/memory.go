@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// measureMemory fills the cluster, and notes the memory per binding of the smallest and the largest node.
+// measureMemory fills the cluster, and records the lowest and the highest memory per binding among the nodes.
 func (m *benchRun) measureMemory() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
@@ -22,7 +22,7 @@ func (m *benchRun) measureMemory() error {
 	return nil
 }
 
-// residentMemory returns the resident memory of the smallest and the largest node, in octets.
+// residentMemory returns the lowest and the highest resident memory among the nodes, in octets.
 func (m *benchRun) residentMemory() (least, most int64, err error) {
 	for i, n := range m.cluster.Nodes {
 		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID))

@@ -62,10 +62,10 @@ func fillTables(page []byte, rows []Row) ([]byte, error) {
 	return out, wrong
 }
 
-// unmeasured replaces a table for which the benchmark has no figures.
+// unmeasured is the text that replaces a table for which the benchmark has no results.
 const unmeasured = "Not measured here: `leasehold bench --growth` prints it.\n"
 
-// pageLine is a line in the table of figures.
+// pageLine describes one line of the Markdown table of results: the key of the result, its label, and the label of its reference.
 type pageLine struct{ key, what, reference string }
 
 func pageLines() []pageLine {
@@ -105,7 +105,7 @@ func pageLines() []pageLine {
 	}
 }
 
-// figuresTable shows the figures whose keys begin with prefix, each beside its reference.
+// figuresTable returns a Markdown table of the results whose keys begin with prefix. Each result stands beside its reference.
 func figuresTable(rows []Row, prefix string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "|%s bindings|Leasehold|processor time each|reference|\n|---|---|---|---|\n", formatCount(findRow(rows, "bindings").Value))
@@ -137,7 +137,7 @@ func formatCount(n float64) string {
 	return fmt.Sprintf("%g", n)
 }
 
-// series returns the values of one figure at all sizes at which it was measured, and the first of its rows.
+// series returns the measured points (size and cost) of the --growth result with this key. It also returns the first row with this key.
 func series(rows []Row, key string) (points []growth.Point, first Row) {
 	for _, r := range rows {
 		if r.At != 0 && r.Key == key {
@@ -150,8 +150,8 @@ func series(rows []Row, key string) (points []growth.Point, first Row) {
 	return points, first
 }
 
-// growthKeys returns the keys of the figures that were measured at several sizes. The argument selects what was counted: "bindings",
-// "requestors", "relays", or "" for all.
+// growthKeys returns the keys of the results of --growth. The argument of selects the quantity that was varied: "bindings", "requestors", "relays",
+// or "" for all.
 func growthKeys(rows []Row, of string) (keys []string) {
 	for _, r := range rows {
 		if r.At != 0 && strings.HasPrefix(r.Key, "growth."+of) && !slices.Contains(keys, r.Key) {
@@ -161,7 +161,7 @@ func growthKeys(rows []Row, of string) (keys []string) {
 	return keys
 }
 
-// growthTable shows the figures that the benchmark measured at several sizes.
+// growthTable returns a Markdown table of the results of --growth for one quantity: "bindings", "requestors" or "relays".
 func growthTable(rows []Row, of string) string {
 	var b strings.Builder
 	for i, key := range growthKeys(rows, of) {

@@ -15,12 +15,12 @@ import (
 // policyRelays is how many relays the measured policy has.
 const policyRelays = 20_000
 
-// manyRelays are relays with scattered addresses and relay-ids, which compress as badly as real ones.
+// manyRelays returns n relays with scattered addresses and random relay-ids, so that the policy compresses as badly as a real policy.
 func manyRelays(n int) []config.Relay {
 	random, relays := rand.New(rand.NewPCG(1, 2)), make([]config.Relay, n)
 	for i := range relays {
 		a := [16]byte{0x20, 1, 0xd, 0xb8, 15: 1}
-		binary.BigEndian.PutUint32(a[4:], uint32(i)*2654435761) // odd, so all differ
+		binary.BigEndian.PutUint32(a[4:], uint32(i)*2654435761) // the factor is odd, so all addresses differ
 		relays[i] = config.Relay{Name: fmt.Sprint("bng-", i), Addresses: []string{netip.AddrFrom16(a).String()}, RelayID: fmt.Sprintf("00030001%012x", random.Uint64()>>16)}
 	}
 	return relays
@@ -54,7 +54,7 @@ func (m *benchRun) measurePolicy() error {
 		return time.Since(begin), err
 	}
 	relays := manyRelays(policyRelays + 1)
-	var adds, rates [2]samples // with many relays, and with none
+	var adds, rates [2]samples // index 0 is the large policy, 1 is the empty policy
 	for range turns {
 		for i, before := range [][]config.Relay{relays[1:], nil} {
 			if _, err := edit(func([]config.Relay) []config.Relay { return before }); err != nil {

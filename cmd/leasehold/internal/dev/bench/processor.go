@@ -66,8 +66,7 @@ func (m *meter) microsPerItem(n float64) (float64, error) {
 	return spent.Seconds() * 1e6 / max(1, n), err
 }
 
-// calibrationEntries is the length of the table that calibrate reads. The table has 64 MiB, so it does not fit into a processor cache that
-// other programs use too.
+// calibrationEntries is the length of the table that calibrate reads. The table takes 64 MiB, which is too large for a shared processor cache.
 const calibrationEntries = 16 << 20
 
 // calibrate returns how long one step of a fixed workload takes on this machine, in microseconds. A step reads a random entry of a large

@@ -17,14 +17,14 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// crowdRelays is how many relays restart at once, as in a regional outage. It is above the nodes' limit of connections.
+// crowdRelays is how many relays restart at once, as in a regional outage. The number is higher than the nodes' connection limit.
 const crowdRelays = 900
 
 // restartResult holds the measurements of relays that restarted together.
 type restartResult struct {
 	took    []time.Duration // time until each relay had its whole answer, sorted
-	refused int             // connections that a server closed without an answer, and that the relay tried again
-	gaveUp  int             // relays that had no answer after all their attempts
+	refused int             // number of connections that a server closed without an answer; the relay then tried again
+	gaveUp  int             // number of relays that had no answer after all their attempts
 }
 
 func (r *restartResult) quantile(percent int) time.Duration { return percentile(r.took, percent) }
@@ -64,7 +64,8 @@ func (c crowd) queries() (queries [][]byte, err error) {
 	return queries, nil
 }
 
-// relaysTurn lets the relays restart twice. First they ask the server at the address reference, and then the nodes.
+// relaysTurn measures one simultaneous restart of all relays against the nodes. For comparison, the relays first ask the prepared server whose
+// address is in reference.
 func (m *benchRun) relaysTurn(reference string, queries [][]byte) ([]Row, error) {
 	theirs, err := restartTogether(m.ctx, []string{reference}, queries, m.crowd.clients)
 	if err != nil {
@@ -149,7 +150,7 @@ func askUntilAnswered(ctx context.Context, servers []string, first int, query []
 	return refused, false
 }
 
-// askOnce asks one query of the benchmark on a connection of its own and counts the answer.
+// askOnce sends one query on a new connection, and adds the size of the answer to s.
 func askOnce(ctx context.Context, server string, query []byte, s *streamTotals) error {
 	conn, err := dialClear(ctx, server)
 	if err != nil {
@@ -163,7 +164,7 @@ func askOnce(ctx context.Context, server string, query []byte, s *streamTotals) 
 	return readAnswer(bufio.NewReaderSize(conn, 16<<10), s)
 }
 
-// recordAnswer returns the octets of the whole answer to a query, for a preparedServer.
+// recordAnswer sends a query and returns the octets of the whole answer, so that a preparedServer can repeat them.
 func recordAnswer(ctx context.Context, server string, query []byte) ([]byte, error) {
 	conn, err := dialClear(ctx, server)
 	if err != nil {

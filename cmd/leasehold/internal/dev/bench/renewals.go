@@ -80,8 +80,8 @@ func logEntry(source *synthetic.Source, n int) ([]byte, error) {
 }
 
 const (
-	renewalRate  = 14_000                // bindings/s: the rate of ten million bindings with lifetimes of 24 minutes
-	renewalPause = 10 * time.Millisecond // between batches
+	renewalRate  = 14_000                // renewals per second, as from ten million bindings with lifetimes of 24 minutes
+	renewalPause = 10 * time.Millisecond // time between two batches
 )
 
 // renewalSource sends the generated leases again and again at renewalRate, until ctx ends.

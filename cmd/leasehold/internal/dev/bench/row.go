@@ -28,7 +28,7 @@ type Row struct {
 	Stolen         float64 `json:"stolen_percent,omitempty"`  // CPU steal during this part, in percent of the processors' time; not set by Against and Grow
 }
 
-// row makes a Row, a figure of the benchmark beside its reference, and works out its ratio.
+// row returns a Row with a measured value, its reference value, and the ratio of the two.
 func row(key, name string, value float64, unit string, reference float64, note string) Row {
 	r := Row{Key: key, Name: name, Value: value, Unit: unit, Reference: reference, Note: note}
 	if reference != 0 {
@@ -37,8 +37,8 @@ func row(key, name string, value float64, unit string, reference float64, note s
 	return r
 }
 
-// withProcessorTime returns the row with the processor time for each item, and with its ratio to a step of calibrate. Both arguments are in
-// microseconds.
+// withProcessorTime returns the row with its processor time set. The argument each is the processor time per item, and step is the result of
+// calibrate. Both are in microseconds.
 func (r Row) withProcessorTime(each, step float64) Row {
 	r.Processor, r.ProcessorRatio = each, each/step
 	return r
@@ -52,7 +52,7 @@ func findRow(rows []Row, key string) Row {
 	return Row{}
 }
 
-// muchStolen is the CPU steal, in percent, above which a p99 gets worse.
+// muchStolen is the CPU steal, in percent, from which Print mentions it in a result's note. That much steal makes the 99th percentiles worse.
 const muchStolen = 1
 
 // Print writes the benchmark's figures as a table.

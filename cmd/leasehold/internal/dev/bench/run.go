@@ -22,18 +22,18 @@ type Config struct {
 	Only     []string                         // which parts to measure, as Describe names them; none: all
 	Say      func(format string, args ...any) // prints progress
 
-	manyRelays bool     // as in localcluster.Config
-	ipv4       bool     // as in localcluster.Config
-	set        []string // more configuration of the nodes, as in localcluster.Config
+	manyRelays bool     // whether the nodes also listen at 127.0.0.1, so that each relay can have its own source address
+	ipv4       bool     // whether the nodes also answer DHCPv4 leasequery
+	set        []string // additional settings of the nodes, as key=value
 }
 
 const (
-	referenceTime = 4 * time.Second // for each reference
+	referenceTime = 4 * time.Second // how long each reference is measured
 	streamTime    = 6 * time.Second
 	echoes        = 5000
 )
 
-// benchRun holds a cluster that is measured, and the figures so far.
+// benchRun holds a cluster that is measured, and the results so far.
 type benchRun struct {
 	Config
 	ctx         context.Context
@@ -42,10 +42,10 @@ type benchRun struct {
 	rows        []Row
 	emptyMemory int64      // octets of resident memory of an empty node
 	filled      int        // how many of the generated leases are in the cluster
-	crowd       crowd      // the crowd whose leases are in the cluster, if any
-	followed    uint16     // how often follow has run
-	step        float64    // the result of calibrate, taken before the current part
-	led         leadership // as awaitStableLeader last saw it
+	crowd       crowd      // the many small relays whose leases feedCrowd has added; zero until then
+	followed    uint16     // number of calls of follow so far
+	step        float64    // microseconds for one step of calibrate, measured before the current part
+	led         leadership // the last Raft term that awaitStableLeader has seen, and since when
 }
 
 // The measured cluster.
@@ -75,7 +75,7 @@ func Run(ctx context.Context, c Config) (rows []Row, err error) {
 	return m.rows, nil
 }
 
-// runPart measures one part, and adds the CPU steal during that time to its rows.
+// runPart runs one part of the benchmark. It records the CPU steal during that part in each of the part's result rows.
 func (m *benchRun) runPart(r benchPart) error {
 	first := len(m.rows)
 	before, err := readHostTime()

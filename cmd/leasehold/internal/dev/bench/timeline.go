@@ -19,7 +19,7 @@ import (
 // momentEvery is how often the nodes' metrics are read. Reading more often would take processor time from the measurement.
 const momentEvery = time.Second
 
-// stallCauses lists the kinds of work that may delay a node's answers. Each has a metric that changes when the node does that work.
+// stallCauses lists the kinds of work that may delay a node's answers. For each kind it names a metric that changes when a node does that work.
 func stallCauses() []struct{ work, metric string } {
 	return []struct{ work, metric string }{
 		{"garbage collection", "go_gc_duration_seconds_count"},
@@ -42,7 +42,7 @@ type nodeMoment struct {
 	snapshot bool              // whether the node is writing a snapshot
 }
 
-// timeline is a list of moments, oldest first. It shows what a slow answer may have waited for.
+// timeline holds the counters of the machine and the nodes at successive times, oldest first. It is used to find the cause of a slow answer.
 type timeline []moment
 
 // recordTimeline runs measure, and reads the nodes' metrics before, during and after it.
@@ -125,7 +125,7 @@ func readMetrics(ctx context.Context, client *http.Client, address string, names
 	for _, name := range names {
 		if _, rest, ok := strings.Cut(text.String(), "\n"+name+" "); ok {
 			value, _, _ := strings.Cut(rest, "\n")
-			values[name] = strings.Clone(value) // not the whole page
+			values[name] = strings.Clone(value) // a copy, so that the whole page does not stay in memory
 		}
 	}
 	return values, nil
@@ -154,7 +154,7 @@ func (t timeline) during(from, to time.Time) string {
 	return strings.Join(said, ", ")
 }
 
-// nodesThat returns the names of the nodes for which did is true for any two consecutive moments.
+// nodesThat calls did for each node with each pair of consecutive readings. It returns the names of the nodes for which did was true at least once.
 func (t timeline) nodesThat(did func(before, after nodeMoment) bool) (names []string) {
 	for n, node := range t[0].nodes {
 		for i := 1; i < len(t); i++ {

@@ -64,7 +64,7 @@ func (m *benchRun) measureTLS() error {
 	if err != nil {
 		return err
 	}
-	var rates [2]samples // in clear, inside TLS
+	var rates [2]samples // index 0 is clear text, 1 is TLS
 	for range 2 {
 		for i, dial := range []dialer{dialClear, m.dialTLS} {
 			s, err := streamRelays(m.ctx, dial, m.cluster.Nodes[0].LeasequeryTCP, relays, streamTime/4)

@@ -13,15 +13,15 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 )
 
-// togetherTime is how long each part is measured alone, and again beside others.
+// togetherTime is the duration of each measurement in measureTogether, for one kind of load alone or for several kinds at once.
 const togetherTime = 4 * time.Second
 
 // loadResult holds what clients measured in one period of togetherTime.
 type loadResult struct {
 	bulk        float64     // messages/s
-	udp         pacedResult // at a quarter of a node's highest rate, because a higher rate would only measure overload
+	udp         pacedResult // measured at a quarter of a node's highest rate, because a higher rate would only measure overload
 	subscribers window
-	busy        float64 // percent of the machine's processors
+	busy        float64 // share of the machine's processors that the nodes and the clients used, in percent
 }
 
 // measureTogether measures bulk answers under renewals. Then it measures renewals, bulk answers, queries over UDP and subscriptions all at
@@ -146,13 +146,13 @@ func (a *loadGenerator) subscriptions() (window, error) {
 	return windows[0], nil
 }
 
-// mixes holds what clients measured while leases were renewed.
+// mixes holds the results for several combinations of clients, all measured while leases were renewed.
 type mixes struct {
-	bulk                       float64    // messages/s, with no other client
-	all, noBulk, noSubscribers loadResult // leaving one kind of client out shows whose work delays the others
+	bulk                       float64    // rate of bulk answers in messages/s, with no other clients
+	all, noBulk, noSubscribers loadResult // with all kinds of clients, and with one kind left out; this shows which kind delays the others
 }
 
-// underRenewals measures, while renewals go on, first bulk answers and then each mix.
+// underRenewals measures bulk answers alone, and then three combinations of clients. The caller keeps renewals running meanwhile.
 func (a *loadGenerator) underRenewals() (m mixes, err error) {
 	if m.bulk, err = a.bulk(); err != nil {
 		return m, err
@@ -183,7 +183,7 @@ func (a *loadGenerator) mix(bulk, subscriptions bool) (l loadResult, err error) 
 	return l, errors.Join(errs[:]...)
 }
 
-// busy returns how many percent of the machine's processors the nodes and this process take during togetherTime.
+// busy returns the share of the machine's processors, in percent, that the nodes and this process use during togetherTime.
 func (a *loadGenerator) busy() (percent float64, err error) {
 	processor, err := newMeter(append([]*localcluster.Node{{PID: os.Getpid()}}, a.run.cluster.Nodes...)...)
 	if err != nil {

@@ -2,11 +2,11 @@ package bench
 
 import "slices"
 
-// turns is how often a measurement and its reference alternate, so that other load on the machine affects both.
+// turns is how many times a measurement and its reference are repeated. They alternate, so that other load on the machine affects both.
 const turns = 3
 
-// inTurns repeats a measurement and notes the mean of each figure. measure must return the same keys each time. The rows get no Noise, because
-// a p99 may differ by factors between turns, and that would widen their limits.
+// inTurns repeats a measurement and records the mean of each result. measure must return the same keys each time. Row.Noise is left at 0, because a
+// p99 varies so much between repetitions that the comparison with the baseline would become too tolerant.
 func (m *benchRun) inTurns(measure func() ([]Row, error)) error {
 	all := make([][]Row, turns)
 	for i := range all {
@@ -50,7 +50,8 @@ func (s samples) mean() float64 {
 
 func (s samples) median() float64 { return slices.Sorted(slices.Values(s))[len(s)/2] }
 
-// noise returns the relative deviation of the ratios s[i]/reference[i]: half of their range, divided by their mean.
+// noise returns how much the ratios s[i]/reference[i] vary. The result is half of the difference between the highest and the lowest ratio, divided
+// by the mean ratio.
 func (s samples) noise(reference samples) float64 {
 	ratios := make(samples, len(s))
 	for i := range s {

@@ -18,9 +18,9 @@ import (
 
 const (
 	udpSubjects = 4096 // number of different leases that are asked for
-	udpSockets  = 16   // client sockets; their different ports spread the queries over the server's sockets
+	udpSockets  = 16   // number of client sockets; their different ports spread the queries over the server's sockets
 	udpWindow   = 64   // queries in flight on one socket
-	udpTries    = 50   // attempts to get the first answer, because a node that was just filled may be busy
+	udpTries    = 50   // number of attempts to get the first answer; a node that was just filled may be busy
 	udpEchoNote = "UDP echo in this run: the same batched I/O, as many server sockets as processors, the same client with 16 sockets, datagrams of the same sizes"
 )
 
@@ -75,7 +75,7 @@ func (m *benchRun) measureUDP() error {
 	return m.udpLatency(server, echo.addr, queries, ours/2)
 }
 
-// udpLatency measures how long queries over UDP take at a steady rate, in turns with the echo.
+// udpLatency measures the latency of UDP queries at a steady rate. It alternates between the node and the echo server, which is the reference.
 func (m *benchRun) udpLatency(server, echo netip.AddrPort, queries [][]byte, rate float64) error {
 	var ours, echoed pacedTurns
 	for range turns {
@@ -98,7 +98,7 @@ func (m *benchRun) udpLatency(server, echo netip.AddrPort, queries [][]byte, rat
 	return nil
 }
 
-// pacedTurns are several measurements of latency at the same rate, each as long as the others.
+// pacedTurns holds the results of several latency measurements that had the same query rate and the same duration.
 type pacedTurns []pacedResult
 
 func (t pacedTurns) all() (all pacedResult) {
@@ -159,7 +159,7 @@ func udpAnswerSize(ctx context.Context, server netip.AddrPort, query []byte) (in
 	return len(answer), nil
 }
 
-// udpEcho answers every datagram with a datagram of a fixed size, which begins with the same four octets.
+// udpEcho is a server that answers every datagram with a datagram of a fixed size. Each answer begins with the first four octets of the request.
 type udpEcho struct {
 	addr  netip.AddrPort
 	conns []*net.UDPConn

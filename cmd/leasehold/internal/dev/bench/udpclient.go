@@ -21,7 +21,7 @@ const udpPatience = 200 * time.Millisecond
 // udpReceiveBuffer is SO_RCVBUF of a client, in octets. It must hold the answers that arrive while the client is not scheduled.
 const udpReceiveBuffer = 4 << 20
 
-// udpClient sends queries to one server from one socket, many in one system call.
+// udpClient sends queries to one server from one socket. It sends many queries with one system call.
 type udpClient struct {
 	conn *net.UDPConn
 	in   *datagram.Reader
@@ -37,7 +37,7 @@ func newUDPClient(ctx context.Context, server netip.AddrPort) (*udpClient, error
 	return udpClientOn(p.(*net.UDPConn), server)
 }
 
-// udpClientOn makes a client that owns the socket.
+// udpClientOn returns a client that uses the socket conn. It closes conn if it fails.
 func udpClientOn(conn *net.UDPConn, server netip.AddrPort) (_ *udpClient, err error) {
 	c := &udpClient{conn: conn, to: datagram.Endpoint{Addr: server.Addr(), Port: server.Port()}}
 	if err = c.conn.SetReadBuffer(udpReceiveBuffer); err == nil {
@@ -99,7 +99,8 @@ func udpFloodOne(ctx context.Context, server netip.AddrPort, queries [][]byte, s
 	return c.flood(ctx, queries, func(answer []byte) bool { return len(answer) >= size/2 }, end)
 }
 
-// flood keeps udpWindow queries in flight until the time end. found reports whether an answer has client data. An answer without it is an error.
+// flood keeps udpWindow queries in flight until the deadline end, and returns the number of answers. The function found reports whether an answer
+// has client data. flood returns an error if any answer has no client data.
 func (c *udpClient) flood(ctx context.Context, queries [][]byte, found func([]byte) bool, end time.Time) (answers int64, err error) {
 	next, empty, more := 0, 0, udpWindow
 	for time.Now().Before(end) && ctx.Err() == nil {
@@ -126,7 +127,7 @@ func (c *udpClient) flood(ctx context.Context, queries [][]byte, found func([]by
 		answers += int64(n)
 		more = n
 	}
-	// What is measured next must not wait behind the queries that are still under way. If they are lost, nothing is left to wait for.
+	// Read the remaining answers, so that they do not delay the next measurement. A timeout means that they are lost.
 	for open := udpWindow - more; open > 0; {
 		n, err := c.read(udpPatience)
 		if err != nil {

@@ -27,7 +27,7 @@ import (
 const (
 	uiRelays = 2000
 	uiTabs   = 7
-	uiWindow = 10 * time.Second // nodes gather facts once in this time, even if no page is open
+	uiWindow = 10 * time.Second // duration of one measurement; nodes gather their facts once in this time, even if no page is open
 )
 
 // measureUI measures the overview page, on a new cluster whose leases are behind many relays.
@@ -91,7 +91,8 @@ func (m *benchRun) letRelaysAsk() error {
 	return nil
 }
 
-// measureOverview alternates between periods with open tabs and periods without. After a period without tabs, the page has to wait for the nodes.
+// measureOverview measures the load time of the overview page, and the processor time that open browser tabs cost the nodes. It alternates between
+// periods with and without tabs. After a period without tabs, the page has to wait for the nodes.
 func (m *benchRun) measureOverview(url string) error {
 	jar, _ := cookiejar.New(nil) // it never returns an error
 	browser := &http.Client{Jar: jar, Transport: &http.Transport{MaxIdleConnsPerHost: uiTabs}}
@@ -118,7 +119,7 @@ func (m *benchRun) measureOverview(url string) error {
 			return err
 		}
 	}
-	// Medians leave out the turn with the count of leases, which a node makes at most once a minute, whether or not somebody looks.
+	// A node counts its leases at most once a minute, even if no page is open. The median ignores the turn in which that happened.
 	above := func(node int) float64 { return busy[node].median() - idle[node].median() }
 	most := 0
 	for node := range benchNodes {

@@ -20,7 +20,7 @@ import (
 // Program is the import path of the program.
 const Program = "github.com/leasehold/leasehold/cmd/leasehold"
 
-// built is the program, which the tests of a package build once.
+// built holds the folder of the leasehold binary, or the error of its build. The tests of a package build the binary only once.
 var built struct {
 	once sync.Once
 	dir  string
@@ -59,8 +59,8 @@ func Binary(t testing.TB) string {
 	return filepath.Join(built.dir, "leasehold")
 }
 
-// build builds the program into a file, for the tests that run it. Unlike go build, go run keeps the linked program in the build cache, so the
-// test packages share one link.
+// build compiles the leasehold program into a file. It uses go run, which, unlike go build, keeps the linked program in the build cache. So the
+// program is linked only once for all test packages.
 func build(file string) error {
 	cmd := exec.Command("go", "run", "-trimpath", "-exec", "cp", Program, file)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
@@ -70,8 +70,8 @@ func build(file string) error {
 	return nil
 }
 
-// openSources opens each folder of the module that the program is built from. The tests do not import the program, so go test would otherwise
-// reuse a cached result after the program has changed.
+// openSources reads each source folder of the program, so that go test treats these folders as inputs of the test. The tests do not import the
+// program, so go test would otherwise reuse a cached result after the program has changed.
 func openSources() error {
 	folders, err := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{if .Main}}{{$.Dir}}{{end}}{{end}}", Program).Output()
 	if err != nil {

@@ -107,7 +107,7 @@ func writeNode(c Config, dir string, i int, at []ports) (*Node, error) {
 			join = append(join, at[j].gossip)
 		}
 	}
-	list, err := json.Marshal(join) // JSON is YAML
+	list, err := json.Marshal(join) // JSON is valid YAML
 	if err != nil {
 		return nil, fmt.Errorf("write configuration of %s: %w", name, err)
 	}

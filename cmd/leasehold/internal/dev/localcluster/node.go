@@ -25,7 +25,7 @@ type Node struct {
 	GRPC          string `json:"grpc"`
 	HTTP          string `json:"http"`
 
-	ipv4   string // the additional leasequery address, with Config.ManyRelays
+	ipv4   string // the node's additional leasequery address at 127.0.0.1; set only with Config.ManyRelays
 	binary string
 	log    string
 	ports  ports
@@ -152,7 +152,7 @@ func exitError(err error) error {
 	return err
 }
 
-// readID reads the id that a node on this machine gave itself.
+// readID sets n.ID to the id that the node has generated and saved in its data folder.
 func (n *Node) readID() error {
 	b, err := os.ReadFile(filepath.Join(filepath.Dir(n.Config), n.Name, "identity.json"))
 	if err != nil {

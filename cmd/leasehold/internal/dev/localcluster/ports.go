@@ -14,7 +14,7 @@ import (
 // ports holds the loopback addresses of one node, and their reservations.
 type ports struct {
 	leasequery, raft, gossip, grpc, http string
-	dhcpv4                               string // only with Config.IPv4
+	dhcpv4                               string // the address for DHCPv4 leasequery; set only with Config.IPv4
 
 	held []io.Closer
 }
@@ -91,8 +91,8 @@ func preferUsual(at []ports) {
 	}
 }
 
-// findIPv4 chooses the port at which node i answers DHCPv4 leasequery. If usual is true, it tries the default port first, by the rule of
-// preferUsual.
+// findIPv4 chooses the port at which node i answers DHCPv4 leasequery. If usual is true, it tries the default port first. Later nodes get their
+// default ports only if the first node got its default port.
 func findIPv4(at []ports, i int, usual bool) (err error) {
 	p := &at[i]
 	if usual && i < len(cli.UsualLeasequeryIPv4) && (i == 0 || at[0].dhcpv4 == cli.UsualLeasequeryIPv4[0]) {
@@ -104,7 +104,7 @@ func findIPv4(at []ports, i int, usual bool) (err error) {
 	return err
 }
 
-// prefer sets *addr to usual, if that port can be reserved.
+// prefer tries to reserve the default address usual. If that succeeds, it stores the address in *addr.
 func (p *ports) prefer(addr *string, usual string) {
 	if p.reserve(netip.MustParseAddrPort(usual)) == nil {
 		*addr = usual

@@ -10,9 +10,10 @@ import (
 	"syscall"
 )
 
-// reservePort reserves a TCP port with a socket that is bound to the port but does not listen. A program that uses SO_REUSEADDR, as Go does,
-// can still listen there. With this option the port can be reserved even if it has connections in TIME-WAIT, as after a restart. But then two
-// programs could reserve the same port. So each also holds an abstract unix socket with the port in its name.
+// reservePort reserves a TCP port with a socket that is bound to the port but does not listen. A program that uses SO_REUSEADDR, as Go does, can
+// still listen there. The reserving socket uses SO_REUSEADDR too, so that connections in TIME-WAIT, as after a restart, do not block it. That
+// option would let two programs reserve the same port. To prevent this, the reservation also holds an abstract unix socket that is named after the
+// port.
 func reservePort(a netip.AddrPort) (io.Closer, error) {
 	name, err := net.Listen("unix", "@leasehold port "+a.String())
 	if err != nil {

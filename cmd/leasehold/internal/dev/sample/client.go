@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	preferred, valid = 3600, 7200 // seconds
-	enterprise       = 32473      // reserved for examples (RFC 5612)
+	preferred, valid = 3600, 7200 // the lifetimes of the leases, in seconds
+	enterprise       = 32473      // the enterprise number that is reserved for examples (RFC 5612)
 	portsPerOLT      = 64
 
 	families = "miller garcia tanaka okafor novak silva larsen haddad rossi kowalski nguyen dubois singh jensen moreno petrov yilmaz"
@@ -25,8 +25,8 @@ const (
 // client is a customer's router, behind an access node (an OLT) and a relay.
 type client struct {
 	relay  *relay
-	number int       // index on its link
-	last   time.Time // time of its last transaction; zero while it is away
+	number int       // the client's index among the clients of its link
+	last   time.Time // time of the client's last transaction; zero while the client has no lease
 }
 
 func (c *client) mac() []byte {
@@ -56,7 +56,7 @@ func (c *client) hostName() []byte {
 	return wire
 }
 
-// option encodes an option whose value is short.
+// option encodes a DHCPv6 option. The value must be shorter than 256 octets.
 func option(code dhcpv6.OptionCode, value []byte) []byte {
 	return append([]byte{byte(code >> 8), byte(code), 0, byte(len(value))}, value...)
 }
@@ -77,7 +77,7 @@ func (c *client) chain() []*ingestv1.RelayLevel {
 	}
 }
 
-// changes returns the client's address and prefix, or their release if it is away.
+// changes returns the changes that lease the client its IPv6 address and prefix. If the client has left, the changes release both instead.
 func (c *client) changes(now time.Time) (out []*ingestv1.Change) {
 	duid := append([]byte{0, 3, 0, 1}, c.mac()...)
 	for _, p := range []netip.Prefix{netip.PrefixFrom(c.relay.address6(0x1000+c.number), 128), c.relay.delegatedPrefix(c.number)} {
@@ -100,7 +100,7 @@ func (c *client) changes(now time.Time) (out []*ingestv1.Change) {
 	return out
 }
 
-// changes4 returns the client's IPv4 address, or its release if it is away.
+// changes4 returns the change that leases the client its IPv4 address. If the client has left, the change releases the address instead.
 func (c *client) changes4(now time.Time) []*ingestv1.Change {
 	address := c.relay.address4(firstPooled + c.number).AsSlice()
 	if c.last.IsZero() {

@@ -46,7 +46,7 @@ func New(cluster *localcluster.Cluster, out io.Writer) *Network {
 	for i, site := range [relayCount]struct {
 		number  byte
 		town    string
-		clients int // a pool has 256 prefixes
+		clients int // at most 256, the number of prefixes in a pool
 		servers []*server
 	}{{7, "harbour", 212, a}, {1, "old-town", 168, a}, {2, "hillside", 121, a}, {3, "riverside", 187, b}, {4, "airport", 54, b}} {
 		r := &relay{number: site.number, site: i, town: site.town, from: localcluster.RelayAddress(i)}
@@ -113,7 +113,7 @@ func (n *Network) Run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// addRelays names the relays in the cluster's policy. It tries again, because the call can fail during an election.
+// addRelays puts the sample's relays into the cluster's policy. It tries several times, because the call can fail during an election.
 func (n *Network) addRelays(ctx context.Context) (err error) {
 	var relays []config.Relay
 	for _, r := range n.relays {

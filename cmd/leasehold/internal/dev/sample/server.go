@@ -10,7 +10,7 @@ import (
 
 const (
 	pace             = 700 * time.Millisecond // time between two transactions of a server
-	leaveOneIn       = 16                     // one of this many clients leaves instead of renewing
+	leaveOneIn       = 16                     // on average, one in this many clients leaves instead of renewing
 	permanentClients = 4                      // this many clients of each link never leave, because examples ask for them
 )
 

@@ -24,9 +24,9 @@ const AuthorityDays = 3650
 // Authority signs the certificates of one cluster.
 type Authority struct {
 	*authority.Authority
-	Cluster string              // its name
+	Cluster string              // the name of the cluster
 	own     *x509.Certificate   // the authority's certificate
-	former  []*x509.Certificate // the certificate of the previous authority, until that is retired
+	former  []*x509.Certificate // the certificate of the previous authority; RetireAuthority removes it
 }
 
 // Issued is a new certificate and its expiry time. Its JSON form is what commands print.
@@ -101,7 +101,7 @@ type signedFile struct {
 	leaf *x509.Certificate
 }
 
-// signedBy lists the folder's certificates that the authority, or the former one, has signed.
+// signedBy lists the certificates in the folder that were signed by the current or the previous authority.
 func (f Folder) signedBy(ca *Authority) ([]signedFile, error) {
 	files, err := os.ReadDir(string(f))
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 
 // Names of the authorities' files, without ending. The two authorities are not interchangeable.
 const (
-	RelayCA   = "ca"         // with relays, on the leasequery port
-	ClusterCA = "cluster-ca" // on the cluster's own ports
+	RelayCA   = "ca"         // for connections from relays, on the leasequery port
+	ClusterCA = "cluster-ca" // for connections to the cluster's own ports
 )
 
 // Endings of the names of files.

@@ -75,12 +75,12 @@ func (f Folder) Issue(o Order) (Issued, mtls.Identity, error) {
 	return made, holder, err
 }
 
-// hostName matches what other programs accept as a DNS name in a certificate.
+// hostName matches the DNS names that other programs accept in a certificate.
 var hostName = regexp.MustCompile(`^\w[\w-]{0,62}(\.\w[\w-]{0,62})*$`)
 
-// subjectNames returns the names for a certificate. The first is also its common name. A node's name is always included if it is a valid host
-// name, because Prometheus and curl refuse a server without one. If the node's name is not in hosts, it comes first, so that Hosts can
-// recognize it and leave it out.
+// subjectNames returns the names for a certificate. The first name is also the common name. A node's certificate includes the node's name if that
+// is a valid host name, because Prometheus and curl refuse a server without a host name. If the node's name is not in hosts, it is put first. That
+// lets the function Hosts tell it from the given hosts.
 func subjectNames(holder mtls.Identity, hosts []string) []string {
 	all := append([]string{holder.URI()}, hosts...)
 	isHost := hostName.MatchString(holder.Name) || certificate.KindOf(holder.Name) == certificate.AddressName
@@ -125,8 +125,9 @@ func (f Folder) Ensure(o Order) error {
 	return err
 }
 
-// staysValid reports whether the cluster trusts a certificate now and in the next weeks. A certificate of the former authority counts as valid
-// until it expires, because a machine may still use it, and RetireAuthority must find it.
+// staysValid reports whether the cluster trusts a certificate now and in the next weeks, so that no renewal is needed. A certificate from the
+// previous authority counts as valid until it expires. A machine may still use that certificate, so RetireAuthority must still find it in the
+// folder.
 func (a *Authority) staysValid(leaf *x509.Certificate) bool {
 	left := time.Until(leaf.NotAfter)
 	if leaf.CheckSignatureFrom(a.own) == nil {
@@ -135,7 +136,7 @@ func (a *Authority) staysValid(leaf *x509.Certificate) bool {
 	return left > 0 && slices.ContainsFunc(a.former, func(former *x509.Certificate) bool { return leaf.CheckSignatureFrom(former) == nil })
 }
 
-// chooseLifetime returns the lifetime of a new certificate, so that it does not expire together with the others.
+// chooseLifetime returns a lifetime with which a new certificate does not expire at the same time as other certificates in the folder.
 func (f Folder) chooseLifetime(ca *Authority, o Order) (time.Duration, error) {
 	signed, err := f.signedBy(ca)
 	if err != nil {
@@ -169,8 +170,8 @@ func (f Folder) readHolder(base string) (i mtls.Identity, leaf *x509.Certificate
 	return i, list[0], nil
 }
 
-// inheritFromFormer checks that the certificate to be renewed belongs to holder. If holder has no sources, it gets those of that certificate.
-// The result is hosts, or the certificate's hosts if none are given.
+// inheritFromFormer fills in what a renewal does not specify from the old certificate. If holder has no sources, it gets the old certificate's
+// sources. The function returns hosts, or the old certificate's hosts if hosts is empty. It fails if the old certificate belongs to another holder.
 func (f Folder) inheritFromFormer(base string, holder *mtls.Identity, hosts []string) ([]string, error) {
 	was, leaf, err := f.readHolder(base)
 	if err != nil {
@@ -191,8 +192,8 @@ func (f Folder) inheritFromFormer(base string, holder *mtls.Identity, hosts []st
 // expirySpacing is the desired minimum time between the expiry of two certificates of a cluster.
 const expirySpacing = 8 * 24 * time.Hour
 
-// spreadExpiry moves the expiry time end earlier, until it is expirySpacing away from all others. The certificate keeps at least half of its
-// lifetime. If that is not possible, the spacing is reduced.
+// spreadExpiry returns an expiry time that is not later than end, and at least expirySpacing away from each time in others. The certificate keeps
+// at least half of its lifetime. If both are not possible, the spacing is reduced.
 func spreadExpiry(now, end time.Time, others []time.Time) time.Time {
 	others = slices.SortedFunc(slices.Values(others), func(a, b time.Time) int { return b.Compare(a) })
 	for distance := expirySpacing; distance > time.Minute; distance /= 2 {

@@ -24,12 +24,12 @@ import (
 var listOfNodes = regexp.MustCompile(`(?m)^ *(cluster|join): \[.*$`)
 
 // updateAddresses applies the user's edits of cluster.yaml to the generated files. If a node has a new address and its folder was deleted, the
-// address is corrected in the node's certificate and in the files of all others. Removed nodes are deleted from these files, and new nodes are
-// added to the files of agents and command users. It returns the agents and the command users whose files have changed. Running nodes need no
-// new files, because they remember where the other nodes are.
+// address is corrected in the node's certificate and in the files of all other machines and users. Removed nodes are deleted from these files. New
+// nodes are added to the files of agents, operators and support users. The results are the agents and users whose files have changed. Running nodes
+// need no new files, because they remember where the other nodes are.
 func (w *writer) updateAddresses(nodes []Node, begun bool) (agents []Server, users []string, err error) {
 	var moved []Node
-	formerly := map[string]string{} // their former addresses, by name
+	formerly := map[string]string{} // the former addresses of the moved nodes, by name
 	for _, n := range (&Cluster{Nodes: nodes}).withoutFolder(w.dir).Nodes {
 		former, err := w.formerAddress(n)
 		if err == nil && former != n.Address {
@@ -49,7 +49,7 @@ func (w *writer) updateAddresses(nodes []Node, begun bool) (agents []Server, use
 		if slices.ContainsFunc(w.Nodes, func(o Node) bool {
 			return formerly[o.Name] == "" && certificate.Fold(o.Address) == certificate.Fold(former)
 		}) {
-			continue // it was removed, and another node has its address now
+			continue // the node's former address now belongs to another node
 		}
 		pairs = append(pairs, quote(former), quote(n.Address), nodeEndpoint("gossip", Node{Name: n.Name, Address: former}), nodeEndpoint("gossip", n))
 	}
@@ -102,7 +102,8 @@ func (w *writer) updateAddresses(nodes []Node, begun bool) (agents []Server, use
 	return agents, users, nil
 }
 
-// checkNoStaleFiles returns an error if the folder of a new node already has a different configuration. A removed node has left it there.
+// checkNoStaleFiles returns an error if the folder of a new node already has a different configuration. Such a configuration is left over from a
+// removed node with the same name.
 func (w *writer) checkNoStaleFiles(nodes []Node) error {
 	for _, n := range nodes {
 		folder := filepath.Join(w.dir, n.Name)
@@ -167,7 +168,7 @@ func (w *writer) formerAddress(n Node) (string, error) {
 	former := slices.DeleteFunc(certificate.Names(list[0]), func(name string) bool {
 		return certificate.KindOf(name) == certificate.URIName || name == certificate.Fold(n.Name)
 	})
-	if len(former) == 0 { // its name was its address
+	if len(former) == 0 { // the node's name was also its address
 		former = []string{n.Name}
 	}
 	if len(former) > 1 || certificate.Fold(former[0]) == certificate.Fold(n.Address) {
@@ -187,7 +188,8 @@ func (w *writer) addNewNodes(line string) string {
 	return line
 }
 
-// rewriteNodeLists applies the function line to each line of a file that lists the nodes. It does nothing if the file does not exist.
+// rewriteNodeLists rewrites the "cluster:" and "join:" lines of a configuration file. The argument line returns the new text for each of them.
+// Nothing happens if the file does not exist.
 func rewriteNodeLists(path string, line func(string) string) (changed bool, err error) {
 	old, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

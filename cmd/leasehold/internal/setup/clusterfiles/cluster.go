@@ -39,10 +39,10 @@ func (c *Cluster) empty() bool {
 	return len(c.Nodes)+len(c.Servers)+len(c.Operators)+len(c.Support)+len(c.Readers) == 0
 }
 
-// commandUsers returns the names of the operators and the support users.
+// commandUsers returns the names of the people who run leasehold commands: the operators and the support users.
 func (c *Cluster) commandUsers() []string { return slices.Concat(c.Operators, c.Support) }
 
-// filter returns the machines and users for whose names keep returns true.
+// filter returns a Cluster with only the machines and users whose names the function keep accepts.
 func (c *Cluster) filter(keep func(name string) bool) *Cluster {
 	drop := func(name string) bool { return !keep(name) }
 	return &Cluster{
@@ -54,7 +54,7 @@ func (c *Cluster) filter(keep func(name string) bool) *Cluster {
 	}
 }
 
-// voters are the nodes with a vote.
+// voters returns the nodes that vote in Raft.
 func (c *Cluster) voters() []Node {
 	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return n.NonVoter })
 }
@@ -62,7 +62,7 @@ func (c *Cluster) voters() []Node {
 // Operator is the name of the default operator, which is used if the command line names none.
 const Operator = "operator"
 
-// maxFounders is how many nodes can found a cluster (cluster.bootstrap_expect).
+// maxFounders is the maximum number of nodes that bootstrap a cluster together (cluster.bootstrap_expect).
 const maxFounders = 9
 
 // clusterFile is the file in the output folder in which the Cluster is saved.
@@ -95,8 +95,8 @@ func (c *Cluster) save(dir string) error {
 	return nil
 }
 
-// add adds the new arguments to the cluster saved in a folder. Known settings may be repeated but not changed, because their files are already
-// written and copied.
+// add merges the arguments of this run of `leasehold init` into the cluster that was saved in dir. An argument may repeat a saved setting, but may
+// not change it, because the files with that setting are already on the machines.
 func (c *Cluster) add(requested *Cluster, dir string) error {
 	var errs []error
 	wrong := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -150,7 +150,7 @@ func (c *Cluster) add(requested *Cluster, dir string) error {
 	return errors.Join(append(errs, c.check(dir))...)
 }
 
-// names maps each name in use to a description of its owner. Names must be unique, because each names a folder and a certificate.
+// names maps each name in use to a description of what has that name. Names must be unique, because they are used for folders and certificate files.
 func (c *Cluster) names() map[string]string {
 	out := map[string]string{certificateDir: "the folder of certificates", clusterFile: "the file of that name", "ca": "an authority", "cluster-ca": "an authority"}
 	for _, n := range c.Nodes {

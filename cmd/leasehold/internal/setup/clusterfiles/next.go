@@ -31,7 +31,7 @@ type Written struct {
 	Unchanged  bool     // this run has written nothing, and Keys holds the arguments of Write
 }
 
-// printer adds a line to what is printed.
+// printer is a function that appends one formatted line to the instructions for the user.
 type printer func(format string, args ...any)
 
 // Next returns brief instructions: where to copy the files, and which ports must be open. found reports whether this computer can resolve a
@@ -53,7 +53,8 @@ func (w *Written) Next(found func(name string) bool) string {
 	return b.String()
 }
 
-// machines returns two lists of the machines: their names for people to read, and NAME=ADDRESS words for the shell.
+// machines formats the nodes and DHCP servers in two ways. names is a list for people to read. words has a quoted NAME=ADDRESS for each machine,
+// for a shell loop.
 func (c *Cluster) machines() (names, words string) {
 	var list, quoted []string
 	add := func(name, address string) {
@@ -222,8 +223,8 @@ func (w *Written) printPorts(say printer) {
 	}
 }
 
-// printDNSNotes lists the nodes that were given without an address, which may be an oversight, and explains how to add one afterwards. It also
-// warns of names that this computer cannot resolve. That is no error, because the machines may use another DNS server.
+// printDNSNotes lists the nodes that were given without an address, because the user may have forgotten it. It explains how to add the address. It
+// also warns of names that this computer cannot resolve. Such a name is not an error, because the machines may use another DNS server.
 func (w *Written) printDNSNotes(say printer, found func(name string) bool) {
 	var bare, lost []string
 	for _, n := range w.New.Nodes {

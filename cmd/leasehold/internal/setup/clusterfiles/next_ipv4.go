@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// printIPv4 explains what DHCPv4 leasequery still needs. Installed machines keep their configuration, so users add the lines by hand.
+// printIPv4 prints the remaining steps to enable DHCPv4 leasequery. Users must edit the configuration of installed machines by hand, because it is
+// never copied again.
 func (w *Written) printIPv4(say printer) {
 	if !w.All.IPv4 {
 		return

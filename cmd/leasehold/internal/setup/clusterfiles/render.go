@@ -17,24 +17,24 @@ import (
 //go:embed *.tmpl
 var templates embed.FS
 
-// source4Template is the template for the DHCPv4 entry among an agent's sources.
+// source4Template is the template for the DHCPv4 source in an agent's configuration.
 const source4Template = "source4.yaml.tmpl"
 
-// nodeData is what the template of a node's configuration is given.
+// nodeData is the input of the template for a node's configuration.
 type nodeData struct {
 	*Cluster
 	Node   Node
 	Expect int    // cluster.bootstrap_expect
-	Beside string // the DHCP server on the same machine; empty: none
+	Beside string // the name of the DHCP server on the same machine, or "" if there is none
 }
 
-// serverData is what the template of an agent's configuration is given.
+// serverData is the input of the template for an agent's configuration.
 type serverData struct {
 	*Cluster
 	Server Server
 }
 
-// holderData is what the templates for an operator and a reader are given.
+// holderData is the input of the templates for the files of an operator, a support user or a reader.
 type holderData struct {
 	*Cluster
 	Holder string
@@ -71,7 +71,7 @@ func executeTemplate(source string, data any) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// quote writes a name, an address or a prefix in YAML.
+// quote returns a name, an address or a prefix as a quoted YAML string.
 func quote(v any) string { return fmt.Sprintf("%q", fmt.Sprint(v)) }
 
 // addresses returns the addresses of the nodes as a YAML list.
@@ -83,7 +83,7 @@ func addresses(nodes []Node) string {
 	return "[" + strings.Join(out, ", ") + "]"
 }
 
-// prefixes lists the relays' prefixes, each once.
+// prefixes returns the relays' prefixes as a YAML list, without duplicates.
 func prefixes(relays []netip.Prefix) string {
 	var out []string
 	for i, p := range relays {
@@ -109,7 +109,7 @@ func nodeEndpoint(part string, n Node) string {
 	return quote(net.JoinHostPort(n.Address, ports()[part]))
 }
 
-// agentPort is where an agent serves its metrics.
+// agentPort returns the default port on which an agent serves its metrics.
 func agentPort() string {
 	_, port, _ := net.SplitHostPort(config.DefaultFeeder().HTTP.Listen) // the default is valid
 	return port

@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/certfolder"
 )
 
-// firstInstall is the subfolder to which a machine's configuration moves at the first renewal. Users copy the whole folder etc out of habit,
-// and that would overwrite the changes made on the machine.
+// firstInstall is the subfolder to which a machine's configuration moves when its certificate or key is first renewed. Users tend to copy the whole
+// folder etc to the machine again. If the configuration stayed in etc, that copy would overwrite the changes made on the machine.
 const firstInstall = "first-install"
 
 // configPath returns the path of a machine's configuration file. After a renewal the file is in firstInstall.
@@ -43,7 +43,8 @@ func (w *writer) installCredential(to, file string, data []byte, mode fs.FileMod
 	return w.writeIfMissing(to, file, data, mode)
 }
 
-// moveToFirstInstall moves the configuration of a machine from an earlier run to firstInstall. Only certificates and keys stay in etc.
+// moveToFirstInstall moves the configuration files that an earlier run wrote for a machine into the subfolder firstInstall. Only certificates and
+// keys stay in etc.
 func (w *writer) moveToFirstInstall(to string) error {
 	for _, file := range []string{nodeFile, policyFile, agentFile, userFile} {
 		from := filepath.Join(w.dir, to, filepath.FromSlash(file))

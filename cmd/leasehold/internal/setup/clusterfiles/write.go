@@ -40,15 +40,15 @@ type writer struct {
 	*Cluster
 	dir      string
 	keys     certfolder.Folder
-	fresh    bool // no node has files, or the first run has not ended
+	fresh    bool // whether the cluster counts as new: no node has a folder, or the first run has not finished
 	addsIPv4 bool // the cluster existed without IPv4, and this run adds IPv4
 
 	// The keys of these maps are the names of machines and users.
-	known      map[string]string // was in cluster.yaml before this run
-	configured map[string]bool   // got a configuration in this run
-	renewed    map[string]bool   // got a new certificate or key in this run
+	known      map[string]string // the names that were in cluster.yaml before this run
+	configured map[string]bool   // the names that got a configuration in this run
+	renewed    map[string]bool   // the names that got a new certificate or key in this run
 
-	successors []string // the files of the certificates that have replaced others
+	successors []string // paths of the new certificates that have replaced older certificates in this run
 }
 
 // Write adds the machines and users in requested to the cluster in dir, and writes their files. If requested is empty, it writes the missing
@@ -112,8 +112,8 @@ func Write(dir string, requested *Cluster) (*Written, error) {
 	return out, all.save(dir) // saved last, so that the same command can continue after an error
 }
 
-// writeFolders writes the folders of the requested machines and users, and of those in lists, whose lists of nodes have changed. It also
-// writes the folders of all readers, and adds the changed readers to lists.
+// writeFolders writes the folders of the machines and users in requested and in lists. lists holds the agents and users whose list of nodes has
+// changed. writeFolders also writes the folders of all readers, and adds a reader to lists if its file has changed.
 func (w *writer) writeFolders(requested, lists *Cluster) error {
 	for _, n := range requested.Nodes {
 		if err := w.writeNode(n); err != nil {
@@ -153,7 +153,7 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// hosts are the names of a node in its certificate, for Prometheus.
+// hosts returns the address and the name of a node for its certificate. Prometheus checks these names.
 func (n Node) hosts() []string { return slices.Compact([]string{n.Address, n.Name}) }
 
 func (w *writer) writeNode(n Node) error {
@@ -167,7 +167,7 @@ func (w *writer) writeNode(n Node) error {
 	if err != nil {
 		return err
 	}
-	// A configuration from before the policy does not name the file.
+	// A configuration that was written before the policy existed has no first_policy key, and needs no policy file.
 	if text, err := os.ReadFile(w.configPath(n.Name, nodeFile)); w.RelaysInPolicy && (err != nil || bytes.Contains(text, []byte("first_policy"))) { // every node gets the policy, because any of them may be the first leader
 		if err := w.render(n.Name, policyFile, "policy.yaml.tmpl", w.Cluster, nil); err != nil {
 			return err
@@ -179,9 +179,9 @@ func (w *writer) writeNode(n Node) error {
 	})
 }
 
-// nodeData returns the template data for a node's configuration. A node that gets new files may have an empty disk, and must not bootstrap a
-// second cluster alone. So a single founder gets bootstrap_expect only while the cluster is fresh. Several founders always get it: one of them
-// cannot bootstrap while the others are in the first cluster, and a cluster that has not started yet needs them all.
+// nodeData returns the template data for a node's configuration, and decides whether the node gets bootstrap_expect. Only founders, the nodes that
+// bootstrap the cluster, get it. A single founder gets it only while the cluster is new, because later it could bootstrap a second cluster from an
+// empty disk. Several founders always get it: a cluster that has not started yet needs them all, and one of them cannot bootstrap alone.
 func (w *writer) nodeData(n Node) nodeData {
 	data := nodeData{Cluster: w.Cluster, Node: n, Beside: w.serverOnMachine(n)}
 	if !n.NonVoter && slices.Index(w.voters(), n) < w.Founders && (w.fresh || w.Founders > 1) {
@@ -241,7 +241,8 @@ func (w *writer) writeReader(name string) (changed bool, err error) {
 	return err == nil && !bytes.Equal(old, text), atomicfile.Write(path, text, 0o644)
 }
 
-// writeCertificate writes a holder's certificate and key, and the authority's certificate, into a subfolder of the holder's folder.
+// writeCertificate writes the certificate and the key of a machine or user, and the authority's certificate. The argument to names the folder of
+// that machine or user, and folder is the subfolder for the three files.
 func (w *writer) writeCertificate(to, folder string, holder mtls.Identity, hosts ...string) error {
 	order := certfolder.Order{Holder: holder, Base: to, Hosts: hosts, Valid: certfolder.MemberDays * 24 * time.Hour}
 	certificate := w.keys.Files(to).Certificate
@@ -283,8 +284,9 @@ func (w *writer) writeIfMissing(to, file string, data []byte, mode fs.FileMode) 
 	return nil
 }
 
-// makeFolders makes a folder for a machine. All users may enter etc and the folders below it, whatever the umask is: `scp -r` of OpenSSH
-// 9.0 to 10.2 also sets these modes on folders that the machine already has, and most services of a machine stop if they cannot enter /etc.
+// makeFolders creates a subfolder in the folder of a machine. It lets all users enter etc and the folders below it, whatever the umask is. The
+// reason is that `scp -r` of OpenSSH 9.0 to 10.2 copies these modes to folders that the machine already has. Most services stop if they cannot
+// enter /etc.
 func (w *writer) makeFolders(to, folder string) error {
 	if err := os.MkdirAll(filepath.Join(w.dir, to, folder), 0o755); err != nil {
 		return err

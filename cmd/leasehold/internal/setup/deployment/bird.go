@@ -16,7 +16,7 @@ const (
 
 // Peer is a router to which the nodes announce their routes.
 type Peer struct {
-	Addr netip.Addr // it gets the routes of this family
+	Addr netip.Addr // the router's address; the router gets only the routes of this address family
 	AS   uint32
 }
 
@@ -25,23 +25,23 @@ type Bird struct {
 	Plan
 	Addresses []netip.Addr // the anycast addresses
 	Peers     []Peer       // the routers that each node has a session with
-	AS        uint32       // the nodes' own
+	AS        uint32       // the AS number of the nodes
 	RouterIDs netip.Addr   // IPv4 base address: node i, counted from 1, has this address plus i as its router id
 	BFD       bool         // whether dead neighbours are found by BFD (RFC 5880), in a third of a second
 	Birdc     string       // absolute path of birdc on the nodes
 	Socket    string       // bird's control socket; empty: its default
 }
 
-// birdNode is what a node's templates are given.
+// birdNode is the input of the templates for one node.
 type birdNode struct {
 	Bird
 	Node     Node
 	RouterID netip.Addr
 	Agent    string
 	AfterAll string
-	User     string // the user that the agent runs as; empty: root without capabilities
-	Before   string // the unit that starts after the agent; empty: none
-	Writes   string // a folder to which the agent must be able to write; empty: none but its own
+	User     string // the user that `leasehold ready` runs as; if empty, it runs as root without capabilities
+	Before   string // the unit that must start after `leasehold ready`; may be empty
+	Writes   string // an additional folder to which `leasehold ready` must be able to write; may be empty
 }
 
 // Files are the files of every node: bird.conf, leasehold-ready.service and leasehold-anycast.service. Errors wrap ErrPlan.

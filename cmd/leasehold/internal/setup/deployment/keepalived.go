@@ -20,11 +20,11 @@ const (
 const (
 	holderPriority = 254
 	firstPriority  = 253
-	lastPriority   = 121 // above a node that is not ready and has the files of an older release
+	lastPriority   = 121 // higher than the priority that the files of older releases give to a node that is not ready
 	priorityStep   = 50  // makes the next backup wait 20 ms longer, with the default interval
 )
 
-// backupPriority returns the priority of node i of n while it is ready and does not hold the address.
+// backupPriority returns the VRRP priority of a ready node that does not hold the address. i is the node's index, and n is the number of nodes.
 func backupPriority(i, n int) int {
 	return firstPriority - min(i*priorityStep, i*(firstPriority-lastPriority)/max(n-1, 1))
 }
@@ -39,7 +39,7 @@ type Keepalived struct {
 	TrackFile string         // file in which the agent reports readiness to keepalived
 }
 
-// vrrp is a virtual address for the template.
+// vrrp is the template data for one virtual address.
 type vrrp struct {
 	Name      string
 	Address   netip.Prefix

@@ -27,9 +27,9 @@ var sources embed.FS
 
 // Node is a node of the cluster.
 type Node struct {
-	Name string     // its folder
-	Addr netip.Addr // on the network of relays or routers; IPv6. One of the two may be missing
-	IPv4 netip.Addr // the same, of IPv4
+	Name string     // the node's name, which is also the name of its folder
+	Addr netip.Addr // the IPv6 address on the network of relays or routers; either Addr or IPv4 may be missing
+	IPv4 netip.Addr // the IPv4 address on that network
 }
 
 // On returns the node's address of the family that a has; the zero Addr if it has none.

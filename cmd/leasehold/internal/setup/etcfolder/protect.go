@@ -23,10 +23,10 @@ const (
 // Owners holds the numeric ids of the users and groups that get the files.
 type Owners struct {
 	NodeUser, NodeGroup, AgentGroup int
-	RoutesUser, RoutesGroup         int // 0: the machine does not have them, and routes.yaml is a file like any other
+	RoutesUser, RoutesGroup         int // 0 if the machine has no such user and group; routes.yaml is then treated like any other file
 }
 
-// folder is a folder whose files get their owners.
+// folder holds what Protect needs to set the owners and modes of the files in one folder.
 type folder struct {
 	Owners
 	dir                 string
@@ -71,7 +71,7 @@ func Protect(dir string, o Owners) error {
 			found[path] = info
 		case info.Mode().IsRegular():
 			found[path] = info
-			// While a configuration cannot be read, each service keeps what it has.
+			// If a service's configuration cannot be read, the service keeps access to the files that it can read now.
 			user, group := owner(info)
 			if isBelow(filepath.Join(dir, agentKeys), path) || agentErr != nil && group == o.AgentGroup {
 				f.agent[path] = true
@@ -135,7 +135,8 @@ func (f *folder) setOwnerAndMode(path string, info fs.FileInfo) error {
 	return conflict
 }
 
-// checkOutsideFiles returns an error for each of the agent's files outside the folder that only the node's group can read.
+// checkOutsideFiles checks the files that the agent's configuration names outside the folder. It returns an error for each file that the agent
+// cannot read because only the node's group has access.
 func (f *folder) checkOutsideFiles() error {
 	var errs []error
 	for _, file := range slices.Sorted(maps.Keys(f.agent)) {

@@ -11,9 +11,9 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// referencedFiles returns the paths of a configuration file and of the files that it names, with symbolic links resolved. It checks every
-// value instead of known keys, so that a mistake elsewhere in the file cannot take the keys away from a running service. The result is empty
-// if the configuration does not exist.
+// referencedFiles returns the paths of a configuration file and of the files that it names, with symbolic links resolved. It tries every YAML value
+// as a path, instead of parsing known settings. So a mistake elsewhere in the file cannot make a running service lose access to its key files. The
+// result is empty if the configuration does not exist.
 func referencedFiles(configuration string) (map[string]bool, error) {
 	files := map[string]bool{}
 	add := func(path string) {
@@ -58,6 +58,6 @@ func referencedFiles(configuration string) (map[string]bool, error) {
 // isPublicCertificate reports whether a file has certificates and no key. Such a file is no secret, because TLS sends certificates to every peer.
 func isPublicCertificate(path string) bool {
 	text, err := os.ReadFile(path)
-	text = bytes.ReplaceAll(text, []byte{0}, nil) // UTF-16
+	text = bytes.ReplaceAll(text, []byte{0}, nil) // so that a file in UTF-16 is recognized too
 	return err == nil && bytes.Contains(text, []byte("-----BEGIN CERTIFICATE-----")) && !bytes.Contains(text, []byte("PRIVATE KEY"))
 }

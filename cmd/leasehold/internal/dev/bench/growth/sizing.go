@@ -18,11 +18,11 @@ type Machine struct {
 // Assumptions of Size.
 const (
 	bindingsEach  = 2    // bindings of a customer: an address and a delegated prefix
-	renewalPeriod = 1800 // seconds: half of a preferred lifetime of an hour
+	renewalPeriod = 1800 // seconds between two renewals: half of a preferred lifetime of one hour
 	renewalShare  = 0.25 // share of the processors that renewals may take
 	memoryRoom    = 1.5  // factor that leaves room for the file cache, and for answers under way
 	diskRoom      = 2    // factor that leaves room to write a new snapshot beside the old ones
-	restoreTime   = 10   // seconds in which one node can send every customer's routes
+	restoreTime   = 10   // one node must be able to send the routes of all customers in this many seconds
 )
 
 // Size returns the machine that a node needs for a number of customers. Each value is rounded up to one that is sold.

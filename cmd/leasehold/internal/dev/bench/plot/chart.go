@@ -29,12 +29,12 @@ type Point struct{ X, Y float64 }
 
 // Sizes in pixels.
 const (
-	width, height           = 360, 250 // of a chart with its labels
+	width, height           = 360, 250 // the size of one chart, including its labels
 	left, right, top, below = 62, 16, 46, 44
 	innerWidth, innerHeight = width - left - right, height - top - below
 )
 
-// style has colours that colour-blind people can distinguish, on a light and on a dark background.
+// style is the CSS of the charts. Colour-blind people can distinguish its colours, on a light and on a dark background.
 const style = `<style>
 text { font: 12px sans-serif; fill: #24292f } .title { font-weight: bold } .back { fill: #ffffff } .grid { stroke: #d0d7de } .end { text-anchor: end } .middle { text-anchor: middle }
 .line { fill: none; stroke-width: 2 } .s0 { stroke: #0072b2 } .s1 { stroke: #c05600 } .s2 { stroke: #007a5a } .s3 { stroke: #a04080 }
@@ -45,7 +45,7 @@ text { font: 12px sans-serif; fill: #24292f } .title { font-weight: bold } .back
 </style>
 `
 
-// colours is how many lines of a chart have a colour of their own.
+// colours is the number of line colours in style. A chart with more lines repeats the colours.
 const colours = 4
 
 // Write draws charts as one SVG, with this many columns.
@@ -111,7 +111,7 @@ func (c Chart) draw(b *strings.Builder) {
 
 // axis maps values to positions from 0 to 1.
 type axis struct {
-	low, high float64 // logarithms if log is set
+	low, high float64 // the values at both ends of the axis, or their base-10 logarithms if log is set
 	log       bool
 	ticks     []float64
 }
