@@ -65,7 +65,7 @@ func (w *window) isolate(c refusedChange) (refused *ingestv1.Change, err error) 
 	}
 }
 
-// remove removes one change from the batch at the index at, and returns that change.
+// remove removes the change with the index change from the batch w.pending[at], and returns it.
 func (w *window) remove(at, change int) (removed *ingestv1.Change) {
 	i := 0
 	for record := range w.pending[at].records {

@@ -11,8 +11,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// canResync reports whether enough leases are known for a resync. If the only file so far was read while dnsmasq was writing it, leases may be
-// missing.
+// canResync reports whether a version of the lease file was accepted. The first version does not count if dnsmasq was still writing it,
+// because it may lack leases.
 func (f *follower) canResync() bool { return f.accepted != nil && !f.mayBeIncomplete }
 
 // unknownEndDelay is used when the time of a lease's end is unknown. The end is then dated this long after the lease's last transaction. The delay is

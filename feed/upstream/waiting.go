@@ -18,9 +18,8 @@ const maxReportDelay = time.Second
 // base times with its changes, or that its clock was set back. The arrival times of the messages are then used instead.
 const longestLag = 10 * time.Minute
 
-// longestWait is how long the end of a binding is delayed for a query that keeps failing. A lost subscription is replaced by a query after five minutes,
-// and that query is repeated every five minutes. So a query without an answer for an hour is assumed to have no leases. Time in which the server is
-// unreachable does not count.
+// longestWait limits how long a failing query delays the end of a binding. The query replaces a lost subscription, and is repeated every five
+// minutes. When it has failed for this long, it is assumed to have no leases. The time starts again while the server is unreachable.
 const longestWait = time.Hour
 
 // moment is a time on both the server's clock and this machine's.

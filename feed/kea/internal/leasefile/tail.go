@@ -33,7 +33,7 @@ type FollowRun struct {
 	compacted  bool          // whether the files of the newest resync included one that LFC had compacted
 	aside      []fs.FileInfo // the older lease files (.1, .2, .completed) that the newest resync read
 	rotated    bool          // Kea has rotated its file since the newest resync
-	replaced   bool          // somebody else has replaced the file, and it has not grown since: Kea may still write to the old one
+	replaced   bool          // the file was replaced, not by Kea, and the new file has not grown yet: Kea may still write to the old file
 	abandoned  bool          // the file may have been replaced before this run began; checkAbandoned checks that
 	lost       bool          // Kea ran while the file was replaced, so Kea may have written leases to the old file
 	lastResync int64         // when the newest resync began, in seconds since 1970; 0: there was none

@@ -21,7 +21,7 @@ type Ledger struct {
 	counted    uint64 // the result of Control.LoadMemory, which identifies when Kea began its statistics; 0 if unknown
 	inherited  bool   // an earlier agent may have sent leases with this memory, so the cluster may have leases that the ledger lacks
 	doubted    bool   // the last list showed a loss, so the memory will change although Kea has not counted its leases again
-	settled    uint32 // when the last complete list began, minus clockError; that list included every older lease that Kea had
+	settled    uint32 // when the last complete list began, minus clockError; that list had all of Kea's leases from before this time
 	complete   uint16 // the number of the last complete list
 	repeated   uint32 // the newest transaction before settled that both the last complete list and this list have
 	sent       bool   // whether this list is sent to the cluster; if not, it only checks the previous list
@@ -168,7 +168,7 @@ func (l *Ledger) addListed(rows []record.Row) {
 	}
 }
 
-// endList finds the leases that the list lacks. It forgets the leases that have expired by now, because no resync ends an expired lease.
+// endList records the leases that the list lacks as missing. If such a lease has expired, it is forgotten instead, because no resync ends it.
 func (l *Ledger) endList(now int64, unreadable int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -188,7 +188,7 @@ func (r *Run) flushForLook(ctx context.Context, q flushRequest) error {
 	return nil
 }
 
-// progress is what a run has sent so far. A look gets a copy after a flush.
+// progress records what a run has sent so far. After a flush, a copy is returned to the look that requested the flush.
 type progress struct {
 	setup        input.Setup
 	journalBegan time.Time     // when the newest resync of the Journal began

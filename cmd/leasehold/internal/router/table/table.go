@@ -73,7 +73,7 @@ type Table struct {
 	further bart.Table[FurtherLink]
 	servers []netip.Addr
 
-	// interfaces.go
+	// The code for these fields is in interfaces.go.
 	reported    map[int]*Interface
 	byName      map[string]int
 	virtual     sets[int, int] // the indexes of virtual routers' interfaces, by the index of their parent
@@ -88,12 +88,12 @@ type Table struct {
 	ownLinks    sets[netip.Prefix, int] // all interfaces, by link
 	linkTree    bart.Lite               // the keys of ownLinks
 
-	// links.go
+	// The code for these fields is in links.go.
 	links    map[netip.Prefix]*link
 	lengths  []int // the prefix lengths in links, the longest first
 	newLinks []netip.Prefix
 
-	// leases.go
+	// The code for these fields is in leases.go.
 	leases    map[netip.Prefix]*Lease
 	leaseTree bart.Lite                     // the keys of leases
 	byNextHop map[netip.Addr][]netip.Prefix // the prefixes of each Lease.Address
@@ -102,12 +102,12 @@ type Table struct {
 	version   uint64
 	overdue   int // how many leases are overdue
 
-	// round.go
+	// The code for these fields is in round.go.
 	round             uint32
 	unreadableClients map[string]bool // DUIDs of clients that this round could not read; the key "" means an unknown client
 	doubts            map[netip.Prefix]doubt
 
-	// plan.go
+	// The code for these fields is in plan.go.
 	installed map[netip.Prefix]Route
 	routesOn  sets[int, netip.Prefix] // the keys of installed, by interface
 	surplus   []Route                 // routes that the next Plan removes, such as a second route of ours for a prefix
