@@ -67,9 +67,10 @@ func (s *Store) withdrawClaim(m move, old, by *entry) bool {
 		}
 		hadClaim = hadClaim || deleter.readsDataOf(s.runningAgent(x.source, x.gen))
 	}
-	looksSoon := false
+	awaitsLook := false
 	if heir.source == 0 {
-		heir, looksSoon = s.presumePartner(old, deleter)
+		heir, awaitsLook = s.presumePartner(old, deleter)
+		awaitsLook = awaitsLook || s.grace > 0 // without a grace time no tick waits for a look, so an absent agent's next resync decides
 	}
 	switch heir.source {
 	case 0: // a resync repeats a deletion, and the server that got the lease then may be down now
@@ -79,7 +80,7 @@ func (s *Store) withdrawClaim(m move, old, by *entry) bool {
 		s.edit(m, func(e *entry) {
 			e.gen, e.replaced = heir.gen, true
 			e.second = s.reportersBesides(&old.second, e, by)
-			if looksSoon && s.clock < e.expiry() {
+			if awaitsLook && s.clock < e.expiry() {
 				e.overdue, e.until = true, s.clock
 			}
 		})
@@ -112,11 +113,17 @@ func (s *Store) presumePartner(e *entry, deleter *agent) (x second, looksSoon bo
 	return x, looksSoon
 }
 
-// settlePresumed ends a presumed lease if its agent has looked without finding it, and reports whether it did. If the agent has gone away
-// instead, its next resync decides.
+// settlePresumed ends a presumed lease if its agent has looked without finding it, and reports whether it did. If the agent is away, the
+// lease is checked again later: an agent that has only lost its connection makes no resync. Near its expiry it becomes an ordinary lease, so
+// that the patrol can extend it.
 func (s *Store) settlePresumed(m move, e entry) bool {
 	if a := s.runningAgent(e.source, e.gen); a != nil && a.Complete < e.until && s.grace > 0 {
-		s.edit(m, (*entry).unmark)
+		next := s.clock + min(max(s.clock-a.Complete, markAfter), recheckAfter)
+		s.edit(m, func(e *entry) {
+			if e.until = next; next >= extendFrom(e.expiry(), e.valid) {
+				e.unmark()
+			}
+		})
 		return false
 	}
 	return s.finishAt(m, binding.Deleted)

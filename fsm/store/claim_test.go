@@ -178,6 +178,27 @@ func TestADeletedPrefixWaitsForThePartnersNextLook(t *testing.T) {
 	}
 }
 
+// While the cluster has no leader all agents seem to be away. Kea before 3.0 writes a release like a deletion.
+func TestAPrefixThatBothDeleteDuringAnElectionEnds(t *testing.T) {
+	for _, bHasItAgain := range []bool{false, true} {
+		lease := grant6(1, newProving().now)
+		lease.Binding.Valid = 900
+		s, a, b := newPair(lease)
+		s.now += 5000
+		s.apply("x", b.Epoch, s.endOf(lease, binding.Deleted))
+		s.apply("x", a.Epoch, s.endOf(lease, binding.Deleted))
+		s.lookAfter(3000, "a")
+		s.wantLeases(t, "b may have fetched it from a", 1)
+		want := uint64(0)
+		if bHasItAgain {
+			s.apply("x", b.Epoch, lease)
+			want = 1
+		}
+		s.lookAfter(6000, "a", "b")
+		s.wantLeases(t, "b has looked", want)
+	}
+}
+
 func TestMoreReleasesThanContestsLeaveDoubtUntilAResync(t *testing.T) {
 	s, a, b := newPair(pairPool())
 	for n := range maxContests + 10 {

@@ -89,7 +89,7 @@ func (e *entry) hasSecond() bool { return e.second.source != 0 && !e.ended() }
 // extended reports whether the lease was marked as overdue ahead of its expiry: by the patrol, or because it is presumed.
 func (e *entry) extended() bool { return e.overdue && e.until <= e.expiry() }
 
-// presumed reports whether the lease was deleted at the time until, and waits for the next look at its owner: see presumePartner.
+// presumed reports whether the lease was deleted, and waits for a look at its owner after the time until: see presumePartner.
 func (e *entry) presumed() bool { return e.overdue && e.until < e.expiry() }
 
 // unmark takes back that an active lease is overdue, extended or presumed.

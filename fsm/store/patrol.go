@@ -22,6 +22,11 @@ const (
 	lookupCost = 4
 )
 
+// extendFrom returns from when on the patrol may extend a lease with this expiry and valid lifetime.
+func extendFrom(expiry binding.Time, valid uint32) binding.Time {
+	return expiry - min(extendAhead, binding.Time(valid)*1000/3)
+}
+
 // patrol is the progress of the patrol.
 type patrol struct {
 	at   position     // the zero value between two rounds
@@ -60,7 +65,7 @@ func (s *Store) patrolLeases(limit int, c *Counts) {
 				}
 			})
 		}
-		if active && p.expiry()-min(extendAhead, binding.Time(p.valid())*1000/3) <= s.clock {
+		if active && extendFrom(p.expiry(), p.valid()) <= s.clock {
 			work += lookupCost
 			switch e := r.unpack(p); {
 			case e.overdue && !e.extended() && (!s.isOverdue(&e) || s.isSuperseded(lh, r.duid(), &e)):
