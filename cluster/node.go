@@ -60,6 +60,8 @@ type Node struct {
 	asked       *questions                // counts the requests that Raft has not answered yet
 	draining    atomic.Bool               // not ready, and giving leadership away
 	handingOver atomic.Bool               // leadership is being handed over just now
+	failed      atomic.Bool               // draining because of an error, so the stop is not announced as planned
+	unreached   atomic.Pointer[[]string]  // see Description.Unreached
 	stopping    atomic.Bool               // takes no more proposals, and asks Raft for nothing else
 	diverged    atomic.Pointer[error]     // why nothing may be served: see Diverged
 	fatal       chan error                // the first error that ends the node
@@ -196,6 +198,12 @@ func (n *Node) Drain() {
 	n.readiness.notify()
 }
 
+// DrainAfterFailure is Drain for a node that stops because of an error. The other nodes then report it as down, and not as restarting.
+func (n *Node) DrainAfterFailure() {
+	n.failed.Store(true)
+	n.Drain()
+}
+
 // fail ends the node with err, unless another error is ending it already.
 func (n *Node) fail(err error) {
 	select {
@@ -210,7 +218,7 @@ func (n *Node) self() membership.Peer {
 	return membership.Peer{
 		ID: id.NodeID, Name: n.cfg.Name, RaftAddress: n.cfg.RaftAddress, GRPCAddress: n.cfg.GRPCAddress,
 		Expect: n.cfg.BootstrapExpect, Voter: !n.cfg.NonVoter, HasState: n.hasState.Load(), ClusterID: id.ClusterID,
-		Stopping: n.draining.Load(),
+		Stopping: n.draining.Load() && !n.failed.Load(),
 	}
 }
 
@@ -237,6 +245,9 @@ func (n *Node) Describe(ctx context.Context, stateHash bool) (Description, error
 	}
 	if n.deps.TLS != nil {
 		d.TLSMode, d.TLSNotAfter = n.deps.TLS.Mode(), n.deps.TLS.NotAfter()
+	}
+	if ids := n.unreached.Load(); ids != nil {
+		d.Unreached = *ids
 	}
 	if n.deps.Policy != nil {
 		d.Policy = n.deps.Policy()

@@ -98,6 +98,7 @@ type Description struct {
 	Documents       [fsm.DocumentKinds]uint64 // for each kind of fsm.Document (such as the policy), the version that is active on the node
 	Term            uint64                    // the node's Raft term; 0 if the node runs an older version
 	AwaitsVote      bool                      // see Node.AwaitsVote
+	Unreached       []string                  // ids of the voters that are alive by gossip, and whose Raft port the node has not reached for about 10 s
 }
 
 // JoinRequest asks the leader to admit a node, or to update a member's addresses, name or voter status.

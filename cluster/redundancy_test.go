@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -58,6 +59,23 @@ func TestNoVoterIsRemovedWhileAnotherStops(t *testing.T) {
 	if err := c.Leader().Node().Remove(t.Context(), followers[1].Node().ID()); !errors.Is(err, cluster.ErrQuorum) {
 		t.Errorf("the removal gave %v, want %v", err, cluster.ErrQuorum)
 	}
+}
+
+func TestFollowersNoticeThatTheyCannotReachEachOther(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
+	from, to := c.Followers()[0], c.Followers()[1]
+	reports := func(want ...string) func() bool {
+		return func() bool {
+			d, err := from.Node().Describe(t.Context(), false)
+			return err == nil && slices.Equal(d.Unreached, want)
+		}
+	}
+	c.Cut(from.Index, to.Index)
+	c.Until("the follower reports the other", reports(to.Node().ID()))
+	c.Heal()
+	c.Until("it reports nobody", reports())
 }
 
 func TestALeaderIsElectedWhileDNSIsSilent(t *testing.T) {

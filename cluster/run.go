@@ -108,7 +108,7 @@ func (n *Node) serve(ctx context.Context, r *raft.Raft, notify <-chan bool) erro
 	for _, loop := range []func(context.Context){
 		func(ctx context.Context) { n.followLeadership(ctx, notify) },
 		func(ctx context.Context) { n.watchLeader(ctx, r, time.After(n.firstElection())) },
-		n.reads.run, n.proofs.run, n.prove, n.probeLeaders, n.maintainMembership, n.snapshotByBytes, n.discover, n.enforceDocuments, n.followNames,
+		n.reads.run, n.proofs.run, n.prove, n.probeLeaders, n.probeVoters, n.maintainMembership, n.snapshotByBytes, n.discover, n.enforceDocuments, n.followNames,
 	} {
 		running.Go(func() { loop(loops) })
 	}
@@ -119,6 +119,7 @@ func (n *Node) serve(ctx context.Context, r *raft.Raft, notify <-chan bool) erro
 		cause = n.divergence() // the node may have diverged at the same moment
 	case cause = <-n.fatal:
 		n.log.Error("node cannot continue; stopping it", "error", cause)
+		n.failed.Store(true)
 	}
 	n.Drain()
 	endHanding()

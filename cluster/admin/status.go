@@ -107,7 +107,7 @@ func (s *Service) describe(ctx context.Context, m cluster.Member, hash bool) *ad
 	n.Version, n.StateHash, n.Reasons = d.Version, d.StateHash, d.Reasons
 	n.FormatLevel, n.MaxFormatLevel = d.Level, d.MaxLevel
 	n.TlsMode = string(d.TLSMode)
-	n.Policy, n.Term, n.AwaitsVote = d.Policy, d.Term, d.AwaitsVote
+	n.Policy, n.Term, n.AwaitsVote, n.Unreached = d.Policy, d.Term, d.AwaitsVote, d.Unreached
 	if !d.TLSNotAfter.IsZero() {
 		n.TlsNotAfter = d.TLSNotAfter.Unix()
 	}

@@ -76,7 +76,7 @@ func (p *PeerService) Describe(ctx context.Context, r *peerv1.DescribeRequest) (
 		BootstrapExpect: uint32(d.BootstrapExpect), RaftAddress: d.RaftAddress, GrpcAddress: d.GRPCAddress, HasState: d.HasState, Founders: d.Founders,
 		FormatLevel: d.Level, MaxFormatLevel: d.MaxLevel, CheckpointIndex: d.Checkpoint.Index, CheckpointHash: d.Checkpoint.Hash,
 		WallOffsetMs: d.WallOffset.Milliseconds(), TlsMode: string(d.TLSMode), TlsNotAfter: unixSeconds(d.TLSNotAfter), Policy: d.Policy,
-		Documents: d.Documents[:], Term: d.Term, AwaitsVote: d.AwaitsVote,
+		Documents: d.Documents[:], Term: d.Term, AwaitsVote: d.AwaitsVote, Unreached: d.Unreached,
 	}, nil
 }
 

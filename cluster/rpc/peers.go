@@ -85,7 +85,7 @@ func (p *Peers) Describe(ctx context.Context, addr string, stateHash bool) (clus
 		AppliedIndex: r.GetAppliedIndex(), Fresh: freshAge(r.GetFreshMs()), Bindings: r.GetBindings(), Ready: r.GetReady(),
 		Reasons: r.GetReasons(), Version: r.GetVersion(), StateHash: r.GetStateHash(), BootstrapExpect: int(r.GetBootstrapExpect()),
 		RaftAddress: r.GetRaftAddress(), GRPCAddress: r.GetGrpcAddress(), HasState: r.GetHasState(), Founders: r.GetFounders(),
-		Term: r.GetTerm(), AwaitsVote: r.GetAwaitsVote(), Level: r.GetFormatLevel(), MaxLevel: r.GetMaxFormatLevel(),
+		Term: r.GetTerm(), AwaitsVote: r.GetAwaitsVote(), Unreached: r.GetUnreached(), Level: r.GetFormatLevel(), MaxLevel: r.GetMaxFormatLevel(),
 		Checkpoint: fsm.Checkpoint{Index: r.GetCheckpointIndex(), Hash: r.GetCheckpointHash()},
 		WallOffset: time.Duration(r.GetWallOffsetMs()) * time.Millisecond, TLSMode: mtls.Mode(r.GetTlsMode()), Policy: r.GetPolicy(),
 	}

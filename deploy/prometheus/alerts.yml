@@ -18,7 +18,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"no-redundancy\"})"
         for: 300s
         annotations:
-          summary: "{{ $labels.subject }}: The cluster has two voters, or a node that it needs has no vote yet. A note in the first minute of that node."
+          summary: "{{ $labels.subject }}: The cluster has two voters, a voter cannot reach the Raft port of another, or a node that the cluster needs has no vote yet. The last is a note in the first minute of that node."
           description: "None now. If a voter stops, all answers stop. If its disk is lost too, the cluster must be recovered. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-redundancy."
       - alert: LeaseholdDns
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"dns\"})"

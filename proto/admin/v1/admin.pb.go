@@ -458,9 +458,10 @@ type NodeStatus struct {
 	TlsNotAfter int64 `protobuf:"zigzag64,18,opt,name=tls_not_after,json=tlsNotAfter,proto3" json:"tls_not_after,omitempty"`
 	// Hash of the node's policy for requestors; empty if unknown. Nodes with the same hash give a requestor the same rights, so the
 	// requestor can use any of them.
-	Policy        string `protobuf:"bytes,19,opt,name=policy,proto3" json:"policy,omitempty"`
-	Term          uint64 `protobuf:"varint,20,opt,name=term,proto3" json:"term,omitempty"`                               // the node's Raft term; 0 if unknown
-	AwaitsVote    bool   `protobuf:"varint,21,opt,name=awaits_vote,json=awaitsVote,proto3" json:"awaits_vote,omitempty"` // whether the node wants a vote, and has none yet
+	Policy        string   `protobuf:"bytes,19,opt,name=policy,proto3" json:"policy,omitempty"`
+	Term          uint64   `protobuf:"varint,20,opt,name=term,proto3" json:"term,omitempty"`                               // the node's Raft term; 0 if unknown
+	AwaitsVote    bool     `protobuf:"varint,21,opt,name=awaits_vote,json=awaitsVote,proto3" json:"awaits_vote,omitempty"` // whether the node wants a vote, and has none yet
+	Unreached     []string `protobuf:"bytes,22,rep,name=unreached,proto3" json:"unreached,omitempty"`                      // ids of the voters that are alive by gossip, and whose Raft port the node cannot reach
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -640,6 +641,13 @@ func (x *NodeStatus) GetAwaitsVote() bool {
 		return x.AwaitsVote
 	}
 	return false
+}
+
+func (x *NodeStatus) GetUnreached() []string {
+	if x != nil {
+		return x.Unreached
+	}
+	return nil
 }
 
 type MembersRequest struct {
@@ -3017,7 +3025,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\fOtherCluster\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x120\n" +
-	"\x05nodes\x18\x02 \x03(\v2\x1a.leasehold.admin.v1.MemberR\x05nodes\"\xe6\x04\n" +
+	"\x05nodes\x18\x02 \x03(\v2\x1a.leasehold.admin.v1.MemberR\x05nodes\"\x84\x05\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -3043,7 +3051,8 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x06policy\x18\x13 \x01(\tR\x06policy\x12\x12\n" +
 	"\x04term\x18\x14 \x01(\x04R\x04term\x12\x1f\n" +
 	"\vawaits_vote\x18\x15 \x01(\bR\n" +
-	"awaitsVote\"\x10\n" +
+	"awaitsVote\x12\x1c\n" +
+	"\tunreached\x18\x16 \x03(\tR\tunreached\"\x10\n" +
 	"\x0eMembersRequest\"G\n" +
 	"\x0fMembersResponse\x124\n" +
 	"\amembers\x18\x01 \x03(\v2\x1a.leasehold.admin.v1.MemberR\amembers\"\xb8\x01\n" +

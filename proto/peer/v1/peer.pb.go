@@ -341,6 +341,7 @@ type DescribeResponse struct {
 	Documents     []uint64 `protobuf:"varint,26,rep,packed,name=documents,proto3" json:"documents,omitempty"`              // two version numbers: of the policy that the node uses, then of its revocation list
 	Term          uint64   `protobuf:"varint,27,opt,name=term,proto3" json:"term,omitempty"`                               // the node's Raft term; 0 if the node runs an older version without this field
 	AwaitsVote    bool     `protobuf:"varint,28,opt,name=awaits_vote,json=awaitsVote,proto3" json:"awaits_vote,omitempty"` // whether the node wants a vote, and has none yet
+	Unreached     []string `protobuf:"bytes,29,rep,name=unreached,proto3" json:"unreached,omitempty"`                      // ids of the voters that are alive by gossip, and whose Raft port the node cannot reach
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -571,6 +572,13 @@ func (x *DescribeResponse) GetAwaitsVote() bool {
 	return false
 }
 
+func (x *DescribeResponse) GetUnreached() []string {
+	if x != nil {
+		return x.Unreached
+	}
+	return nil
+}
+
 var File_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_peer_v1_peer_proto_rawDesc = "" +
@@ -596,7 +604,7 @@ const file_peer_v1_peer_proto_rawDesc = "" +
 	"\bclock_ms\x18\x04 \x01(\x12R\aclockMs\"0\n" +
 	"\x0fDescribeRequest\x12\x1d\n" +
 	"\n" +
-	"state_hash\x18\x01 \x01(\bR\tstateHash\"\xea\x06\n" +
+	"state_hash\x18\x01 \x01(\bR\tstateHash\"\x88\a\n" +
 	"\x10DescribeResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
@@ -629,7 +637,8 @@ const file_peer_v1_peer_proto_rawDesc = "" +
 	"\tdocuments\x18\x1a \x03(\x04R\tdocuments\x12\x12\n" +
 	"\x04term\x18\x1b \x01(\x04R\x04term\x12\x1f\n" +
 	"\vawaits_vote\x18\x1c \x01(\bR\n" +
-	"awaitsVote2\xfc\x01\n" +
+	"awaitsVote\x12\x1c\n" +
+	"\tunreached\x18\x1d \x03(\tR\tunreached2\xfc\x01\n" +
 	"\x04Peer\x12V\n" +
 	"\tReadIndex\x12#.leasehold.peer.v1.ReadIndexRequest\x1a$.leasehold.peer.v1.ReadIndexResponse\x12G\n" +
 	"\x04Term\x12\x1e.leasehold.peer.v1.TermRequest\x1a\x1f.leasehold.peer.v1.TermResponse\x12S\n" +

@@ -26,9 +26,10 @@ func clusterRules() []Rule {
 		Cure:   "Start all nodes, and open the ports 5470 to 5472 between them.",
 	}, {
 		ID: "no-redundancy", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: noRedundancy,
-		Means:  "The cluster has two voters, or a node that it needs has no vote yet. A note in the first minute of that node.",
+		Means:  "The cluster has two voters, a voter cannot reach the Raft port of another, or a node that the cluster needs has no vote yet. The last is a note in the first minute of that node.",
 		Effect: "None now. If a voter stops, all answers stop. If its disk is lost too, the cluster must be recovered.",
-		Cure:   "Stop no node now. A new node gets its vote 10 s after it has caught up. If there are only two nodes, add a third.", Commands: []string{"leasehold status"},
+		Cure: "Stop no node now. If a node cannot reach another, check the firewalls, and the address that DNS gives for its name. " +
+			"A new node gets its vote at most 10 s after it has caught up. If there are only two nodes, add a third.", Commands: []string{"leasehold status"},
 	}, {
 		ID: "dns", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: unresolvedNames,
 		Means:  "DNS does not give a node the address of another member.",

@@ -13,7 +13,8 @@ import (
 
 // CheckRedundancy returns nil if the cluster survives the loss of any one node, so that the next node may be stopped. Otherwise it says why not.
 func CheckRedundancy(status *adminv1.StatusResponse) error {
-	voters, able := 0, 0
+	voters := 0
+	var able []*adminv1.NodeStatus
 	var causes []string
 	for _, n := range status.GetNodes() {
 		if n.GetVoter() {
@@ -28,18 +29,34 @@ func CheckRedundancy(status *adminv1.StatusResponse) error {
 		case !notready.CanVote(n.GetReasons()):
 			causes = append(causes, n.GetName()+" is not ready")
 		default:
-			able++
+			able = append(able, n)
 		}
 	}
+	cuts, cutOff := findCuts(able)
+	causes = append(causes, cuts...)
 	switch {
 	case status.GetLeader() == "":
 		return errors.New("it has no leader")
-	case able-1 > voters/2:
+	case len(able)-cutOff-1 > voters/2:
 		return nil
 	case len(causes) == 0:
 		return fmt.Errorf("it has only %s", binding.FormatCount(voters, "voter", "voters"))
 	}
 	return errors.New(strings.Join(causes, ", "))
+}
+
+// findCuts describes which of the voters cannot reach which. cutOff is how many voters must be left out, so that the rest can hold an election.
+func findCuts(voters []*adminv1.NodeStatus) (cuts []string, cutOff int) {
+	callers, called := map[string]bool{}, map[string]bool{}
+	for _, from := range voters {
+		for _, to := range voters {
+			if slices.Contains(from.GetUnreached(), to.GetId()) {
+				callers[from.GetId()], called[to.GetId()] = true, true
+				cuts = append(cuts, fmt.Sprintf("%s cannot reach %s at %s", from.GetName(), to.GetName(), to.GetRaftAddress()))
+			}
+		}
+	}
+	return cuts, min(len(callers), len(called))
 }
 
 // WantsRedundancy reports whether more than one node has or wants a vote. A cluster with one voter is meant to be so.

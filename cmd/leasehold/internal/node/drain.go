@@ -64,7 +64,7 @@ func (n *Process) handleServiceFailure(p *daemon.Service) {
 	if p.Err != nil { // a bulk server ends without an error if the node has diverged
 		n.log.Error("a part of the node failed; stopping", "part", p.Name, "error", p.Err)
 	}
-	n.node.Drain()
+	n.node.DrainAfterFailure()
 	if errors.Is(p.Err, fsm.ErrDiverged) {
 		n.endAnswers()
 	}
