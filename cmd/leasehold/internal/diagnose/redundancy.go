@@ -47,16 +47,25 @@ func CheckRedundancy(status *adminv1.StatusResponse) error {
 
 // findCuts describes which of the voters cannot reach which. cutOff is how many voters must be left out, so that the rest can hold an election.
 func findCuts(voters []*adminv1.NodeStatus) (cuts []string, cutOff int) {
-	callers, called := map[string]bool{}, map[string]bool{}
+	var pairs [][2]string // the ids at the two ends of each cut
 	for _, from := range voters {
 		for _, to := range voters {
 			if slices.Contains(from.GetUnreached(), to.GetId()) {
-				callers[from.GetId()], called[to.GetId()] = true, true
+				pairs = append(pairs, [2]string{from.GetId(), to.GetId()})
 				cuts = append(cuts, fmt.Sprintf("%s cannot reach %s at %s", from.GetName(), to.GetName(), to.GetRaftAddress()))
 			}
 		}
 	}
-	return cuts, min(len(callers), len(called))
+	for ; len(pairs) > 0; cutOff++ { // leave out the voter with the most cuts, until no cut is left
+		count := map[string]int{}
+		for _, p := range pairs {
+			count[p[0]]++
+			count[p[1]]++
+		}
+		worst := slices.MaxFunc(voters, func(a, b *adminv1.NodeStatus) int { return count[a.GetId()] - count[b.GetId()] }).GetId()
+		pairs = slices.DeleteFunc(pairs, func(p [2]string) bool { return p[0] == worst || p[1] == worst })
+	}
+	return cuts, cutOff
 }
 
 // WantsRedundancy reports whether more than one node has or wants a vote. A cluster with one voter is meant to be so.
