@@ -103,16 +103,16 @@ func (s failoverStates) getsUpdates() bool {
 	return false
 }
 
-// normalSince returns when dhcpd entered the failover state normal. dhcpd was certainly in contact with its partner at that time. With several pairs, the
-// result is the earliest such time. It is the zero time if any pair is in another state.
-func (s failoverStates) normalSince() time.Time {
+// normalSince returns when dhcpd entered the state normal. dhcpd must have heard its partner at that time. With several pairs it returns the
+// earliest time. It returns the zero time if a pair is in another state, or if the clock was set back since.
+func (s failoverStates) normalSince(now time.Time) time.Time {
 	since := never
 	for _, state := range s {
 		if since = min(since, state.since); state.my != "normal" {
 			return time.Time{}
 		}
 	}
-	if since == 0 || since == never {
+	if since == 0 || since > now.Unix() {
 		return time.Time{}
 	}
 	return time.Unix(since, 0)

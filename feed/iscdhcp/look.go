@@ -23,7 +23,7 @@ func (f *follower) prove(ctx context.Context, began time.Time, err error) feed.P
 	}
 	p := feed.Proof{Began: began, Partner: f.partnerState}
 	if p.Partner == ingestv1.Partner_PARTNER_SHARED {
-		p.ByUpdates, p.Contact = f.parser.pairs.getsUpdates(), f.parser.pairs.normalSince()
+		p.ByUpdates, p.Contact = f.parser.pairs.getsUpdates(), f.parser.pairs.normalSince(began)
 		p.PartnerDown = !p.ByUpdates
 	}
 	if f.leftOut.Any() {

@@ -97,6 +97,7 @@ func (s *Store) presumePartner(e *entry, deleter *agent) (x second, looksSoon bo
 	if e.ipv4() || src.proof.agent(deleter.Agent) != deleter || deleter.Partner == proof.None {
 		return x, false
 	}
+	oldest := never
 	for i := range src.statements {
 		y := e.reporter()
 		y.gen = src.statements[i].gen
@@ -106,8 +107,9 @@ func (s *Store) presumePartner(e *entry, deleter *agent) (x second, looksSoon bo
 		}
 		away := a.Complete < s.clock-markAfter
 		// If the partner has deleted the lease before, that was a release, unless it has synchronized while its agent was away.
-		if (!e.replaced || away && !a.Polls && len(src.proof.agents) == 2) && (away || x.source == 0 || looksSoon) {
-			x, looksSoon = y, !away
+		mayHaveIt := !e.replaced || away && !a.Polls && len(src.proof.agents) == 2
+		if mayHaveIt && a.Complete <= oldest { // of several partners, the one that is longest unheard
+			x, looksSoon, oldest = y, !away, a.Complete
 		}
 	}
 	return x, looksSoon

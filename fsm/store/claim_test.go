@@ -199,6 +199,18 @@ func TestAPrefixThatBothDeleteDuringAnElectionEnds(t *testing.T) {
 	}
 }
 
+func TestAPrefixThatTheHubDeletesWaitsForTheAbsentBranch(t *testing.T) {
+	s, hub, _ := newPair()
+	s.state6("x", run("c", 3))
+	s.lookAfter(60_000, "a", "c")
+	lease := grant6(1, s.now)
+	lease.Binding.Valid = 900
+	s.now += 5000 // an election
+	s.apply("x", hub.Epoch, lease, s.endOf(lease, binding.Deleted))
+	s.lookAfter(60_000, "a", "c")
+	s.wantLeases(t, "b has not looked", 1)
+}
+
 func TestMoreReleasesThanContestsLeaveDoubtUntilAResync(t *testing.T) {
 	s, a, b := newPair(pairPool())
 	for n := range maxContests + 10 {

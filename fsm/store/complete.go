@@ -46,6 +46,7 @@ type agent struct {
 	returned    binding.Time // when its last maintenance ended
 	untracked   untracked
 	needsResync bool
+	hadUpdates  bool // whether its server has ever worked in a pair. A backup server of Kea never does
 }
 
 // informed reports whether the agent's server got the leases of its partners at the last look.
@@ -59,7 +60,7 @@ func (a *agent) readsDataOf(b *agent) bool {
 // coveredBy reports whether the look of another agent, with these values, also counts for this agent's server.
 func (a *agent) coveredBy(p proof.Partner, database uint64) bool {
 	unnamed := database == 0 || a.Database == 0 && a.Partner.Covers() // agents of 0.4.0 and older do not say, and are believed
-	return p == proof.Down || a.coverable() && p.Covers() && (unnamed || database == a.Database)
+	return a.coverable() && p.Covers() && (unnamed || database == a.Database)
 }
 
 // coverable reports whether a partner's proof may count for this agent's server. It does not if that server works alone. Nor if it was apart
@@ -205,11 +206,13 @@ func (s *Store) record(src *source, r proof.Record) {
 	if s.pairs {
 		partnerIsBack = s.noteContact(src, &r)
 		s.noteCut(src, &r)
+		c.notePartnerDown(&r)
 	}
 	returns := s.pairs && c.agent(r.Agent) == nil && r.Runs && src.hasResyncOf(r.Agent) // it was taken for replaced, so its claims are gone
 	a := c.edit(r.Agent)
 	a.needsResync, r.Replaces, r.Contact = a.needsResync || returns, "", min(r.Contact, s.clock)
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.clock))
+	a.hadUpdates = a.hadUpdates || r.Partner == proof.Updated
 	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
 	c.pushed, c.partnerGone = false, c.partnerGone && !partnerIsBack
 }

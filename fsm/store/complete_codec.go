@@ -32,7 +32,7 @@ import (
 //
 //	patrol            next 8, then its position as that of a sweep
 //	sources           each: since when its partner is gone 8, then its agents
-//	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync
+//	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync, 2 had updates
 //	contests          each: flags 1: 1 stale
 
 func appendText(b, text []byte) []byte {
@@ -78,7 +78,7 @@ func (st *state) appendPairs(b []byte) []byte {
 		for _, a := range st.resyncs[i].proof.agents {
 			b = binary.LittleEndian.AppendUint64(appendText(b, []byte(a.host)), a.Database)
 			b = appendTime(appendTime(appendTime(b, a.Contact), a.maintenance), a.returned)
-			b = append(appendTime(appendTime(b, a.untracked.since), a.untracked.until), flagsOf(a.needsResync))
+			b = append(appendTime(appendTime(b, a.untracked.since), a.untracked.until), flagsOf(a.needsResync, a.hadUpdates))
 		}
 	}
 	for _, x := range st.contests.list {
@@ -95,7 +95,7 @@ func (s *Store) parsePairs(r *statementReader) {
 			a := &src.proof.agents[i]
 			a.host, a.Database = string(r.text()), binary.LittleEndian.Uint64(r.take(8))
 			a.Contact, a.maintenance, a.returned, a.untracked = r.time(), r.time(), r.time(), untracked{r.time(), r.time()}
-			r.flags(&a.needsResync)
+			r.flags(&a.needsResync, &a.hadUpdates)
 		}
 	}
 	for i := range s.contests.list {

@@ -58,10 +58,27 @@ func (c *completeness) regainsContact(agent string, p proof.Partner) bool {
 	return p == proof.Updated && a != nil && a.Partner != proof.Updated
 }
 
-// haveContactAfter reports whether all servers that count have heard their partners after the time t. r is the newest record of one of them.
-// This shows the return of a server whose stop nobody has noticed. One server is not enough: in a hub it may be that of another branch.
-func (c *completeness) haveContactAfter(t binding.Time, r *proof.Record) bool {
-	return r.Contact > t && !slices.ContainsFunc(c.agents, func(a agent) bool { return a.Agent != r.Agent && c.awaited(&a) && a.Contact <= t })
+// wasHeard reports whether the partners of a server in maintenance have heard it since the maintenance began. r is the newest record of
+// another server. This shows a return if nobody has noticed the stop. All servers must have had contact: in a hub, r may be another branch's.
+func (c *completeness) wasHeard(resting *agent, r *proof.Record) bool {
+	lacksContact := func(a agent) bool {
+		return a.Agent != r.Agent && c.awaited(&a) && a.hadUpdates && a.Contact <= resting.maintenance
+	}
+	isPartner := resting.hadUpdates || len(c.agents) == 2
+	return isPartner && r.Contact > resting.maintenance && !slices.ContainsFunc(c.agents, lacksContact)
+}
+
+// notePartnerDown lets the looks of a server count for its partners, if an operator has just told it that they are down. The agent of such a
+// partner may have seen its server stop, and reported it as apart. If it reports that again, its server may be back, and counts again.
+func (c *completeness) notePartnerDown(r *proof.Record) {
+	if own := c.agent(r.Agent); r.Partner != proof.Down || own != nil && own.Partner == proof.Down {
+		return
+	}
+	for _, a := range c.agents {
+		if a.Partner == proof.Apart {
+			c.edit(a.Agent).Partner = proof.Updated
+		}
+	}
 }
 
 // noteContact ends the maintenance of servers if the record shows that they are back, although their agents may still be away. It reports
@@ -70,7 +87,7 @@ func (s *Store) noteContact(src *source, r *proof.Record) bool {
 	c := &src.proof
 	regains := c.regainsContact(r.Agent, r.Partner)
 	for _, a := range c.agents {
-		if regains || a.inMaintenance() && c.haveContactAfter(a.maintenance, r) {
+		if regains || a.inMaintenance() && c.wasHeard(&a, r) {
 			s.endMaintenance(src, a.Agent)
 		}
 	}

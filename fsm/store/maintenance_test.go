@@ -76,13 +76,28 @@ func TestMaintenanceEndsIfNobodyHasNoticedTheStop(t *testing.T) {
 	s.wantFree(t, "it is back, and then the line is cut", false, proof.Apart, "a")
 }
 
+func TestABackupServerStaysInMaintenanceWhileThePairWorks(t *testing.T) {
+	s, _, _ := newPair(pairPool())
+	s.state("x", run("c", 3), pairPool())
+	s.looked("x", "c", proof.Apart)
+	s.Forget(s.index+1, s.now, "x", Forget{Agent: "c", Maintenance: true})
+	s.restart(t)
+	if s.lookAfter(3000, "a", "b"); s.status("x").Agents[2].Maintenance == 0 {
+		t.Error("c counts, although nobody has heard it")
+	}
+}
+
 func TestAServerThatIsDeclaredDownAtItsPartnerDoesNotCount(t *testing.T) {
 	lease := host4(pairAddress, 1, newProving().now)
 	s, a, _ := newPair(pairPool(), lease)
 	s.looked("x", "b", proof.Apart) // its agent has seen it stop
 	s.apply("x", a.Epoch, s.endOf(lease, binding.Released))
 	s.wantFree(t, "before the operator's word", false, proof.Apart, "a")
+	s.looked("x", "a", proof.Down)
 	s.wantFree(t, "after it", true, proof.Down, "a")
+	s.looked("x", "b", proof.Apart)
+	s.looked("x", "a", proof.Down)
+	s.wantFree(t, "b may be back behind a cut line", false, proof.Down, "a")
 	s.wantFree(t, "b is back with the lease", false, proof.Apart, "a", "b")
 }
 
