@@ -77,9 +77,7 @@ func (k *Kea) Configure(c KeaConfig) {
 	if members["lease-database"] = c.Database; c.Database == nil {
 		members["lease-database"] = map[string]any{"type": "memfile", "persist": true, "name": k.Leases, "lfc-interval": c.LFC}
 	}
-	if c.WaitAck && k.Release >= 300 { // it answers from a cache: who asks again is answered, whatever the backup peer has
-		members["cache-threshold"] = json.RawMessage("0.0")
-	}
+	members["cache-max-age"] = 0 // as docs/kea.md says: Kea 3 would answer from a cache, and neither store nor push the renewal
 	text, err := json.MarshalIndent(map[string]any{"Dhcp6": members}, "", " ")
 	if err == nil {
 		err = os.WriteFile(k.Config, text, 0o600)
