@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 	"github.com/leasehold/leasehold/internal/test/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -53,6 +54,7 @@ func (l *lone) vacancy(later time.Duration) binding.Vacancy {
 }
 
 func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	n := newLone(t)
 	s := New(n, n.state, nil, nil, nil)

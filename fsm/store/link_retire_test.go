@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/proof"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // manySubnets takes three log entries to remove, because each has a prefix and a pool.
@@ -33,6 +34,7 @@ func (s *store4) unsettled(source string, st Statement, changes ...binding.Chang
 }
 
 func TestLinksAreRemovedAPartAtATime(t *testing.T) {
+	slowtest.Skip(t)
 	all := subnets4(0, 0)
 	for name, tc := range map[string]struct {
 		remove func(*store4)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/slowtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -43,6 +44,7 @@ func TestFullFileLosesOnlyTheNewTime(t *testing.T) {
 
 // Whichever sector is lost, the answer is the right one, or says that the file is damaged.
 func TestDamagedFile(t *testing.T) {
+	slowtest.Skip(t)
 	r := newRecorder(t)
 	r.at(10, begins, one, "ann")
 	r.send(r.crowd(begins, "a", 500)...)
