@@ -216,7 +216,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"disk-stalled\"})"
         for: 30s
         annotations:
-          summary: "{{ $labels.subject }}: No write to a node's log has ended for twice raft.election_timeout, as when its file system is frozen or its storage is cut off."
+          summary: "{{ $labels.subject }}: No write to a node's log has ended for twice raft.election_timeout (at least 2 s), as when its file system is frozen or its storage is cut off."
           description: "The node is not ready and does not lead. Its relays and agents use the other nodes. If a majority of the voters fails, all answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#disk-stalled."
       - alert: LeaseholdNodeDown
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-down\"})"

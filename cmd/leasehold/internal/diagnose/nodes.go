@@ -22,7 +22,7 @@ func nodeRules() []Rule {
 		Commands: []string{"leasehold tls revoked", "leasehold tls node NAME --renew"},
 	}, {
 		ID: DiskStalled, About: Node, Severity: Warning, Alert: 30 * time.Second, Find: diskStalled,
-		Means:  "No write to a node's log has ended for twice raft.election_timeout, as when its file system is frozen or its storage is cut off.",
+		Means:  "No write to a node's log has ended for twice raft.election_timeout (at least 2 s), as when its file system is frozen or its storage is cut off.",
 		Effect: "The node is not ready and does not lead. Its relays and agents use the other nodes. If a majority of the voters fails, all answers stop.",
 		Cure:   "Look at the disk of the node's data directory, and for a backup that freezes it. The node goes on by itself when the disk does.", Commands: []string{"journalctl -k"},
 	}, {
