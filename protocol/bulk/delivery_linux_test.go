@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"errors"
 	"io"
 	"net"
 	"strings"
@@ -49,10 +50,15 @@ func (w written) ended(end querylog.End, reason string) bool {
 
 func TestAnswerIsCompleteWhenItHasArrived(t *testing.T) {
 	w := newWritten(t)
+	var err error
 	errtest.Must(t, control(w.client, func(fd int) {
 		dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET}}
-		errtest.Must(t, unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll))
+		err = unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll)
 	}))
+	if errors.Is(err, unix.EPERM) {
+		t.Skip("this kernel lets only root attach a filter to a TCP socket")
+	}
+	errtest.Must(t, err)
 	w.answer()
 	waittest.Until(t, "the answer is cut off", func() bool {
 		w.checkDelivery(time.Now().Add(peerTimeout))

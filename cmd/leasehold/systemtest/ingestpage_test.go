@@ -87,6 +87,7 @@ func TestIngestPageWorks(t *testing.T) {
 
 // TestFeederExample wants what docs/ingest.md shows of deploy/examples/feeder to be as it is there, and runs it.
 func TestFeederExample(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	source, err := os.ReadFile("../../../deploy/examples/feeder/main.go")
 	errtest.Must(t, err)
