@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/database"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
@@ -23,11 +24,14 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// ServerConfig specifies how a Server gets the leases of one Kea, or of an HA pair. At least one of Leases, Control and Push must be set.
+// ServerConfig specifies how a Server gets the leases of one Kea, or of an HA pair. At least one of Leases, Database, Control and Push must be set.
 type ServerConfig struct {
 	Leases    string           // path of the lease file to follow; may be empty
 	KeaConfig string           // path of Kea's configuration file, for the links if Control does not return them; may be empty
 	Control   *control.Control // client of Kea's command API; may be nil
+	// Database is Kea's SQL database, whose log is followed in place of a lease file. Control then gives only Kea's links and its status. Without
+	// Control and KeaConfig, the source reads the leases of DHCPv6, unless IPv4 is set.
+	Database DatabaseConfig
 
 	// IPv4 selects Kea's DHCPv4 server. If it is false, the family is learned from the lease file, the command API, the configuration file or the
 	// first lease update from Kea. If one Kea control agent serves both DHCPv4 and DHCPv6, the source uses DHCPv6, unless the lease file or the
@@ -45,7 +49,7 @@ type ServerConfig struct {
 	PushEarly bool
 
 	// Resync is the interval between scheduled resyncs. If it is 0, the interval is DefaultPoll with Control alone, and DefaultResync with a lease
-	// file. With Control and Push, the interval is between these two values, and is chosen so that Kea spends 1 % of its time on listing leases.
+	// file or Database. With Control and Push, the interval is between these two values, and is chosen so that Kea spends 1 % of its time on listing leases.
 	Resync time.Duration
 	Page   int          // leases per page of the command API; 0: 200
 	Logger *slog.Logger // nil: nothing is logged
@@ -56,10 +60,10 @@ type ServerConfig struct {
 // DefaultResync is the default interval between scheduled resyncs, if the source also receives the changes between resyncs.
 const DefaultResync = time.Hour
 
-// Server is a feed.Source that follows a running Kea. It combines up to three inputs: the lease file, the lease lists of Kea's command API, and
-// the lease updates ("pushes") of Kea's HA hook. For the pushes, the Server acts as a backup peer of Kea. Resyncs come from the command API if
-// it is configured, and otherwise from the lease file. If a line of the lease file cannot be read, the Server gets that lease from the command
-// API.
+// Server is a feed.Source that follows a running Kea. It combines up to three inputs: the lease file or the log of Kea's database, the lease lists
+// of Kea's command API, and the lease updates ("pushes") of Kea's HA hook. For the pushes, the Server acts as a backup peer of Kea. Resyncs come
+// from the database if it is configured, else from the command API, and else from the lease file. If a line of the lease file cannot be read, the
+// Server gets that lease from the command API.
 //
 // Two methods run concurrently: the program calls Serve once, and the agent calls Run. Pushes that arrive between two calls of Run are queued.
 type Server struct {
@@ -70,17 +74,24 @@ type Server struct {
 	sender *sender.Sender
 
 	// What the inputs of one run leave to those of the next run.
-	filePast   leasefile.Past
-	listMemory control.Memory
-	listLedger pages.Ledger
+	filePast     leasefile.Past
+	databasePast database.Past
+	listMemory   control.Memory
+	listLedger   pages.Ledger
 }
 
 // NewServer returns a source that follows a running Kea. It starts nothing and opens nothing. The error wraps ErrConfig.
 func NewServer(config ServerConfig) (*Server, error) {
-	roles := input.Roles{Journal: config.Leases != "", Lister: config.Control != nil, Pusher: config.Push != nil}
+	sql := config.Database != DatabaseConfig{}
+	roles := input.Roles{Journal: config.Leases != "" || sql, Lister: config.Control != nil && !sql, Pusher: config.Push != nil}
+	if err := config.Database.Validate(); sql && err != nil {
+		return nil, fmt.Errorf("%w: database: %w", scan.ErrConfig, err)
+	}
 	switch {
+	case sql && config.Leases != "":
+		return nil, fmt.Errorf("%w: both a lease file and a database, but Kea writes only one of them", scan.ErrConfig)
 	case roles == input.Roles{}:
-		return nil, fmt.Errorf("%w: neither a lease file, nor Kea's command API, nor a listener for pushes", scan.ErrConfig)
+		return nil, fmt.Errorf("%w: neither a lease file, nor a database, nor Kea's command API, nor a listener for pushes", scan.ErrConfig)
 	case config.PushUser == "" && config.PushPassword != "":
 		return nil, fmt.Errorf("%w: pushes have a password but no user", scan.ErrConfig)
 	case config.PushEarly && !roles.CanResync():
@@ -94,7 +105,7 @@ func NewServer(config ServerConfig) (*Server, error) {
 	s.report = input.NewReporter(s.kea.Log, s.kea.Now)
 	s.pushes = push.NewReceiver(push.Config{Listener: config.Push, User: config.PushUser, Password: config.PushPassword, TLS: config.PushTLS,
 		AnswerEarly: config.PushEarly, ResyncInterval: interval, Roles: roles, Kea: s.kea, Report: s.report})
-	s.sender = sender.New(sender.Config{Roles: roles, NewJournal: s.newFileInput, NewLister: s.newPageReader, Asker: pages.NewAsker(s.kea, s.report),
+	s.sender = sender.New(sender.Config{Roles: roles, NewJournal: s.newJournal, NewLister: s.newPageReader, Asker: pages.NewAsker(s.kea, s.report),
 		Pusher: s.pushes, Kea: s.kea, Report: s.report, ResyncInterval: interval, EarlyAnswers: config.PushEarly})
 	return s, nil
 }
@@ -107,7 +118,10 @@ func newState(config ServerConfig) *keastate.State {
 	return kea
 }
 
-func (s *Server) newFileInput() input.Journal {
+func (s *Server) newJournal() input.Journal {
+	if s.config.Leases == "" {
+		return database.NewInput(s.config.Database, s.kea, s.report, s.sender.Roles, &s.databasePast)
+	}
 	countRefused := func(e *scan.LineError) {
 		if !e.Kept {
 			s.report.Refused.Add(1)
@@ -154,8 +168,8 @@ func (s *Server) forgetFamily() {
 	s.listLedger = pages.Ledger{}
 }
 
-// Look proves what the Server's inputs can prove: see feed.Looker. It reads the lease file to its end. If there is no file, or the file proves
-// nothing, Look returns the begin of Kea's last list, looks up the keys of the request, and brings the next list forward where that is cheap.
+// Look proves what the Server's inputs can prove: see feed.Looker. It reads the lease file, or the database's log, to its end. If there is
+// neither, or the file proves nothing, Look returns the begin of Kea's last list, looks up the keys of the request, and brings the next list forward where that is cheap.
 // Pushes alone prove nothing for DHCPv4.
 func (s *Server) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 	return s.sender.Look(ctx, request)

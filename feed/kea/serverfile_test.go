@@ -95,7 +95,7 @@ func TestStoppedKeaIsOneWarning(t *testing.T) {
 	s, err := NewServer(ServerConfig{Leases: "leases.csv", Control: newTestControl(t, control.ControlConfig{URL: server.URL}),
 		Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	errtest.Must(t, err)
-	w := s.newFileInput().(*leasefile.Input)
+	w := s.newJournal().(*leasefile.Input)
 	for _, status := range []string{`{"pid":1,"uptime":1000,"reload":500}`, `[]`, `[]`, `{"pid":1,"uptime":1000,"reload":500}`, `{"pid":1,"uptime":1000,"reload":500}`} {
 		kea.status.Store(status)
 		w.CheckStatus(t.Context(), s.kea.AskStatus(t.Context()), discard)

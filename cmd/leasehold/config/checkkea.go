@@ -8,16 +8,17 @@ import (
 )
 
 func (c *checker) checkKea(key string, k *Kea) {
-	if k.Leases == "" && k.Control.URL == "" && k.Push.Listen == "" {
-		c.errorf(key, "needs at least one of leases, control.url and push.listen")
+	journal := k.Leases != "" || k.Database.URL != ""
+	if !journal && k.Control.URL == "" && k.Push.Listen == "" {
+		c.errorf(key, "needs at least one of leases, database.url, control.url and push.listen")
 	}
-	if k.Push.Listen != "" && k.Control.URL == "" && k.Leases == "" {
+	if k.Push.Listen != "" && k.Control.URL == "" && !journal {
 		c.warnf(key+".push", "push alone misses what Kea does not send (expiry, operators' commands, changes while the agent was down), "+
-			"so no DHCPv4 address counts as free, and a lease whose renewal was missed ends: set control.url or leases too")
+			"so no DHCPv4 address counts as free, and a lease whose renewal was missed ends: set leases, database.url or control.url too")
 	}
-	if k.Leases == "" && k.Control.URL != "" && looksLikeDHCPv4(k) {
+	if !journal && k.Control.URL != "" && looksLikeDHCPv4(k) {
 		c.warnf(key+".control", "without leases, a DHCPv4 agent must ask Kea before each answer \"no lease\": a fast scan, and with many leases "+
-			"also a bulk query or a query by remote-id, may get no such answer. If Kea writes a lease file, set leases too")
+			"also a bulk query or a query by remote-id, may get no such answer. If Kea writes a lease file, set leases too; if it has an SQL database, database.url")
 	}
 	if k.Page > 1000 {
 		c.warnf(key+".page", "Kea answers no clients while it prepares a page: use 100 to 250")
@@ -25,11 +26,34 @@ func (c *checker) checkKea(key string, k *Kea) {
 	if _, given := c.lines[key+".control"]; given && k.Control == (Control{}) {
 		c.warnf(key+".control", "has no url, and is not used: add url, or remove control")
 	}
+	c.checkDatabase(key+".database", k)
 	c.checkControl(key+".control", &k.Control)
 	c.checkPush(key+".push", &k.Push)
-	if k.Push.Early && k.Control.URL == "" && k.Leases == "" {
+	if k.Push.Early && k.Control.URL == "" && !journal {
 		c.errorf(key+".push.early", "needs leases or control, to recover the leases that a crashed agent has not sent")
 	}
+}
+
+// checkDatabase never repeats the URL, which may have the password.
+func (c *checker) checkDatabase(key string, k *Kea) {
+	d := k.Database.Convert()
+	switch err := d.Validate(); {
+	case k.Database == Database{}:
+		return
+	case d.URL == "":
+		c.errorf(key+".url", "is empty, but password_file, publication and tls need it")
+	case err != nil:
+		c.errorf(key+".url", "%v", err)
+	case k.Leases != "":
+		c.errorf(key, "Kea keeps its leases either in a file or in a database: remove leases or database")
+	case d.HasPassword():
+		c.warnf(key+".url", "has the password, which other users of this machine may see: put it into a file, and set password_file")
+	}
+	if k.Config == "" && k.Control.URL == "" {
+		c.warnf(key, "without config or control.url the agent knows no subnets, and cannot check that Kea uses this database. It reads the leases "+
+			"of DHCPv6, or with ipv4 those of DHCPv4")
+	}
+	c.checkClientTLS(key+".tls", &k.Database.TLS)
 }
 
 // looksLikeDHCPv4 reports whether the source sets ipv4, or uses the usual file or socket names of Kea's DHCPv4 server. This is a guess:

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/leasehold/leasehold/feed/kea"
 )
 
 // Feeder is the configuration of an agent, which sends the leases of DHCP servers to a cluster. feederreference.yaml explains each key.
@@ -25,18 +27,34 @@ type Source struct {
 	Upstream *Upstream `yaml:"upstream"`
 }
 
-// Kea configures how the agent gets the leases of ISC Kea. At least one of Leases, Control and Push must be set.
+// Kea configures how the agent gets the leases of ISC Kea. At least one of Leases, Database, Control and Push must be set.
 type Kea struct {
 	Leases  string  `yaml:"leases" file:"server"` // Kea's lease file, which the agent follows
 	Config  string  `yaml:"config" file:"server"` // Kea's configuration file; without Control, the links come from its subnets
 	Control Control `yaml:"control"`              // Kea's command API
 	Push    Push    `yaml:"push"`                 // the listener to which Kea's HA hook sends lease changes
 	// IPv4 selects Kea's DHCPv4 server. It is needed only if one Kea control agent serves both DHCPv4 and DHCPv6, and neither Leases nor Config
-	// shows the address family.
+	// shows the address family; and with Database alone.
 	IPv4 bool `yaml:"ipv4"`
 
 	Resync time.Duration `yaml:"resync" range:"0|1s,168h"` // the time between resyncs; 0 selects the default
 	Page   int           `yaml:"page" range:"0|1,10000"`   // the number of leases requested with one command; 0 selects the default
+
+	Database Database `yaml:"database"` // Kea's SQL database, whose log the agent follows in place of a lease file
+}
+
+// Database has the address and the credentials of Kea's SQL database.
+type Database struct {
+	URL          string    `yaml:"url"` // postgres://… or mysql://…; if empty, no database is read
+	PasswordFile string    `yaml:"password_file" file:"password"`
+	Publication  string    `yaml:"publication"` // of PostgreSQL; the default is leasehold
+	TLS          ClientTLS `yaml:"tls"`
+}
+
+// Convert returns the same settings for package kea.
+func (d *Database) Convert() kea.DatabaseConfig {
+	return kea.DatabaseConfig{URL: d.URL, PasswordFile: d.PasswordFile, Publication: d.Publication,
+		CA: d.TLS.CA, Certificate: d.TLS.Certificate, Key: d.TLS.Key, ServerName: d.TLS.ServerName}
 }
 
 // Control has the address and the credentials of Kea's command API.

@@ -32,6 +32,19 @@ sources:
     kea:
       # The lease file, which the agent follows. It has every change at once, but the agent must be able to read it.
       leases: /var/lib/kea/kea-leases6.csv
+      # In place of leases: Kea's SQL database, whose log the agent follows. It has every change at once, from any machine.
+      # leasehold config check --feed prints the SQL and the settings that the database needs.
+      database:
+        # postgres://USER@HOST:PORT/DATABASE, or mysql://… for MariaDB and MySQL. Of several hosts, separated by commas, the agent takes the
+        # first that takes writes. Empty: not used.
+        url: ""
+        password_file: ""
+        publication: "" # of PostgreSQL; empty: leasehold
+        tls: # with one of these keys the agent uses TLS, and checks the server's certificate
+          ca: "" # PEM; empty: the system's authorities
+          certificate: "" # the agent's own, if the server asks for one
+          key: ""
+          server_name: "" # the name in the server's certificate; empty: the host of the URL
       # Kea's configuration file: its subnets become links. With control set, Kea itself tells them.
       config: /etc/kea/kea-dhcp6.conf
       # Kea's command API, with the hook lease_cmds: a unix socket, or the http:// or https:// URL of Kea, its control agent or the
@@ -58,9 +71,9 @@ sources:
         # the next change on a connection (without multi-threading it has only one), so this is faster. Use it only with wait-backup-ack
         # false, and with leases or control, which replace what is lost when the agent crashes.
         early: false
-      # It is Kea's DHCPv4 server. The agent finds that out by itself, unless control is a control agent for both servers and no file is given.
+      # It is Kea's DHCPv4 server. The agent finds that out by itself, unless no file is given, and control is missing or a control agent for both servers.
       ipv4: false
-      # How often the agent compares all leases, if nothing else requires it. 0: every hour with leases, every minute with control alone.
+      # How often the agent compares all leases, if nothing else requires it. 0: every hour with leases or database, every minute with control alone.
       # With control and push also every minute, or less often, so that it uses at most a hundredth of Kea's time.
       resync: 0s
       # How many leases the agent asks for at once. Meanwhile Kea answers nobody else. 0: 200.

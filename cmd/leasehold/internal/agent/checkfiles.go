@@ -23,7 +23,8 @@ import (
 // checkTimeout limits how long CheckFiles reads the files of one DHCP server.
 const checkTimeout = time.Minute
 
-// CheckConfig reads an agent's configuration, and checks the files that it names as far as they are on this machine.
+// CheckConfig reads an agent's configuration, and checks the files that it names as far as they are on this machine. It also connects to
+// the databases.
 func CheckConfig(ctx context.Context, file string, sets []string) (config.Feeder, []config.Problem, error) {
 	f, warnings, err := config.LoadFeeder(file, sets)
 	warnings = append(warnings, slices.Concat(f.Absent(), f.Unseen(), f.Certificates(time.Now()))...)
@@ -31,7 +32,7 @@ func CheckConfig(ctx context.Context, file string, sets []string) (config.Feeder
 		return f, warnings, err
 	}
 	refused, partly := CheckFiles(ctx, &f)
-	if refused = slices.Concat(f.Unreadable(), f.Orphans(), refused); len(refused) > 0 {
+	if refused = slices.Concat(f.Unreadable(), f.Orphans(), refused, checkDatabases(ctx, &f)); len(refused) > 0 {
 		err = &config.Error{File: file, Problems: refused}
 	}
 	return f, append(warnings, partly...), err
@@ -59,9 +60,9 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 		}
 		if errors.Is(err, kea.ErrNoUpdates) {
 			problem := config.Problem{Key: fmt.Sprintf("sources[%d].kea.push", i), Text: err.Error()}
-			if c.Kea.Leases == "" {
+			if c.Kea.Leases == "" && c.Kea.Database.URL == "" {
 				refused = append(refused, problem)
-			} else { // the lease file has every change
+			} else { // the lease file or the database has every change
 				warnings = append(warnings, problem)
 			}
 		}

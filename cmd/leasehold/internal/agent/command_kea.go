@@ -16,11 +16,12 @@ func feedKeaCommand() *cobra.Command {
 	var k config.Kea
 	var leases []string
 	c := &cobra.Command{
-		Use:   "kea [--leases FILE] [--control unix:PATH|URL] [--push HOST:PORT] --source NAME",
+		Use:   "kea [--leases FILE | --database URL] [--control unix:PATH|URL] [--push HOST:PORT] --source NAME",
 		Short: "Feed the leases of ISC Kea, 2.2 to 3.3",
-		Long: "Feed the leases of ISC Kea in one or more of three ways: follow its lease file (--leases); ask its command API, with the\n" +
-			"hook lease_cmds (--control); be a backup peer of its HA hook (--push). See docs/kea.md and docs/kea-database.md.\n" +
-			"Passwords and certificates need a configuration file: leasehold feed --config.\n\n" +
+		Long: "Feed the leases of ISC Kea. Follow its lease file (--leases), or the log of its PostgreSQL, MariaDB or MySQL database\n" +
+			"(--database). Add Kea's command API (--control), which tells its subnets and its state. Without a file or a database,\n" +
+			"the agent asks that API for the leases, with the hook lease_cmds, and can be a backup peer of Kea's HA hook (--push).\n" +
+			"See docs/kea.md and docs/kea-database.md. Certificates, and Kea's passwords, need a configuration file: leasehold feed --config.\n\n" +
 			"One agent feeds either the DHCPv6 or the DHCPv4 server, each under a source name of its own. It finds out which it is.\n\n" +
 			"With --once the command reads the lease files once and ends. Leases that are no longer in the files are removed. A line\n" +
 			"that cannot be read is reported and left out; then no lease is removed. No lease is removed either if some have expired\n" +
@@ -29,6 +30,8 @@ func feedKeaCommand() *cobra.Command {
 		Example: "  leasehold feed kea --leases /var/lib/kea/kea-leases6.csv --control unix:/run/kea/kea6-ctrl-socket \\\n" +
 			"      --source kea-a --cluster 192.0.2.1:5470,192.0.2.2:5470\n" +
 			"  leasehold feed kea --leases /var/lib/kea/kea-leases4.csv --control unix:/run/kea/kea4-ctrl-socket --source kea-a4\n" +
+			"  leasehold feed kea --database postgres://leasehold@192.0.2.5/kea --database-password-file /etc/leasehold/database.password \\\n" +
+			"      --control unix:/run/kea/kea6-ctrl-socket --source kea-a\n" +
 			"  leasehold feed kea --control http://192.0.2.10:8001/ --push 192.0.2.20:5478 --source kea-a --cluster 192.0.2.1:5470",
 		Args: noArguments(leasesFlagAdvice),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -43,6 +46,9 @@ func feedKeaCommand() *cobra.Command {
 			if err := checkFlagsNeed(cmd, "push", "push-early"); err != nil {
 				return err
 			}
+			if err := checkFlagsNeed(cmd, "database", "database-password-file"); err != nil {
+				return err
+			}
 			if len(leases) > 1 {
 				return cli.WithUsage(cmd, errors.New("use --once to read several lease files; without it, only one can be followed"))
 			} else if len(leases) == 1 {
@@ -52,18 +58,20 @@ func feedKeaCommand() *cobra.Command {
 			return f.run(cmd, config.Source{Kea: &k})
 		},
 	}
-	f.addFlags(c, "1h with --leases, else 1m, or less often where that would cost Kea much")
+	f.addFlags(c, "1h with --leases or --database, else 1m, or less often where that would cost Kea much")
 	fl := c.Flags()
 	fl.StringArrayVar(&leases, "leases", nil, "Kea's lease file, to follow or, with --once, to read")
+	fl.StringVar(&k.Database.URL, "database", "", "Kea's SQL database, to follow: postgres://USER@HOST/DATABASE, or mysql://… for MariaDB and MySQL")
+	fl.StringVar(&k.Database.PasswordFile, "database-password-file", "", "file with the password for --database")
 	fl.StringVar(&k.Control.URL, "control", "", "Kea's command API: unix:PATH of its socket, or an http:// or https:// URL")
 	fl.StringVar(&k.Push.Listen, "push", "", "address to listen on as a backup peer of Kea's HA hook, host:port")
 	fl.BoolVar(&k.Push.Early, "push-early", false, "answer Kea before the cluster has a change: faster, but only for wait-backup-ack false")
 	fl.StringVar(&k.Config, "kea-config", "", "Kea's configuration file, whose subnets and shared networks become links")
-	fl.BoolVar(&k.IPv4, "ipv4", false, "it is the DHCPv4 server; needed only if --control is a control agent for both servers, and no file is given")
+	fl.BoolVar(&k.IPv4, "ipv4", false, "it is the DHCPv4 server; needed only without a file, if --control is missing or a control agent for both servers")
 	fl.BoolVar(&j.Once, "once", false, "read the lease files once, then end")
 	fl.BoolVar(&j.Shift, "shift-times", false, "with --once: replay an old file as if its newest transaction were now")
 	fl.DurationVar(&j.GiveUp, "give-up", time.Minute, "with --once: end with an error when no node has accepted anything for this long; 0 tries forever")
 	fl.BoolVarP(&j.Quiet, "quiet", "q", false, "with --once: show no progress, and print only warnings and errors")
-	c.MarkFlagsOneRequired("leases", "control", "push")
+	c.MarkFlagsOneRequired("leases", "database", "control", "push")
 	return c
 }

@@ -45,8 +45,8 @@ type KeaImport struct {
 
 // RunOnce runs `leasehold feed kea --once`.
 func (j *KeaImport) RunOnce(cmd *cobra.Command, k config.Kea) error {
-	if len(j.Files) == 0 || k.Control.URL != "" || k.Push.Listen != "" {
-		return cli.WithUsage(cmd, errors.New("--once reads lease files: use --leases, without --control and --push"))
+	if len(j.Files) == 0 || k.Database.URL != "" || k.Control.URL != "" || k.Push.Listen != "" {
+		return cli.WithUsage(cmd, errors.New("--once reads lease files: use --leases, without --database, --control and --push"))
 	}
 	_, err := j.Run(cmd.Context())
 	return GaveUp(err, j.Flag)

@@ -46,7 +46,7 @@ type keaProcess struct {
 // watchKea wraps a source in a keaProcess if the source reads only Kea's lease file. It returns other sources unchanged.
 func watchKea(s feed.Source, c config.Source, log *slog.Logger) feed.Source {
 	r, ok := s.(feed.Reporter)
-	if !ok || c.Kea == nil || c.Kea.Control.URL != "" || c.Kea.Push.Listen != "" {
+	if !ok || c.Kea == nil || c.Kea.Leases == "" || c.Kea.Control.URL != "" || c.Kea.Push.Listen != "" {
 		return s
 	}
 	k := &keaProcess{Reporter: r, log: log}

@@ -13,7 +13,7 @@ import (
 
 // openKea creates the source for a Kea server. If push is configured, it also opens the listener to which Kea sends lease changes.
 func openKea(name string, c *config.Kea, log *slog.Logger) (_ FeederSource, err error) {
-	k := kea.ServerConfig{Leases: c.Leases, KeaConfig: c.Config, IPv4: c.IPv4, Resync: c.Resync, Page: c.Page, Logger: log}
+	k := kea.ServerConfig{Leases: c.Leases, Database: c.Database.Convert(), KeaConfig: c.Config, IPv4: c.IPv4, Resync: c.Resync, Page: c.Page, Logger: log}
 	if c.Control.URL != "" {
 		if k.Control, err = newControl(&c.Control, log); err != nil {
 			return FeederSource{}, err

@@ -34,6 +34,8 @@ type Begin struct {
 	// Overwritten means that the lease file has a running IPv4 lease, and after it an older lease of the same address. Kea has only the older.
 	Overwritten bool
 
+	Database uint64 // of a Journal that reads an SQL database itself: see feed.Proof. It replaces Setup.Database
+
 	Loads    uint64 // control.Health.Loads from before the links were read; 0: Kea does not report it
 	Informed bool   // Kea gets the leases of its HA partner, if it has one
 }
@@ -45,7 +47,10 @@ type Snapshot struct {
 }
 
 // Changes has changes that Kea has just made, in Kea's order.
-type Changes struct{ Rows []record.Row }
+type Changes struct {
+	Rows  []record.Row
+	Ended time.Time // the latest time that an end among the rows is dated with; zero: when the sender gets it
+}
 
 // Removed has leases that Kea no longer had at the time Asked. The rows have only the address and the last transaction.
 type Removed Snapshot

@@ -71,11 +71,26 @@ func ReadDatabase(flat *FlatConfig) (d Database) {
 func (d Database) CheckFile(leases string) error {
 	switch other := d.OtherFile(leases); {
 	case d.SQL():
-		return fmt.Errorf(`%w: its "lease-database" is of the type %s: %s`, ErrOrphan, d.Kind, NoFile)
+		return fmt.Errorf(`%w: its "lease-database" is of the type %s: leave out --leases (in a configuration: the key leases), and use --database or --control`,
+			ErrOrphan, d.Kind)
 	case d.volatile:
 		return fmt.Errorf(`%w: its "lease-database" has "persist": false: set it to true, or %s`, ErrOrphan, NoFile)
 	case other != "":
 		return fmt.Errorf("%w: the source follows %s, but Kea writes %s (use that file)", ErrOrphan, leases, other)
+	}
+	return nil
+}
+
+// CheckSQL returns an error if Kea does not keep its leases in an SQL database of this kind and name. It does not compare the hosts, because Kea
+// may reach the same server by another address.
+func (d Database) CheckSQL(kind, name string) error {
+	const orphan = `Kea does not use the database that the source reads: its "lease-database"`
+	switch {
+	case !d.Known:
+	case !d.SQL():
+		return errors.New(orphan + " is a memfile: use --leases (in a configuration: the key leases) instead of --database")
+	case d.Kind != kind || d.Name != name:
+		return fmt.Errorf("%s is the %s database %q, but the URL names the %s database %q", orphan, d.Kind, d.Name, kind, name)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package leasefile
 import (
 	"context"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,8 +18,6 @@ import (
 // The problems of an Input. Only deadFile means that leases are missed: the file has every change, also without the command API and pushes.
 var (
 	deadFile  = problem.Problem{About: "Kea's lease file", Code: problem.Fault, MissesLeases: true}
-	noStatus  = problem.Problem{About: control.AboutAPI, Code: problem.Fault}
-	pushesOff = problem.Problem{About: control.AboutPushes, Code: problem.Notice}
 	fileMoves = problem.Problem{About: "Kea's next lease file", Code: problem.Notice,
 		Text: "Kea's configuration names another place for its leases, so the lease file does not prove that a lease is missing: change leases when Kea restarts"}
 )
@@ -39,35 +36,23 @@ type Input struct {
 	follower LineReader
 	kea      *keastate.State
 	roles    input.Roles
-	links    control.LinkReader // only the goroutine of Read uses it
-	orphan   orphanState        // only the goroutine of Read uses it
-	problems problem.Set        // the problems with the command API and with Kea's configuration
-	failed   atomic.Bool        // Read has failed, and no resync has begun since
-	guessed  atomic.Bool        // Kea does not say in which folder its lease file is
+	watcher  *keastate.LinkWatcher
+	orphan   orphanState // only the goroutine of Read uses it
+	failed   atomic.Bool // Read has failed, and no resync has begun since
+	guessed  atomic.Bool // Kea does not say in which folder its lease file is
 
-	linksStamp  atomic.Pointer[fileStamp] // the stamp of Kea's configuration file just before the links were read
-	lookStamp   fileStamp                 // the stamp for which CatchUp last raised staleLinks
-	staleLinks  input.Signal
-	configWatch configWatch
-
-	mu       sync.Mutex
-	monitor  *control.Monitor // nil: Kea has no command API
-	lastPoll time.Time        // the start time of the last poll that CheckStatus handled
-	failures uint64           // Status.Failures as of the last successful poll
+	mu    sync.Mutex
+	moved time.Time // when configChanged last reported that Kea writes another file
 }
 
 var _ input.Journal = (*Input)(nil)
 
 // NewInput returns the Input for the lease file of kea, which follower reads. It starts nothing.
 func NewInput(follower LineReader, kea *keastate.State, roles input.Roles) *Input {
-	in := &Input{follower: follower, kea: kea, roles: roles, links: kea.NewLinkReader(kea.Log), staleLinks: input.NewSignal()}
-	in.problems.Declare(noStatus, control.NoLinks, pushesOff, control.NoRelayData)
-	if kea.Control != nil {
-		in.monitor = control.NewMonitor(kea.Control)
-	}
+	in := &Input{follower: follower, kea: kea, roles: roles, watcher: kea.NewLinkWatcher(roles)}
 	if roles.Lister {
 		in.Evidence = NewEvidence(kea)
-		in.links.Logger = slog.New(slog.DiscardHandler) // the Lister reads the configuration at each resync too, and logs the same
+		in.watcher.Links.Logger = slog.New(slog.DiscardHandler) // the Lister reads the configuration at each resync too, and logs the same
 	}
 	return in
 }
@@ -75,13 +60,13 @@ func NewInput(follower LineReader, kea *keastate.State, roles input.Roles) *Inpu
 // Problems implements input.Reader.
 func (in *Input) Problems() problem.List {
 	if in.failed.Load() { // only the notices about Kea's configuration are still true
-		return slices.DeleteFunc(in.problems.List(), func(p problem.Problem) bool { return p.Code == problem.Fault })
+		return slices.DeleteFunc(in.watcher.Problems.List(), func(p problem.Problem) bool { return p.Code == problem.Fault })
 	}
 	l := in.follower.Problems()
 	if in.Evidence != nil {
 		l = l.Add(deadFile.With(in.Evidence.trouble()))
 	}
-	return l.Add(in.problems.List()...)
+	return l.Add(in.watcher.Problems.List()...)
 }
 
 // NoteListed implements input.Journal.
@@ -89,17 +74,10 @@ func (in *Input) NoteListed(transaction int64) { in.Evidence.noteListed(transact
 
 // CatchUp implements input.Journal. If Kea does not report its reloads, a query also needs the links of the current configuration file.
 func (in *Input) CatchUp(ctx context.Context, queried bool) bool {
-	status, read := in.kea.LastStatus(), in.linksStamp.Load()
-	if queried && (status == nil || !status.Process) && read != nil {
-		if stamp := stampOf(in.kea.ConfigFile); stamp != *read {
-			if stamp != in.lookStamp {
-				in.lookStamp = stamp
-				in.staleLinks.Raise()
-			}
-			return false
-		}
+	if queried && !in.watcher.HasLinksOfFile() {
+		return false
 	}
-	return in.follower.Look(ctx) && !in.problems.Has(fileMoves) && (in.Evidence == nil || !in.Evidence.mayBeDead(in.guessed.Load()))
+	return in.follower.Look(ctx) && !in.watcher.Problems.Has(fileMoves) && (in.Evidence == nil || !in.Evidence.mayBeDead(in.guessed.Load()))
 }
 
 // Read implements input.Reader. The error wraps keaconfig.ErrOrphan if Kea does not write the file.
@@ -136,26 +114,11 @@ func (in *Input) Read(ctx context.Context, requests <-chan struct{}, send input.
 
 // Describe adds Kea's links and its setup to the Begin of a resync. It returns an error if they show that Kea does not write the file.
 func (in *Input) Describe(ctx context.Context, b *input.Begin, send input.Send) error {
-	if in.monitor != nil {
+	if in.kea.Control != nil {
 		in.CheckStatus(ctx, in.kea.AskStatus(ctx), send) // a resync begins in any case
 	}
-	in.linksStamp.Store(new(stampOf(in.kea.ConfigFile)))
-	links, all, err := in.links.Read(ctx)
-	in.links.Report(&in.problems)
-	b.Setup = in.links.Setup()
-	in.guessed.Store(!in.links.Database.NamesFolder())
-	var off error
-	if in.roles.Pusher && in.links.NoUpdates {
-		off = control.ErrNoUpdates
-	}
-	in.problems.Put(pushesOff.WithError(off))
-	if err == nil {
-		b.Links, b.AllLinks, b.Reserved = links, all, in.links.Reserved
-	} else if in.monitor != nil {
-		in.mu.Lock()
-		in.monitor.Away = true // so the links are read again as soon as Kea answers
-		in.mu.Unlock()
-	}
+	in.watcher.Describe(ctx, b)
+	in.guessed.Store(!in.watcher.Links.Database.NamesFolder())
 	return in.checkOrphan(ctx, send)
 }
 
@@ -171,7 +134,7 @@ func (in *Input) watchKea(ctx context.Context, requests <-chan struct{}, resync 
 		case <-ctx.Done():
 			return
 		case <-requests:
-		case <-in.staleLinks:
+		case <-in.watcher.Stale:
 		case status := <-polls:
 			serves := status.Err == nil && !status.Health.Behind()
 			if !in.CheckStatus(ctx, status, send) && (!serves || !in.checkUnreported(ctx, send)) {
@@ -184,28 +147,14 @@ func (in *Input) watchKea(ctx context.Context, requests <-chan struct{}, resync 
 
 // CheckStatus takes the result of a poll, and reports whether a resync is due.
 func (in *Input) CheckStatus(ctx context.Context, status keastate.Status, send input.Send) (resync bool) {
-	if in.monitor == nil {
-		return in.configChanged()
-	}
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if ctx.Err() != nil || status.Began.Before(in.lastPoll) { // Describe has asked meanwhile
-		return false
-	}
-	in.problems.Put(noStatus.WithError(status.Err))
-	if in.lastPoll = status.Began; status.Err != nil {
-		return false
-	}
-	wasAway := in.monitor.Away || status.Failures != in.failures
-	in.monitor.Away, in.failures = false, status.Failures
-	change := in.monitor.Compare(status.Health)
+	change, wasAway, checkFile := in.watcher.TakeStatus(ctx, status)
 	if change == control.Synced && in.roles.Lister { // the file has these leases as lines, and would prove nothing during a resync of its own
 		change, _ = "", send(ctx, input.ListNeeded{}) // it cannot fail
 	}
 	if change != "" && in.Evidence != nil {
 		in.Evidence.noteReload()
 	}
-	return change != "" || wasAway || !status.Health.Process && in.configChanged() // without Process, the status shows no reload
+	return change != "" || wasAway || checkFile && in.configChanged()
 }
 
 // checkUnreported checks for changes that Kea's status does not show: a dead lease file, and new subnets. It reports whether a resync is due.
@@ -213,17 +162,5 @@ func (in *Input) checkUnreported(ctx context.Context, send input.Send) (resync b
 	if in.Evidence != nil && in.Evidence.ListIsDue(ctx, in.guessed.Load()) {
 		_ = send(ctx, input.ListNeeded{}) // it cannot fail
 	}
-	return in.monitor != nil && in.kea.Control.ConfigChanged(ctx)
-}
-
-// fileStamp is a file's modification time and size. It changes when the file is written.
-type fileStamp struct{ modified, size int64 }
-
-// stampOf returns the stamp of a file, or the zero stamp if the file does not exist.
-func stampOf(path string) fileStamp {
-	info, err := os.Stat(path)
-	if err != nil {
-		return fileStamp{}
-	}
-	return fileStamp{info.ModTime().UnixNano(), info.Size()}
+	return in.kea.Control != nil && in.kea.Control.ConfigChanged(ctx)
 }

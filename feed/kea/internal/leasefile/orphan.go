@@ -3,7 +3,6 @@ package leasefile
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"os"
 	"time"
 
@@ -29,26 +28,21 @@ type orphanState struct {
 // checkOrphan returns an error if Kea's status or configuration shows that Kea does not write the lease file. It then also requests a list of Kea's leases,
 // so that the cluster has them while the operator looks for the right file. It requests a list at each call, or once in pushedPause if Kea sends pushes.
 func (in *Input) checkOrphan(ctx context.Context, send input.Send) error {
-	o, d, reported := &in.orphan, in.links.Database, ""
-	if in.monitor != nil {
-		in.mu.Lock()
-		reported = in.monitor.Last.Leases
-		in.mu.Unlock()
-	}
+	o, d, reported := &in.orphan, in.watcher.Links.Database, in.watcher.LastStatus().Leases
 	if reported != "" {
 		d.Known, d.Name = true, reported
 	}
 	err := d.CheckFile(in.kea.LeaseFile)
-	in.problems.Put(fileMoves.With(""))
+	in.watcher.Problems.Put(fileMoves.With(""))
 	if err == nil || in.Evidence != nil && d.MayWrite(in.kea.LeaseFile) { // then Kea's list decides
 		o.followed, o.reason = true, ""
 		return nil
 	}
 	if reported == "" && o.followed && !in.hasMovedTo(d) {
-		in.problems.Put(fileMoves)
+		in.watcher.Problems.Put(fileMoves)
 		return nil // the configuration file was changed, but Kea has not loaded it yet
 	}
-	pushes := in.roles.Pusher && !in.links.NoUpdates
+	pushes := in.roles.Pusher && !in.watcher.Links.NoUpdates
 	if !in.roles.Lister || pushes && err.Error() == o.reason && time.Since(o.listed) < pushedPause {
 		return err
 	}
@@ -59,33 +53,24 @@ func (in *Input) checkOrphan(ctx context.Context, send input.Send) error {
 	return cmp.Or(send(ctx, request), err)
 }
 
-// configWatch is what configChanged remembers.
-type configWatch struct {
-	hash  [sha256.Size]byte // the hash of Kea's configuration file with its includes, or of the error from reading it
-	moved time.Time         // when configChanged last reported that Kea writes another file
-}
-
 // configChanged reports whether Kea's configuration file has changed since the last call, or shows that Kea has begun to write another lease file.
 // It is for a Kea that does not report when it reloads its configuration.
 func (in *Input) configChanged() bool {
-	w, before := &in.configWatch, in.configWatch.hash
-	text, err := keaconfig.OpenConfig(in.kea.ConfigFile)
-	if err != nil {
-		w.hash = sha256.Sum256([]byte(err.Error()))
-		return w.hash != before
+	text, changed := in.watcher.ReadFile()
+	if changed || text == nil {
+		return changed
 	}
-	if w.hash = sha256.Sum256(text.Text); w.hash != before {
-		return true
-	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
 	text.Want = in.kea.Family.Get()
 	if d := keaconfig.ReadDatabase(text); d.CheckFile(in.kea.LeaseFile) == nil || !in.hasMovedTo(d) {
-		w.moved = time.Time{}
+		in.moved = time.Time{}
 		return false
 	}
-	if time.Since(w.moved) < AbandonedAfter { // Kea's status may contradict the file, so do not repeat this at each call
+	if time.Since(in.moved) < AbandonedAfter { // Kea's status may contradict the file, so do not repeat this at each call
 		return false
 	}
-	w.moved = time.Now()
+	in.moved = time.Now()
 	return true
 }
 

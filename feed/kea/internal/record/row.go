@@ -78,6 +78,7 @@ type Parser struct {
 	Width   int // columns of the newest line
 	Row     Row
 	context UserContext
+	plain   bool // texts have no escapes, as in a database
 }
 
 // field returns a column of the newest line, or nil if the line does not have it.
@@ -106,6 +107,11 @@ func (p *Parser) Parse(line []byte) error {
 	if err := p.split(line); err != nil {
 		return err
 	}
+	return p.parseFields()
+}
+
+// parseFields parses p.fields into p.Row.
+func (p *Parser) parseFields() error {
 	p.Row = Row{DUID: p.Row.DUID[:0], ClientID: p.Row.ClientID[:0], Hostname: p.Row.Hostname[:0]}
 	r := &p.Row
 	numbers := [...]struct {
@@ -150,9 +156,24 @@ func (p *Parser) Parse(line []byte) error {
 
 // parse4 reads the rest of a line of the DHCPv4 server.
 func (p *Parser) parse4() error {
-	p.Row.Hostname = scan.AppendUnescaped(p.Row.Hostname, p.field(colHostname))
+	p.parseHostname()
 	return p.Row.finish4(fields4{p.field(ColAddress), p.field(colDUID), p.field(colClientID), "address", "hwaddr", "client_id", "user_context"},
-		func() (*UserContext, error) { return &p.context, p.context.Parse(p.field(colContext)) })
+		func() (*UserContext, error) { return &p.context, p.parseContext() })
+}
+
+func (p *Parser) parseHostname() {
+	if p.plain {
+		p.Row.Hostname = append(p.Row.Hostname, p.field(colHostname)...)
+	} else {
+		p.Row.Hostname = scan.AppendUnescaped(p.Row.Hostname, p.field(colHostname))
+	}
+}
+
+func (p *Parser) parseContext() error {
+	if text := p.field(colContext); p.plain && len(text) > 0 {
+		return p.context.read(text)
+	}
+	return p.context.Parse(p.field(colContext))
 }
 
 // Use has the parser read the lines of a file with these columns. The error, which wraps ErrHeader, says that the source is of Kea's other server.
@@ -204,8 +225,8 @@ func (p *Parser) parseClient() error {
 	if at := r.Transaction(); at < 0 || at > math.MaxUint32 {
 		return scan.NewFieldError("expire", fmt.Errorf("%w: the last transaction would be %d seconds after 1970", scan.ErrNumber, at), p.field(colExpire))
 	}
-	r.Hostname = scan.AppendUnescaped(r.Hostname, p.field(colHostname))
-	if err := p.context.Parse(p.field(colContext)); err != nil {
+	p.parseHostname()
+	if err := p.parseContext(); err != nil {
 		return &scan.FieldError{Field: "user_context", Err: err}
 	}
 	r.Relays, r.RelaysFail = p.context.Relays, p.context.Problem

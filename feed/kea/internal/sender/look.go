@@ -1,6 +1,7 @@
 package sender
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -210,6 +211,7 @@ func (p *progress) noteBegin(from merge.Role, b *input.Begin) {
 	if b.Setup.Known {
 		p.setup = b.Setup
 	}
+	p.setup.Database = cmp.Or(b.Database, p.setup.Database)
 	if from == merge.Journal {
 		p.journalBegan = time.Now()
 	} else {

@@ -1,6 +1,7 @@
 package sender
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -150,7 +151,7 @@ func (r *Run) handleGap(ctx context.Context, gap input.Gap) error {
 	if r.Roles.Lister {
 		r.Kea.Log.Warn("the lease file may be incomplete; reading the leases from Kea's command API", "reason", gap.Reason)
 		r.requestResync(merge.Lister)
-	} else {
+	} else if r.Kea.LeaseFile != "" { // the reader of a database has logged each row
 		r.Kea.Log.Warn("the lease file may be incomplete, and the source has no command API of Kea; leases may be missing until clients renew them", "reason", gap.Reason)
 	}
 	if !gap.Rewritten {
@@ -175,7 +176,7 @@ func (r *Run) sendChanges(ctx context.Context, changes input.Changes, now time.T
 		if row.State == record.StateReclaimed {
 			continue // when Kea forgets an expired lease, it writes a line with the lifetime 0, as if it had been released
 		}
-		if err := r.convert.send(ctx, row, now); err != nil {
+		if err := r.convert.send(ctx, row, cmp.Or(changes.Ended, now)); err != nil {
 			return err
 		}
 	}

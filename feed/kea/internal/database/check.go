@@ -1,0 +1,48 @@
+package database
+
+import (
+	"context"
+	"errors"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
+)
+
+// Check does what a session does up to the first event of the log, and sends nothing. The error has a sqllog.SetupError if the server lacks a setting
+// or a right.
+func (in *Input) Check(ctx context.Context) error {
+	family, err := in.learnFamily(ctx)
+	if err != nil {
+		return err
+	}
+	s := &session{Input: in}
+	if s.login, err = in.config.readLogin(in.kea.Log); err != nil {
+		return err
+	}
+	if _, _, err := in.describeKea(ctx, s.login); err != nil {
+		return err
+	}
+	if s.conn, err = connect(ctx, s.login, family); err != nil {
+		return err
+	}
+	defer s.conn.Close()
+	snapshot, err := s.openSnapshot(ctx)
+	if err != nil {
+		return err
+	}
+	defer snapshot.Close()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if err := snapshot.Follow(ctx, firstEvent{cancel}); !errors.Is(context.Cause(ctx), errLogBegins) {
+		return err
+	}
+	return nil
+}
+
+var errLogBegins = errors.New("the server sends its log")
+
+// firstEvent is a sqllog.Handler that stops the log as soon as it begins.
+type firstEvent struct{ stop context.CancelCauseFunc }
+
+func (firstEvent) Change(*sqllog.Change) error { return nil }
+func (firstEvent) Commit() error               { return nil }
+func (f firstEvent) Reach(sqllog.Position)     { f.stop(errLogBegins) }

@@ -1,0 +1,87 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog/mysql"
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog/postgres"
+	"github.com/leasehold/leasehold/internal/keyfile"
+)
+
+// Config says where Kea's SQL database is, and how the agent logs in. The files are read for each new session, so they may be replaced.
+type Config struct {
+	// URL is postgres://USER@HOST[:PORT]/DATABASE, or the same with mysql://, which is also for MariaDB. Of several hosts, separated by commas, the
+	// agent takes the first that takes writes. The URL may have the password, which no error or log repeats.
+	URL          string
+	PasswordFile string
+	Publication  string // of PostgreSQL; empty: leasehold
+
+	// If one of these is set, the connection uses TLS, and checks the server's certificate.
+	CA               string // PEM file with the trusted authorities; empty: those of the system
+	Certificate, Key string // PEM files, if the server asks for a certificate
+	ServerName       string // the name in the server's certificate; empty: the host in the URL
+}
+
+// HasPassword reports whether the URL has a password.
+func (c Config) HasPassword() bool {
+	l, _ := sqllog.ParseURL(c.URL) // Validate reports the error
+	return l.Password != ""
+}
+
+// Validate returns an error if the URL is invalid, or does not fit the other fields. It connects to nothing.
+func (c Config) Validate() error {
+	l, err := sqllog.ParseURL(c.URL)
+	switch {
+	case err != nil:
+		return err
+	case l.Password != "" && c.PasswordFile != "":
+		return errors.New("there is a password in the URL, and also a password file: remove one")
+	case l.Kind == sqllog.PostgreSQL:
+		return postgres.CheckLogin(l)
+	case c.Publication != "":
+		return errors.New("only PostgreSQL has a publication: remove it")
+	}
+	return mysql.CheckLogin(l)
+}
+
+// readLogin returns the login, with the password of the file.
+func (c Config) readLogin(log *slog.Logger) (sqllog.Login, error) {
+	l, err := sqllog.ParseURL(c.URL)
+	if err == nil && c.PasswordFile != "" {
+		l.Password, err = keyfile.ReadPassword(c.PasswordFile)
+	}
+	if l.Publication = cmp.Or(c.Publication, "leasehold"); c.CA+c.Certificate+c.ServerName != "" {
+		l.TLS = (&control.TLSFiles{Config: control.ControlConfig{CA: c.CA, Certificate: c.Certificate, Key: c.Key, ServerName: c.ServerName, Logger: log}}).Load
+	}
+	return l, err
+}
+
+// connect opens the database for the lease table of a family.
+func connect(ctx context.Context, l sqllog.Login, family scan.Family) (sqllog.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, sqllog.Patience)
+	defer cancel()
+	open, table := mysql.Open, sqllog.Table{Name: nameTable(family), Columns: record.NewTableParser(family).Names}
+	if l.Kind == sqllog.PostgreSQL {
+		open = postgres.Open
+	}
+	conn, err := open(ctx, l, table)
+	if err != nil {
+		return nil, fmt.Errorf("connect: %w", err)
+	}
+	return conn, nil
+}
+
+func nameTable(family scan.Family) string {
+	if family == scan.IPv4 {
+		return "lease4"
+	}
+	return "lease6"
+}

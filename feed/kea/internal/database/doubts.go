@@ -1,0 +1,193 @@
+package database
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/internal/problem"
+	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
+)
+
+// The problems of a database whose log is read.
+var (
+	wrongTimes  = problem.Problem{About: "the times in Kea's database", Code: problem.Fault, MissesLeases: true}
+	wrongServer = problem.Problem{About: "the server of Kea's database", Code: problem.Fault, MissesLeases: true}
+	brokenLog   = problem.Problem{About: "the log of Kea's database", Code: problem.Fault}
+	failedOver  = problem.Problem{About: "the last failover of Kea's database", Code: problem.Notice}
+)
+
+// The texts of wrongServer.
+const (
+	keaWritesElsewhere = "Kea has given leases that are not in this database, so nothing is proven: let the URL name the server that Kea writes to"
+	serverIsReplica    = "the database server is a replica, and the newest lease was not written there, so nothing is proven: " +
+		"let the URL name the server that all Keas write to"
+)
+
+// How long an event is shown.
+const (
+	brokenLogFor  = time.Minute
+	failedOverFor = time.Hour
+)
+
+// written describes a transaction that has written leases.
+type written struct {
+	rows    int     // how many rows it has changed
+	lease   witness // the last of its leases
+	byHand  bool    // Kea cannot have written that lease
+	foreign bool    // see sqllog.Change
+}
+
+// doubts has the reasons why a log that is read to its end may still prove nothing, and the events that the operator should know. It is safe for
+// concurrent use.
+type doubts struct {
+	mu   sync.Mutex
+	zone zone
+
+	elsewhere string    // the text of wrongServer
+	quiet     time.Time // when the server last committed a lease itself, or Kea was asked
+	asking    bool      // no lease was committed since Kea was asked
+	granted   int64     // how many leases Kea had given when it was last asked
+	counted   bool      // whether granted is known, and no lease was committed since
+
+	broken, failover event
+}
+
+// event is a problem that is shown for some time.
+type event struct {
+	text  string
+	until time.Time
+}
+
+func (e event) textAt(now time.Time) string {
+	if now.After(e.until) {
+		return ""
+	}
+	return e.text
+}
+
+// any reports whether a look proves nothing.
+func (d *doubts) any(now time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.elsewhere != "" || d.zone.explain(now, 0) != ""
+}
+
+// aboutTimes reports whether leases may only seem to have expired.
+func (d *doubts) aboutTimes(now time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.zone.explain(now, 0) != ""
+}
+
+func (d *doubts) listProblems(now time.Time) (l problem.List) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return l.Add(wrongTimes.With(d.zone.explain(now, keastate.IdlePoll)), wrongServer.With(d.elsewhere), brokenLog.With(d.broken.textAt(now)),
+		failedOver.With(d.failover.textAt(now)))
+}
+
+// noteServer takes the server of a new session, and that of the last.
+func (d *doubts) noteServer(s, old sqllog.Server) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.asking, d.counted = false, false // the snapshot may have leases that the log did not show
+	switch {
+	case s.Replica && !s.Cluster:
+		d.elsewhere = serverIsReplica
+	case s.History != old.History || old.Replica:
+		d.elsewhere = ""
+	}
+}
+
+func (d *doubts) noteList(t listedTimes, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.zone.noteList(t, now)
+}
+
+// noteWritten takes a transaction that has written a lease. If that came from another server, a Kea writes there, and this server is behind it.
+func (d *doubts) noteWritten(w written, committed time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.zone.noteWritten(w, committed); w.foreign {
+		d.elsewhere = serverIsReplica
+	} else {
+		d.elsewhere, d.asking, d.counted, d.quiet = "", false, false, time.Now()
+	}
+}
+
+// noteReclaimed takes the expiry of a lease that Kea has just reclaimed, in seconds since 1970.
+func (d *doubts) noteReclaimed(expiry int64, committed time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.zone.confirmed = d.zone.confirmed || abs(expiry-committed.Unix()) < zoneStep/2
+}
+
+// wantsGranted reports whether a look should ask Kea how many leases it has given. That is needed only while the log has none, and Kea logs each
+// command.
+func (d *doubts) wantsGranted(now time.Time, queried bool) bool {
+	const soon = 500 * time.Millisecond // Kea counts a lease just after its commit
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	pause := keastate.IdlePoll
+	if queried || !d.asking {
+		pause = soon
+	}
+	if now.Sub(d.quiet) < pause {
+		return false
+	}
+	d.quiet, d.asking = now, true
+	return true
+}
+
+// noteGranted takes how many leases Kea had given before the look that has just succeeded. If that has grown, but the log has no lease, Kea writes
+// to another server, as after a failover that has left the old one running.
+func (d *doubts) noteGranted(n int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.asking { // a lease has come meanwhile, which Kea may not have counted yet
+		return
+	}
+	if d.counted && n > d.granted && d.elsewhere == "" {
+		d.elsewhere = keaWritesElsewhere
+	}
+	d.granted, d.counted = n, true
+}
+
+// wantsWitness returns the lease that Kea should be asked for now, because the times are in doubt.
+func (d *doubts) wantsWitness(now time.Time) (w witness, due bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	z := &d.zone
+	wanted := z.explain(now, 0) != "" || !z.confirmed && z.asked.IsZero()
+	if !wanted || !z.newest.address.IsValid() || now.Sub(z.asked) < keastate.IdlePoll {
+		return w, false
+	}
+	z.asked = now
+	return z.newest, true
+}
+
+func (d *doubts) noteWitness(offset int64, kind string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.zone.noteWitness(offset, kind)
+}
+
+// noteRecurring shows a reason for a new snapshot also while that snapshot works.
+func (d *doubts) noteRecurring(reason string, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.broken = event{"the agent had to read Kea's database anew, because " + reason, now.Add(brokenLogFor)}
+}
+
+func (d *doubts) noteFailover(what string, lost bool, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	result := "The agent has read all leases of the old server"
+	if lost {
+		result = "Clients may use leases of its last moments that nobody has"
+	}
+	d.failover = event{fmt.Sprintf("Kea's database %s at %s. %s", what, now.UTC().Format(time.RFC3339), result), now.Add(failedOverFor)}
+}

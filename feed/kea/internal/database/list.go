@@ -1,0 +1,80 @@
+package database
+
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
+)
+
+// listBatch collects rows of a snapshot. They are parsed without a lock, while the log goes on.
+type listBatch struct {
+	parser     *record.TableParser
+	rows       []record.Row
+	unreadable []unreadableRow
+}
+
+func newListBatch(family scan.Family) *listBatch {
+	return &listBatch{parser: record.NewTableParser(family)}
+}
+
+// add adds a row, and returns the size of the batch.
+func (b *listBatch) add(values sqllog.Values) int {
+	if b.rows == nil {
+		b.rows = make([]record.Row, 0, batchRows)
+	}
+	if r, err := b.parser.Parse(values); err == nil {
+		b.rows = append(b.rows, r.Clone())
+	} else {
+		b.unreadable = append(b.unreadable, newUnreadableRow(b.parser, values, err))
+	}
+	return len(b.rows) + len(b.unreadable)
+}
+
+// listed is what the list of a snapshot has found.
+type listed struct {
+	oldest     int64  // the oldest transaction, in seconds since 1970; 0 if there is no row
+	unreadable uint64 // a hash of the unreadable rows, in any order; 0 if there is none
+	times      listedTimes
+}
+
+func (t *table) beginList() { t.changed, t.listed = map[[16]byte]bool{}, listed{} }
+
+func (t *table) endList() listed {
+	t.changed = nil
+	return t.listed
+}
+
+// applyList empties a batch of a snapshot that was taken at the time asked, and returns the rows to send.
+func (t *table) applyList(b *listBatch, asked time.Time) []record.Row {
+	out := b.rows[:0]
+	for i := range b.rows {
+		r := &b.rows[i]
+		if at := r.Transaction(); at > 0 && (t.listed.oldest == 0 || at < t.listed.oldest) {
+			t.listed.oldest = at
+		}
+		deleted, changed := t.changed[r.Prefix.Addr().As16()]
+		switch {
+		case changed && !deleted:
+			continue
+		case deleted && r.Leased() && !leaseOf(r).runsAt(asked):
+			continue
+		case deleted && r.Leased():
+			r = leaseOf(r).end(r.Prefix.Addr())
+		case r.Leased():
+			t.listed.times.add(r)
+		}
+		if t.applyRow(r, asked) {
+			out = append(out, *r)
+		}
+	}
+	for _, u := range b.unreadable {
+		if _, changed := t.changed[u.address.As16()]; !changed {
+			t.applyUnreadable(u)
+		}
+	}
+	b.rows, b.unreadable = nil, nil
+	record.NewestFirst(out)
+	return out
+}

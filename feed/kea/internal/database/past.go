@@ -1,0 +1,76 @@
+package database
+
+import (
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
+)
+
+// Past is what one session leaves to the next in the same process. The zero value is ready. Only doubts is safe for concurrent use.
+type Past struct {
+	doubts doubts
+
+	family   scan.Family
+	server   sqllog.Server   // of the last session
+	position sqllog.Position // up to which its log was read
+	stopped  bool            // that was the whole log: see sqllog.ErrStopped
+	lost     bool            // input.Begin.Lost, until a resync has ended
+
+	salt       uint64 // a new random number after each sqllog.DoubtError
+	unreadable uint64 // table.unreadable of the last resync
+	held       heldEnds
+}
+
+// useFamily forgets the leases of the other family.
+func (p *Past) useFamily(family scan.Family) {
+	if p.family != family {
+		p.family, p.held = family, heldEnds{}
+	}
+}
+
+// meetServer compares the server of a new session with that of the last, and notes a failover. from is the position of the first snapshot.
+//
+// The old server may have given leases in its last moments that neither the agent nor the new server has got. Only a server that has stopped
+// in good order proves the opposite. The leases that only the agent has got stay in the cluster in any case, because the memory changes.
+func (p *Past) meetServer(s sqllog.Server, from sqllog.Position, log *slog.Logger) {
+	var event string
+	switch old := p.server; {
+	case old.History == "":
+	case old.History != s.History:
+		event = fmt.Sprintf("had a failover (from %s to %s)", old.Address, s.Address)
+		if old.Address == s.Address {
+			event = fmt.Sprintf("had a failover (%s is another server now)", s.Address)
+		}
+		p.lost = p.lost || !p.stopped
+	case !s.Cluster && from < p.position:
+		event, p.lost = "went back to an older state, as after a restore", true
+		p.salt++
+	}
+	if event != "" {
+		log.Warn("Kea's database "+event+"; the cluster keeps the leases that it now lacks", "all_leases_were_read", !p.lost)
+		p.doubts.noteFailover(event, p.lost, time.Now())
+	}
+	p.doubts.noteServer(s, p.server)
+	p.server, p.position, p.stopped = s, from, false
+}
+
+// describe completes the Begin of a resync from the server s, whose database has this name.
+//
+// The memory has no random part unless a doubt has come up. So a lease that is deleted while no agent runs ends at the next start. It changes with
+// the unreadable rows, because their leases are missing in the resync, and must not end for that.
+func (p *Past) describe(b *input.Begin, s sqllog.Server, name string) {
+	b.Memory = hash(s.History, s.Process, s.Data, name, p.family, p.salt, p.unreadable)
+	if b.Database = hash(s.History, s.Process, name); s.Cluster {
+		b.Database = hash(s.History, name)
+	}
+	b.Since, b.Lost = time.Now(), p.lost
+}
+
+// hash returns a number that is never 0.
+func hash(parts ...any) uint64 { return max(1, xxhash.Sum64(fmt.Appendf(nil, "%#v", parts))) }

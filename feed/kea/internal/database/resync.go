@@ -1,0 +1,190 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/internal/retry"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
+)
+
+// snapshotPause is the time after a snapshot has failed, while the log goes on, until the next attempt.
+const snapshotPause = 30 * time.Second
+
+// A resync lists a snapshot while the log goes on. So no change waits for it, and the server need not keep its log meanwhile. A row that the log
+// has changed since the Begin is left out of the list. For all other rows, the snapshot and the log agree.
+
+// beginFirstResync takes the snapshot at which the log begins, and sends the Begin.
+func (s *session) beginFirstResync(ctx context.Context) (sqllog.Snapshot, error) {
+	b, loads, err := s.describeKea(ctx, s.login)
+	if err != nil {
+		return nil, err
+	}
+	snapshot, err := s.openSnapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	server, err := s.describeServer(ctx) // after the snapshot, so that it shows a TRUNCATE that came before
+	if err == nil {
+		s.past.meetServer(server, snapshot.Position(), s.kea.Log)
+		s.position.Store(uint64(snapshot.Position()))
+		err = s.sendBegin(ctx, b, loads, server)
+	}
+	if err != nil {
+		snapshot.Close()
+		return nil, err
+	}
+	s.problems.Put(unreadable.With(""))
+	s.kea.Log.Info("reading Kea's database", "server", server.Address, "database", s.login.Database, "table", nameTable(s.past.family))
+	return snapshot, nil
+}
+
+func (s *session) openSnapshot(ctx context.Context) (sqllog.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	return s.conn.OpenSnapshot(ctx)
+}
+
+func (s *session) describeServer(ctx context.Context) (sqllog.Server, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	return s.conn.Describe(ctx)
+}
+
+func (s *session) sendBegin(ctx context.Context, b *input.Begin, loads uint64, server sqllog.Server) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.past.describe(b, server, s.login.Database)
+	s.table.beginList()
+	if err := s.pass(ctx, b); err != nil {
+		return err
+	}
+	s.loads.Store(loads)
+	return nil
+}
+
+// makeResyncs completes the first resync, and then makes another one for each request.
+func (s *session) makeResyncs(ctx context.Context, first sqllog.Snapshot) error {
+	began := time.Now()
+	err := s.list(ctx, first)
+	s.firstResync = time.Since(began)
+	for err == nil {
+		if err = s.endResync(ctx); err != nil {
+			break
+		}
+		s.current.Store(s)
+		select {
+		case <-s.resync:
+			err = s.listAgain(ctx)
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
+	}
+	return err
+}
+
+// listAgain begins a resync, and lists a new snapshot. If it gets no snapshot, the log goes on, and it tries again later.
+func (s *session) listAgain(ctx context.Context) error {
+	for {
+		b, loads, err := s.describeKea(ctx, s.login)
+		if err != nil {
+			return err
+		}
+		server, err := s.describeServer(ctx)
+		if err != nil {
+			return s.explainEnd(ctx, err)
+		}
+		if err := s.sendBegin(ctx, b, loads, server); err != nil {
+			return err
+		}
+		if err := s.awaitLook(ctx); err != nil {
+			return err
+		}
+		sent := s.reached() // all that was sent before the Begin must be in the snapshot
+		snapshot, err := s.openSnapshot(ctx)
+		if err == nil && snapshot.Position() >= sent {
+			defer snapshot.Close()
+			if err := s.awaitLook(ctx); err != nil { // no older change may follow a row of the snapshot
+				return err
+			}
+			return s.list(ctx, snapshot)
+		}
+		if err == nil { // the server waits for a replica between its log and its tables
+			snapshot.Close()
+			err = errors.New("it lacks commits that are in the log")
+		}
+		if ctx.Err() == nil {
+			s.kea.Log.Warn("cannot take a snapshot of Kea's database; changes still arrive", "error", err, "wait", snapshotPause)
+		}
+		if err := retry.PauseFor(ctx, snapshotPause); err != nil {
+			return err
+		}
+	}
+}
+
+// list sends the rows of a snapshot.
+func (s *session) list(ctx context.Context, snapshot sqllog.Snapshot) error {
+	batch, asked := newListBatch(s.past.family), time.Now()
+	flush := func() error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if err := s.pass(ctx, input.Snapshot{Rows: s.table.applyList(batch, asked), Asked: asked}); err != nil {
+			return err
+		}
+		return s.passGap(ctx)
+	}
+	err := snapshot.List(ctx, func(values sqllog.Values) error {
+		if batch.add(values) < batchRows {
+			return nil
+		}
+		return flush()
+	})
+	if errors.Is(err, errClusterStalls) {
+		return err
+	} else if err != nil {
+		return s.explainEnd(ctx, fmt.Errorf("read the snapshot: %w", err))
+	}
+	return flush()
+}
+
+// endResync sends the End of a resync whose snapshot was listed, as soon as nothing speaks against it.
+func (s *session) endResync(ctx context.Context) error {
+	found, lastDue := s.endList()
+	if found.unreadable != 0 && found.unreadable != s.past.unreadable { // with the memory of this resync, the leases of those rows would end
+		s.past.unreadable = found.unreadable
+		if err := s.listAgain(ctx); err != nil {
+			return err
+		}
+		found, lastDue = s.endList()
+	}
+	s.past.unreadable = found.unreadable
+	s.past.doubts.noteList(found.times, time.Now())
+	// The last look comes after the cluster has the Begin. So the resync has each lease that another agent of this database has sent before that.
+	// It also has the held ends, whose leases would count as missing, and it shows a TRUNCATE that has emptied the snapshot.
+	if err := awaitCluster(ctx, s.send); err != nil {
+		return err
+	}
+	for wait := time.Until(lastDue); ; wait = lookEvery / 4 {
+		if err := errors.Join(retry.PauseFor(ctx, wait), s.awaitLook(ctx)); err != nil {
+			return err
+		}
+		if !s.past.doubts.aboutTimes(time.Now()) { // rows that only seem to have expired are missing in the resync
+			break
+		}
+	}
+	if err := s.pass(ctx, input.End{Oldest: found.oldest}); err != nil {
+		return err
+	}
+	s.past.lost = false
+	return nil
+}
+
+// endList returns what the list has found, and when the last of the ends is due that are held now.
+func (s *session) endList() (listed, time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.table.endList(), s.past.held.last
+}

@@ -1,0 +1,134 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/look"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
+)
+
+// clusterPatience is how long a session waits for the cluster to take a message. Meanwhile the server must keep its log, and perhaps a snapshot.
+const clusterPatience = sqllog.Patience / 2
+
+var errClusterStalls = errors.New("the cluster takes no changes, so the agent has left the database, which would have to keep its log")
+
+// session is one unbroken read of the log. It has three goroutines: one follows the log, one answers the looks, and one makes the resyncs.
+type session struct {
+	*Input
+	send  input.Send
+	login sqllog.Login
+	conn  sqllog.Conn
+
+	looks       look.Requests[bool]
+	position    atomic.Uint64 // all commits up to this sqllog.Position were sent
+	moved       input.Signal  // raised when position grows
+	firstResync time.Duration // how long it took; 0 until it has begun
+
+	mu    sync.Mutex // also held while the table's rows are sent, which keeps them in order
+	table *table
+}
+
+// run reads the database until ctx ends, or until the log cannot be trusted.
+func (s *session) run(ctx context.Context) (err error) {
+	family, err := s.learnFamily(ctx)
+	if err != nil {
+		return err
+	}
+	s.past.useFamily(family)
+	s.table = newTable(family, s.past, s.report)
+	if s.login, err = s.config.readLogin(s.kea.Log); err != nil {
+		return err
+	}
+	if s.conn, err = connect(ctx, s.login, family); err != nil {
+		return err
+	}
+	defer s.conn.Close()
+	s.resync.Clear()
+	snapshot, err := s.beginFirstResync(ctx)
+	if err != nil {
+		return err
+	}
+	defer snapshot.Close()
+
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return snapshot.Follow(ctx, &follower{s, ctx}) })
+	group.Go(func() error { return s.answerLooks(ctx) })
+	group.Go(func() error { return s.makeResyncs(ctx, snapshot) })
+	err = group.Wait()
+	s.current.Store(nil)
+	s.past.position, s.past.stopped = s.reached(), errors.Is(err, sqllog.ErrStopped)
+	if errors.As(err, new(*sqllog.DoubtError)) {
+		s.past.salt = feed.NewMemory()
+	}
+	return fmt.Errorf("%s: %w", s.past.server.Address, err)
+}
+
+func (s *session) reached() sqllog.Position { return sqllog.Position(s.position.Load()) }
+
+// pass passes a message to the sender.
+func (s *session) pass(ctx context.Context, m input.Message) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, clusterPatience, errClusterStalls)
+	defer cancel()
+	return s.send(ctx, m)
+}
+
+// passChanges passes on what the table has collected from the log. The caller holds mu.
+func (s *session) passChanges(ctx context.Context) error {
+	if rows := s.table.takeRows(); len(rows) > 0 {
+		if err := s.pass(ctx, input.Changes{Rows: rows}); err != nil {
+			return err
+		}
+	}
+	return s.passGap(ctx)
+}
+
+// passGap reports the unreadable rows that the table has collected. The caller holds mu.
+func (s *session) passGap(ctx context.Context) error {
+	gap := s.table.gap
+	if s.table.gap = (input.Gap{}); len(gap.Unread) == 0 {
+		return nil
+	}
+	return s.pass(ctx, gap)
+}
+
+// follower is the sqllog.Handler of a session.
+type follower struct {
+	*session
+	ctx context.Context
+}
+
+func (f *follower) Change(c *sqllog.Change) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := f.table.applyChange(c); err != nil || len(f.table.rows) < batchRows && len(f.table.gap.Unread) == 0 {
+		return err
+	}
+	return f.passChanges(f.ctx)
+}
+
+func (f *follower) Commit() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for f.table.commitSome() {
+		if err := f.passChanges(f.ctx); err != nil {
+			return err
+		}
+	}
+	return f.passChanges(f.ctx)
+}
+
+func (f *follower) Reach(p sqllog.Position) {
+	if p > f.reached() {
+		f.position.Store(uint64(p))
+		f.moved.Raise()
+	}
+}

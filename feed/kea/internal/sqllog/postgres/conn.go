@@ -1,0 +1,158 @@
+// Package postgres is the driver of package sqllog for PostgreSQL 12 and newer. It reads the log by logical replication, through a temporary
+// slot, which the server drops when the connection ends.
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
+)
+
+// Conn implements sqllog.Conn.
+type Conn struct {
+	login   sqllog.Login
+	table   sqllog.Table
+	config  *pgconn.Config
+	address string        // of the server that answered first; all later connections go there
+	first   state         // as it was when the connection was opened
+	checked atomic.Uint64 // up to this position, the agent was no synchronous standby
+
+	mu   sync.Mutex
+	conn *pgconn.PgConn
+}
+
+// CheckLogin returns an error if the hosts or the options of a login are invalid. It connects to nothing.
+func CheckLogin(l sqllog.Login) error {
+	_, err := parseLogin(l)
+	return err
+}
+
+func parseLogin(l sqllog.Login) (*pgconn.Config, error) {
+	text := fmt.Sprintf("postgres://%s@%s/%s?%s", url.User(l.User), l.Hosts, url.PathEscape(l.Database), encodeOptions(l.Options))
+	config, err := pgconn.ParseConfig(text)
+	if err != nil {
+		return nil, err
+	}
+	config.Password, config.ConnectTimeout = cmp.Or(l.Password, config.Password), cmp.Or(config.ConnectTimeout, sqllog.ConnectTimeout)
+	config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
+	patience := strconv.FormatInt(sqllog.Patience.Milliseconds(), 10)
+	maps.Copy(config.RuntimeParams, map[string]string{
+		"application_name": cmp.Or(config.RuntimeParams["application_name"], "leasehold"),
+		"TimeZone":         "UTC", "DateStyle": "ISO", "bytea_output": "hex",
+		"default_transaction_read_only": "on",
+		"row_security":                  "off",   // an error instead of a snapshot that lacks rows
+		"synchronous_commit":            "local", // see FindEnd
+		"statement_timeout":             "0",
+		"wal_sender_timeout":            patience, "idle_in_transaction_session_timeout": patience, "tcp_user_timeout": patience,
+	})
+	return config, nil
+}
+
+// encodeOptions is like url.Values.Encode, but writes a space as PostgreSQL reads it.
+func encodeOptions(options url.Values) string {
+	return strings.ReplaceAll(options.Encode(), "+", "%20")
+}
+
+// useTLS makes each host of config need a checked certificate, whatever the option sslmode says.
+func useTLS(config *pgconn.Config, l sqllog.Login) (err error) {
+	hosts := slices.CompactFunc(append([]*pgconn.FallbackConfig{{Host: config.Host, Port: config.Port}}, config.Fallbacks...),
+		func(a, b *pgconn.FallbackConfig) bool { return a.Host == b.Host && a.Port == b.Port })
+	for _, h := range hosts {
+		if h.TLSConfig, err = l.TLS(h.Host); err != nil {
+			return err
+		}
+	}
+	config.TLSConfig, config.Fallbacks = hosts[0].TLSConfig, hosts[1:]
+	return nil
+}
+
+// Open connects to the first of the hosts that is no standby. The error is a sqllog.SetupError if the server lacks a setting or a right.
+func Open(ctx context.Context, l sqllog.Login, table sqllog.Table) (sqllog.Conn, error) {
+	config, err := parseLogin(l)
+	if err == nil && l.TLS != nil {
+		err = useTLS(config, l)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c := &Conn{login: l, table: table, config: config}
+	if c.conn, err = pgconn.ConnectConfig(ctx, config); err != nil {
+		return nil, c.explainRefusal(err)
+	}
+	c.address = c.conn.Conn().RemoteAddr().String()
+	if _, err = c.conn.Prepare(ctx, stateName, stateQuery, nil); err == nil {
+		c.first, err = c.readState(ctx)
+	}
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// explainRefusal adds the whole setup to the error of a login that was refused.
+func (c *Conn) explainRefusal(err error) error {
+	const invalidAuthorization = "28" // the class of the error code
+	refusal, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok || !strings.HasPrefix(refusal.Code, invalidAuthorization) {
+		return err
+	}
+	var needs sqllog.SetupError
+	needs.AddIf(true, "PostgreSQL refuses the login: "+refusal.Message,
+		"check the password, and that pg_hba.conf admits this machine; to set up a new database, run in "+c.login.Database+":",
+		"CREATE ROLE "+quoteName(c.login.User)+" LOGIN REPLICATION PASSWORD '...';", c.grantSelect(), c.createPublication(), setWALLevel, restart)
+	return needs
+}
+
+// connectAgain opens another connection to the same server process.
+func (c *Conn) connectAgain(ctx context.Context, replication bool) (*pgconn.PgConn, error) {
+	config := c.config.Copy()
+	if replication {
+		config.RuntimeParams["replication"] = "database"
+	}
+	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if network != "unix" && address != c.address { // the other hosts may be down, and each would cost a timeout
+			return nil, errors.New("not the server in use")
+		}
+		return c.config.DialFunc(ctx, network, address)
+	}
+	config.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+		results, err := conn.Exec(ctx, "SELECT pg_postmaster_start_time()").ReadAll()
+		if err == nil && string(results[0].Rows[0][0]) != c.first.Started {
+			return errors.New("this address now leads to another server; let the URL name the primary itself, and no load balancer")
+		}
+		return err
+	}
+	return pgconn.ConnectConfig(ctx, config)
+}
+
+// Close implements sqllog.Conn.
+func (c *Conn) Close() { closeConn(c.conn) }
+
+// closeConn closes a connection. If a command was interrupted, pgconn first asks the server to cancel it.
+func closeConn(conn *pgconn.PgConn) {
+	if conn == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // the server may be cut off
+	defer cancel()
+	_ = conn.Close(ctx) // the socket is closed in any case
+	select {
+	case <-conn.CleanupDone():
+	case <-ctx.Done():
+	}
+}
