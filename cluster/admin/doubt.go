@@ -171,16 +171,20 @@ func reports(p *adminv1.Source, agent string) bool {
 	})
 }
 
-// proofLimit returns what the way in which an IPv4 source is fed cannot prove, or "".
+// proofLimit returns what the way in which a source is fed cannot prove, or "".
 func proofLimit(status *proof.Status, p *adminv1.Source) string {
 	for _, a := range status.Agents {
 		switch {
-		case !p.Ipv4 || !reports(p, a.Agent):
+		case !reports(p, a.Agent):
+		case a.Polls && a.Database != 0:
+			return fmt.Sprintf("agent %s gets the leases of an SQL database by asking Kea for all of them. With --database (the key database) it would see each "+
+				"change at once, put no load on Kea, tell a deleted lease from a lost one, notice a failover, and let the history record the leases", a.Agent)
+		case !p.Ipv4:
 		case a.Partner == proof.Assumed:
 			return fmt.Sprintf("agent %s does not look at its server when a query comes, so a new lease may be called free for a moment: upgrade it", a.Agent)
 		case a.Polls:
 			return fmt.Sprintf("agent %s finds all new leases only by listing them, so bulk queries and queries by remote-id may get no complete answer: "+
-				"let it read the lease file, if there is one", a.Agent)
+				"let it read the lease file, or with --database the SQL database", a.Agent)
 		}
 	}
 	return ""

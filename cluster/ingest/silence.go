@@ -41,6 +41,18 @@ func away(r *ingestv1.Report) bool { return r.GetAway() || r.Away == nil && r.Ge
 // unpaired reports whether an agent's server is known to be in no pair. A server that is away reports no state, but stays in its pair.
 func unpaired(r *ingestv1.Report) bool { return r.GetPairState() == "" && !away(r) }
 
+// mayShareDatabase reports whether the servers of two sessions use one database, or whether a first look is still to show that. Either may be nil.
+func mayShareDatabase(a, b *localSession) bool {
+	if a == nil || b == nil || !a.looks.takes || !b.looks.takes {
+		return false
+	}
+	x, y := a.looks.proven(), b.looks.proven()
+	if x.Complete == 0 || y.Complete == 0 {
+		return x.Complete == y.Complete || x.Database != y.Database // neither has looked, or the one that has uses a database
+	}
+	return x.Database == y.Database && x.Database != 0
+}
+
 // troubles returns why the leases of an agent need an operator's attention. agents has the newest reports of all agents of its source.
 func troubles(source, instance string, agents []Report, comparisons []store.Comparison, now time.Time) (out []trouble) {
 	connected := func(instance string) *ingestv1.Report {
@@ -73,7 +85,7 @@ func troubles(source, instance string, agents []Report, comparisons []store.Comp
 		for _, other := range c.Others {
 			if theirs := connected(other.Agent); theirs != nil && (unpaired(mine) || unpaired(theirs)) {
 				out = append(out, trouble{SharedName, fmt.Sprintf("%s also feeds source %s, with %s that this server does not have: if the two servers are not a pair, "+
-					"give each its own source name", other.Agent, source, binding.FormatCount(other.Bindings, "lease", "leases"))})
+					"and do not share a database, give each its own source name", other.Agent, source, binding.FormatCount(other.Bindings, "lease", "leases"))})
 			}
 		}
 	}
@@ -98,6 +110,13 @@ func (r *reports) troubles(key reporter) []trouble {
 			agents = append(agents, x.Report)
 			paired = paired && (x.session == nil || x.session.server.servers > 1)
 		}
+	}
+	comparisons = slices.Clone(comparisons)
+	for i := range comparisons { // with one database, an agent lacks another's leases only because that one has sent them last
+		comparisons[i].Others = slices.DeleteFunc(slices.Clone(comparisons[i].Others), func(o store.Others) bool {
+			other := r.newest[reporter{key.source, o.Agent}]
+			return other != nil && mayShareDatabase(r.newest[key].session, other.session)
+		})
 	}
 	return slices.DeleteFunc(troubles(key.source, key.instance, agents, comparisons, r.now()), func(t trouble) bool { return paired && t.reason == SharedName })
 }

@@ -1,10 +1,12 @@
 package ingest
 
 import (
+	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/proof"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -41,3 +43,33 @@ func TestLostLeasesAreNoTroubleAfterTheirEnd(t *testing.T) {
 		t.Errorf("before their end: %v; after it: %v", before, after)
 	}
 }
+
+// TestKeasOfOneDatabaseAreNoStrangers: agents that start together may each have sent all leases last, so the other's resync seems to lack them.
+func TestKeasOfOneDatabaseAreNoStrangers(t *testing.T) {
+	one, other, file, unknown := proof.Record{Complete: 1, Database: 1}, proof.Record{Complete: 1, Database: 2}, proof.Record{Complete: 1}, proof.Record{}
+	for name, tc := range map[string]struct {
+		a, b   proof.Record
+		shared bool
+	}{
+		"one database":                   {one, one, false},
+		"two databases":                  {one, other, true},
+		"a database and a file":          {one, file, true},
+		"two files":                      {file, file, true},
+		"a file, and no look yet":        {file, unknown, true},
+		"a database, and no look yet":    {one, unknown, false},
+		"neither of them has looked yet": {unknown, unknown, false},
+	} {
+		r := newReports(slog.New(slog.DiscardHandler), fixedComparisons{{Agent: "a", Others: []store.Others{{Agent: "b", Bindings: 12}}}})
+		for instance, record := range map[string]proof.Record{"a": tc.a, "b": tc.b} {
+			r.newest[reporter{"kea", instance}] = &storedReport{session: &localSession{looks: looks{takes: true, newest: record}},
+				Report: Report{Connected: true, Report: &ingestv1.Report{Instance: instance, Away: new(false)}}}
+		}
+		if got := r.troubles(reporter{"kea", "a"}); (len(got) == 1 && got[0].reason == SharedName) != tc.shared || len(got) > 1 {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+type fixedComparisons []store.Comparison
+
+func (c fixedComparisons) Comparisons(string) []store.Comparison { return c }

@@ -81,9 +81,14 @@ func poolsOverlap(o *adminv1.Overview) (out []*Finding) {
 
 func sourceProvesLess(o *adminv1.Overview) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
-		if s.GetProofLimit() != "" {
-			out = append(out, &Finding{Subject: s.GetName(), Title: "The agent of " + s.GetName() + " cannot prove every answer", Evidence: s.GetProofLimit()})
+		if s.GetProofLimit() == "" {
+			continue
 		}
+		f := &Finding{Subject: s.GetName(), Title: "The agent of " + s.GetName() + " cannot prove every answer", Evidence: s.GetProofLimit()}
+		if !s.GetIpv4() {
+			f.Effect = "Relays may learn of an ended lease only after minutes. Without push, also of a new one."
+		}
+		out = append(out, f)
 	}
 	return out
 }
@@ -138,9 +143,9 @@ func sourceRules() []Rule {
 		Cure:   "Check the load and the disks of the agent's machine and of the nodes, and the network between them. Over a long distance, raise `udp.hold`.",
 	}, {
 		ID: "source-proves-less", About: Source, Severity: Note, Find: sourceProvesLess,
-		Means:  "The way in which a DHCPv4 server is fed cannot prove for every query that there is no lease.",
+		Means:  "The way in which a DHCP server is fed cannot prove at every moment that the cluster has all its leases.",
 		Effect: "With an old agent, a new lease may be called free for a moment. Otherwise some queries that find no lease get no answer.",
-		Cure:   "See What an agent can prove in docs/ipv4.md.",
+		Cure:   "For a Kea with an SQL database, see docs/kea-database.md. Otherwise see What an agent can prove in docs/ipv4.md.",
 	}, {
 		ID: SourceSilent, About: Source, Severity: Warning, Find: sourceSilent, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
 		Means:  "A source has sent no change for ten times its usual pause, or none since its agent started, and for at least findings.source_silence.",
@@ -160,7 +165,8 @@ func sourceRules() []Rule {
 		ID: SourceLostLeases, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The DHCP server of %s may have lost leases", ingest.LostLeases),
 		Means:  "A DHCP server no longer lists leases that it had, and did not report their end.",
 		Effect: "The cluster keeps them, so relays are served. But the server may give the same prefixes to other clients.",
-		Cure:   "Restore the server's lease database. If the leases have really ended, run `leasehold sources forget SOURCE --missing`.",
+		Cure: "If the server has lost its leases, restore them. If they have really ended, run `leasehold sources forget SOURCE --missing`. " +
+			"An agent that asks Kea for its leases also counts those as missing that were deleted from an SQL database; with --database it sees the difference.",
 	}, {
 		ID: SourcesDisagree, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourcesDisagree,
 		Means:  "Two sources gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone.",

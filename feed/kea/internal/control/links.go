@@ -148,7 +148,7 @@ var recordsRelays = regexp.MustCompile(`"store-extended-info"\s*:\s*true`)
 
 // ErrNoUpdates says that Kea's configuration turns off pushes. Kea's manual does so for servers that share a database.
 var ErrNoUpdates = errors.New(`Kea pushes no leases, because its HA hook has "send-lease-updates": false ` +
-	"(set it to true, or leave out push: with control the agent reads all leases every minute)")
+	"(set it to true, or leave out push: with database the agent follows a shared database, and with control it lists the leases)")
 
 var sendsNoUpdates = regexp.MustCompile(`"send-lease-updates"\s*:\s*false`)
 

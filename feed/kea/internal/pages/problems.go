@@ -19,12 +19,12 @@ var (
 	oldList = problem.Problem{About: aboutList, Code: problem.Lagging, MissesLeases: true, Text: "Kea may have given leases since its last list"}
 	// An IPv4 source without pushes cannot read Kea's statistics.
 	noGrants = problem.Problem{About: "Kea's statistics", Code: problem.Notice, MissesLeases: true,
-		Text: "Kea's statistics do not show when it gives a lease, so no address counts as free: add --leases or --push"}
+		Text: "Kea's statistics do not show when it gives a lease, so no address counts as free: add --leases, --database or --push"}
 	// Kea's configuration turns off the expected pushes. The leases are read every minute instead.
 	pushesOff = problem.Problem{About: control.AboutPushes, Code: problem.Fault, Text: control.ErrNoUpdates.Error()}
 	// Kea has given leases since the last push; pushWatch detects this.
 	noPushes = problem.Problem{About: control.AboutPushes, Code: problem.Notice, MissesLeases: true,
-		Text: "Kea gives leases, but no push has come for them, so they arrive up to a minute late: " +
+		Text: "Kea gives leases, but no push has come for them, so they arrive only with the next list: " +
 			`check that "peers" of Kea's HA hook has this agent as backup, and that Kea can reach it`}
 )
 
