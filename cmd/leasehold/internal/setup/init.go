@@ -20,7 +20,7 @@ import (
 
 // InitCommand returns the command `leasehold init`.
 func InitCommand() *cobra.Command {
-	var dir string
+	var dir, database string
 	var requested clusterfiles.Cluster
 	var nonVoters, kea, isc, relays []string
 	c := &cobra.Command{
@@ -30,7 +30,8 @@ func InitCommand() *cobra.Command {
 			"machine and install the package there. All connections use TLS, and each certificate says what its holder may do.\n\n" +
 			"A node is NAME=ADDRESS. ADDRESS is the IPv4 or IPv6 address, or the DNS name, at which all others reach it; if NAME is\n" +
 			"that DNS name, NAME is enough. Use three nodes or five. --kea and --isc-dhcp name DHCP servers in the same way; each gets\n" +
-			"an agent beside it. Two that share their leases are one source: SOURCE/NAME=ADDRESS.\n\n" +
+			"an agent beside it. Two that share their leases are one source: SOURCE/NAME=ADDRESS. If the Keas of this command keep\n" +
+			"their leases in PostgreSQL, MariaDB or MySQL, add --kea-database.\n\n" +
 			"--relays becomes the cluster's first policy; add later relays with `leasehold relays add`.\n\n" +
 			"Run it again to add nodes, DHCP servers, operators and readers, or after you renewed certificates. It then names only new\n" +
 			"machines for a whole copy; the others get certificates and keys alone. At a machine's first renewal its configuration moves\n" +
@@ -40,10 +41,14 @@ func InitCommand() *cobra.Command {
 		Example: "  leasehold init node1=2001:db8::1 node2=2001:db8::2 node3=2001:db8::3 --kea kea1=2001:db8::10 --relays 2001:db8:ffff::/48\n" +
 			"  leasehold init node4=2001:db8::4 node5=2001:db8::5\n" +
 			"  leasehold init --non-voter far1=2001:db8:f::1 --reader prometheus\n" +
+			"  leasehold init --kea sql/kea4=2001:db8::40 --kea sql/kea5=2001:db8::50 --kea-database postgres://leasehold@db.example.net/kea\n" +
 			"  leasehold init --kea pair/kea2=2001:db8::20 --kea pair/kea3=2001:db8::30 --operator alice --support helpdesk",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			requested.Operators, requested.Support, requested.Readers = splitAtCommas(requested.Operators), splitAtCommas(requested.Support), splitAtCommas(requested.Readers)
 			if err := parseMachines(&requested, splitAtCommas(args), splitAtCommas(nonVoters), splitAtCommas(kea), splitAtCommas(isc), splitAtCommas(relays)); err != nil {
+				return cli.WithUsage(cmd, err)
+			}
+			if err := requested.SetDatabase(database); err != nil {
 				return cli.WithUsage(cmd, err)
 			}
 			w, err := clusterfiles.Write(dir, &requested)
@@ -57,6 +62,7 @@ func InitCommand() *cobra.Command {
 	fl := c.Flags()
 	fl.StringArrayVar(&relays, "relays", nil, "prefix or address from which relays ask; may be repeated, or a list with commas. Other addresses get no answers")
 	fl.StringArrayVar(&kea, "kea", nil, "a DHCP server with ISC Kea, NAME=ADDRESS; may be repeated, or a list with commas")
+	fl.StringVar(&database, "kea-database", "", "the SQL database of these --kea servers, without the password: postgres://USER@HOST/DATABASE, or mysql://…")
 	fl.StringArrayVar(&isc, "isc-dhcp", nil, "a DHCP server with ISC dhcpd, NAME=ADDRESS; may be repeated, or a list with commas")
 	fl.StringArrayVar(&requested.Operators, "operator", nil, "a person who may administer the cluster; may be repeated, or a list with commas (default: one called "+clusterfiles.Operator+")")
 	fl.StringArrayVar(&requested.Support, "support", nil, "a person or a help desk that may search for clients and change nothing; may be repeated, or a list with commas")

@@ -24,6 +24,8 @@ type Server struct {
 	Address string `yaml:"address"`
 	Source  string `yaml:"source"` // the source of its leases; a pair that shares leases has one source
 	Kind    Kind   `yaml:"kind"`
+
+	Database string `yaml:"database,omitempty"` // the URL of Kea's SQL database, without the password; empty: it has a lease file
 }
 
 // Source4 is the source of the server's IPv4 leases: a source has one family.
@@ -48,7 +50,11 @@ func (n Node) String() string {
 
 // String is the DHCP server as a command line names it.
 func (s Server) String() string {
-	return fmt.Sprintf("--%s %s/%s=%s", s.Kind, s.Source, s.Name, s.Address)
+	text := fmt.Sprintf("--%s %s/%s=%s", s.Kind, s.Source, s.Name, s.Address)
+	if s.Database != "" {
+		text += " --kea-database " + s.Database
+	}
+	return text
 }
 
 var (
@@ -81,7 +87,7 @@ func ParseServer(kind Kind, s string) (Server, error) {
 	if !paired {
 		source = name
 	}
-	return Server{name, address, source, kind}, nil
+	return Server{Name: name, Address: address, Source: source, Kind: kind}, nil
 }
 
 func parseMachine(s string) (name, address string, err error) {

@@ -94,6 +94,7 @@ func (w *Written) printInstall(say printer) {
 	say(`  for m in %s; do scp -r %s/${m%%%%=*}/etc leasehold_*_amd64.deb "root@[${m#*=}]:/"; done`, words, shell.Word(w.Dir))
 	say("Then on each machine:")
 	say("  apt install --reinstall /leasehold_*_amd64.deb    # starts the node, or beside a DHCP server the agent")
+	w.printDatabase(say)
 }
 
 // printRenewal explains how installed machines get new certificates and keys.
