@@ -65,7 +65,7 @@ func TestFeederRefused(t *testing.T) {
 		"two kinds":              {oneSource + "  kea: {leases: /l}\n  isc_dhcp: {leases: /m}\n", "has 2 of kea"},
 		"no name":                {"sources: [{kea: {leases: /l}}]\n", "sources[0].name: 0 octets"},
 		"name twice":             {"sources: [{name: a, kea: {leases: /l}}, {name: a, kea: {leases: /m}}]\n", "sources[1].name: \"a\" is there twice"},
-		"kea of nothing":         {oneSource + "  kea: {config: /c}\n", "needs at least one of leases, control.url and push.listen"},
+		"kea of nothing":         {oneSource + "  kea: {config: /c}\n", "needs at least one of leases, database.url, control.url and push.listen"},
 		"unknown key":            {oneSource + "  kea: {lease: /c}\n", "key \"lease\" is not known"},
 		"control's scheme":       {oneSource + "  kea: {control: {url: \"ftp://x\"}}\n", "want unix:/path"},
 		"control without path":   {oneSource + "  kea: {control: {url: \"unix:\"}}\n", "want unix:/path"},
@@ -114,6 +114,27 @@ func TestFeederRefused(t *testing.T) {
 	}
 }
 
+func TestRefusedDatabaseKeepsItsPassword(t *testing.T) {
+	for kea, want := range map[string]string{
+		`{database: {url: "oracle://u:secret@h/kea"}}`:                   "unknown kind of database",
+		`{database: {url: "postgres://u:secret@h"}}`:                     "no name of a database",
+		`{database: {url: "postgres://u:secret@h:port/kea"}}`:            "invalid port",
+		`{database: {url: "mysql://u:secret@h/kea?tls=true"}}`:           `unknown option "tls"`,
+		`{database: {url: "mysql://u:secret@h/kea", publication: p}}`:    "only PostgreSQL",
+		`{database: {url: "mysql://u:secret@h/kea", password_file: /p}}`: "also a password file",
+		`{database: {url: "mysql://u:secret@h/kea"}, leases: /l}`:        "remove leases or database",
+		`{database: {password_file: /p}, leases: /l}`:                    "url: is empty",
+		`{database: "postgres://u:secret@h/kea"}`:                        "sources[0].kea.database",
+		`{database: {url: ["postgres://u:secret@h/kea"]}}`:               "sources[0].kea.database.url",
+		`{control: {url: "postgres://u:secret@h/kea"}}`:                  "sources[0].kea.control.url",
+	} {
+		_, _, err := ParseFeeder("/d/f.yaml", []byte(oneSource+"  kea: "+kea+"\n"), nil)
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: error %v, want one with %q and without the password", kea, err, want)
+		}
+	}
+}
+
 // TestIdentifiersAsTheyAreWritten: what the check of a file takes as hex, the agent reads as the same octets.
 func TestIdentifiersAsTheyAreWritten(t *testing.T) {
 	const file = oneSource + "  upstream: {servers: [a], relay_ids: [\"0002:0000:7ed9\", \"0:2:0:0:7e:d9:1\"], client_ids: [\"00:02\"], remote_ids: [\"9:0102:03\"]}\n"
@@ -131,6 +152,8 @@ func TestFeederWarnings(t *testing.T) {
 		{"  kea: {push: {listen: \"[::1]:5478\"}}\n", "push alone misses"},
 		{"  kea: {control: {url: /run/kea/kea4-ctrl-socket}}\n", "must ask Kea before each answer"},
 		{"  kea: {leases: /l, push: {listen: \"192.0.2.1:5478\"}}\n", "any host that reaches 192.0.2.1:5478 can send leases"},
+		{"  kea: {config: /c, database: {url: \"mysql://u:secret@h/kea\"}}\n", "put it into a file"},
+		{"  kea: {database: {url: \"mysql://u@h/kea\"}}\n", "knows no subnets"},
 		{"  kea: {leases: /l, page: 5000}\n", "100 to 250"},
 		{"  kea: {leases: /l}\n- name: b\n  kea: {leases: /l}\n", "/l is also sources[0].kea.leases"},
 		{"  kea: {control: {url: \"http://192.0.2.1/\", user: u, password_file: /p}}\n", "without encryption"},

@@ -29,7 +29,10 @@ type Problem struct {
 	Text string
 }
 
-// String formats the problem as "line 12: bulk.max_connections: …".
+// urlPassword matches the password of a URL. A message may repeat a value that stands at the wrong key.
+var urlPassword = regexp.MustCompile(`(://[^:/@\s]*:)\S*@`)
+
+// String formats the problem as "line 12: bulk.max_connections: …". It hides the passwords of URLs.
 func (p Problem) String() string {
 	var b strings.Builder
 	if p.Line > 0 {
@@ -38,7 +41,7 @@ func (p Problem) String() string {
 	if p.Key != "" {
 		b.WriteString(p.Key + ": ")
 	}
-	b.WriteString(p.Text)
+	b.WriteString(urlPassword.ReplaceAllString(p.Text, "${1}xxxxx@"))
 	return b.String()
 }
 

@@ -51,12 +51,12 @@ func TestEveryNumberHasARange(t *testing.T) {
 
 func TestEveryPathHasAFileTag(t *testing.T) {
 	// The names of the text keys that are not paths. data_dir is a path, but relative to the working directory.
-	texts := strings.Fields(`active advertise data_dir format hex id instance interface level listen mode name place reason relay_id relayed role
+	texts := strings.Fields(`active advertise data_dir format hex id instance interface level listen mode name place publication reason relay_id relayed role
 		server_duid server_name subject user vrf`)
 	kinds := []fileKind{fileRead, fileWrite, fileServer, fileURL, filePassword, fileCA, fileCertificate, fileKey}
 	eachFieldOfAllFiles(func(key string, field reflect.StructField) {
 		kind := fileKind(field.Tag.Get("file"))
-		want := field.Type.Kind() == reflect.String && !slices.Contains(texts, field.Tag.Get("yaml"))
+		want := field.Type.Kind() == reflect.String && !slices.Contains(texts, field.Tag.Get("yaml")) && key != "sources.kea.database.url"
 		if want && !slices.Contains(kinds, kind) || !want && kind != "" {
 			t.Errorf("%s: file tag %q; want one: %v", key, kind, want)
 		}
