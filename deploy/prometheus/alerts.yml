@@ -120,7 +120,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unreadable\"})"
         for: 120s
         annotations:
-          summary: "{{ $labels.subject }}: An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks."
+          summary: "{{ $labels.subject }}: An agent cannot read its DHCP server: the server has stopped, its socket or lease file is not where the agent looks, or its database cannot be read or trusted."
           description: "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unreadable."
       - alert: LeaseholdSourceInDoubt
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-in-doubt\"})"

@@ -73,8 +73,8 @@ sources:
         early: false
       # It is Kea's DHCPv4 server. The agent finds that out by itself, unless no file is given, and control is missing or a control agent for both servers.
       ipv4: false
-      # How often the agent compares all leases, if nothing else requires it. 0: every hour with leases or database, every minute with control alone.
-      # With control and push also every minute, or less often, so that it uses at most a hundredth of Kea's time.
+      # How often the agent compares all leases, if nothing else requires it. 0: every hour with leases or database. With control alone a
+      # minute after the last list; with control and push so seldom that it uses at most a hundredth of Kea's time.
       resync: 0s
       # How many leases the agent asks for at once. Meanwhile Kea answers nobody else. 0: 200.
       page: 0

@@ -70,13 +70,13 @@ func newKeaPage(t *testing.T, ctx context.Context, h *netlab.Host) *keaPage {
 	if _, err := exec.LookPath("kea-dhcp6"); err != nil {
 		t.Skip("needs Kea (Debian package kea-dhcp6-server)")
 	}
-	text := clitest.ReadPages(t, "kea.md", "kea-database.md")
+	text := clitest.ReadPages(t, "kea.md", "kea-api.md")
 	p := &keaPage{t: t, ctx: ctx, host: h, dir: t.TempDir(), blocks: map[string][]string{}}
 	for _, m := range regexp.MustCompile("(?ms)^```(json|yaml|sh)\n(.*?)^```$").FindAllStringSubmatch(text, -1) {
 		p.blocks[m[1]] = append(p.blocks[m[1]], m[2])
 	}
 	if len(p.blocks["json"]) != 4 || len(p.blocks["yaml"]) != 2 || len(p.blocks["sh"]) != 3 { // the last JSON is for Kea 3
-		t.Fatalf("docs/kea.md and kea-database.md have other blocks than this test knows: %v", p.blocks)
+		t.Fatalf("docs/kea.md and kea-api.md have other blocks than this test knows: %v", p.blocks)
 	}
 	line := regexp.MustCompile("(?m)^\\| 2\\.2, .*`(\"control-socket\": .*,)` \\|$").FindStringSubmatch(text) // for the Kea that Debian has
 	if line == nil {

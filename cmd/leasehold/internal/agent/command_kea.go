@@ -21,7 +21,8 @@ func feedKeaCommand() *cobra.Command {
 		Long: "Feed the leases of ISC Kea. Follow its lease file (--leases), or the log of its PostgreSQL, MariaDB or MySQL database\n" +
 			"(--database). Add Kea's command API (--control), which tells its subnets and its state. Without a file or a database,\n" +
 			"the agent asks that API for the leases, with the hook lease_cmds, and can be a backup peer of Kea's HA hook (--push).\n" +
-			"See docs/kea.md and docs/kea-database.md. Certificates, and Kea's passwords, need a configuration file: leasehold feed --config.\n\n" +
+			"Certificates, and Kea's passwords, need a configuration file: leasehold feed --config.\n" +
+			"See docs/kea.md, docs/kea-database.md and docs/kea-api.md.\n\n" +
 			"One agent feeds either the DHCPv6 or the DHCPv4 server, each under a source name of its own. It finds out which it is.\n\n" +
 			"With --once the command reads the lease files once and ends. Leases that are no longer in the files are removed. A line\n" +
 			"that cannot be read is reported and left out; then no lease is removed. No lease is removed either if some have expired\n" +

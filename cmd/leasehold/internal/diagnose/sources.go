@@ -109,7 +109,7 @@ func sourceRules() []Rule {
 		Cure: "Start its agent, or open its way to port 5470 of the nodes. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceUnreadable, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: findAgentProblems("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
-		Means: "An agent cannot read its DHCP server: the server has stopped, or its socket or lease file is not where the agent looks.", Effect: effectMissedLeases,
+		Means: "An agent cannot read its DHCP server: the server has stopped, its socket or lease file is not where the agent looks, or its database cannot be read or trusted.", Effect: effectMissedLeases,
 		Cure: "Look whether the DHCP server runs, and read the agent's log. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceInDoubt, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceInDoubt, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
@@ -258,7 +258,7 @@ func sourceSilent(o *adminv1.Overview) []*Finding {
 		}
 		evidence := "its usual pause is at most " + Span(milliseconds(a.GetUsualPauseMs())+time.Second)
 		if a.GetUsualPauseMs() == 0 {
-			evidence = "no lease has changed since its agent started: it may read an old copy of the lease file"
+			evidence = "no lease has changed since its agent started: it may read an old copy of the lease file or of the database"
 		}
 		return &Finding{Title: fmt.Sprintf("%s has sent no change for %s", s.GetName(), Span(milliseconds(a.GetQuietMs()))), Evidence: evidence}
 	})
