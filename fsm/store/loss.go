@@ -134,6 +134,34 @@ func (s *Store) noteKept(src *source, e packed) {
 	}
 }
 
+// wasWiped reports whether the resync st of a database lacks nearly all leases that were sent with its Memory. An agent keeps the Memory of a
+// database when it restarts, and cannot see whether single leases were deleted meanwhile, or the whole table. Clients still use those of a wipe.
+func (src *source) wasWiped(st *statement) bool {
+	if st.Memory == 0 || st.All || !slices.ContainsFunc(src.proof.agents, func(a agent) bool { return a.Database != 0 }) {
+		return false
+	}
+	var listed, most int
+	missing := map[string]int{} // by agent, because each has sent all leases. That of another agent includes the listed ones
+	for gen, n := range src.stated {
+		if of := src.of(uint8(gen)); !st.seen[gen].before {
+			listed += int(n)
+		} else if of != nil && of.Memory == st.Memory && !of.lost {
+			missing[of.Agent] += int(n)
+			most = max(most, missing[of.Agent])
+		}
+	}
+	return proof.IsWipe(most, listed)
+}
+
+// separateMemory gives the earlier resyncs with the Memory of st another one, as if the agent had seen the loss.
+func (src *source) separateMemory(st *statement) {
+	for i := range src.statements {
+		if x := &src.statements[i]; !x.open && x.Memory == st.Memory {
+			x.Memory = max(1, ^x.Memory)
+		}
+	}
+}
+
 // judgeResync draws the conclusions from the resync st, which has just ended.
 func (s *Store) judgeResync(src *source, st *statement, end StatementEnd) {
 	ipv4 := src.family == binding.IPv4
@@ -144,6 +172,9 @@ func (s *Store) judgeResync(src *source, st *statement, end StatementEnd) {
 		s.contests.removeBefore(src.number, st.began)
 	}
 	src.reviewLoss()
+	if s.pairs && src.wasWiped(st) {
+		src.separateMemory(st)
+	}
 	judged := src.judgedUpTo(st.Agent)
 	s.judge(src, st, end.Now)
 	switch {
