@@ -30,7 +30,7 @@ func (c *checker) checkKea(key string, k *Kea) {
 	c.checkControl(key+".control", &k.Control)
 	c.checkPush(key+".push", &k.Push)
 	if k.Push.Early && k.Control.URL == "" && !journal {
-		c.errorf(key+".push.early", "needs leases or control, to recover the leases that a crashed agent has not sent")
+		c.errorf(key+".push.early", "needs leases, database or control, to recover the leases that a crashed agent has not sent")
 	}
 }
 

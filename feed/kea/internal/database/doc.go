@@ -16,7 +16,7 @@
 // # What it misses
 //
 // The leases of unreadable rows, which it reports as an input.Gap. Changes that an administrator keeps out of the log, until the next resync. And
-// leases that a failover has lost before the agent could read them; it then reports input.Begin.Lost.
+// leases that the database has lost before the agent could read them. If it has seen that failover or restore, it reports input.Begin.Lost.
 //
 // # What it proves
 //

@@ -21,7 +21,7 @@ var (
 // The texts of wrongServer.
 const (
 	keaWritesElsewhere = "Kea has given leases that are not in this database, so nothing is proven: let the URL name the server that Kea writes to"
-	serverIsReplica    = "the database server is a replica, and the newest lease was not written there, so nothing is proven: " +
+	serverIsReplica    = "the database server is or was a replica, and the newest leases were not all written there, so nothing is proven: " +
 		"let the URL name the server that all Keas write to"
 )
 
@@ -31,11 +31,14 @@ const (
 	failedOverFor = time.Hour
 )
 
+// lastingFor is how long a doubt lasts that one of several Keas has caused. The leases of the others do not end it sooner.
+const lastingFor = 10 * time.Minute
+
 // written describes a transaction that has written leases.
 type written struct {
 	rows    int     // how many rows it has changed
 	lease   witness // the last of its leases
-	byHand  bool    // Kea cannot have written that lease
+	byHand  bool    // that lease is no new transaction of Kea
 	foreign bool    // see sqllog.Change
 }
 
@@ -46,7 +49,8 @@ type doubts struct {
 	zone zone
 
 	elsewhere string    // the text of wrongServer
-	quiet     time.Time // when the server last committed a lease itself, or Kea was asked
+	foreign   time.Time // when the log last had a lease of another server
+	pauseFrom time.Time // Kea is asked only some time after the newest lease, and after the last question
 	asking    bool      // no lease was committed since Kea was asked
 	granted   int64     // how many leases Kea had given when it was last asked
 	counted   bool      // whether granted is known, and no lease was committed since
@@ -88,16 +92,16 @@ func (d *doubts) listProblems(now time.Time) (l problem.List) {
 		failedOver.With(d.failover.textAt(now)))
 }
 
-// noteServer takes the server of a new session, and that of the last.
-func (d *doubts) noteServer(s, old sqllog.Server) {
+// noteServer takes the server of a new session. isNew means that the last session had another one.
+func (d *doubts) noteServer(s sqllog.Server, isNew bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.asking, d.counted = false, false // the snapshot may have leases that the log did not show
-	switch {
-	case s.Replica && !s.Cluster:
+	if isNew {
+		d.elsewhere, d.foreign = "", time.Time{}
+	}
+	if s.Replica {
 		d.elsewhere = serverIsReplica
-	case s.History != old.History || old.Replica:
-		d.elsewhere = ""
 	}
 }
 
@@ -112,9 +116,9 @@ func (d *doubts) noteWritten(w written, committed time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.zone.noteWritten(w, committed); w.foreign {
-		d.elsewhere = serverIsReplica
-	} else {
-		d.elsewhere, d.asking, d.counted, d.quiet = "", false, false, time.Now()
+		d.elsewhere, d.foreign = serverIsReplica, time.Now()
+	} else if time.Since(d.foreign) > lastingFor {
+		d.elsewhere, d.asking, d.counted, d.pauseFrom = "", false, false, time.Now()
 	}
 }
 
@@ -135,10 +139,10 @@ func (d *doubts) wantsGranted(now time.Time, queried bool) bool {
 	if queried || !d.asking {
 		pause = soon
 	}
-	if now.Sub(d.quiet) < pause {
+	if now.Sub(d.pauseFrom) < pause {
 		return false
 	}
-	d.quiet, d.asking = now, true
+	d.pauseFrom, d.asking = now, true
 	return true
 }
 

@@ -22,10 +22,11 @@ import (
 // The pauses between two sessions.
 const (
 	firstPause, lastPause = 100 * time.Millisecond, 2 * time.Second
-	// After a session that was shorter than stableAfter, the pause also includes listRest times its first resync. So a fault that comes after each
-	// snapshot does not keep the database busy.
-	stableAfter = time.Minute
-	listRest    = 4
+	// A fault that comes after each snapshot must not keep the database busy. So after a session that was shorter than stableAfter, the pause
+	// includes listRest times its first resync. It grows to recurringPause if the operator must change something.
+	stableAfter    = time.Minute
+	listRest       = 4
+	recurringPause = 20 * time.Second
 )
 
 // unreadable is the problem of an Input that has no session.
@@ -102,19 +103,18 @@ func (in *Input) Read(ctx context.Context, requests <-chan struct{}, send input.
 	defer group.Wait()
 	in.watcher.ReadFile() // what changes from now on may be missing in the first resync
 	group.Go(func() { in.watchKea(ctx, requests) })
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
-		s, began := &session{Input: in, send: send, moved: input.NewSignal()}, time.Now()
+	for pause, slow := firstPause, false; ; pause *= 2 {
+		s, began := &session{Input: in, send: send, moved: input.NewSignal(), patient: slow}, time.Now()
 		err := s.run(ctx)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		in.noteFailure(err)
+		slow = errors.Is(err, context.DeadlineExceeded)
 		rest := listRest * s.firstResync
-		if s.firstResync > 0 {
-			pause = firstPause
-		}
-		if time.Since(began) > stableAfter {
-			rest = 0
+		if recurs := in.noteFailure(err); time.Since(began) > stableAfter {
+			pause, rest = firstPause, 0
+		} else if pause = min(pause, recurringPause); !recurs {
+			pause = min(pause, lastPause)
 		}
 		if errors.Is(err, errClusterStalls) {
 			_ = awaitCluster(ctx, send) // it fails only when ctx ends
@@ -125,15 +125,17 @@ func (in *Input) Read(ctx context.Context, requests <-chan struct{}, send input.
 	}
 }
 
-// noteFailure records why a session has ended, and logs a new reason.
-func (in *Input) noteFailure(err error) {
+// noteFailure records why a session has ended, and logs a new reason. It returns sqllog.DoubtError.Recurs.
+func (in *Input) noteFailure(err error) (recurs bool) {
 	text := "cannot read Kea's database: " + strings.Join(strings.Fields(err.Error()), " ")
 	if in.problems.Put(unreadable.With(text)) != text {
 		in.report.WarnLimited("cannot read Kea's database; nothing is proven until a new snapshot is read", "error", err)
 	}
-	if doubt, ok := errors.AsType[*sqllog.DoubtError](err); ok && doubt.Recurs {
+	doubt, ok := errors.AsType[*sqllog.DoubtError](err)
+	if recurs = ok && doubt.Recurs; recurs {
 		in.past.doubts.noteRecurring(doubt.Reason, time.Now())
 	}
+	return recurs
 }
 
 // awaitCluster waits until the cluster has acknowledged all that was sent.

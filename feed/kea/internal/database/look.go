@@ -67,6 +67,9 @@ func (s *session) look(ctx context.Context) (next time.Duration, caughtUp bool, 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !s.listed { // an end of the last session must wait: the list may have the next lease of its address
+		return lookEvery, true, err
+	}
 	if held := &s.past.held; held.untilDue(began) <= 0 {
 		if err := s.pass(ctx, input.Changes{Rows: held.listDue(began), Ended: began.Add(-endMargin)}); err != nil {
 			return 0, false, err

@@ -23,7 +23,7 @@ type Past struct {
 	lost     bool            // input.Begin.Lost, until a resync has ended
 
 	salt       uint64 // a new random number after each sqllog.DoubtError
-	unreadable uint64 // table.unreadable of the last resync
+	unreadable uint64 // listed.unreadable of the last resync
 	held       heldEnds
 }
 
@@ -48,7 +48,7 @@ func (p *Past) meetServer(s sqllog.Server, from sqllog.Position, log *slog.Logge
 			event = fmt.Sprintf("had a failover (%s is another server now)", s.Address)
 		}
 		p.lost = p.lost || !p.stopped
-	case !s.Cluster && from < p.position:
+	case !s.Cluster && s.Process != old.Process && from < p.position:
 		event, p.lost = "went back to an older state, as after a restore", true
 		p.salt++
 	}
@@ -56,7 +56,7 @@ func (p *Past) meetServer(s sqllog.Server, from sqllog.Position, log *slog.Logge
 		log.Warn("Kea's database "+event+"; the cluster keeps the leases that it now lacks", "all_leases_were_read", !p.lost)
 		p.doubts.noteFailover(event, p.lost, time.Now())
 	}
-	p.doubts.noteServer(s, p.server)
+	p.doubts.noteServer(s, s.History != p.server.History)
 	p.server, p.position, p.stopped = s, from, false
 }
 

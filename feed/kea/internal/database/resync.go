@@ -42,8 +42,13 @@ func (s *session) beginFirstResync(ctx context.Context) (sqllog.Snapshot, error)
 	return snapshot, nil
 }
 
+// openSnapshot may have to wait for the transactions of other programs. The first attempt gives up soon, so that the operator sees the reason.
 func (s *session) openSnapshot(ctx context.Context) (sqllog.Snapshot, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	timeout := answerTimeout
+	if s.patient {
+		timeout = 10 * time.Minute
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return s.conn.OpenSnapshot(ctx)
 }
@@ -112,7 +117,7 @@ func (s *session) listAgain(ctx context.Context) error {
 			}
 			return s.list(ctx, snapshot)
 		}
-		if err == nil { // the server waits for a replica between its log and its tables
+		if s.patient = true; err == nil { // the server waits for a replica between its log and its tables
 			snapshot.Close()
 			err = errors.New("it lacks commits that are in the log")
 		}
@@ -134,7 +139,7 @@ func (s *session) list(ctx context.Context, snapshot sqllog.Snapshot) error {
 		if err := s.pass(ctx, input.Snapshot{Rows: s.table.applyList(batch, asked), Asked: asked}); err != nil {
 			return err
 		}
-		return s.passGap(ctx)
+		return s.passChanges(ctx)
 	}
 	err := snapshot.List(ctx, func(values sqllog.Values) error {
 		if batch.add(values) < batchRows {
@@ -153,7 +158,8 @@ func (s *session) list(ctx context.Context, snapshot sqllog.Snapshot) error {
 // endResync sends the End of a resync whose snapshot was listed, as soon as nothing speaks against it.
 func (s *session) endResync(ctx context.Context) error {
 	found, lastDue := s.endList()
-	if found.unreadable != 0 && found.unreadable != s.past.unreadable { // with the memory of this resync, the leases of those rows would end
+	if found.unreadable != 0 && found.unreadable != s.past.unreadable {
+		// The resync lacks the leases of these rows, so its End would end them. They stay if the resync has another memory than the last.
 		s.past.unreadable = found.unreadable
 		if err := s.listAgain(ctx); err != nil {
 			return err
@@ -175,16 +181,18 @@ func (s *session) endResync(ctx context.Context) error {
 			break
 		}
 	}
-	if err := s.pass(ctx, input.End{Oldest: found.oldest}); err != nil {
-		return err
+	err := s.pass(ctx, input.End{Oldest: found.oldest})
+	if err == nil && s.past.lost {
+		err = awaitCluster(ctx, s.send)
+		s.past.lost = err != nil
 	}
-	s.past.lost = false
-	return nil
+	return err
 }
 
 // endList returns what the list has found, and when the last of the ends is due that are held now.
 func (s *session) endList() (listed, time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.listed = true
 	return s.table.endList(), s.past.held.last
 }

@@ -23,18 +23,21 @@ var errClusterStalls = errors.New("the cluster takes no changes, so the agent ha
 
 // session is one unbroken read of the log. It has three goroutines: one follows the log, one answers the looks, and one makes the resyncs.
 type session struct {
-	*Input
-	send  input.Send
-	login sqllog.Login
-	conn  sqllog.Conn
+	*Input // outlives the session
+
+	patient bool // the last session has ended by a timeout: see openSnapshot
+	send    input.Send
+	login   sqllog.Login
+	conn    sqllog.Conn
 
 	looks       look.Requests[bool]
 	position    atomic.Uint64 // all commits up to this sqllog.Position were sent
 	moved       input.Signal  // raised when position grows
 	firstResync time.Duration // how long it took; 0 until it has begun
 
-	mu    sync.Mutex // also held while the table's rows are sent, which keeps them in order
-	table *table
+	mu     sync.Mutex // also held while the table's rows are sent, which keeps them in order
+	table  *table
+	listed bool // the first snapshot was listed
 }
 
 // run reads the database until ctx ends, or until the log cannot be trusted.
@@ -81,18 +84,13 @@ func (s *session) pass(ctx context.Context, m input.Message) error {
 	return s.send(ctx, m)
 }
 
-// passChanges passes on what the table has collected from the log. The caller holds mu.
+// passChanges passes on the changes and the unreadable rows that the table has collected. The caller holds mu.
 func (s *session) passChanges(ctx context.Context) error {
 	if rows := s.table.takeRows(); len(rows) > 0 {
 		if err := s.pass(ctx, input.Changes{Rows: rows}); err != nil {
 			return err
 		}
 	}
-	return s.passGap(ctx)
-}
-
-// passGap reports the unreadable rows that the table has collected. The caller holds mu.
-func (s *session) passGap(ctx context.Context) error {
 	gap := s.table.gap
 	if s.table.gap = (input.Gap{}); len(gap.Unread) == 0 {
 		return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // batchRows is the most rows in a message.
@@ -91,8 +92,8 @@ func (t *table) applyChange(c *sqllog.Change) error {
 		t.past.doubts.noteReclaimed(r.Expire, c.Time)
 	}
 	if r.Leased() {
-		t.written = written{rows: t.written.rows, lease: witnessOf(r), byHand: t.parser.Fraction, foreign: c.Foreign}
-		delete(t.deleted, a)
+		edited := t.leases[a.As16()].transaction == uint32(r.Transaction())
+		t.written = written{rows: t.written.rows, lease: witnessOf(r), byHand: t.parser.Fraction || edited, foreign: c.Foreign}
 	}
 	if t.applyRow(r, c.Time) {
 		t.rows = append(t.rows, r.Clone())
@@ -103,7 +104,7 @@ func (t *table) applyChange(c *sqllog.Change) error {
 // applyRow notes the newest version of a row, which is valid at the time at. It reports whether to send the row now.
 func (t *table) applyRow(r *record.Row, at time.Time) bool {
 	a := r.Prefix.Addr()
-	if !r.Leased() {
+	if t.endOtherLength(a, r.Prefix.Bits()); !r.Leased() {
 		delete(t.leases, a.As16())
 		return r.State == record.StateReclaimed || !t.past.held.add(r, at)
 	}
@@ -112,11 +113,26 @@ func (t *table) applyRow(r *record.Row, at time.Time) bool {
 		t.report.NoteBadRecord(&scan.RecordError{Place: t.nameRow(a.String()), Field: field, Kept: true, Err: err})
 	}
 	t.past.held.remove(a)
-	if old, known := t.leases[a.As16()]; known && int(old.bits) != r.Prefix.Bits() { // for the cluster, that is another prefix
-		t.rows = append(t.rows, *old.end(a))
-	}
+	delete(t.deleted, a)
 	t.leases[a.As16()] = leaseOf(r)
 	return true
+}
+
+// endOtherLength sends the end of an earlier lease of the address if that had another prefix length. For the cluster it is another prefix, so the
+// new row does not take its place.
+func (t *table) endOtherLength(a netip.Addr, bits int) {
+	if old, known := t.leases[a.As16()]; known && int(old.bits) != bits {
+		t.rows = append(t.rows, *old.end(a))
+		delete(t.leases, a.As16())
+	}
+	if old, waits := t.deleted[a]; waits && int(old.bits) != bits {
+		t.rows = append(t.rows, *old.end(a))
+		delete(t.deleted, a)
+	}
+	if old, waits := t.past.held.ends[a]; waits && old.row.Prefix.Bits() != bits {
+		t.rows = append(t.rows, old.row)
+		t.past.held.remove(a)
+	}
 }
 
 func (t *table) nameRow(address string) string { return "table " + t.name + ", row " + address }
@@ -124,7 +140,6 @@ func (t *table) nameRow(address string) string { return "table " + t.name + ", r
 // deleteRow takes a DELETE. The end waits for the commit. A transaction that deletes nearly all running leases does not free single customers: it
 // wipes the table, or begins a restore. Clients still use these leases.
 func (t *table) deleteRow(key []byte) error {
-	const fewest, share = 3, 9 // a wipe deletes at least this many, and this many times as many as it leaves: Kea may give new leases meanwhile
 	a, ok := t.parser.ParseAddress(key)
 	if !ok {
 		return nil
@@ -136,7 +151,7 @@ func (t *table) deleteRow(key []byte) error {
 	if delete(t.leases, a.As16()); known && l.runsAt(t.time) {
 		t.deleted[a] = l
 	}
-	if len(t.deleted) >= fewest && len(t.deleted) > share*len(t.leases) {
+	if proof.IsWipe(len(t.deleted), len(t.leases)) {
 		return &sqllog.DoubtError{Reason: fmt.Sprintf("one transaction has deleted all leases of the table %s, or nearly all", t.name)}
 	}
 	return nil
@@ -181,6 +196,9 @@ func (t *table) applyUnreadable(u unreadableRow) {
 	t.report.NoteBadRecord(e)
 	a := u.address
 	for p, until := range u.unread { // there is at most one
+		if _, known := t.leases[a.As16()]; !known { // a known lease stays: the length may be what cannot be read
+			t.endOtherLength(a, p.Bits())
+		}
 		t.past.held.remove(a) // a later end would take the row off the list of unreadable leases
 		delete(t.deleted, a)
 		if t.gap.Unread == nil {
@@ -196,7 +214,7 @@ func (t *table) applyUnreadable(u unreadableRow) {
 		}
 		if t.changed != nil {
 			t.changed[a.As16()] = false
-			t.listed.unreadable ^= hash(u.name, until.Unix())
+			t.listed.unreadable += hash(u.name, until.Unix())
 		}
 	}
 }

@@ -16,6 +16,10 @@ const (
 	zoneStep  = 15 * 60 // seconds
 	zoneMost  = 26 * 3600
 	zoneSlack = 10 // seconds between a transaction and its commit, with the difference of the two clocks
+
+	// An old lease that Kea gets from its HA partner may look like a shift by chance, so the next lease ends the doubt. But after this many equal
+	// shifts it lasts for lastingFor: of two Keas, only one may have the wrong zone.
+	lastingShifts = 3
 )
 
 // zone finds out whether the times of the rows are right. They are once Kea has given or reclaimed a lease at the time that its row has, or
@@ -23,6 +27,10 @@ const (
 type zone struct {
 	confirmed bool
 	shift     int64 // by how many seconds the newest lease was off, if that is the difference of two zones; else 0
+	repeated  struct {
+		shift, count int64
+		until        time.Time // when the lasting doubt ends
+	}
 	listedTimes
 	asked time.Time // when Kea was last asked for the newest lease
 }
@@ -32,9 +40,16 @@ type witness struct {
 	address     netip.Addr
 	kind        binding.Kind
 	transaction int64
+	expiry      int64 // 0: never
 }
 
-func witnessOf(r *record.Row) witness { return witness{r.Prefix.Addr(), r.Kind, r.Transaction()} }
+func witnessOf(r *record.Row) witness {
+	w := witness{address: r.Prefix.Addr(), kind: r.Kind, transaction: r.Transaction()}
+	if at, ends := r.RunsOut(); ends {
+		w.expiry = at
+	}
+	return w
+}
 
 // listedTimes has the times of the leases in a snapshot.
 type listedTimes struct {
@@ -43,10 +58,14 @@ type listedTimes struct {
 }
 
 func (t *listedTimes) add(r *record.Row) {
-	if r.Transaction() > t.newest.transaction {
-		t.newest = witnessOf(r)
+	w := witnessOf(r)
+	if t.noteExpiry(w.expiry); w.transaction > t.newest.transaction {
+		t.newest = w
 	}
-	if at, ends := r.RunsOut(); ends && (t.earliest == 0 || at < t.earliest) {
+}
+
+func (t *listedTimes) noteExpiry(at int64) {
+	if at != 0 && (t.earliest == 0 || at < t.earliest) {
 		t.earliest = at
 	}
 }
@@ -62,7 +81,7 @@ func findShift(offset int64) int64 {
 	return shift
 }
 
-// noteList takes the times of a snapshot. A zone that makes leases look older leaves none that is new.
+// noteList takes the times of a snapshot. If its newest lease is from the last minutes, no zone makes the leases look older.
 func (z *zone) noteList(t listedTimes, now time.Time) {
 	z.confirmed = z.confirmed || abs(t.newest.transaction-now.Unix()) < zoneStep/2
 	if z.earliest = t.earliest; z.shift == 0 {
@@ -72,13 +91,25 @@ func (z *zone) noteList(t listedTimes, now time.Time) {
 
 // noteWritten takes a transaction that has written a lease. Kea writes one lease in each. Other programs may write leases of any age.
 func (z *zone) noteWritten(w written, committed time.Time) {
-	offset := w.lease.transaction - committed.Unix()
-	if w.rows == 1 && !w.byHand {
-		if z.shift == 0 {
-			z.asked = time.Time{}
+	if z.noteExpiry(w.lease.expiry); w.rows > 1 || w.byHand {
+		return
+	}
+	if z.shift == 0 {
+		z.asked = time.Time{}
+	}
+	offset, r := w.lease.transaction-committed.Unix(), &z.repeated
+	z.shift, z.newest = findShift(offset), w.lease
+	switch {
+	case abs(offset) < zoneStep/2:
+		z.confirmed = true
+	case z.shift == 0:
+		r.count = 0
+	case z.shift != r.shift && time.Now().After(r.until):
+		r.shift, r.count = z.shift, 1
+	case z.shift == r.shift:
+		if r.count++; r.count >= lastingShifts {
+			r.until = time.Now().Add(lastingFor)
 		}
-		z.shift, z.newest = findShift(offset), w.lease
-		z.confirmed = z.confirmed || abs(offset) < zoneStep/2
 	}
 }
 
@@ -96,10 +127,14 @@ func (z *zone) noteWitness(offset int64, kind string) {
 
 // explain returns why the times are in doubt, or "". patience is how long an expired lease may wait for Kea without a word.
 func (z *zone) explain(now time.Time, patience time.Duration) string {
+	shift := z.shift
+	if now.Before(z.repeated.until) {
+		shift = z.repeated.shift
+	}
 	switch {
-	case z.shift != 0:
-		return fmt.Sprintf("the time of Kea's newest lease is off by %+.4g hours in its database, so nothing is proven: "+
-			"give Kea and the database server the same time zone, best UTC", float64(z.shift)/3600)
+	case shift != 0:
+		return fmt.Sprintf("the times of new leases are off by %+.4g hours in Kea's database, so nothing is proven: "+
+			"give each Kea and the database server the same time zone, best UTC", float64(shift)/3600)
 	case !z.confirmed && z.earliest != 0 && z.earliest <= now.Add(-patience).Unix():
 		return "leases in Kea's database look expired, but Kea may write them in another time zone, so nothing is proven until it gives a lease: " +
 			"with control and the hook lease_cmds, the agent asks Kea at once"

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/url"
+	"regexp"
 	"strings"
 )
 
@@ -26,6 +27,9 @@ type Login struct {
 	// TLS returns the configuration for a host, which checks its certificate. If TLS is nil, Options decide.
 	TLS func(host string) (*tls.Config, error)
 }
+
+// misplacedPassword matches the rest of a URL if a typing error has made the password a part of another value, which messages would repeat.
+var misplacedPassword = regexp.MustCompile(`(?i)\bpassword=`)
 
 // ParseURL parses KIND://USER[:PASSWORD]@HOST[:PORT][,HOST…]/DATABASE[?OPTIONS]. No error has a part of the URL: if the URL is wrong, any part may be
 // the password. For the same reason it does not use url.Parse, which also refuses a list of hosts, and a password with a slash.
@@ -55,6 +59,8 @@ func ParseURL(text string) (l Login, err error) {
 		l.Options.Del(name)
 	}
 	switch l.Database = unescape(l.Database); {
+	case misplacedPassword.MatchString(unescape(l.Hosts + "/" + l.Database + "?" + l.Options.Encode())):
+		return Login{}, errors.New("the option password is misplaced: want ?password=… or &password=…")
 	case l.User == "":
 		return Login{}, errors.New("no user: " + form)
 	case l.Database == "":

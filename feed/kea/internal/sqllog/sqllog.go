@@ -29,7 +29,7 @@ type Server struct {
 	Data    string // changes when the table may have been emptied or replaced
 
 	Cluster bool // all servers with this History have the same data once FindEnd has returned, as in Galera
-	Replica bool // the server applies the commits of another server, and may be behind it
+	Replica bool // the server applies the commits of another server, or has stopped that: it may be behind
 }
 
 // Conn is a connection to a server that takes writes. It is safe for concurrent use.
@@ -72,7 +72,8 @@ type Handler interface {
 	Reach(p Position)
 }
 
-// ErrStopped means that the server takes no more writes, as before a planned switchover. It has sent its whole log, or will send it.
+// ErrStopped means that the server takes no more writes, as before a planned switchover. From Follow it means that the whole log was
+// passed on. From FindEnd it means that the position is the last.
 var ErrStopped = errors.New("the server takes no more writes")
 
 // DoubtError means that the table may have changed in a way that the log does not show row by row.

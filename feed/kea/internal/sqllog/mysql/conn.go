@@ -32,17 +32,29 @@ type Conn struct {
 	checked time.Time // when checkState last ran
 }
 
-// Open connects to the first of the hosts that takes writes. The error has a sqllog.SetupError if a server lacks a setting or a right.
+// Open connects to the first of the hosts that takes writes; to a replica only if there is no other. The error has a sqllog.SetupError if a server
+// lacks a setting or a right.
 func Open(ctx context.Context, l sqllog.Login, table sqllog.Table) (sqllog.Conn, error) {
 	endpoints, err := listEndpoints(l)
+	var replica sqllog.Conn
 	for _, e := range endpoints {
 		c := &Conn{login: l, table: table, endpoint: e}
-		errOpen := c.open(ctx)
-		if errOpen == nil {
+		switch errOpen := c.open(ctx); {
+		case errOpen != nil:
+			err = errors.Join(err, fmt.Errorf("%s: %w", e.address, errOpen))
+		case !c.first.server.Replica:
+			if replica != nil {
+				replica.Close()
+			}
 			return c, nil
+		case replica == nil:
+			replica = c
+			continue
 		}
 		c.Close()
-		err = errors.Join(err, fmt.Errorf("%s: %w", e.address, errOpen))
+	}
+	if replica != nil {
+		return replica, nil
 	}
 	return nil, err
 }

@@ -64,16 +64,16 @@ func (s *snapshot) beginUnlocked(ctx context.Context) error {
 	return err
 }
 
-// beginLocked begins the snapshot of MySQL. It reads the place while the table is locked, so Kea waits for two commands. The server gives up the wait
-// for the lock after a second, and frees the lock after another if the agent is frozen.
+// beginLocked begins the snapshot of MySQL. It reads the place while the table is locked, so Kea waits for two commands. Kea's writes go first while
+// the agent waits for the lock. If the agent is frozen, the server frees the lock after a second.
 func (s *snapshot) beginLocked(ctx context.Context) error {
 	lock, err := s.of.connectAgain(ctx)
 	if err != nil {
 		return err
 	}
 	defer lock.close()
-	if err := lock.run(ctx, "SET wait_timeout = 1", "LOCK TABLES "+s.of.table.Name+" READ"); hasNumber(err, lockTimeout) {
-		return fmt.Errorf("a transaction has written to %s and is still open (see SHOW PROCESSLIST): %w", s.of.table.Name, err)
+	if err := lock.run(ctx, "SET wait_timeout = 1, lock_wait_timeout = 8", "LOCK TABLES "+s.of.table.Name+" READ"); hasNumber(err, lockTimeout) {
+		return fmt.Errorf("the table %s is never free of open transactions that write (see SHOW PROCESSLIST): %w", s.of.table.Name, err)
 	} else if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 type state struct {
 	server      sqllog.Server
 	id          uint64 // server_id, which the log has in each event that the server has committed itself
+	applies     bool   // it applies the log of another server now
 	readOnly    bool
 	ignoresCase bool     // in the names of databases
 	created     string   // when the table was created or last altered
@@ -48,7 +49,7 @@ func (k *link) readProcess(ctx context.Context) (string, error) {
 func (c *Conn) readState(ctx context.Context) (s state, err error) {
 	c.checked = time.Now()
 	settings, err := c.link.queryPairs(ctx, "SHOW GLOBAL VARIABLES WHERE variable_name IN ('log_bin', 'binlog_format', 'binlog_row_image', "+
-		"'log_slave_updates', 'log_replica_updates', 'lower_case_table_names', 'read_only', 'server_id', 'server_uuid', 'wsrep_on')")
+		"'gtid_binlog_pos', 'gtid_slave_pos', 'log_slave_updates', 'log_replica_updates', 'lower_case_table_names', 'read_only', 'server_id', 'server_uuid', 'wsrep_on')")
 	if err != nil {
 		return s, fmt.Errorf("read the server's settings: %w", err)
 	}
@@ -58,10 +59,14 @@ func (c *Conn) readState(ctx context.Context) (s state, err error) {
 	}
 	s.id, _ = strconv.ParseUint(settings["server_id"], 10, 32) // with 0, each change counts as that of another server
 	s.readOnly, s.ignoresCase = isOn(settings["read_only"]), isOn(settings["lower_case_table_names"])
-	s.server = sqllog.Server{Address: c.endpoint.address, History: cmp.Or(settings["server_uuid"], settings["server_id"]), Replica: isOn(status["slaves_running"])}
+	s.server = sqllog.Server{Address: c.endpoint.address, History: cmp.Or(settings["server_uuid"], settings["server_id"])}
+	s.applies = isOn(status["slaves_running"])
 	if cluster := status["wsrep_cluster_state_uuid"]; cluster != "" && settings["wsrep_on"] != "OFF" {
 		s.server.History, s.server.Cluster = cluster, true
 	}
+	// MariaDB shows a stopped replica only with another right. But its newest commit is that of another server. A position is DOMAIN-SERVER-NUMBER.
+	stopped := settings["gtid_slave_pos"] != "" && !strings.Contains(settings["gtid_binlog_pos"], "-"+settings["server_id"]+"-")
+	s.server.Replica = s.applies || stopped && !s.server.Cluster
 	if s.server.Process, err = c.link.readProcess(ctx); err != nil {
 		return s, err
 	}
@@ -85,7 +90,7 @@ func (c *Conn) readState(ctx context.Context) (s state, err error) {
 		is := cmp.Or(settings[want[0]], want[1]) // a server that has lost the setting has no other format
 		needs.AddIf(is != want[1], want[0]+" is "+is+", not "+want[1], setOption(want[0]+" = "+want[1])...)
 	}
-	needs.AddIf((s.server.Cluster || s.server.Replica) && !isOn(cmp.Or(settings["log_replica_updates"], settings["log_slave_updates"])),
+	needs.AddIf((s.server.Cluster || s.applies) && !isOn(cmp.Or(settings["log_replica_updates"], settings["log_slave_updates"])),
 		"the binary log lacks what other servers commit", setOption("log_slave_updates")...)
 	return s, needs.OrNil()
 }
@@ -108,7 +113,8 @@ func (c *Conn) readReplica(ctx context.Context, s *state) error {
 		return fmt.Errorf("ask whether the server is a replica: %w", err)
 	}
 	const applierRuns = 11 // the column Replica_SQL_Running
-	s.server.Replica = slices.ContainsFunc(rows, func(row []string) bool { return len(row) > applierRuns && row[applierRuns] == "Yes" })
+	s.server.Replica = len(rows) > 0
+	s.applies = slices.ContainsFunc(rows, func(row []string) bool { return len(row) > applierRuns && row[applierRuns] == "Yes" })
 	return nil
 }
 
@@ -150,7 +156,7 @@ func (c *Conn) checkState(ctx context.Context) (state, error) {
 	case err != nil:
 	case s.created != c.first.created || !slices.Equal(s.columns, c.first.columns):
 		err = &sqllog.DoubtError{Reason: "the table " + c.table.Name + " was altered or replaced"}
-	case s.server.Replica && !c.first.server.Replica || s.server.History != c.first.server.History:
+	case s.applies && !c.first.applies || s.server.History != c.first.server.History:
 		err = errors.New("the server has become a replica, or has joined another cluster")
 	}
 	return s, err

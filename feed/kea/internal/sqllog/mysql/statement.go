@@ -37,7 +37,7 @@ func (f *follower) handleStatement(schema, statement string) error {
 		if f.open {
 			return &sqllog.DoubtError{Reason: "a transaction has taken back changes of " + table + " that are in the binary log"}
 		}
-	case "insert", "update", "delete", "replace", "load", "select", "with", "do", "set": // also another table may have a trigger
+	case "insert", "update", "delete", "replace", "load", "select", "with", "do": // also another table may have a trigger
 		if inDatabase {
 			return &sqllog.DoubtError{Recurs: true, Reason: "the binary log has a statement (" + strings.ToUpper(verb) + ") instead of its rows: a connection " +
 				"does not use binlog_format = ROW (restart Kea, and all else that writes to its database: a connection keeps the format that it began with)"}

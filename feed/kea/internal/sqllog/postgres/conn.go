@@ -31,8 +31,9 @@ type Conn struct {
 	first   state         // as it was when the connection was opened
 	checked atomic.Uint64 // up to this position, the agent was no synchronous standby
 
-	mu   sync.Mutex
-	conn *pgconn.PgConn
+	mu         sync.Mutex
+	conn       *pgconn.PgConn
+	wasStandby bool // synchronous_standby_names was changed, and names the agent
 }
 
 // CheckLogin returns an error if the hosts or the options of a login are invalid. It connects to nothing.
@@ -141,7 +142,14 @@ func (c *Conn) connectAgain(ctx context.Context, replication bool) (*pgconn.PgCo
 }
 
 // Close implements sqllog.Conn.
-func (c *Conn) Close() { closeConn(c.conn) }
+func (c *Conn) Close() {
+	if c.wasStandby { // a commit that has waited for the agent goes on only when the real standby reports again, which new log brings about
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = c.conn.Exec(ctx, emitMessage).Close() // else the standby reports within its usual interval
+	}
+	closeConn(c.conn)
+}
 
 // closeConn closes a connection. If a command was interrupted, pgconn first asks the server to cancel it.
 func closeConn(conn *pgconn.PgConn) {

@@ -62,6 +62,7 @@ func (c *Conn) readState(ctx context.Context) (s state, err error) {
 	if err != nil {
 		return s, fmt.Errorf("read the server's state: %w", err)
 	}
+	c.wasStandby = c.first.Started != "" && namesStandby(s.Standbys, c.config.RuntimeParams["application_name"])
 	return s, c.findNeeds(&s).OrNil()
 }
 
@@ -141,6 +142,9 @@ func (c *Conn) Describe(ctx context.Context) (sqllog.Server, error) {
 	return sqllog.Server{Address: c.address, History: s.System + " " + s.Timeline, Process: s.Started, Data: s.File}, err
 }
 
+// emitMessage commits an empty message to the log, and returns its position.
+const emitMessage = "SELECT pg_logical_emit_message(true, 'leasehold', '')"
+
 // FindEnd implements sqllog.Conn. The server sends only the part of its log that is on disk. With synchronous_commit = off, a confirmed commit may be
 // after that part for some time. FindEnd then commits an empty message, which writes the log at once, and changes no table.
 func (c *Conn) FindEnd(ctx context.Context) (sqllog.Position, error) {
@@ -154,7 +158,7 @@ func (c *Conn) FindEnd(ctx context.Context) (sqllog.Position, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	results, err := c.conn.Exec(ctx, "SELECT pg_logical_emit_message(true, 'leasehold', '')").ReadAll()
+	results, err := c.conn.Exec(ctx, emitMessage).ReadAll()
 	if err != nil {
 		return 0, fmt.Errorf("have the server write its log: %w", err)
 	}
