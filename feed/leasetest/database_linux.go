@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -161,9 +162,16 @@ func (d *Database) Start() {
 	defer log.Close() // the server has its own descriptor
 	server, ended := d.command(d.nameServer(), args...), make(chan struct{})
 	server.Stdout, server.Stderr = log, log
-	errtest.Must(d.tb, server.Start())
+	started := make(chan error)
+	go func() {
+		runtime.LockOSThread() // the server is killed when the thread ends that has started it, and netlab ends the threads that it gets
+		defer runtime.UnlockOSThread()
+		started <- server.Start()
+		_ = server.Wait() // Kill and Stop wait for it
+		close(ended)
+	}()
+	errtest.Must(d.tb, <-started)
 	d.server, d.ended = server, ended
-	go func() { _ = server.Wait(); close(ended) }() // Kill and Stop wait for it
 	ticks := time.NewTicker(50 * time.Millisecond)
 	defer ticks.Stop()
 	for timeout := time.After(databasePatience); d.connect("", "SELECT 1").Run() != nil; {
@@ -276,4 +284,17 @@ func (k Kea) DatabaseHooks(d *Database) []string {
 		return []string{k.Hook("pgsql")}
 	}
 	return []string{k.Hook("mysql")}
+}
+
+// Copy is CopyFrom for tests that run in parallel: the copy belongs to tb, and has these Settings.
+func (d *Database) Copy(tb testing.TB, settings ...string) *Database {
+	tb.Helper()
+	return (&Database{Settings: settings}).CopyFrom(&Database{Program: d.Program, Dir: d.Dir, tb: tb})
+}
+
+// LendTo reports the server's errors to a subtest, until that ends. Such subtests must not run in parallel.
+func (d *Database) LendTo(tb testing.TB) {
+	owner := d.tb
+	d.tb = tb
+	tb.Cleanup(func() { d.tb = owner })
 }
