@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,8 +28,9 @@ import (
 type keaProcess struct {
 	t      *testing.T
 	dir    string
-	path   string // of the binary
-	socket string // of its commands
+	path   string   // of the binary
+	socket string   // of its commands
+	env    []string // further environment variables
 	cmd    *exec.Cmd
 }
 
@@ -102,7 +104,7 @@ func (k *keaProcess) run(arguments ...string) {
 	defer out.Close()
 	k.cmd = exec.Command(k.path, arguments...)
 	k.cmd.Dir = k.dir
-	k.cmd.Env = append(os.Environ(), leasetest.Kea{}.Environment(k.dir)...)
+	k.cmd.Env = slices.Concat(os.Environ(), leasetest.Kea{}.Environment(k.dir), k.env)
 	k.cmd.Stdout, k.cmd.Stderr = out, out
 	errtest.Must(k.t, k.cmd.Start())
 }
