@@ -9,8 +9,9 @@ MODELS      := /(fsm|fsm/store|protocol/leasequery)$$
 BROWSER     := internal/tools/browser
 FUZZTIME    ?= 20s
 SOAK        ?= 1h
-DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-dhcp4-server kea-ctrl-agent kea-admin isc-dhcp-server isc-dhcp-relay isc-dhcp-client iputils-ping dnsmasq-base postgresql prometheus jq systemd chromium
+DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-dhcp4-server kea-ctrl-agent kea-admin isc-dhcp-server isc-dhcp-relay isc-dhcp-client iputils-ping dnsmasq-base postgresql mariadb-server prometheus jq systemd chromium
 KEA         ?= bookworm trixie sid # releases of Debian, which have Kea 2.2, 2.6 and 3.0
+MYSQL       := $(CURDIR)/.tools/mysql
 DIST        ?= deb/amd64 deb/arm64 rpm/amd64 rpm/arm64
 IMAGE       ?= leasehold
 PROGRAMS    := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 freebsd/arm64
@@ -165,13 +166,19 @@ faults-history: test-tools
 	$(PASSED)
 
 # No part of make test-all: Debian replaces these packages, so the result can change without a commit.
-interop: DEBIAN += mariadb-server wide-dhcpv6-relay dibbler-relay
-interop: packages ## the tests with real servers against each Kea in KEA, also with PostgreSQL and MariaDB, and with four relay programs; needs root on Debian
+interop: DEBIAN += galera-4 wide-dhcpv6-relay dibbler-relay
+interop: export LEASEHOLD_MYSQL := $(or $(LEASEHOLD_MYSQL),$(MYSQL)/bin)
+interop: packages $(if $(LEASEHOLD_MYSQL),,$(MYSQL)/bin/mysqld) ## the tests with real servers against each Kea in KEA, also with PostgreSQL, MariaDB, Galera and MySQL, and with four relay programs; needs root on Debian
 	@[ "$$(id -u)" = 0 ] || { echo "make interop needs root, for network namespaces"; exit 1; }
 	@set -e; for suite in $(KEA); do \
 		bin=$$(internal/tools/kea/unpack $$suite .tools/kea/$$suite); echo "== Kea $$($$bin/kea-dhcp6 -v), of $$suite"; \
 		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -parallel 3 -timeout 30m ./feed/feedtest ./feed/kea; done
 	LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -parallel 2 -timeout 20m -run '^TestRoutesPage$$' -v ./cmd/leasehold/systemtest
+
+# Debian has no MySQL. The tests run it as the user nobody, who must be able to read this folder.
+$(MYSQL)/bin/mysqld:
+	@command -v micromamba >/dev/null || { echo "make interop needs MySQL: install micromamba, which gets it from conda-forge, or set LEASEHOLD_MYSQL to the folder that has MySQL's mysqld"; exit 1; }
+	micromamba create -y -q -p $(MYSQL) --override-channels -c conda-forge mysql-server
 
 # No part of .ci/run: Debian does not have the servers of Kubernetes. internal/tools/kubernetes/lab says where to get them.
 kubernetes: DEBIAN = buildah containerd runc containernetworking-plugins iproute2 iptables conntrack gcc libc6-dev openssl curl jq kea-dhcp4-server prometheus

@@ -29,7 +29,7 @@ func TestKeaInputsDoNotKnowEachOther(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range []string{"leasefile", "pages", "push"} {
+	for _, name := range []string{"database", "leasefile", "pages", "push"} {
 		if !inputs[keaInternal+name] {
 			t.Errorf("the comment of package %s does not mark it as an input", name)
 		}
