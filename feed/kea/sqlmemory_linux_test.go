@@ -7,7 +7,7 @@ import (
 
 // sqlMemoryCases are about changes that the log does not show row by row.
 var sqlMemoryCases = []sqlCase{
-	{name: "TRUNCATE", run: func(l *sqlLab) { sqlWipe(l, "TRUNCATE LEASES") }, ipv4: true},
+	{name: "TRUNCATE", run: func(l *sqlLab) { sqlWipe(l, l.truncate()) }, ipv4: true},
 	{name: "a DELETE of all rows", run: func(l *sqlLab) { sqlWipe(l, "DELETE FROM LEASES") }, ipv4: true},
 	{name: "TRUNCATE while the agent is away", run: sqlTruncateUnseen, ipv4: true},
 	{name: "DELETE while the agent is away", run: sqlDeleteUnseen, ipv4: true},
@@ -15,6 +15,14 @@ var sqlMemoryCases = []sqlCase{
 	{name: "a column is added", run: sqlColumnAdded, ipv4: true},
 	{name: "a column is dropped", run: sqlColumnDropped, ipv4: true},
 	{name: "the server restarts", run: sqlRestart},
+}
+
+// truncate returns the statement that empties the table. In newer schemas, other tables refer to lease6.
+func (l *sqlLab) truncate() string {
+	if l.isPostgres() {
+		return "TRUNCATE LEASES CASCADE"
+	}
+	return "SET foreign_key_checks = 0; TRUNCATE LEASES"
 }
 
 func sqlWipe(l *sqlLab, statement string) {
@@ -32,7 +40,7 @@ func sqlTruncateUnseen(l *sqlLab) {
 	a := l.start(leases[:2]...)
 	a.stop()
 	before := a.memory()
-	l.sql("TRUNCATE LEASES", l.insert(leases[2]))
+	l.sql(l.truncate(), l.insert(leases[2]))
 	if l.launch(l.config(), a.sink).mustProve(leases...); a.memory() == before {
 		l.t.Error("the memory is the same")
 	}
