@@ -1,6 +1,7 @@
 package database
 
 import (
+	"net/netip"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
@@ -57,6 +58,9 @@ func (t *table) applyList(b *listBatch, asked time.Time) []record.Row {
 		deleted, changed := t.changed[r.Prefix.Addr().As16()]
 		switch {
 		case changed && !deleted:
+			if r.Leased() && leaseOf(r).runsAt(asked) && !t.hasLength(r.Prefix) { // the log's row has not taken the place of this prefix
+				out = append(out, *leaseOf(r).end(r.Prefix.Addr()))
+			}
 			continue
 		case deleted && r.Leased() && !leaseOf(r).runsAt(asked):
 			continue
@@ -77,4 +81,11 @@ func (t *table) applyList(b *listBatch, asked time.Time) []record.Row {
 	b.rows, b.unreadable = nil, nil
 	record.NewestFirst(out)
 	return out
+}
+
+// hasLength reports whether the address of p has a lease of that length, or an end of it that waits.
+func (t *table) hasLength(p netip.Prefix) bool {
+	l, known := t.leases[p.Addr().As16()]
+	d, deleted := t.deleted[p.Addr()]
+	return known && int(l.bits) == p.Bits() || deleted && int(d.bits) == p.Bits() || t.past.held.ends[p.Addr()].row.Prefix == p
 }
