@@ -11,10 +11,11 @@ import (
 	"github.com/leasehold/leasehold/internal/test/waittest"
 )
 
-// sqlServerCases have a primary and a replica.
+// sqlServerCases have two servers each.
 var sqlServerCases = []sqlCase{
 	{name: "a switchover", run: sqlSwitchover},
 	{name: "a failover after a crash", run: sqlFailover},
+	{name: "a backup takes the server's place", run: sqlRestore},
 	{name: "a replica that takes writes", run: sqlWritableReplica, programs: onBinlog},
 	{name: "any standby is synchronous", run: sqlSynchronousStandby, programs: onPostgres},
 }
@@ -107,9 +108,24 @@ func sqlFailover(l *sqlLab) {
 	}
 }
 
+// sqlRestore: the backup has the address of the server, and except with MySQL its identity. But its log is shorter.
+func sqlRestore(l *sqlLab) {
+	l = l.startServer()
+	leases := l.leases(1, 300)
+	a, backup := l.start(leases...), makeCopy(l.t, l.original)
+	l.db.Kill()
+	backup.Address = l.db.Address
+	backup.Start()
+	a.awaitResyncs(2)
+	a.mustProve(leases...)
+	if notice := a.Condition().Notice; !a.sink.Seen().Begun.Lost || !strings.Contains(notice, l.pick("older state", "older state", "is another server now")) {
+		l.t.Errorf("statement %+v, notice %q", a.sink.Seen().Begun, notice)
+	}
+}
+
 // sqlWritableReplica: such a server may be behind the one that Kea writes to. But of two that follow each other, Kea writes to one.
 func sqlWritableReplica(l *sqlLab) {
-	const trouble = "the database server is a replica"
+	const trouble = "is or was a replica"
 	primary, replica := l.startPair()
 	replica.sql("SET GLOBAL read_only = 0")
 	leases := l.leases(1, 3)
@@ -118,11 +134,22 @@ func sqlWritableReplica(l *sqlLab) {
 	a := l.launch(replica.config(), newSQLSink())
 	a.awaitResyncs(1)
 	a.mustRefuse(trouble)
+
+	replica.sql("STOP REPLICA") // it is as far behind as it gets
+	stopped := l.launch(replica.config(), newSQLSink())
+	stopped.awaitResyncs(1)
+	stopped.mustRefuse(trouble)
+	l.launch(replica.config(primary.db), newSQLSink()).mustProve(leases[0]) // it prefers the primary
+	replica.sql("START REPLICA")
+
 	replica.sql(l.insert(leases[1]))
 	a.mustProve(leases[:2]...)
 	primary.sql(l.insert(leases[2]))
 	a.mustRefuse(trouble)
 	waittest.Until(l.t, "the lease arrives all the same", func() bool { return len(a.sink.Seen().Leases) == 3 })
+	replica.sql(l.insert(l.lease(4))) // one Kea writes here, but the other may still write there
+	waittest.Until(l.t, "the next lease arrives", func() bool { return len(a.sink.Seen().Leases) == 4 })
+	a.mustRefuse(trouble)
 }
 
 // sqlSynchronousStandby: the agent would confirm commits that no standby has, and Kea would wait for it.
