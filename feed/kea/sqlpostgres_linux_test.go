@@ -78,7 +78,7 @@ func sqlOpenTransaction(l *sqlLab) {
 	if l.db.Program == leasetest.MariaDB {
 		a.mustProve(leases[0])
 	} else {
-		a.mustRefuse("is still open")
+		a.mustRefuse(l.pick("is still open", "", "never free of open transactions"))
 	}
 	c.sql("COMMIT")
 	a.mustProve(leases...)
