@@ -85,8 +85,12 @@ func (h *proofHistory) loseFile(v *proofServer) {
 	v.start(h.t)
 }
 
-// deleteLease is an operator's command to one Kea, which does not tell its partner.
+// deleteLease is an operator's command to one Kea, which does not tell its partner. In a database, the operator deletes the row.
 func (h *proofHistory) deleteLease(v *proofServer, address netip.Addr) error {
+	if v.site.database != nil {
+		h.deleteRow(v.site, address)
+		return nil
+	}
 	h.note("lease deleted", v.host.Name)
 	h.judge.noteEvent(v.site, address, "an operator deletes it at %s", v.host.Name)
 	command, arguments := "lease4-del", fmt.Sprintf(`"ip-address": "%v"`, address)
@@ -162,6 +166,7 @@ func (h *proofHistory) heal() {
 		if h.cut[s] {
 			h.mendPair(s)
 		}
+		h.bringDatabaseBack(s)
 		for _, v := range s.servers {
 			if v.inMaintenance {
 				h.endMaintenance(v)

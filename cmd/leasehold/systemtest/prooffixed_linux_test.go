@@ -19,12 +19,12 @@ type fixedHistory struct {
 	clients     int
 }
 
-// TestFixedHistories brings the faults of TestRandomHistoryWithRealServers to each of its sites, one by one, before the same judge. No lease runs
-// out or is renewed, so the machine's speed decides nothing, and nothing mends a lease that the cluster has dropped.
+// TestFixedHistories brings the faults of TestRandomHistoryWithRealServers to each site with lease files, one by one, before the same judge. No
+// lease runs out or is renewed, so the machine's speed decides nothing, and nothing mends a lease that the cluster has dropped.
 func TestFixedHistories(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	for _, kind := range siteKinds() {
+	for _, kind := range fileSiteKinds() {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
 			f := startFixedHistory(t, kind.name)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/netip"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -42,12 +44,18 @@ func newProofHistory(l *proofLab) *proofHistory {
 // killed. proofJudge sees every answer. Silence is no way to pass: sites without a fault must answer for free addresses.
 //
 // LEASEHOLD_SOAK says for how long. It goes on after a wrong answer: search its log for WRONG, SILENT and SLOW. A seed repeats the choices, but
-// not the timing of the processes.
+// not the timing of the processes. LEASEHOLD_SITES names the kinds of site, with commas, if it shall not have all; one must be of DHCPv4.
 func TestRandomHistoryWithRealServers(t *testing.T) {
 	slowtest.SkipUnlessLong(t, "it needs minutes to find anything; TestFixedHistories has its plain cases")
 	h := newProofHistory(newProofLab(t))
-	for _, kind := range siteKinds() {
-		h.site(kind.name, 3*historyClients, historyLifetime)
+	names := strings.FieldsFunc(os.Getenv("LEASEHOLD_SITES"), func(r rune) bool { return r == ',' })
+	if len(names) == 0 {
+		for _, kind := range siteKinds() {
+			names = append(names, kind.name)
+		}
+	}
+	for _, name := range names {
+		h.site(name, 3*historyClients, historyLifetime)
 	}
 	h.heal()
 	h.startAsking()
@@ -108,6 +116,10 @@ func (h *proofHistory) playChapter() {
 }
 
 func (h *proofHistory) disturb(s *proofSite) {
+	h.bringDatabaseBack(s) // Kea does not start without it
+	if s.database != nil && h.random.IntN(3) == 0 {
+		defer h.disturbDatabase(s)
+	}
 	switch {
 	case s.pair == "" || h.random.IntN(4) > 0:
 	case h.cut[s]:
@@ -121,13 +133,13 @@ func (h *proofHistory) disturb(s *proofSite) {
 	switch choice := h.random.IntN(14); {
 	case v.inMaintenance:
 		h.endMaintenance(v)
-	case choice == 0:
+	case choice == 0 && s.database == nil:
 		h.loseFile(v)
-	case choice == 1:
+	case choice < 2:
 		h.restartServer(v)
 	case choice == 2:
 		h.beginMaintenance(v)
-	case choice == 3 && s.program == "kea":
+	case choice == 3 && s.program == "kea" && s.database == nil:
 		err = h.wipeLeases(v)
 	case choice < 6 && s.program == "kea" && uses:
 		err = h.deleteLease(v, u.address)

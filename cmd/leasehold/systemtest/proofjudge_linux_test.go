@@ -30,7 +30,7 @@ type addressRecord struct {
 	story    []string
 }
 
-// proofJudge holds the cluster to its promise (docs/ipv4.md), by the servers' own files.
+// proofJudge holds the cluster to its promise (docs/ipv4.md), by the servers' own files and databases.
 type proofJudge struct {
 	t testing.TB
 
@@ -86,6 +86,13 @@ func (j *proofJudge) setCounting(v *proofServer, counts bool) {
 	if j.counts[v] = time.Now(); !counts {
 		delete(j.counts, v)
 	}
+	if d := v.site.database; d != nil { // it counts while one of its servers does
+		if !slices.ContainsFunc(v.site.servers, func(v *proofServer) bool { return !j.counts[v].IsZero() }) {
+			delete(j.counts, d.holder)
+		} else if j.counts[d.holder].IsZero() {
+			j.counts[d.holder] = time.Now()
+		}
+	}
 }
 
 func (j *proofJudge) readFiles(s *proofSite) {
@@ -95,21 +102,37 @@ func (j *proofJudge) readFiles(s *proofSite) {
 }
 
 func (j *proofJudge) readFilesLocked(s *proofSite) {
+	if d := s.database; d != nil {
+		j.applyRowsLocked(d.holder, d.table.readRows(func(row fileRow) time.Time { return j.recordLocked(s, row.address).released[row.client] }))
+		return
+	}
 	for _, v := range s.servers {
 		rows, err := v.file.readRows()
 		if err != nil {
 			j.t.Errorf("read the leases of %s: %v", v.host.Name, err)
 		}
-		for _, row := range rows {
-			r := j.recordLocked(s, row.address)
-			r.applyRow(v, row)
-			meaning := "no lease"
-			if !row.expires.IsZero() {
-				meaning = "until " + row.expires.Format(time.TimeOnly)
-			}
-			r.story = appendNewest(r.story, stampEvent("%s wrote (%s) %s", v.host.Name, meaning, row.text))
-		}
+		j.applyRowsLocked(v, rows)
 	}
+}
+
+func (j *proofJudge) applyRowsLocked(v *proofServer, rows []fileRow) {
+	for _, row := range rows {
+		r := j.recordLocked(v.site, row.address)
+		r.applyRow(v, row)
+		meaning := "no lease"
+		if !row.expires.IsZero() {
+			meaning = "until " + row.expires.Format(time.TimeOnly)
+		}
+		r.story = appendNewest(r.story, stampEvent("%s wrote (%s) %s", v.host.Name, meaning, row.text))
+	}
+}
+
+// setDown says that a site's database is about to stop, or runs again. Its leases count meanwhile.
+func (j *proofJudge) setDown(s *proofSite, down bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.readFilesLocked(s)
+	s.database.table.down = down
 }
 
 func (r *addressRecord) applyRow(v *proofServer, row fileRow) {

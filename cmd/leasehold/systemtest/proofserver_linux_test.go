@@ -88,7 +88,16 @@ func (v *proofServer) configureKea(t testing.TB, s *proofSite) {
 			v.host.Addr4, used, pools, free, s.free)
 	}
 	hooks := fmt.Sprintf(`{"library": %q}`, kea.Hook("lease_cmds"))
-	if len(s.servers) == 2 {
+	database := fmt.Appendf(nil, `{"type": "memfile", "name": %q, "lfc-interval": 20}`, v.leases)
+	if s.database != nil {
+		var err error
+		database, err = json.Marshal(s.database.LeaseDatabase())
+		errtest.Must(t, err)
+		for _, library := range kea.DatabaseHooks(s.database.Database) {
+			hooks += fmt.Sprintf(`, {"library": %q}`, library)
+		}
+	}
+	if s.pair != "" {
 		v.name = fmt.Sprint("server", 1+slices.Index(s.servers, v))
 		role := map[string]string{"hot-standby": "standby", "load-balancing": "secondary"}[s.pair]
 		own += `, "multi-threading": {"enable-multi-threading": true, "thread-pool-size": 2}`
@@ -99,14 +108,14 @@ func (v *proofServer) configureKea(t testing.TB, s *proofSite) {
 			kea.Hook("ha"), v.name, s.pair, s.servers[0].host.Addr4, s.servers[1].host.Addr4, role)
 	}
 	config := v.writeConfig(t, `{"Dhcp%d": {%s, "hooks-libraries": [%s], "store-extended-info": true, "valid-lifetime": %.0f,
-		"control-socket": {"socket-type": "unix", "socket-name": "%s/socket"}, "lease-database": {"type": "memfile", "name": %q, "lfc-interval": 20},
+		"control-socket": {"socket-type": "unix", "socket-name": "%s/socket"}, "lease-database": %s,
 		"loggers": [{"name": "kea-dhcp%[1]d", "severity": "WARN", "output_options": [{"output": "stdout"}]},
 			{"name": "kea-dhcp%[1]d.dhcp%[1]d", "severity": "INFO", "output_options": [{"output": "stdout"}]}]}}`,
-		family, own, hooks, s.lifetime.Seconds(), v.dir, v.leases)
+		family, own, hooks, s.lifetime.Seconds(), v.dir, database)
 	v.command = []string{needs(t, kea.Program(fmt.Sprint("kea-dhcp", family)), fmt.Sprintf("kea-dhcp%d-server", family)), "-c", config}
 	v.env, v.started = kea.Environment(v.dir), fmt.Sprintf("DHCP%d_STARTED", family)
 	v.feed = []string{"feed", "kea", "--kea-config", config}
-	if len(s.servers) == 2 {
+	if s.pair != "" || s.database != nil && v == s.servers[0] {
 		v.feed = append(v.feed, "--control", "unix:"+v.dir+"/socket")
 	}
 }

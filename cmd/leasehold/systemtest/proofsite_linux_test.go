@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
+	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/protocol/udp"
 )
@@ -35,12 +36,22 @@ type siteKind struct {
 	name, program string
 	pair          string // its mode
 	ipv6          bool
+	sql           string // the program of the database that two Keas share
 }
 
 func siteKinds() []siteKind {
-	return []siteKind{{"kea", "kea", "", false}, {"keapair", "kea", "hot-standby", false}, {"keabalance", "kea", "load-balancing", false},
-		{"dhcpd", "dhcpd", "", false}, {"dhcpdpair", "dhcpd", "failover", false}, {"dnsmasq", "dnsmasq", "", false},
-		{"kea6", "kea", "", true}, {"kea6pair", "kea", "hot-standby", true}}
+	return append(fileSiteKinds(), databaseSiteKinds()...)
+}
+
+func fileSiteKinds() []siteKind {
+	return []siteKind{{"kea", "kea", "", false, ""}, {"keapair", "kea", "hot-standby", false, ""}, {"keabalance", "kea", "load-balancing", false, ""},
+		{"dhcpd", "dhcpd", "", false, ""}, {"dhcpdpair", "dhcpd", "failover", false, ""}, {"dnsmasq", "dnsmasq", "", false, ""},
+		{"kea6", "kea", "", true, ""}, {"kea6pair", "kea", "hot-standby", true, ""}}
+}
+
+func databaseSiteKinds() []siteKind {
+	return []siteKind{{"postgres", "kea", "", false, leasetest.PostgreSQL}, {"mariadb", "kea", "", false, leasetest.MariaDB},
+		{"postgres6", "kea", "", true, leasetest.PostgreSQL}}
 }
 
 // proofSite is a source: one DHCP server or a pair, and the subnet of their clients.
@@ -48,6 +59,7 @@ type proofSite struct {
 	siteKind
 	number   byte
 	servers  []*proofServer
+	database *proofDatabase // nil: the servers have lease files
 	relay    dhcpRelay
 	lifetime time.Duration
 
@@ -85,8 +97,15 @@ func (l *proofLab) clusterFlag() string {
 // site starts the servers of one of siteKinds, and their agents. The kind's name is also that of the source.
 func (l *proofLab) site(name string, addresses int, lifetime time.Duration) *proofSite {
 	kinds := siteKinds()
-	s := &proofSite{siteKind: kinds[slices.IndexFunc(kinds, func(k siteKind) bool { return k.name == name })], number: byte(len(l.sites) + 1), lifetime: lifetime}
-	if l.addServer(s, name+"a"); s.pair != "" {
+	i := slices.IndexFunc(kinds, func(k siteKind) bool { return k.name == name })
+	if i < 0 {
+		l.t.Fatalf("no kind of site has the name %q", name)
+	}
+	s := &proofSite{siteKind: kinds[i], number: byte(len(l.sites) + 1), lifetime: lifetime}
+	if s.sql != "" {
+		l.addDatabase(s)
+	}
+	if l.addServer(s, name+"a"); s.pair != "" || s.sql != "" {
 		l.addServer(s, name+"b")
 	}
 	l.sites = append(l.sites, s)
@@ -114,7 +133,11 @@ func (l *proofLab) site(name string, addresses int, lifetime time.Duration) *pro
 		default:
 			v.configureKea(l.t, s)
 		}
-		v.feed = append(v.feed, "--leases", v.leases, "--source", name, l.clusterFlag())
+		input := []string{"--leases", v.leases}
+		if s.database != nil {
+			input = []string{"--database", s.database.URL(), "--database-password-file", s.database.WritePassword()}
+		}
+		v.feed = slices.Concat(v.feed, input, []string{"--source", name, l.clusterFlag()})
 		v.start(l.t)
 		v.startAgent(l.t)
 	}

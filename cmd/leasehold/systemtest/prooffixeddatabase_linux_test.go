@@ -1,0 +1,107 @@
+package systemtest
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/test/slowtest"
+)
+
+// TestFixedHistoriesWithDatabase is TestFixedHistories for the sites whose two Keas share a database, with an agent each.
+func TestFixedHistoriesWithDatabase(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	for _, kind := range databaseSiteKinds() {
+		t.Run(kind.name, func(t *testing.T) {
+			t.Parallel()
+			f := startFixedHistory(t, kind.name)
+			f.returnWhileFrozen()
+			f.leaseWithOneAgent(f.first)
+			f.leaseWithOneAgent(f.last)
+			if f.faults["missing leases forgotten"] > 0 {
+				t.Error("the cluster has proposed to forget leases, though none was lost")
+			}
+			f.failOverToOlderCopy()
+		})
+	}
+}
+
+// requireWorkingAgent gets a lease at each server, and has one released and one deleted. The cluster must tell all that, and answer for free addresses.
+func (f *fixedHistory) requireWorkingAgent() {
+	released, deleted := f.leaseAt(f.first), f.leaseAt(f.last)
+	f.requireLeases()
+	f.book.release(released)
+	f.deleteRow(f.s, deleted.address)
+	f.awaitEnd(released)
+	f.awaitEnd(deleted)
+	f.requireLeases()
+}
+
+// leaseWithOneAgent: either agent is enough, also for the leases of the other's Kea.
+func (f *fixedHistory) leaseWithOneAgent(absent *proofServer) {
+	f.heal()
+	f.stopAgent(absent)
+	f.requireWorkingAgent()
+	f.bringAgentBack(absent)
+	f.awaitCounting(absent)
+}
+
+// returnWhileFrozen: an agent that is late sends ends of leases that have begun again since. They must end nothing.
+func (f *fixedHistory) returnWhileFrozen() {
+	leases := []tenure{f.leaseAt(f.first), f.leaseAt(f.last), f.leaseAt(f.first)}
+	comeBack := func() {
+		for i, u := range leases {
+			f.book.release(u)
+			f.await(f.s, "the lease is released", func() (netip.Addr, bool) {
+				if f.judge.listLeases(f.s)[u.address] == nil {
+					return u.address, true
+				}
+				f.book.release(u) // nothing confirms it in DHCPv4
+				return u.address, false
+			})
+			f.await(f.s, "the client has its address again", func() (_ netip.Addr, uses bool) {
+				f.book.request(stepRequest, u.client, u.address, u.server)
+				leases[i], uses = f.book.findTenure(u.client)
+				return u.address, uses
+			})
+			f.askForLeases()
+		}
+	}
+	f.freezeAgent(f.last)
+	comeBack()
+	comeBack()
+	f.bringAgentBack(f.last)
+	comeBack()
+	f.stopAgent(f.first) // an end that comes now shows that the late agent has sent all earlier ones
+	last := f.leaseAt(f.last)
+	f.awaitLeases(f.s)
+	f.book.release(last)
+	f.awaitEnd(last)
+	f.requireLeases()
+	f.bringAgentBack(f.first)
+	f.awaitCounting(f.first)
+}
+
+// failOverToOlderCopy: the new server lacks a lease, which stays, and has one that had ended, which returns.
+func (f *fixedHistory) failOverToOlderCopy() {
+	returns := f.leaseAt(f.first)
+	f.stopDatabase(f.s, false)
+	f.copyDatabase(f.s)
+	f.bringDatabaseBack(f.s)
+	lost := f.leaseAt(f.last)
+	f.requireLeases()
+	f.deleteRow(f.s, returns.address)
+	f.awaitEnd(returns)
+	f.stopDatabase(f.s, true)
+	f.promoteStandby(f.s)
+	if leases := f.judge.listLeases(f.s); leases[lost.address] != nil || leases[returns.address] == nil {
+		f.t.Fatalf("the new server is no older copy: it has %v", leases)
+	}
+	f.awaitLeases(f.s) // so the cluster has the new server's list
+	if !f.s.ipv6 {
+		f.awaitAnswer(f.Nodes[0], f.s, lost.address, answerActive)
+	} else if f.routers[f.s].copyRoutes()[lost.address].client != lost.client {
+		f.t.Errorf("the route of %v has ended, though its client uses it", lost.address)
+	}
+	f.requireLeases()
+}
