@@ -41,7 +41,7 @@ func run(m *testing.M) (int, error) {
 }
 
 // leases is how many leases a test is to have: LEASEHOLD_LEASES, or a number that suits an ordinary run.
-func leases(t *testing.T, ordinary int) int {
+func leases(t testing.TB, ordinary int) int {
 	t.Helper()
 	n, err := strconv.Atoi(os.Getenv("LEASEHOLD_LEASES"))
 	switch {
