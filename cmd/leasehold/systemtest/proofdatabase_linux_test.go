@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
@@ -25,8 +24,6 @@ type proofDatabase struct {
 }
 
 func (l *proofLab) addDatabase(s *proofSite) {
-	runtime.LockOSThread() // a server dies with the thread that has started it, and the lab ends threads
-	l.t.Cleanup(runtime.UnlockOSThread)
 	host := l.Lab.Host(s.name + "db")
 	address := netip.AddrPortFrom(host.Addr4, 5000)
 	d := &proofDatabase{Database: &leasetest.Database{Program: s.sql, Namespace: host.Namespace(), Address: address},
