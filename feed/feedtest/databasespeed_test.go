@@ -27,23 +27,23 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// The loads are renewals, which keep the stores equal in size.
-const (
-	speedRate   = 500 // clients a second, each of which has an address and a prefix
-	speedAtOnce = 32
-)
+// speedAtOnce is how many clients wait for Kea at most. The loads are renewals, which keep the stores equal in size.
+const speedAtOnce = 32
 
 // The figures of a turn.
 const (
 	figureResync  = "first resync, s"
 	figureMemory  = "agent's peak memory in it, MB"
-	figureLoad    = "leases a second, of 1000"
+	figureLoad    = "leases a second that Kea has reached"
 	figureReply50 = "Reply to subscriber, p50, ms"
 	figureReply   = "Reply to subscriber, p99, ms"
 	figureRequest = "Renew to subscriber, p99, ms"
 	figureAlone   = "renewals a second without an agent"
 	figureBeside  = "renewals a second with an agent"
 	figureShare   = "with / without"
+
+	figureCostAlone  = "processor time of Kea and database for a renewal, without, ms"
+	figureCostBeside = "the same with an agent, ms"
 )
 
 // speedLab is one node, and a Kea for each store.
@@ -53,6 +53,7 @@ type speedLab struct {
 	relay   *netlab.Host
 	leases  int
 	span    time.Duration // of each load
+	rate    int           // clients a second, each of which has an address and a prefix
 }
 
 // speedStore is a lease file or a database, with its Kea.
@@ -68,15 +69,18 @@ type speedStore struct {
 }
 
 // BenchmarkDatabase compares an agent that follows PostgreSQL or MariaDB with one that follows a lease file of the same leases, in three turns.
-// It prints the medians, and their ratios to the file's. LEASEHOLD_LEASES is the number of leases (default: a million), and LEASEHOLD_LOAD the
-// length of each load (default: 8s). It needs root:
+// It prints the medians, and their ratios to the file's. LEASEHOLD_LEASES is the number of leases (default: a million), LEASEHOLD_LOAD the
+// length of each load (default: 8s), and LEASEHOLD_RATE the leases a second at which the delay is measured (default: 1000). If Kea does not reach
+// that rate, the machine is saturated and the delays say little. It needs root:
 //
 //	go test -run '^$' -bench '^BenchmarkDatabase$' -benchtime 1x -timeout 1h -v ./feed/feedtest
 func BenchmarkDatabase(b *testing.B) {
 	span, err := time.ParseDuration(cmp.Or(os.Getenv("LEASEHOLD_LOAD"), "8s"))
 	errtest.Must(b, err)
+	rate, err := strconv.Atoi(cmp.Or(os.Getenv("LEASEHOLD_RATE"), "1000"))
+	errtest.Must(b, err)
 	lab := netlab.New(b)
-	l := &speedLab{B: b, cluster: StartCluster(b, lab, program, 1), relay: lab.Host("subscriber"), leases: leases(b, 1_000_000), span: span}
+	l := &speedLab{B: b, cluster: StartCluster(b, lab, program, 1), relay: lab.Host("subscriber"), leases: leases(b, 1_000_000), span: span, rate: rate / 2}
 	made := madeUpLeases{l.leases, leasetest.FindKea(b).Release, time.Now().Add(-time.Minute)}
 	stores := []*speedStore{l.addStore("file", made), l.addStore(leasetest.PostgreSQL, made), l.addStore(leasetest.MariaDB, made)}
 	for turn := range 3 {
@@ -106,7 +110,7 @@ func (l *speedLab) addStore(name string, made madeUpLeases) *speedStore {
 		s.input = []string{"--database", s.database.URL(), "--database-password-file", s.database.WritePassword()}
 	}
 	s.kea.Start()
-	all := s.air.Clients(0, int(l.span.Seconds()*speedRate)+1, Single)
+	all := s.air.Clients(0, int(l.span.Seconds()*float64(l.rate))+1, Single)
 	Do(l, all, (*Client).Acquire)
 	s.clients, s.probe = all[:len(all)-1], all[len(all)-1]
 	l.Logf("%s has %d leases after %v", name, made.count, time.Since(begin).Round(time.Second))
@@ -124,20 +128,20 @@ func (l *speedLab) takeTurn(s *speedStore, turn int) {
 	node.Kill()
 	errtest.Must(l, os.RemoveAll(node.DataDir))
 	if s.database != nil && turn%2 == 1 {
-		l.note(s, figureAlone, l.measureRate(s))
+		l.measureRate(s, figureAlone, figureCostAlone)
 	}
 	l.cluster.Start()
 	agent := l.measureResync(s)
 	l.measureDelay(s)
 	if s.database != nil {
-		l.note(s, figureBeside, l.measureRate(s, agent.PID(), node.PID()))
+		l.measureRate(s, figureBeside, figureCostBeside, agent.PID(), node.PID())
 	}
 	errtest.Must(l, agent.Awake())
 	agent.Kill()
 	node.Kill()
 	if s.database != nil {
 		if turn%2 == 0 {
-			l.note(s, figureAlone, l.measureRate(s))
+			l.measureRate(s, figureAlone, figureCostAlone)
 		}
 		l.note(s, figureShare, s.figures[figureBeside][turn]/s.figures[figureAlone][turn])
 	}
@@ -201,7 +205,7 @@ func (l *speedLab) subscribe() (told func(netip.Addr) (time.Time, bool), stop fu
 	}, func() { cancel(); watcher.Wait() }
 }
 
-// measureDelay has Kea renew 1,000 leases a second, or as many as it can. The log may be faster than the Reply; that counts as no delay.
+// measureDelay has Kea renew leases at the rate, or as many as it can. The log may be faster than the Reply; that counts as no delay.
 func (l *speedLab) measureDelay(s *speedStore) {
 	told, stop := l.subscribe()
 	defer stop()
@@ -215,7 +219,7 @@ func (l *speedLab) measureDelay(s *speedStore) {
 	defer cancel()
 	clients, gate := s.clients, make(chan struct{}, speedAtOnce) // a Kea with a long queue would get each message again and again
 	begin, asked := time.Now(), make([]time.Time, len(clients))
-	errtest.Must(l, Crowd(ctx, clients, speedRate, func(c *Client, ctx context.Context) error {
+	errtest.Must(l, Crowd(ctx, clients, l.rate, func(c *Client, ctx context.Context) error {
 		gate <- struct{}{}
 		defer func() { <-gate }()
 		asked[c.Number] = time.Now()
@@ -240,21 +244,26 @@ func (l *speedLab) measureDelay(s *speedStore) {
 	l.note(s, figureRequest, findPercentile(afterRequest, 99))
 }
 
-// measureRate returns how many clients a second Kea can renew. Kea and its database have one processor. The clients and the processes in others
-// have the rest, as if they were other machines.
-func (l *speedLab) measureRate(s *speedStore, others ...int) float64 {
-	if cpus := runtime.NumCPU(); cpus > 1 {
-		own, others := []int{s.kea.PID(), s.database.PID()}, append(others, os.Getpid())
-		children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", s.database.PID()))
+// measureRate notes how many clients a second Kea can renew, and what each costs. Kea and its database have one processor. The clients and the
+// processes in others have the rest, as if they were other machines.
+func (l *speedLab) measureRate(s *speedStore, rate, cost string, others ...int) {
+	own := []int{s.kea.PID(), s.database.PID()}
+	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", s.database.PID()))
+	errtest.Must(l, err)
+	for child := range strings.FieldsSeq(string(children)) {
+		pid, err := strconv.Atoi(child)
 		errtest.Must(l, err)
-		for child := range strings.FieldsSeq(string(children)) {
-			pid, err := strconv.Atoi(child)
-			errtest.Must(l, err)
-			own = append(own, pid)
-		}
+		own = append(own, pid)
+	}
+	if cpus := runtime.NumCPU(); cpus > 1 {
+		others = append(others, os.Getpid())
 		l.pin("0", own)
 		l.pin(fmt.Sprint("1-", cpus-1), others)
-		defer l.pin(fmt.Sprint("0-", cpus-1), append(own, others...))
+		defer l.pin(fmt.Sprint("0-", cpus-1), slices.Concat(own, others))
+	}
+	before := map[int]time.Duration{}
+	for _, pid := range own {
+		before[pid], _ = readProcessorTime(pid) // a worker of the database may have ended
 	}
 	ctx, cancel := context.WithTimeout(l.Context(), Patience)
 	defer cancel()
@@ -273,7 +282,14 @@ func (l *speedLab) measureRate(s *speedStore, others ...int) float64 {
 		})
 	}
 	askers.Wait()
-	return float64(renewals.Load()) / time.Since(begin).Seconds()
+	l.note(s, rate, float64(renewals.Load())/time.Since(begin).Seconds())
+	var used time.Duration
+	for _, pid := range own {
+		if now, err := readProcessorTime(pid); err == nil {
+			used += now - before[pid]
+		}
+	}
+	l.note(s, cost, 1000*used.Seconds()/float64(renewals.Load()))
 }
 
 // pin binds processes to processors.
@@ -296,7 +312,8 @@ func (l *speedLab) printFigures(stores []*speedStore) {
 	for _, s := range stores {
 		fmt.Fprint(w, "\t", s.name)
 	}
-	for _, figure := range []string{figureResync, figureMemory, figureLoad, figureReply50, figureReply, figureRequest, figureAlone, figureBeside, figureShare} {
+	for _, figure := range []string{figureResync, figureMemory, figureLoad, figureReply50, figureReply, figureRequest, figureAlone, figureBeside, figureShare,
+		figureCostAlone, figureCostBeside} {
 		fmt.Fprint(w, "\n", figure)
 		for i, s := range stores {
 			if fmt.Fprint(w, "\t"); s.figures[figure] == nil {

@@ -105,17 +105,26 @@ func idlePeer(t *testing.T, host *netlab.Host) {
 	t.Cleanup(func() { _ = server.Close(); serving.Wait() })
 }
 
-// processorTime is what a server has used of the processor so far (proc(5): utime and stime, in hundredths of a second).
+// processorTime is what a server has used of the processor so far.
 func processorTime(t *testing.T, k *Kea) time.Duration {
 	t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", k.PID()))
+	used, err := readProcessorTime(k.PID())
 	errtest.Must(t, err)
-	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
-	var sum time.Duration
-	for _, f := range fields[11:13] {
+	return used
+}
+
+// readProcessorTime returns utime and stime of proc(5), which are in hundredths of a second.
+func readProcessorTime(pid int) (sum time.Duration, err error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, err
+	}
+	for _, f := range strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))[11:13] {
 		n, err := strconv.Atoi(f)
-		errtest.Must(t, err)
+		if err != nil {
+			return 0, err
+		}
 		sum += time.Duration(n) * 10 * time.Millisecond
 	}
-	return sum
+	return sum, nil
 }
