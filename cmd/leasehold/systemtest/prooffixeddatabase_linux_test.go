@@ -1,8 +1,10 @@
 package systemtest
 
 import (
+	"context"
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -46,32 +48,37 @@ func (f *fixedHistory) leaseWithOneAgent(absent *proofServer) {
 	f.awaitCounting(absent)
 }
 
-// returnWhileFrozen: an agent that is late sends ends of leases that have begun again since. They must end nothing.
+// returnWhileFrozen: an agent that is late sends ends of leases that have begun again since. They must end nothing. Its next message would mend
+// such a fault, so the test asks without a break. The agent is frozen before the release, after it, or not at all.
 func (f *fixedHistory) returnWhileFrozen() {
-	leases := []tenure{f.leaseAt(f.first), f.leaseAt(f.last), f.leaseAt(f.first)}
-	comeBack := func() {
-		for i, u := range leases {
-			f.book.release(u)
-			f.await(f.s, "the lease is released", func() (netip.Addr, bool) {
-				if f.judge.listLeases(f.s)[u.address] == nil {
-					return u.address, true
-				}
-				f.book.release(u) // nothing confirms it in DHCPv4
-				return u.address, false
-			})
-			f.await(f.s, "the client has its address again", func() (_ netip.Addr, uses bool) {
-				f.book.request(stepRequest, u.client, u.address, u.server)
-				leases[i], uses = f.book.findTenure(u.client)
-				return u.address, uses
-			})
-			f.askForLeases()
-		}
+	u := f.leaseAt(f.first)
+	address, stopAsking := u.address, func() {}
+	if address.Is4() {
+		stopAsking = f.startWork(func(ctx context.Context) {
+			for historyPause(ctx, time.Millisecond) {
+				f.asker.byAddress(f.Nodes[0], address)
+			}
+		})
 	}
-	f.freezeAgent(f.last)
-	comeBack()
-	comeBack()
-	f.bringAgentBack(f.last)
-	comeBack()
+	for round := range 30 {
+		if round%3 == 0 {
+			f.freezeAgent(f.last)
+		}
+		f.await(f.s, "the lease is released", func() (netip.Addr, bool) {
+			f.book.release(u) // nothing confirms it in DHCPv4
+			return address, f.judge.listLeases(f.s)[address] == nil
+		})
+		if round%3 == 1 {
+			f.freezeAgent(f.last)
+		}
+		f.await(f.s, "the client has its address again", func() (netip.Addr, bool) {
+			return address, f.book.request(stepRequest, u.client, address, u.server) == address
+		})
+		f.askForLeases()
+		f.bringAgentBack(f.last)
+		f.askForLeases()
+	}
+	stopAsking()
 	f.stopAgent(f.first) // an end that comes now shows that the late agent has sent all earlier ones
 	last := f.leaseAt(f.last)
 	f.awaitLeases(f.s)
