@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/test/slowtest"
+	"github.com/leasehold/leasehold/protocol/udp"
 )
 
 // TestFixedHistoriesWithDatabase is TestFixedHistories for the sites whose two Keas share a database, with an agent each.
@@ -18,8 +19,8 @@ func TestFixedHistoriesWithDatabase(t *testing.T) {
 			t.Parallel()
 			f := startFixedHistory(t, kind.name)
 			f.returnWhileFrozen()
-			f.leaseWithOneAgent(f.first)
-			f.leaseWithOneAgent(f.last)
+			f.leaseWithOneAgent(f.last, f.first)
+			f.leaseWithOneAgent(f.first, f.last)
 			if f.faults["missing leases forgotten"] > 0 {
 				t.Error("the cluster has proposed to forget leases, though none was lost")
 			}
@@ -40,12 +41,29 @@ func (f *fixedHistory) requireWorkingAgent() {
 }
 
 // leaseWithOneAgent: either agent is enough, also for the leases of the other's Kea.
-func (f *fixedHistory) leaseWithOneAgent(absent *proofServer) {
+func (f *fixedHistory) leaseWithOneAgent(present, absent *proofServer) {
 	f.heal()
 	f.stopAgent(absent)
 	f.requireWorkingAgent()
+	if !f.s.ipv6 {
+		f.askWhileFrozen(present)
+	}
 	f.bringAgentBack(absent)
 	f.awaitCounting(absent)
+}
+
+// askWhileFrozen: when the only agent goes on, queries wait for its look. It must first read the new leases, which are behind a long transaction.
+func (f *fixedHistory) askWhileFrozen(v *proofServer) {
+	f.freezeAgent(v)
+	f.s.database.SQL("CREATE TABLE IF NOT EXISTS ballast (n int); INSERT INTO ballast SELECT 1 FROM " +
+		"(SELECT 1 FROM information_schema.columns LIMIT 400) a, (SELECT 1 FROM information_schema.columns LIMIT 400) b")
+	f.clients++
+	address := f.newLease(f.s, f.s.nameClient(f.clients))
+	f.judge.readFiles(f.s)
+	answer := f.asker.byAddress(f.Nodes[0], address)
+	f.bringAgentBack(v)
+	answerWithin(answer, udp.DefaultHold) // the judge sees it
+	f.requireLeases()
 }
 
 // returnWhileFrozen: an agent that is late sends ends of leases that have begun again since. They must end nothing. Its next message would mend
