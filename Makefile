@@ -96,7 +96,7 @@ test-system: test-tools
 	$(PASSED)
 
 test-install-pages: test-tools
-	LEASEHOLD_WHOLE=1 CGO_ENABLED=0 $(PART) -parallel 4 -timeout 20m -run '^(TestInstallPage|TestPackage|TestSecurityPage.*)$$' ./cmd/leasehold/systemtest
+	LEASEHOLD_WHOLE=1 CGO_ENABLED=0 $(PART) -parallel 4 -timeout 20m -run '^(TestInstallPage|TestDatabasePage|TestPackage|TestSecurityPage.*)$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 test-others: test-tools
@@ -172,7 +172,8 @@ interop: packages $(if $(LEASEHOLD_MYSQL),,$(MYSQL)/bin/mysqld) ## the tests wit
 	@[ "$$(id -u)" = 0 ] || { echo "make interop needs root, for network namespaces"; exit 1; }
 	@set -e; for suite in $(KEA); do \
 		bin=$$(internal/tools/kea/unpack $$suite .tools/kea/$$suite); echo "== Kea $$($$bin/kea-dhcp6 -v), of $$suite"; \
-		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -parallel 3 -timeout 30m ./feed/feedtest ./feed/kea; done
+		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -parallel 3 -timeout 30m ./feed/feedtest ./feed/kea; \
+		PATH="$$bin:$$PATH" LEASEHOLD_WHOLE=1 CGO_ENABLED=0 $(GO) test -count=1 -timeout 10m -run '^TestDatabasePage$$' ./cmd/leasehold/systemtest; done
 	LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -parallel 2 -timeout 20m -run '^TestRoutesPage$$' -v ./cmd/leasehold/systemtest
 
 # Debian has no MySQL. The tests run it as the user nobody, who must be able to read this folder.
