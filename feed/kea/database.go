@@ -15,8 +15,10 @@ type DatabaseConfig = database.Config
 type DatabaseSetupError = sqllog.SetupError
 
 // CheckDatabase connects to config.Database as a Server would, up to the first event of the log. It uses only that field, KeaConfig, Control and
-// IPv4. The error has a DatabaseSetupError if the operator must prepare the database.
-func CheckDatabase(ctx context.Context, config ServerConfig) error {
+// IPv4. The error has a DatabaseSetupError if the operator must prepare the database. warning is set if Kea may use another server.
+func CheckDatabase(ctx context.Context, config ServerConfig) (warning string, err error) {
 	kea := newState(config)
-	return database.NewInput(config.Database, kea, input.NewReporter(kea.Log, kea.Now), input.Roles{Journal: true}, new(database.Past)).Check(ctx)
+	in := database.NewInput(config.Database, kea, input.NewReporter(kea.Log, kea.Now), input.Roles{Journal: true}, new(database.Past))
+	err = in.Check(ctx)
+	return in.CompareHosts(), err
 }

@@ -121,7 +121,7 @@ func sqlOtherDatabase(l *sqlLab) {
 	database["name"] = "other"
 	k.configure(map[string]any{"lease-database": database})
 	a.mustRefuse(`database "other"`)
-	if err := CheckDatabase(l.t.Context(), config); err == nil || !strings.Contains(err.Error(), `database "other"`) {
+	if _, err := CheckDatabase(l.t.Context(), config); err == nil || !strings.Contains(err.Error(), `database "other"`) {
 		l.t.Errorf("the check returns %v", err)
 	}
 

@@ -74,6 +74,7 @@ func sqlSwitchover(l *sqlLab) {
 	}
 	a.mustRefuse("cannot read Kea's database")
 	replica.promote()
+	a.mustProve(leases[:2]...) // also before the new server has a lease of its own
 	replica.sql(l.insert(leases[2]))
 	if after := a.mustProve(leases...); after.Database == before.Database || a.memory() == memory {
 		l.t.Error("the new server has the identity or the memory of the old one")

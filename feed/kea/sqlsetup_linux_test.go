@@ -25,7 +25,7 @@ var sqlSetupCases = []sqlCase{
 // mustLack checks that CheckDatabase finds problems with each of the texts. It returns the lines of all cures.
 func (l *sqlLab) mustLack(texts ...string) (cures []string) {
 	l.t.Helper()
-	err := CheckDatabase(l.t.Context(), l.config())
+	_, err := CheckDatabase(l.t.Context(), l.config())
 	needs, ok := errors.AsType[DatabaseSetupError](err)
 	if !ok {
 		l.t.Fatalf("the check returns %v, want a DatabaseSetupError", err)
@@ -57,7 +57,8 @@ func (l *sqlLab) followAdvice(cures []string) (settings []string) {
 
 func (l *sqlLab) mustPassCheck() {
 	l.t.Helper()
-	errtest.Must(l.t, CheckDatabase(l.t.Context(), l.config()))
+	_, err = CheckDatabase(l.t.Context(), l.config())
+	errtest.Must(l.t, err)
 	l.awaitReaders(0)
 	l.start().stop()
 }
@@ -130,7 +131,7 @@ func sqlPassword(l *sqlLab) {
 		{"for a closed port", DatabaseConfig{URL: strings.Replace(with(password), l.db.Address.String(), closed, 1)}, "connection refused"},
 	} {
 		config := ServerConfig{Database: tc.config}
-		err := CheckDatabase(l.t.Context(), config)
+		_, err := CheckDatabase(l.t.Context(), config)
 		if (err == nil) != (tc.trouble == "") {
 			l.t.Fatalf("password %s: the check returns %v", tc.name, err)
 		}

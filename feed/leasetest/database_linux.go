@@ -103,7 +103,7 @@ func (d *Database) makeFolder(tb testing.TB) {
 	tb.Cleanup(func() {
 		if d.Kill(); tb.Failed() {
 			log := d.ReadLog()
-			tb.Logf("%s at %v logged:\n%s", d.Program, d.Address, log[max(0, len(log)-3000):])
+			tb.Logf("%s at %v logged:\n%s", d.Program, d.Address, log[max(0, len(log)-12000):])
 		}
 		errtest.Must(tb, os.RemoveAll(d.Dir))
 	})

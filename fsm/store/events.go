@@ -144,7 +144,8 @@ func (s *Store) proofOf(src *source) leaseevent.Event {
 }
 
 // witnessed returns the time at which the store had the leases of the source's servers, and why it is 0 or old. This is stricter than the
-// source's own time: no agent proves for its partner, and all ends must be applied.
+// source's own time: no agent proves for its partner, unless it follows the log of their database, and
+// all ends must be applied.
 func (src *source) witnessed(now binding.Time) (at binding.Time, leftOut []netip.Prefix, why string) {
 	c := &src.proof
 	at = c.complete
@@ -153,6 +154,7 @@ func (src *source) witnessed(now binding.Time) (at binding.Time, leftOut []netip
 		case !c.awaited(a):
 		case a.Partner == proof.Assumed:
 			return 0, nil, "its agent gives no proofs"
+		case slices.ContainsFunc(c.agents, func(b agent) bool { return a.readsDataOf(&b) && !b.Polls && b.Complete > a.Complete && c.awaited(&b) }):
 		default:
 			at, leftOut = min(at, a.Complete), append(leftOut, a.LeftOut...)
 			if a.Polls {

@@ -86,3 +86,19 @@ func TestLeaseThatStaysOverdueIsInDoubt(t *testing.T) {
 		t.Errorf("got %+v, want a doubt from its expiry on, and a proof", got)
 	}
 }
+
+func TestOneAgentOfADatabaseWitnessesForTheOther(t *testing.T) {
+	for name, tc := range map[string]struct {
+		database  uint64
+		polls     bool
+		witnessed bool
+	}{"the same database": {7, false, true}, "another database": {8, false, false}, "only lists": {7, true, false}} {
+		s, _, _ := newPair(grant6(1, newProving().now))
+		s.Complete(s.index+1, s.now, []proof.Record{{Source: 1, Agent: "a", Complete: s.now, Partner: proof.Shared, Database: 7}})
+		s.now += 5000
+		s.Complete(s.index+1, s.now, []proof.Record{{Source: 1, Agent: "b", Complete: s.now, Partner: proof.Shared, Database: tc.database, Polls: tc.polls}})
+		if at, _, _ := s.byName["x"].witnessed(s.now); (at == s.now) != tc.witnessed {
+			t.Errorf("%s: witnessed until %d, and it is %d", name, at, s.now)
+		}
+	}
+}

@@ -42,3 +42,17 @@ func TestDatabaseThatWasWipedUnseenKeepsItsLeases(t *testing.T) {
 		s.wantLeases(t, name, uint64(tc.want))
 	}
 }
+
+// TestNewestLeaseCountsAsMissing: a failover loses the leases of its last moments, and the operator decides by this number whether to forget them.
+func TestNewestLeaseCountsAsMissing(t *testing.T) {
+	s := newProving()
+	s.SetLevel(pairLevel)
+	kept, lost := grant6(1, s.now), grant6(2, s.now)
+	s.state6("x", run("a", 1), kept, lost)
+	s.Complete(s.index+1, s.now, []proof.Record{{Source: 1, Agent: "a", Complete: s.now, Partner: proof.Shared, Database: 7, Runs: true}})
+	s.now += 1000
+	s.state6("x", run("a", 2), kept)
+	if got := s.Comparisons("x"); len(got) != 1 || got[0].Missing != 1 {
+		t.Errorf("%+v, want one missing lease", got)
+	}
+}

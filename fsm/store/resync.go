@@ -337,7 +337,11 @@ func (s *Store) EndStatementWith(index uint64, clock binding.Time, name string, 
 		s.retireLinks(src, src.sweptBy(&st.Statement))
 		s.removeLinksAtOnce()
 	}
-	src.compareAgain(comparison{agent: st.Agent, before: st.began - onTheWay})
+	c := comparison{agent: st.Agent, before: st.began - onTheWay}
+	if a := src.proof.agent(st.Agent); a != nil && a.Database != 0 && !a.Polls { // no lease is on its way into a log, and a failover loses the newest
+		c.before = st.began + 1
+	}
+	src.compareAgain(c)
 	return true
 }
 

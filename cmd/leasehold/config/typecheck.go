@@ -98,7 +98,9 @@ func (f *typeChecker) suggestKey(path, name string, t reflect.Type) string {
 	if best == "" {
 		best = findKey("", f.top, name)
 	}
-	if best != "" {
+	if best == name {
+		return " here: it belongs to the top level"
+	} else if best != "" {
 		return ": did you mean " + best + "?"
 	}
 	slices.Sort(here)

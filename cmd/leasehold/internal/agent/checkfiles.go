@@ -32,10 +32,11 @@ func CheckConfig(ctx context.Context, file string, sets []string) (config.Feeder
 		return f, warnings, err
 	}
 	refused, partly := CheckFiles(ctx, &f)
-	if refused = slices.Concat(f.Unreadable(), f.Orphans(), refused, checkDatabases(ctx, &f)); len(refused) > 0 {
+	unprepared, elsewhere := checkDatabases(ctx, &f)
+	if refused = slices.Concat(f.Unreadable(), f.Orphans(), refused, unprepared); len(refused) > 0 {
 		err = &config.Error{File: file, Problems: refused}
 	}
-	return f, append(warnings, partly...), err
+	return f, slices.Concat(warnings, partly, elsewhere), err
 }
 
 // CheckFiles reads the DHCP servers' files as the agent does, but sends nothing. cfg must already be validated. refused has the problems

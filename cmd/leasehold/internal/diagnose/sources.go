@@ -110,7 +110,7 @@ func sourceRules() []Rule {
 	}, {
 		ID: SourceUnreadable, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: findAgentProblems("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
 		Means: "An agent cannot read its DHCP server: the server has stopped, its socket or lease file is not where the agent looks, or its database cannot be read or trusted.", Effect: effectMissedLeases,
-		Cure: "Look whether the DHCP server runs, and read the agent's log. On the agent's machine:", Commands: atAgent,
+		Cure: "Look whether the DHCP server runs, and its database if it has one, and read the agent's log. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceInDoubt, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceInDoubt, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
 		Means:  "A DHCPv4 server may have leases that the cluster does not have: no agent looks at it, leases were left out, or it has lost data that no agent had read.",
@@ -176,7 +176,7 @@ func sourceRules() []Rule {
 		ID: "source-notice", About: Source, Severity: Note, Find: findAgentProblems("The agent of %s has a remark", ingestv1.ProblemNotice),
 		Means:  "An agent works, and has a remark on its server's configuration, such as leases with old subnet ids.",
 		Effect: "Some leases may be missing, or be on a wrong link.",
-		Cure:   "See What TROUBLE says in docs/operations.md.",
+		Cure:   "See What TROUBLE says in docs/messages.md.",
 	}}
 }
 
@@ -220,9 +220,14 @@ func findAgentProblems(title string, codes ...string) func(*adminv1.Overview) []
 				return nil
 			}
 			f := &Finding{Title: fmt.Sprintf(title, s.GetName()), Evidence: "agent " + a.GetInstance() + ": " + p.GetText()}
+			for _, other := range s.GetAgents() { // its problem may be the one to mend first
+				if q := agentProblem(other, codes...); q != nil && q.GetText() != p.GetText() && other.GetConnected() && p.GetCode() == ingestv1.ProblemUnreadable {
+					f.Evidence = "agent " + other.GetInstance() + ": " + q.GetText() + "; " + f.Evidence
+				}
+			}
 			if p.GetCode() == ingestv1.ProblemUnreadable {
 				if f.Effect = effectOf(s); len(s.GetAgents()) > 1 {
-					f.Evidence += ". If its server is down, run: " + shell.Command("leasehold sources maintenance %s %s", s.GetName(), a.GetInstance())
+					f.Evidence += ". Only if its DHCP server is down, run: " + shell.Command("leasehold sources maintenance %s %s", s.GetName(), a.GetInstance())
 				}
 			}
 			return f

@@ -7,6 +7,12 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
 )
 
+// CompareHosts returns a warning if Kea's configuration, as Check has read it, has another host or port than the URL; else "".
+func (in *Input) CompareHosts() string {
+	l, _ := sqllog.ParseURL(in.config.URL) // Check reports the error
+	return in.watcher.Links.Database.CompareHosts(l.Hosts)
+}
+
 // Check does what a session does up to the first event of the log, and sends nothing. The error has a sqllog.SetupError if the server lacks a setting
 // or a right.
 func (in *Input) Check(ctx context.Context) error {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
-	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
 )
 
 // The problems of a database whose log is read.
@@ -21,8 +20,8 @@ var (
 // The texts of wrongServer.
 const (
 	keaWritesElsewhere = "Kea has given leases that are not in this database, so nothing is proven: let the URL name the server that Kea writes to"
-	serverIsReplica    = "the database server is or was a replica, and the newest leases were not all written there, so nothing is proven: " +
-		"let the URL name the server that all Keas write to"
+	serverIsReplica    = "the database server is or was a replica, so nothing is proven until Kea writes its next lease there: " +
+		"if Keas write to another server, let the URL name the one that all of them write to"
 )
 
 // How long an event is shown.
@@ -92,15 +91,16 @@ func (d *doubts) listProblems(now time.Time) (l problem.List) {
 		failedOver.With(d.failover.textAt(now)))
 }
 
-// noteServer takes the server of a new session. isNew means that the last session had another one.
-func (d *doubts) noteServer(s sqllog.Server, isNew bool) {
+// noteServer takes the server of a new session. isNew means that the last session had another one. mayBeBehind means that Kea may write to
+// another server, until a lease shows the opposite.
+func (d *doubts) noteServer(isNew, mayBeBehind bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.asking, d.counted = false, false // the snapshot may have leases that the log did not show
 	if isNew {
 		d.elsewhere, d.foreign = "", time.Time{}
 	}
-	if s.Replica {
+	if mayBeBehind {
 		d.elsewhere = serverIsReplica
 	}
 }

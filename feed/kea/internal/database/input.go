@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/internal/retry"
-	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -28,6 +28,9 @@ const (
 	listRest       = 4
 	recurringPause = 20 * time.Second
 )
+
+// statusTimeout is how long a resync waits for Kea. A Kea that hangs, perhaps on its database, must not hold up the leases of the others.
+const statusTimeout = 2 * time.Second
 
 // unreadable is the problem of an Input that has no session.
 var unreadable = problem.Problem{About: "Kea's database", Code: problem.Unreachable, MissesLeases: true}
@@ -127,7 +130,8 @@ func (in *Input) Read(ctx context.Context, requests <-chan struct{}, send input.
 
 // noteFailure records why a session has ended, and logs a new reason. It returns sqllog.DoubtError.Recurs.
 func (in *Input) noteFailure(err error) (recurs bool) {
-	text := "cannot read Kea's database: " + strings.Join(strings.Fields(err.Error()), " ")
+	lines := slices.Compact(strings.Split(err.Error(), "\n\t")) // PostgreSQL's driver has a line for each attempt, with and without TLS
+	text := "cannot read Kea's database: " + strings.Join(strings.Fields(strings.Join(lines, " ")), " ")
 	if in.problems.Put(unreadable.With(text)) != text {
 		in.report.WarnLimited("cannot read Kea's database; nothing is proven until a new snapshot is read", "error", err)
 	}
@@ -180,7 +184,7 @@ func (in *Input) mayHaveNewLinks(ctx context.Context, status keastate.Status) bo
 		_, fileChanged := in.watcher.ReadFile()
 		changed = changed || fileChanged
 	}
-	if changed || change != "" && change != control.Synced { // the log has the leases that Kea gets from its HA partner
+	if changed || change != "" { // also after an HA synchronization, which may have brought back missing leases
 		return true
 	}
 	return in.kea.Control != nil && status.Err == nil && !status.Health.Behind() && in.kea.Control.ConfigChanged(ctx)
@@ -206,8 +210,12 @@ func (in *Input) learnFamily(ctx context.Context) (scan.Family, error) {
 
 // describeKea returns the Begin of a resync with Kea's links. It returns an error if Kea's configuration names another database.
 func (in *Input) describeKea(ctx context.Context, login sqllog.Login) (b *input.Begin, loads uint64, err error) {
-	status := in.kea.AskStatus(ctx)
-	in.watcher.TakeStatus(ctx, status) // a resync begins in any case
+	asking, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	status := in.kea.AskStatus(asking)
+	if in.watcher.TakeStatus(ctx, status); status.Err != nil { // the links follow when Kea answers again
+		ctx = asking
+	}
 	if last := in.kea.LastStatus(); last != nil {
 		loads = last.Loads()
 	}

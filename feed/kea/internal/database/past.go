@@ -56,7 +56,9 @@ func (p *Past) meetServer(s sqllog.Server, from sqllog.Position, log *slog.Logge
 		log.Warn("Kea's database "+event+"; the cluster keeps the leases that it now lacks", "all_leases_were_read", !p.lost)
 		p.doubts.noteFailover(event, p.lost, time.Now())
 	}
-	p.doubts.noteServer(s, s.History != p.server.History)
+	isNew := s.History != p.server.History
+	promoted := p.stopped // the old server has handed over
+	p.doubts.noteServer(isNew, s.Replica && (isNew || !p.server.Replica) || s.WasReplica && isNew && !promoted)
 	p.server, p.position, p.stopped = s, from, false
 }
 

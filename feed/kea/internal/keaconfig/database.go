@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -95,6 +97,25 @@ func (d Database) CheckSQL(kind, name string) error {
 	return nil
 }
 
+// CompareHosts returns a warning if Kea's SQL database is at none of the hosts, which are separated by commas and may have ports; else "".
+func (d Database) CompareHosts(hosts string) string {
+	own := net.JoinHostPort(cmp.Or(d.host, "localhost"), strconv.FormatUint(cmp.Or(d.port, d.defaultPort()), 10))
+	for address := range strings.SplitSeq(hosts, ",") {
+		host, port, err := net.SplitHostPort(address)
+		if err != nil {
+			host, port = strings.Trim(address, "[]"), strconv.FormatUint(d.defaultPort(), 10)
+		}
+		if !d.SQL() || strings.HasSuffix(own, ":"+port) && (strings.EqualFold(host, d.host) || IsLocal(host) && IsLocal(d.host)) {
+			return ""
+		}
+	}
+	return fmt.Sprintf("Kea's configuration has its database at %s, but the URL has %s. That is right only if both lead to the same data", own, hosts)
+}
+
+func (d Database) defaultPort() uint64 {
+	return map[string]uint64{"mysql": 3306, "postgresql": 5432}[d.Kind]
+}
+
 // SQL reports whether Kea keeps its leases in an SQL database.
 func (d Database) SQL() bool { return d.Kind != "" && d.Kind != "memfile" }
 
@@ -107,7 +128,7 @@ func (d Database) Identify(machine string) uint64 {
 	if IsLocal(host) {
 		host += " at " + machine
 	}
-	port := cmp.Or(d.port, map[string]uint64{"mysql": 3306, "postgresql": 5432}[d.Kind])
+	port := cmp.Or(d.port, d.defaultPort())
 	return max(1, xxhash.Sum64String(fmt.Sprintf("%q %q %d %q", d.Kind, host, port, d.Name)))
 }
 

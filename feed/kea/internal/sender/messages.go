@@ -61,7 +61,7 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 	}
 	if r.Merge.BeginResync(plan) {
 		r.lostAtBegin = r.Report.LostPushes.Load()
-		r.strays.Begin(b.Links, b.AllLinks, b.Reserved)
+		r.strays.Begin(b.Links, b.AllLinks && b.Database == 0, b.Reserved) // another Kea of a database may have further subnets
 	}
 	var err error
 	if plan.Begin {

@@ -29,7 +29,9 @@ type Server struct {
 	Data    string // changes when the table may have been emptied or replaced
 
 	Cluster bool // all servers with this History have the same data once FindEnd has returned, as in Galera
-	Replica bool // the server applies the commits of another server, or has stopped that: it may be behind
+	Replica bool // the server applies the commits of another server, and may be behind it
+	// WasReplica means that it has stopped that. Either it has taken the other's place, or it falls behind.
+	WasReplica bool
 }
 
 // Conn is a connection to a server that takes writes. It is safe for concurrent use.

@@ -42,7 +42,7 @@ func Open(ctx context.Context, l sqllog.Login, table sqllog.Table) (sqllog.Conn,
 		switch errOpen := c.open(ctx); {
 		case errOpen != nil:
 			err = errors.Join(err, fmt.Errorf("%s: %w", e.address, errOpen))
-		case !c.first.server.Replica:
+		case !c.first.server.Replica && !c.first.server.WasReplica:
 			if replica != nil {
 				replica.Close()
 			}

@@ -162,7 +162,7 @@ func (f *follower) passRows(h *replication.EventHeader, e *replication.RowsEvent
 		}
 	}
 	f.open, f.change.Time = true, time.Unix(int64(h.Timestamp), 0)
-	f.change.Foreign = (!f.of.first.server.Cluster || f.of.first.applies) && uint64(h.ServerID) != f.of.first.id
+	f.change.Foreign = (!f.of.first.server.Cluster || f.of.first.server.Replica) && uint64(h.ServerID) != f.of.first.id
 	for rows := e.Rows; len(rows) > 0; {
 		f.change.Key, f.change.Row = nil, nil
 		if e.Type() != replication.EnumRowsEventTypeInsert {

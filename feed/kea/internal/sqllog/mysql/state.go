@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	gomysql "github.com/go-mysql-org/go-mysql/mysql"
+
 	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
 )
 
@@ -17,7 +19,6 @@ import (
 type state struct {
 	server      sqllog.Server
 	id          uint64 // server_id, which the log has in each event that the server has committed itself
-	applies     bool   // it applies the log of another server now
 	readOnly    bool
 	ignoresCase bool     // in the names of databases
 	created     string   // when the table was created or last altered
@@ -60,13 +61,13 @@ func (c *Conn) readState(ctx context.Context) (s state, err error) {
 	s.id, _ = strconv.ParseUint(settings["server_id"], 10, 32) // with 0, each change counts as that of another server
 	s.readOnly, s.ignoresCase = isOn(settings["read_only"]), isOn(settings["lower_case_table_names"])
 	s.server = sqllog.Server{Address: c.endpoint.address, History: cmp.Or(settings["server_uuid"], settings["server_id"])}
-	s.applies = isOn(status["slaves_running"])
+	s.server.Replica = isOn(status["slaves_running"])
 	if cluster := status["wsrep_cluster_state_uuid"]; cluster != "" && settings["wsrep_on"] != "OFF" {
 		s.server.History, s.server.Cluster = cluster, true
 	}
 	// MariaDB shows a stopped replica only with another right. But its newest commit is that of another server. A position is DOMAIN-SERVER-NUMBER.
 	stopped := settings["gtid_slave_pos"] != "" && !strings.Contains(settings["gtid_binlog_pos"], "-"+settings["server_id"]+"-")
-	s.server.Replica = s.applies || stopped && !s.server.Cluster
+	s.server.WasReplica = stopped && !s.server.Cluster
 	if s.server.Process, err = c.link.readProcess(ctx); err != nil {
 		return s, err
 	}
@@ -85,19 +86,20 @@ func (c *Conn) readState(ctx context.Context) (s state, err error) {
 			needs = append(needs, more...)
 		}
 	}
-	needs.AddIf(!isOn(settings["log_bin"]), errNoLog.Error(), setOption("log_bin")...)
+	needs.AddIf(!isOn(settings["log_bin"]), errNoLog.Error(),
+		setOption("log_bin", "binlog_expire_logs_seconds = 259200 # or the log fills the disk", "log_bin_trust_function_creators = ON # for kea-admin")...)
 	for _, want := range [][2]string{{"binlog_format", "ROW"}, {"binlog_row_image", "FULL"}} {
 		is := cmp.Or(settings[want[0]], want[1]) // a server that has lost the setting has no other format
 		needs.AddIf(is != want[1], want[0]+" is "+is+", not "+want[1], setOption(want[0]+" = "+want[1])...)
 	}
-	needs.AddIf((s.server.Cluster || s.applies) && !isOn(cmp.Or(settings["log_replica_updates"], settings["log_slave_updates"])),
+	needs.AddIf((s.server.Cluster || s.server.Replica) && !isOn(cmp.Or(settings["log_replica_updates"], settings["log_slave_updates"])),
 		"the binary log lacks what other servers commit", setOption("log_slave_updates")...)
 	return s, needs.OrNil()
 }
 
 // setOption returns the cure for a setting. SET GLOBAL would not be enough: Kea's connections keep the value that they began with.
-func setOption(line string) []string {
-	return []string{"write this line below [mysqld] in the server's configuration, and restart the server:", line}
+func setOption(lines ...string) []string {
+	return append([]string{"write this below [mysqld] in the server's configuration, and restart the server:"}, lines...)
 }
 
 // readReplica finds out whether MySQL applies the log of another server. MariaDB says that in its status.
@@ -113,8 +115,8 @@ func (c *Conn) readReplica(ctx context.Context, s *state) error {
 		return fmt.Errorf("ask whether the server is a replica: %w", err)
 	}
 	const applierRuns = 11 // the column Replica_SQL_Running
-	s.server.Replica = len(rows) > 0
-	s.applies = slices.ContainsFunc(rows, func(row []string) bool { return len(row) > applierRuns && row[applierRuns] == "Yes" })
+	s.server.WasReplica = len(rows) > 0
+	s.server.Replica = slices.ContainsFunc(rows, func(row []string) bool { return len(row) > applierRuns && row[applierRuns] == "Yes" })
 	return nil
 }
 
@@ -156,7 +158,7 @@ func (c *Conn) checkState(ctx context.Context) (state, error) {
 	case err != nil:
 	case s.created != c.first.created || !slices.Equal(s.columns, c.first.columns):
 		err = &sqllog.DoubtError{Reason: "the table " + c.table.Name + " was altered or replaced"}
-	case s.applies && !c.first.applies || s.server.History != c.first.server.History:
+	case s.server.Replica && !c.first.server.Replica || s.server.History != c.first.server.History:
 		err = errors.New("the server has become a replica, or has joined another cluster")
 	}
 	return s, err
@@ -166,17 +168,21 @@ func (c *Conn) checkState(ctx context.Context) (state, error) {
 func (c *Conn) explainRefusal(err error) error {
 	var needs sqllog.SetupError
 	user, database := "'"+strings.ReplaceAll(c.login.User, "'", "''")+"'@'%'", "`"+strings.ReplaceAll(c.login.Database, "`", "``")+"`"
+	text := err
+	if refusal, ok := errors.AsType[*gomysql.MyError](err); ok { // without the names of the library's functions
+		text = refusal
+	}
 	cure := []string{"GRANT SELECT ON " + database + ".lease4 TO " + user + ";", "GRANT SELECT ON " + database + ".lease6 TO " + user + ";",
 		"GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO " + user + ";"}
 	if !c.mariaDB {
-		cure = append(cure, "GRANT LOCK TABLES ON "+database+".* TO "+user+";")
+		cure = append(cure, "GRANT LOCK TABLES ON "+database+".* TO "+user+"; /* only for MySQL */")
 	}
 	switch {
 	case c.link == nil && hasNumber(err, noLogin, noSocketLogin, hostRefused):
-		needs.AddIf(true, "the server refuses the login: "+err.Error(),
+		needs.AddIf(true, "the server refuses the login: "+text.Error(),
 			append([]string{"check the password; to set up a new user, run:", "CREATE USER " + user + " IDENTIFIED BY '...';"}, cure...)...)
 	case hasNumber(err, noLogin, noDatabaseAccess, noTableAccess, noPrivilege):
-		needs.AddIf(true, "the user "+c.login.User+" lacks a right: "+err.Error(), cure...)
+		needs.AddIf(true, "the user "+c.login.User+" lacks a right: "+text.Error(), cure...)
 	default:
 		return err
 	}

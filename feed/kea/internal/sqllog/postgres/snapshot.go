@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -38,7 +39,11 @@ func (c *Conn) OpenSnapshot(ctx context.Context) (_ sqllog.Snapshot, err error) 
 	}
 	slot, err := pglogrepl.CreateReplicationSlot(ctx, s.log, s.slot, "pgoutput",
 		pglogrepl.CreateReplicationSlotOptions{Temporary: true, Mode: pglogrepl.LogicalReplication, SnapshotAction: "EXPORT_SNAPSHOT"})
-	if pgconn.Timeout(err) {
+	const limitExceeded = "53400"
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == limitExceeded {
+		return nil, sqllog.SetupError{{Problem: "PostgreSQL has no room for another slot: " + refusal.Message,
+			Cure: "raise max_replication_slots and max_wal_senders by two for each source of each agent\n" + restart}}
+	} else if pgconn.Timeout(err) {
 		return nil, fmt.Errorf("create a replication slot: the server waits for a transaction that has written and is still open (see pg_stat_activity): %w", err)
 	} else if err != nil {
 		return nil, fmt.Errorf("create a replication slot: %w", err)
