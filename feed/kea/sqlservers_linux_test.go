@@ -107,6 +107,9 @@ func sqlFailover(l *sqlLab) {
 	if notice := a.Condition().Notice; !a.sink.Seen().Begun.Lost || !strings.Contains(notice, "had a failover") || !strings.Contains(notice, "that nobody has") {
 		l.t.Errorf("statement %+v, notice %q", a.sink.Seen().Begun, notice)
 	}
+	primary.db.Start() // the old primary does not know that it was replaced
+	l.launch(primary.config(replica.db), newSQLSink()).mustRefuse("take writes, and neither follows the other")
+	a.mustProve(leases...)
 }
 
 // sqlRestore: the backup has the address of the server, and except with MySQL its identity. But its log is shorter.
@@ -136,11 +139,12 @@ func sqlWritableReplica(l *sqlLab) {
 	a.awaitResyncs(1)
 	a.mustRefuse(trouble)
 
+	l.launch(replica.config(primary.db), newSQLSink()).mustProve(leases[0]) // it prefers the primary
+
 	replica.sql("STOP REPLICA") // it is as far behind as it gets
 	stopped := l.launch(replica.config(), newSQLSink())
 	stopped.awaitResyncs(1)
 	stopped.mustRefuse(trouble)
-	l.launch(replica.config(primary.db), newSQLSink()).mustProve(leases[0]) // it prefers the primary
 	replica.sql("START REPLICA")
 
 	replica.sql(l.insert(leases[1]))

@@ -57,7 +57,7 @@ func (l *sqlLab) followAdvice(cures []string) (settings []string) {
 
 func (l *sqlLab) mustPassCheck() {
 	l.t.Helper()
-	_, err = CheckDatabase(l.t.Context(), l.config())
+	_, err := CheckDatabase(l.t.Context(), l.config())
 	errtest.Must(l.t, err)
 	l.awaitReaders(0)
 	l.start().stop()

@@ -36,7 +36,7 @@ sources:
       # leasehold config check --feed prints the SQL and the settings that the database needs.
       database:
         # postgres://USER@HOST:PORT/DATABASE, or mysql://… for MariaDB and MySQL. Of several hosts, separated by commas, the agent takes the
-        # first that takes writes. Empty: not used.
+        # one that takes writes. Empty: not used.
         url: ""
         password_file: ""
         publication: "" # of PostgreSQL; empty: leasehold

@@ -2,14 +2,10 @@ package database
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
-	"github.com/leasehold/leasehold/feed/kea/internal/record"
-	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
 	"github.com/leasehold/leasehold/feed/kea/internal/sqllog/mysql"
 	"github.com/leasehold/leasehold/feed/kea/internal/sqllog/postgres"
@@ -19,7 +15,7 @@ import (
 // Config says where Kea's SQL database is, and how the agent logs in. The files are read for each new session, so they may be replaced.
 type Config struct {
 	// URL is postgres://USER@HOST[:PORT]/DATABASE, or the same with mysql://, which is also for MariaDB. Of several hosts, separated by commas, the
-	// agent takes the first that takes writes. The URL may have the password, which no error or log repeats.
+	// agent takes the one that takes writes. The URL may have the password, which no error or log repeats.
 	URL          string
 	PasswordFile string
 	Publication  string // of PostgreSQL; empty: leasehold
@@ -62,26 +58,4 @@ func (c Config) readLogin(log *slog.Logger) (sqllog.Login, error) {
 		l.TLS = (&control.TLSFiles{Config: control.ControlConfig{CA: c.CA, Certificate: c.Certificate, Key: c.Key, ServerName: c.ServerName, Logger: log}}).Load
 	}
 	return l, err
-}
-
-// connect opens the database for the lease table of a family.
-func connect(ctx context.Context, l sqllog.Login, family scan.Family) (sqllog.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, sqllog.Patience)
-	defer cancel()
-	open, table := mysql.Open, sqllog.Table{Name: nameTable(family), Columns: record.NewTableParser(family).Names}
-	if l.Kind == sqllog.PostgreSQL {
-		open = postgres.Open
-	}
-	conn, err := open(ctx, l, table)
-	if err != nil {
-		return nil, fmt.Errorf("connect: %w", err)
-	}
-	return conn, nil
-}
-
-func nameTable(family scan.Family) string {
-	if family == scan.IPv4 {
-		return "lease4"
-	}
-	return "lease6"
 }

@@ -68,10 +68,7 @@ func (p *Past) meetServer(s sqllog.Server, from sqllog.Position, log *slog.Logge
 // the unreadable rows, because their leases are missing in the resync, and must not end for that.
 func (p *Past) describe(b *input.Begin, s sqllog.Server, name string) {
 	b.Memory = hash(s.History, s.Process, s.Data, name, p.family, p.salt, p.unreadable)
-	if b.Database = hash(s.History, s.Process, name); s.Cluster {
-		b.Database = hash(s.History, name)
-	}
-	b.Since, b.Lost = time.Now(), p.lost
+	b.Database, b.Since, b.Lost = hash(identify(s), name), time.Now(), p.lost
 }
 
 // hash returns a number that is never 0.

@@ -32,31 +32,18 @@ type Conn struct {
 	checked time.Time // when checkState last ran
 }
 
-// Open connects to the first of the hosts that takes writes; to a replica only if there is no other. The error has a sqllog.SetupError if a server
-// lacks a setting or a right.
+// Open connects to the only host of l, if that takes writes. The error has a sqllog.SetupError if the server lacks a setting or a right.
 func Open(ctx context.Context, l sqllog.Login, table sqllog.Table) (sqllog.Conn, error) {
 	endpoints, err := listEndpoints(l)
-	var replica sqllog.Conn
-	for _, e := range endpoints {
-		c := &Conn{login: l, table: table, endpoint: e}
-		switch errOpen := c.open(ctx); {
-		case errOpen != nil:
-			err = errors.Join(err, fmt.Errorf("%s: %w", e.address, errOpen))
-		case !c.first.server.Replica && !c.first.server.WasReplica:
-			if replica != nil {
-				replica.Close()
-			}
-			return c, nil
-		case replica == nil:
-			replica = c
-			continue
-		}
+	if err != nil {
+		return nil, err
+	}
+	c := &Conn{login: l, table: table, endpoint: endpoints[0]}
+	if err := c.open(ctx); err != nil {
 		c.Close()
+		return nil, fmt.Errorf("%s: %w", c.endpoint.address, err)
 	}
-	if replica != nil {
-		return replica, nil
-	}
-	return nil, err
+	return c, nil
 }
 
 func (c *Conn) open(ctx context.Context) (err error) {

@@ -27,7 +27,7 @@ type Conn struct {
 	login   sqllog.Login
 	table   sqllog.Table
 	config  *pgconn.Config
-	address string        // of the server that answered first; all later connections go there
+	address string        // the one of the host's addresses that has answered; all later connections go there
 	first   state         // as it was when the connection was opened
 	checked atomic.Uint64 // up to this position, the agent was no synchronous standby
 
@@ -81,7 +81,7 @@ func useTLS(config *pgconn.Config, l sqllog.Login) (err error) {
 	return nil
 }
 
-// Open connects to the first of the hosts that is no standby. The error is a sqllog.SetupError if the server lacks a setting or a right.
+// Open connects to the only host of l, if that is no standby. The error is a sqllog.SetupError if the server lacks a setting or a right.
 func Open(ctx context.Context, l sqllog.Login, table sqllog.Table) (sqllog.Conn, error) {
 	config, err := parseLogin(l)
 	if err == nil && l.TLS != nil {
@@ -126,7 +126,7 @@ func (c *Conn) connectAgain(ctx context.Context, replication bool) (*pgconn.PgCo
 		config.RuntimeParams["replication"] = "database"
 	}
 	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
-		if network != "unix" && address != c.address { // the other hosts may be down, and each would cost a timeout
+		if network != "unix" && address != c.address { // the other addresses may be down, and each would cost a timeout
 			return nil, errors.New("not the server in use")
 		}
 		return c.config.DialFunc(ctx, network, address)

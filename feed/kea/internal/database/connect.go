@@ -1,0 +1,94 @@
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog/mysql"
+	"github.com/leasehold/leasehold/feed/kea/internal/sqllog/postgres"
+)
+
+// candidate is one host of the URL.
+type candidate struct {
+	conn   sqllog.Conn // may be nil if err is set
+	server sqllog.Server
+	err    error
+}
+
+// connect opens the database for the lease table of a family. It tries all hosts at once.
+func connect(ctx context.Context, l sqllog.Login, family scan.Family) (sqllog.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	open, table := mysql.Open, sqllog.Table{Name: nameTable(family), Columns: record.NewTableParser(family).Names}
+	if l.Kind == sqllog.PostgreSQL {
+		open = postgres.Open
+	}
+	hosts := strings.Split(l.Hosts, ",")
+	all := make([]candidate, len(hosts))
+	var group sync.WaitGroup
+	for i := range all {
+		c, one := &all[i], l
+		one.Hosts = hosts[i]
+		group.Go(func() {
+			if c.conn, c.err = open(ctx, one, table); c.err == nil {
+				c.server, c.err = c.conn.Describe(ctx)
+			}
+		})
+	}
+	group.Wait()
+	chosen, err := chooseServer(all)
+	for _, c := range all {
+		if c.conn != nil && c.conn != chosen {
+			c.conn.Close()
+		}
+	}
+	return chosen, err
+}
+
+// chooseServer returns the server that takes writes; a replica only if there is no other. Nothing shows which of two such servers Kea uses: the old
+// primary may have started again after a failover.
+func chooseServer(all []candidate) (sqllog.Conn, error) {
+	var errs []error
+	var open []candidate
+	for _, c := range all {
+		if errs = append(errs, c.err); c.err == nil {
+			open = append(open, c)
+		}
+	}
+	if len(open) == 0 {
+		return nil, fmt.Errorf("connect: %w", errors.Join(errs...))
+	}
+	primaries := slices.DeleteFunc(slices.Clone(open), func(c candidate) bool { return c.server.Replica })
+	if len(primaries) == 0 {
+		return open[0].conn, nil
+	}
+	for _, c := range primaries[1:] {
+		if first := primaries[0].server; identify(c.server) != identify(first) {
+			return nil, fmt.Errorf("both %s and %s take writes, and neither follows the other: stop the one that Kea does not use, or make it a standby",
+				first.Address, c.server.Address)
+		}
+	}
+	return primaries[0].conn, nil
+}
+
+// identify returns a text that is equal for two servers if a look at one also counts for the other.
+func identify(s sqllog.Server) string {
+	if s.Cluster {
+		return s.History
+	}
+	return s.History + " " + s.Process
+}
+
+func nameTable(family scan.Family) string {
+	if family == scan.IPv4 {
+		return "lease4"
+	}
+	return "lease6"
+}
