@@ -221,9 +221,13 @@ func (j *proofJudge) judgeAnswer(q proofQuery, answer answer4) {
 	}
 }
 
+// clockError is by how much a lease may run out earlier in the cluster than by the test's clock. The cluster gets a lease's age, and adds it to
+// its own clock, which is never exactly that of the server: least so just after an election.
+const clockError = 250 * time.Millisecond
+
 // findWitnessLocked returns a claim that fits, and that the server's file still has.
 func (j *proofJudge) findWitnessLocked(r *addressRecord, fits func(*claim) bool) *claim {
-	holds := func(c *claim) bool { return fits(c) && c.until.After(time.Now()) }
+	holds := func(c *claim) bool { return fits(c) && time.Until(c.until) > clockError }
 	if r == nil || !slices.ContainsFunc(r.claims, holds) {
 		return nil
 	}
