@@ -125,11 +125,19 @@ func (s *Store) reportProofs() {
 
 // reportInterruption reports the resync st, unless the same agent has read the same data until now. A list lacks the leases that have ended.
 func (s *Store) reportInterruption(src *source, st *Statement) {
-	if last := src.newest(st.Epoch); s.events != nil && src.proof.complete > 0 && (last == nil || last.Memory != st.Memory) {
+	if last := src.newest(st.Epoch); s.events != nil && src.proof.complete > 0 && (last == nil || last.Memory != st.Memory) && !s.isFollowed(src, st) {
 		e := s.proofOf(src)
 		e.Time, e.LeftOut, e.Reason = 0, nil, leaseevent.Interrupted
 		s.events.Add(&e)
 	}
+}
+
+// isFollowed reports whether another agent follows the log of the data that the resync st lists, and is up to date.
+func (s *Store) isFollowed(src *source, st *Statement) bool {
+	return st.Memory != 0 && slices.ContainsFunc(src.statements, func(x statement) bool {
+		a := src.proof.agent(x.Agent)
+		return x.Memory == st.Memory && x.Agent != st.Agent && a != nil && a.Database != 0 && !a.Polls && a.Complete >= s.clock-markAfter
+	})
 }
 
 func (s *Store) proofOf(src *source) leaseevent.Event {

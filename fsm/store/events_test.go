@@ -102,3 +102,19 @@ func TestOneAgentOfADatabaseWitnessesForTheOther(t *testing.T) {
 		}
 	}
 }
+
+func TestReturnOfASecondAgentOfADatabaseIsNoInterruption(t *testing.T) {
+	for memory, want := range map[uint64]bool{2: false, 9: true} {
+		s, _, _ := newPair(grant6(1, newProving().now))
+		s.Complete(s.index+1, s.now, []proof.Record{{Source: 1, Agent: "b", Complete: s.now, Partner: proof.Shared, Database: 7}})
+		log, again := leaseevent.New(0), run("a", 3)
+		s.ReportEvents(log)
+		again.Memory = memory
+		s.BeginStatement(s.index+1, s.now, "x", again)
+		s.looked("x", "b", proof.Shared)
+		got, _ := log.All.After(leaseevent.Position{})
+		if slices.ContainsFunc(got, func(e leaseevent.Event) bool { return e.Reason == leaseevent.Interrupted }) != want {
+			t.Errorf("agent b has the memory 2, and a returns with %d: %+v", memory, got)
+		}
+	}
+}
