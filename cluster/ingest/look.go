@@ -111,6 +111,8 @@ func (l *localSession) takeLooked(in *ingestv1.Looked) error {
 		if heard := max(age, in.GetContactAgeMs()); in.ContactAgeMs != nil && look.Partner == proof.Updated && heard < uint64(r.clock) {
 			k.newest.Contact = r.clock - binding.Time(heard)
 		}
+	} else if k.newest.Database != 0 && look.Database != 0 { // it proves nothing, but says who may prove for it
+		k.newest.Database = look.Database
 	}
 	r.looked = &ingestv1.Looked{AgeMs: in.AgeMs, Checked: keysToWire(look.Checked), Partner: in.GetPartner(), ByUpdates: in.GetByUpdates(),
 		PartnerDown: in.GetPartnerDown(), Database: look.Database}

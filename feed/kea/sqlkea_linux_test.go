@@ -18,6 +18,7 @@ var sqlKeaCases = []sqlCase{
 	{name: "Kea confirms the time of an expired lease", run: sqlKeaConfirms},
 	{name: "Kea's configuration names another database", run: sqlOtherDatabase},
 	{name: "Kea writes to another server", run: sqlOtherServer},
+	{name: "Kea renews at another server", run: sqlRenewedElsewhere},
 }
 
 // newKea configures a Kea for the lab's server. It reclaims no lease.
@@ -157,4 +158,24 @@ func sqlOtherServer(l *sqlLab) {
 		return strings.Contains(a.Condition().Trouble, trouble)
 	})
 	a.mustRefuse(trouble)
+}
+
+// sqlRenewedElsewhere: a renewal is no new lease in Kea's statistics, but the old server's copy of the lease would run out.
+func sqlRenewedElsewhere(l *sqlLab) {
+	other, lease := l.startServer(), l.lease(2)
+	l.sql(l.insert(lease))
+	renewed := lease
+	renewed.transaction += 30
+	other.sql(l.insert(renewed), "UPDATE LEASES SET hwtype = 0, hwaddr_source = 0") // Kea reads no NULL there
+	k := other.newKea(map[string]any{})
+	k.start()
+	database := l.launch(l.config(), newSQLSink()).prove().Database
+	a := l.launchFor(k)
+	waittest.Until(l.t, "the agent notices it", func() bool {
+		a.look()
+		return strings.Contains(a.Condition().Trouble, "not in this database")
+	})
+	if p := a.look(); !p.Began.IsZero() || p.Database == database {
+		l.t.Errorf("proof %+v: it must prove nothing, and no agent of the database %d may prove for this Kea", p, database)
+	}
 }

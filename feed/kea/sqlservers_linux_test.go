@@ -110,6 +110,16 @@ func sqlFailover(l *sqlLab) {
 	primary.db.Start() // the old primary does not know that it was replaced
 	l.launch(primary.config(replica.db), newSQLSink()).mustRefuse("take writes, and neither follows the other")
 	a.mustProve(leases...)
+	replica.db.Stop() // now only the old primary takes writes
+	a.mustRefuse(l.pick("the primary from before a failover", "was replaced in a failover", "was replaced in a failover"))
+	replica.db.Start()
+	if !l.isPostgres() {
+		replica.sql("SET GLOBAL read_only = 0")
+	}
+	a.mustRefuse("take writes, and neither follows the other")
+	primary.db.Stop()
+	replica.sql(l.insert(l.lease(4)))
+	waittest.Until(l.t, "the next lease arrives", func() bool { return len(a.sink.Seen().Leases) == 4 })
 }
 
 // sqlRestore: the backup has the address of the server, and except with MySQL its identity. But its log is shorter.

@@ -27,9 +27,11 @@ func (in *Input) Check(ctx context.Context) error {
 	if _, _, err := in.describeKea(ctx, s.login); err != nil {
 		return err
 	}
-	if s.conn, err = connect(ctx, s.login, family); err != nil {
+	host, err := connect(ctx, s.login, family)
+	if err != nil {
 		return err
 	}
+	s.conn = host.conn
 	defer s.conn.Close()
 	snapshot, err := s.openSnapshot(ctx)
 	if err != nil {

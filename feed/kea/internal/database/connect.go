@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
@@ -22,8 +24,28 @@ type candidate struct {
 	err    error
 }
 
+// compareEvery is how often the other hosts are tried while Kea may write to one of them.
+const compareEvery = 5 * time.Second
+
+// watchHosts ends the session if its server is in doubt, and another host of the URL has become a better choice.
+func (s *session) watchHosts(ctx context.Context, own sqllog.Server) error {
+	for retry.PauseFor(ctx, compareEvery) == nil {
+		if !strings.Contains(s.login.Hosts, ",") || !s.past.doubts.aboutServer() {
+			continue
+		}
+		best, err := connect(ctx, s.login, s.past.family)
+		if err != nil {
+			return err
+		}
+		if best.conn.Close(); identify(best.server) != identify(own) {
+			return fmt.Errorf("%s takes writes now", best.server.Address)
+		}
+	}
+	return context.Cause(ctx)
+}
+
 // connect opens the database for the lease table of a family. It tries all hosts at once.
-func connect(ctx context.Context, l sqllog.Login, family scan.Family) (sqllog.Conn, error) {
+func connect(ctx context.Context, l sqllog.Login, family scan.Family) (candidate, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	open, table := mysql.Open, sqllog.Table{Name: nameTable(family), Columns: record.NewTableParser(family).Names}
@@ -45,7 +67,7 @@ func connect(ctx context.Context, l sqllog.Login, family scan.Family) (sqllog.Co
 	group.Wait()
 	chosen, err := chooseServer(all)
 	for _, c := range all {
-		if c.conn != nil && c.conn != chosen {
+		if c.conn != nil && c.conn != chosen.conn {
 			c.conn.Close()
 		}
 	}
@@ -54,7 +76,7 @@ func connect(ctx context.Context, l sqllog.Login, family scan.Family) (sqllog.Co
 
 // chooseServer returns the server that takes writes; a replica only if there is no other. Nothing shows which of two such servers Kea uses: the old
 // primary may have started again after a failover.
-func chooseServer(all []candidate) (sqllog.Conn, error) {
+func chooseServer(all []candidate) (candidate, error) {
 	var errs []error
 	var open []candidate
 	for _, c := range all {
@@ -63,19 +85,19 @@ func chooseServer(all []candidate) (sqllog.Conn, error) {
 		}
 	}
 	if len(open) == 0 {
-		return nil, fmt.Errorf("connect: %w", errors.Join(errs...))
+		return candidate{}, fmt.Errorf("connect: %w", errors.Join(errs...))
 	}
 	primaries := slices.DeleteFunc(slices.Clone(open), func(c candidate) bool { return c.server.Replica })
 	if len(primaries) == 0 {
-		return open[0].conn, nil
+		return open[0], nil
 	}
 	for _, c := range primaries[1:] {
 		if first := primaries[0].server; identify(c.server) != identify(first) {
-			return nil, fmt.Errorf("both %s and %s take writes, and neither follows the other: stop the one that Kea does not use, or make it a standby",
+			return candidate{}, fmt.Errorf("both %s and %s take writes, and neither follows the other: stop the one that Kea does not use, or make it a standby",
 				first.Address, c.server.Address)
 		}
 	}
-	return primaries[0].conn, nil
+	return primaries[0], nil
 }
 
 // identify returns a text that is equal for two servers if a look at one also counts for the other.

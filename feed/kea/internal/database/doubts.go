@@ -19,8 +19,8 @@ var (
 
 // The texts of wrongServer.
 const (
-	keaWritesElsewhere = "Kea has given leases that are not in this database, so nothing is proven: let the URL name the server that Kea writes to"
-	serverIsReplica    = "the database server is or was a replica, so nothing is proven until Kea writes its next lease there: " +
+	keaWritesElsewhere = "Kea has given leases that are not in this database, so nothing is proven: let Kea and the URL name the same server"
+	serverIsReplica    = "the database server is or was a replica, or was replaced in a failover, so nothing is proven until Kea writes its next lease there: " +
 		"if Keas write to another server, let the URL name the one that all of them write to"
 )
 
@@ -77,6 +77,13 @@ func (d *doubts) any(now time.Time) bool {
 	return d.elsewhere != "" || d.zone.explain(now, 0) != ""
 }
 
+// aboutServer reports whether Kea may write to another server.
+func (d *doubts) aboutServer() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.elsewhere != ""
+}
+
 // aboutTimes reports whether leases may only seem to have expired.
 func (d *doubts) aboutTimes(now time.Time) bool {
 	d.mu.Lock()
@@ -129,9 +136,8 @@ func (d *doubts) noteReclaimed(expiry int64, committed time.Time) {
 	d.zone.confirmed = d.zone.confirmed || abs(expiry-committed.Unix()) < zoneStep/2
 }
 
-// wantsGranted reports whether a look should ask Kea how many leases it has given. That is needed only while the log has none, and Kea logs each
-// command.
-func (d *doubts) wantsGranted(now time.Time, queried bool) bool {
+// wantsActivity reports whether a look should ask Kea for its activity. Kea logs each command, so that is seldom unless a query waits.
+func (d *doubts) wantsActivity(now time.Time, queried bool) bool {
 	const soon = 500 * time.Millisecond // Kea counts a lease just after its commit
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -146,18 +152,19 @@ func (d *doubts) wantsGranted(now time.Time, queried bool) bool {
 	return true
 }
 
-// noteGranted takes how many leases Kea had given before the look that has just succeeded. If that has grown, but the log has no lease, Kea writes
-// to another server, as after a failover that has left the old one running.
-func (d *doubts) noteGranted(n int64) {
+// noteActivity takes what Kea had done before the look that has just succeeded.
+func (d *doubts) noteActivity(a activity) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.asking { // a lease has come meanwhile, which Kea may not have counted yet
 		return
 	}
-	if d.counted && n > d.granted && d.elsewhere == "" {
+	if (a.renewed || d.counted && a.granted > d.granted) && d.elsewhere == "" {
 		d.elsewhere = keaWritesElsewhere
 	}
-	d.granted, d.counted = n, true
+	if a.granted >= 0 {
+		d.granted, d.counted = a.granted, true
+	}
 }
 
 // wantsWitness returns the lease that Kea should be asked for now, because the times are in doubt.

@@ -61,6 +61,9 @@ func (in *Input) Problems() problem.List {
 	return in.problems.List().Add(in.past.doubts.listProblems(time.Now())...).Add(in.watcher.Problems.List()...)
 }
 
+// IsElsewhere implements input.Journal.
+func (in *Input) IsElsewhere() bool { return in.past.doubts.aboutServer() }
+
 // NoteListed implements input.Journal. There is no list beside a database.
 func (*Input) NoteListed(int64) {}
 
@@ -70,12 +73,12 @@ func (in *Input) CatchUp(ctx context.Context, queried bool) bool {
 	if s == nil || queried && !in.hasLinks() {
 		return false
 	}
-	granted, known := in.askGranted(ctx, queried) // first, so that the log has each of these leases after the look
+	activity, asked := s.askActivity(ctx, queried) // first, so that the log has each of these leases after the look
 	if !s.looks.Ask(ctx) {
 		return false
 	}
-	if known {
-		in.past.doubts.noteGranted(granted)
+	if asked {
+		in.past.doubts.noteActivity(activity)
 	}
 	return !in.past.doubts.any(time.Now())
 }
@@ -87,17 +90,6 @@ func (in *Input) hasLinks() bool {
 		return false
 	}
 	return in.watcher.HasLinksOfFile()
-}
-
-// askGranted asks Kea how many leases it has given, if that is due: see doubts.noteGranted.
-func (in *Input) askGranted(ctx context.Context, queried bool) (n int64, known bool) {
-	if in.kea.Control == nil || !in.past.doubts.wantsGranted(time.Now(), queried) {
-		return 0, false
-	}
-	ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond) // the look waits meanwhile
-	defer cancel()
-	n, err := in.kea.Control.Granted(ctx) // the polls report a Kea that does not answer
-	return n, err == nil
 }
 
 // Read implements input.Reader. It returns only when ctx ends.

@@ -3,6 +3,7 @@ package database
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -22,6 +23,8 @@ type Past struct {
 	stopped  bool            // that was the whole log: see sqllog.ErrStopped
 	lost     bool            // input.Begin.Lost, until a resync has ended
 
+	left []string // the History of each server that a failover has replaced
+
 	salt       uint64 // a new random number after each sqllog.DoubtError
 	unreadable uint64 // listed.unreadable of the last resync
 	held       heldEnds
@@ -32,6 +35,15 @@ func (p *Past) useFamily(family scan.Family) {
 	if p.family != family {
 		p.family, p.held = family, heldEnds{}
 	}
+}
+
+// checkReturn returns an error for a PostgreSQL that a failover has replaced. If it had followed the new server since, it would have another history.
+func (p *Past) checkReturn(s sqllog.Server, kind string) error {
+	if kind == sqllog.PostgreSQL && slices.Contains(p.left, s.History) {
+		return fmt.Errorf("%s is the primary from before a failover, and lacks the newer leases: make it a standby. If Kea does use it again, restart the agent",
+			s.Address)
+	}
+	return nil
 }
 
 // meetServer compares the server of a new session with that of the last, and notes a failover. from is the position of the first snapshot.
@@ -47,7 +59,7 @@ func (p *Past) meetServer(s sqllog.Server, from sqllog.Position, log *slog.Logge
 		if old.Address == s.Address {
 			event = fmt.Sprintf("had a failover (%s is another server now)", s.Address)
 		}
-		p.lost = p.lost || !p.stopped
+		p.lost, p.left = p.lost || !p.stopped, append(p.left, old.History)
 	case !s.Cluster && s.Process != old.Process && from < p.position:
 		event, p.lost = "went back to an older state, as after a restore", true
 		p.salt++
@@ -57,8 +69,8 @@ func (p *Past) meetServer(s sqllog.Server, from sqllog.Position, log *slog.Logge
 		p.doubts.noteFailover(event, p.lost, time.Now())
 	}
 	isNew := s.History != p.server.History
-	promoted := p.stopped // the old server has handed over
-	p.doubts.noteServer(isNew, s.Replica && (isNew || !p.server.Replica) || s.WasReplica && isNew && !promoted)
+	mayBeStale := isNew && !p.stopped && (s.WasReplica || slices.Contains(p.left, s.History)) // unless the old server has handed over
+	p.doubts.noteServer(isNew, s.Replica && (isNew || !p.server.Replica) || mayBeStale)
 	p.server, p.position, p.stopped = s, from, false
 }
 

@@ -21,7 +21,7 @@ const clusterPatience = sqllog.Patience / 2
 
 var errClusterStalls = errors.New("the cluster takes no changes, so the agent has left the database, which would have to keep its log")
 
-// session is one unbroken read of the log. It has three goroutines: one follows the log, one answers the looks, and one makes the resyncs.
+// session is one unbroken read of the log. Its goroutines follow the log, answer the looks, make the resyncs, and watch the other hosts.
 type session struct {
 	*Input // outlives the session
 
@@ -29,6 +29,8 @@ type session struct {
 	send    input.Send
 	login   sqllog.Login
 	conn    sqllog.Conn
+
+	noLeaseCommands bool // Kea lacks the hook lease_cmds; only CatchUp uses it
 
 	looks       look.Requests[bool]
 	position    atomic.Uint64 // all commits up to this sqllog.Position were sent
@@ -51,10 +53,15 @@ func (s *session) run(ctx context.Context) (err error) {
 	if s.login, err = s.config.readLogin(s.kea.Log); err != nil {
 		return err
 	}
-	if s.conn, err = connect(ctx, s.login, family); err != nil {
+	host, err := connect(ctx, s.login, family)
+	if err != nil {
 		return err
 	}
+	s.conn = host.conn
 	defer s.conn.Close()
+	if err := s.past.checkReturn(host.server, s.login.Kind); err != nil {
+		return err
+	}
 	s.resync.Clear()
 	snapshot, err := s.beginFirstResync(ctx)
 	if err != nil {
@@ -65,6 +72,7 @@ func (s *session) run(ctx context.Context) (err error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return snapshot.Follow(ctx, &follower{s, ctx}) })
 	group.Go(func() error { return s.answerLooks(ctx) })
+	group.Go(func() error { return s.watchHosts(ctx, host.server) })
 	group.Go(func() error { return s.makeResyncs(ctx, snapshot) })
 	err = group.Wait()
 	s.current.Store(nil)

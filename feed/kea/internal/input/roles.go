@@ -36,6 +36,8 @@ type Journal interface {
 	Reader
 	// CatchUp reports whether the Journal has sent every change that Kea made before the call. queried means that a query waits for the result.
 	CatchUp(ctx context.Context, queried bool) bool
+	// IsElsewhere reports whether Kea may keep its leases in another database than that of Begin.Database. It is safe for concurrent use.
+	IsElsewhere() bool
 	// NoteListed is given the newest transaction of each Snapshot of the Lister. A Journal that lacks it may not be Kea's.
 	NoteListed(transaction int64)
 }

@@ -69,6 +69,9 @@ func (in *Input) Problems() problem.List {
 	return l.Add(in.watcher.Problems.List()...)
 }
 
+// IsElsewhere implements input.Journal. A lease file is no database.
+func (*Input) IsElsewhere() bool { return false }
+
 // NoteListed implements input.Journal.
 func (in *Input) NoteListed(transaction int64) { in.Evidence.noteListed(transaction) }
 

@@ -130,6 +130,9 @@ func (l *look) describePartner(p *feed.Proof) {
 	switch paired := setup.Partner || l.status != nil && l.status.Paired(); {
 	case setup.Database != 0 && (!paired || setup.NoUpdates): // the servers of a pair with lease updates have a database each
 		p.Partner, p.Database = ingestv1.Partner_PARTNER_SHARED, setup.Database
+		if l.run.Roles.Journal && l.run.journal.IsElsewhere() { // the other agents of that database must not speak for this Kea
+			p.Database = ^setup.Database
+		}
 	case !paired:
 		p.Partner = ingestv1.Partner_PARTNER_NONE
 	case l.isSharedByHA() && !l.listedApart:

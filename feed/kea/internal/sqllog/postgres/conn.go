@@ -114,7 +114,7 @@ func (c *Conn) explainRefusal(err error) error {
 	}
 	var needs sqllog.SetupError
 	needs.AddIf(true, "PostgreSQL refuses the login: "+refusal.Message,
-		"check the password, and that pg_hba.conf admits this machine; to set up a new database, run in "+c.login.Database+":",
+		"check the password, the agent's certificate (tls) if the server wants one, and that pg_hba.conf admits this machine; to set up a new database, run in "+c.login.Database+":",
 		"CREATE ROLE "+quoteName(c.login.User)+" LOGIN REPLICATION PASSWORD '...';", c.grantSelect(), c.createPublication(), setWALLevel, restart)
 	return needs
 }
