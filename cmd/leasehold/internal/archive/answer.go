@@ -27,6 +27,8 @@ type Answer struct {
 	Uncertain    bool     `json:"uncertain"`      // a lease began or ended within Exactness of the time
 	More         bool     `json:"more,omitempty"` // there are more than MaxHolders
 	ExactSeconds int      `json:"exact_seconds"`
+	// UnknownText means, with NotRecorded, that the question is no address or MAC address, and that no lease of the file has that text.
+	UnknownText bool `json:"unknown_text,omitempty"`
 
 	OfClient bool `json:"-"` // the question was about a client or a line
 }
@@ -59,6 +61,8 @@ func (a Answer) Summary() string {
 	slices.Sort(clients)
 	leases := binding.FormatCount(uint64(len(a.Holders)), "lease", "leases")
 	switch clients = slices.Compact(clients); {
+	case a.UnknownText:
+		return "nothing was found"
 	case a.Verdict == NotRecorded && len(clients) > 0:
 		return leases + "; not all of the time is recorded"
 	case a.Verdict == NotRecorded:
@@ -82,6 +86,9 @@ const maxRemarks = 10
 
 // Remarks returns sentences about how far the answer can be trusted.
 func (a Answer) Remarks() (out []string) {
+	if a.UnknownText {
+		out = append(out, "This is no address, so it was read as a whole MAC address, DUID or id of a line, in exactly these letters. Host names are not searched.")
+	}
 	if a.Uncertain {
 		out = append(out, "UNCERTAIN: a lease began or ended so near to this time that the record cannot decide.")
 	}

@@ -37,6 +37,8 @@ func ParseAddress(text string) (netip.Prefix, error) {
 	return p, err
 }
 
+const macOctets = 6
+
 // Ask answers a question about an address, a client or a line. A zero time is the beginning or the end of the file.
 func Ask(ctx context.Context, file *File, text string, from, until time.Time) (o AnswerObject, err error) {
 	if o.Asked = typed.Trim(text); from.Equal(until) && !from.IsZero() {
@@ -49,11 +51,16 @@ func Ask(ctx context.Context, file *File, text string, from, until time.Time) (o
 		o.Answer, err = file.Address(ctx, p, from, until)
 		return o, err
 	}
-	if addressLike.MatchString(text) && !strings.HasPrefix(o.Asked, typed.TextMark) { // the id of a line may contain an address
-		if ever, err := file.Client(ctx, text, time.Time{}, time.Time{}); err == nil && len(ever.Holders) == 0 {
-			return o, fmt.Errorf("%.80q %w", text, ErrNoAddress)
-		}
+	if o.Answer, err = file.Client(ctx, text, from, until); err != nil || len(o.Holders)+len(o.Near) > 0 {
+		return o, err
 	}
-	o.Answer, err = file.Client(ctx, text, from, until)
+	ever, err := file.Client(ctx, text, time.Time{}, time.Time{})
+	switch {
+	case err != nil || len(ever.Holders) > 0:
+	case addressLike.MatchString(text) && !strings.HasPrefix(o.Asked, typed.TextMark): // the id of a line may contain an address
+		err = fmt.Errorf("%.80q %w", text, ErrNoAddress)
+	case len(typed.MaybeHex(o.Asked)) != macOctets: // it may be a host name, or the id of a line in other letters
+		o.Verdict, o.UnknownText = NotRecorded, true
+	}
 	return o, err
 }

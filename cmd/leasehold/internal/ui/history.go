@@ -28,7 +28,7 @@ func (s *Server) searchAt(r *request, words string) *page {
 	if s.cfg.History == "" {
 		return &page{Verdict: newVerdict(unknown, "This page has no archive", "To search at a time, start leasehold ui with --history."), status: http.StatusNotFound}
 	}
-	at, err := archive.ParseTime(r.at())
+	at, err := archive.ParseTime(r.at(), nil)
 	if err != nil {
 		return &page{Verdict: newVerdict(unknown, "The time cannot be read",
 			"It needs seconds, and Z for UTC or an offset, as in 2026-11-25T14:03:07+01:00. The Date of a mail and the form of Apache's log will do, too."), status: http.StatusBadRequest}
@@ -47,10 +47,6 @@ func (s *Server) searchAt(r *request, words string) *page {
 		is = warning
 	case found.Verdict == archive.Nobody:
 		is = note
-	}
-	if found.OfClient && len(found.Holders)+len(found.Near) == 0 { // it may be a host name, or a mistyped address
-		is, summary = unknown, "nothing was found"
-		remarks = slices.Insert(remarks, 0, "This is no address, so it was read as a whole MAC address, DUID or id of a line.")
 	}
 	p := &page{Verdict: newVerdict(is, found.Asked+": "+summary, "At "+archive.FormatTime(found.At)+". "+joinSentences(remarks...)), History: &found,
 		Actions: []cell{link("Now and all times", r.href("at", ""))}}

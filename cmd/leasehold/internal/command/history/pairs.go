@@ -1,12 +1,11 @@
 package history
 
 import (
-	"bufio"
 	"cmp"
+	"errors"
 	"fmt"
-	"net/netip"
+	"io"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,59 +14,70 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// parsePair reads an address and a time, in either order, with a comma, a semicolon, a tab or a space between them.
-func parsePair(line string) (netip.Prefix, time.Time, error) {
-	const separators = ",; \t\""
-	line = strings.Trim(line, separators)
-	first, last := strings.IndexAny(line, separators), strings.LastIndexAny(line, separators)
-	if first >= 0 {
-		for _, pair := range [][2]string{{line[:first], line[first:]}, {line[last+1:], line[:last]}} {
-			if a, err := archive.ParseAddress(pair[0]); err == nil {
-				t, err := archive.ParseTime(strings.Trim(pair[1], separators))
-				return a, t, err
-			}
-		}
-	}
-	return netip.Prefix{}, time.Time{}, fmt.Errorf("%.80q: want an address and a time", line)
-}
+// maxList is the size of the largest list, in octets. A list is read whole, because all its lines show what its columns are.
+const maxList = 256 << 20
 
-// answerPairs answers each line of a file. If a line cannot be read or answered, it prints the error and continues.
-func answerPairs(cmd *cobra.Command, file *archive.File, path string, p *printer) error {
-	in := cmd.InOrStdin()
+// refused is the verdict for a line that cannot be read or answered.
+const refused = "refused"
+
+// pairFlags are the flags about a list.
+type pairFlags struct{ path, addressColumn, timeColumn string }
+
+// loadList reads the file with this path, or in if the path is "-".
+func loadList(path string, in io.Reader) (*list, error) {
 	if path != "-" {
 		f, err := os.Open(path)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		defer f.Close()
 		in = f
 	}
-	lines, number, bad := bufio.NewScanner(text.NewReader(in)), 0, 0
-	for lines.Scan() && cmd.Context().Err() == nil {
-		number++
-		line := typed.Trim(lines.Text())
-		if heading := number == 1 && !strings.ContainsAny(line, "01235789"); heading || strings.Trim(line, ",;") == "" || line[0] == '#' { // a heading may say IPv4 or IPv6
-			continue
-		}
-		a, t, err := parsePair(line)
-		var o archive.AnswerObject
+	all, err := io.ReadAll(io.LimitReader(text.NewReader(in), maxList+1))
+	if len(all) > maxList {
+		err = fmt.Errorf("it has more than %d MiB: split it", maxList>>20)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	return readList(text.UTF8(all)), nil
+}
+
+// answerPairs answers each line of a list. If a line cannot be read or answered, it prints the error and continues.
+func answerPairs(cmd *cobra.Command, file *archive.File, f pairFlags, zone *time.Location, p *printer) error {
+	l, err := loadList(f.path, cmd.InOrStdin())
+	if err != nil {
+		return err
+	}
+	pairs, err := newPairReader(l, f.addressColumn, f.timeColumn, zone)
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.path, err)
+	}
+	p.useList(l)
+	bad, last := 0, errors.New("")
+	for i := 0; i < len(l.lines) && cmd.Context().Err() == nil; i++ {
+		x := &l.lines[i]
+		o := answer{Line: x.number, Columns: l.listColumns(x)}
+		a, t, err := pairs.read(x)
 		if err == nil {
-			o, err = archive.Ask(cmd.Context(), file, a.String(), t, t)
+			o.AnswerObject, err = archive.Ask(cmd.Context(), file, a.String(), t, t)
 		}
 		if err != nil {
 			bad++
-			terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: %s: line %d: %v\n", path, number, err)
-		} else if err := p.print(&o); err != nil {
+			o.Verdict, o.Holders, o.Error = refused, []archive.Holder{}, err.Error()
+			if repeats := errors.Is(err, last) || errors.Is(err, archive.ErrNoZone) && errors.Is(last, archive.ErrNoZone); !repeats { // one flag cures all
+				terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: %s: line %d: %v\n", f.path, x.number, err)
+			}
+			last = err
+		}
+		if err := p.print(&o); err != nil {
 			return err
 		}
 	}
-	if err := cmp.Or(lines.Err(), cmd.Context().Err()); err != nil {
-		return fmt.Errorf("%s: read line %d: %w", path, number+1, err)
-	} else if bad > 0 {
-		return fmt.Errorf("%s: no answer for %s", path, binding.FormatCount(uint64(bad), "line", "lines"))
+	if bad > 0 {
+		return cmp.Or(cmd.Context().Err(), fmt.Errorf("%s: no answer for %s", f.path, binding.FormatCount(uint64(bad), "line", "lines")))
 	}
-	return nil
+	return cmd.Context().Err()
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
@@ -14,12 +15,21 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 )
 
+// answer is what is printed for one question. Only a line of a list has the further fields.
+type answer struct {
+	archive.AnswerObject
+	Line    int      `json:"line,omitempty"`    // its number in the file
+	Columns []string `json:"columns,omitempty"` // its own columns
+	Error   string   `json:"error,omitempty"`   // with the verdict refused
+}
+
 // printer prints answers as text, JSON or CSV.
 type printer struct {
 	json, csv  bool
 	w          *bufio.Writer
 	table      *cli.CSV
 	printedAny bool
+	columns    []string // the names of the CSV columns that follow an answer to a line of a list
 }
 
 func (p *printer) begin(w io.Writer) {
@@ -27,9 +37,19 @@ func (p *printer) begin(w io.Writer) {
 	p.table = cli.NewCSV(p.w)
 }
 
+// useList makes the answers include the columns of a list. Their names get a prefix, because an answer has a port and a source too.
+func (p *printer) useList(l *list) {
+	p.columns = []string{"list_line"}
+	for i := range l.lines {
+		for n := len(p.columns) - 1; n < len(l.listColumns(&l.lines[i])); n++ {
+			p.columns = append(p.columns, "list:"+l.nameColumn(n))
+		}
+	}
+}
+
 func (p *printer) flush() error { return cmp.Or(p.table.Flush(), p.w.Flush()) }
 
-func (p *printer) print(o *archive.AnswerObject) error {
+func (p *printer) print(o *answer) error {
 	defer func() { p.printedAny = true }()
 	at := ""
 	if o.At != 0 {
@@ -43,7 +63,18 @@ func (p *printer) print(o *archive.AnswerObject) error {
 	case p.printedAny:
 		fmt.Fprintln(p.w)
 	}
-	terminal.Fprintf(p.w, "%s: %s\n\n", strings.TrimSuffix(o.Asked+" at "+at, " at "), o.Summary())
+	if o.Error != "" {
+		terminal.Fprintf(p.w, "%s: %s\n", refused, o.Error)
+	} else {
+		terminal.Fprintf(p.w, "%s: %s\n", strings.TrimSuffix(o.Asked+" at "+at, " at "), o.Summary())
+	}
+	if o.Line != 0 {
+		terminal.Fprintf(p.w, "line %d: %s\n", o.Line, strings.Join(o.Columns, ", "))
+	}
+	if o.Error != "" {
+		return nil
+	}
+	fmt.Fprintln(p.w)
 	for _, h := range slices.Concat(o.Holders, o.Near) {
 		terminal.Fprintf(p.w, "%s from %s to %s (%s)\n", h.Address+h.Prefix, archive.FormatTime(h.From), archive.FormatTime(h.Until), cmp.Or(h.Reason, "not ended"))
 		for _, f := range h.Fields() {
@@ -60,17 +91,18 @@ func (p *printer) print(o *archive.AnswerObject) error {
 }
 
 // printRows prints a CSV row for each holder. If there is no holder, it prints one row with empty lease columns.
-func (p *printer) printRows(o *archive.AnswerObject, at string) (err error) {
-	write := func(l clientinfo.EventLease, part int, last string, row ...string) {
+func (p *printer) printRows(o *answer, at string) (err error) {
+	write := func(l clientinfo.EventLease, part int, last []string, row ...string) {
 		for _, f := range l.Fields() {
 			row = append(row, f[part])
 		}
-		err = cmp.Or(err, p.table.Write(append(row, last)...))
+		err = cmp.Or(err, p.table.Write(append(row, last...)...))
 	}
 	if !p.printedAny {
-		write(clientinfo.EventLease{}, 0, "remarks", "asked", "at", "verdict", "uncertain", "lease", "from", "until", "end")
+		write(clientinfo.EventLease{}, 0, append([]string{"remarks"}, p.columns...), "asked", "at", "verdict", "uncertain", "lease", "from", "until", "end")
 	}
-	remarks, uncertain, holders := strings.Join(o.Remarks(), " "), cli.YesNo(o.Uncertain), slices.Concat(o.Holders, o.Near)
+	remarks, uncertain, holders := make([]string, 1+len(p.columns)), cli.YesNo(o.Uncertain), slices.Concat(o.Holders, o.Near)
+	copy(remarks, append([]string{cmp.Or(o.Error, strings.Join(o.Remarks(), " ")), strconv.Itoa(o.Line)}, o.Columns...))
 	if len(holders) == 0 {
 		write(clientinfo.EventLease{}, 1, remarks, o.Asked, at, o.Verdict, uncertain, "", "", "", "")
 	}
