@@ -272,6 +272,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: An archive runs, but a source has not been proved complete for a minute."
           description: "For this time, `leasehold history` answers \"not recorded\" for the source's addresses, and for all free ones. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#archive-without-proof."
+      - alert: LeaseholdArchiveKeepsDeleted
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"archive-keeps-deleted\"})"
+        for: 0s
+        annotations:
+          summary: "{{ $labels.subject }}: A program has kept a transaction open on the file of an archive, as with a query whose rows it has not all fetched."
+          description: "Leases that are past --keep stay in the file, and the file with the ending -wal grows. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#archive-keeps-deleted."
       - alert: LeaseholdNodeUnscraped
         expr: "up{job=\"leasehold\"} == 0"
         for: 120s

@@ -590,11 +590,12 @@ func (x *SourceProof) GetLeftOut() []string {
 type Archive struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	WrittenMs     int64                  `protobuf:"zigzag64,2,opt,name=written_ms,json=writtenMs,proto3" json:"written_ms,omitempty"`    // its file has all events before this time
-	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`                                // why it cannot write
-	Unproven      string                 `protobuf:"bytes,4,opt,name=unproven,proto3" json:"unproven,omitempty"`                          // the first source that has had no proof for a minute, and why
-	Forgotten     bool                   `protobuf:"varint,5,opt,name=forgotten,proto3" json:"forgotten,omitempty"`                       // an operator has said that it is gone for good
-	ReportedMs    int64                  `protobuf:"zigzag64,6,opt,name=reported_ms,json=reportedMs,proto3" json:"reported_ms,omitempty"` // set by the node
+	WrittenMs     int64                  `protobuf:"zigzag64,2,opt,name=written_ms,json=writtenMs,proto3" json:"written_ms,omitempty"`        // its file has all events before this time
+	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`                                    // why it cannot write
+	Unproven      string                 `protobuf:"bytes,4,opt,name=unproven,proto3" json:"unproven,omitempty"`                              // the first source that has had no proof for a minute, and why
+	Forgotten     bool                   `protobuf:"varint,5,opt,name=forgotten,proto3" json:"forgotten,omitempty"`                           // an operator has said that it is gone for good
+	ReportedMs    int64                  `protobuf:"zigzag64,6,opt,name=reported_ms,json=reportedMs,proto3" json:"reported_ms,omitempty"`     // set by the node
+	KeepsDeleted  bool                   `protobuf:"varint,7,opt,name=keeps_deleted,json=keepsDeleted,proto3" json:"keeps_deleted,omitempty"` // a reader of its file has kept it from overwriting deleted leases, twice in a row
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -669,6 +670,13 @@ func (x *Archive) GetReportedMs() int64 {
 		return x.ReportedMs
 	}
 	return 0
+}
+
+func (x *Archive) GetKeepsDeleted() bool {
+	if x != nil {
+		return x.KeepsDeleted
+	}
+	return false
 }
 
 type ReportArchiveResponse struct {
@@ -769,7 +777,7 @@ const file_admin_v1_events_proto_rawDesc = "" +
 	"ip_version\x18\x02 \x01(\rR\tipVersion\x12\x1f\n" +
 	"\vcomplete_ms\x18\x03 \x01(\x12R\n" +
 	"completeMs\x12\x19\n" +
-	"\bleft_out\x18\x04 \x03(\tR\aleftOut\"\xad\x01\n" +
+	"\bleft_out\x18\x04 \x03(\tR\aleftOut\"\xd2\x01\n" +
 	"\aArchive\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
@@ -778,7 +786,8 @@ const file_admin_v1_events_proto_rawDesc = "" +
 	"\bunproven\x18\x04 \x01(\tR\bunproven\x12\x1c\n" +
 	"\tforgotten\x18\x05 \x01(\bR\tforgotten\x12\x1f\n" +
 	"\vreported_ms\x18\x06 \x01(\x12R\n" +
-	"reportedMs\"\x17\n" +
+	"reportedMs\x12#\n" +
+	"\rkeeps_deleted\x18\a \x01(\bR\fkeepsDeleted\"\x17\n" +
 	"\x15ReportArchiveResponse2\xb4\x01\n" +
 	"\x06Events\x12Q\n" +
 	"\x06Follow\x12!.leasehold.admin.v1.FollowRequest\x1a\".leasehold.admin.v1.FollowResponse0\x01\x12W\n" +

@@ -40,6 +40,7 @@ type archiver struct {
 	lastWrite   time.Time // the local time at which the cluster's time was last written to the file
 	lastPurge   time.Time // when the last purge ended
 	purgeCursor int64     // the id of the last row that the current purge has checked; its next step starts after this row
+	blocked     int       // how many purges in a row have met errReaderOpen
 }
 
 // Command returns the command `leasehold archive`.
@@ -180,7 +181,7 @@ func (a *archiver) recordEvents(ctx context.Context) (err error) {
 			a.log.Info("writing the archive", "file", a.path, "keep", a.keep)
 		}
 		writes, warned, a.lastWrite = true, false, time.Now()
-		a.report.Store(&adminv1.Archive{Name: a.name, WrittenMs: w.until, Unproven: w.describeUnprovenSource()})
+		a.report.Store(&adminv1.Archive{Name: a.name, WrittenMs: w.until, Unproven: w.describeUnprovenSource(), KeepsDeleted: a.blocked > 1})
 		return a.applyRetention(ctx, w)
 	}, func(err error) error {
 		if !warned {
@@ -207,9 +208,16 @@ func (a *archiver) applyRetention(ctx context.Context, w *writer) (err error) {
 		}
 	}
 	a.lastPurge = began
-	if err := w.compact(ctx, now, min(a.keep/10, day)); errors.Is(err, errDamaged) {
+	err = w.compact(ctx, now, min(a.keep/10, day))
+	if a.blocked++; !errors.Is(err, errReaderOpen) {
+		a.blocked = 0
+	}
+	switch {
+	case errors.Is(err, errDamaged):
 		return err
-	} else if err != nil && ctx.Err() == nil {
+	case a.blocked > 0:
+		a.log.Warn("deleted leases stay in the file until its reader ends; trying again at the next deletion", "error", err)
+	case err != nil && ctx.Err() == nil:
 		a.log.Error("cannot write the file anew, so remains of deleted rows may be in it; this needs twice its size of free space", "error", err)
 	}
 	return nil

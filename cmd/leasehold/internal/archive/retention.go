@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -49,6 +50,9 @@ func (w *writer) purge(cutoff, after int64) (next int64, err error) {
 	return next, err
 }
 
+// errReaderOpen means that SQLite must keep the old pages of the file, because another program still reads them.
+var errReaderOpen = errors.New("another program has an open transaction on the file")
+
 // compact removes the remains of deleted rows. SQLite overwrites a deleted row, but older copies stay in the write-ahead log, and in pages
 // from which the row was once moved. Only VACUUM clears those pages. The argument every is the minimum time between two runs of VACUUM.
 func (w *writer) compact(ctx context.Context, now int64, every time.Duration) error {
@@ -61,6 +65,9 @@ func (w *writer) compact(ctx context.Context, now int64, every time.Duration) er
 		w.exec("UPDATE archive SET deleted = 0, compacted_ms = ?", now)
 	}
 	err := w.takeError()
-	w.exec("PRAGMA main.wal_checkpoint(truncate)")
+	var busy bool
+	if w.scanOne([]any{&busy, new(int), new(int)}, "PRAGMA main.wal_checkpoint(truncate)"); busy {
+		return cmp.Or(err, errReaderOpen)
+	}
 	return cmp.Or(err, w.takeError())
 }

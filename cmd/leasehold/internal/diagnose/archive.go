@@ -21,6 +21,11 @@ func archiveRules() []Rule {
 		Means:  "An archive runs, but a source has not been proved complete for a minute.",
 		Effect: "For this time, `leasehold history` answers \"not recorded\" for the source's addresses, and for all free ones.",
 		Cure:   "See Not recorded in docs/history.md, and look at the source's agents:", Commands: []string{"leasehold sources"},
+	}, {
+		ID: "archive-keeps-deleted", About: Cluster, Severity: Warning, Find: archiveKeepsDeleted, HiddenBy: []string{NoQuorum},
+		Means:  "A program has kept a transaction open on the file of an archive, as with a query whose rows it has not all fetched.",
+		Effect: "Leases that are past --keep stay in the file, and the file with the ending -wal grows.",
+		Cure:   "End that program. On the archive's machine, this lists who has the file open:", Commands: []string{"fuser -v /var/lib/leasehold-archive/history.db"},
 	}}
 }
 
@@ -53,6 +58,15 @@ func archiveWithoutProof(o *adminv1.Overview) (out []*Finding) {
 	for _, a := range o.GetArchives() {
 		if a.GetUnproven() != "" && milliseconds(o.GetStatus().GetClockMs()-a.GetReportedMs()) <= archiveGrace {
 			out = append(out, &Finding{Subject: a.GetName(), Size: sizeNoCustomer, Title: "The archive " + a.GetName() + " has no proof for a source", Evidence: a.GetUnproven()})
+		}
+	}
+	return out
+}
+
+func archiveKeepsDeleted(o *adminv1.Overview) (out []*Finding) {
+	for _, a := range o.GetArchives() {
+		if a.GetKeepsDeleted() && milliseconds(o.GetStatus().GetClockMs()-a.GetReportedMs()) <= archiveGrace {
+			out = append(out, &Finding{Subject: a.GetName(), Size: sizeNoCustomer, Title: "The archive " + a.GetName() + " cannot overwrite deleted leases"})
 		}
 	}
 	return out
