@@ -195,7 +195,7 @@ func (a *archiver) recordEvents(ctx context.Context) (err error) {
 // applyRetention deletes the next batch of rows that ended longer ago than --keep. As the present time it uses the local time or the cluster's
 // time, whichever is earlier. So one wrong clock cannot delete rows too early.
 func (a *archiver) applyRetention(ctx context.Context, w *writer) (err error) {
-	if time.Since(a.lastPurge) < min(a.keep/10, time.Hour) || w.until == 0 {
+	if time.Since(a.lastPurge) < min(a.keep/10, time.Hour) || w.until == 0 || ctx.Err() != nil {
 		return nil
 	}
 	began := time.Now()
@@ -216,6 +216,7 @@ func (a *archiver) applyRetention(ctx context.Context, w *writer) (err error) {
 	case errors.Is(err, errDamaged):
 		return err
 	case a.blocked > 0:
+		a.lastPurge = time.Now() // SQLite has waited for the reader; with a short --keep the next purge would be due already
 		a.log.Warn("deleted leases stay in the file until its reader ends; trying again at the next deletion", "error", err)
 	case err != nil && ctx.Err() == nil:
 		a.log.Error("cannot write the file anew, so remains of deleted rows may be in it; this needs twice its size of free space", "error", err)
