@@ -175,7 +175,7 @@ func (c *Conn) explainRefusal(err error) error {
 	cure := []string{"GRANT SELECT ON " + database + ".lease4 TO " + user + ";", "GRANT SELECT ON " + database + ".lease6 TO " + user + ";",
 		"GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO " + user + ";"}
 	if !c.mariaDB {
-		cure = append(cure, "GRANT LOCK TABLES ON "+database+".* TO "+user+"; /* only for MySQL */")
+		cure = append(cure, "GRANT LOCK TABLES ON "+database+".* TO "+user+" /* only for MySQL */;")
 	}
 	switch {
 	case c.link == nil && hasNumber(err, noLogin, noSocketLogin, hostRefused):
