@@ -20,7 +20,7 @@ var ofGo = regexp.MustCompile(`!!|unmarshal|construct|strconv|netip|time:|missin
 
 // free are texts, of which any is of the right form.
 var free = []string{"name", "data_dir", "user", "instance", "server_name", "password_file", "ca", "client_ca", "certificate", "key", "requestor_ca", "leases", "config",
-	"socket", "state", "names", "multicast", "file", "sources", "crl", "first_policy", "silence"}
+	"socket", "state", "names", "multicast", "file", "sources", "crl", "first_policy", "silence", "publication"}
 
 // TestWrongForms gives each key of the references a value that it cannot have: the error names the key, where it is, and what is wanted.
 func TestWrongForms(t *testing.T) {
