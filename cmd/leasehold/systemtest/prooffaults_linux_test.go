@@ -190,7 +190,11 @@ func (h *proofHistory) awaitContact(s *proofSite) {
 		if time.Since(begin) > long {
 			long *= 3
 			for _, v := range s.servers {
-				h.restartServer(v)
+				if s.program == "dhcpd" && h.judge.readFailoverState(v) == "recover-done" {
+					h.loseFile(v) // it and a partner in the state recover wait for each other, also after a restart
+				} else {
+					h.restartServer(v)
+				}
 			}
 		}
 		return s.free, s.pair == "" || !slices.ContainsFunc(s.servers, func(v *proofServer) bool {
