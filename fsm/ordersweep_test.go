@@ -12,15 +12,19 @@ import (
 
 // TestSweepsAndOwnersAtRandom lets sources state, end and sweep leases of one address at random, against a linear model of the table in
 // DESIGN.md: a sweep removes what its source owns and has not stated since, and nothing else, however often the owner has changed. What
-// another source has reported too passes to that one.
+// other sources have reported too passes to the first of them.
 func TestSweepsAndOwnersAtRandom(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
+		type reporter struct {
+			name   string
+			stated int // the source's statement in which it stated the lease
+		}
 		type known struct {
-			owner, client string
-			second        int
-			live, swept   bool
-			stated        int    // the owner's statement in which it was stated
-			other         *known // the second reporter: its name and statement
+			owner       reporter
+			client      string
+			second      int
+			live, swept bool
+			others      []reporter // in the order of their last reports
 		}
 		var k *known
 		statements := map[string]int{}
@@ -32,28 +36,29 @@ func TestSweepsAndOwnersAtRandom(t *testing.T) {
 			second := rapid.IntRange(40, 50).Draw(t, "second")
 			lease, given := of(client, upsert(1)), of(client, release(1))
 			name := fmt.Sprintf("%x", lease.Binding.DUID)
+			isSource := func(r reporter) bool { return r.name == source }
 			switch rapid.SampledFrom([]string{"lease", "lease", "lease", "end", "begin", "complete"}).Draw(t, "what") {
 			case "lease":
 				s.say(source, second, lease)
-				if k == nil || k.swept || source == k.owner || second > k.second || k.live && second == k.second && source > k.owner {
-					next := &known{source, name, second, true, false, statements[source], nil}
-					if k != nil && k.live && k.client == name {
-						if next.other = k; k.owner == source {
-							next.other = k.other
-						}
+				speaker, same := reporter{source, statements[source]}, k != nil && k.live && k.client == name
+				if k != nil {
+					k.others = slices.DeleteFunc(k.others, isSource)
+				}
+				if k == nil || k.swept || source == k.owner.name || second > k.second || k.live && second == k.second && source > k.owner.name {
+					next := &known{owner: speaker, client: name, second: second, live: true}
+					if same {
+						next.others = slices.DeleteFunc(append(k.others, k.owner), isSource)
 					}
 					k = next
-				} else if k.live && k.client == name {
-					k.other = &known{owner: source, stated: statements[source]}
-				} else if k.other != nil && k.other.owner == source {
-					k.other = nil
+				} else if same {
+					k.others = append(k.others, speaker)
 				}
 			case "end":
 				s.say(source, second, given)
-				if k != nil && k.live && k.client == name && (source == k.owner || second >= k.second) {
-					k = &known{owner: source, client: name, second: second}
-				} else if k != nil && k.client == name && k.other != nil && k.other.owner == source {
-					k.other = nil
+				if k != nil && k.live && k.client == name && (source == k.owner.name || second >= k.second) {
+					k = &known{owner: reporter{name: source}, client: name, second: second}
+				} else if k != nil && k.client == name {
+					k.others = slices.DeleteFunc(k.others, isSource)
 				}
 			case "begin":
 				s.begin(s.next(source), false)
@@ -67,21 +72,24 @@ func TestSweepsAndOwnersAtRandom(t *testing.T) {
 				s.end(s.next(source))
 				s.clock++
 				s.tick(100)
-				switch lacks := func(x *known) bool { return x != nil && x.owner == source && x.stated != statements[source] }; {
-				case k == nil || !k.live:
-				case lacks(k.other):
-					k.other = nil
-				case lacks(k) && k.other != nil:
-					k.owner, k.stated, k.other = k.other.owner, k.other.stated, nil
-				case lacks(k):
-					k = &known{owner: source, client: k.client, swept: true}
+				if k == nil || !k.live {
+					break
+				}
+				lacks := func(r reporter) bool { return isSource(r) && r.stated != statements[source] }
+				k.others = slices.DeleteFunc(k.others, lacks)
+				switch {
+				case !lacks(k.owner):
+				case len(k.others) > 0:
+					k.owner, k.others = k.others[0], k.others[1:]
+				default:
+					k = &known{owner: k.owner, client: k.client, swept: true}
 				}
 			}
 			f := newFSM(t)
 			f.ApplyBatch(slices.Clone(s.logs))
 			want := ""
 			if k != nil && k.live {
-				want = fmt.Sprintf("%s %s %d", k.owner, k.client, k.second)
+				want = fmt.Sprintf("%s %s %d", k.owner.name, k.client, k.second)
 			}
 			if got := inForce(t, f); got != want {
 				t.Fatalf("in force %q, want %q", got, want)
