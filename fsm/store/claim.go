@@ -87,6 +87,9 @@ func (s *Store) withdrawClaim(m move, old, by *entry) bool {
 	default:
 		s.changeOwner(m, *old, &heir, true)
 	}
+	if s.events != nil {
+		s.reportDeleted(m.duid, old, &heir)
+	}
 	return true
 }
 

@@ -31,7 +31,7 @@ import (
 // From format level 11 on there follow:
 //
 //	patrol            next 8, then its position as that of a sweep
-//	sources           each: since when its partner is gone 8, then its agents
+//	sources           each: since when its partner is gone 8, proven 8, seen 8, flags 1: 1 interrupted, 2 told; then its agents
 //	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync, 2 had updates
 //	contests          each: flags 1: 1 stale
 
@@ -74,7 +74,8 @@ func (st *state) appendCompleteness(b []byte) []byte {
 func (st *state) appendPairs(b []byte) []byte {
 	b = appendPosition(appendTime(b, st.patrol.next), &st.patrol.at)
 	for i := range st.resyncs {
-		b = appendTime(b, st.resyncs[i].proof.goneSince)
+		c := &st.resyncs[i].coverage
+		b = append(appendTime(appendTime(appendTime(b, st.resyncs[i].proof.goneSince), c.Proven), c.seen), flagsOf(c.Interrupted, c.told))
 		for _, a := range st.resyncs[i].proof.agents {
 			b = binary.LittleEndian.AppendUint64(appendText(b, []byte(a.host)), a.Database)
 			b = appendTime(appendTime(appendTime(b, a.Contact), a.maintenance), a.returned)
@@ -90,7 +91,8 @@ func (st *state) appendPairs(b []byte) []byte {
 func (s *Store) parsePairs(r *statementReader) {
 	s.pairs, s.patrol.next, s.patrol.at = true, r.time(), r.position()
 	for _, src := range s.sources {
-		src.proof.goneSince = r.time()
+		src.proof.goneSince, src.coverage.Proven, src.coverage.seen = r.time(), r.time(), r.time()
+		r.flags(&src.coverage.Interrupted, &src.coverage.told)
 		for i := range src.proof.agents {
 			a := &src.proof.agents[i]
 			a.host, a.Database = string(r.text()), binary.LittleEndian.Uint64(r.take(8))

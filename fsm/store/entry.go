@@ -89,6 +89,9 @@ func (e *entry) hasSecond() bool { return e.second.source != 0 && !e.ended() }
 // extended reports whether the lease was marked as overdue ahead of its expiry: by the patrol, or because it is presumed.
 func (e *entry) extended() bool { return e.overdue && e.until <= e.expiry() }
 
+// ranOut reports whether the lease was marked as overdue at its expiry.
+func (e *entry) ranOut() bool { return e.overdue && !e.extended() }
+
 // presumed reports whether the lease was deleted, and waits for a look at its owner after the time until: see presumePartner.
 func (e *entry) presumed() bool { return e.overdue && e.until < e.expiry() }
 

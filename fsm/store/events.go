@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"net/netip"
-	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/leaseevent"
-	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // The store keeps only the newest version of a lease, so it cannot say later when one began. It reports that as it happens. Nothing in this
@@ -19,11 +17,16 @@ func (s *Store) ReportEvents(to *leaseevent.Log) { s.events = to }
 
 // report reports an event of the lease e, on a link that may be 0.
 func (s *Store) report(kind leaseevent.Kind, reason string, link binding.LinkID, duid []byte, e *entry) {
+	s.reportTimes(kind, reason, link, duid, e, 0, 0)
+}
+
+// reportTimes is report for an event that has the fields Seen and Until.
+func (s *Store) reportTimes(kind leaseevent.Kind, reason string, link binding.LinkID, duid []byte, e *entry, seen, until binding.Time) {
 	if s.events == nil {
 		return
 	}
 	event := e.event(duid, s.sourceAt(e.source).name, s.links.FirstPrefix(link))
-	event.Clock, event.Index, event.Kind, event.Reason = s.clock, s.index, kind, reason
+	event.Clock, event.Index, event.Kind, event.Reason, event.Seen, event.Until = s.clock, s.index, kind, reason, seen, until
 	s.events.Add(&event)
 }
 
@@ -34,11 +37,31 @@ func (e *entry) event(duid []byte, source string, link netip.Prefix) leaseevent.
 		Time: e.lt, Valid: e.valid, DUID: duid, Chain: e.chain, Options: e.options}
 }
 
+// reportBegin reports a new lease.
+func (s *Store) reportBegin(lh uint64, duid []byte, e *entry) {
+	s.report(leaseevent.Begin, "", placeLink(lh), duid, e)
+	if c := &s.sourceAt(e.source).coverage; c.seen != 0 && e.lt < c.Proven-leaseevent.Exactness {
+		s.reportUnseen(leaseevent.Old, duid, e, e.lt, e.expiry())
+	}
+}
+
+// reportUnseen reports that the client of the lease e may have been without it between two times.
+func (s *Store) reportUnseen(reason string, duid []byte, e *entry, from, until binding.Time) {
+	if until == never {
+		until = 0
+	}
+	if s.pairs {
+		s.reportTimes(leaseevent.Unseen, reason, 0, duid, e, from, until)
+	}
+}
+
 // reportMissing reports a lease that a sweep keeps although its server lacks it. That is safe for a route, but may name the wrong customer.
 func (s *Store) reportMissing(src *source, r record, e packed) {
-	if s.events != nil && src.lacks(e.gen()) && !src.hasLost(s.clock) {
-		lease := r.unpack(e)
-		s.report(leaseevent.Doubt, leaseevent.Missing, 0, r.duid(), &lease)
+	if s.events == nil || !src.lacks(e.gen()) || !s.pairs && src.hasLost(s.clock) { // below level 11 a loss puts the whole source in doubt
+		return
+	}
+	if lease := r.unpack(e); s.lastLook(&lease) < s.clock-leaseevent.Exactness {
+		s.reportTimes(leaseevent.Doubt, leaseevent.Missing, 0, r.duid(), &lease, max(src.coverage.Proven, lease.lt), 0)
 	}
 }
 
@@ -49,12 +72,21 @@ func (s *Store) reportSettled(duid []byte, e *entry) {
 	}
 }
 
+// reportDeleted reports that one server has deleted the lease e, which stays because of the reporter heir. If only a resync lacks the lease,
+// that is no reason for doubt as long as the heir's agent sees it.
+func (s *Store) reportDeleted(duid []byte, e *entry, heir *second) {
+	if a := s.runningAgent(heir.source, heir.gen); s.speaking != nil || a == nil || a.seenUntil() < s.clock-leaseevent.Exactness {
+		s.reportUnseen(leaseevent.Deleted, duid, e, cmp.Or(s.endUnseenSince(e, binding.Deleted), s.clock), e.expiry())
+	}
+}
+
 // reportEnd reports the end of a lease, unless it only moves.
 func (s *Store) reportEnd(lh uint64, duid []byte, e *entry, reason binding.State) {
-	if reason == binding.Moved {
+	if s.events == nil || reason == binding.Moved {
 		return
 	}
-	if s.report(leaseevent.End, reason.String(), placeLink(lh), duid, e); reason != binding.Reassigned { // then its client may still use it
+	s.reportTimes(leaseevent.End, reason.String(), placeLink(lh), duid, e, s.endUnseenSince(e, reason), 0)
+	if reason != binding.Reassigned { // then its client may still use it
 		s.reportSettled(duid, e)
 	}
 }
@@ -76,17 +108,14 @@ func (v *View) AsEvents(yield func(leaseevent.Event) bool) {
 			}
 			lease, src := r.unpack(x), &v.resyncs[x.source()-1]
 			e := lease.event(r.duid(), src.name, cmp.Or(v.links.Prefixes(placeLink(p.place()))...))
-			if !yield(e) {
+			if !yield(e) || !v.yieldDoubts(src, &lease, e, yield) {
 				return
 			}
-			overdue := lease.overdue && !lease.extended()
-			if e.Kind, e.Reason = leaseevent.Doubt, leaseevent.Missing; overdue {
-				e.Reason = leaseevent.Overdue
-				e.Time, e.Valid = lease.overdueTime(v.clock)
-			}
-			if (overdue || src.lacks(lease.gen) && !src.hasLost(v.clock)) && !yield(e) {
-				return
-			}
+		}
+	}
+	for i := range v.resyncs {
+		if src := &v.resyncs[i]; src.coverage.told && !yield(src.unseen(src.coverage.Proven, 0, leaseevent.Away)) {
+			return
 		}
 	}
 	for _, x := range v.contests.list {
@@ -97,94 +126,55 @@ func (v *View) AsEvents(yield func(leaseevent.Event) bool) {
 	}
 }
 
-// reportChange reports that the lease old becomes e, for the same client.
-func (s *Store) reportChange(lh uint64, duid []byte, old, e *entry) {
-	s.reportSettled(duid, old)
-	switch {
-	case s.events == nil:
-	case (!bytes.Equal(old.chain, e.chain) || !bytes.Equal(old.options, e.options)) &&
-		!leaseevent.LineOf(e.ipv4(), old.chain, old.options).Equal(leaseevent.LineOf(e.ipv4(), e.chain, e.options)):
-		s.report(leaseevent.Move, "line", placeLink(lh), duid, e)
-	case old.source != e.source:
-		s.report(leaseevent.Move, "source", placeLink(lh), duid, e)
-	default:
-		s.report(leaseevent.Renew, "", placeLink(lh), duid, e)
+// yieldDoubts yields the doubts about a lease in force, whose begin is e. It returns false if yield does.
+func (v *View) yieldDoubts(src *source, lease *entry, e leaseevent.Event, yield func(leaseevent.Event) bool) bool {
+	doubt := func(kind leaseevent.Kind, reason string) bool {
+		e.Kind, e.Reason = kind, reason
+		return yield(e)
 	}
+	switch {
+	case lease.ranOut() && v.pairs:
+		e.Seen = lease.lt
+		return doubt(leaseevent.Unseen, leaseevent.Overdue) && (!src.lacks(lease.gen) || doubt(leaseevent.Doubt, leaseevent.Missing))
+	case lease.ranOut():
+		e.Time, e.Valid = lease.overdueTime(v.clock)
+		return doubt(leaseevent.Doubt, leaseevent.Overdue)
+	case src.lacks(lease.gen) && (v.pairs || !src.hasLost(v.clock)):
+		return doubt(leaseevent.Doubt, leaseevent.Missing)
+	case lease.replaced && v.pairs:
+		e.Seen = lease.lt
+		e.Until, _ = binding.Expiry(lease.valid, lease.lt)
+		return doubt(leaseevent.Unseen, leaseevent.Deleted)
+	}
+	return true
 }
 
-// reportProofs reports how complete each source is.
-func (s *Store) reportProofs() {
+// reportChange reports that the lease old becomes e, for the same client.
+func (s *Store) reportChange(lh uint64, duid []byte, old, e *entry) {
 	if s.events == nil {
 		return
 	}
-	for _, src := range s.sources {
-		e := s.proofOf(src)
-		s.events.Add(&e)
+	if s.pairs && (old.replaced && !e.replaced || old.ranOut() && !e.overdue) {
+		s.reportTimes(leaseevent.Doubt, leaseevent.Settled, 0, duid, old, 0, e.lt)
+	} else {
+		s.reportSettled(duid, old)
 	}
-}
-
-// reportInterruption reports the resync st, unless the same agent has read the same data until now. A list lacks the leases that have ended.
-func (s *Store) reportInterruption(src *source, st *Statement) {
-	if last := src.newest(st.Epoch); s.events != nil && src.proof.complete > 0 && (last == nil || last.Memory != st.Memory) && !s.isFollowed(src, st) {
-		e := s.proofOf(src)
-		e.Time, e.LeftOut, e.Reason = 0, nil, leaseevent.Interrupted
-		s.events.Add(&e)
+	seen := s.unseenSince(old)
+	if seen != 0 && e.lt > max(seen+leaseevent.Exactness, old.lt) {
+		s.reportUnseen(leaseevent.Renewed, duid, old, max(seen, old.lt), e.lt)
 	}
-}
-
-// isFollowed reports whether another agent follows the log of the data that the resync st lists, and is up to date.
-func (s *Store) isFollowed(src *source, st *Statement) bool {
-	return st.Memory != 0 && slices.ContainsFunc(src.statements, func(x statement) bool {
-		a := src.proof.agent(x.Agent)
-		return x.Memory == st.Memory && x.Agent != st.Agent && a != nil && a.Database != 0 && !a.Polls && a.Complete >= s.clock-markAfter
-	})
-}
-
-func (s *Store) proofOf(src *source) leaseevent.Event {
-	e := leaseevent.Event{Position: leaseevent.Position{Clock: s.clock, Index: s.index}, Kind: leaseevent.Proof, Source: src.name}
-	if src.proof.resynced || len(src.proof.agents) > 0 || s.links.Defines(src.name) {
-		if e.Prefix = netip.PrefixFrom(netip.IPv6Unspecified(), 0); src.family == binding.IPv4 {
-			e.Prefix = netip.PrefixFrom(netip.IPv4Unspecified(), 0)
-		}
-		e.Time, e.LeftOut, e.Reason = src.witnessed(s.clock)
+	kind, reason := leaseevent.Renew, ""
+	if old.source != e.source {
+		kind, reason = leaseevent.Move, leaseevent.NewSource
 	}
-	return e
-}
-
-// witnessed returns the time at which the store had the leases of the source's servers, and why it is 0 or old. This is stricter than the
-// source's own time: no agent proves for its partner, unless it follows the log of their database, and
-// all ends must be applied.
-func (src *source) witnessed(now binding.Time) (at binding.Time, leftOut []netip.Prefix, why string) {
-	c := &src.proof
-	at = c.complete
-	for i := range c.agents {
-		switch a := &c.agents[i]; {
-		case !c.awaited(a):
-		case a.Partner == proof.Assumed:
-			return 0, nil, "its agent gives no proofs"
-		case slices.ContainsFunc(c.agents, func(b agent) bool { return a.readsDataOf(&b) && !b.Polls && b.Complete > a.Complete && c.awaited(&b) }):
+	if !bytes.Equal(old.chain, e.chain) || !bytes.Equal(old.options, e.options) {
+		switch before := leaseevent.LineOf(e.ipv4(), old.chain, old.options); {
+		case before.Equal(leaseevent.LineOf(e.ipv4(), e.chain, e.options)):
+		case before.IsKnown():
+			kind, reason = leaseevent.Move, leaseevent.NewLine
 		default:
-			at, leftOut = min(at, a.Complete), append(leftOut, a.LeftOut...)
-			if a.Polls {
-				why = "its agent has no lease file that is known to be the server's"
-			}
+			kind, reason = leaseevent.Move, leaseevent.KnownLine
 		}
 	}
-	switch {
-	case len(c.agents) == 0 || at == 0:
-		return 0, nil, "no agent has looked at its server"
-	case slices.ContainsFunc(leftOut, func(p netip.Prefix) bool { return p.Bits() == 0 }):
-		return 0, nil, "its agent cannot send all leases"
-	case src.hasLost(now):
-		return 0, nil, "its server has lost leases"
-	case src.sweeping || c.suspicion.until > now || c.overdue.count > 0 && (c.overdue.oldest != 0 || c.overdue.walking):
-		return 0, nil, "the end of some of its leases is not known"
-	}
-	return at, leftOut, why
-}
-
-// hasLost reports whether clients may use leases that the source's server has lost. Then all its addresses are in doubt.
-func (src *source) hasLost(now binding.Time) bool {
-	return src.trust.lostUntil > now ||
-		slices.ContainsFunc(src.statements, func(x statement) bool { return x.lost && src.stated[x.gen] > 0 && x.began <= src.proof.lostAt })
+	s.reportTimes(kind, reason, placeLink(lh), duid, e, seen, 0)
 }

@@ -97,7 +97,7 @@ func TestOneAgentOfADatabaseWitnessesForTheOther(t *testing.T) {
 		s.Complete(s.index+1, s.now, []proof.Record{{Source: 1, Agent: "a", Complete: s.now, Partner: proof.Shared, Database: 7}})
 		s.now += 5000
 		s.Complete(s.index+1, s.now, []proof.Record{{Source: 1, Agent: "b", Complete: s.now, Partner: proof.Shared, Database: tc.database, Polls: tc.polls}})
-		if at, _, _ := s.byName["x"].witnessed(s.now); (at == s.now) != tc.witnessed {
+		if at, _ := s.byName["x"].witnessed(s.now); (at == s.now) != tc.witnessed {
 			t.Errorf("%s: witnessed until %d, and it is %d", name, at, s.now)
 		}
 	}

@@ -27,6 +27,9 @@ func (s *Store) Maintain(index uint64, clock binding.Time, limit int) (c Counts,
 		if s.proves && left > 0 {
 			left -= s.endOverdue(src, left, &c)
 		}
+		if s.pairs {
+			s.reviewCoverage(src, src.proof.pushed) // no look comes for a pushed list, nor while all agents are away
+		}
 	}
 	if s.pairs && left > 0 {
 		s.patrolLeases(left, &c)

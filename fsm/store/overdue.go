@@ -139,6 +139,9 @@ func (s *Store) expire(m move) bool {
 	}
 	e := old
 	e.overdue, e.until = true, clamp48(old.expiry()+s.grace)
+	if !old.ranOut() {
+		s.reportUnseen(leaseevent.Overdue, m.duid, &old, min(cmp.Or(s.unseenSince(&old), never), old.expiry()), never)
+	}
 	if src := s.sourceAt(old.source); !src.awaits(old.expiry()) {
 		e.until = min(e.until, s.clock+recheckAfter)
 		if lost := src.keepsLostUntil(old.gen, old.valid); lost > s.clock {

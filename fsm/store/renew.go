@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/leaseevent"
 )
 
 // renew applies a report of a binding that the client already has on the same link. The active entry is at offset off of the record at p.
@@ -40,7 +39,7 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 		s.finish(lh, duid, &old, binding.Reassigned)
 		e.mark = s.nextMark(lh)
 		s.insert(lh, duid, e)
-		s.report(leaseevent.Begin, "", placeLink(lh), duid, e)
+		s.reportBegin(lh, duid, e)
 		s.follow(duid, &old)
 		s.follow(duid, e)
 		return changed
@@ -54,6 +53,9 @@ func (s *Store) renew(src *source, p *path, off int, duid []byte, e *entry) outc
 	if sameTexts && old.source == e.source && old.stamp == e.stamp && old.preferred == e.preferred && old.valid == e.valid &&
 		!s.runsLonger(&old, e) && !old.presumed() {
 		if old.gen != e.gen || old.replaced {
+			if s.pairs {
+				s.reportSettled(duid, &old)
+			}
 			s.clients.own(p)
 			src.restate(packed(p.record()[off:]))
 			s.replaceSecond(p, off, duid, &old, e.second)

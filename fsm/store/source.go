@@ -14,8 +14,9 @@ type source struct {
 	family           binding.Family // of its bindings and links: see adopt
 	trust            trust          // of an IPv4 source
 	proof            completeness   // from format level 10 on
-	linkless         bool           // only in a view: it is an IPv4 source that defines no link
-	retiring         bool           // only in a view: see link_retire.go
+	coverage         coverage
+	linkless         bool // only in a view: it is an IPv4 source that defines no link
+	retiring         bool // only in a view: see link_retire.go
 	bindings         uint64
 	extended         uint64 // its leases that are extended, and have not run out: see patrol.go
 	overdueElsewhere uint64 // overdue leases of other sources that it is the second reporter of

@@ -20,18 +20,31 @@ const (
 	End
 	Doubt // it is not known who uses the address, until this lease has run out
 	Proof // how complete a source is
+
+	Unseen Kind = 10 // nobody saw a source, or one lease, from Seen to Until; from format level 11 on
+)
+
+// The reasons of a Move.
+const (
+	NewLine   = "line"
+	KnownLine = "line-known" // the lease had no line before
+	NewSource = "source"
 )
 
 // The reasons of a Doubt.
 const (
 	Conflict = "conflict" // another server has given the address to another client
 	Missing  = "missing"  // the server no longer has the lease, and nobody saw its end
-	Settled  = "settled"  // the end of Missing: the server has renewed the lease, or its end is known
+	Settled  = "settled"  // the server has renewed a lease that was in doubt or unseen, or the end of a missing lease is known
 	Overdue  = "overdue"  // the lease has run out, but may have been renewed; the event has the time until that is checked again
 )
 
-// Interrupted is the reason of a Proof if leases may have come and gone unseen since the last one, however short ago that was.
-const Interrupted = "an agent began to read its server anew"
+// The reasons for which one lease is Unseen, beside Overdue.
+const (
+	Renewed = "renewed" // the client has a new transaction, so it may have been without the lease before that
+	Deleted = "deleted" // one server has deleted the lease, which may have been a release, and another still has it
+	Old     = "old"     // a proof that is newer than the lease did not have it: it comes late, or its server has gone back to it
+)
 
 // Position orders events. The time comes first, because a recovered cluster uses the indexes of lost entries again.
 type Position struct {
@@ -60,13 +73,15 @@ func ParsePosition(s string) (p Position, err error) {
 type Event struct {
 	Position
 	Kind      Kind
-	Reason    string // of an end, a move or a doubt; of a proof: why there is none
+	Reason    string // of a proof: why there is none
 	Source    string
-	Prefix    netip.Prefix // of a proof: all addresses of the source's family; invalid if the source is forgotten
+	Prefix    netip.Prefix // of a proof: all addresses of the source's family; invalid if the source is forgotten, or unseen as a whole
 	Delegated bool
 	Link      netip.Prefix
 	Time      binding.Time // of the client's last transaction; of a proof: up to when the source is complete
 	Valid     uint32       // seconds from Time
+	Seen      binding.Time // of a proof: up to when each lease was seen at a server; else when it was last seen, if that is not recent
+	Until     binding.Time // when the lease or the source was seen again, or the doubt ends; 0: that is not known yet
 	DUID      []byte
 	Chain     binding.Chain
 	Options   []byte
@@ -90,7 +105,7 @@ func (e *Event) append(dst []byte) []byte {
 	if e.Delegated {
 		kind++
 	}
-	for _, n := range [...]uint64{uint64(e.Clock), e.Index, uint64(e.Number), kind, uint64(e.Time), uint64(e.Valid), uint64(len(e.LeftOut))} {
+	for _, n := range [...]uint64{uint64(e.Clock), e.Index, uint64(e.Number), kind, uint64(e.Time), uint64(e.Valid), uint64(e.Seen), uint64(e.Until), uint64(len(e.LeftOut))} {
 		dst = binary.AppendUvarint(dst, n)
 	}
 	for _, p := range e.LeftOut {
@@ -124,6 +139,7 @@ func (d *decoder) event() (e Event) {
 	e.Position = Position{binding.Time(d.number()), d.number(), uint32(d.number())}
 	kind := d.number()
 	e.Kind, e.Delegated, e.Time, e.Valid = Kind(kind>>1), kind&1 == 1, binding.Time(d.number()), uint32(d.number())
+	e.Seen, e.Until = binding.Time(d.number()), binding.Time(d.number())
 	for range d.number() {
 		e.LeftOut = append(e.LeftOut, d.prefix())
 	}

@@ -53,6 +53,9 @@ func LineOf(ipv4 bool, chain binding.Chain, options []byte) (l Line) {
 	return l
 }
 
+// IsKnown reports whether the line has any field.
+func (l Line) IsKnown() bool { return !l.Equal(Line{}) }
+
 // Equal reports whether two lines are the same.
 func (l Line) Equal(o Line) bool {
 	return l.Relay == o.Relay && bytes.Equal(l.RelayID, o.RelayID) && bytes.Equal(l.Port, o.Port) && bytes.Equal(l.Uplink, o.Uplink) &&

@@ -28,7 +28,7 @@ type LeaseEvent_Kind int32
 const (
 	LeaseEvent_KIND_UNSPECIFIED LeaseEvent_Kind = 0
 	LeaseEvent_BEGIN            LeaseEvent_Kind = 1
-	LeaseEvent_MOVE             LeaseEvent_Kind = 2 // the client keeps its lease; reason is "line" or "source"
+	LeaseEvent_MOVE             LeaseEvent_Kind = 2 // the client keeps its lease; reason is "line", "source", or "line-known" if the lease had no line before
 	LeaseEvent_RENEW            LeaseEvent_Kind = 3
 	LeaseEvent_END              LeaseEvent_Kind = 4 // reason is expired, released, declined, deleted, reassigned or swept
 	LeaseEvent_DOUBT            LeaseEvent_Kind = 5 // nobody knows who uses the address until expires_ms; reason is "conflict" (of servers), "overdue", or "missing" (at its server), which "settled" ends
@@ -36,21 +36,26 @@ const (
 	LeaseEvent_GAP              LeaseEvent_Kind = 7 // events are missing. All leases follow as PRESENT, and then GAP_END
 	LeaseEvent_PRESENT          LeaseEvent_Kind = 8
 	LeaseEvent_GAP_END          LeaseEvent_Kind = 9 // leases that were not sent since GAP have ended
+	// Without a lease: nobody saw all servers of proof.source from seen_ms to until_ms, so leases may have come and gone without an event.
+	// With a lease: its client may have been without it in that time. The reason is then "renewed", "deleted" (at one server of a pair),
+	// "overdue" or "old". A DOUBT with the reason "settled" ends that time at its until_ms, and so does the END.
+	LeaseEvent_UNSEEN LeaseEvent_Kind = 10
 )
 
 // Enum value maps for LeaseEvent_Kind.
 var (
 	LeaseEvent_Kind_name = map[int32]string{
-		0: "KIND_UNSPECIFIED",
-		1: "BEGIN",
-		2: "MOVE",
-		3: "RENEW",
-		4: "END",
-		5: "DOUBT",
-		6: "PROOF",
-		7: "GAP",
-		8: "PRESENT",
-		9: "GAP_END",
+		0:  "KIND_UNSPECIFIED",
+		1:  "BEGIN",
+		2:  "MOVE",
+		3:  "RENEW",
+		4:  "END",
+		5:  "DOUBT",
+		6:  "PROOF",
+		7:  "GAP",
+		8:  "PRESENT",
+		9:  "GAP_END",
+		10: "UNSEEN",
 	}
 	LeaseEvent_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -63,6 +68,7 @@ var (
 		"GAP":              7,
 		"PRESENT":          8,
 		"GAP_END":          9,
+		"UNSEEN":           10,
 	}
 )
 
@@ -90,7 +96,7 @@ func (x LeaseEvent_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LeaseEvent_Kind.Descriptor instead.
 func (LeaseEvent_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{3, 0}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{4, 0}
 }
 
 type FollowRequest struct {
@@ -99,6 +105,7 @@ type FollowRequest struct {
 	Renewals      bool                   `protobuf:"varint,2,opt,name=renewals,proto3" json:"renewals,omitempty"`
 	Proofs        bool                   `protobuf:"varint,3,opt,name=proofs,proto3" json:"proofs,omitempty"`                           // also send PROOF, DOUBT and pools
 	ResumeOnly    bool                   `protobuf:"varint,4,opt,name=resume_only,json=resumeOnly,proto3" json:"resume_only,omitempty"` // if the node lacks that position, fail with OUT_OF_RANGE instead of sending GAP: another node may have it
+	Doubts        bool                   `protobuf:"varint,5,opt,name=doubts,proto3" json:"doubts,omitempty"`                           // also send DOUBT and UNSEEN, and the reason "line-known"
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -157,6 +164,13 @@ func (x *FollowRequest) GetProofs() bool {
 func (x *FollowRequest) GetResumeOnly() bool {
 	if x != nil {
 		return x.ResumeOnly
+	}
+	return false
+}
+
+func (x *FollowRequest) GetDoubts() bool {
+	if x != nil {
+		return x.Doubts
 	}
 	return false
 }
@@ -234,6 +248,7 @@ type Pools struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bounds        [][]byte               `protobuf:"bytes,1,rep,name=bounds,proto3" json:"bounds,omitempty"` // the first and the last address of each range, 4 or 16 octets each
 	TimeMs        int64                  `protobuf:"zigzag64,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Scopes        []*Scope               `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -282,6 +297,66 @@ func (x *Pools) GetTimeMs() int64 {
 	return 0
 }
 
+func (x *Pools) GetScopes() []*Scope {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+// Scope has the addresses that the servers of one source may give out: their pools, or all addresses if their subnets are not known.
+type Scope struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Bounds        [][]byte               `protobuf:"bytes,2,rep,name=bounds,proto3" json:"bounds,omitempty"` // as in Pools
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Scope) Reset() {
+	*x = Scope{}
+	mi := &file_admin_v1_events_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Scope) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Scope) ProtoMessage() {}
+
+func (x *Scope) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_events_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Scope.ProtoReflect.Descriptor instead.
+func (*Scope) Descriptor() ([]byte, []int) {
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Scope) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *Scope) GetBounds() [][]byte {
+	if x != nil {
+		return x.Bounds
+	}
+	return nil
+}
+
 // LeaseEvent is one event.
 type LeaseEvent struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -293,13 +368,15 @@ type LeaseEvent struct {
 	LastTransactionMs int64                  `protobuf:"zigzag64,6,opt,name=last_transaction_ms,json=lastTransactionMs,proto3" json:"last_transaction_ms,omitempty"`
 	ExpiresMs         int64                  `protobuf:"zigzag64,7,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"` // 0: never
 	Proof             *SourceProof           `protobuf:"bytes,8,opt,name=proof,proto3" json:"proof,omitempty"`
+	SeenMs            int64                  `protobuf:"zigzag64,9,opt,name=seen_ms,json=seenMs,proto3" json:"seen_ms,omitempty"`     // if the event comes late: when the lease was last seen. It has happened at some time since then
+	UntilMs           int64                  `protobuf:"zigzag64,10,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // see UNSEEN; 0: that is not known yet
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *LeaseEvent) Reset() {
 	*x = LeaseEvent{}
-	mi := &file_admin_v1_events_proto_msgTypes[3]
+	mi := &file_admin_v1_events_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -311,7 +388,7 @@ func (x *LeaseEvent) String() string {
 func (*LeaseEvent) ProtoMessage() {}
 
 func (x *LeaseEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[3]
+	mi := &file_admin_v1_events_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -324,7 +401,7 @@ func (x *LeaseEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseEvent.ProtoReflect.Descriptor instead.
 func (*LeaseEvent) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{3}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LeaseEvent) GetKind() LeaseEvent_Kind {
@@ -383,6 +460,20 @@ func (x *LeaseEvent) GetProof() *SourceProof {
 	return nil
 }
 
+func (x *LeaseEvent) GetSeenMs() int64 {
+	if x != nil {
+		return x.SeenMs
+	}
+	return 0
+}
+
+func (x *LeaseEvent) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
 // EventLease says who holds what, and where. Of several relays, the one nearest to the client counts for each field.
 type EventLease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -404,7 +495,7 @@ type EventLease struct {
 
 func (x *EventLease) Reset() {
 	*x = EventLease{}
-	mi := &file_admin_v1_events_proto_msgTypes[4]
+	mi := &file_admin_v1_events_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -416,7 +507,7 @@ func (x *EventLease) String() string {
 func (*EventLease) ProtoMessage() {}
 
 func (x *EventLease) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[4]
+	mi := &file_admin_v1_events_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -429,7 +520,7 @@ func (x *EventLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventLease.ProtoReflect.Descriptor instead.
 func (*EventLease) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{4}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *EventLease) GetAddress() string {
@@ -524,13 +615,14 @@ type SourceProof struct {
 	IpVersion     uint32                 `protobuf:"varint,2,opt,name=ip_version,json=ipVersion,proto3" json:"ip_version,omitempty"`      // 4 or 6; 0: the source is forgotten, or has only single leases that somebody pushed
 	CompleteMs    int64                  `protobuf:"zigzag64,3,opt,name=complete_ms,json=completeMs,proto3" json:"complete_ms,omitempty"` // that time; 0: there is no proof, for the event's reason
 	LeftOut       []string               `protobuf:"bytes,4,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`             // prefixes for which the proof does not hold
+	SeenMs        int64                  `protobuf:"zigzag64,5,opt,name=seen_ms,json=seenMs,proto3" json:"seen_ms,omitempty"`             // up to this time each lease was at a server that was seen, unless an event says otherwise; 0: never
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SourceProof) Reset() {
 	*x = SourceProof{}
-	mi := &file_admin_v1_events_proto_msgTypes[5]
+	mi := &file_admin_v1_events_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -542,7 +634,7 @@ func (x *SourceProof) String() string {
 func (*SourceProof) ProtoMessage() {}
 
 func (x *SourceProof) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[5]
+	mi := &file_admin_v1_events_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -555,7 +647,7 @@ func (x *SourceProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceProof.ProtoReflect.Descriptor instead.
 func (*SourceProof) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{5}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SourceProof) GetSource() string {
@@ -586,6 +678,13 @@ func (x *SourceProof) GetLeftOut() []string {
 	return nil
 }
 
+func (x *SourceProof) GetSeenMs() int64 {
+	if x != nil {
+		return x.SeenMs
+	}
+	return 0
+}
+
 // Archive is the newest report of one `leasehold archive`.
 type Archive struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -602,7 +701,7 @@ type Archive struct {
 
 func (x *Archive) Reset() {
 	*x = Archive{}
-	mi := &file_admin_v1_events_proto_msgTypes[6]
+	mi := &file_admin_v1_events_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -614,7 +713,7 @@ func (x *Archive) String() string {
 func (*Archive) ProtoMessage() {}
 
 func (x *Archive) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[6]
+	mi := &file_admin_v1_events_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -627,7 +726,7 @@ func (x *Archive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Archive.ProtoReflect.Descriptor instead.
 func (*Archive) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{6}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Archive) GetName() string {
@@ -687,7 +786,7 @@ type ReportArchiveResponse struct {
 
 func (x *ReportArchiveResponse) Reset() {
 	*x = ReportArchiveResponse{}
-	mi := &file_admin_v1_events_proto_msgTypes[7]
+	mi := &file_admin_v1_events_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +798,7 @@ func (x *ReportArchiveResponse) String() string {
 func (*ReportArchiveResponse) ProtoMessage() {}
 
 func (x *ReportArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[7]
+	mi := &file_admin_v1_events_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,28 +811,33 @@ func (x *ReportArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportArchiveResponse.ProtoReflect.Descriptor instead.
 func (*ReportArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{7}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{8}
 }
 
 var File_admin_v1_events_proto protoreflect.FileDescriptor
 
 const file_admin_v1_events_proto_rawDesc = "" +
 	"\n" +
-	"\x15admin/v1/events.proto\x12\x12leasehold.admin.v1\"x\n" +
+	"\x15admin/v1/events.proto\x12\x12leasehold.admin.v1\"\x90\x01\n" +
 	"\rFollowRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x1a\n" +
 	"\brenewals\x18\x02 \x01(\bR\brenewals\x12\x16\n" +
 	"\x06proofs\x18\x03 \x01(\bR\x06proofs\x12\x1f\n" +
 	"\vresume_only\x18\x04 \x01(\bR\n" +
-	"resumeOnly\"\xae\x01\n" +
+	"resumeOnly\x12\x16\n" +
+	"\x06doubts\x18\x05 \x01(\bR\x06doubts\"\xae\x01\n" +
 	"\x0eFollowResponse\x126\n" +
 	"\x06events\x18\x01 \x03(\v2\x1e.leasehold.admin.v1.LeaseEventR\x06events\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x17\n" +
 	"\atime_ms\x18\x03 \x01(\x12R\x06timeMs\x12/\n" +
-	"\x05pools\x18\x04 \x01(\v2\x19.leasehold.admin.v1.PoolsR\x05pools\"8\n" +
+	"\x05pools\x18\x04 \x01(\v2\x19.leasehold.admin.v1.PoolsR\x05pools\"k\n" +
 	"\x05Pools\x12\x16\n" +
 	"\x06bounds\x18\x01 \x03(\fR\x06bounds\x12\x17\n" +
-	"\atime_ms\x18\x02 \x01(\x12R\x06timeMs\"\xce\x03\n" +
+	"\atime_ms\x18\x02 \x01(\x12R\x06timeMs\x121\n" +
+	"\x06scopes\x18\x03 \x03(\v2\x19.leasehold.admin.v1.ScopeR\x06scopes\"7\n" +
+	"\x05Scope\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
+	"\x06bounds\x18\x02 \x03(\fR\x06bounds\"\x8f\x04\n" +
 	"\n" +
 	"LeaseEvent\x127\n" +
 	"\x04kind\x18\x01 \x01(\x0e2#.leasehold.admin.v1.LeaseEvent.KindR\x04kind\x12\x1a\n" +
@@ -744,7 +848,10 @@ const file_admin_v1_events_proto_rawDesc = "" +
 	"\x13last_transaction_ms\x18\x06 \x01(\x12R\x11lastTransactionMs\x12\x1d\n" +
 	"\n" +
 	"expires_ms\x18\a \x01(\x12R\texpiresMs\x125\n" +
-	"\x05proof\x18\b \x01(\v2\x1f.leasehold.admin.v1.SourceProofR\x05proof\"~\n" +
+	"\x05proof\x18\b \x01(\v2\x1f.leasehold.admin.v1.SourceProofR\x05proof\x12\x17\n" +
+	"\aseen_ms\x18\t \x01(\x12R\x06seenMs\x12\x19\n" +
+	"\buntil_ms\x18\n" +
+	" \x01(\x12R\auntilMs\"\x8a\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05BEGIN\x10\x01\x12\b\n" +
@@ -755,7 +862,10 @@ const file_admin_v1_events_proto_rawDesc = "" +
 	"\x05PROOF\x10\x06\x12\a\n" +
 	"\x03GAP\x10\a\x12\v\n" +
 	"\aPRESENT\x10\b\x12\v\n" +
-	"\aGAP_END\x10\t\"\xb8\x02\n" +
+	"\aGAP_END\x10\t\x12\n" +
+	"\n" +
+	"\x06UNSEEN\x10\n" +
+	"\"\xb8\x02\n" +
 	"\n" +
 	"EventLease\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
@@ -770,14 +880,15 @@ const file_admin_v1_events_proto_rawDesc = "" +
 	"\x06uplink\x18\n" +
 	" \x01(\fR\x06uplink\x12\x1b\n" +
 	"\tremote_id\x18\v \x01(\fR\bremoteId\x12#\n" +
-	"\rsubscriber_id\x18\f \x01(\fR\fsubscriberId\"\x80\x01\n" +
+	"\rsubscriber_id\x18\f \x01(\fR\fsubscriberId\"\x99\x01\n" +
 	"\vSourceProof\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1d\n" +
 	"\n" +
 	"ip_version\x18\x02 \x01(\rR\tipVersion\x12\x1f\n" +
 	"\vcomplete_ms\x18\x03 \x01(\x12R\n" +
 	"completeMs\x12\x19\n" +
-	"\bleft_out\x18\x04 \x03(\tR\aleftOut\"\xd2\x01\n" +
+	"\bleft_out\x18\x04 \x03(\tR\aleftOut\x12\x17\n" +
+	"\aseen_ms\x18\x05 \x01(\x12R\x06seenMs\"\xd2\x01\n" +
 	"\aArchive\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
@@ -806,33 +917,35 @@ func file_admin_v1_events_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_v1_events_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_admin_v1_events_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_admin_v1_events_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_admin_v1_events_proto_goTypes = []any{
 	(LeaseEvent_Kind)(0),          // 0: leasehold.admin.v1.LeaseEvent.Kind
 	(*FollowRequest)(nil),         // 1: leasehold.admin.v1.FollowRequest
 	(*FollowResponse)(nil),        // 2: leasehold.admin.v1.FollowResponse
 	(*Pools)(nil),                 // 3: leasehold.admin.v1.Pools
-	(*LeaseEvent)(nil),            // 4: leasehold.admin.v1.LeaseEvent
-	(*EventLease)(nil),            // 5: leasehold.admin.v1.EventLease
-	(*SourceProof)(nil),           // 6: leasehold.admin.v1.SourceProof
-	(*Archive)(nil),               // 7: leasehold.admin.v1.Archive
-	(*ReportArchiveResponse)(nil), // 8: leasehold.admin.v1.ReportArchiveResponse
+	(*Scope)(nil),                 // 4: leasehold.admin.v1.Scope
+	(*LeaseEvent)(nil),            // 5: leasehold.admin.v1.LeaseEvent
+	(*EventLease)(nil),            // 6: leasehold.admin.v1.EventLease
+	(*SourceProof)(nil),           // 7: leasehold.admin.v1.SourceProof
+	(*Archive)(nil),               // 8: leasehold.admin.v1.Archive
+	(*ReportArchiveResponse)(nil), // 9: leasehold.admin.v1.ReportArchiveResponse
 }
 var file_admin_v1_events_proto_depIdxs = []int32{
-	4, // 0: leasehold.admin.v1.FollowResponse.events:type_name -> leasehold.admin.v1.LeaseEvent
+	5, // 0: leasehold.admin.v1.FollowResponse.events:type_name -> leasehold.admin.v1.LeaseEvent
 	3, // 1: leasehold.admin.v1.FollowResponse.pools:type_name -> leasehold.admin.v1.Pools
-	0, // 2: leasehold.admin.v1.LeaseEvent.kind:type_name -> leasehold.admin.v1.LeaseEvent.Kind
-	5, // 3: leasehold.admin.v1.LeaseEvent.lease:type_name -> leasehold.admin.v1.EventLease
-	6, // 4: leasehold.admin.v1.LeaseEvent.proof:type_name -> leasehold.admin.v1.SourceProof
-	1, // 5: leasehold.admin.v1.Events.Follow:input_type -> leasehold.admin.v1.FollowRequest
-	7, // 6: leasehold.admin.v1.Events.ReportArchive:input_type -> leasehold.admin.v1.Archive
-	2, // 7: leasehold.admin.v1.Events.Follow:output_type -> leasehold.admin.v1.FollowResponse
-	8, // 8: leasehold.admin.v1.Events.ReportArchive:output_type -> leasehold.admin.v1.ReportArchiveResponse
-	7, // [7:9] is the sub-list for method output_type
-	5, // [5:7] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	4, // 2: leasehold.admin.v1.Pools.scopes:type_name -> leasehold.admin.v1.Scope
+	0, // 3: leasehold.admin.v1.LeaseEvent.kind:type_name -> leasehold.admin.v1.LeaseEvent.Kind
+	6, // 4: leasehold.admin.v1.LeaseEvent.lease:type_name -> leasehold.admin.v1.EventLease
+	7, // 5: leasehold.admin.v1.LeaseEvent.proof:type_name -> leasehold.admin.v1.SourceProof
+	1, // 6: leasehold.admin.v1.Events.Follow:input_type -> leasehold.admin.v1.FollowRequest
+	8, // 7: leasehold.admin.v1.Events.ReportArchive:input_type -> leasehold.admin.v1.Archive
+	2, // 8: leasehold.admin.v1.Events.Follow:output_type -> leasehold.admin.v1.FollowResponse
+	9, // 9: leasehold.admin.v1.Events.ReportArchive:output_type -> leasehold.admin.v1.ReportArchiveResponse
+	8, // [8:10] is the sub-list for method output_type
+	6, // [6:8] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_events_proto_init() }
@@ -846,7 +959,7 @@ func file_admin_v1_events_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_events_proto_rawDesc), len(file_admin_v1_events_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -3,7 +3,6 @@ package events
 import (
 	"bytes"
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -74,9 +73,10 @@ type follower struct {
 	octets int // the size of batch
 	sent   time.Time
 
-	pools        []binding.Range
+	pools        *adminv1.Pools // as they were sent last, without the time
 	poolsRead    time.Time
 	linksChanged uint64
+	servers      []server
 }
 
 func (f *follower) run(ctx context.Context) error {
@@ -194,7 +194,7 @@ func (f *follower) addStateEvent(e *leaseevent.Event, now int64) error {
 	out := toWire(e)
 	if out.Position, out.TimeMs = FromState, now; e.Kind == leaseevent.Begin {
 		out.Kind = adminv1.LeaseEvent_PRESENT
-	} else if !f.request.GetProofs() {
+	} else if !f.wants(e.Kind) {
 		return nil
 	}
 	if f.appendToBatch(out); f.octets < messageSize {
@@ -204,9 +204,25 @@ func (f *follower) addStateEvent(e *leaseevent.Event, now int64) error {
 }
 
 func (f *follower) addIfWanted(e *leaseevent.Event) {
-	if f.at = e.Position; f.request.GetProofs() || e.Kind != leaseevent.Proof && e.Kind != leaseevent.Doubt {
-		f.appendToBatch(toWire(e))
+	if f.at = e.Position; !f.wants(e.Kind) {
+		return
 	}
+	if e.Reason == leaseevent.KnownLine && !f.request.GetDoubts() { // older readers know only two reasons
+		e.Reason = leaseevent.NewLine
+	}
+	f.appendToBatch(toWire(e))
+}
+
+func (f *follower) wants(kind leaseevent.Kind) bool {
+	switch kind {
+	case leaseevent.Proof:
+		return f.request.GetProofs()
+	case leaseevent.Doubt:
+		return f.request.GetProofs() || f.request.GetDoubts()
+	case leaseevent.Unseen:
+		return f.request.GetDoubts()
+	}
+	return true
 }
 
 func (f *follower) appendToBatch(e *adminv1.LeaseEvent) {
@@ -222,30 +238,4 @@ func (f *follower) send(position string, complete binding.Time) error {
 	batch.Position, batch.TimeMs = position, int64(complete)
 	f.batch, f.octets, f.sent = &adminv1.FollowResponse{}, 0, time.Now()
 	return f.stream.Send(batch)
-}
-
-// addPools adds the pools to the batch if they have changed. It checks at most once a second.
-func (f *follower) addPools() {
-	if !f.request.GetProofs() || time.Since(f.poolsRead) < time.Second {
-		return
-	}
-	view, known := f.Node.StaleView(), !f.poolsRead.IsZero()
-	defer view.Release()
-	if f.poolsRead = time.Now(); known && f.linksChanged == view.LinksChanged() {
-		return
-	}
-	var pools []binding.Range
-	for id := range view.Links().All() {
-		pools = append(pools, view.Links().AddressPools(id)...)
-		for _, p := range view.Links().Pools(id) {
-			pools = append(pools, binding.RangeOf(p))
-		}
-	}
-	if pools, f.linksChanged = binding.MergeRanges(pools), view.LinksChanged(); known && slices.Equal(pools, f.pools) {
-		return
-	}
-	f.pools, f.batch.Pools = pools, &adminv1.Pools{TimeMs: int64(view.Clock())}
-	for _, r := range pools {
-		f.batch.Pools.Bounds = append(f.batch.Pools.Bounds, r.First.AsSlice(), r.Last.AsSlice())
-	}
 }

@@ -11,10 +11,14 @@ func toWire(e *leaseevent.Event) *adminv1.LeaseEvent {
 	out := &adminv1.LeaseEvent{Kind: adminv1.LeaseEvent_Kind(e.Kind), Position: e.Position.String(), TimeMs: int64(e.Clock), Reason: e.Reason}
 	a := e.Prefix.Addr()
 	if e.Kind == leaseevent.Proof {
-		out.Proof = &adminv1.SourceProof{Source: e.Source, CompleteMs: int64(e.Time), IpVersion: clientinfo.IPVersion(a)}
+		out.Proof = &adminv1.SourceProof{Source: e.Source, CompleteMs: int64(e.Time), SeenMs: int64(e.Seen), IpVersion: clientinfo.IPVersion(a)}
 		for _, p := range e.LeftOut {
 			out.Proof.LeftOut = append(out.Proof.LeftOut, p.String())
 		}
+		return out
+	}
+	if out.SeenMs, out.UntilMs = int64(e.Seen), int64(e.Until); !a.IsValid() {
+		out.Proof = &adminv1.SourceProof{Source: e.Source}
 		return out
 	}
 	if expiry, ends := binding.Expiry(e.Valid, e.Time); ends {
