@@ -21,11 +21,13 @@ const (
 // Answer says who had an address, or what a client had. Times are in seconds since 1970.
 type Answer struct {
 	Verdict      string   `json:"verdict"`
-	Holders      []Holder `json:"holders"`        // the oldest first; close to a change of the holder, both are listed
-	Near         []Holder `json:"near,omitempty"` // only with the verdict Nobody: who had the address within Exactness of the time
+	Holders      []Holder `json:"holders"`         // the oldest first; close to a change of the holder, both are listed
+	Near         []Holder `json:"near,omitempty"`  // only with the verdict Nobody: who had the address within Exactness of the time
+	Leads        []Holder `json:"leads,omitempty"` // only with the verdict NotRecorded: the leases in and around the gaps, which prove nothing
 	Gaps         []Gap    `json:"gaps,omitempty"`
-	Uncertain    bool     `json:"uncertain"`      // a lease began or ended within Exactness of the time
-	More         bool     `json:"more,omitempty"` // there are more than MaxHolders
+	Bridged      []Gap    `json:"bridged,omitempty"` // only with the verdict Held: gaps that hide other leases, but not those of the holders
+	Uncertain    bool     `json:"uncertain"`         // a lease began or ended within Exactness of the time
+	More         bool     `json:"more,omitempty"`    // there are more than MaxHolders
 	ExactSeconds int      `json:"exact_seconds"`
 	// UnknownText means, with NotRecorded, that the question is no address or MAC address, and that no lease of the file has that text.
 	UnknownText bool `json:"unknown_text,omitempty"`
@@ -42,6 +44,9 @@ type Holder struct {
 	Reason string `json:"reason,omitempty"`
 }
 
+// Name returns the id of the holder's client.
+func (h *Holder) Name() string { return cmp.Or(h.DUID, h.MAC, h.ClientID) }
+
 // Gap is a time that is not recorded.
 type Gap struct {
 	From   int64  `json:"from"`
@@ -56,7 +61,7 @@ func FormatTime(seconds int64) string { return time.Unix(seconds, 0).UTC().Forma
 func (a Answer) Summary() string {
 	var clients []string
 	for _, h := range slices.Concat(a.Holders, a.Near) {
-		clients = append(clients, cmp.Or(h.DUID, h.MAC, h.ClientID))
+		clients = append(clients, h.Name())
 	}
 	slices.Sort(clients)
 	leases := binding.FormatCount(uint64(len(a.Holders)), "lease", "leases")
@@ -100,6 +105,12 @@ func (a Answer) Remarks() (out []string) {
 	}
 	if len(a.Gaps) > maxRemarks {
 		out = append(out, fmt.Sprintf("There are %d more gaps.", len(a.Gaps)-maxRemarks))
+	}
+	if len(a.Leads) > 0 {
+		out = append(out, "A lead is NO PROOF: another client, or nobody, may have had the address at that time.")
+	}
+	for _, g := range a.Bridged[:min(len(a.Bridged), maxRemarks)] {
+		out = append(out, fmt.Sprintf("A server had this lease, but other leases may be missing from %s to %s: %s.", FormatTime(g.From), FormatTime(g.Until), g.Reason))
 	}
 	if a.More {
 		out = append(out, fmt.Sprintf("Only %d leases are listed: ask for a shorter time.", MaxHolders))

@@ -23,6 +23,7 @@ func BenchmarkLargeFile(b *testing.B) {
 	errtest.Must(b, err)
 	delegated := func(row int) netip.Prefix { return clients.Client(row * stride % prefixes).Prefix }
 	r, rows := newRecorder(b), 0
+	r.seeing = r.proving
 	r.runTo(10)
 	for _, size := range []int{prefixes, 9 * prefixes, 10 * prefixes} {
 		began, before := time.Now(), rows

@@ -167,7 +167,7 @@ func (a *archiver) recordEvents(ctx context.Context) (err error) {
 	}
 	a.lastWrite = time.Now()
 	writes, warned := false, false
-	return nodeclient.FollowEvents(ctx, a.call, &adminv1.FollowRequest{From: w.position, Proofs: true}, func(m *adminv1.FollowResponse) error {
+	return nodeclient.FollowEvents(ctx, a.call, &adminv1.FollowRequest{From: w.position, Proofs: true, Doubts: true}, func(m *adminv1.FollowResponse) error {
 		if now, _ := os.Stat(a.path); !os.SameFile(opened, now) {
 			return fmt.Errorf("%s was removed or replaced while the archive ran", a.path)
 		}

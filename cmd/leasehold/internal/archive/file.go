@@ -3,7 +3,6 @@ package archive
 import (
 	"cmp"
 	"database/sql"
-	_ "embed"
 	"errors"
 	"fmt"
 	"net/url"
@@ -11,23 +10,20 @@ import (
 
 	"modernc.org/sqlite"
 	codes "modernc.org/sqlite/lib"
+
+	"github.com/leasehold/leasehold/internal/leaseevent"
 )
 
 // Exactness is how far a recorded time may be from the true one. If two proofs are further apart, the time between them is a gap.
-const Exactness = 3 * time.Second
+const Exactness = leaseevent.Exactness * time.Millisecond
 
 // DefaultFile is the file that the packaged systemd unit writes.
 const DefaultFile = "/var/lib/leasehold-archive/history.db"
 
 const (
-	exactMS       = int64(Exactness / time.Millisecond)
-	never         = int64(1) << 60 // a time in milliseconds that is later than all real times
-	applicationID = 0x4c484152     // "LHAR"
-	version       = 1
+	exactMS = int64(leaseevent.Exactness)
+	never   = int64(1) << 60 // a time in milliseconds that is later than all real times
 )
-
-//go:embed schema.sql
-var schema string
 
 // errDamaged means that the file is corrupt, or was not written by `leasehold archive`.
 var errDamaged = errors.New("the file is damaged, or no archive (see docs/history.md)")
@@ -130,18 +126,4 @@ func (d *database) transaction(work func()) error {
 func (d *database) takeError() (err error) {
 	err, d.err = d.err, nil
 	return wrapFileError(d.path, err)
-}
-
-// checkFile sets d.err if the file belongs to another program, has another schema version, or has a damaged table of gaps.
-func (d *database) checkFile() {
-	var application, have int
-	switch d.scanOne([]any{&application, &have}, "SELECT * FROM pragma_application_id, pragma_user_version"); {
-	case d.err != nil:
-	case application != applicationID:
-		d.err = errDamaged
-	case have != version:
-		d.err = fmt.Errorf("its tables have version %d, and this program knows version %d: use a newer one", have, version)
-	case !d.scanOne([]any{new(int)}, "SELECT 1 FROM pragma_integrity_check('gaps') WHERE integrity_check = 'ok'"):
-		d.err = cmp.Or(d.err, errDamaged)
-	}
 }

@@ -83,7 +83,7 @@ func TestDamagedFile(t *testing.T) {
 }
 
 func TestOtherFilesAreRefused(t *testing.T) {
-	for pragma, want := range map[string]string{"user_version = 2": "use a newer one", "application_id = 0": "no archive"} {
+	for pragma, want := range map[string]string{"user_version = 3": "use a newer one", "application_id = 0": "no archive"} {
 		r := newRecorder(t)
 		r.exec("PRAGMA " + pragma)
 		if _, err := openWriter(r.path); err == nil || !strings.Contains(err.Error(), want) {
@@ -106,7 +106,9 @@ func TestReleasedFileOpensWhole(t *testing.T) {
 	for release, want := range map[string]int{"847b5894": 220} {
 		dir := t.TempDir()
 		errtest.Must(t, os.CopyFS(dir, os.DirFS("../../testdata/stored/"+release)))
-		w, err := openWriter(filepath.Join(dir, "history.db"))
+		path := filepath.Join(dir, "history.db")
+		before := askForAllRows(t, path)
+		w, err := openWriter(path)
 		errtest.Must(t, err)
 		errtest.Must(t, w.write(&adminv1.FollowResponse{Position: w.position, TimeMs: w.until + 1000}))
 		rows := slices.Collect(w.selectRows(""))
@@ -121,5 +123,22 @@ func TestReleasedFileOpensWhole(t *testing.T) {
 			}
 		}
 		errtest.Must(t, w.close())
+		if after := askForAllRows(t, path); !slices.Equal(before, after) || !slices.ContainsFunc(after, func(a string) bool { return strings.HasPrefix(a, Held) }) {
+			t.Errorf("%s: the old file answers %q, and the migrated one %q", release, before, after)
+		}
 	}
+}
+
+// askForAllRows asks for each row's address, ten seconds after the file began.
+func askForAllRows(t *testing.T, path string) (all []string) {
+	f, err := Open(path)
+	errtest.Must(t, err)
+	defer f.Close()
+	var since int64
+	f.d.scanOne([]any{&since}, "SELECT since_ms FROM archive")
+	at := time.UnixMilli(since + 10_000)
+	for _, r := range slices.Collect(f.d.selectRows("")) {
+		all = append(all, brief(f.Address(t.Context(), prefixOf(r.lease.GetAddress()), at, at)))
+	}
+	return all
 }

@@ -51,12 +51,12 @@ func Ask(ctx context.Context, file *File, text string, from, until time.Time) (o
 		o.Answer, err = file.Address(ctx, p, from, until)
 		return o, err
 	}
-	if o.Answer, err = file.Client(ctx, text, from, until); err != nil || len(o.Holders)+len(o.Near) > 0 {
+	if o.Answer, err = file.Client(ctx, text, from, until); err != nil || len(o.Holders)+len(o.Near)+len(o.Leads) > 0 {
 		return o, err
 	}
 	ever, err := file.Client(ctx, text, time.Time{}, time.Time{})
 	switch {
-	case err != nil || len(ever.Holders) > 0:
+	case err != nil || len(ever.Holders)+len(ever.Leads) > 0:
 	case addressLike.MatchString(text) && !strings.HasPrefix(o.Asked, typed.TextMark): // the id of a line may contain an address
 		err = fmt.Errorf("%.80q %w", text, ErrNoAddress)
 	case len(typed.MaybeHex(o.Asked)) != macOctets: // it may be a host name, or the id of a line in other letters

@@ -38,7 +38,7 @@ func open(path, parameters string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.transaction(d.checkFile); err != nil {
+	if err := d.transaction(d.prepareToRead); err != nil {
 		return nil, errors.Join(err, d.db.Close())
 	}
 	return &File{d: d, now: time.Now}, nil

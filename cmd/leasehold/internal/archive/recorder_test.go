@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -24,12 +25,13 @@ type recorder struct {
 	t       testing.TB
 	now     int64
 	proving map[string]uint32 // the IP versions of the sources whose agents run
+	seeing  map[string]uint32 // the same for sources whose leases are proven one by one; nil: the cluster is too old for that
 }
 
 func newRecorder(t testing.TB) *recorder {
 	w, err := openWriter(filepath.Join(t.TempDir(), "a ?#%41.db"))
 	errtest.Must(t, err)
-	r := &recorder{w, t, t0, map[string]uint32{"kea": 4, "kea6": 6}}
+	r := &recorder{w, t, t0, map[string]uint32{"kea": 4, "kea6": 6}, nil}
 	t.Cleanup(func() { errtest.Must(t, r.db.Close()) })
 	r.sendState()
 	errtest.Must(t, w.write(&adminv1.FollowResponse{Pools: &adminv1.Pools{TimeMs: t0, Bounds: [][]byte{{192, 0, 2, 0}, {192, 0, 2, 127}}}}))
@@ -71,8 +73,17 @@ func (r *recorder) runTo(second int64) {
 	for r.now < t0+second*1000 {
 		r.now += 1000
 		var proofs []*adminv1.LeaseEvent
-		for name, version := range r.proving {
-			proofs = append(proofs, &adminv1.LeaseEvent{Kind: adminv1.LeaseEvent_PROOF, Proof: &adminv1.SourceProof{Source: name, IpVersion: version, CompleteMs: r.now}})
+		for _, name := range []string{"kea", "kea6", "other"} {
+			p := &adminv1.SourceProof{Source: name, IpVersion: cmp.Or(r.proving[name], r.seeing[name])}
+			if r.proving[name] != 0 {
+				p.CompleteMs = r.now
+			}
+			if r.seeing[name] != 0 {
+				p.SeenMs = r.now
+			}
+			if p.GetIpVersion() != 0 {
+				proofs = append(proofs, &adminv1.LeaseEvent{Kind: adminv1.LeaseEvent_PROOF, Proof: p})
+			}
 		}
 		r.send(proofs...)
 	}
@@ -93,7 +104,7 @@ func (r *recorder) open() *File {
 	return f
 }
 
-// brief is the verdict, the ports of the holders, and a question mark if it is uncertain.
+// brief is the verdict, the ports of the holders, a question mark if it is uncertain, and an asterisk if a gap is bridged.
 func brief(a Answer, err error) string {
 	if err != nil {
 		return err.Error()
@@ -104,6 +115,9 @@ func brief(a Answer, err error) string {
 	}
 	if a.Uncertain {
 		words = append(words, "?")
+	}
+	if len(a.Bridged) > 0 {
+		words = append(words, "*")
 	}
 	return strings.Join(words, " ")
 }

@@ -37,12 +37,11 @@ func (w *writer) purge(cutoff, after int64) (next int64, err error) {
 		w.scanOne([]any{&next}, "SELECT ifnull(max(id), 0) FROM (SELECT id FROM leases WHERE id > ? ORDER BY id LIMIT ?)", after, purgeStep)
 		old := slices.Collect(w.selectRows("WHERE l.id > ? AND l.id <= ? AND until_ms < ?", after, next, cutoff))
 		for _, r := range old {
-			w.exec("DELETE FROM leases WHERE id = ?", r.id)
-			w.exec("DELETE FROM keys WHERE key IN (?, ?, ?, ?, ?, ?)", keysOf(r.lease, r.id)...)
+			w.deleteRow(r)
 		}
 		w.exec("UPDATE archive SET since_ms = max(since_ms, ?), deleted = deleted + ?", cutoff, len(old))
 		if next == 0 {
-			for _, table := range []string{"gaps", "pools", "sources"} {
+			for _, table := range []string{"gaps", "pools", "scopes", "sources"} {
 				w.exec("DELETE FROM "+table+" WHERE until_ms < ?", cutoff)
 			}
 		}

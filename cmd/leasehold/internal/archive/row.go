@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json"
 	"iter"
 	"slices"
 
@@ -12,8 +13,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// newLine and newSource are the end reasons of a row whose lease has moved to another line or source, and continues in the next row. Each
-// value must be "new " followed by the reason in the MOVE event.
+// newLine and newSource are the end reasons of a row whose lease has moved to another line or source, and continues in the next row.
 const newLine, newSource = "new line", "new source"
 
 // row is a row of the table leases, joined with its row of the table places.
@@ -21,16 +21,17 @@ type row struct {
 	id, from, until int64 // from and until are in milliseconds; until has the value never while the lease has not ended
 	reason          string
 	lease           *adminv1.EventLease
+	unseen          map[int64]int64 // from when until when the client may have been without the lease; this may reach beyond the row's times
 }
 
 // selectRows iterates over rows of the table leases. rest is the end of the SQL query, starting with WHERE. The loop body must not use the database.
 func (d *database) selectRows(rest string, args ...any) iter.Seq[row] {
 	return func(yield func(row) bool) {
-		r, l, sum := row{}, &adminv1.EventLease{}, int32(0)
+		r, l, sum, unseen := row{}, &adminv1.EventLease{}, int32(0), []byte(nil)
 		for range d.scanEach([]any{&r.id, &r.from, &r.until, &r.reason, &l.Address, &l.Client, &l.Mac, &l.HostName, &l.Port, &l.Uplink, &l.RemoteId, &l.SubscriberId,
-			&l.Source, &l.Link, &l.Relay, &l.RelayId, &sum}, `SELECT l.id, from_ms, ifnull(until_ms, 1<<60), ifnull(reason, ''), address, client, mac, host_name, port, uplink,
-			remote_id, subscriber_id, source, link, relay, relay_id, checksum FROM leases l LEFT JOIN places p ON p.id = place `+rest, args...) {
-			if sum != checksumOf(l, r.from) {
+			&l.Source, &l.Link, &l.Relay, &l.RelayId, &sum, &unseen}, `SELECT l.id, from_ms, ifnull(until_ms, 1<<60), ifnull(reason, ''), address, client, mac, host_name, port, uplink,
+			remote_id, subscriber_id, source, link, relay, relay_id, checksum, unseen FROM leases l LEFT JOIN places p ON p.id = place `+rest, args...) {
+			if r.unseen = nil; sum != checksumOf(l, r.from) || unseen != nil && json.Unmarshal(unseen, &r.unseen) != nil {
 				d.err = errDamaged
 			}
 			if r.lease = proto.CloneOf(l); d.err != nil || !yield(r) {
@@ -62,6 +63,11 @@ func sameHolding(a, b *adminv1.EventLease) bool {
 		a.Mac = b.GetMac()
 	}
 	return proto.Equal(a, b)
+}
+
+// sameClient reports whether two leases are of one client.
+func sameClient(a, b *adminv1.EventLease) bool {
+	return bytes.Equal(a.GetClient(), b.GetClient()) && (len(a.GetClient()) > 0 || bytes.Equal(a.GetMac(), b.GetMac()))
 }
 
 // searchTermsOf returns the ids by which a lease can be found. It removes the zero octet with which some relays end a text.

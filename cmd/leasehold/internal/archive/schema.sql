@@ -17,7 +17,8 @@ CREATE TABLE leases ( -- one client holds one address or prefix on one line; row
   place    INTEGER NOT NULL REFERENCES places,
   client   BLOB,          -- the DUID; for IPv4 the client-id, if there is no mac
   mac BLOB, host_name BLOB, port BLOB, uplink BLOB, remote_id BLOB, subscriber_id BLOB,
-  checksum INTEGER NOT NULL
+  checksum INTEGER NOT NULL,
+  unseen   TEXT           -- times in which the client may have been without the lease, as JSON: {"FROM_MS": UNTIL_MS}
 );
 CREATE INDEX leases_by_address ON leases (address, from_ms);
 
@@ -30,7 +31,8 @@ CREATE TABLE lengths (bits INTEGER PRIMARY KEY); -- of the prefixes in leases
 CREATE TABLE sources ( -- a source is recorded from from_ms to proven_ms, except in gaps
   id INTEGER PRIMARY KEY, name TEXT NOT NULL, ip_version INTEGER NOT NULL, from_ms INTEGER NOT NULL, proven_ms INTEGER NOT NULL,
   until_ms INTEGER,      -- when it was forgotten
-  reason   TEXT NOT NULL -- why there is no newer proof, if that is known
+  reason   TEXT NOT NULL, -- why there is no newer proof, if that is known
+  seen_from_ms INTEGER NOT NULL DEFAULT 0, seen_ms INTEGER NOT NULL DEFAULT 0 -- in this time its leases are proven also in its gaps
 );
 
 CREATE TABLE gaps ( -- what is not recorded
@@ -41,3 +43,8 @@ CREATE TABLE gaps ( -- what is not recorded
 CREATE INDEX gaps_by_end ON gaps (prefix, source, until_ms);
 
 CREATE TABLE pools (first BLOB NOT NULL, last BLOB NOT NULL, from_ms INTEGER NOT NULL, until_ms INTEGER); -- addresses of 4 or 16 octets
+
+CREATE TABLE scopes ( -- what the servers of a source may give out; an empty source: this is not known, so any source may give out any address
+  source TEXT NOT NULL, first BLOB NOT NULL, last BLOB NOT NULL, from_ms INTEGER NOT NULL, until_ms INTEGER
+);
+INSERT INTO scopes VALUES ('', x'', x'', 0, NULL);

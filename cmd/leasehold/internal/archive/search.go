@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/gaissmai/bart"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/internal/typed"
@@ -25,6 +24,7 @@ type search struct {
 	since, written int64 // the time range that the file covers
 	known          []source
 	found          []row
+	gaps           []gap
 }
 
 // runSearch runs work in one transaction, and returns the answer. A zero from is the beginning of the file, and a zero until is now.
@@ -46,66 +46,15 @@ func (f *File) runSearch(ctx context.Context, from, until time.Time, work func(*
 				s.late = max(s.late, now)
 			}
 		}
-		s.addGap(0, s.since, "the archive had not begun, or this is past its retention")
-		s.addGap(s.written, never, "the archive has nothing of this time yet")
-		s.addStoredGaps("", "")
+		s.addGap("", 0, s.since, "the archive had not begun, or this is past its retention")
+		s.addGap("", s.written, never, "the archive has nothing of this time yet")
+		s.addStoredGaps(anySource, "", "")
 		s.known = s.loadSources()
 		work(s)
 	}); err != nil {
 		return Answer{}, err
 	}
-	slices.SortStableFunc(s.Gaps, func(a, b Gap) int { return cmp.Compare(a.From, b.From) })
-	s.Gaps = slices.Compact(s.Gaps)
 	return s.Answer, ctx.Err()
-}
-
-// addGap adds a gap to the answer, if it overlaps the time range of the question.
-func (s *search) addGap(from, until int64, reason string) {
-	if from <= until && from < s.late && until > s.early && len(s.Gaps) < MaxHolders {
-		if from == 0 {
-			from = s.early
-		}
-		if until == never {
-			until = s.late
-		}
-		s.Gaps = append(s.Gaps, Gap{from / 1000, (until + 999) / 1000, reason})
-	}
-}
-
-// addStoredGaps adds the rows of the table gaps that match a source and one of the prefixes.
-func (s *search) addStoredGaps(source string, prefixes ...string) {
-	var from, until int64
-	var reason string
-	for range s.scanEach([]any{&from, &until, &reason}, "SELECT from_ms, until_ms, reason FROM gaps WHERE prefix IN (SELECT value FROM json_each(?)) AND source = ? AND until_ms > ? AND from_ms < ?",
-		jsonList(prefixes), source, s.early, s.late) {
-		s.addGap(from, until, reason)
-	}
-}
-
-// jsonList formats addresses as a JSON array, for SQLite's function json_each.
-func jsonList(addresses []string) string { return `["` + strings.Join(addresses, `","`) + `"]` }
-
-// addUnprovenGaps adds a gap for each period in which no proof shows that the cluster had all leases of a source. If always is set, it also
-// adds gaps for the periods before the source was added and after it was forgotten.
-func (s *search) addUnprovenGaps(name string, always bool) {
-	s.addStoredGaps(name, "")
-	unwatched, since := "source "+name+": no agent looked at its server", s.since
-	for _, x := range s.known {
-		if x.name != name {
-			continue
-		}
-		if always {
-			s.addGap(since, x.from, unwatched)
-		}
-		if since = x.until; x.until == never && x.reason == "" && x.proven > s.written-exactMS {
-			s.addGap(x.proven, s.written, "the proof for this time is still to come")
-		} else {
-			s.addGap(x.proven, min(x.until, s.written), x.whyUnproven())
-		}
-	}
-	if always {
-		s.addGap(since, s.written, unwatched)
-	}
 }
 
 // Address returns who had an address or a prefix, or a prefix that contains it, at one time or in a span.
@@ -117,27 +66,25 @@ func (f *File) Address(ctx context.Context, asked netip.Prefix, from, until time
 		names = append(names, p.String())
 	}
 	return f.runSearch(ctx, from, until, func(s *search) {
-		s.addStoredGaps("", names...)
+		s.addStoredGaps("", "", names...)
 		// The sources that need proofs. The value is true for the sources of the holders, and false for others that may have leased the address.
 		sources, around := map[string]bool{}, s.findRows(names)
 		s.crossCheckRows(a)
-		for _, r := range around {
-			sources[r.lease.GetSource()] = false
-		}
 		smaller := func(r row) bool { return prefixOf(r.lease.GetAddress()).Bits() > asked.Bits() }
 		if all := slices.Concat(s.found, around); !asked.IsSingleIP() && (len(all) == 0 || slices.ContainsFunc(all, smaller)) {
-			s.addGap(0, never, "this prefix was not leased as a whole, so ask for an address in it")
+			s.addGap("", 0, never, "this prefix was not leased as a whole, so ask for an address in it")
 			s.found = slices.DeleteFunc(s.found, smaller)
 		}
 		if i := slices.IndexFunc(s.found, func(r row) bool { return r.from <= s.from && s.until < r.until }); i < 0 {
-			s.checkNobodyHeld(a, around, sources)
-		} else {
+			s.requireVacancy(a, around, sources)
+		} else { // their gaps are worth a remark
 			var name string
 			for range s.scanEach([]any{&name}, "SELECT source FROM places WHERE link = ?", s.found[i].lease.GetLink()) {
 				sources[name] = false
 			}
 		}
 		s.setVerdict(sources)
+		s.addLeads(around)
 	})
 }
 
@@ -145,24 +92,6 @@ func (f *File) Address(ctx context.Context, asked netip.Prefix, from, until time
 func prefixOf(name string) netip.Prefix {
 	p, _ := typed.AddressOrPrefix(name) // a node wrote it
 	return p
-}
-
-// checkNobodyHeld runs when no single lease covers the whole time asked for. It adds to the map sources each source that may have leased the
-// address a. It also records as gaps the times when a lease could have been missed.
-func (s *search) checkNobodyHeld(a netip.Addr, around []row, sources map[string]bool) {
-	watched := false
-	for _, x := range s.known {
-		if x.ipVersion == clientinfo.IPVersion(a) {
-			sources[x.name], watched = false, watched || x.from <= s.late && x.until > s.early
-		}
-	}
-	if !s.addPoolGaps(a, len(around)+len(s.found) > 0) {
-		for _, r := range around {
-			sources[r.lease.GetSource()] = true
-		}
-	} else if !watched {
-		s.addGap(s.since, s.written, "no agent looked at a DHCP server")
-	}
 }
 
 // findRows adds to s.found the rows of the named addresses and prefixes in the time range of the question. It returns the nearest rows
@@ -211,23 +140,6 @@ func (s *search) addRow(r row) bool {
 	return !s.More
 }
 
-// addPoolGaps adds a gap for each period in which an address was in no pool, and reports whether the address was ever in a pool. Outside of
-// pools, a server without an agent may have leased the address, or a host may use it without DHCP. If the address was leased but was never in
-// a pool, no gap is added, because this means that the pools of its server are not known.
-func (s *search) addPoolGaps(a netip.Addr, leased bool) (pooled bool) {
-	const reason = "the address was in no known pool"
-	var from, until int64
-	since := s.since
-	for range s.scanEach([]any{&from, &until}, "SELECT from_ms, ifnull(until_ms, 1<<60) FROM pools WHERE length(first) = length(?1) AND ?1 BETWEEN first AND last ORDER BY from_ms", a.AsSlice()) {
-		s.addGap(since, from, reason)
-		since, pooled = max(since, until), true
-	}
-	if pooled || !leased {
-		s.addGap(since, s.written, reason)
-	}
-	return pooled
-}
-
 // Client returns the leases of a MAC address, a DUID, or the port, remote-id or subscriber-id of a line. The text is tried as it is, and as
 // hex.
 func (f *File) Client(ctx context.Context, text string, from, until time.Time) (Answer, error) {
@@ -237,55 +149,75 @@ func (f *File) Client(ctx context.Context, text string, from, until time.Time) (
 		terms = append(terms, bytes.TrimSuffix(typed.MaybeHex(text), []byte{0}))
 	}
 	return f.runSearch(ctx, from, until, func(s *search) {
-		seen, sources := map[int64]bool{}, map[string]bool{}
-		for _, term := range terms {
-			for r := range s.selectRows(whereSearchTerm, keyOf(term, 0), s.until+exactMS, s.early) {
-				if has := searchTermsOf(r.lease); len(term) == 0 || seen[r.id] || !slices.ContainsFunc(has[:], func(t []byte) bool { return bytes.Equal(t, term) }) {
-					continue
-				}
-				if seen[r.id] = true; !s.addRow(r) {
-					break
-				}
+		for r := range s.selectByTerms(terms, s.early, s.until+exactMS) {
+			if !s.addRow(r) {
+				break
 			}
 		}
 		s.addGapsOfClient()
 		if len(s.known) == 0 {
-			s.addGap(s.since, s.written, "no agent looked at a DHCP server")
+			s.addGap(anySource, s.since, s.written, noAgent)
 		}
+		sources := map[string]bool{}
 		for _, x := range s.known {
 			sources[x.name] = false
 		}
 		s.OfClient = true
-		s.setVerdict(sources)
+		if s.setVerdict(sources); s.Verdict == NotRecorded && len(s.found) == 0 {
+			s.addLeads(s.findAround(terms))
+		} else {
+			s.addLeads(nil)
+		}
 	})
 }
 
-// addGapsOfClient adds the stored gaps of the addresses that the client had. If the search found no lease of the client, it adds the gaps of
-// all addresses, because the client may have had any of them.
-func (s *search) addGapsOfClient() {
-	var from, until int64
-	var name, reason string
-	var found bart.Lite
-	for _, r := range s.found {
-		found.Insert(prefixOf(r.lease.GetAddress()))
-	}
-	for range s.scanEach([]any{&name, &from, &until, &reason}, "SELECT prefix, from_ms, until_ms, reason FROM gaps WHERE prefix != '' AND until_ms > ? AND from_ms < ?", s.early, s.late) {
-		if len(s.found) == 0 || found.OverlapsPrefix(prefixOf(name)) {
-			s.addGap(from, until, name+": "+reason)
+// selectByTerms iterates over the rows that have one of the search terms, in a time range.
+func (s *search) selectByTerms(terms [][]byte, from, until int64) iter.Seq[row] {
+	return func(yield func(row) bool) {
+		seen := map[int64]bool{}
+		for _, term := range terms {
+			for r := range s.selectRows(whereSearchTerm, keyOf(term, 0), until, from) {
+				if has := searchTermsOf(r.lease); len(term) == 0 || seen[r.id] || !slices.ContainsFunc(has[:], func(t []byte) bool { return bytes.Equal(t, term) }) {
+					continue
+				}
+				if seen[r.id] = true; !yield(r) {
+					return
+				}
+			}
 		}
 	}
 }
 
-// setVerdict sets the verdict and the holders of the answer. First it calls addUnprovenGaps for each source in the map, and for the source of
-// each found row. A value in the map says whether the periods before the source was added and after it was forgotten are gaps too.
+// findAround returns the rows with one of the search terms that are nearest before and after the time range of the question.
+func (s *search) findAround(terms [][]byte) []row {
+	before, after := row{}, row{from: never}
+	for r := range s.selectByTerms(terms, 0, never) {
+		if r.until <= s.from && r.until > before.until {
+			before = r
+		} else if r.from >= s.until && r.from < after.from {
+			after = r
+		}
+	}
+	return slices.DeleteFunc([]row{before, after}, func(r row) bool { return r.lease == nil })
+}
+
+func compareRows(a, b row) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.id, b.id)) }
+
+func (s *search) holderOf(r row) Holder {
+	return Holder{clientinfo.EventLeaseOf(r.lease), r.from / 1000, max(min(r.until, s.written), r.from) / 1000, r.until == never, r.reason}
+}
+
+// setVerdict sets the verdict, the holders and the gaps of the answer. First it calls addUnprovenGaps for each source in the map, and for the
+// source of each found row. A value in the map says whether the periods before the source was added and after it was forgotten are gaps too.
 func (s *search) setVerdict(sources map[string]bool) {
-	slices.SortFunc(s.found, func(a, b row) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.id, b.id)) })
+	slices.SortFunc(s.found, compareRows)
 	instant, inside := s.from == s.until, false
 	var holders []Holder
 	continues := map[string]bool{} // for each address: whether its next row continues the same lease
 	for _, r := range s.found {
 		sources[r.lease.GetSource()] = true
-		holders = append(holders, Holder{clientinfo.EventLeaseOf(r.lease), r.from / 1000, max(min(r.until, s.written), r.from) / 1000, r.until == never, r.reason})
+		holders = append(holders, s.holderOf(r))
+		s.addUnseenGaps(r)
 		// Reports and servers have whole seconds, so a lease counts in all of its first and its last second.
 		inside = inside || r.from/1000 <= s.until/1000 && s.from/1000 <= r.until/1000
 		address := r.lease.GetAddress()
@@ -296,14 +228,39 @@ func (s *search) setVerdict(sources map[string]bool) {
 	for _, name := range slices.Sorted(maps.Keys(sources)) {
 		s.addUnprovenGaps(name, sources[name])
 	}
-	switch {
+	var bridged []gap
+	s.gaps = slices.DeleteFunc(s.gaps, func(g gap) bool {
+		is := s.isBridged(g)
+		if is && g.reason != proofToCome {
+			bridged = append(bridged, g)
+		}
+		return is
+	})
+	switch s.Gaps = s.listGaps(s.gaps); {
 	case len(s.Gaps) > 0 && (instant || !inside):
 		s.Verdict, s.Uncertain = NotRecorded, false
 	case len(s.Gaps) > 0:
 		s.Verdict, s.Holders = NotRecorded, holders
 	case inside:
-		s.Verdict, s.Holders = Held, holders
+		s.Verdict, s.Holders, s.Bridged = Held, holders, s.listGaps(bridged)
 	default:
 		s.Verdict, s.Near = Nobody, holders
+	}
+}
+
+// addLeads adds to an answer without a proof the found rows that are no holders, and those rows around them that reach a gap.
+func (s *search) addLeads(around []row) {
+	if s.Verdict != NotRecorded {
+		return
+	}
+	rows := slices.DeleteFunc(around, func(r row) bool {
+		return !slices.ContainsFunc(s.gaps, func(g gap) bool { return r.from <= g.until+exactMS && g.from-exactMS <= r.until })
+	})
+	if len(s.Holders) == 0 {
+		rows = append(rows, s.found...)
+	}
+	slices.SortFunc(rows, compareRows)
+	for _, r := range rows {
+		s.Leads = append(s.Leads, s.holderOf(r))
 	}
 }

@@ -176,7 +176,7 @@ func TestOldBackupChangesNothingRecorded(t *testing.T) {
 	r.want(free, answers{140: "held eve", 150: NotRecorded, 160: "held eve"})
 }
 
-func TestEverySourceOfALinkIsNeeded(t *testing.T) {
+func TestAnotherSourceOfTheLinkIsWorthARemark(t *testing.T) {
 	r := newRecorder(t)
 	r.proving["other"] = 4
 	r.at(10, begins, one, "ann")
@@ -186,7 +186,7 @@ func TestEverySourceOfALinkIsNeeded(t *testing.T) {
 	r.runTo(20)
 	delete(r.proving, "other")
 	r.runTo(40)
-	r.want(one, answers{15: "held ann", 30: NotRecorded})
+	r.want(one, answers{15: "held ann", 30: "held ann *"})
 }
 
 // The looks are near enough to each other, but what the second has found comes late.

@@ -19,7 +19,7 @@ func archiveRules() []Rule {
 	}, {
 		ID: "archive-without-proof", About: Cluster, Severity: Warning, Alert: 15 * time.Minute, Find: archiveWithoutProof, HiddenBy: []string{NoQuorum},
 		Means:  "An archive runs, but a source has not been proved complete for a minute.",
-		Effect: "For this time, `leasehold history` answers \"not recorded\" for the source's addresses, and for all free ones.",
+		Effect: "For this time, `leasehold history` cannot say that nobody had an address of the source. It names a holder only if a server was seen to have the lease.",
 		Cure:   "See Not recorded in docs/history.md, and look at the source's agents:", Commands: []string{"leasehold sources"},
 	}, {
 		ID: "archive-keeps-deleted", About: Cluster, Severity: Warning, Find: archiveKeepsDeleted, HiddenBy: []string{NoQuorum},

@@ -50,7 +50,8 @@ func (s *Server) searchAt(r *request, words string) *page {
 	}
 	p := &page{Verdict: newVerdict(is, found.Asked+": "+summary, "At "+archive.FormatTime(found.At)+". "+joinSentences(remarks...)), History: &found,
 		Actions: []cell{link("Now and all times", r.href("at", ""))}}
-	p.Tables = slices.DeleteFunc([]*table{holdersTable("At that time", found.Holders), holdersTable("Just before or after", found.Near)},
+	p.Tables = slices.DeleteFunc([]*table{holdersTable("At that time", found.Holders), holdersTable("Just before or after", found.Near),
+		holdersTable("Leads: not proven", found.Leads)},
 		func(t *table) bool { return len(t.Rows) == 0 })
 	return p
 }
@@ -98,7 +99,7 @@ func holdersTable(title string, holders []archive.Holder) *table {
 	}
 	when := func(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(time.DateTime) }
 	for _, h := range slices.Backward(holders[max(len(holders)-pageRows, 0):]) {
-		id, until := cmp.Or(h.DUID, h.MAC, h.ClientID), parts(when(h.Until), h.Reason)
+		id, until := h.Name(), parts(when(h.Until), h.Reason)
 		if h.Open {
 			until = parts(when(h.Until), "not ended by then")
 		}

@@ -75,8 +75,17 @@ func (p *printer) print(o *answer) error {
 		return nil
 	}
 	fmt.Fprintln(p.w)
-	for _, h := range slices.Concat(o.Holders, o.Near) {
-		terminal.Fprintf(p.w, "%s from %s to %s (%s)\n", h.Address+h.Prefix, archive.FormatTime(h.From), archive.FormatTime(h.Until), cmp.Or(h.Reason, "not ended"))
+	p.printLeases("", slices.Concat(o.Holders, o.Near))
+	p.printLeases("LEAD, NOT PROVEN: ", o.Leads)
+	for _, remark := range o.Remarks() {
+		terminal.Fprintf(p.w, "%s\n", remark)
+	}
+	return nil
+}
+
+func (p *printer) printLeases(mark string, leases []archive.Holder) {
+	for _, h := range leases {
+		terminal.Fprintf(p.w, "%s%s\n", mark, describeTimes(&h))
 		for _, f := range h.Fields() {
 			if f[1] != "" {
 				terminal.Fprintf(p.w, "  %-14s %s\n", f[0], f[1])
@@ -84,10 +93,25 @@ func (p *printer) print(o *answer) error {
 		}
 		fmt.Fprintln(p.w)
 	}
-	for _, remark := range o.Remarks() {
-		terminal.Fprintf(p.w, "%s\n", remark)
+}
+
+func describeTimes(h *archive.Holder) string {
+	return fmt.Sprintf("%s from %s to %s (%s)", h.Address+h.Prefix, archive.FormatTime(h.From), archive.FormatTime(h.Until), cmp.Or(h.Reason, "not ended"))
+}
+
+// describeLeads returns the leads as one cell. They get no rows, because a script may take any client in the lease columns for a holder.
+func describeLeads(leads []archive.Holder) string {
+	var all []string
+	for _, h := range leads {
+		text := h.Name() + " had " + describeTimes(&h)
+		for _, f := range [...][2]string{{"port", h.Port}, {"remote_id", h.RemoteID}, {"subscriber_id", h.SubscriberID}} {
+			if f[1] != "" {
+				text += ", " + f[0] + " " + f[1]
+			}
+		}
+		all = append(all, text)
 	}
-	return nil
+	return strings.Join(all, "; ")
 }
 
 // printRows prints a CSV row for each holder. If there is no holder, it prints one row with empty lease columns.
@@ -99,10 +123,10 @@ func (p *printer) printRows(o *answer, at string) (err error) {
 		err = cmp.Or(err, p.table.Write(append(row, last...)...))
 	}
 	if !p.printedAny {
-		write(clientinfo.EventLease{}, 0, append([]string{"remarks"}, p.columns...), "asked", "at", "verdict", "uncertain", "lease", "from", "until", "end")
+		write(clientinfo.EventLease{}, 0, append([]string{"remarks", "unproven_leads"}, p.columns...), "asked", "at", "verdict", "uncertain", "lease", "from", "until", "end")
 	}
-	remarks, uncertain, holders := make([]string, 1+len(p.columns)), cli.YesNo(o.Uncertain), slices.Concat(o.Holders, o.Near)
-	copy(remarks, append([]string{cmp.Or(o.Error, strings.Join(o.Remarks(), " ")), strconv.Itoa(o.Line)}, o.Columns...))
+	remarks, uncertain, holders := make([]string, 2+len(p.columns)), cli.YesNo(o.Uncertain), slices.Concat(o.Holders, o.Near)
+	copy(remarks, append([]string{cmp.Or(o.Error, strings.Join(o.Remarks(), " ")), describeLeads(o.Leads), strconv.Itoa(o.Line)}, o.Columns...))
 	if len(holders) == 0 {
 		write(clientinfo.EventLease{}, 1, remarks, o.Asked, at, o.Verdict, uncertain, "", "", "", "")
 	}

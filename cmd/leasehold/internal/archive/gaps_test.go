@@ -1,0 +1,200 @@
+package archive
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/leaseevent"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+const three, four = "192.0.2.3", "192.0.2.4"
+
+// newSeeingRecorder is newRecorder for a cluster that proves single leases.
+func newSeeingRecorder(t *testing.T) *recorder {
+	r := newRecorder(t)
+	r.seeing = maps.Clone(r.proving)
+	return r
+}
+
+// stayAway lets the only agent of the source "kea" be away until a second. Its next proof comes with the next call of runTo.
+func (r *recorder) stayAway(second int64) {
+	delete(r.proving, "kea")
+	delete(r.seeing, "kea")
+	r.runTo(second)
+	r.proving["kea"], r.seeing["kea"] = 4, 4
+}
+
+// late sends an event that has the fields seen_ms and until_ms, given in seconds; 0 leaves one out.
+func (r *recorder) late(kind adminv1.LeaseEvent_Kind, reason, address, client string, seen, until int64) {
+	e := r.event(kind, address, client)
+	if e.Reason = reason; seen != 0 {
+		e.SeenMs = t0 + seen*1000
+	}
+	if until != 0 {
+		e.UntilMs = t0 + until*1000
+	}
+	r.send(e)
+}
+
+// transaction returns an event whose client's last transaction was in a second.
+func (r *recorder) transaction(kind adminv1.LeaseEvent_Kind, address, client string, second int64) *adminv1.LeaseEvent {
+	e := r.event(kind, address, client)
+	e.LastTransactionMs = t0 + second*1000
+	return e
+}
+
+func (r *recorder) wantLeads(text string, second int64, want ...string) {
+	r.t.Helper()
+	at := time.UnixMilli(t0 + second*1000)
+	a, err := Ask(r.t.Context(), r.open(), text, at, at)
+	errtest.Must(r.t, err)
+	var got []string
+	for _, h := range a.Leads {
+		got = append(got, h.Port)
+	}
+	if a.Verdict != NotRecorded || len(a.Holders) > 0 || a.UnknownText || !slices.Equal(got, want) {
+		r.t.Errorf("%s at %d: %s with the leads %q, want the leads %q", text, second, brief(a.Answer, nil), got, want)
+	}
+}
+
+func TestLeaseIsProvenAcrossAGap(t *testing.T) {
+	r := newSeeingRecorder(t)
+	for i, address := range []string{one, two, three} {
+		r.at(10, begins, address, []string{"stays", "renews", "leaves"}[i])
+	}
+	r.runTo(20)
+	r.stayAway(60)
+	r.wantLeads(one, 40, "stays")
+	r.restart()
+	r.late(adminv1.LeaseEvent_UNSEEN, leaseevent.Renewed, two, "renews", 20, 40)
+	r.late(ends, "reassigned", three, "leaves", 20, 0)
+	r.send(r.transaction(begins, three, "comes", 45))
+	r.runTo(70)
+	r.want(one, answers{15: "held stays", 20: "held stays *", 40: "held stays *", 65: "held stays"})
+	r.want(two, answers{18: "held renews *", 30: NotRecorded, 50: "held renews *"})
+	r.want(three, answers{18: "held leaves *", 30: NotRecorded, 50: "held comes *"})
+	r.want(free, answers{15: Nobody, 40: NotRecorded, 65: Nobody})
+	r.wantLeads(three, 30, "leaves", "comes")
+	r.wantLeads("comes", 30, "comes")
+	r.wantLeads(free, 30)
+	from, until := time.UnixMilli(t0+15_000), time.UnixMilli(t0+65_000)
+	for client, want := range map[string]string{"stays": "held stays *", "renews": "not-recorded renews"} {
+		if got := brief(r.open().Client(t.Context(), client, from, until)); got != want {
+			t.Errorf("the span of %s: %s, want %s", client, got, want)
+		}
+	}
+}
+
+func TestLeaseIsProvenWithoutThePartner(t *testing.T) {
+	r := newSeeingRecorder(t)
+	for _, address := range []string{one, two, three, four} {
+		r.at(10, begins, address, "ann")
+	}
+	r.runTo(20)
+	delete(r.proving, "kea")
+	r.runTo(30)
+	r.late(adminv1.LeaseEvent_UNSEEN, leaseevent.Deleted, two, "ann", 30, 110)
+	r.late(adminv1.LeaseEvent_UNSEEN, leaseevent.Overdue, three, "ann", 30, 0)
+	r.runTo(50)
+	r.late(adminv1.LeaseEvent_DOUBT, leaseevent.Settled, three, "ann", 0, 50)
+	r.runTo(60)
+	r.want(one, answers{40: "held ann *"})
+	r.want(two, answers{25: "held ann *", 40: NotRecorded, 55: NotRecorded})
+	r.want(three, answers{25: "held ann *", 40: NotRecorded, 55: "held ann *"})
+	r.want(free, answers{40: NotRecorded})
+
+	// The partner returns. It has given an address away while the two were apart.
+	r.send(r.event(ends, four, "ann"), r.transaction(begins, four, "bob", 45))
+	r.runTo(70)
+	r.want(four, answers{15: "held ann", 40: NotRecorded, 55: "held bob *"})
+}
+
+func TestPartnerBringsAReleasedLeaseBack(t *testing.T) {
+	r := newSeeingRecorder(t)
+	r.runTo(5)
+	delete(r.proving, "kea")
+	e := r.at(10, begins, one, "ann")
+	r.at(20, ends, one, "ann")
+	r.runTo(40)
+	r.send(e)
+	r.runTo(60)
+	r.want(one, answers{15: "held ann *", 30: NotRecorded, 50: NotRecorded})
+}
+
+func TestLeaseIsProvenAcrossMissedEvents(t *testing.T) {
+	r := newSeeingRecorder(t)
+	for _, address := range []string{one, two, three} {
+		r.at(10, begins, address, "ann")
+	}
+	r.runTo(20)
+	r.stayAway(30)
+	r.now += 30_000
+	r.sendState(r.transaction(begins, one, "ann", 10), r.transaction(begins, two, "ann", 45))
+	r.runTo(70)
+	r.want(one, answers{25: "held ann *", 40: "held ann *"})
+	r.want(two, answers{25: NotRecorded, 40: NotRecorded, 50: "held ann *"})
+	r.want(three, answers{15: "held ann", 25: NotRecorded, 40: NotRecorded, 65: Nobody})
+}
+
+// A cluster that does not prove single leases has not said which of them changed in its gaps.
+func TestGapOfAnOlderClusterIsNotBridged(t *testing.T) {
+	r := newRecorder(t)
+	r.at(10, begins, one, "ann")
+	r.runTo(20)
+	r.seeing = map[string]uint32{}
+	r.stayAway(40)
+	r.runTo(50)
+	r.want(one, answers{15: "held ann", 30: NotRecorded, 45: "held ann"})
+}
+
+func TestSourceMattersOnlyInItsScope(t *testing.T) {
+	r := newSeeingRecorder(t)
+	setScopes := func(other ...[]byte) {
+		pool := [][]byte{{192, 0, 2, 0}, {192, 0, 2, 127}}
+		errtest.Must(t, r.write(&adminv1.FollowResponse{Pools: &adminv1.Pools{TimeMs: r.now, Bounds: pool,
+			Scopes: []*adminv1.Scope{{Source: "kea", Bounds: pool}, {Source: "other", Bounds: other}}}}))
+	}
+	r.proving["other"] = 4
+	r.runTo(5)
+	delete(r.proving, "other")
+	r.runTo(20)
+	setScopes([]byte{192, 0, 2, 200}, []byte{192, 0, 2, 209})
+	r.runTo(40)
+	r.restart()
+	setScopes([]byte{0, 0, 0, 0}, []byte{255, 255, 255, 255})
+	r.runTo(60)
+	r.want(free, answers{15: NotRecorded, 30: Nobody, 50: NotRecorded})
+}
+
+func TestLineThatBecomesKnownNeedsNoRow(t *testing.T) {
+	r := newSeeingRecorder(t)
+	r.runTo(10)
+	for _, address := range []string{one, two} {
+		e := r.event(begins, address, "ann")
+		e.Lease.Port = nil
+		r.send(e)
+	}
+	r.late(moves, leaseevent.KnownLine, one, "ann", 0, 0)
+	r.runTo(30)
+	r.late(moves, leaseevent.KnownLine, two, "ann", 0, 0) // with a renewal: the client may have been elsewhere before
+	r.runTo(40)
+	r.want(one, answers{11: "held ann ?", 20: "held ann"})
+	r.want(two, answers{20: "held ", 35: "held ann"})
+}
+
+func TestMoveInAGapIsDatedByItsTransaction(t *testing.T) {
+	r := newSeeingRecorder(t)
+	r.at(10, begins, one, "ann")
+	r.runTo(20)
+	r.stayAway(60)
+	r.late(adminv1.LeaseEvent_UNSEEN, leaseevent.Renewed, one, "ann", 20, 40)
+	e := r.transaction(moves, one, "moved", 40)
+	e.Reason, e.SeenMs = leaseevent.NewLine, t0+20_000
+	r.send(e)
+	r.runTo(70)
+	r.want(one, answers{30: NotRecorded, 50: "held moved *"})
+}
