@@ -271,7 +271,7 @@ groups:
         for: 900s
         annotations:
           summary: "{{ $labels.subject }}: An archive runs, but a source has not been proved complete for a minute."
-          description: "For this time, `leasehold history` answers \"not recorded\" for the source's addresses, and for all free ones. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#archive-without-proof."
+          description: "For this time, `leasehold history` cannot say that nobody had an address of the source. It names a holder only if a server was seen to have the lease. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#archive-without-proof."
       - alert: LeaseholdArchiveKeepsDeleted
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"archive-keeps-deleted\"})"
         for: 0s
