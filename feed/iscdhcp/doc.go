@@ -33,9 +33,9 @@
 // first resync with a new memory also reports the ends that the file records.
 //
 // A lease is valid until the time in "ends". Its last transaction was max-life before that, or at cltt if the client got another lifetime (see
-// lease.deriveTransaction). A released or abandoned (declined) lease ended at cltt. An expired lease is not reported, because the cluster
-// expires leases by its own clock: if this machine's clock was set forward, leases only seem to have expired. dhcpd does not store the link of
-// a lease: the link is derived from the relay's address, or from the leased address.
+// lease.deriveTransaction). A released or abandoned (declined) IPv6 lease ended at cltt. An expired lease is not reported, because the
+// cluster expires leases by its own clock: if this machine's clock was set forward, leases only seem to have expired. dhcpd does not store the
+// link of a lease: the link is derived from the relay's address, or from the leased address.
 //
 // By itself dhcpd stores no relay data, but it stores the variables that are set with `on commit { set NAME = … }`. deploy/examples/iscdhcp has
 // the configuration for that, and Variable describes what the names mean. dhcpd can give the link-address and peer-address of the outermost
@@ -45,6 +45,10 @@
 // The file of dhcpd -4 has a block "lease ADDRESS { … }" for each address, with option 82. Only a block in the state active is a valid lease.
 // The method reader4.finish computes the lease's times, and the method grants.classify decides which other blocks end a lease, also in a
 // failover pair. The first lease sets the source's address family. If there is no lease, the configuration sets it.
+//
+// When an IPv4 lease ends, dhcpd leaves cltt alone. It puts the time of a release into "ends", and the agent reports that time if it has read the
+// lease's active block: without that block, a release looks like an expiry. dhcpd does not record the time of a decline, or of an operator's
+// change. Such ends are dated at the lease's last transaction (see lease.endTime4).
 //
 // A block that cannot be read is reported as a *RecordError and counted. Its lease is in feed.Proof.LeftOut until it ends, or until a
 // later block about its address can be read. A sub-option of option 82 that cannot be read is left out alone.

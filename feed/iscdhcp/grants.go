@@ -21,7 +21,7 @@ type grant struct {
 //
 // first is true if the agent has just started. The agent may then have missed a release, and dhcpd may have dropped the released lease from its file
 // since. So with first, a block in the state free is reported as an end. This end does not affect a later renewal, or a lease that expired only because a
-// clock was set forward: see endsAfter.
+// clock was set forward: see lease.endTime4.
 //
 // When a client releases its lease, dhcpd sets the lease's end to the current time. When an operator changes the state (omshell), the end stays the same.
 // If the operator sets the state free or expired, the block looks like an expiry caused by a wrong clock. So classify leaves such a lease to the next
@@ -58,6 +58,11 @@ func (g grants) classify(l *lease, first bool) {
 		l.status = released
 	case known || !first || v.starts == l.ends:
 		l.status = expired
+	}
+	// "ends" is the time of a release only if it has become earlier without a new transaction. Otherwise it may be an expiry, and the partner
+	// may have renewed the lease before it.
+	if l.status == released && known && v.starts == before.starts && l.ends < before.ends {
+		v.releasedAt = l.ends
 	}
 	if l.status != expired {
 		delete(g, v.Address)

@@ -1,6 +1,7 @@
 package iscdhcp
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -16,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // at4 is a time of the day of the recordings of dhcpd -4.
@@ -33,12 +35,19 @@ type follower4 struct {
 
 func follow4(t *testing.T, text, config string, now time.Time) follower4 {
 	t.Helper()
+	f := newFollower4(t, config, now)
+	errtest.Must(t, f.write(text, 0))
+	return f
+}
+
+// newFollower4 returns a follower that has not read anything yet.
+func newFollower4(t *testing.T, config string, now time.Time) follower4 {
+	t.Helper()
 	source, err := New(Config{Leases: filepath.Join(t.TempDir(), "dhcpd.leases"), Config: config, Report: func(e *RecordError) { t.Log(e) }})
 	errtest.Must(t, err)
 	sink := leasetest.NewSink(now)
 	f := follower4{&follower{source: source, sink: sink}, t, sink}
 	t.Cleanup(func() { errtest.Must(t, f.close()) })
-	errtest.Must(t, f.write(text, 0))
 	return f
 }
 
@@ -129,7 +138,7 @@ func leaseBlock(starts, ends, state, rest string) string {
 
 const client4 = "hardware ethernet 02:00:5e:00:53:01;"
 
-// TestIPv4WhatEndsALease: only an end before the lease's time is reported, and it is dated at the transaction that this server knows.
+// TestIPv4WhatEndsALease: only an end before the lease's time is reported.
 func TestIPv4WhatEndsALease(t *testing.T) {
 	now := at4("12:30:00")
 	for name, tc := range map[string]struct{ next, want string }{
@@ -150,9 +159,50 @@ func TestIPv4WhatEndsALease(t *testing.T) {
 			t.Errorf("%s: %q, want %q; leases %v", name, got, tc.want, f.leases())
 		}
 	}
-	l := lease{status: released, transaction: at4("12:00:00").Unix(), v4: new(block4)}
-	if age := time.Duration(l.change(now.UnixMilli()).GetEnd4().GetAgeMs()) * time.Millisecond; age <= 30*time.Minute-time.Second/2 || age >= 30*time.Minute {
-		t.Errorf("the end is %v old", age)
+}
+
+// endTimes is a sink that records the times of IPv4 ends.
+type endTimes struct {
+	*leasetest.Sink
+	times []string
+}
+
+func (s *endTimes) Change(ctx context.Context, c *ingestv1.Change) error {
+	if e := c.GetEnd4(); e != nil {
+		s.times = append(s.times, s.Now().Add(-time.Duration(e.GetAgeMs())*time.Millisecond).Format("15:04:05.000"))
+	}
+	return s.Sink.Change(ctx, c)
+}
+
+// TestIPv4TimeOfAnEnd: a release has its own time, but is older than a lease of the same second. Every other end has the time of the transaction that
+// this server knows, so that it loses against a renewal at the partner.
+func TestIPv4TimeOfAnEnd(t *testing.T) {
+	const own, transaction, release = client4 + " cltt 6 2026/12/26 12:00:00;", "12:00:00.250", "12:19:59.250"
+	granted := leaseBlock("12:00:00", "13:00:00", "active", own)
+	for name, tc := range map[string]struct{ before, next, want string }{
+		"release":                    {granted, leaseBlock("12:00:00", "12:20:00", "free", own), release},
+		"release in a pair":          {granted, leaseBlock("12:00:00", "12:20:00", "released", own) + leaseBlock("12:00:00", "12:20:00", "free", own), release},
+		"release at the partner":     {leaseBlock("12:00:00", "13:00:00", "active", client4), leaseBlock("12:00:00", "12:20:00", "free", client4), release},
+		"release at once":            {granted, leaseBlock("12:00:00", "12:00:00", "free", own), transaction},
+		"release in the future":      {granted, leaseBlock("12:00:00", "12:40:00", "free", own), transaction},
+		"decline":                    {granted, leaseBlock("12:00:00", "12:20:00", "abandoned", ""), transaction},
+		"reset":                      {granted, leaseBlock("12:00:00", "13:00:00", "reset", own), transaction},
+		"released by an operator":    {granted, leaseBlock("12:00:00", "13:00:00", "released", own), transaction},
+		"expiry of a missed renewal": {granted, leaseBlock("12:10:00", "12:20:00", "free", client4), "12:10:00.250"},
+		"perhaps an expiry":          {leaseBlock("12:00:00", "12:20:00", "free", own), "", transaction},
+		"perhaps by an operator":     {leaseBlock("12:00:00", "12:20:00", "released", own), "", transaction},
+	} {
+		for how, parts := range map[string][]string{"followed": {head + tc.before, tc.next}, "found at the start": {head + tc.before + tc.next}} {
+			f := newFollower4(t, "", at4("12:30:00"))
+			sink := &endTimes{Sink: f.sink}
+			f.follower.sink = sink
+			for _, text := range parts {
+				errtest.Must(t, f.write(text, os.O_APPEND))
+			}
+			if !slices.Equal(sink.times, []string{tc.want}) {
+				t.Errorf("%s, %s: ended at %v, want %s", name, how, sink.times, tc.want)
+			}
+		}
 	}
 }
 

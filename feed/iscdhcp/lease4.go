@@ -14,7 +14,8 @@ import (
 // block4 has the fields of a lease block that only dhcpd -4 writes.
 type block4 struct {
 	binding.Lease4
-	starts int64 // seconds since 1970; 0: the block has none
+	starts     int64 // seconds since 1970; 0: the block has none
+	releasedAt int64 // when the client released the lease, in seconds since 1970; 0: unknown. grants.classify sets it
 }
 
 // hardwareTypes maps dhcpd's names of hardware types to htype.
@@ -182,8 +183,8 @@ func (r *reader4) finish(address token) *lineError {
 
 func (v *block4) hasClient() bool { return len(v.HardwareAddress) > 0 || len(v.ClientID) > 0 }
 
-// endsAfter dates the end of an IPv4 lease: the end is reported this many milliseconds after the lease's last transaction. So the end applies to that
-// lease, even if the other server of a failover pair has reported the lease. The end does not apply to a later renewal that this server has not seen.
+// endsAfter is by how many milliseconds an end is dated after a whole second. So the end applies to a transaction of that second, even if the other
+// server of a failover pair has reported it, but not to a transaction of the next second.
 const endsAfter = 250
 
 // change4 returns the upsert or the end for an IPv4 lease. now is in milliseconds since 1970.
@@ -191,5 +192,18 @@ func (l *lease) change4(now int64) *ingestv1.Change {
 	if l.status == active {
 		return new(lease4.Upsert).Fill(&l.v4.Lease4, l.valid, l.transaction, now)
 	}
-	return lease4.End(&l.v4.Lease4, l.reason(), max(now-l.transaction*1000-endsAfter, 0))
+	return lease4.End(&l.v4.Lease4, l.reason(), max(now-l.endTime4(now), 0))
+}
+
+// endTime4 returns the time that is reported for the end of an IPv4 lease. It and now are in milliseconds since 1970.
+//
+// The end beats every earlier report of another server. So if its time is unknown, it is dated at the lease's last transaction, and does not apply to a
+// renewal that this server has not seen. A release is dated one second early, because the client may get the address again from the other server
+// within the same second. A release in the future was dated by another clock, and its time counts as unknown.
+func (l *lease) endTime4(now int64) int64 {
+	second := l.transaction
+	if at := l.v4.releasedAt; at <= now/1000 {
+		second = max(second, at-1)
+	}
+	return second*1000 + endsAfter
 }
