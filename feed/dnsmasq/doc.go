@@ -9,7 +9,7 @@
 //	duid 00:01:00:01:32:96:c2:4e:56:f1:b7:87:de:be       the server's DUID
 //	1795433012 1 2001:db8:1000::145a * 00:01:00:01:…     expiry (0: never), IAID (T before it: IA_TA), address, name or *, DUID
 //
-// Events arrive before the file changes, and add the link-address of the client's relay. dnsmasq reports that address only with `add`, so the
+// Events arrive before or after the file is read, and add the link-address of the client's relay. dnsmasq reports that address only with `add`, so the
 // agent remembers it for as long as the client keeps its lease. dnsmasq's dhcp-script calls SendEvent (deploy/examples/dnsmasq), which sends
 // the event over a unix socket. The agent answers when it has stored the event, so the script can retry while the agent is not running. With
 // Config.State the agent keeps the events across a restart.
@@ -58,6 +58,9 @@
 // With Config.IPv4 the same rules apply to DHCPv4 leases. Events then add the circuit-id, remote-id and subscriber-id of option 82, also for a
 // renewal that came through a relay. If the file has option 82 (lines "agent-info"), that counts instead. The file needs
 // no DUID, and may be empty: dnsmasq writes no DUID unless it serves DHCPv6.
+//
+// The file usually has a new lease before its event arrives. So once the script has reported an event, a new IPv4 lease without option 82 in the
+// file waits up to scriptTimeout for its event, and is sent once, with its line. A look or a resync sends it at once.
 //
 // A line that cannot be read is reported as a *LineError and counted. The line has no other effect: if it describes a lease, that lease keeps
 // its last known state, and is in feed.Proof.LeftOut.

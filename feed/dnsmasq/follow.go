@@ -34,6 +34,8 @@ type follower struct {
 	resyncDue  bool      // whether a resync must be sent as soon as possible
 	nextResync time.Time // when the next scheduled resync is due
 
+	unsent []unsentLease // the new leases that wait for their event, oldest first
+
 	config    configuration
 	linksSent bool // whether the cluster has got the family and the links
 
@@ -82,6 +84,9 @@ func (f *follower) run(ctx context.Context) (err error) {
 		}
 		unwritten := f.checkFormer()
 		if err := f.resyncIfDue(ctx); err != nil {
+			return err
+		}
+		if err := f.sendUnsent(ctx); err != nil {
 			return err
 		}
 		f.answerLooks(began, unwritten)
@@ -161,6 +166,9 @@ func (f *follower) wait(ctx context.Context, fileChanged <-chan struct{}, events
 	if len(f.looks) > 0 {
 		most = min(most, settleTime)
 	}
+	if len(f.unsent) > 0 {
+		most = min(most, time.Until(f.unsent[0].until))
+	}
 	timer := time.NewTimer(most)
 	defer timer.Stop()
 	select {
@@ -187,6 +195,9 @@ func (f *follower) handleEvent(ctx context.Context, d delivery) error {
 	noticed := k.missing[d.event.lease.address].noticed
 	changed, ended := k.applyEvent(d.event, d.received)
 	d.answer <- nil
+	if changed == nil { // a lease waits no longer if its event adds nothing
+		changed = f.unsentFor(&d.event)
+	}
 	all := differences{endTimeUnknown: d.received.Sub(noticed) > poll} // then the file has lacked the lease for long, and the time of its end is unknown
 	if ended != nil {
 		all.ended = append(all.ended, *ended)
@@ -319,7 +330,13 @@ func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error
 	f.accepted, f.candidate, f.waitingSince, f.unwritten = c, nil, time.Time{}, nil
 	f.source.count(func(t *Totals) { t.Files++ })
 	if f.resyncDue = f.resyncDue || d.mayHaveLost; f.resyncDue {
-		d.changed = nil // the resync that follows sends these. With a new memory it ends nothing, so the ends are sent here
+		d.changed, d.unreported = nil, nil // the resync that follows sends these. With a new memory it ends nothing, so the ends are sent here
+	}
+	if err := f.sendUnsent(ctx); err != nil {
+		return err
+	}
+	for _, l := range d.unreported {
+		f.unsent = append(f.unsent, unsentLease{l, time.Now().Add(scriptTimeout)})
 	}
 	return f.sendChanges(ctx, &d, c.modified.UnixMilli())
 }

@@ -40,6 +40,7 @@ func (f *follower) sendChanges(ctx context.Context, d *differences, at int64) er
 	}
 	for i := range d.changed {
 		l := &d.changed[i]
+		f.stopWaiting(l.address)
 		now := f.sink.Now()
 		if !l.activeAt(now.Unix()) {
 			continue // the cluster ends expired leases by itself
@@ -93,6 +94,7 @@ func (f *follower) resync(ctx context.Context) error {
 	if err := f.beginResync(ctx, feed.Statement{Memory: f.source.known.memoryForResync(f.sink.Now().Unix()), Clock: true, Lost: former.lost}); err != nil {
 		return err
 	}
+	f.unsent = nil // a resync has every lease
 	held := f.source.known.leases
 	for _, a := range slices.SortedFunc(maps.Keys(held), netip.Addr.Compare) {
 		l := held[a]

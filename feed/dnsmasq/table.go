@@ -134,8 +134,9 @@ func (l *lease) applyEvent(e event) {
 type differences struct {
 	changed        []lease
 	ended          []lease
-	endTimeUnknown bool // whether the end times of the leases in the field ended are unknown
-	mayHaveLost    bool // whether dnsmasq may have lost leases or renewals; lost leases are not in ended
+	unreported     []lease // new leases that wait for their event; they are not in changed
+	endTimeUnknown bool    // whether the end times of the leases in the field ended are unknown
+	mayHaveLost    bool    // whether dnsmasq may have lost leases or renewals; lost leases are not in ended
 }
 
 // fillMissingDUIDs gives each lease without a DUID the client that had the address before. If there is no such client, the line is refused.
@@ -177,7 +178,9 @@ func (k *leaseTable) applyFile(s *parsedFile, whole bool, asked, written time.Ti
 		if begun && h.expires == 0 {
 			h.expires = -1 // forces a new grant time: nothing else shows that an infinite lease was granted again
 		}
-		n := k.merge(s.leases[a], h, held, asked, written)
+		n := s.leases[a]
+		waits := !(held && h.sameClient(&n)) && k.awaitsEvent(&n) // before merge, which removes the pending event
+		n = k.merge(n, h, held, asked, written)
 		known := h
 		if o := k.missing[a]; !held && o.kept {
 			known = o.lease
@@ -189,7 +192,11 @@ func (k *leaseTable) applyFile(s *parsedFile, whole bool, asked, written time.Ti
 		if !held && k.lastEvent.Before(written.Add(-time.Second)) && k.unreportedSince.IsZero() {
 			k.unreportedSince = asked
 		}
-		if !held || n != h {
+		switch {
+		case waits:
+			k.set(n)
+			d.unreported = append(d.unreported, n)
+		case !held || n != h:
 			k.set(n)
 			d.changed = append(d.changed, n)
 		}
