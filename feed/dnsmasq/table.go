@@ -162,7 +162,6 @@ func (k *leaseTable) fillMissingDUIDs(s *parsedFile) {
 func (k *leaseTable) applyFile(s *parsedFile, whole bool, asked, written time.Time) differences {
 	var d differences
 	k.fillMissingDUIDs(s)
-	lacked := map[netip.Addr]bool{}
 	begun := k.server != "" && s.server != k.server // a new DUID means a start without the old leases, because one file holds both
 	k.doubt = k.doubt || begun || s.replaced && k.missingAtEdges(s) > 0 || s.damage > k.damage
 	forgot, newest := k.mayHaveLostLeases(s, asked.Unix()) || s.replaced4, k.newestUnchanged(s)
@@ -204,6 +203,31 @@ func (k *leaseTable) applyFile(s *parsedFile, whole bool, asked, written time.Ti
 	if !k.unreportedSince.IsZero() && asked.Sub(k.unreportedSince) > missingLeaseTimeout {
 		k.scriptWorks = false
 	}
+	lacked := k.removeAbsent(s, whole, forgot, asked, &d)
+	maps.DeleteFunc(k.pending, func(_ netip.Addr, g pendingEvent) bool {
+		return !g.event.lease.activeAt(written.Unix()) || asked.Sub(g.received) > missingLeaseTimeout
+	})
+	maps.DeleteFunc(k.pendingEnds, func(a netip.Addr, g pendingEvent) bool {
+		// dnsmasq writes its file before it runs the script: if a file read after the event has the lease, the client got it again.
+		_, held := k.leases[a]
+		_, there := s.leases[a]
+		return !held || there && g.received.Before(asked)
+	})
+	k.fileWasRead, k.lacked, k.doubt, k.damage = true, lacked, k.doubt && !whole, s.damage
+	if whole {
+		k.order = s.order
+	}
+	if d.mayHaveLost {
+		k.memory = feed.NewMemory()
+		k.losses++
+	}
+	return d
+}
+
+// removeAbsent removes the leases that the file s lacks, and adds their ends to d. If s may be incomplete (whole is false), a lease must be
+// lacking twice; the result has those that are lacking for the first time. forgot says that dnsmasq may have lost leases.
+func (k *leaseTable) removeAbsent(s *parsedFile, whole, forgot bool, asked time.Time, d *differences) map[netip.Addr]bool {
+	lacked := map[netip.Addr]bool{}
 	for _, a := range slices.SortedFunc(maps.Keys(k.leases), netip.Addr.Compare) {
 		if _, there := s.leases[a]; there || s.refused[a] {
 			continue
@@ -226,24 +250,7 @@ func (k *leaseTable) applyFile(s *parsedFile, whole bool, asked, written time.Ti
 		delete(k.leases, a)
 		k.write(entry{Address: a, Gone: true})
 	}
-	maps.DeleteFunc(k.pending, func(_ netip.Addr, g pendingEvent) bool {
-		return !g.event.lease.activeAt(written.Unix()) || asked.Sub(g.received) > missingLeaseTimeout
-	})
-	maps.DeleteFunc(k.pendingEnds, func(a netip.Addr, g pendingEvent) bool {
-		// dnsmasq writes its file before it runs the script: if a file read after the event has the lease, the client got it again.
-		_, held := k.leases[a]
-		_, there := s.leases[a]
-		return !held || there && g.received.Before(asked)
-	})
-	k.fileWasRead, k.lacked, k.doubt, k.damage = true, lacked, k.doubt && !whole, s.damage
-	if whole {
-		k.order = s.order
-	}
-	if d.mayHaveLost {
-		k.memory = feed.NewMemory()
-		k.losses++
-	}
-	return d
+	return lacked
 }
 
 // upsert returns the change that sends the lease l. now is in milliseconds since 1970.
