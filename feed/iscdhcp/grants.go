@@ -13,6 +13,7 @@ type grants map[netip.Addr]grant
 
 type grant struct {
 	starts, ends int64
+	promised     int64  // the end that the client was given, if dhcpd has lost it: see followedBy
 	client       string // the client key from binding.AppendDUID4; empty for a client without a hardware address
 }
 
@@ -28,11 +29,11 @@ type grant struct {
 // resync.
 func (g grants) classify(l *lease, first bool) {
 	v := l.v4
+	before, known := g[v.Address]
 	if l.status == active {
-		g[v.Address] = grant{v.starts, l.ends, string(binding.AppendDUID4(nil, v.HardwareType, v.HardwareAddress, nil))}
+		g[v.Address] = before.followedBy(l)
 		return
 	}
-	before, known := g[v.Address]
 	if known && v.starts < before.starts { // it is about an earlier lease
 		l.status = expired
 		return
@@ -68,6 +69,26 @@ func (g grants) classify(l *lease, first bool) {
 		delete(g, v.Address)
 	}
 	l.transaction, l.ends = min(l.transaction, l.ends), until
+}
+
+// followedBy returns the grant that counts after the active block l, and corrects l's end if that is not the client's.
+//
+// A failover partner that returns may send an update which it could not send before it stopped. dhcpd stores that over a newer lease, and
+// keeps only its cltt. The client still has the newer lease.
+func (before grant) followedBy(l *lease) grant {
+	v := l.v4
+	next := grant{starts: v.starts, ends: l.ends, client: string(binding.AppendDUID4(nil, v.HardwareType, v.HardwareAddress, nil))}
+	switch {
+	case next.client != before.client || before.ends == never:
+	case next.starts < before.starts && l.transaction >= before.starts:
+		next.promised = max(before.ends, before.promised)
+	case next.starts == before.starts:
+		next.promised = before.promised
+	}
+	if next.promised > l.ends {
+		l.ends, l.valid = next.promised, max(lifetime(next.promised-l.transaction), 1)
+	}
+	return next
 }
 
 // forget removes the grants that have expired at the time now.

@@ -161,6 +161,22 @@ func TestIPv4WhatEndsALease(t *testing.T) {
 	}
 }
 
+func TestIPv4LeaseOutlastsALateUpdateOfThePartner(t *testing.T) {
+	const renewed = client4 + " cltt 6 2026/12/26 12:20:00;"
+	late := leaseBlock("12:00:00", "13:00:00", "active", renewed)
+	for next, want := range map[string]string{
+		late + late: "12:20:00+3600",
+		late + leaseBlock("12:00:00", "12:25:00", "free", renewed):                           "",
+		leaseBlock("12:00:00", "13:00:00", "active", client4+" cltt 6 2026/12/26 12:00:00;"): "12:00:00+3600", // an old file
+	} {
+		f := follow4(t, head+leaseBlock("12:20:00", "13:20:00", "active", renewed), "", at4("12:30:00"))
+		errtest.Must(t, f.write(next, os.O_APPEND))
+		if got := f.leases()["192.0.2.7"]; !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("after\n%sthe leases are %q, want %q", next, got, want)
+		}
+	}
+}
+
 // endTimes is a sink that records the times of IPv4 ends.
 type endTimes struct {
 	*leasetest.Sink
