@@ -35,7 +35,7 @@ func (s *Store) reviewCoverage(src *source, withProof bool) {
 	if s.pairs && withProof && e.Prefix.IsValid() {
 		c.seen = max(c.seen, src.seenUntil(s.clock))
 	}
-	if e.Seen = c.seen; withProof {
+	if e.Seen = c.seen; withProof || !e.Prefix.IsValid() && c.Proven != 0 { // after the last source is retired, no agent looks
 		s.reportOfSource(e)
 	}
 	if !withProof || len(e.LeftOut) > 0 {
@@ -129,10 +129,10 @@ func (src *source) witnessed(now binding.Time) (at binding.Time, why string) {
 			return 0, "its agent gives no proofs"
 		case a.leavesOutAll():
 			return 0, "its agent cannot send all leases"
-		case a.Polls:
-			at, why = min(at, a.Complete), "its agent has no lease file that is known to be the server's"
 		case a.Complete < now-leaseevent.Exactness && len(c.agents) > 1:
 			at, why = min(at, a.Complete), "the server of the agent "+a.Agent+" was not seen"
+		case a.Polls:
+			at, why = min(at, a.Complete), "its agent has no lease file that is known to be the server's"
 		default:
 			at = min(at, a.Complete)
 		}
@@ -225,16 +225,45 @@ func (s *Store) endUnseenSince(e *entry, reason binding.State) binding.Time {
 	c, since := &s.sourceAt(e.source).coverage, s.unseenSince(e)
 	heard := never
 	switch src := s.speaking; {
-	case c.seen == 0:
+	case c.seen == 0 || e.replaced: // its deletion was reported
 	case src != nil:
 		if a := s.runningAgent(src.number, src.speaks); a != nil && !a.Polls {
-			heard = src.proof.heardUntil(a)
+			// A client gives its lease back where it has renewed it.
+			if heard = src.proof.heardUntil(a); e.lt > heard && reason != binding.Reassigned && s.hasOtherWitness(e, a) {
+				heard = never
+			}
 		}
-	case reason == binding.Swept && !e.replaced:
+	case reason == binding.Swept:
 		heard = c.Proven
 	}
-	if heard != 0 && heard < s.clock-leaseevent.Exactness {
-		return min(cmp.Or(since, never), heard)
+	return s.earlierUnseen(since, heard)
+}
+
+// hasOtherWitness reports whether another agent than a has reported the newest transaction of the lease e.
+func (s *Store) hasOtherWitness(e *entry, a *agent) bool {
+	for x := range e.reporters {
+		if other := s.runningAgent(x.source, x.gen); other != nil && other != a && x.expiry() >= e.expiry()-expiryRounding {
+			return true
+		}
+	}
+	return false
+}
+
+// lineUnseenSince is unseenSince for a lease that has a new line. Only the server that the client has talked to may know the line.
+func (s *Store) lineUnseenSince(e *entry) binding.Time {
+	since := s.unseenSince(e)
+	if src := s.speaking; src != nil && s.sourceAt(e.source).coverage.seen != 0 {
+		if a := s.runningAgent(src.number, src.speaks); a != nil && !a.Polls {
+			return s.earlierUnseen(since, max(a.Complete, a.returned))
+		}
+	}
+	return since
+}
+
+// earlierUnseen returns since, which may be 0, or the time t if that is earlier and not recent.
+func (s *Store) earlierUnseen(since, t binding.Time) binding.Time {
+	if t != 0 && t < s.clock-leaseevent.Exactness {
+		return min(cmp.Or(since, never), t)
 	}
 	return since
 }

@@ -138,8 +138,44 @@ func TestEndAtAServerThatWasApartAndUnseenIsLate(t *testing.T) {
 	s, _, b := newPair(grant6(1, t0))
 	r := newEventReader(t, s)
 	s.lookAlone(8, proof.Apart, "a")
-	s.apply("x", b.Epoch, s.endOf(grant6(1, t0), binding.Released))
-	r.want("b is back", "unseen source 0", "end released 0")
+	s.apply("x", b.Epoch, grant6(1, t0+5000), s.endOf(grant6(1, t0+5000), binding.Released))
+	r.want("b is back", "unseen source 0", "renew", "end released 0")
+}
+
+func TestReturnOfAPartnerTakesNoProofAway(t *testing.T) {
+	t0 := newProving().now
+	s, a, b := newPair(grant6(1, t0))
+	r := newEventReader(t, s)
+	s.lookAlone(5, proof.Apart, "a")
+	s.apply("x", a.Epoch, grant6(2, s.now), s.endOf(grant6(1, t0), binding.Deleted))
+	s.lookAlone(5, proof.Apart, "a")
+	s.apply("x", b.Epoch, s.endOf(grant6(2, t0+5000), binding.Released), s.endOf(grant6(1, t0), binding.Deleted))
+	r.want("b is back", "unseen source 0", "begin", "unseen deleted 5 20", "end released", "end deleted")
+}
+
+// The copy of a lease at the partner of an ISC dhcpd has no line.
+func TestLineFromAServerThatWasUnseenIsLate(t *testing.T) {
+	t0 := newProving().now
+	onLine := func(info string, at binding.Time) binding.Change {
+		return grant4(binding.Lease4{Address: netip.MustParseAddr(pairAddress), HardwareType: 1, HardwareAddress: []byte("client"), RelayAgentInfo: []byte(info)}, at)
+	}
+	s, a, b := newPair(onLine("\x01\x01a", t0))
+	r := newEventReader(t, s)
+	s.lookAfter(8000, "b")
+	s.apply("x", b.Epoch, onLine("", s.now-1000))
+	s.lookAfter(8000, "b")
+	s.apply("x", a.Epoch, onLine("\x01\x01b", t0+8000))
+	r.want("a is back", "unseen source 0", "renew", "unseen renewed 0 8", "move line 0")
+}
+
+func TestLastSourceIsRetiredWithAProof(t *testing.T) {
+	s := newSingle()
+	r := newEventReader(t, s)
+	s.Forget(s.index+1, s.now, "x", Forget{Keep: true})
+	s.lookAlone(2, proof.None)
+	if got, _ := r.log.All.After(r.at); len(got) != 1 || got[0].Kind != leaseevent.Proof || got[0].Prefix.IsValid() {
+		t.Errorf("got %+v, want one proof of a source that is gone", got)
+	}
 }
 
 func TestLeasesOfAServerThatHasLostSomeAreSeen(t *testing.T) {

@@ -159,11 +159,8 @@ func (s *Store) reportChange(lh uint64, duid []byte, old, e *entry) {
 	} else {
 		s.reportSettled(duid, old)
 	}
-	seen := s.unseenSince(old)
-	if seen != 0 && e.lt > max(seen+leaseevent.Exactness, old.lt) {
-		s.reportUnseen(leaseevent.Renewed, duid, old, max(seen, old.lt), e.lt)
-	}
-	kind, reason := leaseevent.Renew, ""
+	kind, reason, seen := leaseevent.Renew, "", s.unseenSince(old)
+	from := max(seen, old.lt)
 	if old.source != e.source {
 		kind, reason = leaseevent.Move, leaseevent.NewSource
 	}
@@ -171,10 +168,14 @@ func (s *Store) reportChange(lh uint64, duid []byte, old, e *entry) {
 		switch before := leaseevent.LineOf(e.ipv4(), old.chain, old.options); {
 		case before.Equal(leaseevent.LineOf(e.ipv4(), e.chain, e.options)):
 		case before.IsKnown():
-			kind, reason = leaseevent.Move, leaseevent.NewLine
+			kind, reason, seen = leaseevent.Move, leaseevent.NewLine, s.lineUnseenSince(old)
+			from = seen
 		default:
 			kind, reason = leaseevent.Move, leaseevent.KnownLine
 		}
+	}
+	if seen != 0 && e.lt > max(seen+leaseevent.Exactness, from) {
+		s.reportUnseen(leaseevent.Renewed, duid, old, from, e.lt)
 	}
 	s.reportTimes(kind, reason, placeLink(lh), duid, e, seen, 0)
 }

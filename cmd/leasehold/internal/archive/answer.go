@@ -110,7 +110,7 @@ func (a Answer) Remarks() (out []string) {
 		out = append(out, "A lead is NO PROOF: another client, or nobody, may have had the address at that time.")
 	}
 	for _, g := range a.Bridged[:min(len(a.Bridged), maxRemarks)] {
-		out = append(out, fmt.Sprintf("A server had this lease, but other leases may be missing from %s to %s: %s.", FormatTime(g.From), FormatTime(g.Until), g.Reason))
+		out = append(out, fmt.Sprintf("A server had this lease, but other leases, or a new line, may be missing from %s to %s: %s.", FormatTime(g.From), FormatTime(g.Until), g.Reason))
 	}
 	if a.More {
 		out = append(out, fmt.Sprintf("Only %d leases are listed: ask for a shorter time.", MaxHolders))

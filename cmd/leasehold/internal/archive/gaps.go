@@ -73,7 +73,7 @@ const (
 // unlike other gaps they have no margin.
 func (s *search) addUnseenGaps(r row) {
 	for from, until := range r.unseen {
-		if from, until = max(from, r.from), min(until, r.until); (until > from+exactMS || from == r.from) && from < s.until+1000 && s.from <= until {
+		if from, until = max(from, r.from), min(until+halfSecond, r.until); (until > from+exactMS || from == r.from) && from < s.until+1000 && s.from <= until {
 			s.addGap("", from, until, "no server was seen to have the lease of "+r.lease.GetAddress())
 		}
 	}

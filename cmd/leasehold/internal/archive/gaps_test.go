@@ -99,6 +99,7 @@ func TestLeaseIsProvenWithoutThePartner(t *testing.T) {
 	r.runTo(30)
 	r.late(adminv1.LeaseEvent_UNSEEN, leaseevent.Deleted, two, "ann", 30, 110)
 	r.late(adminv1.LeaseEvent_UNSEEN, leaseevent.Overdue, three, "ann", 30, 0)
+	r.late(adminv1.LeaseEvent_UNSEEN, leaseevent.Deleted, three, "ann", 30, 35) // a second reason does not shorten the first
 	r.runTo(50)
 	r.late(adminv1.LeaseEvent_DOUBT, leaseevent.Settled, three, "ann", 0, 50)
 	r.runTo(60)
@@ -123,6 +124,24 @@ func TestPartnerBringsAReleasedLeaseBack(t *testing.T) {
 	r.send(e)
 	r.runTo(60)
 	r.want(one, answers{15: "held ann *", 30: NotRecorded, 50: NotRecorded})
+}
+
+func TestLeaseThatWasGivenBackIsNoConflict(t *testing.T) {
+	for how, want := range map[string]string{"released": "held bob", "deleted at one server": "held bob", "reassigned": NotRecorded} {
+		r := newSeeingRecorder(t)
+		stale := r.at(10, begins, one, "ann")
+		r.runTo(20)
+		if how == "deleted at one server" {
+			r.late(adminv1.LeaseEvent_UNSEEN, leaseevent.Deleted, one, "ann", 20, 110)
+			how = "reassigned"
+		}
+		r.late(ends, how, one, "ann", 0, 0)
+		r.at(30, begins, one, "bob")
+		stale.Kind, stale.Reason = adminv1.LeaseEvent_DOUBT, leaseevent.Conflict
+		r.send(stale)
+		r.runTo(60)
+		r.want(one, answers{50: want})
+	}
 }
 
 func TestLeaseIsProvenAcrossMissedEvents(t *testing.T) {

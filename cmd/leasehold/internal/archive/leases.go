@@ -54,7 +54,7 @@ func (w *writer) endAbsentLeases() {
 	const absent = " WHERE until_ms IS NULL AND id NOT IN present"
 	for _, s := range w.sources {
 		if seen := s.lastSeen(); seen != 0 && seen < w.until-exactMS {
-			w.exec(setUnseen+absent+" AND place IN (SELECT id FROM places WHERE source = ?3)", seen, never, s.name)
+			w.exec(addUnseen+absent+" AND place IN (SELECT id FROM places WHERE source = ?3)", seen, never, s.name)
 		}
 	}
 	w.exec("UPDATE leases SET until_ms = max(from_ms, ?), reason = 'gap'"+absent, w.until)

@@ -83,8 +83,11 @@ func (w *writer) recordProof(e *adminv1.LeaseEvent) {
 	w.exec("UPDATE sources SET proven_ms = ?, reason = ?, seen_from_ms = ?, seen_ms = ? WHERE id = ?", s.proven, s.reason, s.seenFrom, s.seen, s.id)
 }
 
-// setUnseen is the start of a statement that makes rows unseen from ?1 until ?2. If ?2 is NULL, it takes that back.
-const setUnseen = "UPDATE leases SET unseen = nullif(json_patch(ifnull(unseen, '{}'), json_object(CAST(?1 AS TEXT), ?2)), '{}')"
+// These are the starts of statements that make rows unseen from ?1: until ?2, or not at all if that is NULL; and at least until ?2.
+const (
+	setUnseen = "UPDATE leases SET unseen = nullif(json_patch(unseen, json_object(CAST(?1 AS TEXT), ?2)), '{}')"
+	addUnseen = `UPDATE leases SET unseen = json_patch(ifnull(unseen, '{}'), json_object(CAST(?1 AS TEXT), max(?2, ifnull(unseen ->> ('$."' || ?1 || '"'), 0))))`
+)
 
 // markUnseen records that the client of a row may have been without its lease for a time; from is 0 if there is no such time. What a proof of
 // the row's source s has covered stays so: a restored cluster knows less than the archive. s may be nil.
@@ -96,7 +99,7 @@ func (w *writer) markUnseen(id int64, s *source, from, until int64) {
 		from = max(from, s.proven)
 	}
 	if until > from+exactMS {
-		w.exec(setUnseen+" WHERE id = ?3", from, until, id)
+		w.exec(addUnseen+" WHERE id = ?3", from, until, id)
 	}
 }
 
@@ -146,8 +149,26 @@ func (w *writer) recordDoubt(e *adminv1.LeaseEvent) {
 	case leaseevent.Overdue:
 		w.addGap("", address, from, until, "its lease had run out, but may have been renewed")
 	default:
-		w.addGap("", address, from, until, "two servers gave this address to different clients")
+		if !w.wasGivenBack(e) {
+			w.addGap("", address, from, until, "two servers gave this address to different clients")
+		}
 	}
+}
+
+// wasGivenBack reports whether the lease of an event was seen to be released or deleted. Then only a server that was away still has it.
+func (w *writer) wasGivenBack(e *adminv1.LeaseEvent) bool {
+	at := e.GetLastTransactionMs()
+	for r := range w.selectRows(whereBeganBefore, e.GetLease().GetAddress(), at+exactMS) {
+		if !sameClient(r.lease, e.GetLease()) {
+			continue
+		}
+		deleted := false // at one server, before it gave the address to the next client: only that time ends with the lease
+		for from, until := range r.unseen {
+			deleted = deleted || at <= from && r.until < until && until != never
+		}
+		return at <= r.until && r.until != never && (r.reason == "released" || r.reason == "deleted" || deleted)
+	}
+	return false
 }
 
 // addGap stores a gap. If a stored gap with the same source, prefix and reason overlaps or touches the new one, addGap extends the stored gap instead.
