@@ -152,7 +152,7 @@ faults-elections: test-tools
 	$(PASSED)
 
 faults-archive: test-tools
-	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 10m -run '^TestWhoHadItWithRealServers$$' ./cmd/leasehold/systemtest
+	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 25m -parallel 2 -run '^TestWhoHadItWithRealServers$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 faults-maintenance: test-tools

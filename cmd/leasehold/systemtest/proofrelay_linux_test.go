@@ -30,6 +30,7 @@ type dhcpGrant struct {
 	address  netip.Addr // in DHCPv6, the first of a delegated prefix
 	lifetime time.Duration
 	server   *proofServer
+	all      []netip.Addr // in DHCPv6: also the other prefixes that the server has for the client
 }
 
 // dhcpRelay sends the messages of clients to servers, one at a time. It returns the first answer, or false.
@@ -168,6 +169,7 @@ func (r *relay6) send(step dhcpStep, client uint32, address netip.Addr, to ...*p
 			for _, p := range pd.Options.Prefixes() {
 				if p.ValidLifetime > 0 {
 					g.address, g.lifetime = netip.AddrFrom16([16]byte(p.Prefix.IP)), p.ValidLifetime
+					g.all = append(g.all, g.address)
 				}
 			}
 		}

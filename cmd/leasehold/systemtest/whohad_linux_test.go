@@ -2,7 +2,6 @@ package systemtest
 
 import (
 	"context"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"sync"
@@ -27,48 +26,59 @@ type whoHad struct {
 	*proofHistory
 	file, backup string
 	archive      *netlab.Process
-	records      []clientRecord // of each site
+	records      map[string]clientRecord // by source
+	stopClients  map[*proofSite]func()
+	steady       sync.Mutex // see clientRecord.play
+	begin        time.Time
 }
 
 // TestWhoHadItWithRealServers compares the answers of `leasehold history` with what the clients of real servers have recorded. With faults an
 // answer may be "not recorded", but never wrong. LEASEHOLD_SOAK says for how long the clients live.
 func TestWhoHadItWithRealServers(t *testing.T) {
-	slowtest.SkipUnlessLong(t, "it takes three minutes")
+	slowtest.SkipUnlessLong(t, "it takes ten minutes")
 	t.Run("calm", func(t *testing.T) { runWhoHad(t, false) })
 	t.Run("faults", func(t *testing.T) { runWhoHad(t, true) })
+	t.Run("maintenance", runWhoHadInMaintenance)
 }
 
 func runWhoHad(t *testing.T, faults bool) {
+	w := startWhoHad(t, whoHadLifetime, 0, "kea", "keapair", "dhcpd", "kea6")
+	span := clustertest.SoakFor(t, 140*time.Second)
+	for again := faults; again; again = span-time.Since(w.begin) > time.Minute {
+		w.suffer()
+	}
+	historyPause(t.Context(), max(span-time.Since(w.begin), whoHadLifetime))
+	w.compare(t, w.finish(), faults)
+}
+
+// startWhoHad starts the sites, the archive and the clients.
+func startWhoHad(t *testing.T, lifetime, rest time.Duration, kinds ...string) *whoHad {
 	t.Parallel()
-	w := &whoHad{proofHistory: newProofHistory(newProofLab(t)),
+	w := &whoHad{proofHistory: newProofHistory(newProofLab(t)), records: map[string]clientRecord{}, stopClients: map[*proofSite]func(){},
 		file: filepath.Join(t.TempDir(), "history.db"), backup: filepath.Join(t.TempDir(), "backup")}
-	for _, kind := range []string{"kea", "keapair", "dhcpd", "kea6"} {
-		w.site(kind, whoHadPool, whoHadLifetime)
+	for _, kind := range kinds {
+		w.site(kind, whoHadPool, lifetime)
 	}
 	w.heal()
 	w.startArchive()
-	begin := time.Now()
+	w.begin = time.Now()
+	for _, s := range w.sites {
+		record, random := clientRecord{}, w.forkRandom()
+		w.records[s.name] = record
+		w.stopClients[s] = w.startWork(func(ctx context.Context) { record.play(ctx, random, s, rest, &w.steady) })
+	}
+	return w
+}
 
-	var clients sync.WaitGroup
-	defer clients.Wait()
-	living, stopLiving := context.WithCancel(t.Context())
-	defer stopLiving()
-	for i, s := range w.sites {
-		record, random := clientRecord{}, rand.New(rand.NewPCG(w.random.Uint64(), 0))
-		w.records = append(w.records, record)
-		clients.Go(func() { record.play(living, random, s, uint32(i+1)<<24) })
-	}
-	span := clustertest.SoakFor(t, 140*time.Second)
-	for again := faults; again; again = span-time.Since(begin) > time.Minute {
-		w.suffer()
-	}
-	historyPause(living, max(span-time.Since(begin), whoHadLifetime))
+// finish stops the clients, and returns the last time that can be asked for.
+func (w *whoHad) finish() time.Time {
 	end := time.Now()
-	historyPause(living, 3*whoHadExact) // an answer needs the proofs that follow its time
-	stopLiving()
-	clients.Wait()
+	historyPause(w.t.Context(), 3*whoHadExact) // an answer needs the proofs that follow its time
+	for _, stop := range w.stopClients {
+		stop()
+	}
 	w.requireArchiveRuns()
-	w.compare(t, begin, end, faults)
+	return end
 }
 
 func (w *whoHad) startArchive() {

@@ -20,7 +20,7 @@ import (
 const whoHadPairs = 10_000
 
 type whoHadPair struct {
-	site    int
+	source  string
 	address netip.Addr
 	at      time.Time
 }
@@ -29,6 +29,7 @@ type whoHadPair struct {
 type whoHadAnswer struct {
 	Verdict       string
 	Holders, Near []namedClient
+	Leads         []namedClient
 	Uncertain     bool
 	Gaps          []struct {
 		From, Until int64
@@ -46,24 +47,30 @@ func (c namedClient) is(h *holding) bool {
 }
 
 // askPairs draws pairs of address and time, and returns the line of the answer for each.
-func (w *whoHad) askPairs(t *testing.T, begin, end time.Time) (pairs []whoHadPair, lines []string) {
+func (w *whoHad) askPairs(t *testing.T, end time.Time) (pairs []whoHadPair, lines []string) {
 	var text []byte
-	for site, record := range w.records {
+	total := 0
+	for _, source := range slices.Sorted(maps.Keys(w.records)) {
+		record := w.records[source]
 		addresses, changes := slices.SortedFunc(maps.Keys(record), netip.Addr.Compare), 0
 		for _, all := range record {
 			changes += len(slices.CompactFunc(slices.Clone(all), func(a, b *holding) bool { return a.client == b.client })) - 1
 		}
-		if t.Logf("%s: %d addresses changed hands %d times", w.sites[site].name, len(addresses), changes); changes == 0 {
+		t.Logf("%s: %d addresses changed hands %d times", source, len(addresses), changes)
+		if total += changes; len(addresses) == 0 {
 			t.FailNow()
 		}
-		for range whoHadPairs / len(w.records) {
-			p := whoHadPair{site, addresses[w.random.IntN(len(addresses))], begin.Add(time.Duration(w.random.Int64N(int64(end.Sub(begin)))))}
+		for range whoHadPairs * len(addresses) / whoHadPool / len(w.sites) {
+			p := whoHadPair{source, addresses[w.random.IntN(len(addresses))], w.begin.Add(time.Duration(w.random.Int64N(int64(end.Sub(w.begin)))))}
 			asked := p.address.As16()
 			if p.address.Is6() { // a host inside the prefix
 				asked[7], asked[15] = byte(w.random.Uint32()), 1
 			}
 			pairs, text = append(pairs, p), fmt.Appendf(text, "%v %s\n", netip.AddrFrom16(asked).Unmap(), p.at.Format(time.RFC3339Nano))
 		}
+	}
+	if total < len(w.sites) {
+		t.Fatal("too few addresses have changed hands")
 	}
 	file := filepath.Join(t.TempDir(), "pairs")
 	errtest.Must(t, os.WriteFile(file, text, 0o600))
@@ -74,17 +81,20 @@ func (w *whoHad) askPairs(t *testing.T, begin, end time.Time) (pairs []whoHadPai
 	return pairs, lines
 }
 
+// whoHadCounts counts the questions about an address in use, and how many got the true holder as a holder or as a lead.
+type whoHadCounts struct{ asked, held, led int }
+
 // compare judges the answers for random pairs, and logs how many there are of each class.
-func (w *whoHad) compare(t *testing.T, begin, end time.Time, faults bool) {
-	pairs, lines := w.askPairs(t, begin, end)
+func (w *whoHad) compare(t *testing.T, end time.Time, faults bool) (inUse whoHadCounts) {
+	pairs, lines := w.askPairs(t, end)
 	classes, ofSite, gaps := map[string]int{}, map[[2]string]int{}, map[string]int{}
 	var farthest time.Duration
 	for i, p := range pairs {
 		var a whoHadAnswer
 		errtest.Must(t, json.Unmarshal([]byte(lines[i]), &a))
-		record, site := w.records[p.site], w.sites[p.site].name
+		record, site := w.records[p.source], p.source
 		class, ok := a.judge(record, p)
-		if a.Verdict == "not-recorded" && p.at.Sub(begin) < 3*whoHadExact {
+		if a.Verdict == "not-recorded" && p.at.Sub(w.begin) < 3*whoHadExact {
 			class += ", in the first seconds"
 		} else if a.Verdict == "not-recorded" {
 			ok = ok && faults
@@ -92,8 +102,20 @@ func (w *whoHad) compare(t *testing.T, begin, end time.Time, faults bool) {
 				gaps[fmt.Sprintf("%s for %d s: %s", time.Unix(g.From, 0).Format(time.TimeOnly), g.Until-g.From, g.Reason)]++
 			}
 		}
-		if _, edge := record.at(p.address, p.at); strings.HasPrefix(class, uncertainDisagrees) {
+		truth, edge := record.at(p.address, p.at)
+		if strings.HasPrefix(class, uncertainDisagrees) {
 			farthest = max(farthest, edge)
+		}
+		if isTrue := func(c namedClient) bool { return c.is(truth) }; truth != nil {
+			switch inUse.asked++; {
+			case slices.ContainsFunc(a.Holders, isTrue):
+				inUse.held++
+			case slices.ContainsFunc(slices.Concat(a.Leads, a.Near), isTrue):
+				inUse.led++
+				class += ", in use, with its holder as a lead"
+			default:
+				class += ", in use, without a lead"
+			}
 		}
 		classes[class]++
 		key := [2]string{site, class}
@@ -112,6 +134,9 @@ func (w *whoHad) compare(t *testing.T, begin, end time.Time, faults bool) {
 			t.Errorf("%s has no certain holder, or no certain nobody", s.name)
 		}
 	}
+	t.Logf("of %d questions about an address in use, %d (%.2f %%) got its holder, and %d got it as a lead", inUse.asked, inUse.held,
+		100*float64(inUse.held)/float64(inUse.asked), inUse.led)
+	return inUse
 }
 
 // clockTick is how far time(2), which the servers use, may be behind the clients' clock.
