@@ -23,8 +23,12 @@ const anySource = "\x00"
 
 // addGap adds a gap to the search, if it overlaps the time range of the question.
 func (s *search) addGap(source string, from, until int64, reason string) {
-	if from <= until && from < s.late && until > s.early && len(s.gaps) < MaxHolders {
+	switch {
+	case from > until || from >= s.late || until <= s.early:
+	case len(s.gaps) < MaxHolders:
 		s.gaps = append(s.gaps, gap{from, until, reason, source})
+	default:
+		s.gaps[MaxHolders-1] = gap{s.early, s.late, "there are too many gaps to check, so ask for a shorter time", ""}
 	}
 }
 
@@ -73,7 +77,7 @@ const (
 // unlike other gaps they have no margin.
 func (s *search) addUnseenGaps(r row) {
 	for from, until := range r.unseen {
-		if from, until = max(from, r.from), min(until+halfSecond, r.until); (until > from+exactMS || from == r.from) && from < s.until+1000 && s.from <= until {
+		if from, until = max(from, r.from), min(until+halfSecond, r.until); (until > from+exactMS || from == r.from) && from/1000 <= s.until/1000 && s.from/1000 <= until/1000 {
 			s.addGap("", from, until, "no server was seen to have the lease of "+r.lease.GetAddress())
 		}
 	}

@@ -159,6 +159,17 @@ func TestLeaseIsProvenAcrossMissedEvents(t *testing.T) {
 	r.want(three, answers{15: "held ann", 25: NotRecorded, 40: NotRecorded, 65: Nobody})
 }
 
+func TestDeletionOutlastsMissedEvents(t *testing.T) {
+	r := newSeeingRecorder(t)
+	r.at(10, begins, one, "ann")
+	r.runTo(20)
+	r.late(adminv1.LeaseEvent_UNSEEN, leaseevent.Deleted, one, "ann", 20, 110)
+	r.runTo(50)
+	r.sendState(r.transaction(begins, one, "ann", 10))
+	r.runTo(60)
+	r.want(one, answers{15: "held ann", 30: NotRecorded})
+}
+
 // A cluster that does not prove single leases has not said which of them changed in its gaps.
 func TestGapOfAnOlderClusterIsNotBridged(t *testing.T) {
 	r := newRecorder(t)

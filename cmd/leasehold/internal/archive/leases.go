@@ -2,6 +2,7 @@ package archive
 
 import (
 	"cmp"
+	"maps"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/leaseevent"
@@ -72,8 +73,10 @@ func (w *writer) beginLease(e *adminv1.LeaseEvent) int64 {
 	last = w.loadRow(last.id)
 	switch s := w.sources[last.lease.GetSource()]; {
 	case present && sameHolding(last.lease, l): // it may have been renewed among the missed events
-		w.settleUnseen(last, e.GetLastTransactionMs())
-		w.markUnseen(last.id, s, s.lastSeen(), e.GetLastTransactionMs())
+		at := e.GetLastTransactionMs()
+		maps.DeleteFunc(last.unseen, func(from, until int64) bool { return at < from && until != never }) // no transaction has followed a deletion
+		w.settleUnseen(last, at)
+		w.markUnseen(last.id, s, s.lastSeen(), at)
 		return last.id
 	case sameHolding(last.lease, l):
 		return last.id

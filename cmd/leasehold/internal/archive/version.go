@@ -14,11 +14,12 @@ const (
 //go:embed schema.sql
 var schema string
 
-// Version 1 has no proof of single leases, and no scopes. Its rows stay as they are.
+// Version 1 has no proof of single leases, and no scopes. Its rows stay as they are. The archive then reads all leases, to learn which are in doubt.
 const (
 	fromVersion1 = `ALTER TABLE leases ADD unseen TEXT;
 		ALTER TABLE sources ADD seen_from_ms INTEGER NOT NULL DEFAULT 0;
-		ALTER TABLE sources ADD seen_ms INTEGER NOT NULL DEFAULT 0;`
+		ALTER TABLE sources ADD seen_ms INTEGER NOT NULL DEFAULT 0;
+		UPDATE archive SET position = '0';`
 	viewsOfVersion1 = `CREATE TEMP VIEW leases AS SELECT *, NULL AS unseen FROM main.leases;
 		CREATE TEMP VIEW sources AS SELECT *, 0 AS seen_from_ms, 0 AS seen_ms FROM main.sources;
 		CREATE TEMP VIEW scopes AS SELECT '' AS source, x'' AS first, x'' AS last, 0 AS from_ms, NULL AS until_ms`

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
+	"github.com/leasehold/leasehold/internal/leaseevent"
 	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -39,6 +40,10 @@ func objectOf(e *adminv1.LeaseEvent) Object {
 			o.Event = "doubt"
 		} else {
 			o.Source = e.GetProof().GetSource()
+		}
+	case adminv1.LeaseEvent_DOUBT:
+		if o.Reason == leaseevent.Overdue { // its times are those of the doubt
+			o.UnseenFrom, o.UnseenUntil, o.LastTransaction, o.Expires = o.LastTransaction, o.Expires, 0, 0
 		}
 	case adminv1.LeaseEvent_GAP:
 		o.Reason = "state-follows"
