@@ -296,7 +296,7 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 		return status, false
 	}
 	c := &src.proof
-	status = proof.Status{Expected: c.expected(), Pushed: c.pushed, Listed: src.counts(), Complete: c.complete, Overdue: c.overdue.count, LostAt: c.lostAt,
+	status = proof.Status{Expected: c.expected(), Pushed: c.pushed, Listed: src.counts(), Complete: c.complete, Seen: src.coverage.seen, Overdue: c.overdue.count, LostAt: c.lostAt,
 		OverdueElsewhere: src.overdueElsewhere, Contested: v.contests.count(src.number, v.clock)}
 	for i := range c.agents {
 		a := &c.agents[i]

@@ -137,6 +137,7 @@ type Status struct {
 	Pushed   bool         // whether a command has pushed all leases of the source, so that it needs no proof
 	Listed   bool         // whether the source has begun a resync, or defines links: without that, it only has single pushed leases
 	Complete binding.Time // the source is complete up to this time; 0: it never was
+	Seen     binding.Time // up to this time, each of its leases was at a server that an agent saw; 0 below format level 11
 	Agents   []Agent      // sorted by name
 	Waits    []string     // the agents for whose leases no other agent has a newer proof
 	Alone    bool         // whether Complete is held back because the only agent's server is apart from a partner without an agent

@@ -440,7 +440,7 @@ type Finding struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Severity string                 `protobuf:"bytes,2,opt,name=severity,proto3" json:"severity,omitempty"` // critical, warning or note
-	About    string                 `protobuf:"bytes,3,opt,name=about,proto3" json:"about,omitempty"`       // type of the subject: cluster, node, source, relay, pool or machine
+	About    string                 `protobuf:"bytes,3,opt,name=about,proto3" json:"about,omitempty"`       // type of the subject: cluster, node, source, relay, link, pool or machine
 	Subject  string                 `protobuf:"bytes,4,opt,name=subject,proto3" json:"subject,omitempty"`
 	Title    string                 `protobuf:"bytes,5,opt,name=title,proto3" json:"title,omitempty"`   // a description of the problem or notice in one sentence
 	Effect   string                 `protobuf:"bytes,6,opt,name=effect,proto3" json:"effect,omitempty"` // the effect on customers

@@ -75,7 +75,7 @@ func (x RelayQuery_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayQuery_Kind.Descriptor instead.
 func (RelayQuery_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13, 0}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type RelayQuery_End int32
@@ -139,7 +139,7 @@ func (x RelayQuery_End) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayQuery_End.Descriptor instead.
 func (RelayQuery_End) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13, 1}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16, 1}
 }
 
 type RelayProblem_Kind int32
@@ -233,7 +233,7 @@ func (x RelayProblem_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayProblem_Kind.Descriptor instead.
 func (RelayProblem_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{14, 0}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{17, 0}
 }
 
 type ListRelaysRequest struct {
@@ -446,6 +446,7 @@ func (x *CountLeasesResponse) GetServerDuid() []byte {
 
 type CountLinksRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // only the links with this first prefix, and with their renewals; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -478,6 +479,13 @@ func (x *CountLinksRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use CountLinksRequest.ProtoReflect.Descriptor instead.
 func (*CountLinksRequest) Descriptor() ([]byte, []int) {
 	return file_admin_v1_relays_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CountLinksRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
 }
 
 type CountLinksResponse struct {
@@ -730,16 +738,17 @@ type RelayReport struct {
 	Counts        *LeaseCounts           `protobuf:"bytes,4,opt,name=counts,proto3" json:"counts,omitempty"`                                     // absent until the node has finished counting the leases for the first time
 	NobodyAllowed bool                   `protobuf:"varint,5,opt,name=nobody_allowed,json=nobodyAllowed,proto3" json:"nobody_allowed,omitempty"` // whether the policy allows no queries at all: its lists of relays and of requestors are both empty
 	// Number of known relays: the relays in the policy, plus other allowed requestors that have sent a query.
-	Relays           uint32   `protobuf:"varint,6,opt,name=relays,proto3" json:"relays,omitempty"`
-	Strangers        uint32   `protobuf:"varint,7,opt,name=strangers,proto3" json:"strangers,omitempty"`
-	Subscriptions    uint32   `protobuf:"varint,8,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"`
-	NeverAsked       uint32   `protobuf:"varint,9,opt,name=never_asked,json=neverAsked,proto3" json:"never_asked,omitempty"`                        // number of relays that are in the policy, but have no query in any node's log
-	NeverAskedNames  []string `protobuf:"bytes,10,rep,name=never_asked_names,json=neverAskedNames,proto3" json:"never_asked_names,omitempty"`       // names of the first few relays counted in never_asked
-	Troubled         []*Relay `protobuf:"bytes,11,rep,name=troubled,proto3" json:"troubled,omitempty"`                                              // relays that have problems, at most 20 for each kind of problem; their field queries is empty
-	AskedByRelayData bool     `protobuf:"varint,12,opt,name=asked_by_relay_data,json=askedByRelayData,proto3" json:"asked_by_relay_data,omitempty"` // whether any relay queries IPv6 leases by relay-id or by remote-id
-	Answers          []*Relay `protobuf:"bytes,13,rep,name=answers,proto3" json:"answers,omitempty"`                                                // the 20 newest whole answers and subscriptions; each has only name, and one entry in queries
-	UnaskedLeases    uint64   `protobuf:"varint,14,opt,name=unasked_leases,json=unaskedLeases,proto3" json:"unasked_leases,omitempty"`              // relayed leases that belong to no relay of which a query is remembered, in the families that some relay asks for
-	Quiet            uint32   `protobuf:"varint,15,opt,name=quiet,proto3" json:"quiet,omitempty"`                                                   // relays that have asked, but not in the last minute, and that have no subscription
+	Relays           uint32         `protobuf:"varint,6,opt,name=relays,proto3" json:"relays,omitempty"`
+	Strangers        uint32         `protobuf:"varint,7,opt,name=strangers,proto3" json:"strangers,omitempty"`
+	Subscriptions    uint32         `protobuf:"varint,8,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"`
+	NeverAsked       uint32         `protobuf:"varint,9,opt,name=never_asked,json=neverAsked,proto3" json:"never_asked,omitempty"`                        // number of relays that are in the policy, but have no query in any node's log
+	NeverAskedNames  []string       `protobuf:"bytes,10,rep,name=never_asked_names,json=neverAskedNames,proto3" json:"never_asked_names,omitempty"`       // names of the first few relays counted in never_asked
+	Troubled         []*Relay       `protobuf:"bytes,11,rep,name=troubled,proto3" json:"troubled,omitempty"`                                              // relays that have problems, at most 20 for each kind of problem; their field queries is empty
+	AskedByRelayData bool           `protobuf:"varint,12,opt,name=asked_by_relay_data,json=askedByRelayData,proto3" json:"asked_by_relay_data,omitempty"` // whether any relay queries IPv6 leases by relay-id or by remote-id
+	Answers          []*Relay       `protobuf:"bytes,13,rep,name=answers,proto3" json:"answers,omitempty"`                                                // the 20 newest whole answers and subscriptions; each has only name, and one entry in queries
+	UnaskedLeases    uint64         `protobuf:"varint,14,opt,name=unasked_leases,json=unaskedLeases,proto3" json:"unasked_leases,omitempty"`              // relayed leases that belong to no relay of which a query is remembered, in the families that some relay asks for
+	Quiet            uint32         `protobuf:"varint,15,opt,name=quiet,proto3" json:"quiet,omitempty"`                                                   // relays that have asked, but not in the last minute, and that have no subscription
+	Renewals         *RenewalReport `protobuf:"bytes,16,opt,name=renewals,proto3" json:"renewals,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -879,6 +888,324 @@ func (x *RelayReport) GetQuiet() uint32 {
 	return 0
 }
 
+func (x *RelayReport) GetRenewals() *RenewalReport {
+	if x != nil {
+		return x.Renewals
+	}
+	return nil
+}
+
+// RenewalReport says whether clients renew their leases, by the called node's copy of them. Its times are cluster time.
+type RenewalReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Clients       uint64                 `protobuf:"varint,1,opt,name=clients,proto3" json:"clients,omitempty"` // clients whose leases must be renewed; one with leases of both families counts twice
+	Watched       uint64                 `protobuf:"varint,2,opt,name=watched,proto3" json:"watched,omitempty"` // those of them at places where clients are known to renew
+	Came          uint64                 `protobuf:"varint,3,opt,name=came,proto3" json:"came,omitempty"`       // transactions of watched clients since the node started
+	Missed        uint64                 `protobuf:"varint,4,opt,name=missed,proto3" json:"missed,omitempty"`   // their renewals that did not come in time
+	Stalls        []*RenewalStall        `protobuf:"bytes,5,rep,name=stalls,proto3" json:"stalls,omitempty"`    // the 20 with most late clients
+	CountedMs     int64                  `protobuf:"varint,6,opt,name=counted_ms,json=countedMs,proto3" json:"counted_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewalReport) Reset() {
+	*x = RenewalReport{}
+	mi := &file_admin_v1_relays_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewalReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewalReport) ProtoMessage() {}
+
+func (x *RenewalReport) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_relays_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewalReport.ProtoReflect.Descriptor instead.
+func (*RenewalReport) Descriptor() ([]byte, []int) {
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *RenewalReport) GetClients() uint64 {
+	if x != nil {
+		return x.Clients
+	}
+	return 0
+}
+
+func (x *RenewalReport) GetWatched() uint64 {
+	if x != nil {
+		return x.Watched
+	}
+	return 0
+}
+
+func (x *RenewalReport) GetCame() uint64 {
+	if x != nil {
+		return x.Came
+	}
+	return 0
+}
+
+func (x *RenewalReport) GetMissed() uint64 {
+	if x != nil {
+		return x.Missed
+	}
+	return 0
+}
+
+func (x *RenewalReport) GetStalls() []*RenewalStall {
+	if x != nil {
+		return x.Stalls
+	}
+	return nil
+}
+
+func (x *RenewalReport) GetCountedMs() int64 {
+	if x != nil {
+		return x.CountedMs
+	}
+	return 0
+}
+
+// RenewalStall is a link, a relay or a source whose clients have stopped renewing.
+type RenewalStall struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	About         string                 `protobuf:"bytes,1,opt,name=about,proto3" json:"about,omitempty"`                              // "link", "relay" or "source"
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`                          // the link's first prefix, or the name of the relay or the source
+	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`                                // the link's name in its DHCP server's configuration
+	SinceMs       int64                  `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`          // when renewals stopped
+	Clients       uint64                 `protobuf:"varint,5,opt,name=clients,proto3" json:"clients,omitempty"`                         // how many it usually has
+	Late          uint64                 `protobuf:"varint,6,opt,name=late,proto3" json:"late,omitempty"`                               // clients that are late, or whose lease has ended
+	Renewed       uint64                 `protobuf:"varint,7,opt,name=renewed,proto3" json:"renewed,omitempty"`                         // clients with a transaction since then
+	OfflineMs     int64                  `protobuf:"varint,8,opt,name=offline_ms,json=offlineMs,proto3" json:"offline_ms,omitempty"`    // when the lease of the first late client ends
+	IntervalMs    int64                  `protobuf:"varint,9,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"` // after which its clients usually renew
+	Sources       []string               `protobuf:"bytes,10,rep,name=sources,proto3" json:"sources,omitempty"`                         // of the late clients
+	Relays        []string               `protobuf:"bytes,11,rep,name=relays,proto3" json:"relays,omitempty"`                           // at most 20
+	Links         []string               `protobuf:"bytes,12,rep,name=links,proto3" json:"links,omitempty"`                             // at most 20
+	LinkCount     uint32                 `protobuf:"varint,13,opt,name=link_count,json=linkCount,proto3" json:"link_count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewalStall) Reset() {
+	*x = RenewalStall{}
+	mi := &file_admin_v1_relays_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewalStall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewalStall) ProtoMessage() {}
+
+func (x *RenewalStall) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_relays_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewalStall.ProtoReflect.Descriptor instead.
+func (*RenewalStall) Descriptor() ([]byte, []int) {
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *RenewalStall) GetAbout() string {
+	if x != nil {
+		return x.About
+	}
+	return ""
+}
+
+func (x *RenewalStall) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *RenewalStall) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RenewalStall) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *RenewalStall) GetClients() uint64 {
+	if x != nil {
+		return x.Clients
+	}
+	return 0
+}
+
+func (x *RenewalStall) GetLate() uint64 {
+	if x != nil {
+		return x.Late
+	}
+	return 0
+}
+
+func (x *RenewalStall) GetRenewed() uint64 {
+	if x != nil {
+		return x.Renewed
+	}
+	return 0
+}
+
+func (x *RenewalStall) GetOfflineMs() int64 {
+	if x != nil {
+		return x.OfflineMs
+	}
+	return 0
+}
+
+func (x *RenewalStall) GetIntervalMs() int64 {
+	if x != nil {
+		return x.IntervalMs
+	}
+	return 0
+}
+
+func (x *RenewalStall) GetSources() []string {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+func (x *RenewalStall) GetRelays() []string {
+	if x != nil {
+		return x.Relays
+	}
+	return nil
+}
+
+func (x *RenewalStall) GetLinks() []string {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *RenewalStall) GetLinkCount() uint32 {
+	if x != nil {
+		return x.LinkCount
+	}
+	return 0
+}
+
+// RenewalHistory counts the renewals of up to six hours, in bars of equal width. The oldest comes first.
+type RenewalHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FirstMs       int64                  `protobuf:"varint,1,opt,name=first_ms,json=firstMs,proto3" json:"first_ms,omitempty"` // when the first bar begins
+	WidthMs       int64                  `protobuf:"varint,2,opt,name=width_ms,json=widthMs,proto3" json:"width_ms,omitempty"`
+	Came          []uint64               `protobuf:"varint,3,rep,packed,name=came,proto3" json:"came,omitempty"`                        // renewals and new leases
+	Missed        []uint64               `protobuf:"varint,4,rep,packed,name=missed,proto3" json:"missed,omitempty"`                    // renewals that were due, and did not come in time
+	Watched       uint64                 `protobuf:"varint,5,opt,name=watched,proto3" json:"watched,omitempty"`                         // see RenewalReport
+	IntervalMs    int64                  `protobuf:"varint,6,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"` // after which they usually renew; the longest, if that differs between links
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewalHistory) Reset() {
+	*x = RenewalHistory{}
+	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewalHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewalHistory) ProtoMessage() {}
+
+func (x *RenewalHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewalHistory.ProtoReflect.Descriptor instead.
+func (*RenewalHistory) Descriptor() ([]byte, []int) {
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RenewalHistory) GetFirstMs() int64 {
+	if x != nil {
+		return x.FirstMs
+	}
+	return 0
+}
+
+func (x *RenewalHistory) GetWidthMs() int64 {
+	if x != nil {
+		return x.WidthMs
+	}
+	return 0
+}
+
+func (x *RenewalHistory) GetCame() []uint64 {
+	if x != nil {
+		return x.Came
+	}
+	return nil
+}
+
+func (x *RenewalHistory) GetMissed() []uint64 {
+	if x != nil {
+		return x.Missed
+	}
+	return nil
+}
+
+func (x *RenewalHistory) GetWatched() uint64 {
+	if x != nil {
+		return x.Watched
+	}
+	return 0
+}
+
+func (x *RenewalHistory) GetIntervalMs() int64 {
+	if x != nil {
+		return x.IntervalMs
+	}
+	return 0
+}
+
 // RelayWitness is a node that was asked for its query log.
 type RelayWitness struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -892,7 +1219,7 @@ type RelayWitness struct {
 
 func (x *RelayWitness) Reset() {
 	*x = RelayWitness{}
-	mi := &file_admin_v1_relays_proto_msgTypes[10]
+	mi := &file_admin_v1_relays_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +1231,7 @@ func (x *RelayWitness) String() string {
 func (*RelayWitness) ProtoMessage() {}
 
 func (x *RelayWitness) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[10]
+	mi := &file_admin_v1_relays_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +1244,7 @@ func (x *RelayWitness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayWitness.ProtoReflect.Descriptor instead.
 func (*RelayWitness) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{10}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RelayWitness) GetName() string {
@@ -970,13 +1297,14 @@ type Relay struct {
 	Answers          []*RelayAnswer  `protobuf:"bytes,16,rep,name=answers,proto3" json:"answers,omitempty"`                          // for each family in which it has asked
 	Quiet            bool            `protobuf:"varint,17,opt,name=quiet,proto3" json:"quiet,omitempty"`                             // see RelayReport.quiet
 	Unrenewed        uint64          `protobuf:"varint,18,opt,name=unrenewed,proto3" json:"unrenewed,omitempty"`                     // its leases that have less than a quarter of their lifetime left
+	Renewals         *RenewalHistory `protobuf:"bytes,19,opt,name=renewals,proto3" json:"renewals,omitempty"`                        // set only if the request names one relay
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Relay) Reset() {
 	*x = Relay{}
-	mi := &file_admin_v1_relays_proto_msgTypes[11]
+	mi := &file_admin_v1_relays_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1316,7 @@ func (x *Relay) String() string {
 func (*Relay) ProtoMessage() {}
 
 func (x *Relay) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[11]
+	mi := &file_admin_v1_relays_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1329,7 @@ func (x *Relay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relay.ProtoReflect.Descriptor instead.
 func (*Relay) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{11}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Relay) GetName() string {
@@ -1130,6 +1458,13 @@ func (x *Relay) GetUnrenewed() uint64 {
 	return 0
 }
 
+func (x *Relay) GetRenewals() *RenewalHistory {
+	if x != nil {
+		return x.Renewals
+	}
+	return nil
+}
+
 // RelayAnswer compares what a relay was last sent in one family with what the cluster has for it.
 type RelayAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1144,7 +1479,7 @@ type RelayAnswer struct {
 
 func (x *RelayAnswer) Reset() {
 	*x = RelayAnswer{}
-	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	mi := &file_admin_v1_relays_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1491,7 @@ func (x *RelayAnswer) String() string {
 func (*RelayAnswer) ProtoMessage() {}
 
 func (x *RelayAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	mi := &file_admin_v1_relays_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1504,7 @@ func (x *RelayAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayAnswer.ProtoReflect.Descriptor instead.
 func (*RelayAnswer) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RelayAnswer) GetQuery() *RelayQuery {
@@ -1238,7 +1573,7 @@ type RelayQuery struct {
 
 func (x *RelayQuery) Reset() {
 	*x = RelayQuery{}
-	mi := &file_admin_v1_relays_proto_msgTypes[13]
+	mi := &file_admin_v1_relays_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1250,7 +1585,7 @@ func (x *RelayQuery) String() string {
 func (*RelayQuery) ProtoMessage() {}
 
 func (x *RelayQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[13]
+	mi := &file_admin_v1_relays_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1263,7 +1598,7 @@ func (x *RelayQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayQuery.ProtoReflect.Descriptor instead.
 func (*RelayQuery) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RelayQuery) GetNode() string {
@@ -1423,7 +1758,7 @@ type RelayProblem struct {
 
 func (x *RelayProblem) Reset() {
 	*x = RelayProblem{}
-	mi := &file_admin_v1_relays_proto_msgTypes[14]
+	mi := &file_admin_v1_relays_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1435,7 +1770,7 @@ func (x *RelayProblem) String() string {
 func (*RelayProblem) ProtoMessage() {}
 
 func (x *RelayProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[14]
+	mi := &file_admin_v1_relays_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1448,7 +1783,7 @@ func (x *RelayProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayProblem.ProtoReflect.Descriptor instead.
 func (*RelayProblem) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{14}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RelayProblem) GetKind() RelayProblem_Kind {
@@ -1523,7 +1858,7 @@ type LeaseCounts struct {
 
 func (x *LeaseCounts) Reset() {
 	*x = LeaseCounts{}
-	mi := &file_admin_v1_relays_proto_msgTypes[15]
+	mi := &file_admin_v1_relays_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1535,7 +1870,7 @@ func (x *LeaseCounts) String() string {
 func (*LeaseCounts) ProtoMessage() {}
 
 func (x *LeaseCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[15]
+	mi := &file_admin_v1_relays_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1548,7 +1883,7 @@ func (x *LeaseCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseCounts.ProtoReflect.Descriptor instead.
 func (*LeaseCounts) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{15}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LeaseCounts) GetLeases() uint64 {
@@ -1646,7 +1981,7 @@ type RelayIDCount struct {
 
 func (x *RelayIDCount) Reset() {
 	*x = RelayIDCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[16]
+	mi := &file_admin_v1_relays_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1658,7 +1993,7 @@ func (x *RelayIDCount) String() string {
 func (*RelayIDCount) ProtoMessage() {}
 
 func (x *RelayIDCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[16]
+	mi := &file_admin_v1_relays_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1671,7 +2006,7 @@ func (x *RelayIDCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayIDCount.ProtoReflect.Descriptor instead.
 func (*RelayIDCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RelayIDCount) GetRelayId() []byte {
@@ -1702,17 +2037,18 @@ type LinkCount struct {
 	Leases           uint64                 `protobuf:"varint,3,opt,name=leases,proto3" json:"leases,omitempty"`
 	WithoutRelayData uint64                 `protobuf:"varint,4,opt,name=without_relay_data,json=withoutRelayData,proto3" json:"without_relay_data,omitempty"`
 	// Pool utilization, from 0 to 1. It is that of the fullest entry in pool_use.
-	PoolUsed      float64      `protobuf:"fixed64,5,opt,name=pool_used,json=poolUsed,proto3" json:"pool_used,omitempty"`
-	Pools         []string     `protobuf:"bytes,6,rep,name=pools,proto3" json:"pools,omitempty"`                    // pools of delegated prefixes, or ranges of IPv4 addresses; at most 20
-	Name          string       `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`                      // the link's name in its DHCP server's configuration; empty if it has none
-	PoolUse       []*PoolCount `protobuf:"bytes,8,rep,name=pool_use,json=poolUse,proto3" json:"pool_use,omitempty"` // one entry for each kind of pool that the link has, the fullest first
+	PoolUsed      float64         `protobuf:"fixed64,5,opt,name=pool_used,json=poolUsed,proto3" json:"pool_used,omitempty"`
+	Pools         []string        `protobuf:"bytes,6,rep,name=pools,proto3" json:"pools,omitempty"`                    // pools of delegated prefixes, or ranges of IPv4 addresses; at most 20
+	Name          string          `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`                      // the link's name in its DHCP server's configuration; empty if it has none
+	PoolUse       []*PoolCount    `protobuf:"bytes,8,rep,name=pool_use,json=poolUse,proto3" json:"pool_use,omitempty"` // one entry for each kind of pool that the link has, the fullest first
+	Renewals      *RenewalHistory `protobuf:"bytes,9,opt,name=renewals,proto3" json:"renewals,omitempty"`              // set only if the request names the link
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LinkCount) Reset() {
 	*x = LinkCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[17]
+	mi := &file_admin_v1_relays_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1724,7 +2060,7 @@ func (x *LinkCount) String() string {
 func (*LinkCount) ProtoMessage() {}
 
 func (x *LinkCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[17]
+	mi := &file_admin_v1_relays_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1737,7 +2073,7 @@ func (x *LinkCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkCount.ProtoReflect.Descriptor instead.
 func (*LinkCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{17}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LinkCount) GetPrefix() string {
@@ -1796,6 +2132,13 @@ func (x *LinkCount) GetPoolUse() []*PoolCount {
 	return nil
 }
 
+func (x *LinkCount) GetRenewals() *RenewalHistory {
+	if x != nil {
+		return x.Renewals
+	}
+	return nil
+}
+
 // PoolCount is the usage of all pools of one kind on a link. In LeaseCounts.pools it is that of one pool, and has only the first
 // three fields.
 type PoolCount struct {
@@ -1814,7 +2157,7 @@ type PoolCount struct {
 
 func (x *PoolCount) Reset() {
 	*x = PoolCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[18]
+	mi := &file_admin_v1_relays_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +2169,7 @@ func (x *PoolCount) String() string {
 func (*PoolCount) ProtoMessage() {}
 
 func (x *PoolCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[18]
+	mi := &file_admin_v1_relays_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +2182,7 @@ func (x *PoolCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolCount.ProtoReflect.Descriptor instead.
 func (*PoolCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{18}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PoolCount) GetPrefix() string {
@@ -1906,7 +2249,7 @@ type LeaseFall struct {
 
 func (x *LeaseFall) Reset() {
 	*x = LeaseFall{}
-	mi := &file_admin_v1_relays_proto_msgTypes[19]
+	mi := &file_admin_v1_relays_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +2261,7 @@ func (x *LeaseFall) String() string {
 func (*LeaseFall) ProtoMessage() {}
 
 func (x *LeaseFall) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[19]
+	mi := &file_admin_v1_relays_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2274,7 @@ func (x *LeaseFall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseFall.ProtoReflect.Descriptor instead.
 func (*LeaseFall) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{19}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LeaseFall) GetSource() string {
@@ -1986,8 +2329,9 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x13CountLeasesResponse\x127\n" +
 	"\x06counts\x18\x01 \x01(\v2\x1f.leasehold.admin.v1.LeaseCountsR\x06counts\x12\x1f\n" +
 	"\vserver_duid\x18\x02 \x01(\fR\n" +
-	"serverDuid\"\x13\n" +
-	"\x11CountLinksRequest\"I\n" +
+	"serverDuid\"+\n" +
+	"\x11CountLinksRequest\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\"I\n" +
 	"\x12CountLinksResponse\x123\n" +
 	"\x05links\x18\x01 \x03(\v2\x1d.leasehold.admin.v1.LinkCountR\x05links\"-\n" +
 	"\x15ListRequestorsRequest\x12\x14\n" +
@@ -2005,7 +2349,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x05whole\x18\x05 \x01(\bR\x05whole\x122\n" +
 	"\x15certificate_not_after\x18\x06 \x01(\x03R\x13certificateNotAfter\x124\n" +
 	"\x16certificate_not_before\x18\a \x01(\x03R\x14certificateNotBefore\x12\x19\n" +
-	"\bno_route\x18\b \x01(\bR\anoRoute\"\xd8\x04\n" +
+	"\bno_route\x18\b \x01(\bR\anoRoute\"\x97\x05\n" +
 	"\vRelayReport\x12\x15\n" +
 	"\x06now_ms\x18\x01 \x01(\x03R\x05nowMs\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x126\n" +
@@ -2023,12 +2367,47 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x13asked_by_relay_data\x18\f \x01(\bR\x10askedByRelayData\x123\n" +
 	"\aanswers\x18\r \x03(\v2\x19.leasehold.admin.v1.RelayR\aanswers\x12%\n" +
 	"\x0eunasked_leases\x18\x0e \x01(\x04R\runaskedLeases\x12\x14\n" +
-	"\x05quiet\x18\x0f \x01(\rR\x05quiet\"g\n" +
+	"\x05quiet\x18\x0f \x01(\rR\x05quiet\x12=\n" +
+	"\brenewals\x18\x10 \x01(\v2!.leasehold.admin.v1.RenewalReportR\brenewals\"\xc8\x01\n" +
+	"\rRenewalReport\x12\x18\n" +
+	"\aclients\x18\x01 \x01(\x04R\aclients\x12\x18\n" +
+	"\awatched\x18\x02 \x01(\x04R\awatched\x12\x12\n" +
+	"\x04came\x18\x03 \x01(\x04R\x04came\x12\x16\n" +
+	"\x06missed\x18\x04 \x01(\x04R\x06missed\x128\n" +
+	"\x06stalls\x18\x05 \x03(\v2 .leasehold.admin.v1.RenewalStallR\x06stalls\x12\x1d\n" +
+	"\n" +
+	"counted_ms\x18\x06 \x01(\x03R\tcountedMs\"\xdc\x02\n" +
+	"\fRenewalStall\x12\x14\n" +
+	"\x05about\x18\x01 \x01(\tR\x05about\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x19\n" +
+	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\x12\x18\n" +
+	"\aclients\x18\x05 \x01(\x04R\aclients\x12\x12\n" +
+	"\x04late\x18\x06 \x01(\x04R\x04late\x12\x18\n" +
+	"\arenewed\x18\a \x01(\x04R\arenewed\x12\x1d\n" +
+	"\n" +
+	"offline_ms\x18\b \x01(\x03R\tofflineMs\x12\x1f\n" +
+	"\vinterval_ms\x18\t \x01(\x03R\n" +
+	"intervalMs\x12\x18\n" +
+	"\asources\x18\n" +
+	" \x03(\tR\asources\x12\x16\n" +
+	"\x06relays\x18\v \x03(\tR\x06relays\x12\x14\n" +
+	"\x05links\x18\f \x03(\tR\x05links\x12\x1d\n" +
+	"\n" +
+	"link_count\x18\r \x01(\rR\tlinkCount\"\xad\x01\n" +
+	"\x0eRenewalHistory\x12\x19\n" +
+	"\bfirst_ms\x18\x01 \x01(\x03R\afirstMs\x12\x19\n" +
+	"\bwidth_ms\x18\x02 \x01(\x03R\awidthMs\x12\x12\n" +
+	"\x04came\x18\x03 \x03(\x04R\x04came\x12\x16\n" +
+	"\x06missed\x18\x04 \x03(\x04R\x06missed\x12\x18\n" +
+	"\awatched\x18\x05 \x01(\x04R\awatched\x12\x1f\n" +
+	"\vinterval_ms\x18\x06 \x01(\x03R\n" +
+	"intervalMs\"g\n" +
 	"\fRelayWitness\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\x12\n" +
-	"\x04runs\x18\x04 \x01(\bR\x04runs\"\xf8\x04\n" +
+	"\x04runs\x18\x04 \x01(\bR\x04runs\"\xb8\x05\n" +
 	"\x05Relay\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x19\n" +
@@ -2052,7 +2431,8 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x05entry\x18\x0f \x01(\tR\x05entry\x129\n" +
 	"\aanswers\x18\x10 \x03(\v2\x1f.leasehold.admin.v1.RelayAnswerR\aanswers\x12\x14\n" +
 	"\x05quiet\x18\x11 \x01(\bR\x05quiet\x12\x1c\n" +
-	"\tunrenewed\x18\x12 \x01(\x04R\tunrenewed\"\xb4\x01\n" +
+	"\tunrenewed\x18\x12 \x01(\x04R\tunrenewed\x12>\n" +
+	"\brenewals\x18\x13 \x01(\v2\".leasehold.admin.v1.RenewalHistoryR\brenewals\"\xb4\x01\n" +
 	"\vRelayAnswer\x124\n" +
 	"\x05query\x18\x01 \x01(\v2\x1e.leasehold.admin.v1.RelayQueryR\x05query\x12\x12\n" +
 	"\x04sent\x18\x02 \x01(\x04R\x04sent\x12\x18\n" +
@@ -2152,7 +2532,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\fRelayIDCount\x12\x19\n" +
 	"\brelay_id\x18\x01 \x01(\fR\arelayId\x12\x16\n" +
 	"\x06leases\x18\x02 \x01(\x04R\x06leases\x12\x14\n" +
-	"\x05relay\x18\x03 \x01(\tR\x05relay\"\x82\x02\n" +
+	"\x05relay\x18\x03 \x01(\tR\x05relay\"\xc2\x02\n" +
 	"\tLinkCount\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06labels\x18\x02 \x03(\tR\x06labels\x12\x16\n" +
@@ -2161,7 +2541,8 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\tpool_used\x18\x05 \x01(\x01R\bpoolUsed\x12\x14\n" +
 	"\x05pools\x18\x06 \x03(\tR\x05pools\x12\x12\n" +
 	"\x04name\x18\a \x01(\tR\x04name\x128\n" +
-	"\bpool_use\x18\b \x03(\v2\x1d.leasehold.admin.v1.PoolCountR\apoolUse\"\xa1\x01\n" +
+	"\bpool_use\x18\b \x03(\v2\x1d.leasehold.admin.v1.PoolCountR\apoolUse\x12>\n" +
+	"\brenewals\x18\t \x01(\v2\".leasehold.admin.v1.RenewalHistoryR\brenewals\"\xa1\x01\n" +
 	"\tPoolCount\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06leases\x18\x02 \x01(\x04R\x06leases\x12\x12\n" +
@@ -2197,7 +2578,7 @@ func file_admin_v1_relays_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_v1_relays_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_admin_v1_relays_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_admin_v1_relays_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_admin_v1_relays_proto_goTypes = []any{
 	(RelayQuery_Kind)(0),           // 0: leasehold.admin.v1.RelayQuery.Kind
 	(RelayQuery_End)(0),            // 1: leasehold.admin.v1.RelayQuery.End
@@ -2212,56 +2593,63 @@ var file_admin_v1_relays_proto_goTypes = []any{
 	(*ListRequestorsResponse)(nil), // 10: leasehold.admin.v1.ListRequestorsResponse
 	(*Requestor)(nil),              // 11: leasehold.admin.v1.Requestor
 	(*RelayReport)(nil),            // 12: leasehold.admin.v1.RelayReport
-	(*RelayWitness)(nil),           // 13: leasehold.admin.v1.RelayWitness
-	(*Relay)(nil),                  // 14: leasehold.admin.v1.Relay
-	(*RelayAnswer)(nil),            // 15: leasehold.admin.v1.RelayAnswer
-	(*RelayQuery)(nil),             // 16: leasehold.admin.v1.RelayQuery
-	(*RelayProblem)(nil),           // 17: leasehold.admin.v1.RelayProblem
-	(*LeaseCounts)(nil),            // 18: leasehold.admin.v1.LeaseCounts
-	(*RelayIDCount)(nil),           // 19: leasehold.admin.v1.RelayIDCount
-	(*LinkCount)(nil),              // 20: leasehold.admin.v1.LinkCount
-	(*PoolCount)(nil),              // 21: leasehold.admin.v1.PoolCount
-	(*LeaseFall)(nil),              // 22: leasehold.admin.v1.LeaseFall
+	(*RenewalReport)(nil),          // 13: leasehold.admin.v1.RenewalReport
+	(*RenewalStall)(nil),           // 14: leasehold.admin.v1.RenewalStall
+	(*RenewalHistory)(nil),         // 15: leasehold.admin.v1.RenewalHistory
+	(*RelayWitness)(nil),           // 16: leasehold.admin.v1.RelayWitness
+	(*Relay)(nil),                  // 17: leasehold.admin.v1.Relay
+	(*RelayAnswer)(nil),            // 18: leasehold.admin.v1.RelayAnswer
+	(*RelayQuery)(nil),             // 19: leasehold.admin.v1.RelayQuery
+	(*RelayProblem)(nil),           // 20: leasehold.admin.v1.RelayProblem
+	(*LeaseCounts)(nil),            // 21: leasehold.admin.v1.LeaseCounts
+	(*RelayIDCount)(nil),           // 22: leasehold.admin.v1.RelayIDCount
+	(*LinkCount)(nil),              // 23: leasehold.admin.v1.LinkCount
+	(*PoolCount)(nil),              // 24: leasehold.admin.v1.PoolCount
+	(*LeaseFall)(nil),              // 25: leasehold.admin.v1.LeaseFall
 }
 var file_admin_v1_relays_proto_depIdxs = []int32{
 	12, // 0: leasehold.admin.v1.ListRelaysResponse.report:type_name -> leasehold.admin.v1.RelayReport
-	14, // 1: leasehold.admin.v1.ListRelaysResponse.relays:type_name -> leasehold.admin.v1.Relay
-	18, // 2: leasehold.admin.v1.CountLeasesResponse.counts:type_name -> leasehold.admin.v1.LeaseCounts
-	20, // 3: leasehold.admin.v1.CountLinksResponse.links:type_name -> leasehold.admin.v1.LinkCount
+	17, // 1: leasehold.admin.v1.ListRelaysResponse.relays:type_name -> leasehold.admin.v1.Relay
+	21, // 2: leasehold.admin.v1.CountLeasesResponse.counts:type_name -> leasehold.admin.v1.LeaseCounts
+	23, // 3: leasehold.admin.v1.CountLinksResponse.links:type_name -> leasehold.admin.v1.LinkCount
 	11, // 4: leasehold.admin.v1.ListRequestorsResponse.requestors:type_name -> leasehold.admin.v1.Requestor
-	16, // 5: leasehold.admin.v1.Requestor.queries:type_name -> leasehold.admin.v1.RelayQuery
-	13, // 6: leasehold.admin.v1.RelayReport.nodes:type_name -> leasehold.admin.v1.RelayWitness
-	18, // 7: leasehold.admin.v1.RelayReport.counts:type_name -> leasehold.admin.v1.LeaseCounts
-	14, // 8: leasehold.admin.v1.RelayReport.troubled:type_name -> leasehold.admin.v1.Relay
-	14, // 9: leasehold.admin.v1.RelayReport.answers:type_name -> leasehold.admin.v1.Relay
-	20, // 10: leasehold.admin.v1.Relay.links:type_name -> leasehold.admin.v1.LinkCount
-	16, // 11: leasehold.admin.v1.Relay.queries:type_name -> leasehold.admin.v1.RelayQuery
-	17, // 12: leasehold.admin.v1.Relay.problems:type_name -> leasehold.admin.v1.RelayProblem
-	15, // 13: leasehold.admin.v1.Relay.answers:type_name -> leasehold.admin.v1.RelayAnswer
-	16, // 14: leasehold.admin.v1.RelayAnswer.query:type_name -> leasehold.admin.v1.RelayQuery
-	0,  // 15: leasehold.admin.v1.RelayQuery.kind:type_name -> leasehold.admin.v1.RelayQuery.Kind
-	1,  // 16: leasehold.admin.v1.RelayQuery.end:type_name -> leasehold.admin.v1.RelayQuery.End
-	2,  // 17: leasehold.admin.v1.RelayProblem.kind:type_name -> leasehold.admin.v1.RelayProblem.Kind
-	16, // 18: leasehold.admin.v1.RelayProblem.query:type_name -> leasehold.admin.v1.RelayQuery
-	19, // 19: leasehold.admin.v1.LeaseCounts.relay_ids:type_name -> leasehold.admin.v1.RelayIDCount
-	21, // 20: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
-	22, // 21: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
-	18, // 22: leasehold.admin.v1.LeaseCounts.ipv4:type_name -> leasehold.admin.v1.LeaseCounts
-	21, // 23: leasehold.admin.v1.LeaseCounts.link_pools:type_name -> leasehold.admin.v1.PoolCount
-	21, // 24: leasehold.admin.v1.LinkCount.pool_use:type_name -> leasehold.admin.v1.PoolCount
-	3,  // 25: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
-	5,  // 26: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
-	7,  // 27: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
-	9,  // 28: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
-	4,  // 29: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
-	6,  // 30: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
-	8,  // 31: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
-	10, // 32: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
-	29, // [29:33] is the sub-list for method output_type
-	25, // [25:29] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	19, // 5: leasehold.admin.v1.Requestor.queries:type_name -> leasehold.admin.v1.RelayQuery
+	16, // 6: leasehold.admin.v1.RelayReport.nodes:type_name -> leasehold.admin.v1.RelayWitness
+	21, // 7: leasehold.admin.v1.RelayReport.counts:type_name -> leasehold.admin.v1.LeaseCounts
+	17, // 8: leasehold.admin.v1.RelayReport.troubled:type_name -> leasehold.admin.v1.Relay
+	17, // 9: leasehold.admin.v1.RelayReport.answers:type_name -> leasehold.admin.v1.Relay
+	13, // 10: leasehold.admin.v1.RelayReport.renewals:type_name -> leasehold.admin.v1.RenewalReport
+	14, // 11: leasehold.admin.v1.RenewalReport.stalls:type_name -> leasehold.admin.v1.RenewalStall
+	23, // 12: leasehold.admin.v1.Relay.links:type_name -> leasehold.admin.v1.LinkCount
+	19, // 13: leasehold.admin.v1.Relay.queries:type_name -> leasehold.admin.v1.RelayQuery
+	20, // 14: leasehold.admin.v1.Relay.problems:type_name -> leasehold.admin.v1.RelayProblem
+	18, // 15: leasehold.admin.v1.Relay.answers:type_name -> leasehold.admin.v1.RelayAnswer
+	15, // 16: leasehold.admin.v1.Relay.renewals:type_name -> leasehold.admin.v1.RenewalHistory
+	19, // 17: leasehold.admin.v1.RelayAnswer.query:type_name -> leasehold.admin.v1.RelayQuery
+	0,  // 18: leasehold.admin.v1.RelayQuery.kind:type_name -> leasehold.admin.v1.RelayQuery.Kind
+	1,  // 19: leasehold.admin.v1.RelayQuery.end:type_name -> leasehold.admin.v1.RelayQuery.End
+	2,  // 20: leasehold.admin.v1.RelayProblem.kind:type_name -> leasehold.admin.v1.RelayProblem.Kind
+	19, // 21: leasehold.admin.v1.RelayProblem.query:type_name -> leasehold.admin.v1.RelayQuery
+	22, // 22: leasehold.admin.v1.LeaseCounts.relay_ids:type_name -> leasehold.admin.v1.RelayIDCount
+	24, // 23: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
+	25, // 24: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
+	21, // 25: leasehold.admin.v1.LeaseCounts.ipv4:type_name -> leasehold.admin.v1.LeaseCounts
+	24, // 26: leasehold.admin.v1.LeaseCounts.link_pools:type_name -> leasehold.admin.v1.PoolCount
+	24, // 27: leasehold.admin.v1.LinkCount.pool_use:type_name -> leasehold.admin.v1.PoolCount
+	15, // 28: leasehold.admin.v1.LinkCount.renewals:type_name -> leasehold.admin.v1.RenewalHistory
+	3,  // 29: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
+	5,  // 30: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
+	7,  // 31: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
+	9,  // 32: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
+	4,  // 33: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
+	6,  // 34: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
+	8,  // 35: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
+	10, // 36: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
+	33, // [33:37] is the sub-list for method output_type
+	29, // [29:33] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_relays_proto_init() }
@@ -2275,7 +2663,7 @@ func file_admin_v1_relays_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_relays_proto_rawDesc), len(file_admin_v1_relays_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   20,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,6 +19,7 @@ const (
 	LeasesOverdue     = "leases-overdue"
 	SourceLostLeases  = "source-lost-leases"
 	SourcesDisagree   = "sources-disagree"
+	RenewalsStopped   = "renewals-stopped"
 	LeasesFalling     = "leases-falling"
 	LeasesNoRelayData = "leases-no-relay-data"
 	RelayRefused      = "relay-refused"

@@ -21,6 +21,7 @@ const (
 	Node    = "node"
 	Source  = "source"
 	Relay   = "relay"
+	Link    = "link" // its subject is the link's first prefix
 	Pool    = "pool"
 	Machine = "machine" // the one on which doctor runs
 )
@@ -49,7 +50,7 @@ func (r *Rule) Alerts() bool { return r.Find != nil && r.Severity != Note }
 
 // Rules is the table of all rules, in the order in which findings of one severity are shown.
 func Rules() []Rule {
-	return slices.Concat(clusterRules(), relayRules(), sourceRules(), pairRules(), countRules(), nodeRules(), backupRules(), archiveRules(), machineRules(), routerRules())
+	return slices.Concat(clusterRules(), renewalRules(), relayRules(), sourceRules(), pairRules(), countRules(), nodeRules(), backupRules(), archiveRules(), machineRules(), routerRules())
 }
 
 // Find returns the findings that follow from the facts, the worst first.
@@ -98,10 +99,18 @@ func (r *Rule) fillDefaults(f *Finding) {
 	}
 }
 
-// Sort puts the worst findings first, and of equally bad ones those with most customers. Else it keeps their order.
+// Sort puts the worst findings first, and of equally bad ones those with most customers. Else it keeps their order. If renewals have stopped,
+// the findings that may only follow from that come last among their equals.
 func Sort(findings []*Finding) {
+	stopped := slices.ContainsFunc(findings, func(f *Finding) bool { return f.GetId() == RenewalsStopped })
+	rank := func(f *Finding) int {
+		if stopped && followsFromStall(f) {
+			return 2*Rank(f.GetSeverity()) - 1
+		}
+		return 2 * Rank(f.GetSeverity())
+	}
 	slices.SortStableFunc(findings, func(a, b *Finding) int {
-		return cmp.Or(Rank(b.GetSeverity())-Rank(a.GetSeverity()), cmp.Compare(b.GetCustomers(), a.GetCustomers()))
+		return cmp.Or(rank(b)-rank(a), cmp.Compare(b.GetCustomers(), a.GetCustomers()))
 	})
 }
 

@@ -50,7 +50,9 @@ func Steps(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) [
 	} {
 		s := &steps[i]
 		if s.ID, s.Title = name[0], name[1]; s.State == Failed {
-			s.Title, broken = name[2], true
+			if s.Title, broken = name[2], true; s.Finding == RenewalsStopped {
+				s.Title = "Its customers do not renew"
+			}
 		} else if broken = broken || s.Cure != ""; broken { // an unknown step with a cure has a reason for doubt
 			s.State = Unknown
 		}
@@ -105,6 +107,9 @@ func ConcernsRelays(f *Finding) bool {
 const manyUnrenewed = 10
 
 func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
+	if step, ok := stepFailedByStall(report, r, findings); ok {
+		return step
+	}
 	if step, ok := stepFailedByFinding(r, findings, SourceUnfed, SourceUnreadable, SourceInDoubt, SourceSilent, SourceLagging, LeasesFalling, LeasesOverdue,
 		SourceUnstored, SourceLostLeases, SourcesDisagree); ok {
 		return step

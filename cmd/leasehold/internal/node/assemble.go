@@ -214,7 +214,8 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.bulk = bulk.New(answering, engine, requestors, n.log.With("part", "bulk"), overTCP)
 	n.assembleUDP(engine, requestors, overUDP)
 	n.assembleIPv4(engine, requestors, overTCP, overUDP)
-	n.relays = relays.NewService(relays.Config{Node: n.node, Dialer: n.pool, Queries: n.queries, Policy: n.nodePolicy.inForce})
+	n.relays = relays.NewService(relays.Config{Node: n.node, Dialer: n.pool, Queries: n.queries, Policy: n.nodePolicy.inForce,
+		DataDir: n.cfg.DataDir, Log: n.log.With("part", "renewals")})
 	adminv1.RegisterRelaysServer(n.rpc, n.relays)
 	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
 	n.answered = policy.NewAnswered(n.cfg.DataDir, n.queries, n.log.With("part", "policy"))

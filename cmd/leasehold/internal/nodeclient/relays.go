@@ -37,9 +37,9 @@ func ListRelays(ctx context.Context, call *cli.AdminCall, r *adminv1.ListRelaysR
 }
 
 // CountLinks returns the counts of each link, from the first node that answers.
-func CountLinks(ctx context.Context, call *cli.AdminCall) (links []*adminv1.LinkCount, err error) {
+func CountLinks(ctx context.Context, call *cli.AdminCall, prefix string) (links []*adminv1.LinkCount, err error) {
 	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		r, err := adminv1.NewRelaysClient(conn).CountLinks(ctx, &adminv1.CountLinksRequest{})
+		r, err := adminv1.NewRelaysClient(conn).CountLinks(ctx, &adminv1.CountLinksRequest{Prefix: prefix})
 		links = r.GetLinks()
 		return err
 	})

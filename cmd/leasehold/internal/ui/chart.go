@@ -21,6 +21,7 @@ type chart struct {
 
 	Top, Line, Area, Bars, BadBars string   `json:"-"` // the label of the upper edge (Top), and SVG paths (the others)
 	Times                          []string `json:"-"`
+	Wide                           bool     `json:"-"` // it takes the whole width of the page
 }
 
 type point struct {

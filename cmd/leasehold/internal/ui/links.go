@@ -2,9 +2,13 @@ package ui
 
 import (
 	"cmp"
+	"context"
+	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/nodeclient"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -51,7 +55,7 @@ func linksTable(links []*adminv1.LinkCount) *table {
 		if l.GetWithoutRelayData() > 0 {
 			delete(t.labels, "Without relay data")
 		}
-		t.add(ident(l.GetPrefix()).withLink("search?q="+url.QueryEscape(l.GetPrefix())), text(cmp.Or(l.GetName(), strings.Join(l.GetLabels(), ", "))), count(l.GetLeases()),
+		t.add(ident(l.GetPrefix()).withLink(linkHref(l.GetPrefix())), text(cmp.Or(l.GetName(), strings.Join(l.GetLabels(), ", "))), count(l.GetLeases()),
 			count(l.GetWithoutRelayData()), pools, used, stacked(use...))
 	}
 	return t
@@ -59,16 +63,59 @@ func linksTable(links []*adminv1.LinkCount) *table {
 
 // linksPage lists the links, those with the fullest pools first.
 func (s *Server) linksPage(r *request) *page {
-	links, err := s.cluster.links.get(r.ctx, s.cluster, nodeclient.CountLinks)
+	links, err := s.cluster.links.get(r.ctx, s.cluster, func(ctx context.Context, call *cli.AdminCall) ([]*adminv1.LinkCount, error) {
+		return nodeclient.CountLinks(ctx, call, "")
+	})
 	if err != nil {
 		return noAnswerPage(err)
 	}
 	p, t := &page{}, linksTable(links)
 	t.Empty = "Links appear when an agent has sent its server's subnets or leases."
-	p.Verdict = newVerdict(p.addFindings(r, problemsAbout(diagnose.Pool)), formatCount(len(links), "link", "links"), "Those with the fullest pools come first. Counts may be a minute old.")
+	p.Verdict = newVerdict(p.addFindings(r, problemsAbout(diagnose.Pool, diagnose.Link)), formatCount(len(links), "link", "links"), "Those with the fullest pools come first. Counts may be a minute old.")
 	if len(links) == 0 || p.Verdict.State == good && r.view.overview.GetStatus().GetLeader() == "" {
 		p.Verdict.State = unknown
 	}
 	p.addList(r, t)
 	return p
 }
+
+func linkHref(prefix string) string { return "link?prefix=" + url.QueryEscape(prefix) }
+
+// linkPage shows one link, and whether its clients renew.
+func (s *Server) linkPage(r *request) *page {
+	prefix := r.query.Get("prefix")
+	call, err := s.cluster.newCall()
+	var links []*adminv1.LinkCount
+	if err == nil && prefix != "" {
+		links, err = nodeclient.CountLinks(r.ctx, call, prefix)
+	}
+	if err != nil {
+		return noAnswerPage(err)
+	}
+	links = slices.DeleteFunc(links, func(l *adminv1.LinkCount) bool { return l.GetPrefix() != prefix }) // an older node sends all
+	if len(links) == 0 {
+		return &page{Verdict: newVerdict(unknown, "No link is called "+prefix, "A link is called by its first prefix."),
+			Actions: []cell{link("All links", "links")}, status: http.StatusNotFound}
+	}
+	p := &page{Charts: renewalCharts(links[0].GetRenewals()), Tables: []*table{linksTable(links)},
+		Actions: []cell{link("Show its leases", "search?q="+url.QueryEscape(prefix)), link("All links", "links")}}
+	stalls := r.view.overview.GetRelays().GetRenewals().GetStalls()
+	is := p.addFindings(r, func(f *diagnose.Finding) bool {
+		return problemsAbout()(f) && (f.GetSubject() == prefix || f.GetId() == diagnose.RenewalsStopped &&
+			slices.ContainsFunc(stalls, func(s *adminv1.RenewalStall) bool {
+				return s.GetSubject() == f.GetSubject() && slices.Contains(s.GetLinks(), prefix)
+			}))
+	})
+	lead := "Its pools and its renewals are checked. Counts may be a minute old."
+	if links[0].GetRenewals().GetWatched() == 0 {
+		lead = "Its pools are checked, but not its renewals. Counts may be a minute old."
+	}
+	if is == good && (links[0].GetRenewals().GetWatched() == 0 || slices.ContainsFunc(stalls, listsOnlySome)) {
+		is = unknown
+	}
+	p.Verdict = newVerdict(is, strings.TrimSpace(links[0].GetName()+" "+prefix), lead)
+	return p
+}
+
+// listsOnlySome reports whether a stall has more links than it names.
+func listsOnlySome(s *adminv1.RenewalStall) bool { return int(s.GetLinkCount()) > len(s.GetLinks()) }

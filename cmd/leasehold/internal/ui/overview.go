@@ -59,7 +59,8 @@ func verdictOf(o *adminv1.Overview, t relayCounts) verdict {
 	case slices.ContainsFunc(o.GetFindings(), diagnose.MayConcernCustomers):
 		return newVerdict(unknown, "No trouble is proven", joinSentences(t.servedSentence(), "The notes below may concern customers."))
 	}
-	return newVerdict(good, "All is well", t.servedSentence()+" No check has found trouble.")
+	return newVerdict(good, "All is well", t.servedSentence()+" Checked: the nodes, the agents, the answers to relays, and "+
+		diagnose.WatchedRenewals(report.GetRenewals())+". Not checked: whether routers deliver packets.")
 }
 
 // cardRows is how many rows a card of the overview has at most.
@@ -85,7 +86,7 @@ func stateCell(s, how string) cell {
 func summarizeFinding(f *diagnose.Finding) string {
 	words := map[string]string{
 		diagnose.SourceUnfed: "no agent", diagnose.RelayEmpty: "gets no leases", diagnose.RelayLimit: "refused at a limit",
-		diagnose.RelayGone: "not subscribed",
+		diagnose.RelayGone: "not subscribed", diagnose.RenewalsStopped: "customers do not renew",
 	}
 	return cmp.Or(words[f.GetId()], strings.ReplaceAll(strings.TrimPrefix(f.GetId(), f.GetAbout()+"-"), "-", " "))
 }

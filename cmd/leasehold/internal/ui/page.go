@@ -154,6 +154,8 @@ func subjectCell(about, name string) cell {
 		return link(name, "sources?filter="+url.QueryEscape(name))
 	case diagnose.Node:
 		return link(name, "nodes")
+	case diagnose.Link:
+		return link(name, linkHref(name))
 	case diagnose.Pool:
 		return link(name, "links?filter="+url.QueryEscape(name))
 	}

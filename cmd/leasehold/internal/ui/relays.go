@@ -55,7 +55,8 @@ func firstFailed(steps []diagnose.Step) int {
 func describeFailure(s diagnose.Step) string {
 	byFinding := map[string]string{
 		diagnose.RelayEmpty: "gets no leases", diagnose.RelayGone: "is no longer subscribed", diagnose.RelayLimit: "is refused at a limit",
-		"pool-full": "has a link whose pools are full", diagnose.NoQuorum: "gets no answer", diagnose.RelayUnanswered: "gets no answer for some IPv4 addresses",
+		diagnose.RenewalsStopped: "has customers who do not renew",
+		"pool-full":              "has a link whose pools are full", diagnose.NoQuorum: "gets no answer", diagnose.RelayUnanswered: "gets no answer for some IPv4 addresses",
 	}
 	byStep := map[string]string{
 		diagnose.StepLeases: "may miss leases", diagnose.StepRelayData: "lacks relay data", diagnose.StepReaches: "may have a new address",
@@ -233,6 +234,7 @@ func buildRelayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *
 	known.add(dim("In the policy"), text(map[bool]string{true: "by this name", false: map[bool]string{true: "no", false: "by a stanza"}[x.GetStranger()]}[x.GetConfigured()]))
 	known.add(dim("Leases found by"), text(cmp.Or(x.GetMatchedBy(), "nothing")))
 	known.add(dim("Sources"), text(cmp.Or(strings.Join(x.GetSources(), ", "), "none")))
+	p.Charts = renewalCharts(x.GetRenewals())
 	p.Tables, p.Split = []*table{queriesTable(report, x)}, []*table{links, known}
 	return p
 }

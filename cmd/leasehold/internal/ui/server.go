@@ -154,7 +154,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *Server) build(r *request) *page {
 	build, known := map[string]func(*request) *page{
 		"": s.overviewPage, "findings": s.findingsPage, "events": s.eventsPage, "relays": s.relaysPage, "relay": s.relayPage,
-		"links": s.linksPage, "sources": s.sourcesPage, "nodes": s.nodesPage, "search": s.searchPage, "client": s.searchPage, "rule": s.rulePage,
+		"links": s.linksPage, "link": s.linkPage, "sources": s.sourcesPage, "nodes": s.nodesPage, "search": s.searchPage, "client": s.searchPage, "rule": s.rulePage,
 	}[r.path]
 	var p *page
 	switch {

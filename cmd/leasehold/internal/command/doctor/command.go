@@ -112,6 +112,9 @@ func (e *examination) addClusterFindings() {
 		return
 	}
 	e.checked = append(e.checked, binding.FormatCount(len(o.GetSources().GetSources()), "source", "sources"), "the relays")
+	if r := o.GetRelays().GetRenewals(); r.GetClients() > 0 {
+		e.checked = append(e.checked, diagnose.WatchedRenewals(r))
+	}
 	if why := o.GetSources().GetAgentsMissing(); why != "" {
 		e.addNotChecked(diagnose.Cluster, "the agents", why)
 	}

@@ -110,11 +110,15 @@ func (*Monitor) Describe(out chan<- *prometheus.Desc) {
 	for _, desc := range poolDescs() {
 		out <- desc
 	}
+	for _, desc := range renewalDescs() {
+		out <- desc
+	}
 }
 
 // Collect implements prometheus.Collector.
 func (m *Monitor) Collect(out chan<- prometheus.Metric) {
 	collectPools(out, m.newest.Load().overview.GetRelays().GetCounts().GetLinkPools())
+	collectRenewals(out, m.newest.Load().overview.GetRelays().GetRenewals())
 	status, survives, unready := m.newest.Load().overview.GetStatus(), 0.0, 0.0
 	if diagnose.CheckRedundancy(status) == nil {
 		survives = 1

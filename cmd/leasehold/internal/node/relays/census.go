@@ -1,6 +1,7 @@
 package relays
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -9,6 +10,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/renewals"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/link"
 	"github.com/leasehold/leasehold/fsm/store"
@@ -26,6 +30,8 @@ type relayPath struct {
 	oldest binding.Time // the oldest last-transaction time among these leases
 
 	unrenewed uint64 // leases with less than a quarter of their lifetime left
+
+	group *renewals.Group // may be nil
 }
 
 // pathAddress connects an address of a relay to a path through that relay. The address is the source address of the relay's messages, or a link-address.
@@ -67,27 +73,33 @@ type census struct {
 	ipv4    *census                              // the IPv4 census of the same view
 	shared  map[sharedNetwork]*adminv1.PoolCount // the pool use of IPv4 shared networks
 	fullest []*adminv1.PoolCount                 // the use of the fullest pools, at most maxFullest entries
+	staleAt binding.Time                         // the cluster time at which a renewal becomes late, even if no lease changes
 }
 
 // walker builds a census. It allocates only when it sees a link, source, pool or path for the first time.
 type walker struct {
 	*census
-	view                    *store.View
+	*renewalCount
 	known                   map[string]int // for each path key that countOnPath builds, the index in paths
-	key                     []byte
+	key, lastKey            []byte
+	lastPath                int // the path of lastKey: most leases have the path of the lease before them
+	on                      *linkCount
+	onLink                  binding.LinkID
 	sources                 []uint64 // lease counts, indexed by source number
 	sourcesWithoutRelayData []uint64 // counts of leases without relay data, indexed by source number
 }
 
-// takeCensus counts the leases in a view. It returns nil if ctx ends first.
-func takeCensus(ctx context.Context, view *store.View) *census {
-	c := countFamily(ctx, view, binding.IPv6)
+// takeCensus counts the leases in a view, and shows them to a tracker of renewals. It returns nil if ctx ends first.
+func takeCensus(ctx context.Context, view *store.View, tracker *renewals.Tracker) *census {
+	r := newRenewalCount(view, tracker)
+	c := countFamily(ctx, r, binding.IPv6)
 	if c == nil {
 		return nil
 	}
-	if c.ipv4 = countFamily(ctx, view, binding.IPv4); c.ipv4 == nil {
+	if c.ipv4 = countFamily(ctx, r, binding.IPv4); c.ipv4 == nil {
 		return nil
 	}
+	c.staleAt = tracker.FinishCount(view.Clock(), r.clients, r)
 	c.countSharedNetworks()
 	c.findFullest()
 	c.took = time.Since(c.at)
@@ -108,23 +120,20 @@ func (c *census) ofLink(id binding.LinkID) *census {
 	return c.ofFamily(len(prefixes) > 0 && prefixes[0].Addr().Is4())
 }
 
-func countFamily(ctx context.Context, view *store.View, family binding.Family) *census {
+func countFamily(ctx context.Context, r *renewalCount, family binding.Family) *census {
+	view := r.view
 	c := &census{
 		change: view.Change(), linksChanged: view.LinksChanged(), at: time.Now(), table: view.Links(),
 		sources: map[string]uint64{}, withoutRelayData: map[string]uint64{}, links: map[binding.LinkID]*linkCount{},
 		pools: map[netip.Prefix]*poolCount{}, byRelayID: map[string][]int{},
 	}
-	w := walker{census: c, view: view, known: map[string]int{}}
+	w := walker{census: c, renewalCount: r, known: map[string]int{}}
 	var client binding.Client
 	for n, cursor := 0, view.Walk(binding.Query{Family: family}); cursor.Next(&client); n++ {
 		if n%4096 == 0 && ctx.Err() != nil {
 			return nil
 		}
-		for i := range client.Entries {
-			if e := &client.Entries[i]; e.State == binding.Active {
-				w.count(client.Link, e)
-			}
-		}
+		w.countClient(&client)
 	}
 	for number, n := range w.sources {
 		if name := view.SourceName(uint16(number)); n > 0 {
@@ -139,12 +148,33 @@ func countFamily(ctx context.Context, view *store.View, family binding.Family) *
 	return c
 }
 
-func (w *walker) count(id binding.LinkID, e *binding.Entry) {
-	on := w.links[id]
-	if on == nil {
-		on = &linkCount{}
-		w.links[id] = on
+func (w *walker) countClient(c *binding.Client) {
+	var newest *binding.Entry
+	var group *renewals.Group
+	for i := range c.Entries {
+		e := &c.Entries[i]
+		if e.State != binding.Active {
+			continue
+		}
+		if g := w.count(c.Link, e); e.Valid != binding.Infinity && (newest == nil || e.LastTransaction > newest.LastTransaction) {
+			newest, group = e, g
+		}
 	}
+	if newest != nil {
+		w.clients++
+		group.Count(renewals.Lease{ID: xxhash.Sum64(c.DUID), Last: newest.LastTransaction, Valid: newest.Valid})
+	}
+}
+
+// count counts a lease, and returns its group for renewals, or nil.
+func (w *walker) count(id binding.LinkID, e *binding.Entry) *renewals.Group {
+	if w.on == nil || w.onLink != id { // the walk goes link by link
+		if w.on, w.onLink = w.links[id], id; w.on == nil {
+			w.on = &linkCount{}
+			w.links[id] = w.on
+		}
+	}
+	on := w.on
 	for len(w.sources) <= int(e.Source) {
 		w.sources, w.sourcesWithoutRelayData = append(w.sources, 0), append(w.sourcesWithoutRelayData, 0)
 	}
@@ -166,9 +196,9 @@ func (w *walker) count(id binding.LinkID, e *binding.Entry) {
 	if len(e.Chain)+len(info) == 0 {
 		on.withoutRelayData++
 		w.sourcesWithoutRelayData[e.Source]++
-		return
+		return w.groupWithoutRelay(id, e.Source)
 	}
-	w.countOnPath(id, e, binding.SubOption(info, binding.SubOptionRelayID))
+	return w.countOnPath(id, e, binding.SubOption(info, binding.SubOptionRelayID))
 }
 
 func (w *walker) countInPool(id binding.LinkID, prefix netip.Prefix) {
@@ -187,8 +217,8 @@ func (w *walker) countInPool(id binding.LinkID, prefix netip.Prefix) {
 }
 
 // countOnPath counts a lease that has relay data on its path, and adds the path if it is new. An IPv4 lease has no relay chain; relayID4 is
-// the relay-id from its option 82, if it has one.
-func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byte) {
+// the relay-id from its option 82, if it has one. It returns the path's group.
+func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byte) *renewals.Group {
 	sender := e.Chain.Sender().As16()
 	w.key = append(binary.BigEndian.AppendUint64(w.key[:0], uint64(id)<<16|uint64(e.Source)), sender[:]...)
 	for level := range e.Chain.Levels {
@@ -202,20 +232,26 @@ func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byt
 	if w.key = append(w.key, relayID4...); len(w.key) == bare {
 		w.withoutRelayID++
 	}
-	i, ok := w.known[string(w.key)]
+	i, ok := w.lastPath, bytes.Equal(w.key, w.lastKey)
+	if !ok {
+		i, ok = w.known[string(w.key)]
+	}
 	if !ok {
 		if len(w.paths) == maxPaths {
-			return
+			return nil
 		}
 		if i = w.addPath(id, e); len(relayID4) > 0 {
 			w.byRelayID[string(relayID4)] = append(w.byRelayID[string(relayID4)], i)
 		}
+		w.paths[i].group = w.groupBehindRelay(id, e, relayID4)
 	}
+	w.key, w.lastKey, w.lastPath = w.lastKey, w.key, i
 	p := &w.paths[i]
 	p.leases, p.oldest = p.leases+1, min(cmp.Or(p.oldest, e.LastTransaction), e.LastTransaction)
 	if binding.Remaining(e.Valid, e.LastTransaction, w.view.Clock()) < e.Valid/4 {
 		p.unrenewed++
 	}
+	return p.group
 }
 
 func (w *walker) addPath(id binding.LinkID, e *binding.Entry) int {

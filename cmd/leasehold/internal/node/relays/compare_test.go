@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/renewals"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
@@ -95,7 +96,7 @@ func TestGreenNeedsEvidence(t *testing.T) {
 				r.CertificateNotAfter = now.Add(tc.ends).Unix()
 			}
 		}
-		j := joinRelays(newRoster(p, requestors), m, takeCensus(t.Context(), view), now)
+		j := joinRelays(newRoster(p, requestors), m, takeCensus(t.Context(), view, new(renewals.Tracker)), now)
 		j.findUnsent(view, &unsentCache{})
 		steps := diagnose.Steps(j.report(), j.list(me)[0], nil)
 		got := steps[4].State

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/renewals"
 	"github.com/leasehold/leasehold/fsm/store"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -26,11 +27,13 @@ const (
 	maxListed  = 20  // the maximum number of entries in each list of a summary
 )
 
-// counter keeps the newest census. It counts the leases again only when a caller asks for a census and the leases have changed.
+// counter keeps the newest census. It counts the leases again only when a caller asks for a census and the leases have changed,
+// or a renewal has become late.
 type counter struct {
 	view             func() *store.View
 	wanted           chan struct{} // holds a token when run should take a new census
-	peaks, peaksIPv4 peakHistory   // only the goroutine of run uses these
+	renewals         renewals.Tracker
+	peaks, peaksIPv4 peakHistory // only the goroutine of run uses these
 
 	mu     sync.Mutex
 	newest *census
@@ -41,8 +44,9 @@ func newCounter(view func() *store.View) *counter {
 	return &counter{view: view, wanted: make(chan struct{}, 1), next: make(chan struct{})}
 }
 
-// run takes a new census each time that get asks for one, until ctx ends. It takes only one census at a time.
-func (c *counter) run(ctx context.Context) {
+// run takes a new census each time that get asks for one, until ctx ends. It takes only one census at a time. Until ready is closed,
+// the node may be replaying old entries, which say nothing about renewals.
+func (c *counter) run(ctx context.Context, ready <-chan struct{}) {
 	var last *census
 	for {
 		select {
@@ -50,8 +54,16 @@ func (c *counter) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		view := c.view()
-		counted := takeCensus(ctx, view)
+		view, tracker := c.view(), new(renewals.Tracker)
+		select {
+		case <-ready:
+			tracker = &c.renewals
+		default:
+		}
+		counted := takeCensus(ctx, view, tracker)
+		if counted != nil && tracker != &c.renewals {
+			counted.staleAt = 0
+		}
 		view.Release()
 		if counted == nil {
 			return
@@ -72,7 +84,7 @@ func (c *counter) get(ctx context.Context, fresh bool, timeout time.Duration) *c
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	asked, view := time.Now(), c.view()
-	change, linksChanged := view.Change(), view.LinksChanged()
+	change, linksChanged, clock := view.Change(), view.LinksChanged(), view.Clock()
 	view.Release()
 	for {
 		c.mu.Lock()
@@ -82,7 +94,7 @@ func (c *counter) get(ctx context.Context, fresh bool, timeout time.Duration) *c
 		case ctx.Err() != nil:
 			return have
 		case have == nil:
-		case have.change == change && have.linksChanged == linksChanged, !have.at.Before(asked):
+		case have.change == change && have.linksChanged == linksChanged && clock < have.staleAt, !have.at.Before(asked):
 			return have
 		case !fresh && asked.Sub(have.at) < min(censusReuseFactor*have.took, maxCensusAge):
 			return have

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/relays"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/renewals"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
@@ -39,7 +40,7 @@ func onlyIPv4(t *testing.T) *census {
 	s.Apply(store.Batch{Index: 1, Clock: 1000, Source: "kea4", Changes: changes})
 	view := s.View()
 	defer view.Release()
-	return takeCensus(t.Context(), view)
+	return takeCensus(t.Context(), view, new(renewals.Tracker))
 }
 
 func TestRelaysThatAskForIPv4(t *testing.T) {

@@ -43,6 +43,7 @@ type joinedRelays struct {
 	owners  map[string]string        // relay names by relay-id
 	groups  map[*config.Relay]bool   // true for a group entry of the policy if a relay in its addresses has asked, even one with its own entry
 	askers  map[selector][]*relay    // for each selector, the relays that used it in their newest round of queries
+	byLink  map[netip.Prefix]string  // see relaysByLink
 }
 
 func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRelays {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/renewals"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -88,7 +89,7 @@ func BenchmarkCensus(b *testing.B) {
 	})
 	b.Run("census", func(b *testing.B) {
 		for b.Loop() {
-			if c := takeCensus(b.Context(), view); c.leases != 1e6 || len(c.byRelayID) != 100 {
+			if c := takeCensus(b.Context(), view, new(renewals.Tracker)); c.leases != 1e6 || len(c.byRelayID) != 100 {
 				b.Fatalf("%d leases, %d relay-ids", c.leases, len(c.byRelayID))
 			}
 		}

@@ -3,11 +3,13 @@ package relays
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/renewals"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -28,14 +30,27 @@ func (c *census) linkCount(id binding.LinkID) *adminv1.LinkCount {
 }
 
 // CountLinks returns the counts of each link, by this node's copy of the leases.
-func (s *Service) CountLinks(ctx context.Context, _ *adminv1.CountLinksRequest) (*adminv1.CountLinksResponse, error) {
+func (s *Service) CountLinks(ctx context.Context, r *adminv1.CountLinksRequest) (*adminv1.CountLinksResponse, error) {
 	c, out := s.counter.get(ctx, false, listTimeout), &adminv1.CountLinksResponse{}
 	if c == nil {
 		return nil, status.Error(codes.Unavailable, "the node is still counting the leases")
 	}
+	wanted, _ := netip.ParsePrefix(r.GetPrefix()) // no link has what is no prefix
 	for id := range c.table.All() {
+		if r.GetPrefix() != "" && cmp.Or(c.table.Prefixes(id)...) != wanted {
+			continue
+		}
 		if l := c.linkCount(id); l != nil {
 			out.Links = append(out.Links, l)
+		}
+	}
+	if r.GetPrefix() != "" {
+		history := s.counter.renewals.History(func(p renewals.Place) bool { return p.Link == wanted })
+		if len(out.Links) == 0 && history.GetWatched() > 0 { // no source defines it, and its leases have ended
+			out.Links = append(out.Links, &adminv1.LinkCount{Prefix: wanted.String()})
+		}
+		for _, l := range out.Links {
+			l.Renewals = history
 		}
 	}
 	slices.SortFunc(out.Links, func(a, b *adminv1.LinkCount) int {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/renewals"
 	"github.com/leasehold/leasehold/feed/dnsmasq"
 	"github.com/leasehold/leasehold/feed/iscdhcp"
 	"github.com/leasehold/leasehold/feed/kea"
@@ -94,5 +95,5 @@ func censusWith(t *testing.T, links []binding.Link, leases string) *census {
 	s.Apply(store.Batch{Index: 1, Clock: 1000, Source: "server", Changes: changes})
 	view := s.View()
 	defer view.Release()
-	return takeCensus(t.Context(), view)
+	return takeCensus(t.Context(), view, new(renewals.Tracker))
 }

@@ -2,8 +2,10 @@ package relays
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -30,6 +32,8 @@ type Config struct {
 	Node    *cluster.Node
 	Dialer  forward.Dialer
 	Queries *querylog.Log
+	DataDir string
+	Log     *slog.Logger
 	// Policy returns the node's policy, and the requestors that were made from it. The pointer is a new one after each change.
 	Policy func() (config.Policy, *leasequery.Policy)
 }
@@ -41,6 +45,9 @@ type Service struct {
 	counter *counter
 	unsent  unsentCache
 
+	stalls     atomic.Int64  // how many the last report had
+	saveWanted chan struct{} // holds a token when that has changed
+
 	mu       sync.Mutex
 	contacts map[string]contact // by the member's name
 	roster   *roster
@@ -48,15 +55,23 @@ type Service struct {
 }
 
 // NewService makes the service. It starts nothing.
-func NewService(c Config) *Service { return &Service{config: c, counter: newCounter(c.Node.StaleView)} }
+func NewService(c Config) *Service {
+	return &Service{config: c, counter: newCounter(c.Node.StaleView), saveWanted: make(chan struct{}, 1)}
+}
 
 // Run counts leases whenever a call needs it, until ctx ends.
-func (s *Service) Run(ctx context.Context) { s.counter.run(ctx) }
+func (s *Service) Run(ctx context.Context) {
+	var saving sync.WaitGroup
+	defer saving.Wait()
+	s.loadRenewals()
+	saving.Go(func() { s.keepRenewals(ctx) })
+	s.counter.run(ctx, s.config.Node.Ready())
+}
 
 // Report returns the facts from which the findings about relays are made. They contain no data about customers. It takes at most about a
 // second.
 func (s *Service) Report(ctx context.Context) *adminv1.RelayReport {
-	return s.fetchAndJoin(ctx, true, false, reportTimeout).report()
+	return s.report(s.fetchAndJoin(ctx, true, false, reportTimeout))
 }
 
 func (s *Service) fetchAndJoin(ctx context.Context, brief, fresh bool, timeout time.Duration) *joinedRelays {
@@ -84,13 +99,16 @@ func (s *Service) currentRoster() *roster {
 // ListRelays sends the report, and then the relays.
 func (s *Service) ListRelays(r *adminv1.ListRelaysRequest, stream grpc.ServerStreamingServer[adminv1.ListRelaysResponse]) error {
 	j := s.fetchAndJoin(stream.Context(), r.GetBrief(), !r.GetRecentCounts(), listTimeout)
-	if err := stream.Send(&adminv1.ListRelaysResponse{Report: j.report()}); err != nil {
+	if err := stream.Send(&adminv1.ListRelaysResponse{Report: s.report(j)}); err != nil {
 		return err
 	}
 	role := mtls.Role(access.Caller(stream.Context()).Role) // empty without TLS, where everybody may do everything
 	seesCustomers := role == "" || role == mtls.Operator || role == mtls.Support
 	for some := range slices.Chunk(j.list(r.GetName()), perMessage) {
 		for _, relay := range some {
+			if r.GetName() != "" {
+				s.addRenewals(j, relay)
+			}
 			for _, q := range relay.GetQueries() {
 				if !seesCustomers {
 					diagnose.HideCustomer(q)

@@ -1,0 +1,34 @@
+package monitor
+
+import (
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+func renewalDescs() [5]*prometheus.Desc {
+	labels := []string{"about", "subject"}
+	return [...]*prometheus.Desc{
+		prometheus.NewDesc("leasehold_renewals_watched_clients", "Clients at places where clients are known to renew, so that a stop is noticed.", nil, nil),
+		prometheus.NewDesc("leasehold_renewals_seen_total", "Renewals and new leases of watched clients.", nil, nil),
+		prometheus.NewDesc("leasehold_renewals_missed_total", "Renewals of watched clients that were due, and did not come in time.", nil, nil),
+		prometheus.NewDesc("leasehold_renewals_late_clients", "Late clients of a link, relay or source whose renewals have stopped; only the 20 with most.", labels, nil),
+		prometheus.NewDesc("leasehold_renewals_first_offline_timestamp_seconds", "When the lease of the first of those clients ends, in seconds since 1970.", labels, nil),
+	}
+}
+
+func collectRenewals(out chan<- prometheus.Metric, r *adminv1.RenewalReport) {
+	descs := renewalDescs()
+	out <- prometheus.MustNewConstMetric(descs[0], prometheus.GaugeValue, float64(r.GetWatched()))
+	if r != nil { // a counter must not fall to 0 while the node cannot count
+		out <- prometheus.MustNewConstMetric(descs[1], prometheus.CounterValue, float64(r.GetCame()))
+		out <- prometheus.MustNewConstMetric(descs[2], prometheus.CounterValue, float64(r.GetMissed()))
+	}
+	for _, s := range r.GetStalls() {
+		subject := strings.ToValidUTF8(s.GetSubject(), "\ufffd")
+		out <- prometheus.MustNewConstMetric(descs[3], prometheus.GaugeValue, float64(s.GetLate()), s.GetAbout(), subject)
+		out <- prometheus.MustNewConstMetric(descs[4], prometheus.GaugeValue, float64(s.GetOfflineMs()/1000), s.GetAbout(), subject)
+	}
+}

@@ -1,0 +1,164 @@
+package renewals
+
+import (
+	"cmp"
+	"math"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+const (
+	day   = binding.Time(24 * time.Hour / time.Millisecond)
+	never = binding.Time(math.MaxInt64)
+
+	// Clients with a longer interval than this are watched only after a day: that shows whether they leave at night.
+	shortInterval = binding.Time(5 * time.Minute / time.Millisecond)
+	// A group is not watched if it has fewer transactions than this for each client that leaves without a word.
+	transactionsPerLeaver = 8
+	// memory is for about how many transactions of each client that is remembered.
+	memory = 32
+	// maxStall is how long a group stays stalled although some of its clients renew, or although nobody can retire its link.
+	maxStall = 7 * day
+)
+
+// Place is where clients have their leases.
+type Place struct {
+	Link    netip.Prefix `json:"link"` // the link's first prefix
+	Source  string       `json:"source"`
+	RelayID string       `json:"relay_id,omitempty"` // in hex
+	Sender  netip.Addr   `json:"sender,omitzero"`    // the address from which the relay sends, if the server stores it
+}
+
+// Lease is the newest lease of a client.
+type Lease struct {
+	ID    uint64       // differs between the clients of a group
+	Last  binding.Time // the client's last transaction
+	Valid uint32       // in seconds; not infinite
+}
+
+// Group is the clients at one place.
+type Group struct {
+	state
+	history history
+
+	// Only the goroutine that counts uses these fields.
+	horizon       binding.Time // of the count under way; 0: it has not met the group yet
+	tally         tally
+	samples, next []sample
+}
+
+// state is what a tracker knows of a group, and keeps in its file.
+type state struct {
+	Place
+	habit
+	Began   binding.Time `json:"began"`   // when the group was first counted
+	Checked binding.Time `json:"checked"` // up to when it is counted
+
+	// These follow the group only while its clients renew, so in a stall they describe the time before it.
+	Since   binding.Time `json:"since"`   // the newest transaction
+	Usual   float64      `json:"usual"`   // the most punctual clients of about the last day
+	Watched bool         `json:"watched"` // whether its clients are known to renew
+	Defined bool         `json:"defined"` // whether a source defines the link
+
+	Came float64 `json:"came"` // transactions, of about the last rounds: see memory
+	Left float64 `json:"left"` // clients that have left without a word in the same time
+
+	Missed      uint32       `json:"missed"`       // renewals that were due after Since, and did not come in time
+	FirstMissed binding.Time `json:"first_missed"` // when the first of them was late
+	Offline     binding.Time `json:"offline"`      // when the first of those leases ends
+	Late        uint32       `json:"late"`         // those of them that are still late, or have ended
+	Fresh       uint32       `json:"fresh"`        // punctual clients with a transaction just before Since, or later
+	Renewed     uint32       `json:"renewed"`      // those of them with one after Since
+}
+
+// tally is the result of one count of a group.
+type tally struct {
+	punctual, fresh, renewed, late uint32
+	came, missed, left             uint32 // since the last count
+	newest                         binding.Time
+	firstMissed, offline, nextLate binding.Time
+}
+
+func newTally() tally { return tally{firstMissed: never, offline: never, nextLate: never} }
+
+// Count adds a client to the count under way. Clients must come in about the same order each time. g may be nil.
+func (g *Group) Count(l Lease) {
+	if g == nil {
+		return
+	}
+	c := &g.tally
+	if len(g.next) < maxSamples {
+		s := sample{id: l.ID, last: l.Last}
+		if i := slices.IndexFunc(g.samples, func(s sample) bool { return s.id == l.ID }); i >= 0 {
+			s = g.samples[i]
+		}
+		g.next = append(g.next, s.follow(l))
+	}
+	if c.newest = max(c.newest, l.Last); g.isNew(l.Last) {
+		c.came++
+	}
+	if g.Interval == 0 {
+		c.punctual++
+		return
+	}
+	after, slack := g.lateAfter(l.Valid)
+	late, expiry := l.Last+after, l.Last+binding.Time(l.Valid)*1000
+	if late > g.horizon {
+		c.punctual, c.nextLate = c.punctual+1, min(c.nextLate, late)
+		if l.Last > g.Since-slack {
+			c.fresh++
+		}
+		if l.Last > g.Since {
+			c.renewed++
+		}
+		return
+	}
+	if g.isNew(late) {
+		c.missed++
+	}
+	if g.isNew((late + expiry) / 2) { // some clients are always a little late
+		c.left++
+	}
+	if late > g.Since-slack {
+		c.late, c.firstMissed, c.offline = c.late+1, min(c.firstMissed, late), min(c.offline, expiry)
+	}
+}
+
+// isNew reports whether a time lies between the last count and this one.
+func (g *Group) isNew(t binding.Time) bool { return g.Checked != 0 && g.Checked < t && t <= g.horizon }
+
+// isStalled reports whether far more renewals are missing than have come.
+func (s *state) isStalled() bool { return s.Missed > 2*s.Fresh }
+
+// finishCount draws the conclusions from the count under way. defined says whether a source defines the link now.
+func (g *Group) finishCount(defined bool) {
+	c, elapsed := &g.tally, g.horizon-cmp.Or(g.Checked, g.horizon)
+	g.samples, g.next = g.next, g.samples[:0]
+	if g.horizon <= g.Checked { // its agent is away
+		return
+	}
+	g.Began, g.Checked = cmp.Or(g.Began, g.horizon), g.horizon
+	if g.Came, g.Left = g.Came+float64(c.came), g.Left+float64(c.left); g.Came > memory*max(g.Usual, 1) {
+		g.Came, g.Left = g.Came/2, g.Left/2
+	}
+	g.Missed, g.Fresh, g.Renewed = max(g.Missed+c.missed, c.late), c.fresh, c.renewed
+	if g.Late = max(c.late, g.Missed-min(g.Missed, c.renewed)); c.late > 0 {
+		g.FirstMissed = cmp.Or(g.FirstMissed, c.firstMissed)
+		if g.Offline == 0 || g.Offline > g.horizon {
+			g.Offline = c.offline
+		}
+	}
+	if c.newest <= g.Since || g.isStalled() && g.horizon-g.Since < maxStall {
+		return
+	}
+	if h, known := findHabit(g.samples); known {
+		g.habit = h
+	}
+	g.Since, g.Defined, g.Missed, g.Late, g.FirstMissed, g.Offline = c.newest, defined, 0, 0, 0, 0
+	g.Usual = max(float64(c.punctual), g.Usual*(1-float64(elapsed)/float64(2*day)))
+	g.Watched = g.Interval > 0 && (g.Interval < shortInterval || g.horizon-g.Began >= day) && g.Came >= transactionsPerLeaver*g.Left &&
+		2*float64(c.punctual) >= g.Usual // else they are leaving one by one, as in the evening
+}

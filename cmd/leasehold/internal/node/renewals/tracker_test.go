@@ -1,0 +1,185 @@
+package renewals
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
+
+func TestSilentForAWeek(t *testing.T) {
+	n := newNetwork(t, minute)
+	var homes []*simulatedLink
+	for _, valid := range []binding.Time{hour, 4 * hour, day} {
+		l := n.addLink("kea", "bng-1", 200, valid)
+		for i, c := range l.clients {
+			if c.timer = 0.8 + 0.2*n.random.Float64(); i%5 == 0 { // switched off at night
+				c.on, c.off = 6*hour+n.within(3*hour), 21*hour+n.within(3*hour)
+			}
+		}
+		homes = append(homes, l)
+	}
+	together := []*simulatedLink{n.addLink("kea4", "bng-2", 300, 2*hour), n.addLink("kea4", "bng-2", 30, 2*hour)}
+	for range 40 { // a third of them go dark at night
+		l, dark := n.addLink("kea", "bng-3", 3, hour), n.random.IntN(3) == 0
+		for _, c := range l.clients {
+			if dark {
+				c.on, c.off = 6*hour+n.within(3*hour), 21*hour+n.within(3*hour)
+			}
+		}
+	}
+	for _, c := range n.addLink("dhcpd", "shop", 400, hour).clients { // guests, who must leave at 20:00
+		c.on = 9*hour + n.within(11*hour)
+		c.off = min(c.on+n.within(3*hour)+minute, 20*hour)
+	}
+	for _, valid := range []binding.Time{hour, 8 * hour} { // offices
+		for _, c := range n.addLink("dhcpd", "office", 100, valid).clients {
+			c.on, c.off = 7*hour+n.within(2*hour), 16*hour+n.within(3*hour)
+		}
+	}
+	cutPower := func() {
+		for _, dark := range []bool{true, false} {
+			for _, l := range together {
+				l.dark = dark
+			}
+			n.staySilent("in a power cut", 3*minute)
+		}
+	}
+	n.staySilent("at first", 2*day)
+	if r := n.report(); r.GetWatched() < 900 {
+		t.Fatalf("silence proves nothing: only %d of %d clients are watched", r.GetWatched(), r.GetClients())
+	}
+	cutPower()
+	n.staySilent("after a power cut", 20*minute)
+	cutPower()
+	for _, c := range together[0].clients[:20] { // they do not survive it
+		c.on, c.off = 1, 2
+	}
+	n.staySilent("after two power cuts", day)
+	homes[0].valid, homes[2].valid, together[1].valid = uint32(day/second), uint32(hour/second), uint32(12*hour/second)
+	n.staySilent("with other lease times", 2*day)
+	n.restart()
+	n.away["kea"] = n.now
+	n.staySilent("without an agent", 5*hour)
+	delete(n.away, "kea")
+	n.staySilent("at last", 2*day)
+}
+
+// newProvider returns a network whose clients are watched.
+func newProvider(t *testing.T, t1 float64) *network {
+	n := newNetwork(t, minute)
+	for _, l := range []struct {
+		source, relay  string
+		links, clients int
+	}{{"kea", "bng-1", 3, 60}, {"kea", "bng-2", 1, 150}, {"kea4", "bng-2", 1, 150}, {"kea", "", 2, 40}, {"kea4", "olt", 40, 3}, {"dhcpd", "bng-3", 1, 50}, {"dhcpd", "bng-4", 1, 50}} {
+		for range l.links {
+			link := n.addLink(l.source, l.relay, l.clients, 4*hour)
+			for i, c := range link.clients {
+				c.next = n.now + binding.Time(t1*float64(4*hour)*(float64(i)+n.random.Float64())/float64(l.clients))
+			}
+			link.t1 = t1
+		}
+	}
+	n.skip(day)
+	n.staySilent("before the fault", 3*hour)
+	return n
+}
+
+func TestStallIsNamedInTime(t *testing.T) {
+	for want, tc := range map[string]struct {
+		hits    func(*simulatedLink) bool
+		reaches float64
+	}{
+		"[link 2001:db8:2::/48]":                      {func(l *simulatedLink) bool { return l.Link.String() == "2001:db8:2::/48" }, 0},
+		"[link 2001:db8:4::/48]":                      {func(l *simulatedLink) bool { return l.relay == "bng-2" && l.Source == "kea" }, 0},
+		"[link 10.0.5.0/24]":                          {func(l *simulatedLink) bool { return l.relay == "bng-2" && l.Source == "kea4" }, 0.1},
+		"[link 2001:db8:6::/48 link 2001:db8:7::/48]": {func(l *simulatedLink) bool { return l.relay == "" }, 0},
+		"[relay bng-1]":                               {func(l *simulatedLink) bool { return l.relay == "bng-1" }, 0},
+		"[relay bng-2]":                               {func(l *simulatedLink) bool { return l.relay == "bng-2" }, 0},
+		"[relay olt]":                                 {func(l *simulatedLink) bool { return l.relay == "olt" }, 0},
+		"[source kea]":                                {func(l *simulatedLink) bool { return l.Source == "kea" }, 0},
+		"[source dhcpd]":                              {func(l *simulatedLink) bool { return l.Source == "dhcpd" }, 0},
+	} {
+		for _, t1 := range []float64{0.1, 0.5, 0.75} {
+			n := newProvider(t, t1)
+			hit := slices.DeleteFunc(slices.Clone(n.links), func(l *simulatedLink) bool { return !tc.hits(l) })
+			for _, l := range hit {
+				l.reaches = tc.reaches
+			}
+			began := n.now
+			for n.shareOffline(hit) < 0.1 {
+				n.advance()
+			}
+			if got := n.nameStalls(); got != want {
+				t.Errorf("T1 %v: %s when a tenth is offline, want %s", t1, got, want)
+			}
+			n.restart()
+			n.skip(day)
+			if got := n.nameStalls(); got != want {
+				t.Fatalf("T1 %v: %s after a day and a restart, want %s", t1, got, want)
+			}
+			if s := n.report().GetStalls()[0]; binding.Time(s.GetOfflineMs()) > began+4*hour || binding.Time(s.GetSinceMs()) > began+hour || s.GetLate() < s.GetClients()*2/3 {
+				t.Errorf("T1 %v: the fault began at %d, and the stall is %v", t1, began, s)
+			}
+			for _, l := range hit {
+				l.reaches = 1
+			}
+			n.skip(20 * minute)
+			n.staySilent("after the cure of "+want, 4*hour)
+		}
+	}
+}
+
+func TestStallEndsWhenItsLinkIsRetired(t *testing.T) {
+	n := newProvider(t, 0.5)
+	moved, deleted := n.links[0], n.links[5]
+	moved.reaches, deleted.retired = 0, true // a subnet that is deleted under its clients is a cause
+	n.advance()
+	n.staySilent("while the clients of a deleted subnet renew", 10*minute)
+	for deleted.reaches = 0; n.shareOffline([]*simulatedLink{moved, deleted}) < 1; {
+		n.advance()
+	}
+	if got := n.nameStalls(); got != "[link 2001:db8:1::/48 link 2001:db8:6::/48]" {
+		t.Fatal(got)
+	}
+	moved.retired = true
+	n.advance()
+	if got := n.nameStalls(); got != "[link 2001:db8:6::/48]" {
+		t.Fatal(got)
+	}
+	n.skip(maxStall)
+	n.staySilent("a week later", hour)
+}
+
+func TestHistoryKeepsItsSumsWhileItsBarsWiden(t *testing.T) {
+	n := newNetwork(t, 10*second)
+	l := n.addLink("kea", "", 10, 2*minute)
+	sum := func(counts []uint64) (all uint64) {
+		for _, c := range counts {
+			all += c
+		}
+		return all
+	}
+	for _, want := range []struct{ at, width, span binding.Time }{{5 * minute, 10 * second, 5 * minute}, {30 * minute, minute, 30 * minute}, {9 * hour, 6 * minute, 6 * hour}} {
+		n.staySilent("while all renew", monday+want.at-n.now)
+		h := n.tracker.History(func(p Place) bool { return p == l.Place })
+		if came, due := sum(h.GetCame()), uint64(10*want.span/minute); binding.Time(h.GetWidthMs()) != want.width || came > due || came < due-10-due/20 || sum(h.GetMissed()) > 0 {
+			t.Errorf("after %d min: %v, want %d renewals", want.at/minute, h, due)
+		}
+	}
+	for l.reaches = 0; n.shareOffline(n.links) < 1; {
+		n.advance()
+	}
+	if h := n.tracker.History(func(Place) bool { return true }); sum(h.GetMissed()) != 10 {
+		t.Errorf("after the stall: %v, want 10 missed renewals", h)
+	}
+}
+
+func TestDamagedFileCostsItsRest(t *testing.T) {
+	tracker := new(Tracker)
+	err := tracker.Load(strings.NewReader(`{"link": "192.0.2.0/24", "source": "kea", "interval": 1000, "valid": 2}` + "\n" + `{"link": "19`))
+	if err == nil || !strings.Contains(err.Error(), "line 2") || len(tracker.groups) != 1 {
+		t.Errorf("%v, and %d groups", err, len(tracker.groups))
+	}
+}

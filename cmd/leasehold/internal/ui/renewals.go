@@ -1,0 +1,33 @@
+package ui
+
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// renewalCharts returns the chart of a link's or a relay's renewals, or none if the node has not counted any. The height of a bar is what was
+// due.
+func renewalCharts(h *adminv1.RenewalHistory) []chart {
+	if len(h.GetCame()) == 0 || len(h.GetMissed()) != len(h.GetCame()) || h.GetWidthMs() <= 0 {
+		return nil
+	}
+	var points []point
+	var came, missed uint64
+	for i, n := range h.GetCame() {
+		points = append(points, point{h.GetFirstMs() + int64(i)*h.GetWidthMs() + h.GetWidthMs()/2, float64(n), float64(h.GetMissed()[i])})
+		came, missed = came+n, missed+h.GetMissed()[i]
+	}
+	remark := dim("seen; these clients are not known to renew, so a stop is not noticed")
+	if missed > 0 && h.GetWatched() > 0 {
+		remark = stateCell(critical, "seen, of "+formatNumber(came+missed)+" due")
+	} else if h.GetWatched() > 0 {
+		remark = dim("seen, none missing; clients renew after " + diagnose.Span(time.Duration(h.GetIntervalMs())*time.Millisecond))
+	}
+	a := timeAxis{end: h.GetFirstMs() + int64(len(points))*h.GetWidthMs(), span: chartBars * time.Duration(h.GetWidthMs()) * time.Millisecond}
+	c := a.chart("Renewals due and seen", formatNumber(came), remark)
+	c.Points, c.Wide = points, true
+	c.drawBars(a)
+	return []chart{c}
+}
