@@ -66,8 +66,9 @@ type proofSite struct {
 	pool []netip.Addr // DHCPv4
 	free netip.Addr   // DHCPv4: in the pool of a second subnet, which has no clients
 
-	link     netip.Addr // DHCPv6: the clients' subnet
-	prefixes int        // DHCPv6: how many there are to delegate
+	link      netip.Addr   // DHCPv6: the clients' subnet
+	prefixes  int          // DHCPv6: how many there are to delegate
+	relayHost *netlab.Host // DHCPv6: each site has a relay of its own
 }
 
 // nameClient returns the number of a site's client among those of all sites.
@@ -111,7 +112,8 @@ func (l *proofLab) site(name string, addresses int, lifetime time.Duration) *pro
 	l.sites = append(l.sites, s)
 	if s.ipv6 {
 		s.link, s.prefixes = netip.MustParseAddr(fmt.Sprintf("2001:db8:100%x::", s.number)), addresses
-		s.relay = newRelay6(l.t, l.Lab.Host(name+"r"), s.link.Next())
+		s.relayHost = l.Lab.Host(name + "r")
+		s.relay = newRelay6(l.t, s.relayHost, s.link.Next())
 	} else {
 		giaddr := netip.AddrFrom4([4]byte{100, 64 + s.number, 0, 1})
 		s.free = netip.AddrFrom4([4]byte{100, 64 + s.number, 128, 10})

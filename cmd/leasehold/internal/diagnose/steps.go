@@ -51,7 +51,7 @@ func Steps(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) [
 		s := &steps[i]
 		if s.ID, s.Title = name[0], name[1]; s.State == Failed {
 			if s.Title, broken = name[2], true; s.Finding == RenewalsStopped {
-				s.Title = "Its customers do not renew"
+				s.Title = "Customers do not renew"
 			}
 		} else if broken = broken || s.Cure != ""; broken { // an unknown step with a cure has a reason for doubt
 			s.State = Unknown
