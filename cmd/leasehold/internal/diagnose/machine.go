@@ -11,6 +11,9 @@ const (
 	NotChecked         = "not-checked"
 )
 
+// EffectRoutesStopped is the effect of NotRunning on a router.
+const EffectRoutesStopped = "New customers get no route. The routes that exist stay, also after their leases have ended."
+
 func machineRules() []Rule {
 	return []Rule{{
 		ID: ClusterUnreachable, About: Cluster, Severity: Critical,
@@ -29,8 +32,8 @@ func machineRules() []Rule {
 		Cure:   "Stop the other program, or change the address. If a DHCP server has UDP port 547, set udp.enabled: false.", Commands: []string{"ss -lntup"},
 	}, {
 		ID: NotRunning, About: Machine, Severity: Critical,
-		Means:  "This machine has the file of a node or an agent, but the program does not answer.",
-		Effect: "Relays get no answers from this node, or miss this agent's leases.",
+		Means:  "This machine has the file of a node, an agent or `leasehold routes`, but the program does not answer.",
+		Effect: "Relays get no answers from this node, or miss this agent's leases. On a router, new customers get no route.",
 		Cure:   "Start it. If it ends again, its log says why.",
 	}, {
 		ID: AgentNotReady, About: Machine, Severity: Warning,

@@ -57,7 +57,7 @@ func Command() *cobra.Command {
 	fl.StringVar(&f.stateFile, "state-file", config.DefaultRoutes().StateFile, "where leases are kept over a restart of the router; '' for nowhere")
 	fl.StringArrayVar(&f.sets, "set", nil, "key=value, which counts instead of the file's; may be repeated")
 	fl.BoolVar(&f.once, "once", false, "ask once, change the routes and end; the state file is not used")
-	fl.BoolVar(&f.dryRun, "dry-run", false, "as --once, but only print what would change; needs no privilege")
+	fl.BoolVar(&f.dryRun, "dry-run", false, "as --once, but only print what would change; any user who may read the configuration file can run it")
 	fl.BoolVar(&f.json, "json", false, "print one JSON object a line for each change")
 	return c
 }
@@ -73,10 +73,10 @@ func (f *flags) load(cmd *cobra.Command) (cfg config.Routes, warnings []config.P
 	}
 	if f.file == "" && len(f.servers) > 0 {
 		cfg, warnings, err = config.ParseRoutes("the command line", nil, f.sets)
-	} else if cfg, warnings, err = config.LoadRoutes(cmp.Or(f.file, ConfigFile()), f.sets); err != nil && f.file == "" {
-		if _, wrong := errors.AsType[*config.Error](err); !wrong {
-			err = fmt.Errorf("name the servers with --server, or in a file: %w", err)
-		}
+	} else if cfg, warnings, err = config.LoadRoutes(cmp.Or(f.file, ConfigFile()), f.sets); config.Denied(err) {
+		err = fmt.Errorf("%w; use sudo, or join the group leasehold-routes", err)
+	} else if _, wrong := errors.AsType[*config.Error](err); err != nil && f.file == "" && !wrong {
+		err = fmt.Errorf("name the servers with --server, or in a file: %w", err)
 	}
 	if cmd.Flags().Changed("state-file") {
 		cfg.StateFile = f.stateFile
@@ -112,7 +112,10 @@ func (f *flags) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.dryRun = f.dryRun; single {
+	if f.dryRun {
+		s.setDryRun()
+	}
+	if single {
 		return runOnce(cmd.Context(), s)
 	}
 	return serve(cmd.Context(), s)

@@ -38,7 +38,7 @@ func Examine(ctx context.Context, cfg config.Routes) (_ Report, err error) {
 	if err != nil {
 		return Report{}, err
 	}
-	s.dryRun = true
+	s.setDryRun()
 	saved, _ := readState(cfg.StateFile, time.Now()) // the running service's leases; only its user and root may read the file
 	report, err := s.syncOnce(ctx, saved)
 	report.Overdue = savedOverdue(cfg.StateFile, time.Now())

@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 	"github.com/leasehold/leasehold/internal/dnscache"
+	"github.com/leasehold/leasehold/protocol/querylog"
 	"github.com/leasehold/leasehold/protocol/requestor"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
@@ -97,6 +98,9 @@ func newService(cfg config.Routes, k routingKernel, log *slog.Logger, out *outpu
 	}
 	return s, nil
 }
+
+// setDryRun makes the service change no route. Its queries become trials, so that they do not change what the cluster says of this relay.
+func (s *service) setDryRun() { s.dryRun, s.client.ClientID = true, querylog.TrialDUID() }
 
 // lookup resolves the name of a server. It also passes the addresses to s.table, which gives no route to a prefix that contains a server's address.
 func (s *service) lookup(ctx context.Context, host string) ([]netip.Addr, error) {

@@ -33,6 +33,7 @@ func (e *examination) checkRouter(ctx context.Context, file string) bool {
 	state := commandOutput(ctx, "systemctl", "is-active", routesUnit)
 	if state != "active" && commandOutput(ctx, "systemctl", "is-enabled", routesUnit) == "enabled" && state != "" {
 		e.addNotRunning("`leasehold routes`", routesUnit, fmt.Errorf("the unit is enabled, and %s", state))
+		e.findings[len(e.findings)-1].Effect = diagnose.EffectRoutesStopped
 	}
 	report, err := router.Examine(ctx, cfg)
 	if err != nil {
