@@ -58,6 +58,7 @@ func parseLink(b []byte) (l link, ok bool) {
 	}
 	flags := binary.NativeEndian.Uint32(b[8:])
 	l.Index, l.Up = int(binary.NativeEndian.Uint32(b[4:])), flags&unix.IFF_UP != 0
+	l.NoCarrier = l.Up && flags&unix.IFF_LOWER_UP == 0
 	l.loopback, l.pointToPoint = flags&unix.IFF_LOOPBACK != 0, flags&unix.IFF_POINTOPOINT != 0
 	var kind, slaveKind string
 	var mac, data []byte

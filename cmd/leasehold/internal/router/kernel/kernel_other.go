@@ -5,6 +5,7 @@ package kernel
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"runtime"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
@@ -35,3 +36,6 @@ func (*Kernel) Watch(context.Context, func()) error { return errNotLinux }
 
 // FailedNeighbours fails on this system.
 func (*Kernel) FailedNeighbours() (map[table.NextHop]bool, error) { return nil, errNotLinux }
+
+// Lookup fails on this system.
+func (*Kernel) Lookup(netip.Addr, int) (table.Path, error) { return table.Path{}, errNotLinux }

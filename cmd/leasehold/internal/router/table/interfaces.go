@@ -125,6 +125,7 @@ func (t *Table) rebuildPort(index int) {
 	}
 	if p != nil && p.customer {
 		t.takeOverAddresses(p, old)
+		t.hasSessions = t.hasSessions || p.Session
 	}
 }
 

@@ -79,6 +79,19 @@ func isOverdue(lifetime, age, valid uint32) bool {
 // Overdue returns how many leases are overdue.
 func (t *Table) Overdue() int { return t.overdue }
 
+// OverduePrefixes returns the prefixes of the leases that are overdue.
+func (t *Table) OverduePrefixes() (prefixes []netip.Prefix) {
+	for p, l := range t.leases {
+		if len(prefixes) == t.overdue {
+			break
+		}
+		if l.Overdue {
+			prefixes = append(prefixes, p)
+		}
+	}
+	return prefixes
+}
+
 // expiryTime returns when a lifetime in seconds ends. An infinite lifetime (RFC 8415 7.7) ends after 136 years.
 func expiryTime(valid uint32, now time.Time) time.Time {
 	return now.Add(time.Duration(valid) * time.Second)
@@ -94,11 +107,7 @@ func clientLink(levels []Level) netip.Addr {
 	return netip.Addr{}
 }
 
-// locateClient returns a Lease with the fields that all leases of a client share. Its Link is zero if the client is not known to be this
-// router's customer.
-func (t *Table) locateClient(c *requestor.Client, asked netip.Prefix, now time.Time) Lease {
-	l := Lease{DUID: bytes.Clone(c.DUID), Link: asked, Transaction: transactionOf(c), round: t.round}
-	l.transactionTime = now.Add(-time.Duration(c.LastTransaction) * time.Second)
+func levelsOf(c *requestor.Client) (levels []Level) {
 	for i := 0; c.HasRelay && i < len(c.Relay.Levels); i++ {
 		level := Level{Link: c.Relay.Levels[i].Link, Peer: c.Relay.Levels[i].Peer}
 		for _, o := range c.Relay.Levels[i].Options {
@@ -106,8 +115,17 @@ func (t *Table) locateClient(c *requestor.Client, asked netip.Prefix, now time.T
 				level.ID = bytes.Clone(o.Data)
 			}
 		}
-		l.Levels = append(l.Levels, level)
+		levels = append(levels, level)
 	}
+	return levels
+}
+
+// locateClient returns a Lease with the fields that all leases of a client share. Its Link is zero if the client is not known to be this
+// router's customer.
+func (t *Table) locateClient(c *requestor.Client, asked netip.Prefix, now time.Time) Lease {
+	l := Lease{DUID: bytes.Clone(c.DUID), Link: asked, Transaction: transactionOf(c), round: t.round}
+	l.transactionTime = now.Add(-time.Duration(c.LastTransaction) * time.Second)
+	l.Levels = levelsOf(c)
 	switch before := &t.previous; {
 	case len(l.Levels) > 0:
 		inner, _ := longestMatch(t.links, t.lengths, clientLink(l.Levels))

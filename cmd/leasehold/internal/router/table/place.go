@@ -21,6 +21,7 @@ const (
 type placement struct {
 	route        Route
 	why          string
+	cause        Cause
 	unsure       bool          // the interface or next hop cannot be found, but nothing shows that the customer has moved
 	last         Route         // the previous route, set only if unsure is true; it is remembered while its interface is down
 	dependencies [2]dependency // when one of these dependencies changes, the lease is placed again
@@ -38,13 +39,13 @@ func linkDependency(a netip.Addr) dependency {
 }
 
 // noRoute returns the placement of a lease that must have no route.
-func noRoute(c dependency, format string, args ...any) placement {
-	return placement{why: fmt.Sprintf(format, args...), dependencies: [2]dependency{c, c}}
+func noRoute(c dependency, cause Cause, format string, args ...any) placement {
+	return placement{cause: cause, why: fmt.Sprintf(format, args...), dependencies: [2]dependency{c, c}}
 }
 
 // unknownPlace returns the placement of a lease whose interface or next hop cannot be found.
-func unknownPlace(c dependency, format string, args ...any) placement {
-	x := noRoute(c, format, args...)
+func unknownPlace(c dependency, cause Cause, format string, args ...any) placement {
+	x := noRoute(c, cause, format, args...)
 	x.unsure = true
 	return x
 }
@@ -61,11 +62,11 @@ func (t *Table) place(l *Lease) placement {
 		return placement{}
 	}
 	if !l.Prefix.Addr().IsGlobalUnicast() || l.Prefix.Addr().Is4In6() || l.Prefix.Bits() < shortestPrefix {
-		return noRoute(linkDependency(l.Link.Addr()), "this is no prefix that can be delegated")
+		return noRoute(linkDependency(l.Link.Addr()), WrongLease, "this is no prefix that can be delegated")
 	}
 	if len(l.Levels) == 0 {
 		if !l.Address.IsValid() {
-			return unknownPlace(linkDependency(l.Link.Addr()), "the server has no relay data for it, and its client has no address (in Kea, set store-extended-info)")
+			return unknownPlace(linkDependency(l.Link.Addr()), NoRelayData, "the server has no relay data for it, and its client has no address (in Kea, set store-extended-info)")
 		}
 		i, x := t.singlePort(t.linkPorts(l.Address), l.Address)
 		if i == nil {
@@ -79,11 +80,14 @@ func (t *Table) place(l *Lease) placement {
 	if i == nil {
 		if x.dependencies[1] = linkDependency(l.Levels[own].Peer); inner.IsValid() { // an uplink with that address would make it an upstream relay's level
 			x.why += "; if a relay is between this router and the DHCP server, set upstream_relays"
+			if x.cause == NoAddress {
+				x.cause = UpstreamRelay
+			}
 		}
 		return x
 	}
 	if f, ok := t.further.Lookup(inner); inner.IsValid() && !i.isOn(inner) && (!ok || f.Interface != "" && t.customerPort(f.Interface) != i) {
-		return unknownPlace(dependency{name: i.Name}, "a relay behind %s names the link-address %v, which is neither on that interface nor in further_links for it", i.Name, inner)
+		return unknownPlace(dependency{name: i.Name}, FurtherRelay, "a relay behind %s names the link-address %v, which is neither on that interface nor in further_links for it", i.Name, inner)
 	}
 	return t.routeOn(l, l.Levels[own].Peer, i)
 }
@@ -119,7 +123,7 @@ func (t *Table) ingressPort(level Level, inner netip.Addr) (*port, placement) {
 			if i := t.customerPort(f.Interface); i != nil {
 				return i, placement{}
 			}
-			return nil, unknownPlace(dependency{}, "its relay data does not say which interface leads to %v: name one that exists in further_links", inner)
+			return nil, unknownPlace(dependency{}, FurtherRelay, "its relay data does not say which interface leads to %v: name one that exists in further_links", inner)
 		}
 	}
 	if len(fit) == 0 {
@@ -133,20 +137,32 @@ func (t *Table) ingressPort(level Level, inner netip.Addr) (*port, placement) {
 	case i != nil && i.isOn(at):
 		return i, placement{}
 	case name != "" && i == nil && viaPartner: // the other router of a pair may have other Interface-Ids
-		return nil, unknownPlace(dependency{name: name}, "its Interface-Id means interface %q, which is not there", name)
+		return nil, unknownPlace(dependency{name: name}, t.absent(name), "its Interface-Id means interface %q, which is not there", name)
 	case name != "" && i == nil:
-		return nil, noRoute(dependency{name: name}, "its Interface-Id means interface %q, which is not there", name)
+		return nil, noRoute(dependency{name: name}, t.absent(name), "its Interface-Id means interface %q, which is not there", name)
 	}
 	i, x := t.singlePort(fit, at)
 	switch _, link := longestMatch(t.links, t.lengths, at); {
 	case name == "" && t.config.IDsAreNames && link != nil && link.shared: // also while only one of them is there
-		return nil, unknownPlace(linkDependency(at), "it has no Interface-Id, and several interfaces use the link of %v", at)
+		return nil, unknownPlace(linkDependency(at), UnclearInterface, "it has no Interface-Id, and several interfaces use the link of %v", at)
 	case name != "" && (!viaPartner || t.config.IDsAreNames || i == nil || t.fixed[i.Name]):
-		return nil, unknownPlace(dependency{name: name}, "its Interface-Id means interface %q, which is not on the link of %v", name, at)
+		cause := UnclearInterface
+		if named := t.customerPort(name); named.Session { // the next customer has the name, and is on another link or has no IPv6
+			cause = SessionOver
+		}
+		return nil, unknownPlace(dependency{name: name}, cause, "its Interface-Id means interface %q, which is not on the link of %v", name, at)
 	case i != nil && t.fixed[i.Name]:
-		return nil, unknownPlace(linkDependency(at), "its Interface-Id (%x) is not in interface_ids.fixed", level.ID)
+		return nil, unknownPlace(linkDependency(at), UnclearInterface, "its Interface-Id (%x) is not in interface_ids.fixed", level.ID)
 	}
 	return i, x
+}
+
+// absent returns the cause for a lease whose Interface-Id names no customer interface.
+func (t *Table) absent(name string) Cause {
+	if t.byName[name] != 0 {
+		return NotListed
+	}
+	return NoInterface
 }
 
 // linkPorts returns the customers' interfaces that are on the link of an address.
@@ -164,15 +180,15 @@ func (p *port) isOn(a netip.Addr) bool {
 func (t *Table) singlePort(on ports, a netip.Addr) (*port, placement) {
 	const advice = "on the link of %v, and no Interface-Id says which is meant (see interface_ids)"
 	if len(on) > 2 {
-		return nil, unknownPlace(linkDependency(a), "several interfaces are "+advice, a)
+		return nil, unknownPlace(linkDependency(a), UnclearInterface, "several interfaces are "+advice, a)
 	}
 	switch indexes := slices.Sorted(maps.Keys(on)); len(indexes) {
 	case 1:
 		return t.ports[indexes[0]], placement{}
 	case 2:
-		return nil, unknownPlace(linkDependency(a), "%s and %s are both "+advice, t.ports[indexes[0]].Name, t.ports[indexes[1]].Name, a)
+		return nil, unknownPlace(linkDependency(a), UnclearInterface, "%s and %s are both "+advice, t.ports[indexes[0]].Name, t.ports[indexes[1]].Name, a)
 	}
-	return nil, unknownPlace(linkDependency(a), "no interface is on the link of %v", a)
+	return nil, unknownPlace(linkDependency(a), NoAddress, "no interface is on the link of %v", a)
 }
 
 // routeOn returns a placement that routes the lease's prefix to the next hop via, on interface i. If that route is unusable, or could send
@@ -181,24 +197,24 @@ func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 	c := dependency{name: i.Name}
 	switch {
 	case !via.IsLinkLocalUnicast() && !via.IsGlobalUnicast():
-		return noRoute(c, "its peer-address %v is no next hop", via)
+		return noRoute(c, WrongLease, "its peer-address %v is no next hop", via)
 	case !i.Up:
-		return noRoute(c, "its interface %s is down", i.Name)
+		return noRoute(c, InterfaceDown, "its interface %s is down", i.Name)
 	// A point-to-point interface has no neighbour discovery: whoever is at the other end gets the packets.
 	case i.Session && len(i.Peers) == 0:
-		return noRoute(c, "the kernel has no link-local peer address for %s, so the session may be another customer's", i.Name)
+		return noRoute(c, NoPeer, "the kernel has no link-local peer address for %s, so the session may be another customer's", i.Name)
 	case len(i.Peers) > 0 && !slices.Contains(i.Peers, via):
-		return noRoute(c, "the peer of %s is %v, not %v", i.Name, i.Peers[0], via)
+		return noRoute(c, SessionOver, "the peer of %s is %v, not %v", i.Name, i.Peers[0], via)
 	case i.Session && t.sharedPeers[via] && l.adopted == nil && l.transactionTime.Add(sessionSlack).Before(i.PeerSince):
-		return noRoute(c, "the session of %s is newer than the lease, and several sessions have the peer %v", i.Name, via)
+		return noRoute(c, SessionOver, "the session of %s is newer than the lease, and several sessions have the peer %v", i.Name, via)
 	}
 	for link := range overlapping(&t.linkTree, l.Prefix) {
 		if _, own := t.ownLinks[link][i.Index]; !own {
-			return noRoute(c, "it overlaps %v, the link of another interface", link)
+			return noRoute(c, WrongLease, "it overlaps %v, the link of another interface", link)
 		}
 	}
 	if n := slices.IndexFunc(t.servers, l.Prefix.Contains); n >= 0 {
-		return noRoute(c, "it contains the address of the server %v", t.servers[n])
+		return noRoute(c, WrongLease, "it contains the address of the server %v", t.servers[n])
 	}
 	return placement{route: Route{Prefix: l.Prefix, Via: via, Index: i.Index, Metric: t.config.Metric}, dependencies: [2]dependency{c, c}}
 }

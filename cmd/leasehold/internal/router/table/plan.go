@@ -12,6 +12,7 @@ type Problem struct {
 	Prefix netip.Prefix
 	Kept   Route // zero if it has none
 	Reason string
+	Cause  Cause
 }
 
 // SetRoutes replaces what the table knows of its routes in the kernel.
@@ -84,7 +85,7 @@ func (t *Table) Plan() (changes []Change, problems []Problem) {
 	for i, p := range prefixes {
 		x := t.decideRoute(p)
 		if t.recordProblem(p, x) {
-			problems = append(problems, Problem{p, x.route, x.why})
+			problems = append(problems, t.problem(p, x))
 		}
 		want := x.route
 		if want == (Route{}) && slices.Contains(t.config.Unreachable, p) {
@@ -119,7 +120,9 @@ func (t *Table) decideRoute(p netip.Prefix) placement {
 		x.route = t.routeOn(l, last.Via, i).route
 	}
 	if x.why == "" && x.route != (Route{}) {
-		x.why = t.doubts[p].why
+		if x.why, x.cause = t.doubts[p].why, NotInAnswer; x.why == whyUnknown {
+			x.cause = UnknownLink
+		}
 	}
 	return x
 }

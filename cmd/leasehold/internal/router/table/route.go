@@ -22,6 +22,7 @@ type Interface struct {
 	Index     int
 	Name      string
 	Up        bool           // administratively up; the interface then accepts routes, even without a carrier
+	NoCarrier bool           // it is up, but has no link to the other end
 	Addresses []netip.Prefix // its global IPv6 addresses, tentative ones too, each with the length of its on-link prefix
 	Peers     []netip.Addr   // the link-local addresses of the other end of a point-to-point interface
 	Session   bool           // the interface belongs to one session, as with PPP, so the next customer may get the same name

@@ -87,6 +87,7 @@ type Table struct {
 	own         sets[netip.Addr, int]   // all interfaces, by address
 	ownLinks    sets[netip.Prefix, int] // all interfaces, by link
 	linkTree    bart.Lite               // the keys of ownLinks
+	hasSessions bool                    // a customer interface has been a session, as with PPP
 
 	// The code for these fields is in links.go.
 	links    map[netip.Prefix]*link
