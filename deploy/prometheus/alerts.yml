@@ -284,6 +284,72 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: A program has kept a transaction open on the file of an archive, as with a query whose rows it has not all fetched."
           description: "Leases that are past --keep stay in the file, and the file with the ending -wal grows. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#archive-keeps-deleted."
+      - alert: LeaseholdRoutesUnanswered
+        expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-unanswered\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.instance }}, {{ $labels.subject }}: No server of routes.yaml answers this router's query for a link."
+          description: "New customers get no route. The routes that exist stay until their leases would have ended. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-unanswered."
+      - alert: LeaseholdRoutesForwarding
+        expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-forwarding\"})"
+        for: 60s
+        annotations:
+          summary: "{{ $labels.instance }}, {{ $labels.subject }}: This router does not forward IPv6."
+          description: "Customers are offline, with or without routes. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-forwarding."
+      - alert: LeaseholdRoutesNoCarrier
+        expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-no-carrier\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.instance }}, {{ $labels.subject }}: An interface of this router has customers, and no carrier."
+          description: "These customers are offline, unless another router serves their link. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-no-carrier."
+      - alert: LeaseholdRoutesNoRelay
+        expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-no-relay\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.instance }}, {{ $labels.subject }}: No DHCPv6 relay runs on this router: nothing listens on UDP port 547."
+          description: "New customers get no lease, and the others go offline when their leases run out. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-no-relay."
+      - alert: LeaseholdRoutesDiverted
+        expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-diverted\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.instance }}, {{ $labels.subject }}: A delegated prefix has its route, but the kernel sends its packets elsewhere, or drops them: another route or a routing rule wins."
+          description: "These customers are offline, unless the other way leads to them too. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-diverted."
+      - alert: LeaseholdRoutesUnlisted
+        expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-unlisted\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.instance }}, {{ $labels.subject }}: This router relays for customers on an interface that does not match interfaces in routes.yaml, and nothing else routes their prefixes there."
+          description: "These customers have leases, and no route. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-unlisted."
+      - alert: LeaseholdRoutesUnplaced
+        expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-unplaced\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.instance }}, {{ $labels.subject }}: This router cannot find the interface or the next hop of a delegated prefix, or the kernel refuses its route. It is a note if the customer's session has ended."
+          description: "These customers have no route. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-unplaced."
+      - alert: LeaseholdRoutesKept
+        expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-kept\"})"
+        for: 900s
+        annotations:
+          summary: "{{ $labels.instance }}, {{ $labels.subject }}: This router has routes that no lease confirms, and nothing shows that their leases have ended."
+          description: "The routes stay until their leases would have ended. If the servers hide or lack the leases of a link, new customers there get no route. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-kept."
+      - alert: LeaseholdRoutesOverdue
+        expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-overdue\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.instance }}, {{ $labels.subject }}: The servers extend leases of this router that have run out, because they have no news from the DHCP server."
+          description: "The routes stay for the cluster's grace time. New customers get no route, and a prefix that another customer gets keeps its old route. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-overdue."
+      - alert: LeaseholdRoutesNeighbours
+        expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-neighbours\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.instance }}, {{ $labels.subject }}: The kernel's neighbour table has room for fewer than two entries a route: a customer needs one for each of its addresses on the link."
+          description: "When the table is full, the kernel drops packets to customers that are not in it. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-neighbours."
+      - alert: LeaseholdRoutesLinkUnknown
+        expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-link-unknown\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.instance }}, {{ $labels.subject }}: The servers do not know a link of this router. It is critical if they know none, or if the router has none."
+          description: "Customers on this link get no routes. An uplink has no customers. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-link-unknown."
       - alert: LeaseholdNodeUnscraped
         expr: "up{job=\"leasehold\"} == 0"
         for: 120s
@@ -298,6 +364,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: Prometheus cannot read this agent's metrics."
           description: "The agent may be down. Run `leasehold doctor` there."
+      - alert: LeaseholdRouterUnscraped
+        expr: "up{job=\"leasehold-routes\"} == 0"
+        for: 120s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: Prometheus cannot read this router's metrics."
+          description: "If `leasehold routes` is down, new customers get no route. Run `leasehold doctor` there."
       - alert: LeaseholdClusterAbsent
         expr: "max by (cluster) (up{job=\"leasehold\"}) == 0 or absent(up{job=\"leasehold\"})"
         for: 60s

@@ -55,6 +55,20 @@ tests:
           - {labels: 'ALERTS{alertname="LeaseholdNodeUnscraped", alertstate="firing", job="leasehold", cluster="isp", instance="node1", severity="warning"}', value: 1}
           - {labels: 'ALERTS{alertname="LeaseholdAgentUnscraped", alertstate="firing", job="leasehold-feed", cluster="isp", instance="kea1", severity="warning"}', value: 1}
 
+  - name: each router has alerts of its own, and none for a moment without a carrier
+    interval: 15s
+    input_series:
+      - {series: 'up{job="leasehold", cluster="isp", instance="node1"}', values: 1x20}
+      - {series: 'up{job="leasehold-routes", cluster="isp", instance="router-9"}', values: 0x20}
+      - {series: 'leasehold_routes_finding{cluster="isp", instance="router-7", id="routes-no-carrier", subject="cust1", severity="warning"}', values: 1x20}
+      - {series: 'leasehold_routes_finding{cluster="isp", instance="router-8", id="routes-no-carrier", subject="cust1", severity="warning"}', values: _x8 1x3 stale}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 150s
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeaseholdRoutesNoCarrier", alertstate="firing", cluster="isp", instance="router-7", subject="cust1", severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="LeaseholdRouterUnscraped", alertstate="firing", job="leasehold-routes", cluster="isp", instance="router-9", severity="warning"}', value: 1}
+
   - name: rules without a job that scrapes the nodes
     promql_expr_test:
       - expr: *firing

@@ -28,8 +28,15 @@ type Routes struct {
 	Active         bool           `yaml:"active"`
 	PollInterval   time.Duration  `yaml:"poll_interval" range:"1s"`
 	MaxAnswerMiB   int            `yaml:"max_answer_mib" range:"1,65536"`
+	Findings       RoutesFindings `yaml:"findings"`
 	HTTP           RoutesHTTP     `yaml:"http"`
 	Log            Log            `yaml:"log"`
+}
+
+// RoutesFindings configures which problems `leasehold routes` reports. The subject of a Silence is an interface, or a prefix that contains the
+// customer's.
+type RoutesFindings struct {
+	Silence []Silence `yaml:"silence"`
 }
 
 // RoutesHTTP configures the listener at which `leasehold routes` serves its metrics.
@@ -145,6 +152,7 @@ func (c *checker) checkRoutes(r *Routes) {
 	if r.HTTP.Listen != "" {
 		c.checkHostPort("http.listen", r.HTTP.Listen)
 	}
+	c.checkFindings(Findings{Silence: r.Findings.Silence})
 	c.checkLog(r.Log)
 }
 

@@ -27,14 +27,15 @@ func TestRoutesInterfaceIDs(t *testing.T) {
 
 func TestRoutesErrors(t *testing.T) {
 	for line, want := range map[string]string{
-		`interfaces: ["cust["]`:                    "line 2: interfaces[0]",
-		`further_links: [{interface: a}]`:          "want a global IPv6 prefix",
-		`unreachable: ["10.0.0.0/8"]`:              "want a global IPv6 prefix",
-		`unreachable: ["2001:db8::1/48"]`:          "is it 2001:db8::/48?",
-		`metric: 0`:                                "want a metric of its own",
-		`poll_interval: 0s`:                        "want at least 1s",
-		`tls: {ca: ca.pem}`:                        "set certificate and key",
-		`interface_ids: {fixed: [{interface: a}]}`: "either a number or hex",
+		`interfaces: ["cust["]`:                        "line 2: interfaces[0]",
+		`further_links: [{interface: a}]`:              "want a global IPv6 prefix",
+		`unreachable: ["10.0.0.0/8"]`:                  "want a global IPv6 prefix",
+		`unreachable: ["2001:db8::1/48"]`:              "is it 2001:db8::/48?",
+		`findings: {silence: [{id: routes-diverted}]}`: "and a reason",
+		`metric: 0`:         "want a metric of its own",
+		`poll_interval: 0s`: "want at least 1s",
+		`tls: {ca: ca.pem}`: "set certificate and key",
+		`interface_ids: {fixed: [{interface: a}]}`:                                              "either a number or hex",
 		`interface_ids: {fixed: [{interface: a, number: 1}, {interface: b, number: 16777216}]}`: `could also mean interface "a"`,
 	} {
 		if _, _, err := ParseRoutes("f", []byte("servers: [a]\n"+line), nil); err == nil || !strings.Contains(err.Error(), want) {

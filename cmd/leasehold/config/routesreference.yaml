@@ -39,6 +39,13 @@ poll_interval: 5m
 # The largest answer for one link, in MiB. A customer takes about 200 octets. A larger answer counts as failed.
 max_answer_mib: 64
 
+# What this router reports as wrong (docs/reference/findings.md).
+findings:
+  # Findings that you accept. They become notes, and raise no alert. The subject is an interface, or a prefix that contains the customer's.
+  # Without a subject, all with that id.
+  #   - {id: routes-diverted, subject: "2001:db8:8000:100::/56", reason: goes through the scrubber}
+  silence: []
+
 # Where /metrics is served, such as "127.0.0.1:5479". "": nowhere.
 http: {listen: ""}
 # level: debug (logs each route), info, warn or error. format: text or json.

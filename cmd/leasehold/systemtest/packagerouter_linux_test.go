@@ -28,13 +28,18 @@ umask 077; echo '{servers: ["::1"], interfaces: ["cust*"]}' >/etc/leasehold/rout
 	await(route)
 	p.require(m, "grep -E '^Cap(Eff|Bnd)' /proc/"+pid+"/status; stat -c %U /proc/"+pid, `^CapEff:\s0+1000\nCapBnd:\s0+1000\nleasehold-routes\n$`)
 	p.require(m, "stat -c '%U:%G %a' /etc/leasehold/routes.yaml", "^root:leasehold-routes 640\n$")
-	p.require(m, doctor, `^Nothing is wrong. Checked: /etc/leasehold/routes.yaml, 1 link, 1 route.\n(?s:.*)status 0\n$`)
+	p.require(m, doctor, `^No fault is seen. Checked: /etc/leasehold/routes.yaml, 1 link, 1 route, (?s:.*)status 0\n$`)
 	p.run(m, "before="+pid+"; dpkg --no-triggers --install /root/new/*.deb </dev/null; [ "+pid+" != $before ] && [ "+pid+" != 0 ] && "+route)
 	await("grep -q 2001:db8:8000:: /var/lib/leasehold-routes/routes.json")
 
 	p.run(m, "systemctl disable --now leasehold; systemctl stop leasehold-routes; ip -6 route flush proto 139; systemctl start leasehold-routes")
 	await(route)
-	p.require(m, "leasehold doctor --json | grep -o '\"id\":\"[a-z-]*' || :", `^"id":"routes-unanswered\n$`)
+	p.require(m, "leasehold doctor --json | grep -o '\"id\":\"[a-z-]*' || :", `^"id":"routes-unanswered\n"id":"routes-no-relay\n"id":"not-checked\n$`) // the test runs no relay
+	await("journalctl -u leasehold-routes | grep routes-no-relay")                                                                                     // the unit's sandbox lets the service see that too
+	p.run(m, "systemctl stop leasehold-routes")
+	p.require(m, doctor, `(?s)does not run \[not-running\][^[]*New customers get no route\. The routes that exist stay, also`)
+	p.require(m, "setpriv --reuid nobody leasehold routes --dry-run --config /etc/leasehold/routes.yaml 2>&1 || :", `permission denied; use sudo`)
+	p.run(m, "systemctl start leasehold-routes")
 	p.run(m, "dpkg --purge leasehold; ! systemctl is-active leasehold-routes && "+route)
 	p.require(m, ourFiles, `^$`)
 }

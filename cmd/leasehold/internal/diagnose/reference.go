@@ -8,6 +8,9 @@ import (
 // Metric is the gauge that has the findings of a node.
 const Metric = "leasehold_finding"
 
+// RouterMetric is the gauge that has the findings of `leasehold routes`.
+const RouterMetric = "leasehold_routes_finding"
+
 // AlertName is the name of a rule's alert: LeaseholdRelayRefused.
 func (r *Rule) AlertName() string {
 	name := "Leasehold"
@@ -28,6 +31,8 @@ func Reference() string {
 			fmt.Fprintf(&b, " `%s`", command)
 		}
 		switch b.WriteString("\n"); {
+		case r.byRouter():
+			fmt.Fprintf(&b, "- Alert: `%s`, after %s, from the metrics of `leasehold routes`\n", r.AlertName(), Span(r.Alert))
 		case r.Alerts():
 			fmt.Fprintf(&b, "- Alert: `%s`, after %s\n", r.AlertName(), Span(r.Alert))
 		case r.Find == nil:
@@ -55,6 +60,12 @@ func AlertRules() string {
 		if !r.Alerts() {
 			continue
 		}
+		if r.byRouter() {
+			alert(r.AlertName(), fmt.Sprintf("max by (cluster, instance, subject, severity) (%s{id=%q})", RouterMetric, r.ID), int(r.Alert.Seconds()), "",
+				"{{ $labels.instance }}, {{ $labels.subject }}: "+r.Means,
+				fmt.Sprintf("%s Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#%s.", r.Effect, r.ID))
+			continue
+		}
 		expr := fmt.Sprintf("max by (cluster, subject, severity) (%s{id=%q})", Metric, r.ID)
 		if r.About == Pool { // a full pool changes its severity with each lease that ends, which would start the alert's wait again
 			expr = fmt.Sprintf("max by (cluster, subject, severity) (max_over_time(%s{id=%q}[5m]))", Metric, r.ID)
@@ -70,6 +81,8 @@ func AlertRules() string {
 		"The node may be down. Run `leasehold doctor` there.")
 	alert("LeaseholdAgentUnscraped", `up{job="leasehold-feed"} == 0`, 120, Warning, "{{ $labels.instance }}: Prometheus cannot read this agent's metrics.",
 		"The agent may be down. Run `leasehold doctor` there.")
+	alert("LeaseholdRouterUnscraped", `up{job="leasehold-routes"} == 0`, 120, Warning, "{{ $labels.instance }}: Prometheus cannot read this router's metrics.",
+		"If `leasehold routes` is down, new customers get no route. Run `leasehold doctor` there.")
 	alert("LeaseholdClusterAbsent", `max by (cluster) (up{job="leasehold"}) == 0 or absent(up{job="leasehold"})`, 60, Critical, "Prometheus can read no node of the cluster.",
 		"If no node runs, relays get no answers. No other alert of Leasehold can fire now.")
 	return b.String()

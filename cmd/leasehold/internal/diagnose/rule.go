@@ -45,8 +45,8 @@ type Rule struct {
 	Find func(*adminv1.Overview) []*Finding // nil if only doctor checks the rule, on the local machine
 }
 
-// Alerts reports whether nodes export the rule's findings for an alert.
-func (r *Rule) Alerts() bool { return r.Find != nil && r.Severity != Note }
+// Alerts reports whether nodes or routers export the rule's findings for an alert.
+func (r *Rule) Alerts() bool { return r.Find != nil && r.Severity != Note || r.byRouter() }
 
 // Rules is the table of all rules, in the order in which findings of one severity are shown.
 func Rules() []Rule {

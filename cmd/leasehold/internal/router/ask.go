@@ -55,6 +55,7 @@ func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r ro
 	}
 	slices.SortFunc(r.unknown, netip.Prefix.Compare)
 	r.took = time.Since(began)
+	s.withTable(func(*table.Table) { s.lastRound = new(r) })
 	return r
 }
 

@@ -38,6 +38,7 @@ func Command() *cobra.Command {
 		Short: "Keep the routes for prefix delegation (DHCPv6-PD) on a Linux router with a relay",
 		Long: "Ask a leasequery server for the prefixes that are delegated on this router's links, and install a route for each, with protocol 139.\n" +
 			"Then follow the changes, and put back routes that the kernel or another program removes. Any server with bulk leasequery will do.\n" +
+			"Every 10 s it checks that packets can reach the customers, and has its findings in its log and its metrics.\n" +
 			"Only one command at a time changes a routing table; --dry-run may run beside it.\n" +
 			"The routes stay when the command ends. Without --config and --server it reads /etc/leasehold/routes.yaml; for its keys see\n" +
 			"leasehold config reference --routes, and docs/routes.md.\n\n" +
@@ -130,10 +131,10 @@ func runOnce(ctx context.Context, s *service) error {
 		return cli.ExitStatus{Code: exitIncomplete, Message: "no interface has a global IPv6 address, so there is no link to ask for"}
 	case len(r.Unknown) == r.Links:
 		return cli.ExitStatus{Code: exitIncomplete, Message: fmt.Sprintf("the server knows none of this router's links, such as %v", r.Unknown[0])}
-	case len(r.Unplaced) > 0:
-		return cli.ExitStatus{Code: exitIncomplete, Message: binding.FormatCount(len(r.Unplaced), "prefix has", "prefixes have") + " no route"}
-	case len(r.Kept) > 0:
-		return cli.ExitStatus{Code: exitIncomplete, Message: "no lease confirms " + binding.FormatCount(len(r.Kept), "route", "routes")}
+	case r.Unplaced > 0:
+		return cli.ExitStatus{Code: exitIncomplete, Message: binding.FormatCount(r.Unplaced, "prefix has", "prefixes have") + " no route"}
+	case r.Kept > 0:
+		return cli.ExitStatus{Code: exitIncomplete, Message: "no lease confirms " + binding.FormatCount(r.Kept, "route", "routes")}
 	}
 	s.log.Info("done", "routes", r.Routes, "differed", r.Differ, "links", r.Links, "unknown_links", len(r.Unknown), "dry_run", s.dryRun)
 	return nil

@@ -41,13 +41,14 @@ var errSubscribed = errors.New("subscribed")
 // follower decides when to run the next round of bulk queries. Between rounds, it subscribes to lease changes.
 type follower struct {
 	*service
-	since       *uint32       // the base time up to which the table has all changes; nil if that time is unknown
-	backoff     time.Duration // the last pause after a failure
-	subscribed  atomic.Bool   // a subscription runs, and has caught up
-	hasCaughtUp atomic.Bool   // the current or just ended subscription has caught up at some time
-	searching   bool          // the next round is needed to find out whether a reported lease belongs to this router
-	lastSearch  time.Time     // when the last round with searching set began
-	logged      bool          // a failure to subscribe was already logged
+	since        *uint32       // the base time up to which the table has all changes; nil if that time is unknown
+	backoff      time.Duration // the last pause after a failure
+	subscribed   atomic.Bool   // a subscription runs, and has caught up
+	hasCaughtUp  atomic.Bool   // the current or just ended subscription has caught up at some time
+	searching    bool          // the next round is needed to find out whether a reported lease belongs to this router
+	lastSearch   time.Time     // when the last round with searching set began
+	lastUnlisted time.Time     // when the links of unlisted interfaces were last asked for
+	logged       bool          // a failure to subscribe was already logged
 }
 
 // follow keeps the table current until ctx ends.
@@ -142,6 +143,10 @@ func (f *follower) waitForNextRound(ctx context.Context, last round, retry time.
 				retryIn(f.nextBackoff(f.cfg.PollInterval))
 			}
 		case <-check.C:
+			if time.Since(f.lastUnlisted) >= f.cfg.PollInterval && f.wantsUnlisted() {
+				_ = f.askUnlisted(ctx, unlistedPerPoll) // the rounds report servers that do not answer
+				f.lastUnlisted = time.Now()
+			}
 			keep.Close()
 			keep = &requestor.Connections{}
 		}

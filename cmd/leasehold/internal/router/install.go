@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	inspectEvery     = 10 * time.Second       // how often next hops are checked, and refused routes are tried again
+	inspectEvery     = 10 * time.Second       // how often the router is checked, and refused routes are tried again
 	kernelErrorPause = 250 * time.Millisecond // the pause after an error of the kernel
 	minKernelReadGap = 10 * time.Millisecond  // the shortest time between two reads of notifications, which come in bursts
 	readyTimeout     = 20 * time.Second       // the longest wait before reporting readiness: a hanging server must not delay the boot
@@ -46,7 +46,7 @@ func (s *service) keepInstalled(ctx context.Context) error {
 			if routes = routes || len(s.refused) > 0; routes {
 				notify(s.kernelChanged)
 			}
-			err = s.inspectNextHops()
+			err = cmp.Or(s.inspectNextHops(), s.check())
 		}
 		if err = cmp.Or(err, s.install()); err != nil {
 			s.handleKernelError(err)

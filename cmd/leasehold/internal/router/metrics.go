@@ -1,12 +1,17 @@
 package router
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+)
 
 type metrics struct {
 	installed, unplaced, kept, refused, silent, links, unknown, subscribed, lastAnswer prometheus.Gauge
 
 	changes         *prometheus.CounterVec
 	failures, flaws prometheus.Counter
+	findings        *prometheus.GaugeVec
 }
 
 func newMetrics() *metrics {
@@ -29,6 +34,9 @@ func newMetrics() *metrics {
 		changes:    prometheus.NewCounterVec(counter("changes_total", "Changes of routes, by event: add, change or remove."), []string{"event"}),
 		failures:   prometheus.NewCounter(counter("query_failures_total", "Queries for a link that no server has answered completely.")),
 		flaws:      prometheus.NewCounter(counter("unreadable_clients_total", "Clients in answers that could not be read, or whose relay data could not.")),
+		findings: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: diagnose.RouterMetric, Help: "1 for each warning or critical finding about this router; at most 20 subjects for an id.",
+		}, []string{"id", "subject", "severity"}),
 	}
 	for _, kind := range []string{eventAdd, eventChange, eventRemove} {
 		m.changes.WithLabelValues(kind)
@@ -37,7 +45,7 @@ func newMetrics() *metrics {
 }
 
 func (m *metrics) register(r prometheus.Registerer) {
-	r.MustRegister(m.installed, m.unplaced, m.kept, m.refused, m.silent, m.links, m.unknown, m.subscribed, m.lastAnswer, m.changes, m.failures, m.flaws)
+	r.MustRegister(m.installed, m.unplaced, m.kept, m.refused, m.silent, m.links, m.unknown, m.subscribed, m.lastAnswer, m.changes, m.failures, m.flaws, m.findings)
 }
 
 // DescribeMetrics registers the command's metrics without values, for the reference.

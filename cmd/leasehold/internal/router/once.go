@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/kernel"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -16,33 +18,51 @@ import (
 
 // Report is what one round has found on a router.
 type Report struct {
-	Links, Routes int                     // how many links were queried, and how many routes the kernel should have
-	Unknown       []netip.Prefix          // links that the server does not know
-	Unanswered    error                   // nil: every link was answered
-	Differ        int                     // routes that were changed, or would be
-	Unplaced      map[netip.Prefix]string // prefixes without a route, and why; includes those that the kernel has refused
-	Kept          map[netip.Prefix]string // routes that stay without a lease that confirms them, and why
-	Silent        []netip.Prefix          // routes whose next hop does not answer
-	Overdue       []netip.Prefix          // according to the state file; only Examine sets it
+	Links, Routes  int            // how many links were queried, and how many routes the kernel should have
+	Unknown        []netip.Prefix // links that the server does not know
+	Unanswered     error          // nil: every link was answered
+	Differ         int            // routes that were changed, or would be
+	Unplaced, Kept int            // prefixes without a route, also those that the kernel has refused; routes that no lease confirms
+
+	changed map[netip.Prefix]bool // the prefixes that Differ counts
 }
 
-// Examine asks the servers once, and compares their leases with the kernel's routes. It changes nothing.
-func Examine(ctx context.Context, cfg config.Routes) (_ Report, err error) {
+// Examination is what Examine has found.
+type Examination struct {
+	Report
+	Findings []*diagnose.Finding // those that the service has too
+	Followed int                 // for how many routes the kernel has said where a packet would go
+	Unclear  int                 // for how many it could not: the routing rules do not lead an ordinary packet to their table
+	Unlisted error               // why it is not known whether unlisted interfaces have customers
+}
+
+// Examine asks the servers once, compares their leases with the kernel's routes, and makes the service's checks. It changes nothing.
+func Examine(ctx context.Context, cfg config.Routes) (e Examination, err error) {
 	k, err := kernel.Open(kernel.Config{Table: cfg.TableID, VRF: cfg.VRF, ReadOnly: true})
 	if err != nil {
-		return Report{}, err
+		return e, err
 	}
 	defer func() { err = errors.Join(err, k.Close()) }()
 	log := slog.New(slog.DiscardHandler)
 	s, err := newService(cfg, k, log, newOutput(log))
 	if err != nil {
-		return Report{}, err
+		return e, err
 	}
 	s.setDryRun()
 	saved, _ := readState(cfg.StateFile, time.Now()) // the running service's leases; only its user and root may read the file
-	report, err := s.syncOnce(ctx, saved)
-	report.Overdue = savedOverdue(cfg.StateFile, time.Now())
-	return report, err
+	if e.Report, err = s.syncOnce(ctx, saved); err != nil {
+		return e, err
+	}
+	if e.Unanswered == nil {
+		e.Unlisted = s.askUnlisted(ctx, math.MaxInt)
+	}
+	// A dry run has not made its changes, so the kernel lacks these routes.
+	routes := slices.DeleteFunc(s.table.Routes(), func(r table.Route) bool { return e.changed[r.Prefix] })
+	if e.Followed, e.Unclear, err = s.followRoutes(routes); err != nil {
+		return e, err
+	}
+	e.Findings, err = s.find(savedOverdue(cfg.StateFile, time.Now()))
+	return e, err
 }
 
 // savedOverdue reads the state file, and returns the prefixes whose leases the running service has marked as overdue. A single query cannot find
@@ -65,18 +85,12 @@ func (s *service) syncOnce(ctx context.Context, saved []*table.Lease) (Report, e
 	if err := s.initTable(saved); err != nil {
 		return Report{}, err
 	}
-	report := Report{Unplaced: map[netip.Prefix]string{}, Kept: map[netip.Prefix]string{}}
+	report := Report{changed: map[netip.Prefix]bool{}}
 	next := s.out.onEvent
 	s.out.onEvent = func(e Event) {
-		switch e.Event {
-		case eventUnplaced, eventRefused:
-			report.Unplaced[e.Prefix] = e.Reason
-		case eventKept:
-			report.Kept[e.Prefix] = e.Reason
-		case eventSilent:
-			report.Silent = append(report.Silent, e.Prefix)
-		default:
+		if e.Event == eventAdd || e.Event == eventChange || e.Event == eventRemove {
 			report.Differ++
+			report.changed[e.Prefix] = true
 		}
 		if next != nil {
 			next(e)
@@ -102,7 +116,7 @@ func (s *service) syncOnce(ctx context.Context, saved []*table.Lease) (Report, e
 		}
 	}
 	err = errors.Join(err, s.inspectNextHops(), s.out.flush())
-	report.Routes = s.table.Counts().Installed
-	slices.SortFunc(report.Silent, netip.Prefix.Compare)
+	n := s.table.Counts()
+	report.Routes, report.Unplaced, report.Kept = n.Installed, n.Unplaced+n.Refused, n.Kept
 	return report, err
 }

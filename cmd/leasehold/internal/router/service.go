@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"math"
 	"net/netip"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -29,12 +31,14 @@ type routingKernel interface {
 	Apply([]table.Change) (failed map[int]error, err error)
 	Watch(ctx context.Context, changed func()) error
 	FailedNeighbours() (map[table.NextHop]bool, error)
+	Lookup(to netip.Addr, from int) (table.Path, error)
 }
 
 // service maintains the kernel routes for the delegated prefixes of one router.
 type service struct {
 	cfg     config.Routes
 	kernel  routingKernel
+	proc    fs.FS // the files of /proc
 	log     *slog.Logger
 	out     *output
 	metrics *metrics
@@ -42,23 +46,28 @@ type service struct {
 	names   dnscache.Cache
 
 	// Only the goroutine that sends queries uses these fields.
-	servers []string // the servers' addresses; a server that fails is moved to the end
-	client  requestor.Config
-	unknown []netip.Prefix // links that the server did not know in the last round
-	trouble string         // why the last round failed
+	servers       []string // the servers' addresses; a server that fails is moved to the end
+	client        requestor.Config
+	unknown       []netip.Prefix // links that the server did not know in the last round
+	trouble       string         // why the last round failed
+	unlistedQueue []netip.Prefix // the links of unlisted interfaces that are still to be asked for in this pass
 
 	// Only the goroutine that installs routes uses these fields.
 	silent         map[table.Route]bool
 	refused        map[netip.Prefix]bool // the prefixes whose refusal was already reported
 	overdue        bool                  // whether the last log message on this subject said that leases are overdue
 	kernelErrorLog rate.Sometimes        // limits how often errors of the kernel are logged
+	paths          pathCheck
+	findings       findingLog
 
 	// newLinksMu is held while new links are queried during a subscription. Changes from the subscription wait for this lock. So they are applied
 	// after the answers, and an older answer cannot overwrite them.
 	newLinksMu sync.Mutex
 
-	mu    sync.Mutex
-	table *table.Table
+	mu        sync.Mutex
+	table     *table.Table
+	lastRound *round                         // nil until the first round is over
+	unlisted  map[netip.Prefix][]table.Route // by the link of an unlisted interface: routes that some of its customers need
 
 	tableChanged   chan struct{} // the table has changed
 	kernelChanged  chan struct{} // the kernel has changed
@@ -72,7 +81,8 @@ type service struct {
 
 func newService(cfg config.Routes, k routingKernel, log *slog.Logger, out *output) (*service, error) {
 	s := &service{
-		cfg: cfg, kernel: k, log: log, out: out, metrics: newMetrics(), table: table.New(cfg.Table()),
+		cfg: cfg, kernel: k, log: log, out: out, metrics: newMetrics(), table: table.New(cfg.Table()), proc: os.DirFS("/proc"),
+		paths: pathCheck{diverted: map[table.Route]table.Path{}}, unlisted: map[netip.Prefix][]table.Route{},
 		silent: map[table.Route]bool{}, refused: map[netip.Prefix]bool{}, kernelErrorLog: rate.Sometimes{Interval: time.Minute},
 		tableChanged: make(chan struct{}, 1), kernelChanged: make(chan struct{}, 1), newLinks: make(chan struct{}, 1),
 		unlocatedLease: make(chan struct{}, 1), firstRoundDone: make(chan struct{}), alive: make(chan struct{}), ready: make(chan struct{}),

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/fstest"
 	"testing/synctest"
 	"time"
 
@@ -81,6 +82,10 @@ func (s *site) Watch(ctx context.Context, _ func()) error {
 
 func (s *site) FailedNeighbours() (map[table.NextHop]bool, error) { return nil, nil }
 
+func (s *site) Lookup(netip.Addr, int) (table.Path, error) {
+	return table.Path{Ours: true}, nil
+}
+
 func (s *site) dial(ctx context.Context, server string) (conn net.Conn, err error) {
 	if server == "[2001:db8::dead]:547" {
 		s.with(func() { s.wasted++ })
@@ -143,7 +148,7 @@ func (s *site) run(t *testing.T, stateFile string, during func(after func(d time
 	log := slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), &s.log), nil))
 	service, err := newService(cfg, s, log, newOutput(log))
 	errtest.Must(t, err)
-	service.client.Dial = s.dial
+	service.client.Dial, service.proc = s.dial, fstest.MapFS{}
 	service.names.Resolve = func(context.Context, string) ([]netip.Addr, error) { // the system's resolver cannot run in a bubble
 		return []netip.Addr{netip.MustParseAddr("2001:db8:ff::1")}, nil
 	}

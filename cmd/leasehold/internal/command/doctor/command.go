@@ -34,8 +34,8 @@ func Command() *cobra.Command {
 		Short: "Troubleshoot: find out what is wrong, and what to do",
 		Long: "Report what is wrong with the cluster, its sources and its relays: what it means for customers, and what to type. It needs no\n" +
 			"quorum. On the machine of a node or an agent it also checks that machine, even if nothing runs.\n\n" +
-			"On a router with /etc/leasehold/routes.yaml it asks the servers as `leasehold routes` does, and checks the routes and the kernel's\n" +
-			"settings. There it asks a cluster only if one is named.\n\n" +
+			"On a router with /etc/leasehold/routes.yaml it asks the servers as `leasehold routes` does, and checks the routes, where the kernel\n" +
+			"would send packets, the interfaces and the relay's port, but no packet filters. There it asks a cluster only if one is named.\n\n" +
 			"Exit status: 0 if nothing is critical, 1 if something is, 2 if it could not ask the cluster.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -156,8 +156,10 @@ func (e *examination) print(w io.Writer, asJSON bool) error {
 		verdict = fmt.Sprintf("%d critical, %s.", count[diagnose.Critical], binding.FormatCount(count[diagnose.Warning], "warning", "warnings"))
 	} else if slices.ContainsFunc(e.findings, diagnose.MayConcernCustomers) {
 		verdict = "No fault is proven, but read the notes: they may concern customers."
-	} else if slices.ContainsFunc(e.findings, func(f *diagnose.Finding) bool { return f.GetId() == diagnose.RelayQuiet }) {
-		verdict = "No fault is seen."
+	} else if slices.ContainsFunc(e.findings, func(f *diagnose.Finding) bool {
+		return f.GetId() == diagnose.RelayQuiet || f.GetSubject() == routesUnit
+	}) {
+		verdict = "No fault is seen." // a router always has a note of what was not checked
 	}
 	if len(e.checked) > 0 {
 		verdict += " Checked: " + strings.Join(e.checked, ", ") + "."

@@ -4,11 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"maps"
-	"net/netip"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
@@ -17,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-const routesUnit = "leasehold-routes"
+const routesUnit = router.Unit
 
 // checkRouter checks this machine's routes, if it has the configuration file of `leasehold routes`. It reports whether it could read that
 // file.
@@ -41,65 +37,38 @@ func (e *examination) checkRouter(ctx context.Context, file string) bool {
 	} else {
 		e.addRouteFindings(&report, state == "active")
 	}
-	e.checkKernelSettings(os.DirFS("/proc/sys"), report.Routes)
 	e.checkNetworkd(ctx, cfg.Interfaces)
 	return true
 }
 
-// addRouteFindings adds a finding for each difference between the leases and the routes.
-func (e *examination) addRouteFindings(r *router.Report, running bool) {
-	add := func(id, severity, title, evidence string) {
-		e.add(id, &diagnose.Finding{Subject: routesUnit, Severity: severity, Title: title, Evidence: evidence})
-	}
+// addRouteFindings adds what was found on the router, and says what was checked and what was not.
+func (e *examination) addRouteFindings(r *router.Examination, running bool) {
 	count := binding.FormatCount[int]
-	e.checked = append(e.checked, count(r.Links, "link", "links"), count(r.Routes, "route", "routes"))
-	if r.Unanswered != nil {
-		add(diagnose.RoutesUnanswered, "", "No server answers this router", r.Unanswered.Error())
-	}
-	switch unknown := formatFirstPrefixes(r.Unknown, netip.Prefix.String); {
-	case r.Links == 0:
-		add(diagnose.RoutesLinkUnknown, diagnose.Critical, "This router has no customer link", "no interface that matches has a global IPv6 address")
-	case len(r.Unknown) >= r.Links:
-		add(diagnose.RoutesLinkUnknown, diagnose.Critical, "The servers know no link of this router", unknown)
-	case len(r.Unknown) > 0:
-		add(diagnose.RoutesLinkUnknown, "", "The servers do not know "+count(len(r.Unknown), "link", "links")+" of this router", unknown)
-	}
+	e.findings = append(e.findings, r.Findings...)
 	if r.Differ > 0 {
-		severity, evidence := "", "the unit "+routesUnit+" does not run"
+		f := &diagnose.Finding{Subject: routesUnit, Title: count(r.Differ, "route differs", "routes differ") + " from the leases",
+			Evidence: "the unit " + routesUnit + " does not run", Cure: "Start the service.", Commands: []string{"systemctl enable --now leasehold-routes"}}
 		if running {
-			severity, evidence = diagnose.Warning, "the unit "+routesUnit+" runs; leases may have changed since it last asked"
+			f.Severity, f.Evidence = diagnose.Warning, "the unit "+routesUnit+" runs; leases may have changed since it last asked"
+			f.Cure = "If this lasts longer than poll_interval, read the service's log. Restart the service if routes.yaml has changed."
+			f.Commands = []string{"journalctl -u leasehold-routes -p warning", "leasehold routes --once --dry-run"}
 		}
-		add(diagnose.RoutesDiffer, severity, count(r.Differ, "route differs", "routes differ")+" from the leases", evidence)
+		e.add(diagnose.RoutesDiffer, f)
 	}
-	if len(r.Unplaced) > 0 {
-		add(diagnose.RoutesUnplaced, "", count(len(r.Unplaced), "prefix has", "prefixes have")+" no route",
-			formatFirstPrefixes(slices.Collect(maps.Keys(r.Unplaced)), func(p netip.Prefix) string { return p.String() + ": " + r.Unplaced[p] }))
+	e.checked = append(e.checked, count(r.Links, "link", "links"), count(r.Routes, "route", "routes"),
+		"where the kernel sends packets for "+count(r.Followed, "prefix", "prefixes"), "forwarding", "carriers", "UDP port 547")
+	notChecked := func(what, why, cure string, commands ...string) {
+		e.add(diagnose.NotChecked, &diagnose.Finding{Subject: routesUnit, Title: "Not checked: " + what, Evidence: why, Cure: cure, Commands: commands})
 	}
-	if len(r.Kept) > 0 {
-		add(diagnose.RoutesKept, "", "No lease confirms "+count(len(r.Kept), "route", "routes"),
-			formatFirstPrefixes(slices.Collect(maps.Keys(r.Kept)), func(p netip.Prefix) string { return p.String() + ": " + r.Kept[p] }))
+	notChecked("packet filters, and whether the relay passes messages on", "doctor asks the kernel for its routes, and sends no packet to a customer",
+		"If customers are offline, look for a forward chain that drops packets, and read the relay's log.", "nft list ruleset", "ip6tables -S FORWARD")
+	if r.Unclear > 0 {
+		notChecked("where the kernel sends packets for "+count(r.Unclear, "prefix", "prefixes"), "a packet without a mark or a source address does not reach their routes",
+			"Check that a routing rule leads the customers' packets to the table of routes.yaml.", "ip -6 rule")
 	}
-	if len(r.Overdue) > 0 {
-		add(diagnose.RoutesOverdue, "", count(len(r.Overdue), "route stays for an overdue lease", "routes stay for overdue leases"),
-			formatFirstPrefixes(r.Overdue, netip.Prefix.String))
+	if r.Unlisted != nil {
+		notChecked("whether interfaces that routes.yaml does not list have customers", r.Unlisted.Error(), "Check that interfaces in routes.yaml matches every customer interface.")
 	}
-	if len(r.Silent) > 0 {
-		add(diagnose.RoutesSilent, "", "The next hop of "+count(len(r.Silent), "route", "routes")+" does not answer", formatFirstPrefixes(r.Silent, netip.Prefix.String))
-	}
-}
-
-// formatFirstPrefixes formats the first few prefixes, one on each line. A last line says how many prefixes were left out.
-func formatFirstPrefixes(prefixes []netip.Prefix, line func(netip.Prefix) string) string {
-	const shown = 5
-	var lines []string
-	for i, p := range slices.SortedFunc(slices.Values(prefixes), netip.Prefix.Compare) {
-		if i == shown {
-			lines = append(lines, fmt.Sprintf("and %d more", len(prefixes)-shown))
-			break
-		}
-		lines = append(lines, line(p))
-	}
-	return strings.Join(lines, "\n")
 }
 
 // isPackagedExample reports whether a node's configuration file is still the example that the package has installed.

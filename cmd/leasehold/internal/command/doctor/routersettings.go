@@ -2,8 +2,6 @@ package doctor
 
 import (
 	"context"
-	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"os/exec"
@@ -14,30 +12,6 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 )
-
-// checkKernelSettings checks that the settings in /proc/sys suit a router with the given number of routes.
-func (e *examination) checkKernelSettings(sys fs.FS, routes int) {
-	number := func(name string) int { // returns -1 if there is no such setting
-		text, _ := fs.ReadFile(sys, name)
-		n, err := strconv.Atoi(strings.TrimSpace(string(text)))
-		if err != nil {
-			return -1
-		}
-		return n
-	}
-	forced, _ := fs.Glob(sys, "net/ipv6/conf/*/force_forwarding") // since Linux 6.17 single interfaces can forward
-	if number("net/ipv6/conf/all/forwarding") == 0 && !slices.ContainsFunc(forced, func(name string) bool { return number(name) > 0 }) {
-		e.add(diagnose.RoutesForwarding, &diagnose.Finding{Title: "This router does not forward IPv6", Evidence: "net.ipv6.conf.all.forwarding is 0"})
-	}
-	// This limit is visible only in the initial network namespace.
-	if limit := number("net/ipv6/neigh/default/gc_thresh3"); limit >= 0 && limit < 2*routes {
-		e.add(diagnose.RoutesNeighbours, &diagnose.Finding{
-			Title:    "The neighbour table is too small for the routes",
-			Evidence: fmt.Sprintf("net.ipv6.neigh.default.gc_thresh3 is %d, for %d routes", limit, routes),
-			Commands: []string{fmt.Sprintf("sysctl net.ipv6.neigh.default.gc_thresh2=%d net.ipv6.neigh.default.gc_thresh3=%d", 3*routes, 4*routes)},
-		})
-	}
-}
 
 // checkNetworkd checks that systemd-networkd does not remove routes from the interfaces that match the patterns.
 func (e *examination) checkNetworkd(ctx context.Context, patterns []string) {
