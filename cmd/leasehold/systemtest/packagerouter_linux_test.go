@@ -1,6 +1,10 @@
 package systemtest
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/leasehold/leasehold/internal/test/errtest"
+)
 
 // onRouter runs the packaged `leasehold routes` against the package's example node, with doctor beside it. Then the node is gone, and the
 // route comes from the state file. The route outlasts an upgrade and the removal of the package.
@@ -17,6 +21,9 @@ func (p *packaged) onRouter() {
 	}
 	m.Sysctl("net/ipv6/conf/all/forwarding", "1")
 	p.install(m, "new")
+	relay, err := m.ListenPacket("udp6", "[::]:547")
+	errtest.Must(p.t, err)
+	defer relay.Close()
 	p.run(m, `ip link add cust1 up type veth peer name peer1; ip link set peer1 up; ip address add 2001:db8:1::1/64 dev cust1 nodad
 leasehold feed push --source example <<'END'
 {"change":"link","link":"cust1","prefixes":["2001:db8:1::/64"]}
@@ -34,8 +41,9 @@ umask 077; echo '{servers: ["::1"], interfaces: ["cust*"]}' >/etc/leasehold/rout
 
 	p.run(m, "systemctl disable --now leasehold; systemctl stop leasehold-routes; ip -6 route flush proto 139; systemctl start leasehold-routes")
 	await(route)
-	p.require(m, "leasehold doctor --json | grep -o '\"id\":\"[a-z-]*' || :", `^"id":"routes-unanswered\n"id":"routes-no-relay\n"id":"not-checked\n$`) // the test runs no relay
-	await("journalctl -u leasehold-routes | grep routes-no-relay")                                                                                     // the unit's sandbox lets the service see that too
+	p.require(m, "leasehold doctor --json | grep -o '\"id\":\"[a-z-]*' || :", `^"id":"routes-unanswered\n"id":"not-checked\n$`)
+	errtest.Must(p.t, relay.Close())
+	await("journalctl -u leasehold-routes | grep routes-no-relay") // the unit's sandbox lets the service see that too
 	p.run(m, "systemctl stop leasehold-routes")
 	p.require(m, doctor, `(?s)does not run \[not-running\][^[]*New customers get no route\. The routes that exist stay, also`)
 	p.require(m, "setpriv --reuid nobody leasehold routes --dry-run --config /etc/leasehold/routes.yaml 2>&1 || :", `permission denied; use sudo`)
