@@ -28,7 +28,7 @@ const keaFile = `address,duid,valid_lifetime,expire,subnet_id,pref_lifetime,leas
 var (
 	lists = map[string]string{"overview": "", "findings": "findings", "events": "events", "relays": "relays", "links": "links", "sources": "sources", "nodes": "nodes"}
 	parts = map[string]string{"relay": "relay?name=bng-7", "client": "search?q=miller", "search": "search?q=olt-3", "nobody": "search?q=nobody", "missing": "missing",
-		"rule": "rule?id=relay-refused"}
+		"rule": "rule?id=relay-refused", "link": "link?prefix=2001:db8:1000::/64"}
 )
 
 // leases are the input of `leasehold feed push`: a link, and on it an ordinary client and three whose host name and port are no ordinary text.

@@ -20,10 +20,8 @@ func renewalCharts(h *adminv1.RenewalHistory) []chart {
 		came, missed = came+n, missed+h.GetMissed()[i]
 	}
 	remark := dim("seen; these clients are not known to renew, so a stop is not noticed")
-	if missed > 0 && h.GetWatched() > 0 {
-		remark = stateCell(critical, "seen, of "+formatNumber(came+missed)+" due")
-	} else if h.GetWatched() > 0 {
-		remark = dim("seen, none missing; clients renew after " + diagnose.Span(time.Duration(h.GetIntervalMs())*time.Millisecond))
+	if h.GetWatched() > 0 {
+		remark = dim("seen, of " + formatNumber(came+missed) + " due; clients renew after " + diagnose.Span(time.Duration(h.GetIntervalMs())*time.Millisecond))
 	}
 	a := timeAxis{end: h.GetFirstMs() + int64(len(points))*h.GetWidthMs(), span: chartBars * time.Duration(h.GetWidthMs()) * time.Millisecond}
 	c := a.chart("Renewals due and seen", formatNumber(came), remark)
