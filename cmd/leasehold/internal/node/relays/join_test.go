@@ -13,9 +13,12 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/renewals"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/proof"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/querylog"
 )
@@ -61,39 +64,50 @@ func BenchmarkReport(b *testing.B) {
 	}
 }
 
-// BenchmarkCensus counts a million leases behind a hundred relays. Its reference is the walk alone.
+// BenchmarkCensus counts a million leases on 10,000 links, behind a hundred relays. Its references are the walk alone, and the census of a source
+// whose renewals cannot be followed.
 func BenchmarkCensus(b *testing.B) {
+	const links, now = 10_000, 1_000_000
 	s := store.New()
-	for batch := range 1000 {
-		relay := byte(batch % 100)
+	s.SetLevel(fsm.MaxLevel)
+	s.BeginStatement(1, now, "kea", store.Statement{Epoch: ingestv1.AgentEpoch(1 << 16), Agent: "kea"})
+	for n := range links {
+		link := [16]byte{0x20, 1, 0xd, 0xb8, byte(n >> 8), byte(n), 15: 1}
 		chain := binding.AppendChain(nil, netip.Addr{}, []binding.Level{{
-			Link: netip.AddrFrom16([16]byte{0x20, 1, 0xd, 0xb8, 0, relay, 15: 1}), Peer: netip.MustParseAddr("fe80::1"), Options: []byte{0, 53, 0, 3, 0, 2, relay},
+			Link: netip.AddrFrom16(link), Peer: netip.MustParseAddr("fe80::1"), Options: []byte{0, 53, 0, 3, 0, 2, byte(n % 100)},
 		}})
-		changes := make([]binding.Change, 1000)
+		changes := make([]binding.Change, 100)
 		for i := range changes {
-			a := [16]byte{0x20, 1, 0xd, 0xb8, 0, relay, 12: byte(batch >> 8), byte(batch), byte(i >> 8), byte(i)}
+			a := link
+			a[14] = byte(1 + i)
 			changes[i] = binding.Change{Event: binding.Upsert, Binding: binding.Binding{
-				Prefix: netip.PrefixFrom(netip.AddrFrom16(a), 128), DUID: a[:], Valid: 3600, LastTransaction: 1000, Chain: chain,
+				Prefix: netip.PrefixFrom(netip.AddrFrom16(a), 128), DUID: a[:], Valid: 3600, LastTransaction: now, Chain: chain,
 			}}
 		}
-		s.Apply(store.Batch{Index: uint64(batch + 1), Clock: 1000, Source: "kea", Changes: changes})
+		s.Apply(store.Batch{Index: uint64(n + 2), Clock: now, Source: "kea", Changes: changes})
 	}
-	view := s.View()
-	defer view.Release()
+	unproven := s.View()
+	defer unproven.Release()
+	s.Complete(links+2, now, []proof.Record{{Source: 1, Agent: "kea", Complete: now}})
+	proven := s.View()
+	defer proven.Release()
 	b.Run("walk", func(b *testing.B) {
 		var c binding.Client
 		for b.Loop() {
-			for cursor := view.Walk(binding.Query{}); cursor.Next(&c); {
+			for cursor := proven.Walk(binding.Query{}); cursor.Next(&c); {
 			}
 		}
 	})
-	b.Run("census", func(b *testing.B) {
-		for b.Loop() {
-			if c := takeCensus(b.Context(), view, new(renewals.Tracker)); c.leases != 1e6 || len(c.byRelayID) != 100 {
-				b.Fatalf("%d leases, %d relay-ids", c.leases, len(c.byRelayID))
+	for i, view := range []*store.View{unproven, proven} {
+		b.Run([]string{"census", "census with renewals"}[i], func(b *testing.B) {
+			tracker := new(renewals.Tracker)
+			for b.Loop() {
+				if c := takeCensus(b.Context(), view, tracker); c.leases != 1e6 || len(c.byRelayID) != 100 {
+					b.Fatalf("%d leases, %d relay-ids", c.leases, len(c.byRelayID))
+				}
 			}
-		}
-	})
+		})
+	}
 }
 
 func TestPrefixOfNamedRelaysIsNoSilentRelay(t *testing.T) {
