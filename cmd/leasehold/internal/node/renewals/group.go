@@ -147,7 +147,7 @@ func (g *Group) finishCount(defined bool) {
 	g.Missed, g.Fresh, g.Renewed = max(g.Missed+c.missed, c.late), c.fresh, c.renewed
 	if g.Late = max(c.late, g.Missed-min(g.Missed, c.renewed)); c.late > 0 {
 		g.FirstMissed = cmp.Or(g.FirstMissed, c.firstMissed)
-		if g.Offline == 0 || g.Offline > g.horizon {
+		if g.Offline == 0 || g.Offline > g.horizon+settleTime {
 			g.Offline = c.offline
 		}
 	}

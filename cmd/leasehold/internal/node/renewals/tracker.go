@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/netip"
 	"sync"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -74,7 +75,8 @@ func (t *Tracker) FinishCount(now binding.Time, clients uint64, s Sources) (next
 			g.horizon, g.tally = s.CompleteUntil(p.Source)-settleTime, newTally()
 		}
 		retired := g.horizon < 0 || g.Defined && !defined && (empty || g.isStalled())
-		if retired || empty && !(g.Watched && g.isStalled() && defined) && g.horizon-g.Since > maxStall {
+		unused := empty && !(g.Watched && g.isStalled() && defined) && g.horizon-g.Since > maxStall
+		if clockWentBack := g.Checked > now; retired || unused || clockWentBack {
 			delete(t.groups, p)
 			continue
 		}
@@ -86,7 +88,28 @@ func (t *Tracker) FinishCount(now binding.Time, clients uint64, s Sources) (next
 			t.came, t.missed, next = t.came+uint64(g.tally.came), t.missed+uint64(g.tally.missed), min(next, g.tally.nextLate)
 		}
 	}
+	t.dropReplaced()
 	return next
+}
+
+// dropReplaced forgets the stalled groups whose clients have come back at a new place on their link, as behind a relay that was replaced.
+func (t *Tracker) dropReplaced() {
+	stalled := map[netip.Prefix][]*Group{}
+	for p, g := range t.groups {
+		if g.Watched && g.isStalled() {
+			stalled[p.Link] = append(stalled[p.Link], g)
+		}
+	}
+	back := map[*Group]float64{}
+	for p, heir := range t.groups {
+		for _, g := range stalled[p.Link] {
+			if heir.Since > g.FirstMissed && (heir.Began > g.Since || t.now-g.Since > maxStall) {
+				if back[g] += heir.Usual; 2*back[g] >= g.Usual {
+					delete(t.groups, g.Place)
+				}
+			}
+		}
+	}
 }
 
 // History returns the renewals of the last hours at the places that match.

@@ -152,6 +152,30 @@ func TestStallEndsWhenItsLinkIsRetired(t *testing.T) {
 	n.staySilent("a week later", hour)
 }
 
+func TestStallEndsWhenItsRelayIsReplaced(t *testing.T) {
+	n := newProvider(t, 0.5)
+	l := n.links[0]
+	for l.reaches = 0; n.nameStalls() == "[]"; {
+		n.advance()
+	}
+	l.reaches, l.RelayID = 1, "01"
+	n.skip(20 * minute)
+	n.staySilent("behind the new relay", hour)
+}
+
+func TestTrackerLearnsAnewAfterTheClockWentBack(t *testing.T) {
+	ahead, n := newProvider(t, 0.5), newNetwork(t, 10*second)
+	l := n.addLink("kea", "bng-1", 20, 2*minute)
+	n.tracker, n.byLink, n.byLink[l.Link] = ahead.tracker, ahead.byLink, l
+	n.staySilent("while all renew", 5*minute)
+	for l.reaches = 0; n.shareOffline(n.links) < 1; {
+		n.advance()
+	}
+	if got := n.nameStalls(); got != "[link 2001:db8:1::/48]" {
+		t.Error(got)
+	}
+}
+
 func TestHistoryKeepsItsSumsWhileItsBarsWiden(t *testing.T) {
 	n := newNetwork(t, 10*second)
 	l := n.addLink("kea", "", 10, 2*minute)
