@@ -85,6 +85,9 @@ func (a *Agent) report() *ingestv1.Report {
 		Away:      &away,
 		PairState: clip(s.Condition.PairState, maxTrouble)}
 	out.Problems = s.Condition.problems()
+	if service := s.Condition.Service; service != nil {
+		out.Declined = service.Declined
+	}
 	if a.config.Certificate != nil {
 		end, lifetime := a.config.Certificate()
 		out.CertificateNotAfter, out.CertificateLifetime = end.Unix(), uint32(lifetime/time.Second)
@@ -98,10 +101,21 @@ func (a *Agent) report() *ingestv1.Report {
 
 // joinTexts returns all texts for the operator, the most serious first.
 func (c Condition) joinTexts() string {
-	return strings.Join(slices.DeleteFunc([]string{c.Trouble, c.Unstored, c.Notice}, func(s string) bool { return s == "" }), "; ")
+	texts := []string{c.Trouble}
+	for _, p := range c.serviceProblems() {
+		texts = append(texts, strings.TrimPrefix(p.GetLink()+": "+p.GetText(), ": "))
+	}
+	return strings.Join(slices.DeleteFunc(append(texts, c.Unstored, c.Notice), func(s string) bool { return s == "" }), "; ")
 }
 
-// problems returns Trouble, Unstored and Notice with their codes for the report.
+func (c Condition) serviceProblems() []*ingestv1.Problem {
+	if c.Service == nil {
+		return nil
+	}
+	return c.Service.Problems
+}
+
+// problems returns Trouble, Unstored, Notice and the problems of Service with their codes for the report.
 func (c Condition) problems() (out []*ingestv1.Problem) {
 	add := func(is bool, code, text string) {
 		if is {
@@ -117,7 +131,10 @@ func (c Condition) problems() (out []*ingestv1.Problem) {
 		other = c.OtherNotice
 	}
 	add(other != "", ingestv1.ProblemNotice, other)
-	return out
+	for _, p := range c.serviceProblems() { // last, because an older leader keeps only the first 8 problems, and does not know these
+		out = append(out, &ingestv1.Problem{Code: p.GetCode(), Text: clip(p.GetText(), maxTrouble), Link: p.GetLink()})
+	}
+	return out[:min(len(out), ingestv1.MaxProblems)]
 }
 
 // ageOf returns the age of t in milliseconds, or nil if t is zero.

@@ -58,6 +58,14 @@ type Condition struct {
 	Unstored string // names a setting with which a client may hold more than the server has stored, and the cure; empty: none
 
 	PairState string // the server's state in its high-availability pair, in the server's own words; empty: no pair, or unknown
+
+	Service *Service // nil: nothing is known to keep the server from giving leases
+}
+
+// Service says what keeps a running DHCP server from giving leases. It must not change once a Condition has it.
+type Service struct {
+	Problems []*ingestv1.Problem // with codes such as ingestv1.ProblemNoSocket, the most serious first
+	Declined []*ingestv1.Declined
 }
 
 // Reporter is a Source that can report its Condition.

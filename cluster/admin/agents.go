@@ -108,7 +108,13 @@ func agent(r ingest.Report, now time.Time) *adminv1.Agent {
 		LagMs: x.GetLagMs(), ChangeAgeMs: x.ChangeAgeMs, ResyncAgeMs: x.ResyncAgeMs, RefusedChanges: x.GetRefusedChanges(),
 		RefusedRecords: x.GetRefusedRecords(), AgentSkewMs: skew, Trouble: x.GetTrouble(), UnchangedMs: x.UnchangedMs}
 	for _, p := range x.GetProblems() {
-		out.Problems = append(out.Problems, &adminv1.Problem{Code: p.GetCode(), Text: p.GetText()})
+		out.Problems = append(out.Problems, &adminv1.Problem{Code: p.GetCode(), Text: p.GetText(), Link: p.GetLink()})
+	}
+	for _, d := range x.GetDeclined() {
+		if out.Declined == nil {
+			out.Declined = map[string]uint64{}
+		}
+		out.Declined[d.GetLink()] = d.GetAddresses()
 	}
 	if x.GetCertificateNotAfter() != 0 {
 		out.Certificate = &adminv1.CertificateEnd{Key: "tls.certificate", NotAfter: x.GetCertificateNotAfter(), Lifetime: x.GetCertificateLifetime()}

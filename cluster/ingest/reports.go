@@ -17,7 +17,7 @@ const (
 	maxReports     = 4096             // reports of all agents together
 	reportKept     = 10 * time.Minute // how long a report is kept after its session has ended
 	maxInstance    = 255              // octets of an instance's name
-	maxProblems    = 8                // problems in one report
+	maxLink        = 43               // octets of a prefix
 	maxTroubleText = 1024             // octets of a report's trouble
 )
 
@@ -68,7 +68,7 @@ func newReports(log *slog.Logger, c comparer) *reports {
 func (r *reports) take(s *localSession, in *ingestv1.Report) {
 	in.Instance, in.Trouble = clip(in.GetInstance(), maxInstance), clip(in.GetTrouble(), maxTroubleText)
 	in.ProtoReflect().SetUnknown(nil)
-	in.Problems = problemsOf(in)
+	in.Problems, in.Declined = problemsOf(in), declinedOf(in)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.gone {
@@ -97,8 +97,8 @@ func (r *reports) take(s *localSession, in *ingestv1.Report) {
 
 // problemsOf returns what is kept of the problems in a report. An older agent sends only its trouble.
 func problemsOf(r *ingestv1.Report) (out []*ingestv1.Problem) {
-	for _, p := range r.GetProblems()[:min(len(r.GetProblems()), maxProblems)] {
-		out = append(out, &ingestv1.Problem{Code: clip(p.GetCode(), maxInstance), Text: clip(p.GetText(), maxTroubleText)})
+	for _, p := range r.GetProblems()[:min(len(r.GetProblems()), ingestv1.MaxProblems)] {
+		out = append(out, &ingestv1.Problem{Code: clip(p.GetCode(), maxInstance), Text: clip(p.GetText(), maxTroubleText), Link: clip(p.GetLink(), maxLink)})
 	}
 	switch {
 	case len(out) > 0 || r.GetTrouble() == "":
@@ -107,6 +107,14 @@ func problemsOf(r *ingestv1.Report) (out []*ingestv1.Problem) {
 		return []*ingestv1.Problem{{Code: ingestv1.ProblemUnreadable, Text: r.GetTrouble()}}
 	}
 	return []*ingestv1.Problem{{Code: ingestv1.ProblemNotice, Text: r.GetTrouble()}}
+}
+
+// declinedOf returns what is kept of the counts of declined addresses in a report.
+func declinedOf(r *ingestv1.Report) (out []*ingestv1.Declined) {
+	for _, d := range r.GetDeclined()[:min(len(r.GetDeclined()), ingestv1.MaxDeclined)] {
+		out = append(out, &ingestv1.Declined{Link: clip(d.GetLink(), maxLink), Addresses: d.GetAddresses()})
+	}
+	return out
 }
 
 // agent returns the name of the session's agent, or "" if the agent has not sent its name yet.

@@ -54,7 +54,8 @@ type ServerConfig struct {
 	Page   int          // leases per page of the command API; 0: 200
 	Logger *slog.Logger // nil: nothing is logged
 
-	now func() time.Time
+	now          func() time.Time
+	pollInterval time.Duration // 0: keastate.IdlePoll
 }
 
 // DefaultResync is the default interval between scheduled resyncs, if the source also receives the changes between resyncs.
@@ -111,7 +112,8 @@ func NewServer(config ServerConfig) (*Server, error) {
 }
 
 func newState(config ServerConfig) *keastate.State {
-	kea := keastate.New(keastate.Config{Control: config.Control, ConfigFile: config.KeaConfig, LeaseFile: config.Leases, Log: config.Logger, Now: config.now})
+	kea := keastate.New(keastate.Config{Control: config.Control, ConfigFile: config.KeaConfig, LeaseFile: config.Leases, Log: config.Logger, Now: config.now,
+		PollInterval: config.pollInterval})
 	if config.IPv4 {
 		kea.Family.Set(scan.IPv4)
 	}
@@ -178,7 +180,7 @@ func (s *Server) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 // Condition returns the current state of the source and of Kea. It is safe for concurrent use.
 func (s *Server) Condition() feed.Condition {
 	s.kea.Clock.CheckLocalStep(s.kea.Now()) // the agent asks every few seconds, also while the sender waits for the cluster
-	c := feed.Condition{Refused: s.report.Refused.Load(), PairState: s.kea.PairState()}
+	c := feed.Condition{Refused: s.report.Refused.Load(), PairState: s.kea.PairState(), Service: s.sender.Service.Result()}
 	c.Skew, c.Measured = s.kea.Clock.Skew()
 	if setup := s.kea.Setup(); setup != nil {
 		c.Unstored = setup.Unstored

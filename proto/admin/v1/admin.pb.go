@@ -2331,9 +2331,10 @@ type Agent struct {
 	// When the agent's certificate expires. Absent if the agent has no certificate, or runs an older version without this field.
 	Certificate *CertificateEnd `protobuf:"bytes,13,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	// Time since the agent's first resync, if its source has sent nothing new since. Absent once it has.
-	UnchangedMs   *uint64 `protobuf:"varint,14,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
-	MaintenanceMs int64   `protobuf:"zigzag64,15,opt,name=maintenance_ms,json=maintenanceMs,proto3" json:"maintenance_ms,omitempty"` // the cluster time since which its server is in maintenance; 0 if it is not
-	Host          string  `protobuf:"bytes,16,opt,name=host,proto3" json:"host,omitempty"`                                           // the name of its host, if instance is the name of its server
+	UnchangedMs   *uint64           `protobuf:"varint,14,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
+	MaintenanceMs int64             `protobuf:"zigzag64,15,opt,name=maintenance_ms,json=maintenanceMs,proto3" json:"maintenance_ms,omitempty"`                                          // the cluster time since which its server is in maintenance; 0 if it is not
+	Host          string            `protobuf:"bytes,16,opt,name=host,proto3" json:"host,omitempty"`                                                                                    // the name of its host, if instance is the name of its server
+	Declined      map[string]uint64 `protobuf:"bytes,17,rep,name=declined,proto3" json:"declined,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // how many addresses in a link's pools are declined, by its first prefix; the 256 links with most
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2480,13 +2481,21 @@ func (x *Agent) GetHost() string {
 	return ""
 }
 
+func (x *Agent) GetDeclined() map[string]uint64 {
+	if x != nil {
+		return x.Declined
+	}
+	return nil
+}
+
 // Problem is one problem of an agent, with a code for programs and a text for operators.
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The type of problem. An agent reports "unreadable", "no-relay-data", "unstored" or "notice". The leader detects "no-agent", "lost-leases",
-	// "shared-name", "same-agent", "slow-looks" and "pair-cut".
+	// The type of problem. An agent reports "unreadable", "no-relay-data", "unstored", "no-socket", "disk-full", "pool-exhausted",
+	// "subnet-gone" or "notice". The leader detects "no-agent", "lost-leases", "shared-name", "same-agent", "slow-looks" and "pair-cut".
 	Code          string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // description for operators
+	Link          string `protobuf:"bytes,3,opt,name=link,proto3" json:"link,omitempty"` // the first prefix of the link that has the problem; empty: the whole server, or not known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2531,6 +2540,13 @@ func (x *Problem) GetCode() string {
 func (x *Problem) GetText() string {
 	if x != nil {
 		return x.Text
+	}
+	return ""
+}
+
+func (x *Problem) GetLink() string {
+	if x != nil {
+		return x.Link
 	}
 	return ""
 }
@@ -3194,7 +3210,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x05stale\x18\x14 \x01(\tR\x05stale\"9\n" +
 	"\vPoolOverlap\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
-	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xb3\x05\n" +
+	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xb5\x06\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x1c\n" +
 	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\"\n" +
@@ -3212,14 +3228,19 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\vcertificate\x18\r \x01(\v2\".leasehold.admin.v1.CertificateEndR\vcertificate\x12&\n" +
 	"\funchanged_ms\x18\x0e \x01(\x04H\x03R\vunchangedMs\x88\x01\x01\x12%\n" +
 	"\x0emaintenance_ms\x18\x0f \x01(\x12R\rmaintenanceMs\x12\x12\n" +
-	"\x04host\x18\x10 \x01(\tR\x04hostB\x10\n" +
+	"\x04host\x18\x10 \x01(\tR\x04host\x12C\n" +
+	"\bdeclined\x18\x11 \x03(\v2'.leasehold.admin.v1.Agent.DeclinedEntryR\bdeclined\x1a;\n" +
+	"\rDeclinedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
 	"\x0e_resync_age_msB\x11\n" +
 	"\x0f_server_skew_msB\x0f\n" +
-	"\r_unchanged_ms\"1\n" +
+	"\r_unchanged_ms\"E\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"[\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x12\n" +
+	"\x04link\x18\x03 \x01(\tR\x04link\"[\n" +
 	"\x0eCertificateEnd\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
 	"\tnot_after\x18\x02 \x01(\x12R\bnotAfter\x12\x1a\n" +
@@ -3285,7 +3306,7 @@ func file_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_admin_v1_admin_proto_goTypes = []any{
 	(Absence)(0),                       // 0: leasehold.admin.v1.Absence
 	(*SetGraceRequest)(nil),            // 1: leasehold.admin.v1.SetGraceRequest
@@ -3328,6 +3349,7 @@ var file_admin_v1_admin_proto_goTypes = []any{
 	(*Link)(nil),                       // 38: leasehold.admin.v1.Link
 	(*SaveSnapshotRequest)(nil),        // 39: leasehold.admin.v1.SaveSnapshotRequest
 	(*SaveSnapshotResponse)(nil),       // 40: leasehold.admin.v1.SaveSnapshotResponse
+	nil,                                // 41: leasehold.admin.v1.Agent.DeclinedEntry
 }
 var file_admin_v1_admin_proto_depIdxs = []int32{
 	7,  // 0: leasehold.admin.v1.StatusResponse.nodes:type_name -> leasehold.admin.v1.NodeStatus
@@ -3346,39 +3368,40 @@ var file_admin_v1_admin_proto_depIdxs = []int32{
 	30, // 13: leasehold.admin.v1.Source.overlaps:type_name -> leasehold.admin.v1.PoolOverlap
 	32, // 14: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
 	33, // 15: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
-	0,  // 16: leasehold.admin.v1.ForgetRequest.absence:type_name -> leasehold.admin.v1.Absence
-	38, // 17: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
-	3,  // 18: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
-	8,  // 19: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
-	11, // 20: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
-	13, // 21: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
-	15, // 22: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
-	17, // 23: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
-	19, // 24: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
-	23, // 25: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
-	27, // 26: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
-	36, // 27: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
-	39, // 28: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
-	34, // 29: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
-	1,  // 30: leasehold.admin.v1.Grace.SetGrace:input_type -> leasehold.admin.v1.SetGraceRequest
-	4,  // 31: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
-	9,  // 32: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
-	12, // 33: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
-	14, // 34: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
-	16, // 35: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
-	18, // 36: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
-	20, // 37: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
-	24, // 38: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
-	28, // 39: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
-	37, // 40: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
-	40, // 41: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
-	35, // 42: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
-	2,  // 43: leasehold.admin.v1.Grace.SetGrace:output_type -> leasehold.admin.v1.SetGraceResponse
-	31, // [31:44] is the sub-list for method output_type
-	18, // [18:31] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	41, // 16: leasehold.admin.v1.Agent.declined:type_name -> leasehold.admin.v1.Agent.DeclinedEntry
+	0,  // 17: leasehold.admin.v1.ForgetRequest.absence:type_name -> leasehold.admin.v1.Absence
+	38, // 18: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
+	3,  // 19: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
+	8,  // 20: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
+	11, // 21: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
+	13, // 22: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
+	15, // 23: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
+	17, // 24: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
+	19, // 25: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
+	23, // 26: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
+	27, // 27: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
+	36, // 28: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
+	39, // 29: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
+	34, // 30: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
+	1,  // 31: leasehold.admin.v1.Grace.SetGrace:input_type -> leasehold.admin.v1.SetGraceRequest
+	4,  // 32: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
+	9,  // 33: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
+	12, // 34: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
+	14, // 35: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
+	16, // 36: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
+	18, // 37: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
+	20, // 38: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
+	24, // 39: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
+	28, // 40: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
+	37, // 41: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
+	40, // 42: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
+	35, // 43: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
+	2,  // 44: leasehold.admin.v1.Grace.SetGrace:output_type -> leasehold.admin.v1.SetGraceResponse
+	32, // [32:45] is the sub-list for method output_type
+	19, // [19:32] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_admin_proto_init() }
@@ -3394,7 +3417,7 @@ func file_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_admin_proto_rawDesc), len(file_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -2150,7 +2150,8 @@ type PoolCount struct {
 	Name   string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`   // see LinkCount.name
 	// How many leases fit into the pools. For prefixes it follows from the lengths of those that are delegated, and is 0 if none is.
 	Size          float64  `protobuf:"fixed64,6,opt,name=size,proto3" json:"size,omitempty"`
-	Pools         []string `protobuf:"bytes,7,rep,name=pools,proto3" json:"pools,omitempty"` // prefixes, or ranges of addresses; at most 20
+	Pools         []string `protobuf:"bytes,7,rep,name=pools,proto3" json:"pools,omitempty"`        // prefixes, or ranges of addresses; at most 20
+	Declined      uint64   `protobuf:"varint,8,opt,name=declined,proto3" json:"declined,omitempty"` // addresses that the DHCP server holds back, because clients have declined them; they count in used
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2232,6 +2233,13 @@ func (x *PoolCount) GetPools() []string {
 		return x.Pools
 	}
 	return nil
+}
+
+func (x *PoolCount) GetDeclined() uint64 {
+	if x != nil {
+		return x.Declined
+	}
+	return 0
 }
 
 // LeaseFall describes a sudden drop in the number of leases of one source or one relay-id. A drop counts if it is at least 20 % and
@@ -2542,7 +2550,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x05pools\x18\x06 \x03(\tR\x05pools\x12\x12\n" +
 	"\x04name\x18\a \x01(\tR\x04name\x128\n" +
 	"\bpool_use\x18\b \x03(\v2\x1d.leasehold.admin.v1.PoolCountR\apoolUse\x12>\n" +
-	"\brenewals\x18\t \x01(\v2\".leasehold.admin.v1.RenewalHistoryR\brenewals\"\xa1\x01\n" +
+	"\brenewals\x18\t \x01(\v2\".leasehold.admin.v1.RenewalHistoryR\brenewals\"\xbd\x01\n" +
 	"\tPoolCount\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06leases\x18\x02 \x01(\x04R\x06leases\x12\x12\n" +
@@ -2550,7 +2558,8 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x06 \x01(\x01R\x04size\x12\x14\n" +
-	"\x05pools\x18\a \x03(\tR\x05pools\"~\n" +
+	"\x05pools\x18\a \x03(\tR\x05pools\x12\x1a\n" +
+	"\bdeclined\x18\b \x01(\x04R\bdeclined\"~\n" +
 	"\tLeaseFall\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x19\n" +
 	"\brelay_id\x18\x02 \x01(\fR\arelayId\x12\x14\n" +

@@ -1511,11 +1511,12 @@ type Report struct {
 	// The DHCP server's high-availability state, such as "partner-down", in the server's own words. Empty if the server is not part
 	// of a pair, or the state is unknown.
 	PairState           string     `protobuf:"bytes,10,opt,name=pair_state,json=pairState,proto3" json:"pair_state,omitempty"`
-	Problems            []*Problem `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`                                                       // the content of the field trouble, with one element for each problem; at most 8
+	Problems            []*Problem `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`                                                       // the content of the field trouble, with one element for each problem; at most 32
 	CertificateNotAfter int64      `protobuf:"zigzag64,13,opt,name=certificate_not_after,json=certificateNotAfter,proto3" json:"certificate_not_after,omitempty"` // when the agent's certificate or its CA expires, seconds since 1970; 0: no certificate
 	CertificateLifetime uint32     `protobuf:"varint,14,opt,name=certificate_lifetime,json=certificateLifetime,proto3" json:"certificate_lifetime,omitempty"`     // total validity period of the agent's certificate, in seconds
 	// Time since the agent's first resync, if its source has sent nothing new since. Absent once it has.
-	UnchangedMs   *uint64 `protobuf:"varint,15,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
+	UnchangedMs   *uint64     `protobuf:"varint,15,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
+	Declined      []*Declined `protobuf:"bytes,16,rep,name=declined,proto3" json:"declined,omitempty"` // the links with most declined addresses; at most 256
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1655,18 +1656,79 @@ func (x *Report) GetUnchangedMs() uint64 {
 	return 0
 }
 
+func (x *Report) GetDeclined() []*Declined {
+	if x != nil {
+		return x.Declined
+	}
+	return nil
+}
+
+// Declined counts the addresses in a link's pools that the DHCP server gives to nobody at present, because clients have declined them.
+type Declined struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Link          string                 `protobuf:"bytes,1,opt,name=link,proto3" json:"link,omitempty"` // the link's first prefix
+	Addresses     uint64                 `protobuf:"varint,2,opt,name=addresses,proto3" json:"addresses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Declined) Reset() {
+	*x = Declined{}
+	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Declined) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Declined) ProtoMessage() {}
+
+func (x *Declined) ProtoReflect() protoreflect.Message {
+	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Declined.ProtoReflect.Descriptor instead.
+func (*Declined) Descriptor() ([]byte, []int) {
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Declined) GetLink() string {
+	if x != nil {
+		return x.Link
+	}
+	return ""
+}
+
+func (x *Declined) GetAddresses() uint64 {
+	if x != nil {
+		return x.Addresses
+	}
+	return 0
+}
+
 // Problem is one problem of an agent, with a code for programs and a text for operators.
 type Problem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"` // unreadable, no-relay-data or notice
+	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"` // unreadable, no-relay-data, unstored, no-socket, disk-full, pool-exhausted, subnet-gone or notice
 	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // description for operators
+	Link          string                 `protobuf:"bytes,3,opt,name=link,proto3" json:"link,omitempty"` // the first prefix of the link that has the problem; empty: the whole server, or not known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1678,7 +1740,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1691,7 +1753,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{14}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Problem) GetCode() string {
@@ -1704,6 +1766,13 @@ func (x *Problem) GetCode() string {
 func (x *Problem) GetText() string {
 	if x != nil {
 		return x.Text
+	}
+	return ""
+}
+
+func (x *Problem) GetLink() string {
+	if x != nil {
+		return x.Link
 	}
 	return ""
 }
@@ -1723,7 +1792,7 @@ type FeedResponse struct {
 
 func (x *FeedResponse) Reset() {
 	*x = FeedResponse{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1804,7 @@ func (x *FeedResponse) String() string {
 func (*FeedResponse) ProtoMessage() {}
 
 func (x *FeedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1817,7 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{15}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FeedResponse) GetResponse() isFeedResponse_Response {
@@ -1835,7 +1904,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1916,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1929,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{16}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Welcome) GetAppliedSequence() uint64 {
@@ -1902,7 +1971,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1914,7 +1983,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1927,7 +1996,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{17}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Ack) GetSequence() uint64 {
@@ -1964,7 +2033,7 @@ type Counts struct {
 
 func (x *Counts) Reset() {
 	*x = Counts{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1976,7 +2045,7 @@ func (x *Counts) String() string {
 func (*Counts) ProtoMessage() {}
 
 func (x *Counts) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2058,7 @@ func (x *Counts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counts.ProtoReflect.Descriptor instead.
 func (*Counts) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{18}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Counts) GetChanged() uint64 {
@@ -2031,7 +2100,7 @@ type Rewind struct {
 
 func (x *Rewind) Reset() {
 	*x = Rewind{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2043,7 +2112,7 @@ func (x *Rewind) String() string {
 func (*Rewind) ProtoMessage() {}
 
 func (x *Rewind) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2056,7 +2125,7 @@ func (x *Rewind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rewind.ProtoReflect.Descriptor instead.
 func (*Rewind) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{19}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Rewind) GetNextSequence() uint64 {
@@ -2175,7 +2244,7 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\bcomplete\x18\x06 \x01(\bR\bcomplete\x12\x14\n" +
 	"\x05title\x18\a \x01(\tR\x05title\x12%\n" +
 	"\x0eshared_network\x18\b \x01(\tR\rsharedNetwork\x12#\n" +
-	"\raddress_pools\x18\t \x03(\tR\faddressPools\"\xfd\x04\n" +
+	"\raddress_pools\x18\t \x03(\tR\faddressPools\"\xb8\x05\n" +
 	"\x06Report\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x19\n" +
 	"\bclock_ms\x18\x02 \x01(\x12R\aclockMs\x12\x1c\n" +
@@ -2193,16 +2262,21 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\bproblems\x18\f \x03(\v2\x1c.leasehold.ingest.v1.ProblemR\bproblems\x122\n" +
 	"\x15certificate_not_after\x18\r \x01(\x12R\x13certificateNotAfter\x121\n" +
 	"\x14certificate_lifetime\x18\x0e \x01(\rR\x13certificateLifetime\x12&\n" +
-	"\funchanged_ms\x18\x0f \x01(\x04H\x04R\vunchangedMs\x88\x01\x01B\n" +
+	"\funchanged_ms\x18\x0f \x01(\x04H\x04R\vunchangedMs\x88\x01\x01\x129\n" +
+	"\bdeclined\x18\x10 \x03(\v2\x1d.leasehold.ingest.v1.DeclinedR\bdeclinedB\n" +
 	"\n" +
 	"\b_skew_msB\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
 	"\x0e_resync_age_msB\a\n" +
 	"\x05_awayB\x0f\n" +
-	"\r_unchanged_ms\"1\n" +
+	"\r_unchanged_ms\"<\n" +
+	"\bDeclined\x12\x12\n" +
+	"\x04link\x18\x01 \x01(\tR\x04link\x12\x1c\n" +
+	"\taddresses\x18\x02 \x01(\x04R\taddresses\"E\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\xea\x01\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x12\n" +
+	"\x04link\x18\x03 \x01(\tR\x04link\"\xea\x01\n" +
 	"\fFeedResponse\x128\n" +
 	"\awelcome\x18\x01 \x01(\v2\x1c.leasehold.ingest.v1.WelcomeH\x00R\awelcome\x12,\n" +
 	"\x03ack\x18\x02 \x01(\v2\x18.leasehold.ingest.v1.AckH\x00R\x03ack\x125\n" +
@@ -2256,7 +2330,7 @@ func file_ingest_v1_ingest_proto_rawDescGZIP() []byte {
 }
 
 var file_ingest_v1_ingest_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_ingest_v1_ingest_proto_goTypes = []any{
 	(Family)(0),          // 0: leasehold.ingest.v1.Family
 	(Kind)(0),            // 1: leasehold.ingest.v1.Kind
@@ -2275,20 +2349,21 @@ var file_ingest_v1_ingest_proto_goTypes = []any{
 	(*End4)(nil),         // 14: leasehold.ingest.v1.End4
 	(*Link)(nil),         // 15: leasehold.ingest.v1.Link
 	(*Report)(nil),       // 16: leasehold.ingest.v1.Report
-	(*Problem)(nil),      // 17: leasehold.ingest.v1.Problem
-	(*FeedResponse)(nil), // 18: leasehold.ingest.v1.FeedResponse
-	(*Welcome)(nil),      // 19: leasehold.ingest.v1.Welcome
-	(*Ack)(nil),          // 20: leasehold.ingest.v1.Ack
-	(*Counts)(nil),       // 21: leasehold.ingest.v1.Counts
-	(*Rewind)(nil),       // 22: leasehold.ingest.v1.Rewind
-	(*Looked)(nil),       // 23: leasehold.ingest.v1.Looked
-	(*Look)(nil),         // 24: leasehold.ingest.v1.Look
+	(*Declined)(nil),     // 17: leasehold.ingest.v1.Declined
+	(*Problem)(nil),      // 18: leasehold.ingest.v1.Problem
+	(*FeedResponse)(nil), // 19: leasehold.ingest.v1.FeedResponse
+	(*Welcome)(nil),      // 20: leasehold.ingest.v1.Welcome
+	(*Ack)(nil),          // 21: leasehold.ingest.v1.Ack
+	(*Counts)(nil),       // 22: leasehold.ingest.v1.Counts
+	(*Rewind)(nil),       // 23: leasehold.ingest.v1.Rewind
+	(*Looked)(nil),       // 24: leasehold.ingest.v1.Looked
+	(*Look)(nil),         // 25: leasehold.ingest.v1.Look
 }
 var file_ingest_v1_ingest_proto_depIdxs = []int32{
 	4,  // 0: leasehold.ingest.v1.FeedRequest.hello:type_name -> leasehold.ingest.v1.Hello
 	5,  // 1: leasehold.ingest.v1.FeedRequest.batch:type_name -> leasehold.ingest.v1.Batch
 	16, // 2: leasehold.ingest.v1.FeedRequest.report:type_name -> leasehold.ingest.v1.Report
-	23, // 3: leasehold.ingest.v1.FeedRequest.looked:type_name -> leasehold.ingest.v1.Looked
+	24, // 3: leasehold.ingest.v1.FeedRequest.looked:type_name -> leasehold.ingest.v1.Looked
 	0,  // 4: leasehold.ingest.v1.Hello.family:type_name -> leasehold.ingest.v1.Family
 	6,  // 5: leasehold.ingest.v1.Batch.changes:type_name -> leasehold.ingest.v1.Changes
 	7,  // 6: leasehold.ingest.v1.Batch.resync_begin:type_name -> leasehold.ingest.v1.ResyncBegin
@@ -2304,19 +2379,20 @@ var file_ingest_v1_ingest_proto_depIdxs = []int32{
 	1,  // 16: leasehold.ingest.v1.End.kind:type_name -> leasehold.ingest.v1.Kind
 	2,  // 17: leasehold.ingest.v1.End.reason:type_name -> leasehold.ingest.v1.Reason
 	2,  // 18: leasehold.ingest.v1.End4.reason:type_name -> leasehold.ingest.v1.Reason
-	17, // 19: leasehold.ingest.v1.Report.problems:type_name -> leasehold.ingest.v1.Problem
-	19, // 20: leasehold.ingest.v1.FeedResponse.welcome:type_name -> leasehold.ingest.v1.Welcome
-	20, // 21: leasehold.ingest.v1.FeedResponse.ack:type_name -> leasehold.ingest.v1.Ack
-	22, // 22: leasehold.ingest.v1.FeedResponse.rewind:type_name -> leasehold.ingest.v1.Rewind
-	24, // 23: leasehold.ingest.v1.FeedResponse.look:type_name -> leasehold.ingest.v1.Look
-	21, // 24: leasehold.ingest.v1.Ack.counts:type_name -> leasehold.ingest.v1.Counts
-	3,  // 25: leasehold.ingest.v1.Ingest.Feed:input_type -> leasehold.ingest.v1.FeedRequest
-	18, // 26: leasehold.ingest.v1.Ingest.Feed:output_type -> leasehold.ingest.v1.FeedResponse
-	26, // [26:27] is the sub-list for method output_type
-	25, // [25:26] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	18, // 19: leasehold.ingest.v1.Report.problems:type_name -> leasehold.ingest.v1.Problem
+	17, // 20: leasehold.ingest.v1.Report.declined:type_name -> leasehold.ingest.v1.Declined
+	20, // 21: leasehold.ingest.v1.FeedResponse.welcome:type_name -> leasehold.ingest.v1.Welcome
+	21, // 22: leasehold.ingest.v1.FeedResponse.ack:type_name -> leasehold.ingest.v1.Ack
+	23, // 23: leasehold.ingest.v1.FeedResponse.rewind:type_name -> leasehold.ingest.v1.Rewind
+	25, // 24: leasehold.ingest.v1.FeedResponse.look:type_name -> leasehold.ingest.v1.Look
+	22, // 25: leasehold.ingest.v1.Ack.counts:type_name -> leasehold.ingest.v1.Counts
+	3,  // 26: leasehold.ingest.v1.Ingest.Feed:input_type -> leasehold.ingest.v1.FeedRequest
+	19, // 27: leasehold.ingest.v1.Ingest.Feed:output_type -> leasehold.ingest.v1.FeedResponse
+	27, // [27:28] is the sub-list for method output_type
+	26, // [26:27] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_ingest_v1_ingest_proto_init() }
@@ -2346,7 +2422,7 @@ func file_ingest_v1_ingest_proto_init() {
 		(*Change_End4)(nil),
 	}
 	file_ingest_v1_ingest_proto_msgTypes[13].OneofWrappers = []any{}
-	file_ingest_v1_ingest_proto_msgTypes[15].OneofWrappers = []any{
+	file_ingest_v1_ingest_proto_msgTypes[16].OneofWrappers = []any{
 		(*FeedResponse_Welcome)(nil),
 		(*FeedResponse_Ack)(nil),
 		(*FeedResponse_Rewind)(nil),
@@ -2358,7 +2434,7 @@ func file_ingest_v1_ingest_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ingest_v1_ingest_proto_rawDesc), len(file_ingest_v1_ingest_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -7,3 +7,17 @@ const (
 	ProblemUnstored    = "unstored"      // a setting lets the DHCP server grant what it does not store in time
 	ProblemNotice      = "notice"        // any other notice for operators
 )
+
+// The problem codes for a DHCP server that runs, and turns clients away.
+const (
+	ProblemNoSocket      = "no-socket"      // it could not open a socket for clients
+	ProblemDiskFull      = "disk-full"      // it has no room to store leases
+	ProblemPoolExhausted = "pool-exhausted" // it finds no free address or prefix, again and again
+	ProblemSubnetGone    = "subnet-gone"    // it has leases in force of a subnet that is not in its configuration
+)
+
+// The limits of the lists in a Report. The leader drops the rest.
+const (
+	MaxProblems = 32
+	MaxDeclined = 256
+)

@@ -21,6 +21,8 @@ type Health struct {
 	Pairs    []HARelationship // of the HA hook; none without it
 	Contact  time.Time        // since this time, each partner has reported the same HA state as Kea's own; zero: one has not
 	Leases   string           // the lease file that it writes; empty: it does not say (before 3.0), or has none
+
+	SocketErrors []string // why it could not open sockets for clients; empty: it has all, or does not say (before 2.2)
 }
 
 // timeRange has the earliest and the latest possible time of an event.
@@ -137,11 +139,15 @@ func (c *Control) askStatus(ctx context.Context) (Health, error) {
 		return Health{}, err
 	}
 	var content struct {
-		Leases string `json:"csv-lease-file"`
-		PID    *int64 `json:"pid"`
-		Uptime *int64 `json:"uptime"`
-		Reload *int64 `json:"reload"`
-		HA     []struct {
+		Leases  string `json:"csv-lease-file"`
+		PID     *int64 `json:"pid"`
+		Uptime  *int64 `json:"uptime"`
+		Reload  *int64 `json:"reload"`
+		Sockets struct {
+			Status string // ready, retrying or failed
+			Errors []string
+		}
+		HA []struct {
 			Servers struct {
 				Local  struct{ State string }
 				Remote struct {
@@ -156,6 +162,9 @@ func (c *Control) askStatus(ctx context.Context) (Health, error) {
 		return Health{}, fmt.Errorf("status-get: %w: %w", ErrReply, err)
 	}
 	h := Health{Asked: r.asked, Leases: content.Leases}
+	if content.Sockets.Status != "ready" {
+		h.SocketErrors = content.Sockets.Errors
+	}
 	if content.PID != nil && content.Uptime != nil && content.Reload != nil {
 		up, loaded := min(max(*content.Uptime, 0), maxSeconds), min(max(*content.Reload, 0), maxSeconds)
 		h.Process, h.Pid = true, *content.PID

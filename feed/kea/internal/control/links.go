@@ -152,6 +152,8 @@ var ErrNoUpdates = errors.New(`Kea pushes no leases, because its HA hook has "se
 
 var sendsNoUpdates = regexp.MustCompile(`"send-lease-updates"\s*:\s*false`)
 
+var listensOnAll = regexp.MustCompile(`"interfaces"\s*:\s*\[[^]]*"\*"`)
+
 var hasPartner = regexp.MustCompile(`"mode"\s*:\s*"(hot-standby|load-balancing)"`)
 
 // Setup returns what the last read has found about Kea's partners and lease times.
@@ -184,7 +186,7 @@ func (s *LinkReader) Parse(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	s.Notice = notice
 	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)
 	s.setup = input.Setup{Known: s.Database.Known, Partner: hasPartner.Match(text.Text), NoUpdates: s.NoUpdates, Name: keaconfig.ReadServerName(text),
-		Database: s.Database.Identify(s.Control.machineID()), LongestLease: keaconfig.LongestLease(text)}
+		Database: s.Database.Identify(s.Control.machineID()), LongestLease: keaconfig.LongestLease(text), NamesInterfaces: !listensOnAll.Match(text.Text)}
 	return links, nil
 }
 

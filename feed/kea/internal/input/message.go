@@ -137,6 +137,8 @@ type Setup struct {
 	Partner   bool // Kea's HA hook has a partner that serves clients too
 	NoUpdates bool // Kea's HA hook sends no lease updates
 
+	NamesInterfaces bool // Kea listens on the interfaces that are named, and not on all ("*")
+
 	Name     feed.ServerName
 	Database uint64 // see feed.Proof; 0: the leases are in no SQL database
 

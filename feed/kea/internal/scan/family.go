@@ -25,7 +25,8 @@ func (f Family) Other() Family {
 	return IPv4
 }
 
-var to4 = strings.NewReplacer("lease6-", "lease4-", "leases6", "leases4", "hcp6", "hcp4", "subnet6", "subnet4", "pkt6-", "pkt4-", "-nas", "-addresses",
+var to4 = strings.NewReplacer("lease6-", "lease4-", "leases6", "leases4", "hcp6", "hcp4", "subnet6", "subnet4", "pkt6-", "pkt4-", "v6-allocation", "v4-allocation",
+	"-nas", "-addresses",
 	"IPv6", "IPv4", "DHCPv6", "DHCPv4")
 
 // Spell converts a command, key, statistic or sentence from its form for the DHCPv6 server to that for this family.

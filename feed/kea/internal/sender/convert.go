@@ -37,6 +37,7 @@ func (c *converter) isExpired(r *record.Row) bool {
 // It sends no expiry, because a clock may have been set, and the cluster expires leases by itself. A reclaimed lease with the lifetime 0 was
 // released, and does end. A lease that Kea deleted after a clock was set does not end; if it was released, it stays until it expires.
 func (c *converter) send(ctx context.Context, r *record.Row, noticed time.Time) error {
+	c.Service.Leases.Note(r)
 	now := c.keaTime()
 	if err := c.sendUncovered(ctx, now); err != nil {
 		return err

@@ -62,6 +62,7 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 	if r.Merge.BeginResync(plan) {
 		r.lostAtBegin = r.Report.LostPushes.Load()
 		r.strays.Begin(b.Links, b.AllLinks && b.Database == 0, b.Reserved) // another Kea of a database may have further subnets
+		r.Service.Leases.Begin(b.Links, b.AllLinks, b.Database != 0 || b.Setup.Database != 0, now.Add(r.Kea.Clock.Correction()))
 	}
 	var err error
 	if plan.Begin {
@@ -128,6 +129,7 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 		return r.sink.Flush(ctx) // the Journal's leases must not wait for the list
 	}
 	r.strays.End(r.Kea.Log)
+	r.Service.Leases.End()
 	r.repaired.Store(r.lostAtBegin)
 	r.Report.Resyncs.Add(1)
 	r.checkClock()
@@ -200,6 +202,7 @@ func (r *Run) sendSnapshot(ctx context.Context, from merge.Role, s input.Snapsho
 		}
 		if d := r.Merge.DecideSnapshot(from, row, s.Asked); !d.Send {
 			r.Report.LeftOut.Add(1)
+			r.Service.Leases.Keep(row)
 			if row = d.Instead; row == nil {
 				continue
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/merge"
+	"github.com/leasehold/leasehold/feed/kea/internal/service"
 	"github.com/leasehold/leasehold/feed/kea/internal/strays"
 )
 
@@ -40,6 +41,7 @@ type Config struct {
 // Sender has what outlives a run.
 type Sender struct {
 	Config
+	Service *service.Checker
 
 	// Only the goroutine of the current run uses these fields.
 	Merge   *merge.Merge
@@ -56,7 +58,7 @@ type Sender struct {
 
 // New returns a Sender. It starts nothing.
 func New(c Config) *Sender {
-	return &Sender{Config: c, Merge: merge.New(c.Roles), subnets: map[string]bool{}}
+	return &Sender{Config: c, Service: service.NewChecker(c.Kea), Merge: merge.New(c.Roles), subnets: map[string]bool{}}
 }
 
 // Run starts the inputs, and sends their leases to sink until ctx ends or sink fails.
@@ -70,6 +72,7 @@ func (s *Sender) Run(ctx context.Context, sink feed.Sink) error {
 	defer cancel()
 	r := s.NewRun(ctx, sink)
 	group.Go(func() { s.Kea.Poll(ctx) })
+	group.Go(func() { s.Service.Run(ctx) })
 	for _, runner := range r.runners {
 		group.Go(func() { runner.Run(ctx, s.Kea.Log) })
 	}
