@@ -30,8 +30,8 @@ func countRules() []Rule {
 		Effect: "These customers are offline, or relays no longer learn their routes.",
 		Cure:   "Look whether clients still reach the DHCP server, and whether its agent runs.", Commands: []string{"leasehold sources"},
 	}, {
-		ID: "pool-full", About: Pool, Severity: Warning, Alert: 30 * time.Minute, Find: poolFull,
-		Means:  "90 % of a link's IPv4 addresses, IPv6 addresses or prefixes are leased, in all its pools together. It is critical when none is left.",
+		ID: PoolFull, About: Pool, Severity: Warning, Alert: 30 * time.Minute, Find: poolFull,
+		Means:  "90 % of a link's IPv4 addresses, IPv6 addresses or prefixes are leased or declined, in all its pools together. It is critical when none is left.",
 		Effect: "When none is left, new customers on this link get no lease.",
 		Cure:   "Give the link a larger pool, or another one, at the DHCP server.", Commands: []string{"leasehold links"},
 	}}

@@ -50,7 +50,7 @@ func (r *Rule) Alerts() bool { return r.Find != nil && r.Severity != Note || r.b
 
 // Rules is the table of all rules, in the order in which findings of one severity are shown.
 func Rules() []Rule {
-	return slices.Concat(clusterRules(), renewalRules(), relayRules(), sourceRules(), pairRules(), countRules(), nodeRules(), backupRules(), archiveRules(), machineRules(), routerRules())
+	return slices.Concat(clusterRules(), serverRules(), renewalRules(), relayRules(), sourceRules(), pairRules(), countRules(), nodeRules(), backupRules(), archiveRules(), machineRules(), routerRules())
 }
 
 // Find returns the findings that follow from the facts, the worst first.

@@ -52,6 +52,8 @@ func Steps(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) [
 		if s.ID, s.Title = name[0], name[1]; s.State == Failed {
 			if s.Title, broken = name[2], true; s.Finding == RenewalsStopped {
 				s.Title = "Customers do not renew"
+			} else if turnsClientsAway(s.Finding) {
+				s.Title = "Customers may get no lease"
 			}
 		} else if broken = broken || s.Cure != ""; broken { // an unknown step with a cure has a reason for doubt
 			s.State = Unknown
@@ -90,15 +92,19 @@ func stepFailedByFinding(r *adminv1.Relay, findings []*Finding, ids ...string) (
 			concerns = concerns && f.GetSeverity() != Note && slices.ContainsFunc(r.GetQueries(), (*adminv1.RelayQuery).GetIpv4)
 		}
 		if concerns && slices.Contains(ids, f.GetId()) {
-			return Step{State: Failed, Evidence: f.GetTitle() + ": " + f.GetEvidence(), Short: f.GetTitle(), Finding: f.GetId(), Cure: f.GetCure(), Commands: f.GetCommands()}, true
+			return stepOfFinding(f), true
 		}
 	}
 	return Step{}, false
 }
 
+func stepOfFinding(f *Finding) Step {
+	return Step{State: Failed, Evidence: f.GetTitle() + ": " + f.GetEvidence(), Short: f.GetTitle(), Finding: f.GetId(), Cure: f.GetCure(), Commands: f.GetCommands()}
+}
+
 // ConcernsRelays reports whether a finding that is not about a relay can still prevent relays from getting leases.
 func ConcernsRelays(f *Finding) bool {
-	aboutLeases := f.GetAbout() == Source || f.GetId() == LeasesNoRelayData
+	aboutLeases := f.GetAbout() == Source || f.GetId() == LeasesNoRelayData || f.GetId() == SubnetGone || f.GetId() == PoolExhausted
 	return f.GetAbout() != Relay && (f.GetSeverity() == Critical || f.GetSeverity() == Warning && aboutLeases)
 }
 
@@ -107,6 +113,9 @@ func ConcernsRelays(f *Finding) bool {
 const manyUnrenewed = 10
 
 func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
+	if step, ok := stepFailedByServer(r, findings); ok {
+		return step
+	}
 	if step, ok := stepFailedByStall(report, r, findings); ok {
 		return step
 	}
@@ -116,7 +125,11 @@ func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 	}
 	for _, l := range r.GetLinks() {
 		if l.GetPoolUsed() >= 1 {
-			return failedStep("pool-full", "the pools of its link "+l.GetPrefix()+" are full, so new customers get no lease")
+			step := failedStep(PoolFull, "the pools of its link "+l.GetPrefix()+" are full, so new customers get no lease")
+			if i := slices.IndexFunc(l.GetPoolUse(), isFullOfDeclined); i >= 0 {
+				step.Evidence, step.Cure = step.Evidence+": "+PoolUse(l.GetPoolUse()[i]), cureDeclined
+			}
+			return step
 		}
 	}
 	if step, ok := stepFailedByFinding(r, findings, SourceUnproven); ok {

@@ -24,7 +24,7 @@ import (
 func (n *Process) assembleMonitor(policy adminv1.PolicyServer, registry prometheus.Registerer) {
 	n.monitor = monitor.New(monitor.Deps{
 		Node: n.node, Admin: n.administration, Policy: policy, Relays: n.relays.Report, Dialer: n.pool, Config: n.currentCfg.Load, Own: n.ownFacts, Log: n.log.With("part", "findings"),
-		Archives: n.events.Archives.Merge,
+		Archives: n.events.Archives.Merge, NoteSources: n.relays.NoteSources,
 		Peers: func() []membership.Peer {
 			if n.gossip == nil {
 				return nil

@@ -29,7 +29,8 @@ func LinksCommand() *cobra.Command {
 			"source/link. \"(made up)\" is a link that no configuration defines: it follows from a lease. CLIENTS counts the clients with\n" +
 			"a lease there. If there are IPv4 links, POOLS has the addresses for which a node says \"unassigned\" when they have no lease.\n" +
 			"NAME is the link's name in the DHCP server's configuration. USED says how full its pools are, for each kind. The IPv4 subnets\n" +
-			"of a shared network count together. In a large cluster, USED may be a minute or two old.",
+			"of a shared network count together, and addresses that Kea holds back as declined count as used. In a large cluster, USED\n" +
+			"may be a minute or two old.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
@@ -72,6 +73,8 @@ type poolObject struct {
 	Size   float64  `json:"size"`
 	Used   float64  `json:"used"`
 	Pools  []string `json:"pools"`
+
+	Declined uint64 `json:"declined,omitempty"`
 }
 
 // linkObjects combines each link with its counts. It matches them by the first prefix and the first label, because two links may have the same
@@ -86,7 +89,7 @@ func linkObjects(links []*adminv1.Link, counts []*adminv1.LinkCount) []linkObjec
 		o := linkObject{Link: l.GetRepresentative(), Prefixes: orEmpty(l.GetPrefixes()), Relays: orEmpty(l.GetRelays()),
 			Labels: orEmpty(l.GetLabels()), Clients: l.GetClients(), Pools: l.GetPools(), Name: c.GetName()}
 		for _, p := range c.GetPoolUse() {
-			o.PoolUse = append(o.PoolUse, poolObject{p.GetKind(), p.GetLeases(), p.GetSize(), p.GetUsed(), p.GetPools()})
+			o.PoolUse = append(o.PoolUse, poolObject{p.GetKind(), p.GetLeases(), p.GetSize(), p.GetUsed(), p.GetPools(), p.GetDeclined()})
 			o.used = append(o.used, fmt.Sprintf("%d %% (%s)", int(100*p.GetUsed()), diagnose.PoolUse(p)))
 		}
 		out = append(out, o)

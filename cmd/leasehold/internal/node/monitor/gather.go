@@ -32,7 +32,10 @@ func (m *Monitor) gather(ctx context.Context) *adminv1.Overview {
 	var all sync.WaitGroup
 	all.Go(func() { o.Status, _ = m.deps.Admin.Status(asking, &adminv1.StatusRequest{}) }) // the status itself names the members that fail
 	if m.deps.Node.DiskStalled() == nil {                                                  // otherwise this node's state is old, and would blame agents that work
-		all.Go(func() { o.Sources = m.deps.Admin.KnownSources(asking) })
+		all.Go(func() {
+			o.Sources = m.deps.Admin.KnownSources(asking)
+			m.deps.NoteSources(o.GetSources())
+		})
 		all.Go(func() { o.Relays = m.deps.Relays(asking) })
 	}
 	for i, member := range members {

@@ -29,7 +29,8 @@ type Deps struct {
 	Own    func() *adminv1.NodeFacts // the facts about this process, whose counts are totals since its start
 	Log    *slog.Logger
 
-	Archives func(...*adminv1.Archive) []*adminv1.Archive // takes reports of archives, and returns the newest of each
+	Archives    func(...*adminv1.Archive) []*adminv1.Archive // takes reports of archives, and returns the newest of each
+	NoteSources func(*adminv1.SourcesResponse)               // is given the sources of each gathering
 }
 
 // Monitor is the gRPC service Monitor of a node. Make one with New.

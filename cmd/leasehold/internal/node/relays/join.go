@@ -44,6 +44,8 @@ type joinedRelays struct {
 	groups  map[*config.Relay]bool   // true for a group entry of the policy if a relay in its addresses has asked, even one with its own entry
 	askers  map[selector][]*relay    // for each selector, the relays that used it in their newest round of queries
 	byLink  map[netip.Prefix]string  // see relaysByLink
+
+	declined declinedPools
 }
 
 func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRelays {
@@ -195,7 +197,9 @@ func (j *joinedRelays) report() *adminv1.RelayReport {
 	}
 	slices.SortStableFunc(out.Answers, func(a, b *adminv1.Relay) int { return cmp.Compare(b.Queries[0].GetLastMs(), a.Queries[0].GetLastMs()) })
 	out.Answers, out.UnaskedLeases = firstN(out.Answers, maxListed), j.countUnasked()
-	out.Counts = j.census.summary(j.owners, nil, j.now)
+	if out.Counts = j.census.summary(j.owners, nil, j.now); out.Counts != nil {
+		out.Counts.LinkPools = j.declined.addTo(out.Counts.GetLinkPools())
+	}
 	return out
 }
 
@@ -255,7 +259,7 @@ func filterByName(all []*relay, name string) []*relay {
 // linksOf returns the links behind a relay, sorted so that the link with most leases is first. It returns at most maxListed links.
 func (j *joinedRelays) linksOf(x *relay) (out []*adminv1.LinkCount) {
 	for _, id := range x.links {
-		if l := j.census.linkCount(id); l.GetLeases() > 0 {
+		if l := j.census.linkCount(id, j.declined); l.GetLeases() > 0 {
 			out = append(out, l)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // linkCount returns the lease counts and the pool use of a link. It returns nil if the link has no prefix.
-func (c *census) linkCount(id binding.LinkID) *adminv1.LinkCount {
+func (c *census) linkCount(id binding.LinkID, declined declinedPools) *adminv1.LinkCount {
 	prefixes := c.table.Prefixes(id)
 	if len(prefixes) == 0 {
 		return nil
@@ -23,7 +23,7 @@ func (c *census) linkCount(id binding.LinkID) *adminv1.LinkCount {
 	l := &adminv1.LinkCount{Prefix: prefixes[0].String(), Labels: firstN(c.table.Labels(id), maxListed)}
 	on := cmp.Or(c.ofLink(id).links[id], &linkCount{})
 	l.Leases, l.WithoutRelayData, l.Pools = on.leases, on.withoutRelayData, firstN(binding.FormatPools(c.table.Pools(id)), maxListed)
-	if l.Name, l.PoolUse = c.table.Name(id), c.poolUse(id); len(l.PoolUse) > 0 {
+	if l.Name, l.PoolUse = c.table.Name(id), declined.replaceIn(c.poolUse(id)); len(l.PoolUse) > 0 {
 		l.PoolUsed = l.PoolUse[0].GetUsed()
 	}
 	return l
@@ -35,12 +35,13 @@ func (s *Service) CountLinks(ctx context.Context, r *adminv1.CountLinksRequest) 
 	if c == nil {
 		return nil, status.Error(codes.Unavailable, "the node is still counting the leases")
 	}
+	declined := s.countDeclined(c)
 	wanted, _ := netip.ParsePrefix(r.GetPrefix()) // no link has what is no prefix
 	for id := range c.table.All() {
 		if r.GetPrefix() != "" && cmp.Or(c.table.Prefixes(id)...) != wanted {
 			continue
 		}
-		if l := c.linkCount(id); l != nil {
+		if l := c.linkCount(id, declined); l != nil {
 			out.Links = append(out.Links, l)
 		}
 	}

@@ -97,3 +97,23 @@ func censusWith(t *testing.T, links []binding.Link, leases string) *census {
 	defer view.Release()
 	return takeCensus(t.Context(), view, new(renewals.Tracker))
 }
+
+func TestDeclinedAddressesCountAsUsed(t *testing.T) {
+	link := func(prefix, network string) binding.Link {
+		p := []netip.Prefix{netip.MustParsePrefix(prefix)}
+		return binding.Link{Label: prefix, Prefixes: p, Pools: p, SharedNetwork: network}
+	}
+	c := censusWith(t, []binding.Link{link("10.0.0.0/30", "x"), link("10.0.1.0/30", "x"), link("10.0.2.0/30", "")}, "10.0.0.1/32 10.0.2.1/32 10.0.2.2/32")
+	agent := &adminv1.Agent{Connected: true, Declined: map[string]uint64{"10.0.0.0/30": 3, "10.0.1.0/30": 4, "10.9.9.0/24": 1, "nonsense": 1}}
+	gone := &adminv1.Agent{Declined: map[string]uint64{"10.0.2.0/30": 2}}
+	var s Service
+	s.NoteSources(&adminv1.SourcesResponse{Sources: []*adminv1.Source{{Agents: []*adminv1.Agent{agent, agent, gone}}}})
+	s.NoteSources(&adminv1.SourcesResponse{AgentsMissing: "no leader"})
+	var got []string
+	for _, p := range s.countDeclined(c).addTo(c.fullest) {
+		got = append(got, fmt.Sprint(p.GetUsed(), ": ", diagnose.PoolUse(p)))
+	}
+	if want := "1: 1 of 8 IPv4 addresses, and 7 declined; 0.5: 2 of 4 IPv4 addresses"; strings.Join(got, "; ") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -3,6 +3,7 @@ package relays
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -51,7 +52,8 @@ type Service struct {
 	mu       sync.Mutex
 	contacts map[string]contact // by the member's name
 	roster   *roster
-	routed   map[string]bool // by address: whether the node has ever had a route to it. The map is replaced, never modified
+	routed   map[string]bool         // by address: whether the node has ever had a route to it. The map is replaced, never modified
+	declined map[netip.Prefix]uint64 // by a link's first prefix; see NoteSources
 }
 
 // NewService makes the service. It starts nothing.
@@ -82,6 +84,7 @@ func (s *Service) fetchAndJoin(ctx context.Context, brief, fresh bool, timeout t
 	counting.Wait()
 	j, view := joinRelays(s.currentRoster(), m, counted, time.Now()), s.config.Node.StaleView()
 	defer view.Release()
+	j.declined = s.countDeclined(counted)
 	j.findUnsent(view, &s.unsent)
 	return j
 }

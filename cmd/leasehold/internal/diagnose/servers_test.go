@@ -1,0 +1,38 @@
+package diagnose
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+func TestServerThatGivesNoLeasesFailsTheFirstStep(t *testing.T) {
+	const exhausted = `problems {code: "pool-exhausted" link: "10.0.0.0/24"}`
+	relay := &adminv1.Relay{Sources: []string{"k"}, Links: []*adminv1.LinkCount{{Prefix: "10.0.0.0/24"}}}
+	for _, tc := range []struct{ agent, relays, findings, step string }{
+		{`connected: true problems {code: "no-socket"}`, ``, "server-no-socket k", ServerNoSocket},
+		{`connected: true problems {code: "disk-full"}} agents {connected: true problems {code: "disk-full"}`, ``, "server-disk-full k", ServerDiskFull},
+		{`connected: true problems {code: "subnet-gone" link: "10.0.0.0/22"}`, ``, "subnet-gone 10.0.0.0/22", SubnetGone},
+		{`connected: true problems {code: "subnet-gone" link: "10.0.4.0/22"}`, ``, "subnet-gone 10.0.4.0/22", ""},
+		{`connected: true ` + exhausted, ``, "pool-exhausted 10.0.0.0/24", PoolExhausted},
+		{`connected: true ` + exhausted, `counts {link_pools {prefix: "10.0.0.0/24" used: 1}}`, "pool-full 10.0.0.0/24", ""},
+		{`connected: true problems {code: "pool-exhausted"}`, ``, "pool-exhausted k", PoolExhausted},
+		{`connected: true maintenance_ms: 1 problems {code: "no-socket"}`, ``, "server-in-maintenance k", ""},
+		{`problems {code: "no-socket"}`, ``, "", ""},
+	} {
+		var o adminv1.Overview
+		errtest.Must(t, prototext.Unmarshal([]byte(`sources {sources {name: "k" agents {`+tc.agent+`}}} relays {`+tc.relays+`}`), &o))
+		var got []string
+		findings := Find(&o)
+		for _, f := range findings {
+			got = append(got, f.GetId(), f.GetSubject())
+		}
+		if step := Steps(o.GetRelays(), relay, findings)[0]; strings.Join(got, " ") != tc.findings || step.Finding != tc.step {
+			t.Errorf("%s: findings %q and step %+v, want %q and %q", tc.agent, got, step, tc.findings, tc.step)
+		}
+	}
+}
