@@ -210,6 +210,9 @@ func (b *browser) inspect(name string) {
 		if err := b.is(`[document.documentElement, ...document.querySelectorAll(".scroll")].every(e => e.scrollWidth <= e.clientWidth)`); err != nil {
 			b.t.Errorf("%s, %s: something is off the screen: %v", name, l.name, err)
 		}
+		if err := b.is(`document.querySelector(".bar-top").offsetHeight < 60`); l != phone && err != nil {
+			b.t.Errorf("%s, %s: the header has two lines: %v", name, l.name, err)
+		}
 		if found := b.violations(); found != "" && b.violations() != "" { // a banner may have come or gone during the first run
 			b.t.Errorf("%s, %s: axe-core finds:\n%s", name, l.name, found)
 		}
