@@ -26,6 +26,8 @@ type Cluster struct {
 	RelaysInPolicy bool `yaml:"relays_in_policy"`
 	// IPv4 says that nodes answer DHCPv4 leasequery too, and that each DHCP server has a DHCPv4 server beside it.
 	IPv4 bool `yaml:"ipv4,omitempty"`
+	// Subscriptions says that nodes accept active leasequery, also without TLS.
+	Subscriptions bool `yaml:"subscriptions,omitempty"`
 
 	Nodes     []Node   `yaml:"nodes"`
 	Servers   []Server `yaml:"dhcp_servers"`
@@ -110,7 +112,7 @@ func (c *Cluster) add(requested *Cluster, dir string) error {
 	} else if len(requested.Relays) > 0 && !slices.Equal(c.Relays, requested.Relays) {
 		wrong("--relays: the cluster began with %v. To add a relay to the running cluster: leasehold relays add NAME PREFIX", c.Relays)
 	}
-	c.IPv4 = c.IPv4 || requested.IPv4
+	c.IPv4, c.Subscriptions = c.IPv4 || requested.IPv4, c.Subscriptions || requested.Subscriptions
 	has, saved := c.names(), *c
 	isNew := func(name, what string, same bool) bool { // same: the name belongs to a saved machine of the same kind
 		is, known := has[name]

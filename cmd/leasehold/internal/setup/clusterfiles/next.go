@@ -20,7 +20,8 @@ type Written struct {
 	All   *Cluster // the whole cluster, including what earlier runs added
 	Begun bool     // the cluster was there before
 
-	GotIPv4 bool // the cluster existed without IPv4, and this run has added IPv4
+	GotIPv4          bool // the cluster existed without IPv4, and this run has added IPv4
+	GotSubscriptions bool // likewise
 
 	New       *Cluster // the machines and users that need all files
 	Rewritten *Cluster // the part of New whose former files were deleted
@@ -46,6 +47,9 @@ func (w *Written) Next(found func(name string) bool) string {
 	w.printReaders(say)
 	w.printNodeLists(say)
 	w.printIPv4(say)
+	if w.GotSubscriptions {
+		say("On the nodes that are installed already, /%s needs the line `active: {enabled: true, insecure: true}`. Restart one node after the other.", nodeFile)
+	}
 	if len(w.New.Nodes)+len(w.New.Servers)+len(w.New.Readers) > 0 {
 		w.printPorts(say)
 	}

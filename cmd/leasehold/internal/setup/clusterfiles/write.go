@@ -66,7 +66,7 @@ func Write(dir string, requested *Cluster) (*Written, error) {
 	if begun && requested.empty() {
 		requested.Nodes, requested.Servers, requested.Operators, requested.Support, requested.Readers = all.Nodes, all.Servers, all.Operators, all.Support, all.Readers
 	}
-	addsIPv4 := begun && requested.IPv4 && !all.IPv4
+	addsIPv4, addsSubscriptions := begun && requested.IPv4 && !all.IPv4, begun && requested.Subscriptions && !all.Subscriptions
 	if err := all.add(requested, dir); err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func Write(dir string, requested *Cluster) (*Written, error) {
 	}
 	isNew := func(name string) bool { return known[name] == "" || w.configured[name] }
 	out := &Written{
-		Dir: dir, All: &all, Begun: begun, GotIPv4: addsIPv4, New: all.filter(isNew), Successors: w.successors,
+		Dir: dir, All: &all, Begun: begun, GotIPv4: addsIPv4, GotSubscriptions: addsSubscriptions, New: all.filter(isNew), Successors: w.successors,
 		Rewritten: all.filter(func(name string) bool { return known[name] != "" && w.configured[name] }),
 		Keys:      all.filter(func(name string) bool { return w.renewed[name] && !isNew(name) }),
 		Lists:     lists.filter(func(name string) bool { return !isNew(name) }),
