@@ -45,6 +45,7 @@ type joinedRelays struct {
 	askers  map[selector][]*relay    // for each selector, the relays that used it in their newest round of queries
 	byLink  map[netip.Prefix]string  // see relaysByLink
 
+	anyAsked bool // whether a relay has asked, from an address in an entry of the policy
 	declined declinedPools
 }
 
@@ -90,6 +91,7 @@ func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRela
 		for _, p := range x.prefixes {
 			for _, entry := range r.byAddress.Supernets(p) {
 				j.groups[entry] = j.groups[entry] || !x.Trial && isGroup(entry)
+				j.anyAsked = j.anyAsked || !x.Trial
 			}
 		}
 		j.classifyQueries(x)
@@ -141,13 +143,17 @@ func queriesOfFamily(queries []*adminv1.RelayQuery, ipv4 bool) []*adminv1.RelayQ
 	return slices.DeleteFunc(slices.Clone(queries), other)
 }
 
+// onlyAllows reports whether an entry of the policy is no relay, but only allows addresses. While no relay at all has asked, such an entry stands
+// for those that are expected.
+func (j *joinedRelays) onlyAllows(entry *config.Relay) bool { return j.anyAsked && isGroup(entry) }
+
 // report returns what is known about all relays together.
 func (j *joinedRelays) report() *adminv1.RelayReport {
 	out := &adminv1.RelayReport{
 		NowMs: j.now.UnixMilli(), SinceMs: j.records.since, Nodes: j.records.nodes, NobodyAllowed: j.roster.nobodyAllowed,
 	}
 	for i := range j.roster.relays {
-		if j.groups[&j.roster.relays[i]] {
+		if j.onlyAllows(&j.roster.relays[i]) {
 			continue
 		}
 		out.Relays++
@@ -208,7 +214,7 @@ func (j *joinedRelays) report() *adminv1.RelayReport {
 func (j *joinedRelays) list(name string) (out []*adminv1.Relay) {
 	all := slices.Clone(j.seen)
 	for i := range j.roster.relays {
-		if r := &j.roster.relays[i]; j.known[r] == nil && !j.groups[r] {
+		if r := &j.roster.relays[i]; j.known[r] == nil && (!j.onlyAllows(r) || name != "" && !j.groups[r]) {
 			x := configuredRelay(r)
 			if j.matchLeases(x); isGroup(r) {
 				x.prefixes = nil // an address in it is a relay of its own

@@ -117,3 +117,12 @@ func TestPrefixOfNamedRelaysIsNoSilentRelay(t *testing.T) {
 		t.Errorf("want only the relay that has a name: %v", j.list(""))
 	}
 }
+
+func TestUnusedPrefixIsNoRelay(t *testing.T) {
+	r := newRoster(config.Policy{Relays: []config.Relay{{Name: initEntryName, Addresses: []string{"3fff::/48"}}, {Name: "router", Addresses: []string{"2001:db8::7"}}}}, &leasequery.Policy{})
+	m := queryRecords{requestors: []*adminv1.Requestor{{Address: "2001:db8::7", Allowed: true, Queries: []*adminv1.RelayQuery{{}}}}}
+	j := joinRelays(r, m, nil, time.Now())
+	if report := j.report(); len(j.list("")) != 1 || report.GetRelays() != 1 || report.GetNeverAsked() != 0 || len(j.list(initEntryName)) != 1 {
+		t.Errorf("want only the router, unless the entry is asked for by its name: %v, %v", j.list(""), report)
+	}
+}
