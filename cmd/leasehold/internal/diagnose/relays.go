@@ -270,8 +270,13 @@ func relayNeverAsked(o *adminv1.Overview) []*Finding {
 		}
 		who = "the relays of " + formatLeases(r.GetUnaskedLeases())
 	}
-	return []*Finding{{Title: "No query has arrived from " + who, Customers: r.GetUnaskedLeases(),
-		Evidence: "the nodes remember all queries of the last " + Span(milliseconds(r.GetNowMs()-r.GetSinceMs()))}}
+	f := &Finding{Title: "No query has arrived from " + who, Customers: r.GetUnaskedLeases(),
+		Evidence: "the nodes remember all queries of the last " + Span(milliseconds(r.GetNowMs()-r.GetSinceMs()))}
+	if i := slices.IndexFunc(r.GetNodes(), func(n *adminv1.RelayWitness) bool { return n.GetError() != "" }); i >= 0 {
+		f.Title, f.Commands = "No query is known of "+who, []string{"leasehold relays"}
+		f.Cure = "It may have asked " + r.GetNodes()[i].GetName() + ", whose records are missing. This ends with its next query."
+	}
+	return []*Finding{f}
 }
 
 func relayDataUnasked(o *adminv1.Overview) []*Finding {

@@ -92,3 +92,22 @@ func TestRelaysThatAskForIPv4(t *testing.T) {
 		}
 	}
 }
+
+// TestQueriesOfALostNodeAreNotMissed has a relay of which only DHCPv6 queries are known, while another asks for IPv4 leases.
+func TestQueriesOfALostNodeAreNotMissed(t *testing.T) {
+	now, c := time.Now(), onlyIPv4(t)
+	ago := func(minutes time.Duration) int64 { return now.Add(-minutes * time.Minute).UnixMilli() }
+	r := newRoster(config.Policy{Relays: []config.Relay{{Name: "bng", Addresses: []string{"3fff::1"}, RelayID: "62:6e:67"}, {Name: "other", Addresses: []string{"192.0.2.1"}}}}, &leasequery.Policy{})
+	for _, tc := range []struct {
+		since, asked int64
+		want         uint64
+	}{{ago(5), ago(9), 0}, {ago(5), ago(1), 0}, {ago(5), ago(4), 4}} {
+		m := queryRecords{since: tc.since, requestors: []*adminv1.Requestor{
+			{Address: "3fff::1", Allowed: true, Queries: []*adminv1.RelayQuery{{Kind: adminv1.RelayQuery_BULK, FirstMs: tc.asked, LastMs: tc.asked}}},
+			{Address: "192.0.2.1", Allowed: true, Queries: []*adminv1.RelayQuery{{Kind: adminv1.RelayQuery_UDP, Ipv4: true}}},
+		}}
+		if got := joinRelays(r, m, c, now).report().GetUnaskedLeases(); got != tc.want {
+			t.Errorf("%+v: nobody has asked for %d leases", tc, got)
+		}
+	}
+}

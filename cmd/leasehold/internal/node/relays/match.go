@@ -225,7 +225,7 @@ func (c *census) selectedBy(queries []*adminv1.RelayQuery) visibility {
 }
 
 // countUnasked counts the relayed leases for which no relay has asked. It skips a family in which nobody asks, because that family needs no
-// leasequery.
+// leasequery. It also skips the leases of a relay whose queries may have been lost with a node.
 func (j *joinedRelays) countUnasked() (leases uint64) {
 	for n, ipv4 := range []bool{false, true} {
 		c := j.census.ofFamily(ipv4)
@@ -234,8 +234,9 @@ func (j *joinedRelays) countUnasked() (leases uint64) {
 		}
 		claimed, used := make([]bool, len(c.paths)), false
 		for _, x := range j.seen {
-			if f := &x.families[n]; diagnose.AskedItself(f.queries) {
-				used = true
+			f := &x.families[n]
+			asked := diagnose.AskedItself(f.queries)
+			if used = used || asked; asked || j.mayHaveAskedUnseen(&x.families[1-n]) {
 				for _, i := range f.paths {
 					claimed[i] = true
 				}
@@ -248,4 +249,14 @@ func (j *joinedRelays) countUnasked() (leases uint64) {
 		}
 	}
 	return leases
+}
+
+// mayHaveAskedUnseen reports whether a relay of which only the queries of one family are known may have asked for the other at a node that has
+// forgotten that since. A relay asks for both at about the same time. So that is ruled out by a bulk query some minutes ago, if the nodes remember
+// all queries since.
+func (j *joinedRelays) mayHaveAskedUnseen(known *family) bool {
+	isEvidence := func(ms int64) bool { return ms >= j.records.since && j.now.Sub(time.UnixMilli(ms)) > 2*quietAfter }
+	return diagnose.AskedItself(known.queries) && !slices.ContainsFunc(known.queries, func(q *adminv1.RelayQuery) bool {
+		return q.GetKind() == adminv1.RelayQuery_BULK && (isEvidence(q.GetFirstMs()) || isEvidence(q.GetLastMs()))
+	})
 }
