@@ -94,11 +94,15 @@ func TestFindingsAboutNodes(t *testing.T) {
 
 	reconfigure(t, two, "bulk: wrong\n")
 	desk.await(true, "warning node-config node2", "line ")
+	reconfigure(t, one, "", "findings.silence=[{id: node-config, reason: a trial}]")
+	patient{t: t, cluster: []string{one.GRPC}}.await(true, "note node-config")
+	reconfigure(t, one, "", "findings.silence=[]")
 	reconfigure(t, two, "", "bulk.max_connections=11", nobodyHere)
 	desk.await(false, "node-config")
-	desk.await(true, "warning nodes-differ", "node2 has bulk.max_connections 11", "only in the file of node2: requestor elsewhere")
-	reconfigure(t, one, "", "findings.silence=[{id: nodes-differ, reason: a trial}]")
-	patient{t: t, cluster: []string{one.GRPC}}.await(true, "note nodes-differ")
+	desk.await(true, "note nodes-differ", "node2 has bulk.max_connections 11", "only in the file of node2: requestor elsewhere")
+	if status, lines := desk.examine("--strict", "--wait", "2m"); status != 0 {
+		t.Errorf("during a change of the configuration: status %d, %q", status, lines)
+	}
 	reconfigure(t, two, "", "bulk.max_connections=10", everybody)
 	desk.await(false, "nodes-differ")
 

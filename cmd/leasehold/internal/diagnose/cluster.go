@@ -42,7 +42,7 @@ func clusterRules() []Rule {
 		Cure:   "Look for lost packets between the nodes, a busy machine or a slow disk. Between distant sites, raise raft.leader_lease, raft.heartbeat_timeout and raft.election_timeout.",
 	}, {
 		ID: "nodes-differ", About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: nodesDiffer,
-		Means:  "Nodes run different versions, or their files make them answer relays differently. Different versions are a note for an hour after a node has started.",
+		Means:  "Nodes run different versions, or their files make them answer relays differently. It is a note for an hour after a node has started.",
 		Effect: "A relay that moves to another node may be refused there, or see other things.",
 		Cure:   "Finish the upgrade, or make the files alike. `leasehold policy import` moves stanzas from the files into the cluster.",
 	}, {
@@ -168,22 +168,37 @@ func describeDifferences[T interface{ GetName() string }](nodes []T, value func(
 	return strings.Join(parts, "; ")
 }
 
+// describeDifferentLimits is describeDifferences for the nodes' limits, without the settings that all have in common.
+func describeDifferentLimits(nodes []*adminv1.NodeFacts) string {
+	settings := func(n *adminv1.NodeFacts) []string { return strings.Split(n.GetLimits(), ", ") }
+	return describeDifferences(nodes, func(n *adminv1.NodeFacts) string {
+		own := slices.DeleteFunc(settings(n), func(setting string) bool {
+			return !slices.ContainsFunc(nodes, func(o *adminv1.NodeFacts) bool { return o.GetLimits() != "" && !slices.Contains(settings(o), setting) })
+		})
+		if len(own) == 0 {
+			return "no such setting"
+		}
+		return strings.Join(own, ", ")
+	})
+}
+
 // PoliciesDiffer reports whether the nodes' files make them answer relays differently.
 func PoliciesDiffer(status *adminv1.StatusResponse) bool {
 	return describeDifferences(status.GetNodes(), (*adminv1.NodeStatus).GetPolicy) != ""
 }
 
-// upgradeGrace is how long different versions are only a note after a node has started. In this time an upgrade is probably still in progress.
+// upgradeGrace is how long differences between nodes are only a note after a node has started. In this time an upgrade, or a change that needs
+// a restart of each node, is probably still in progress.
 const upgradeGrace = time.Hour
 
 func nodesDiffer(o *adminv1.Overview) []*Finding {
+	severity := Warning
+	if slices.ContainsFunc(o.GetFacts(), func(n *adminv1.NodeFacts) bool { return milliseconds(n.GetUptimeMs()) < upgradeGrace }) {
+		severity = Note
+	}
 	if versions := describeDifferences(o.GetStatus().GetNodes(), (*adminv1.NodeStatus).GetVersion); versions != "" { // different versions can explain all other differences
-		f := &Finding{Title: "The nodes run different versions", Evidence: versions, Effect: "What needs the newest format level is refused.",
-			Cure: "Upgrade the remaining nodes. See Upgrade the nodes in docs/operations.md."}
-		if slices.ContainsFunc(o.GetFacts(), func(n *adminv1.NodeFacts) bool { return milliseconds(n.GetUptimeMs()) < upgradeGrace }) {
-			f.Severity = Note
-		}
-		return []*Finding{f}
+		return []*Finding{{Title: "The nodes run different versions", Severity: severity, Evidence: versions, Effect: "What needs the newest format level is refused.",
+			Cure: "Upgrade the remaining nodes. See Upgrade the nodes in docs/operations.md."}}
 	}
 	var evidence []string
 	if PoliciesDiffer(o.GetStatus()) {
@@ -191,13 +206,13 @@ func nodesDiffer(o *adminv1.Overview) []*Finding {
 			evidence = []string{"compare requestors, relay_data, active and sensitive_options in their leasehold.yaml"}
 		}
 	}
-	if limits := describeDifferences(o.GetFacts(), (*adminv1.NodeFacts).GetLimits); limits != "" {
+	if limits := describeDifferentLimits(o.GetFacts()); limits != "" {
 		evidence = append(evidence, limits)
 	}
 	if len(evidence) == 0 {
 		return nil
 	}
-	return []*Finding{{Title: "The nodes do not answer all relays alike", Evidence: strings.Join(evidence, "; "),
+	return []*Finding{{Title: "The nodes do not answer all relays alike", Severity: severity, Evidence: strings.Join(evidence, "; "),
 		Cure: "Make the nodes' files alike and reload them, or move their stanzas into the cluster.", Commands: []string{"leasehold policy import --dry-run"}}}
 }
 
