@@ -36,7 +36,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"nodes-differ\"})"
         for: 1800s
         annotations:
-          summary: "{{ $labels.subject }}: Nodes run different versions, or their files make them answer relays differently. Different versions are a note for an hour after a node has started."
+          summary: "{{ $labels.subject }}: Nodes run different versions, or their files make them answer relays differently. It is a note for an hour after a node has started."
           description: "A relay that moves to another node may be refused there, or see other things. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#nodes-differ."
       - alert: LeaseholdOtherCluster
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"other-cluster\"})"
@@ -44,6 +44,30 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: Nodes of another cluster are in this cluster's gossip."
           description: "None now. A new node may not know which cluster to join. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#other-cluster."
+      - alert: LeaseholdServerNoSocket
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"server-no-socket\"})"
+        for: 60s
+        annotations:
+          summary: "{{ $labels.subject }}: Kea says that it could not open a socket for clients, as when it started before its interface was up. If it listens on all interfaces (`*`), this is found only while it hears no client."
+          description: "This server neither gives nor renews leases on that interface. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#server-no-socket."
+      - alert: LeaseholdServerDiskFull
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"server-disk-full\"})"
+        for: 60s
+        annotations:
+          summary: "{{ $labels.subject }}: The disk of the lease file that Kea's agent follows has less than 1 MiB free."
+          description: "A server that cannot write a lease neither gives nor renews it. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#server-disk-full."
+      - alert: LeaseholdSubnetGone
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"subnet-gone\"})"
+        for: 60s
+        annotations:
+          summary: "{{ $labels.subject }}: Kea has leases in force of a subnet that is not in its configuration, and no other subnet has their link."
+          description: "New customers on this link get no lease, and the others go offline when theirs end. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#subnet-gone."
+      - alert: LeaseholdPoolExhausted
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pool-exhausted\"})"
+        for: 60s
+        annotations:
+          summary: "{{ $labels.subject }}: Kea has searched a client's pools in vain at two checks within three minutes, although the link's pools together are not full. Clients whose classes allow no pool do not count."
+          description: "Some new customers get no lease. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pool-exhausted."
       - alert: LeaseholdRenewalsStopped
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"renewals-stopped\"})"
         for: 0s
@@ -210,7 +234,7 @@ groups:
         expr: "max by (cluster, subject, severity) (max_over_time(leasehold_finding{id=\"pool-full\"}[5m]))"
         for: 1800s
         annotations:
-          summary: "{{ $labels.subject }}: 90 % of a link's IPv4 addresses, IPv6 addresses or prefixes are leased, in all its pools together. It is critical when none is left."
+          summary: "{{ $labels.subject }}: 90 % of a link's IPv4 addresses, IPv6 addresses or prefixes are leased or declined, in all its pools together. It is critical when none is left."
           description: "When none is left, new customers on this link get no lease. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pool-full."
       - alert: LeaseholdNodeRevoked
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-revoked\"})"
