@@ -41,7 +41,7 @@ func clusterRules() []Rule {
 		Effect: "Each election holds up answers for up to two seconds.",
 		Cure:   "Look for lost packets between the nodes, a busy machine or a slow disk. Between distant sites, raise raft.leader_lease, raft.heartbeat_timeout and raft.election_timeout.",
 	}, {
-		ID: "nodes-differ", About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: nodesDiffer,
+		ID: NodesDiffer, About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: nodesDiffer,
 		Means:  "Nodes run different versions, or their files make them answer relays differently. It is a note for an hour after a node has started.",
 		Effect: "A relay that moves to another node may be refused there, or see other things.",
 		Cure:   "Finish the upgrade, or make the files alike. `leasehold policy import` moves stanzas from the files into the cluster.",

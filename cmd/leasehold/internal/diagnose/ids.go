@@ -4,6 +4,7 @@ package diagnose
 const (
 	NoQuorum          = "no-quorum"
 	NodeDown          = "node-down"
+	NodesDiffer       = "nodes-differ"
 	NodeRevoked       = "node-revoked"
 	PeerBlocked       = "peer-blocked"
 	Disk              = "disk"

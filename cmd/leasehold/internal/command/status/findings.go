@@ -18,8 +18,8 @@ import (
 // findingsTimeout is how long `leasehold status` waits for the findings after it has printed its table.
 const findingsTimeout = 5 * time.Second
 
-// printFindings asks a node for the cluster's findings, and prints the warnings and the critical findings. If no node answers, the findings are
-// computed from the status r.
+// printFindings asks a node for the cluster's findings, and prints the warnings, the critical findings, and a note that the nodes differ. If no
+// node answers, the findings are computed from the status r.
 func printFindings(ctx context.Context, w io.Writer, call *cli.AdminCall, r *adminv1.StatusResponse) {
 	ctx, cancel := context.WithTimeout(ctx, findingsTimeout)
 	defer cancel()
@@ -27,7 +27,10 @@ func printFindings(ctx context.Context, w io.Writer, call *cli.AdminCall, r *adm
 	if err != nil {
 		o = &adminv1.Overview{Findings: diagnose.Find(&adminv1.Overview{Status: r, TimeMs: time.Now().UnixMilli()})}
 	}
-	diagnose.Print(w, slices.DeleteFunc(o.GetFindings(), func(f *diagnose.Finding) bool { return f.GetSeverity() == diagnose.Note }))
+	diagnose.Print(w, slices.DeleteFunc(o.GetFindings(), func(f *diagnose.Finding) bool {
+		unfinished := f.GetId() == diagnose.NodesDiffer && f.GetSilenced() == "" // operators look here between two restarts
+		return f.GetSeverity() == diagnose.Note && !unfinished
+	}))
 }
 
 // localNodeRemoved reports whether this machine's node was removed from its cluster. The answer to Status cannot show that: it lists only members.
