@@ -111,7 +111,7 @@ func (e *examination) addClusterFindings() {
 		e.addNotChecked(diagnose.Cluster, "relays, disks and certificates", "the node runs an older version, or this machine has only an agent's certificate")
 		return
 	}
-	e.checked = append(e.checked, binding.FormatCount(len(o.GetSources().GetSources()), "source", "sources"), "the relays")
+	e.checked = append(e.checked, binding.FormatCount(len(o.GetSources().GetSources()), "source", "sources"), theRelays)
 	if r := o.GetRelays().GetRenewals(); r.GetClients() > 0 {
 		e.checked = append(e.checked, diagnose.WatchedRenewals(r))
 	}
@@ -138,6 +138,9 @@ func (e *examination) exitStatus(strict bool) int {
 	return 0
 }
 
+// theRelays is in the list of what was checked if a cluster has answered.
+const theRelays = "the relays"
+
 func (e *examination) print(w io.Writer, asJSON bool) error {
 	if asJSON {
 		for _, f := range diagnose.Objects(e.findings) {
@@ -163,6 +166,9 @@ func (e *examination) print(w io.Writer, asJSON bool) error {
 	}
 	if len(e.checked) > 0 {
 		verdict += " Checked: " + strings.Join(e.checked, ", ") + "."
+	}
+	if count[diagnose.Critical]+count[diagnose.Warning] == 0 && slices.Contains(e.checked, theRelays) {
+		verdict += " The cluster cannot check whether routers deliver packets."
 	}
 	_, err := fmt.Fprintln(w, verdict)
 	diagnose.Print(w, e.findings)
