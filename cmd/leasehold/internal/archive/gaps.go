@@ -185,6 +185,6 @@ func (s *search) listGaps(gaps []gap) (out []Gap) {
 		}
 		out = append(out, Gap{g.from / 1000, (g.until + 999) / 1000, g.reason})
 	}
-	slices.SortFunc(out, func(a, b Gap) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.Reason, b.Reason)) })
+	slices.SortStableFunc(out, func(a, b Gap) int { return cmp.Compare(a.From, b.From) })
 	return slices.Compact(out)
 }

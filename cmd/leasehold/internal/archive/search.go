@@ -228,21 +228,17 @@ func (s *search) setVerdict(sources map[string]bool) {
 	for _, name := range slices.Sorted(maps.Keys(sources)) {
 		s.addUnprovenGaps(name, sources[name])
 	}
-	var bridged []gap
-	s.gaps = slices.DeleteFunc(s.gaps, func(g gap) bool {
-		is := s.isBridged(g)
-		if is && g.reason != proofToCome {
-			bridged = append(bridged, g)
-		}
-		return is
-	})
-	switch s.Gaps = s.listGaps(s.gaps); {
+	if slices.ContainsFunc(s.gaps, func(g gap) bool { return !s.isBridged(g) }) {
+		s.Gaps = s.listGaps(s.gaps)
+	}
+	switch {
 	case len(s.Gaps) > 0 && (instant || !inside):
 		s.Verdict, s.Uncertain = NotRecorded, false
 	case len(s.Gaps) > 0:
 		s.Verdict, s.Holders = NotRecorded, holders
 	case inside:
-		s.Verdict, s.Holders, s.Bridged = Held, holders, s.listGaps(bridged)
+		s.Verdict, s.Holders = Held, holders
+		s.Bridged = s.listGaps(slices.DeleteFunc(s.gaps, func(g gap) bool { return g.reason == proofToCome }))
 	default:
 		s.Verdict, s.Near = Nobody, holders
 	}
