@@ -351,3 +351,19 @@ func TestAComparisonGoesByTheServersOwnReports(t *testing.T) {
 		t.Errorf("a has lost one lease, and has an older version of the other: %+v", c)
 	}
 }
+
+// A server that has lost its leases gives a client a second prefix. The client may use the first for as long as the partner has it.
+func TestNewLeaseAfterALossLeavesThePartnersLease(t *testing.T) {
+	first := grant6(1, newProving().now)
+	first.Binding.IAID = 1
+	s, _, _ := newPair(first)
+	s.now += 6000
+	emptied := run("b", 3)
+	s.state6("x", emptied)
+	second := grant6(2, s.now)
+	second.Binding.DUID, second.Binding.IAID = first.Binding.DUID, 1
+	s.apply("x", emptied.Epoch, second)
+	s.wantLeases(t, "while the partner has the first", 2)
+	s.lookAlone(17, proof.Apart, "b")
+	s.wantLeases(t, "when the first has run out, although the partner's agent is away", 1)
+}

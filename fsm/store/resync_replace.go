@@ -39,6 +39,13 @@ func (s *Store) replaceMissing(src *source, home binding.LinkID, duid []byte, e 
 		s.noteReplaced(m)
 	}
 	for _, m := range missing {
+		s.endReplaced(m)
+	}
+}
+
+// endReplaced ends a missing lease whose client has got another, unless a second server still has it.
+func (s *Store) endReplaced(m move) {
+	if old, ok := s.entryAt(m); ok && !s.withdrawClaim(m, &old, &old) {
 		s.finishAt(m, binding.Expired)
 	}
 }

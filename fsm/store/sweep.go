@@ -41,9 +41,7 @@ func (s *Store) sweep(src *source, limit int, c *Counts) int {
 		}
 	}
 	for _, m := range replaced {
-		if old, ok := s.entryAt(m); ok && !s.withdrawClaim(m, &old, &old) {
-			s.finishAt(m, binding.Expired)
-		}
+		s.endReplaced(m)
 	}
 	for _, m := range relabelled {
 		s.edit(m, src.relabel)

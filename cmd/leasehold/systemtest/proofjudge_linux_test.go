@@ -240,7 +240,8 @@ func (j *proofJudge) findWitnessLocked(r *addressRecord, fits func(*claim) bool)
 
 // judgeEnd judges that the cluster no longer has a prefix which it had from a client's transaction at a time. DHCPv6 has no silence, and news
 // may come late. So that is wrong if a server still has the lease, and nothing since that transaction was a true end: a release, another
-// client's lease, or an end of the lease before this server got it.
+// client's lease, or an end of the lease before this server got it. A lease that has run out by that transaction is only a guess, which also
+// gives way to a newer prefix of its client (docs/internals/lease-ends.md).
 func (j *proofJudge) judgeEnd(what string, address netip.Addr, client uint32, transaction time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -251,9 +252,19 @@ func (j *proofJudge) judgeEnd(what string, address netip.Addr, client uint32, tr
 				return other.until.After(transaction) && (other.client != client || !other.until.After(c.from))
 			})
 	})
-	if c != nil {
+	if c != nil && !(time.Since(transaction) > r.site.lifetime && j.hasNewerPrefixLocked(r, client, transaction)) {
 		j.reportLocked(address, c, what)
 	}
+}
+
+// hasNewerPrefixLocked reports whether a server has given the client another prefix than that of r since a time.
+func (j *proofJudge) hasNewerPrefixLocked(r *addressRecord, client uint32, since time.Time) bool {
+	for _, other := range j.addresses {
+		if other != r && slices.ContainsFunc(other.claims, func(c *claim) bool { return c.client == client && c.from.After(since) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // reportLocked fails the test. One fault gives many wrong answers, so a site gets one report a minute.
