@@ -996,6 +996,7 @@ type RenewalStall struct {
 	Relays        []string               `protobuf:"bytes,11,rep,name=relays,proto3" json:"relays,omitempty"`                           // at most 20
 	Links         []string               `protobuf:"bytes,12,rep,name=links,proto3" json:"links,omitempty"`                             // at most 20
 	LinkCount     uint32                 `protobuf:"varint,13,opt,name=link_count,json=linkCount,proto3" json:"link_count,omitempty"`
+	Retrying      bool                   `protobuf:"varint,14,opt,name=retrying,proto3" json:"retrying,omitempty"` // whether the server stores their renewals, but they ask again and again, as they do without a reply
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1119,6 +1120,13 @@ func (x *RenewalStall) GetLinkCount() uint32 {
 		return x.LinkCount
 	}
 	return 0
+}
+
+func (x *RenewalStall) GetRetrying() bool {
+	if x != nil {
+		return x.Retrying
+	}
+	return false
 }
 
 // RenewalHistory counts the renewals of up to six hours, in bars of equal width. The oldest comes first.
@@ -2384,7 +2392,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x06missed\x18\x04 \x01(\x04R\x06missed\x128\n" +
 	"\x06stalls\x18\x05 \x03(\v2 .leasehold.admin.v1.RenewalStallR\x06stalls\x12\x1d\n" +
 	"\n" +
-	"counted_ms\x18\x06 \x01(\x03R\tcountedMs\"\xdc\x02\n" +
+	"counted_ms\x18\x06 \x01(\x03R\tcountedMs\"\xf8\x02\n" +
 	"\fRenewalStall\x12\x14\n" +
 	"\x05about\x18\x01 \x01(\tR\x05about\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
@@ -2402,7 +2410,8 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x06relays\x18\v \x03(\tR\x06relays\x12\x14\n" +
 	"\x05links\x18\f \x03(\tR\x05links\x12\x1d\n" +
 	"\n" +
-	"link_count\x18\r \x01(\rR\tlinkCount\"\xad\x01\n" +
+	"link_count\x18\r \x01(\rR\tlinkCount\x12\x1a\n" +
+	"\bretrying\x18\x0e \x01(\bR\bretrying\"\xad\x01\n" +
 	"\x0eRenewalHistory\x12\x19\n" +
 	"\bfirst_ms\x18\x01 \x01(\x03R\afirstMs\x12\x19\n" +
 	"\bwidth_ms\x18\x02 \x01(\x03R\awidthMs\x12\x12\n" +

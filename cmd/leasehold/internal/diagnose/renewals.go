@@ -13,7 +13,7 @@ import (
 func renewalRules() []Rule {
 	return []Rule{{
 		ID: RenewalsStopped, About: Link, Severity: Warning, Find: renewalsStopped, HiddenBy: []string{NoQuorum},
-		Means: "The clients of a link, a relay or a DHCP server used to renew their leases, and have stopped: a fifth of them, and at least 6, are late. " +
+		Means: "The clients of a link, a relay or a DHCP server used to renew their leases, and have stopped: a fifth of them, and at least 6, are late, or ask again and again. " +
 			"It is critical when the first lease has ended, and lasts until half of them have renewed, or the link is retired.",
 		Effect: "Each goes offline when its lease ends.",
 		Cure:   "Find where their DHCP messages get lost, between the customers and the server. If they have left for good, remove the subnet at the DHCP server.",
@@ -53,6 +53,10 @@ func explainStall(s *adminv1.RenewalStall, now int64) *Finding {
 	since := formatTimeNear(s.GetSinceMs(), now)
 	if f.Title = fmt.Sprintf("Since %s no customer %s has renewed", since, where); s.GetRenewed() > 0 {
 		f.Title = fmt.Sprintf("Since %s only %s of %s customers %s have renewed", since, formatThousands(s.GetRenewed()), formatThousands(max(s.GetClients(), s.GetRenewed())), where)
+	}
+	if s.GetRetrying() {
+		f.Title = fmt.Sprintf("Since %s the customers %s ask again and again, as if no reply reached them", since, where)
+		f.Cure = "Their messages reach the DHCP server. Look at the way back: the server's route to the relay, and filters on that way and on the relay."
 	}
 	goes := "goes"
 	if s.GetOfflineMs() <= now {

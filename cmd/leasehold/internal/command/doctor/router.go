@@ -60,7 +60,7 @@ func (e *examination) addRouteFindings(r *router.Examination, running bool) {
 	notChecked := func(what, why, cure string, commands ...string) {
 		e.add(diagnose.NotChecked, &diagnose.Finding{Subject: routesUnit, Title: "Not checked: " + what, Evidence: why, Cure: cure, Commands: commands})
 	}
-	notChecked("packet filters, and whether the relay passes messages on", "doctor asks the kernel for its routes, and sends no packet to a customer",
+	notChecked("packet filters, IPsec, rules by incoming interface, neighbours, the way upstream, and whether the relay passes messages on", "doctor asks the kernel for its routes, and sends no packet to a customer",
 		"If customers are offline, look for a forward chain that drops packets, and read the relay's log.", "nft list ruleset", "ip6tables -S FORWARD")
 	if r.Unclear > 0 {
 		notChecked("where the kernel sends packets for "+count(r.Unclear, "prefix", "prefixes"), "a packet without a mark or a source address does not reach their routes",

@@ -63,9 +63,16 @@ type state struct {
 	Watched bool         `json:"watched"` // whether its clients are known to renew
 	Defined bool         `json:"defined"` // whether a source defines the link
 
+	Relay string `json:"relay,omitempty"` // the name that its relay had last; after a restart, a node may not know it
+
 	Came float64 `json:"came"` // transactions, of about the last rounds: see memory
 	Left float64 `json:"left"` // clients that have left without a word in the same time
 
+	UsualLate float64 `json:"usual_late"` // the largest share of late clients of about the last week, outside of stalls
+	PeakLate  float64 `json:"peak_late"`  // the same since it was last low. It is not usual until it has fallen again
+
+	Partial     bool         `json:"partial"`      // whether it is stalled because unusually many clients are late, although others renew
+	Retrying    bool         `json:"retrying"`     // whether it is stalled because its clients get no replies
 	Missed      uint32       `json:"missed"`       // renewals that were due after Since, and did not come in time
 	FirstMissed binding.Time `json:"first_missed"` // when the first of them was late
 	Offline     binding.Time `json:"offline"`      // when the first of those leases ends
@@ -80,9 +87,14 @@ type tally struct {
 	came, missed, left             uint32 // since the last count
 	newest                         binding.Time
 	firstMissed, offline, nextLate binding.Time
+
+	allLate              uint32 // also those that were late before Since
+	oldest, oldestExpiry binding.Time
 }
 
-func newTally() tally { return tally{firstMissed: never, offline: never, nextLate: never} }
+func newTally() tally {
+	return tally{firstMissed: never, offline: never, nextLate: never, oldest: never, oldestExpiry: never}
+}
 
 // Count adds a client to the count under way. Clients must come in about the same order each time. g may be nil.
 func (g *Group) Count(l Lease) {
@@ -116,7 +128,7 @@ func (g *Group) Count(l Lease) {
 		}
 		return
 	}
-	if g.isNew(late) {
+	if c.allLate, c.oldest, c.oldestExpiry = c.allLate+1, min(c.oldest, l.Last), min(c.oldestExpiry, expiry); g.isNew(late) {
 		c.missed++
 	}
 	if g.isNew((late + expiry) / 2) { // some clients are always a little late
@@ -141,8 +153,17 @@ func (g *Group) finishCount(defined bool) {
 		return
 	}
 	g.Began, g.Checked = cmp.Or(g.Began, g.horizon), g.horizon
-	if g.Came, g.Left = g.Came+float64(c.came), g.Left+float64(c.left); g.Came > memory*max(g.Usual, 1) {
+	if !g.Watched || !g.isStalled() { // a fault says nothing about the clients
+		g.Left += float64(c.left)
+	}
+	if g.Came += float64(c.came); g.Came > memory*max(g.Usual, 1) {
 		g.Came, g.Left = g.Came/2, g.Left/2
+	}
+	if !g.isStalled() {
+		g.Defined = defined
+	}
+	if g.Retrying = g.noteRetries(); g.Retrying {
+		return
 	}
 	g.Missed, g.Fresh, g.Renewed = max(g.Missed+c.missed, c.late), c.fresh, c.renewed
 	if g.Late = max(c.late, g.Missed-min(g.Missed, c.renewed)); c.late > 0 {
@@ -151,14 +172,41 @@ func (g *Group) finishCount(defined bool) {
 			g.Offline = c.offline
 		}
 	}
+	g.notePartialStall(elapsed)
 	if c.newest <= g.Since || g.isStalled() && g.horizon-g.Since < maxStall {
 		return
 	}
 	if h, known := findHabit(g.samples); known {
 		g.habit = h
 	}
-	g.Since, g.Defined, g.Missed, g.Late, g.FirstMissed, g.Offline = c.newest, defined, 0, 0, 0, 0
+	g.Since, g.Partial, g.Missed, g.Late, g.FirstMissed, g.Offline = c.newest, false, 0, 0, 0, 0
 	g.Usual = max(float64(c.punctual), g.Usual*(1-float64(elapsed)/float64(2*day)))
 	g.Watched = g.Interval > 0 && (g.Interval < shortInterval || g.horizon-g.Began >= day) && g.Came >= transactionsPerLeaver*g.Left &&
 		2*float64(c.punctual) >= g.Usual // else they are leaving one by one, as in the evening
+}
+
+// notePartialStall keeps a group stalled from when far more of its clients are late than usual, until half of them are back. So a fault that
+// spares some clients counts, but not the evening of a place where that happens each day.
+func (g *Group) notePartialStall(elapsed binding.Time) {
+	c := &g.tally
+	share := float64(c.allLate) / max(g.Usual, 1)
+	switch {
+	case g.Partial:
+		g.Missed = min(g.Missed, uint32(g.Usual+0.5))
+		g.Partial = float64(c.punctual) < g.Usual-float64(g.Missed)/2
+	case g.Watched && c.missed > 0 && c.renewed > 0 && c.allLate >= minMissed && share >= 0.2+2*g.UsualLate:
+		after, _ := g.lateAfter(g.Valid)
+		g.Partial, g.Since, g.Missed, g.FirstMissed, g.Offline = true, c.oldest, c.allLate, c.oldest+after, c.oldestExpiry
+	}
+	g.UsualLate *= max(1-float64(elapsed)/float64(maxStall), 0)
+	switch {
+	case g.Partial:
+		g.Fresh, g.Late, g.PeakLate = 0, max(c.allLate, uint32(max(g.Usual-float64(c.punctual), 0))), 0
+	case g.Watched && g.isStalled():
+		g.PeakLate = 0
+	case share < g.PeakLate/2:
+		g.UsualLate, g.PeakLate = max(g.UsualLate, g.PeakLate), 0
+	case c.missed > 0: // else these are the last clients of a stall
+		g.PeakLate = max(g.PeakLate, share)
+	}
 }

@@ -45,18 +45,24 @@ type sample struct {
 	previous binding.Time // the interval before that
 	habit
 	repeated bool // whether the client has had the interval of its habit twice in a row
+	retries  retries
 }
 
 // follow returns the sample after a lease of its client was seen. Only a timer repeats its interval: a restart or an outage does not.
 func (s sample) follow(l Lease) sample {
 	interval := l.Last - s.last
-	if interval >= minInterval {
+	if interval > 0 {
+		s.retries = s.retries.follow(&s, l)
+	}
+	if interval >= minInterval && s.retries.count == 0 {
 		if s.previous != 0 && isClose(interval, s.previous) {
 			s.Interval, s.repeated = max(interval, s.previous), true
 		} else if !s.repeated {
 			s.Interval = max(s.Interval, interval)
 		}
 		s.previous = interval
+	} else if s.retries.count > 0 {
+		s.previous = 0
 	}
 	if !s.isFor(l.Valid) {
 		s = sample{id: s.id, habit: habit{Valid: l.Valid}}

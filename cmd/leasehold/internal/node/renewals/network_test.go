@@ -25,6 +25,7 @@ const (
 type client struct {
 	id         uint64
 	last, next binding.Time // its last transaction, and its next attempt
+	heard      binding.Time // its last transaction that got a reply
 	valid      uint32       // 0: it has no lease
 	on, off    binding.Time // the time of day in which it is switched on; both 0: always
 	timer      float64      // its own time to renew, as a part of T1
@@ -40,6 +41,7 @@ type simulatedLink struct {
 	t1      float64 // as a part of the lifetime
 	clients []*client
 	reaches float64 // the share of its clients that reach the server
+	deaf    bool    // replies are lost
 	dark    bool    // there is no power
 	retired bool
 }
@@ -96,8 +98,13 @@ func (n *network) advance() {
 			switch reaches := float64(i*7%20) < l.reaches*20; {
 			case l.dark || !c.isOn(n.now): // it asks as soon as it is on again
 				c.next = n.now + n.within(n.step)
+			case c.next <= n.now && l.deaf:
+				if n.now < c.heard+binding.Time(c.valid)*second { // later it only solicits, which the server does not store
+					c.last = c.next / second * second
+				}
+				c.next = n.now + n.step
 			case c.next <= n.now && reaches:
-				c.last, c.valid = c.next/second*second, l.valid
+				c.last, c.heard, c.valid = c.next/second*second, c.next, l.valid
 				c.next += binding.Time(l.t1 * c.timer * float64(l.valid) * 1000)
 			case c.next <= n.now:
 				c.next = n.now + n.within(n.step)
@@ -136,7 +143,7 @@ func (n *network) shareOffline(links []*simulatedLink) float64 {
 	var offline, all float64
 	for _, l := range links {
 		for _, c := range l.clients {
-			if all++; c.last+binding.Time(c.valid)*second <= n.now {
+			if all++; c.heard+binding.Time(c.valid)*second <= n.now {
 				offline++
 			}
 		}

@@ -33,8 +33,9 @@ func (t *Tracker) Report(relayOf func(Place) string) *adminv1.RenewalReport {
 	defer t.mu.Unlock()
 	out := &adminv1.RenewalReport{Clients: t.clients, Came: t.came, Missed: t.missed, CountedMs: int64(t.now)}
 	var missed uint64
-	for _, g := range t.groups {
+	for p, g := range t.groups {
 		if g.Watched {
+			g.Relay = cmp.Or(relayOf(p), g.Relay)
 			out.Watched, missed = out.Watched+uint64(g.Usual+0.5), missed+uint64(g.Missed)
 		}
 	}
@@ -44,7 +45,10 @@ func (t *Tracker) Report(relayOf func(Place) string) *adminv1.RenewalReport {
 	members := map[suspect][]*member{}
 	for p, g := range t.groups {
 		ipv4 := p.Link.Addr().Is4()
-		m := &member{&g.state, [...]suspect{{diagnose.Source, p.Source, ipv4}, {diagnose.Relay, relayOf(p), ipv4}, {diagnose.Link, p.Link.String(), ipv4}}}
+		if !g.Watched {
+			g.Relay = cmp.Or(relayOf(p), g.Relay)
+		}
+		m := &member{&g.state, [...]suspect{{diagnose.Source, p.Source, ipv4}, {diagnose.Relay, g.Relay, ipv4}, {diagnose.Link, p.Link.String(), ipv4}}}
 		for _, s := range m.suspects {
 			if s.name != "" {
 				members[s] = append(members[s], m)
@@ -169,7 +173,12 @@ func describeStall(s suspect, late []*member, other *adminv1.RenewalStall) *admi
 		Sources: other.GetSources(), Relays: other.GetRelays(), Links: other.GetLinks()}
 	var usual float64
 	for _, m := range late {
-		out.SinceMs, out.OfflineMs = max(out.SinceMs, int64(m.Since)), min(cmp.Or(out.OfflineMs, int64(never)), int64(cmp.Or(m.Offline, m.Checked)))
+		since := m.Since
+		if _, slack := m.lateAfter(m.Valid); m.Partial || m.Retrying {
+			since = m.FirstMissed - slack
+		}
+		out.Retrying = out.Retrying || m.Retrying
+		out.SinceMs, out.OfflineMs = max(out.SinceMs, int64(since)), min(cmp.Or(out.OfflineMs, int64(never)), int64(cmp.Or(m.Offline, m.Checked)))
 		out.Late, out.Renewed, usual = out.Late+uint64(m.Late), out.Renewed+uint64(m.Renewed), usual+m.Usual
 		out.IntervalMs = max(out.IntervalMs, int64(m.Interval))
 		for i, names := range [...]*[]string{&out.Sources, &out.Relays, &out.Links} {

@@ -131,12 +131,62 @@ func TestStallIsNamedInTime(t *testing.T) {
 	}
 }
 
+func TestFaultThatSparesSomeOrHidesItselfIsNamed(t *testing.T) {
+	ofLink, ofSource := func(l *simulatedLink) bool { return l.Link.String() == "2001:db8:2::/48" }, func(l *simulatedLink) bool { return l.Source == "kea" }
+	for name, tc := range map[string]struct {
+		hits    func(*simulatedLink) bool
+		reaches float64
+		want    string
+	}{
+		"a switch cuts off a third":   {ofLink, 0.65, "[link 2001:db8:2::/48]"},
+		"one server of two is deaf":   {ofSource, 0.5, "[source kea]"},
+		"replies on a link are lost":  {ofLink, 1, "[link 2001:db8:2::/48]"},
+		"replies to a relay are lost": {func(l *simulatedLink) bool { return l.relay == "bng-1" }, 1, "[relay bng-1]"},
+	} {
+		n := newProvider(t, 0.5)
+		n.staySilent("until the habits are certain", 5*hour)
+		hit := slices.DeleteFunc(slices.Clone(n.links), func(l *simulatedLink) bool { return !tc.hits(l) })
+		for _, l := range hit {
+			l.reaches, l.deaf = tc.reaches, tc.reaches == 1
+		}
+		for n.shareOffline(hit) < 0.1 {
+			n.advance()
+		}
+		for range 8 * 60 {
+			if n.advance(); n.nameStalls() != tc.want {
+				t.Fatalf("%s: %s when %.2f are offline, want %s", name, n.nameStalls(), n.shareOffline(hit), tc.want)
+			}
+		}
+		for _, l := range hit {
+			l.reaches, l.deaf = 1, false
+		}
+		n.skip(20 * minute)
+		n.staySilent("after the cure: "+name, 6*hour)
+	}
+}
+
+func TestShorterTimeToRenewIsLearned(t *testing.T) {
+	n := newProvider(t, 0.5)
+	n.links[0].t1 = 0.2
+	n.skip(12 * hour)
+	n.staySilent("with the new time", 6*hour)
+}
+
+func TestRelayKeepsItsNameOverARestart(t *testing.T) {
+	n := newProvider(t, 0.5)
+	n.restart()
+	for _, l := range n.links[:3] {
+		l.relay, l.reaches = "", 0
+	}
+	if n.skip(3 * hour); n.nameStalls() != "[relay bng-1]" {
+		t.Error(n.nameStalls())
+	}
+}
+
 func TestStallEndsWhenItsLinkIsRetired(t *testing.T) {
 	n := newProvider(t, 0.5)
 	moved, deleted := n.links[0], n.links[5]
 	moved.reaches, deleted.retired = 0, true // a subnet that is deleted under its clients is a cause
-	n.advance()
-	n.staySilent("while the clients of a deleted subnet renew", 10*minute)
 	for deleted.reaches = 0; n.shareOffline([]*simulatedLink{moved, deleted}) < 1; {
 		n.advance()
 	}
