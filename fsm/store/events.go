@@ -174,8 +174,8 @@ func (s *Store) reportChange(lh uint64, duid []byte, old, e *entry) {
 			kind, reason = leaseevent.Move, leaseevent.KnownLine
 		}
 	}
-	if seen != 0 && e.lt > max(seen+leaseevent.Exactness, from) {
-		s.reportUnseen(leaseevent.Renewed, duid, old, from, e.lt)
+	if seen != 0 && (e.lt > old.lt+halfSecond || e.lt > from+halfSecond) {
+		s.reportUnseen(leaseevent.Renewed, duid, old, from, max(e.lt, from))
 	}
 	s.reportTimes(kind, reason, placeLink(lh), duid, e, seen, 0)
 }

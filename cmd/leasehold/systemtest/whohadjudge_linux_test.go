@@ -30,6 +30,7 @@ type whoHadAnswer struct {
 	Verdict       string
 	Holders, Near []namedClient
 	Leads         []namedClient
+	Bridged       []struct{}
 	Uncertain     bool
 	Gaps          []struct {
 		From, Until int64
@@ -176,7 +177,7 @@ func (a *whoHadAnswer) judge(record clientRecord, p whoHadPair) (class string, o
 		return "WRONG: nobody, for a lease in use", false
 	case truth != nil && !slices.ContainsFunc(named, isTrue):
 		return "WRONG: uncertain, without the true holder", false
-	case edge > 2*whoHadExact:
+	case edge > 2*whoHadExact && len(a.Bridged) == 0: // in a gap, a row begins with the newest transaction
 		return "WRONG: uncertain, far from a begin or an end", false
 	case agrees:
 		return "uncertain, agrees", true

@@ -74,10 +74,13 @@ const (
 )
 
 // addUnseenGaps adds the times in which the client of a row may have been without its lease. Its lease was seen just before and just after, so
-// unlike other gaps they have no margin.
+// unlike other gaps they have no margin, unless they cover the whole row. A moment before its end does not count.
 func (s *search) addUnseenGaps(r row) {
 	for from, until := range r.unseen {
-		if from, until = max(from, r.from), min(until+halfSecond, r.until); (until > from+exactMS || from == r.from) && from/1000 <= s.until/1000 && s.from/1000 <= until/1000 {
+		mayNotExist := from <= r.from
+		from, until = max(from, r.from), min(until+halfSecond, r.until)
+		wholly, endsAtOnce := mayNotExist && until == r.until, until == r.until && until <= from+exactMS
+		if wholly || !endsAtOnce && from/1000 <= s.until/1000 && s.from/1000 <= until/1000 {
 			s.addGap("", from, until, "no server was seen to have the lease of "+r.lease.GetAddress())
 		}
 	}

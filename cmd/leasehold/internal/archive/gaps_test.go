@@ -159,6 +159,27 @@ func TestLeaseIsProvenAcrossMissedEvents(t *testing.T) {
 	r.want(three, answers{15: "held ann", 25: NotRecorded, 40: NotRecorded, 65: Nobody})
 }
 
+func TestLeaseOfAnOldBackupIsNoHolder(t *testing.T) {
+	r := newSeeingRecorder(t)
+	left := r.at(10, begins, one, "ann")
+	r.at(20, ends, one, "ann")
+	r.runTo(30)
+	r.now += 10_000
+	r.sendState(left)
+	r.runTo(60)
+	r.want(one, answers{15: "held ann", 29: NotRecorded, 35: NotRecorded, 50: NotRecorded})
+}
+
+func TestRenewalAtTheStartOfAGapIsUnseen(t *testing.T) {
+	r := newSeeingRecorder(t)
+	r.at(10, begins, one, "ann")
+	r.runTo(20)
+	r.stayAway(40)
+	r.late(adminv1.LeaseEvent_UNSEEN, leaseevent.Renewed, one, "ann", 20, 22)
+	r.runTo(50)
+	r.want(one, answers{19: "held ann *", 21: NotRecorded, 23: "held ann *"})
+}
+
 func TestDeletionOutlastsMissedEvents(t *testing.T) {
 	r := newSeeingRecorder(t)
 	r.at(10, begins, one, "ann")

@@ -68,7 +68,7 @@ func (w *writer) beginLease(e *adminv1.LeaseEvent) int64 {
 	last := w.newestRow(l.GetAddress())
 	from := w.dateLease(e, &last)
 	if last.until != never {
-		return w.insertRow(l, max(from, last.from, last.until))
+		return w.insertLease(e, max(from, last.from, last.until))
 	}
 	last = w.loadRow(last.id)
 	switch s := w.sources[last.lease.GetSource()]; {
@@ -94,7 +94,17 @@ func (w *writer) beginLease(e *adminv1.LeaseEvent) int64 {
 	default:
 		w.endRow(last.id, from, "new lease")
 	}
-	return w.insertRow(l, max(from, last.from))
+	return w.insertLease(e, max(from, last.from))
+}
+
+// insertLease adds the row of an event. A lease in the state that is older than the missed events, and that the archive lacks, may come from
+// an old backup. It is unseen for as long as it can last.
+func (w *writer) insertLease(e *adminv1.LeaseEvent, from int64) int64 {
+	id := w.insertRow(e.GetLease(), from)
+	if e.GetKind() == adminv1.LeaseEvent_PRESENT && e.GetLastTransactionMs() < w.sources[e.GetLease().GetSource()].lastSeen()-exactMS {
+		w.markUnseen(id, nil, from, max(from, cmp.Or(e.GetExpiresMs(), never)))
+	}
+	return id
 }
 
 // dateLease returns when the row for an event begins: when the cluster learned of the lease, or in the second of the client's last

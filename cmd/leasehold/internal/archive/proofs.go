@@ -92,14 +92,13 @@ const (
 // markUnseen records that the client of a row may have been without its lease for a time; from is 0 if there is no such time. What a proof of
 // the row's source s has covered stays so: a restored cluster knows less than the archive. s may be nil.
 func (w *writer) markUnseen(id int64, s *source, from, until int64) {
-	if from == 0 {
-		return
+	if s != nil && 0 < from && from < s.proven {
+		if from = s.proven; until <= from+exactMS {
+			return
+		}
 	}
-	if s != nil {
-		from = max(from, s.proven)
-	}
-	if until > from+exactMS {
-		w.exec(addUnseen+" WHERE id = ?3", from, until, id)
+	if from != 0 && until > from-1000 { // servers round down
+		w.exec(addUnseen+" WHERE id = ?3", from, max(from, until), id)
 	}
 }
 
