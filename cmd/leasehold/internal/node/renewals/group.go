@@ -194,7 +194,7 @@ func (g *Group) notePartialStall(elapsed binding.Time) {
 	case g.Partial:
 		g.Missed = min(g.Missed, uint32(g.Usual+0.5))
 		g.Partial = float64(c.punctual) < g.Usual-float64(g.Missed)/2
-	case g.Watched && c.missed > 0 && c.renewed > 0 && c.allLate >= minMissed && share >= 0.2+2*g.UsualLate:
+	case g.Watched && g.PeakLate > 0 && c.renewed > 0 && c.allLate >= minMissed && share >= 0.2+2*g.UsualLate:
 		after, _ := g.lateAfter(g.Valid)
 		g.Partial, g.Since, g.Missed, g.FirstMissed, g.Offline = true, c.oldest, c.allLate, c.oldest+after, c.oldestExpiry
 	}

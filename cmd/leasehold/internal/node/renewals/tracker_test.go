@@ -165,6 +165,22 @@ func TestFaultThatSparesSomeOrHidesItselfIsNamed(t *testing.T) {
 	}
 }
 
+func TestPartialStallOfClientsThatRenewTogether(t *testing.T) {
+	n := newNetwork(t, 2*second)
+	l := n.addLink("kea", "", 40, minute)
+	for _, c := range l.clients {
+		c.next = n.now
+	}
+	l.t1 = 1.0 / 3
+	n.staySilent("while all renew", 3*minute)
+	for l.reaches = 0.5; n.shareOffline(n.links) == 0; {
+		n.advance()
+	}
+	if n.nameStalls() != "[link 2001:db8:1::/48]" {
+		t.Error(n.nameStalls())
+	}
+}
+
 func TestShorterTimeToRenewIsLearned(t *testing.T) {
 	n := newProvider(t, 0.5)
 	n.links[0].t1 = 0.2
