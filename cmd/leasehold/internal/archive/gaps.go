@@ -86,6 +86,17 @@ func (s *search) addUnseenGaps(r row) {
 	}
 }
 
+// wasLongGone reports whether a row has ended just before the time range of the question, but was last seen well before it. Its client is no
+// candidate then.
+func (s *search) wasLongGone(r row) bool {
+	for from, until := range r.unseen {
+		if from < s.early && until+halfSecond >= r.until && r.until/1000 < s.from/1000 {
+			return true
+		}
+	}
+	return false
+}
+
 // requireVacancy runs when no single lease covers the whole time asked for. It adds to sources each source that may have leased the address a,
 // and adds as gaps the times when a server without an agent may have.
 func (s *search) requireVacancy(a netip.Addr, around []row, sources map[string]bool) {

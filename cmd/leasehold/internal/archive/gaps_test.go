@@ -111,7 +111,7 @@ func TestLeaseIsProvenWithoutThePartner(t *testing.T) {
 	// The partner returns. It has given an address away while the two were apart.
 	r.send(r.event(ends, four, "ann"), r.transaction(begins, four, "bob", 45))
 	r.runTo(70)
-	r.want(four, answers{15: "held ann", 40: NotRecorded, 55: "held bob *"})
+	r.want(four, answers{15: "held ann", 40: NotRecorded, 46: "held bob ? *", 55: "held bob *"})
 }
 
 func TestPartnerBringsAReleasedLeaseBack(t *testing.T) {

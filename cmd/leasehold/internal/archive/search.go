@@ -216,8 +216,10 @@ func (s *search) setVerdict(sources map[string]bool) {
 	continues := map[string]bool{} // for each address: whether its next row continues the same lease
 	for _, r := range s.found {
 		sources[r.lease.GetSource()] = true
+		if s.addUnseenGaps(r); s.wasLongGone(r) {
+			continue
+		}
 		holders = append(holders, s.holderOf(r))
-		s.addUnseenGaps(r)
 		// Reports and servers have whole seconds, so a lease counts in all of its first and its last second.
 		inside = inside || r.from/1000 <= s.until/1000 && s.from/1000 <= r.until/1000
 		address := r.lease.GetAddress()
