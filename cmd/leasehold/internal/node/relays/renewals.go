@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/link"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/atomicfile"
+	"github.com/leasehold/leasehold/internal/proof"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -32,14 +33,20 @@ type renewalCount struct {
 	tracker  *renewals.Tracker
 	clients  uint64
 	complete map[string]binding.Time       // by source
+	lacks    map[string]bool               // by source: see LacksServer
 	direct   map[[2]uint32]*renewals.Group // by link and source: the clients without relay data
 }
 
 func newRenewalCount(view *store.View, tracker *renewals.Tracker) *renewalCount {
-	r := &renewalCount{view: view, tracker: tracker, complete: map[string]binding.Time{}, direct: map[[2]uint32]*renewals.Group{}}
+	r := &renewalCount{view: view, tracker: tracker, complete: map[string]binding.Time{}, lacks: map[string]bool{},
+		direct: map[[2]uint32]*renewals.Group{}}
 	for _, s := range view.Sources() {
 		if status, _ := view.Completeness(s.Name); len(status.Agents) > 0 {
 			r.complete[s.Name] = max(status.Complete, status.Seen)
+			r.lacks[s.Name] = slices.ContainsFunc(status.Agents, func(a proof.Agent) bool {
+				away := len(status.Agents) > 1 && !a.Polls && a.Complete < r.complete[s.Name].Add(-store.VouchFor)
+				return away || a.Maintenance != 0 || a.Partner == proof.Apart || a.Partner == proof.Down
+			})
 		}
 	}
 	return r
@@ -47,6 +54,9 @@ func newRenewalCount(view *store.View, tracker *renewals.Tracker) *renewalCount 
 
 // CompleteUntil implements renewals.Sources.
 func (r *renewalCount) CompleteUntil(source string) binding.Time { return r.complete[source] }
+
+// LacksServer implements renewals.Sources.
+func (r *renewalCount) LacksServer(source string) bool { return r.lacks[source] }
 
 // Defines implements renewals.Sources.
 func (r *renewalCount) Defines(p renewals.Place) bool {

@@ -57,6 +57,9 @@ type state struct {
 	Began   binding.Time `json:"began"`   // when the group was first counted
 	Checked binding.Time `json:"checked"` // up to when it is counted
 
+	// While a server of a pair is down, and for one lifetime after, clients renew in vain at the wrong one. They are late only if they do not rebind.
+	RebindsUntil binding.Time `json:"rebinds_until"`
+
 	// These follow the group only while its clients renew, so in a stall they describe the time before it.
 	Since   binding.Time `json:"since"`   // the newest transaction
 	Usual   float64      `json:"usual"`   // the most punctual clients of about the last day
@@ -89,6 +92,7 @@ type tally struct {
 	firstMissed, offline, nextLate binding.Time
 
 	allLate              uint32 // also those that were late before Since
+	unbound              uint32 // those of them that have not rebound either
 	oldest, oldestExpiry binding.Time
 }
 
@@ -101,11 +105,14 @@ func (g *Group) Count(l Lease) {
 	if g == nil {
 		return
 	}
-	c := &g.tally
+	c, rebinds := &g.tally, g.horizon < g.RebindsUntil
 	if len(g.next) < maxSamples {
 		s := sample{id: l.ID, last: l.Last}
 		if i := slices.IndexFunc(g.samples, func(s sample) bool { return s.id == l.ID }); i >= 0 {
 			s = g.samples[i]
+		}
+		if rebinds { // its interval says nothing now
+			s.last, s.previous, s.retries = l.Last, 0, retries{}
 		}
 		g.next = append(g.next, s.follow(l))
 	}
@@ -117,7 +124,12 @@ func (g *Group) Count(l Lease) {
 		return
 	}
 	after, slack := g.lateAfter(l.Valid)
-	late, expiry := l.Last+after, l.Last+binding.Time(l.Valid)*1000
+	life := binding.Time(l.Valid) * 1000
+	rebound := life * 29 / 32 // a little after the latest usual time to rebind, which is 7/8 (RFC 2131 4.4.5)
+	if rebinds {
+		after = rebound
+	}
+	late, expiry := l.Last+after, l.Last+life
 	if late > g.horizon {
 		c.punctual, c.nextLate = c.punctual+1, min(c.nextLate, late)
 		if l.Last > g.Since-slack {
@@ -131,8 +143,11 @@ func (g *Group) Count(l Lease) {
 	if c.allLate, c.oldest, c.oldestExpiry = c.allLate+1, min(c.oldest, l.Last), min(c.oldestExpiry, expiry); g.isNew(late) {
 		c.missed++
 	}
-	if g.isNew((late + expiry) / 2) { // some clients are always a little late
+	if g.isNew(l.Last + rebound) { // some clients are always a little late
 		c.left++
+	}
+	if l.Last+rebound <= g.horizon {
+		c.unbound++
 	}
 	if late > g.Since-slack {
 		c.late, c.firstMissed, c.offline = c.late+1, min(c.firstMissed, late), min(c.offline, expiry)
@@ -186,7 +201,7 @@ func (g *Group) finishCount(defined bool) {
 }
 
 // notePartialStall keeps a group stalled from when far more of its clients are late than usual, until half of them are back. So a fault that
-// spares some clients counts, but not the evening of a place where that happens each day.
+// spares some clients counts, but not the evening of a place where that happens each day, nor a server whose clients rebind to another.
 func (g *Group) notePartialStall(elapsed binding.Time) {
 	c := &g.tally
 	share := float64(c.allLate) / max(g.Usual, 1)
@@ -194,7 +209,7 @@ func (g *Group) notePartialStall(elapsed binding.Time) {
 	case g.Partial:
 		g.Missed = min(g.Missed, uint32(g.Usual+0.5))
 		g.Partial = float64(c.punctual) < g.Usual-float64(g.Missed)/2
-	case g.Watched && g.PeakLate > 0 && c.renewed > 0 && c.allLate >= minMissed && share >= 0.2+2*g.UsualLate:
+	case g.Watched && g.PeakLate > 0 && (c.renewed > 0 || !g.isStalled()) && c.unbound > c.allLate/16 && c.allLate >= minMissed && share >= 0.2+2*g.UsualLate:
 		after, _ := g.lateAfter(g.Valid)
 		g.Partial, g.Since, g.Missed, g.FirstMissed, g.Offline = true, c.oldest, c.allLate, c.oldest+after, c.oldestExpiry
 	}

@@ -55,6 +55,7 @@ type network struct {
 	step    binding.Time
 	links   []*simulatedLink
 	byLink  map[netip.Prefix]*simulatedLink
+	lacking string                  // the source of which one server is down
 	away    map[string]binding.Time // by source: since when its agent is away
 }
 
@@ -85,6 +86,8 @@ func (n *network) CompleteUntil(source string) binding.Time {
 	}
 	return n.now
 }
+
+func (n *network) LacksServer(source string) bool { return n.lacking == source }
 
 func (n *network) Defines(p Place) bool { return !n.byLink[p.Link].retired }
 

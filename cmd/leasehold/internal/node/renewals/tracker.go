@@ -22,6 +22,8 @@ const settleTime = 2000
 type Sources interface {
 	// CompleteUntil returns up to when the cluster has the renewals of a source. It returns 0 if nothing proves that, as for a pushed list.
 	CompleteUntil(source string) binding.Time
+	// LacksServer reports whether a server of a source with several may be down.
+	LacksServer(source string) bool
 	// Defines reports whether a source defines the link of a place.
 	Defines(Place) bool
 }
@@ -48,7 +50,9 @@ func (t *Tracker) GroupAt(p Place, s Sources) *Group {
 		t.add(g)
 	}
 	if g.horizon == 0 {
-		g.horizon, g.tally = complete-settleTime, newTally()
+		if g.horizon, g.tally = complete-settleTime, newTally(); s.LacksServer(p.Source) {
+			g.RebindsUntil = g.horizon + binding.Time(g.Valid)*1000
+		}
 	}
 	return g
 }

@@ -181,6 +181,22 @@ func TestPartialStallOfClientsThatRenewTogether(t *testing.T) {
 	}
 }
 
+func TestClientsThatRebindAreNotLate(t *testing.T) {
+	for lacking, every := range map[string]int{"kea": 1, "none that is known": 2} {
+		n := newProvider(t, 0.5)
+		n.staySilent("until the habits are certain", 5*hour)
+		n.lacking = lacking
+		for _, l := range n.links {
+			for i := 0; l.Source == "kea" && i < len(l.clients); i += every {
+				l.clients[i].next = l.clients[i].last + 4*hour*7/8
+			}
+		}
+		n.staySilent("while a server is down: "+lacking, 3*hour)
+		n.lacking = ""
+		n.staySilent("after its return", 8*hour)
+	}
+}
+
 func TestShorterTimeToRenewIsLearned(t *testing.T) {
 	n := newProvider(t, 0.5)
 	n.links[0].t1 = 0.2
