@@ -13,6 +13,7 @@ type grants map[netip.Addr]grant
 
 type grant struct {
 	starts, ends int64
+	earlierEnd   int64  // the end of an earlier lease whose block came after this one
 	promised     int64  // the end that the client was given, if dhcpd has lost it: see followedBy
 	client       string // the client key from binding.AppendDUID4; empty for a client without a hardware address
 }
@@ -34,8 +35,10 @@ func (g grants) classify(l *lease, first bool) {
 		g[v.Address] = before.followedBy(l)
 		return
 	}
-	if known && v.starts < before.starts { // it is about an earlier lease
-		l.status = expired
+	// The expiry of an earlier version may come from a partner that was down. dhcpd keeps that end when it then moves the address to the partner.
+	if known && (v.starts < before.starts || before.earlierEnd != 0 && l.ends == before.earlierEnd) {
+		before.earlierEnd, l.status = l.ends, expired
+		g[v.Address] = before
 		return
 	}
 	until := never

@@ -165,6 +165,7 @@ func TestIPv4LeaseOutlastsALateUpdateOfThePartner(t *testing.T) {
 	const renewed = client4 + " cltt 6 2026/12/26 12:20:00;"
 	late := leaseBlock("12:00:00", "13:00:00", "active", renewed)
 	for next, want := range map[string]string{
+		leaseBlock("12:00:00", "12:25:00", "free", renewed) + leaseBlock("12:29:00", "12:25:00", "backup", renewed): "12:20:00+3600", // it had run out there
 		late + late: "12:20:00+3600",
 		late + leaseBlock("12:00:00", "12:25:00", "free", renewed):                           "",
 		leaseBlock("12:00:00", "13:00:00", "active", client4+" cltt 6 2026/12/26 12:00:00;"): "12:00:00+3600", // an old file
