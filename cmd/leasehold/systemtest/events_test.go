@@ -96,7 +96,8 @@ func TestHistoryOfHostileNames(t *testing.T) {
 			t.Errorf("want %q, and the names as text:\n%s", want, out)
 		}
 	}
-	if status, out, _ := clitest.Run(t, "history", uiLease, "--file", file, "--at", time.Now().Format(time.RFC3339)); status != 5 || strings.Contains(out, "evil") {
+	if status, out, _ := clitest.Run(t, "history", uiLease, "--file", file, "--at", time.Now().Format(time.RFC3339)); status != 5 ||
+		!strings.Contains(out, ": not recorded\n\nLEAD, NOT PROVEN: "+uiLease) {
 		t.Errorf("without a proof: status %d\n%s", status, out)
 	}
 	if status, _, errs := clitest.Run(t, archive...); status == 0 || !strings.Contains(errs, "another archive") {
