@@ -44,6 +44,9 @@ func TestEventsLeadToTheState(t *testing.T) {
 			l.Index = uint64(i + 1)
 			f.Apply(l)
 			for _, e := range eventsAfter(one, before) {
+				if e.Kind == leaseevent.Proof || e.Kind == leaseevent.Unseen { // they change no holder
+					continue
+				}
 				old := held[e.Prefix]
 				switch seen[e.Kind] = true; {
 				case e.Kind == leaseevent.Begin && old == "", e.Kind == leaseevent.Move && old != "" && old != holderOf(e):
