@@ -60,7 +60,9 @@ func TestEventsLeadToTheState(t *testing.T) {
 			}
 			v, want := f.View(), map[netip.Prefix]string{}
 			for e := range v.AsEvents {
-				want[e.Prefix] = holderOf(e)
+				if e.Kind == leaseevent.Begin {
+					want[e.Prefix] = holderOf(e)
+				}
 			}
 			if !maps.Equal(held, want) || uint64(len(want)) != v.Len() {
 				t.Fatalf("after entry %d the events say %v, and the state %v", l.Index, held, want)
