@@ -157,8 +157,10 @@ func (v *proofServer) start(t testing.TB) {
 		cmd.Env = append(os.Environ(), v.env...)
 		v.server = v.host.StartCmd(cmd)
 		waittest.Until(t, v.host.Name+" has started", func() bool { return !v.server.Running() || strings.Contains(v.server.Output(), v.started) })
-		// kea-lfc outlives its server. Kea does not start while that runs, or is just writing its PID file.
-		lfcRuns := strings.Contains(v.server.Output(), "cleanup is in progress") || strings.Contains(v.server.Output(), "Unable to read PID")
+		// kea-lfc outlives its server. Kea does not start while that runs, is just writing its PID file, or still has its server's lock.
+		lfcRuns := slices.ContainsFunc([]string{"cleanup is in progress", "Unable to read PID", "cannot lock socket lockfile"}, func(text string) bool {
+			return strings.Contains(v.server.Output(), text)
+		})
 		if !v.server.Running() && !lfcRuns {
 			t.Fatalf("%s: %v\n%s", v.host.Name, v.server.Err(), v.server.Output())
 		}
