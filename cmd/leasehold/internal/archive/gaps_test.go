@@ -119,10 +119,13 @@ func TestPartnerBringsAReleasedLeaseBack(t *testing.T) {
 	r.runTo(5)
 	delete(r.proving, "kea")
 	e := r.at(10, begins, one, "ann")
+	r.at(10, begins, two, "bob")
 	r.at(20, ends, one, "ann")
+	r.at(20, ends, two, "bob")
 	r.runTo(40)
-	r.send(e)
+	r.send(e, r.transaction(begins, two, "bob", 20)) // he had renewed just before the release
 	r.runTo(60)
+	r.want(two, answers{15: "held bob *", 30: NotRecorded})
 	r.want(one, answers{15: "held ann *", 30: NotRecorded, 50: NotRecorded})
 }
 

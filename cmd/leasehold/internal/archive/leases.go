@@ -123,10 +123,14 @@ func (w *writer) dateLease(e *adminv1.LeaseEvent, last *row) int64 {
 	if e.GetKind() == adminv1.LeaseEvent_PRESENT || s == nil || s.proven == s.from { // no proof says otherwise
 		return at
 	}
+	follows := at >= last.until-exactMS // the times are not exact, but a client's own transaction may be the one just before its release
+	if follows && at <= last.until && s.seen != 0 {
+		follows = !sameClient(w.loadRow(last.id).lease, l)
+	}
 	switch inGap := at >= s.proven-exactMS; {
-	case at >= last.until-exactMS && !inGap:
+	case follows && !inGap:
 		w.addGap("", l.GetAddress(), at, now, "a lease of this address was reported late")
-	case at >= last.until-exactMS, inGap && last.until == never:
+	case follows, inGap && last.until == never:
 	case !inGap || !w.makeWay(w.loadRow(last.id), s, l, at):
 		w.addGap("", l.GetAddress(), min(last.until, now), cmp.Or(e.GetExpiresMs(), never), "the server went back to an old lease of this address")
 	default:
