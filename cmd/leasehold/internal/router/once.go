@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"math"
 	"net/netip"
 	"slices"
@@ -34,22 +35,41 @@ type Examination struct {
 	Followed int                 // for how many routes the kernel has said where a packet would go
 	Unclear  int                 // for how many it could not: the routing rules do not lead an ordinary packet to their table
 	Unlisted error               // why it is not known whether unlisted interfaces have customers
+
+	wrong map[netip.Prefix]bool // the prefixes whose routes differ, or are diverted
 }
 
-// Examine asks the servers once, compares their leases with the kernel's routes, and makes the service's checks. It changes nothing.
-func Examine(ctx context.Context, cfg config.Routes) (e Examination, err error) {
-	k, err := kernel.Open(kernel.Config{Table: cfg.TableID, VRF: cfg.VRF, ReadOnly: true})
-	if err != nil {
+// Examine compares the servers' leases with the kernel's routes, and makes the service's checks. It changes nothing.
+func Examine(ctx context.Context, cfg config.Routes) (Examination, error) {
+	return examineAndConfirm(ctx, func(suspects map[netip.Prefix]bool) (e Examination, err error) {
+		k, err := kernel.Open(kernel.Config{Table: cfg.TableID, VRF: cfg.VRF, ReadOnly: true})
+		if err != nil {
+			return e, err
+		}
+		defer func() { err = errors.Join(err, k.Close()) }()
+		log := slog.New(slog.DiscardHandler)
+		s, err := newService(cfg, k, log, newOutput(log))
+		if err != nil {
+			return e, err
+		}
+		return s.examine(ctx, suspects)
+	})
+}
+
+// examineAndConfirm examines a second time if a route is wrong. The leases, the routes and the packets' ways are read one after the other, while
+// customers come and go, so only what is wrong both times counts.
+func examineAndConfirm(ctx context.Context, examine func(suspects map[netip.Prefix]bool) (Examination, error)) (Examination, error) {
+	e, err := examine(nil)
+	if err != nil || len(e.wrong) == 0 || !pause(ctx, time.Second) {
 		return e, err
 	}
-	defer func() { err = errors.Join(err, k.Close()) }()
-	log := slog.New(slog.DiscardHandler)
-	s, err := newService(cfg, k, log, newOutput(log))
-	if err != nil {
-		return e, err
-	}
+	return examine(e.wrong)
+}
+
+// examine makes one examination with a new service. Unless suspects is nil, only their routes can differ or be diverted.
+func (s *service) examine(ctx context.Context, suspects map[netip.Prefix]bool) (e Examination, err error) {
 	s.setDryRun()
-	saved, _ := readState(cfg.StateFile, time.Now()) // the running service's leases; only its user and root may read the file
+	saved, _ := readState(s.cfg.StateFile, time.Now()) // the running service's leases; only its user and root may read the file
 	if e.Report, err = s.syncOnce(ctx, saved); err != nil {
 		return e, err
 	}
@@ -61,7 +81,15 @@ func Examine(ctx context.Context, cfg config.Routes) (e Examination, err error) 
 	if e.Followed, e.Unclear, err = s.followRoutes(routes); err != nil {
 		return e, err
 	}
-	e.Findings, err = s.find(savedOverdue(cfg.StateFile, time.Now()))
+	if suspects != nil {
+		maps.DeleteFunc(e.changed, func(p netip.Prefix, _ bool) bool { return !suspects[p] })
+		maps.DeleteFunc(s.paths.diverted, func(r table.Route, _ table.Path) bool { return !suspects[r.Prefix] })
+	}
+	e.Differ, e.wrong = len(e.changed), maps.Clone(e.changed)
+	for r := range s.paths.diverted {
+		e.wrong[r.Prefix] = true
+	}
+	e.Findings, err = s.find(savedOverdue(s.cfg.StateFile, time.Now()))
 	return e, err
 }
 

@@ -139,8 +139,7 @@ func (s *site) answer(c net.Conn) {
 	_, _ = c.Write(out) // the requestor may have left
 }
 
-// run runs the service while during does. after lets time pass, and then wants so many routes in the kernel.
-func (s *site) run(t *testing.T, stateFile string, during func(after func(d time.Duration, routes int)), sets ...string) {
+func (s *site) newService(t *testing.T, stateFile string, sets ...string) *service {
 	t.Helper()
 	cfg, _, err := config.ParseRoutes("file", []byte("servers: [server]"), sets)
 	errtest.Must(t, err)
@@ -152,6 +151,13 @@ func (s *site) run(t *testing.T, stateFile string, during func(after func(d time
 	service.names.Resolve = func(context.Context, string) ([]netip.Addr, error) { // the system's resolver cannot run in a bubble
 		return []netip.Addr{netip.MustParseAddr("2001:db8:ff::1")}, nil
 	}
+	return service
+}
+
+// run runs the service while during does. after lets time pass, and then wants so many routes in the kernel.
+func (s *site) run(t *testing.T, stateFile string, during func(after func(d time.Duration, routes int)), sets ...string) {
+	t.Helper()
+	service := s.newService(t, stateFile, sets...)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- service.Run(ctx) }()
@@ -249,6 +255,21 @@ func TestSilentServerIsAskedLast(t *testing.T) {
 		s.run(t, "", func(after func(time.Duration, int)) { after(30*time.Minute, 1) }, "servers=['2001:db8::dead', server]", "active=false")
 		if s.wasted != 1 || s.queries < 5 {
 			t.Errorf("%d of %d queries went to the silent server first", s.wasted, s.queries)
+		}
+	})
+}
+
+func TestExaminationCountsOnlyRoutesThatStayWrong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &site{routes: map[netip.Prefix]table.Route{}, ends: map[int]time.Time{1: time.Now().Add(time.Minute)}}
+		newest := 1
+		e, err := examineAndConfirm(t.Context(), func(suspects map[netip.Prefix]bool) (Examination, error) {
+			delete(s.ends, newest+1) // a guest comes just before each examination; the first customer never gets a route
+			s.ends[newest+2], newest = time.Now().Add(time.Minute), newest+1
+			return s.newService(t, "").examine(t.Context(), suspects)
+		})
+		if err != nil || e.Differ != 1 || e.Routes != 2 {
+			t.Errorf("%d of %d routes differ, want 1 of 2; %v", e.Differ, e.Routes, err)
 		}
 	})
 }
