@@ -57,8 +57,9 @@ type state struct {
 	Began   binding.Time `json:"began"`   // when the group was first counted
 	Checked binding.Time `json:"checked"` // up to when it is counted
 
-	// While a server of a pair is down, and for one lifetime after, clients renew in vain at the wrong one. They are late only if they do not rebind.
-	RebindsUntil binding.Time `json:"rebinds_until"`
+	// When a server of a pair was last down: see mayRebind.
+	LackedFrom  binding.Time `json:"lacked_from"`
+	LackedUntil binding.Time `json:"lacked_until"`
 
 	// These follow the group only while its clients renew, so in a stall they describe the time before it.
 	Since   binding.Time `json:"since"`   // the newest transaction
@@ -105,13 +106,13 @@ func (g *Group) Count(l Lease) {
 	if g == nil {
 		return
 	}
-	c, rebinds := &g.tally, g.horizon < g.RebindsUntil
+	c := &g.tally
 	if len(g.next) < maxSamples {
 		s := sample{id: l.ID, last: l.Last}
 		if i := slices.IndexFunc(g.samples, func(s sample) bool { return s.id == l.ID }); i >= 0 {
 			s = g.samples[i]
 		}
-		if rebinds { // its interval says nothing now
+		if g.mayRebind(s.last) { // its interval says nothing now
 			s.last, s.previous, s.retries = l.Last, 0, retries{}
 		}
 		g.next = append(g.next, s.follow(l))
@@ -126,7 +127,7 @@ func (g *Group) Count(l Lease) {
 	after, slack := g.lateAfter(l.Valid)
 	life := binding.Time(l.Valid) * 1000
 	rebound := life * 29 / 32 // a little after the latest usual time to rebind, which is 7/8 (RFC 2131 4.4.5)
-	if rebinds {
+	if g.mayRebind(l.Last) {
 		after = rebound
 	}
 	late, expiry := l.Last+after, l.Last+life
@@ -154,14 +155,40 @@ func (g *Group) Count(l Lease) {
 	}
 }
 
+// noteLackingServer notes that a server of a pair may be down during the count under way. If clients still rebind because of a longer outage
+// before, the two count as one.
+func (g *Group) noteLackingServer() {
+	after, slack := g.lateAfter(g.Valid)
+	if isOver := g.LackedUntil < g.Checked; isOver && (g.LackedUntil-g.LackedFrom <= slack || g.LackedUntil+2*after < g.horizon) {
+		g.LackedFrom = g.Checked
+	}
+	g.LackedUntil = g.horizon
+}
+
+// mayRebind reports whether a client with this last transaction may renew in vain, so that it is late only if it does not rebind. That is so if
+// a server of its pair was down when its renewal was due, or when it got its lease: then it asks the wrong one. A reload excuses few clients.
+func (g *Group) mayRebind(last binding.Time) bool {
+	lacked := func(t binding.Time) bool { return g.LackedFrom <= t && t <= g.LackedUntil }
+	return g.LackedUntil >= g.horizon || lacked(last) || lacked(last+g.Interval)
+}
+
 // isNew reports whether a time lies between the last count and this one.
 func (g *Group) isNew(t binding.Time) bool { return g.Checked != 0 && g.Checked < t && t <= g.horizon }
 
 // isStalled reports whether far more renewals are missing than have come.
 func (s *state) isStalled() bool { return s.Missed > 2*s.Fresh }
 
-// finishCount draws the conclusions from the count under way. defined says whether a source defines the link now.
-func (g *Group) finishCount(defined bool) {
+// lags reports whether far more clients are late in the count under way than is usual here.
+func (g *Group) lags() bool {
+	return g.Watched && g.tally.allLate >= minMissed && float64(g.tally.allLate) >= (0.2+2*g.UsualLate)*g.Usual
+}
+
+// failsToRebind reports whether the group lags, and its clients do not get to another server either.
+func (g *Group) failsToRebind() bool { return g.lags() && g.tally.unbound > g.tally.allLate/16 }
+
+// finishCount draws the conclusions from the count under way. defined says whether a source defines the link now, and unbound whether clients
+// of its source fail to rebind, here or at another place.
+func (g *Group) finishCount(defined, unbound bool) {
 	c, elapsed := &g.tally, g.horizon-cmp.Or(g.Checked, g.horizon)
 	g.samples, g.next = g.next, g.samples[:0]
 	if g.horizon <= g.Checked { // its agent is away
@@ -187,7 +214,7 @@ func (g *Group) finishCount(defined bool) {
 			g.Offline = c.offline
 		}
 	}
-	g.notePartialStall(elapsed)
+	g.notePartialStall(elapsed, unbound)
 	if c.newest <= g.Since || g.isStalled() && g.horizon-g.Since < maxStall {
 		return
 	}
@@ -196,20 +223,21 @@ func (g *Group) finishCount(defined bool) {
 	}
 	g.Since, g.Partial, g.Missed, g.Late, g.FirstMissed, g.Offline = c.newest, false, 0, 0, 0, 0
 	g.Usual = max(float64(c.punctual), g.Usual*(1-float64(elapsed)/float64(2*day)))
-	g.Watched = g.Interval > 0 && (g.Interval < shortInterval || g.horizon-g.Began >= day) && g.Came >= transactionsPerLeaver*g.Left &&
-		2*float64(c.punctual) >= g.Usual // else they are leaving one by one, as in the evening
+	g.Watched = g.lags() || // that may become a partial stall
+		g.Interval > 0 && (g.Interval < shortInterval || g.horizon-g.Began >= day) && g.Came >= transactionsPerLeaver*g.Left &&
+			2*float64(c.punctual) >= g.Usual // else they are leaving one by one, as in the evening
 }
 
 // notePartialStall keeps a group stalled from when far more of its clients are late than usual, until half of them are back. So a fault that
 // spares some clients counts, but not the evening of a place where that happens each day, nor a server whose clients rebind to another.
-func (g *Group) notePartialStall(elapsed binding.Time) {
+func (g *Group) notePartialStall(elapsed binding.Time, unbound bool) {
 	c := &g.tally
 	share := float64(c.allLate) / max(g.Usual, 1)
 	switch {
 	case g.Partial:
 		g.Missed = min(g.Missed, uint32(g.Usual+0.5))
 		g.Partial = float64(c.punctual) < g.Usual-float64(g.Missed)/2
-	case g.Watched && g.PeakLate > 0 && (c.renewed > 0 || !g.isStalled()) && c.unbound > c.allLate/16 && c.allLate >= minMissed && share >= 0.2+2*g.UsualLate:
+	case unbound && g.lags() && g.PeakLate > 0 && (c.renewed > 0 || !g.isStalled()):
 		after, _ := g.lateAfter(g.Valid)
 		g.Partial, g.Since, g.Missed, g.FirstMissed, g.Offline = true, c.oldest, c.allLate, c.oldest+after, c.oldestExpiry
 	}

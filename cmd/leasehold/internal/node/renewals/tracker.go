@@ -51,7 +51,7 @@ func (t *Tracker) GroupAt(p Place, s Sources) *Group {
 	}
 	if g.horizon == 0 {
 		if g.horizon, g.tally = complete-settleTime, newTally(); s.LacksServer(p.Source) {
-			g.RebindsUntil = g.horizon + binding.Time(g.Valid)*1000
+			g.noteLackingServer()
 		}
 	}
 	return g
@@ -73,6 +73,12 @@ func (t *Tracker) FinishCount(now binding.Time, clients uint64, s Sources) (next
 	defer t.mu.Unlock()
 	t.now, t.clients, next = now, clients, never
 	index, makeRoom := t.timeline.advance(now)
+	unbound := map[string]bool{} // by source, so that the places of one fault stall together
+	for p, g := range t.groups {
+		if g.horizon != 0 && g.failsToRebind() {
+			unbound[p.Source] = true
+		}
+	}
 	for p, g := range t.groups {
 		empty, defined := g.horizon == 0, s.Defines(p)
 		if empty {
@@ -84,7 +90,7 @@ func (t *Tracker) FinishCount(now binding.Time, clients uint64, s Sources) (next
 			delete(t.groups, p)
 			continue
 		}
-		if g.finishCount(defined); makeRoom != nil {
+		if g.finishCount(defined, unbound[p.Source]); makeRoom != nil {
 			makeRoom(&g.history)
 		}
 		g.history[index].add(g.tally.came, g.tally.missed)

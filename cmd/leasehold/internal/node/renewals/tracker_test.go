@@ -1,6 +1,7 @@
 package renewals
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -140,6 +141,7 @@ func TestFaultThatSparesSomeOrHidesItselfIsNamed(t *testing.T) {
 	}{
 		"a switch cuts off a third":   {ofLink, 0.65, "[link 2001:db8:2::/48]"},
 		"one server of two is deaf":   {ofSource, 0.5, "[source kea]"},
+		"the larger server is deaf":   {ofSource, 0.4, "[source kea]"},
 		"replies on a link are lost":  {ofLink, 1, "[link 2001:db8:2::/48]"},
 		"replies to a relay are lost": {func(l *simulatedLink) bool { return l.relay == "bng-1" }, 1, "[relay bng-1]"},
 	} {
@@ -177,6 +179,41 @@ func TestPartialStallOfClientsThatRenewTogether(t *testing.T) {
 		n.advance()
 	}
 	if n.nameStalls() != "[link 2001:db8:1::/48]" {
+		t.Error(n.nameStalls())
+	}
+}
+
+func TestDeafServerIsNamedOnceThoughItsLinksRenewAtDifferentTimes(t *testing.T) {
+	n := newNetwork(t, second)
+	for i := range 4 {
+		l := n.addLink("kea", fmt.Sprint("bng-", i/2), 40, minute)
+		for _, c := range l.clients {
+			c.next = n.now + binding.Time(i)*5*second
+		}
+		l.t1 = 1.0 / 3
+	}
+	n.staySilent("while all renew", 3*minute)
+	for _, l := range n.links {
+		l.reaches = 0.45
+	}
+	for n.nameStalls() == "[]" && n.shareOffline(n.links) == 0 {
+		n.advance()
+	}
+	if n.nameStalls() != "[source kea]" {
+		t.Error(n.nameStalls())
+	}
+}
+
+func TestReloadDoesNotDelayTheWarning(t *testing.T) {
+	n := newProvider(t, 0.5)
+	for range 2 {
+		n.lacking = "kea"
+		n.advance()
+		n.lacking = ""
+		n.staySilent("after a reload", 90*minute)
+	}
+	n.links[3].reaches = 0
+	if n.skip(80 * minute); n.nameStalls() != "[link 2001:db8:4::/48]" {
 		t.Error(n.nameStalls())
 	}
 }
