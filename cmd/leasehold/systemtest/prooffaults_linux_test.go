@@ -189,9 +189,16 @@ func (h *proofHistory) awaitContact(s *proofSite) {
 	h.await(s, "the pair works", func() (netip.Addr, bool) {
 		if time.Since(begin) > long {
 			long *= 3
+			// Such a dhcpd and a partner in the state recover wait for each other, until both begin anew.
+			stuck := s.program == "dhcpd" && slices.ContainsFunc(s.servers, func(v *proofServer) bool { return h.judge.readFailoverState(v) == "recover-done" })
 			for _, v := range s.servers {
-				if s.program == "dhcpd" && h.judge.readFailoverState(v) == "recover-done" {
-					h.loseFile(v) // it and a partner in the state recover wait for each other, also after a restart
+				if stuck {
+					v.server.KillGroup()
+				}
+			}
+			for _, v := range s.servers {
+				if stuck {
+					h.loseFile(v)
 				} else {
 					h.restartServer(v)
 				}
