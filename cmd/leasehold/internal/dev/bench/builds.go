@@ -71,8 +71,9 @@ func medianRow(key, name, unit string, of [2]samples, reference string) Row {
 
 // leadership is a Raft term, and the time at which all nodes were first seen ready in that term.
 type leadership struct {
-	term  uint64
-	since time.Time
+	leader int // its index in the cluster's nodes
+	term   uint64
+	since  time.Time
 }
 
 // awaitStableLeader waits until all nodes are ready and use their newest format level, and the leader has not changed for the duration led. It
@@ -94,7 +95,7 @@ func (m *benchRun) awaitStableLeader(led time.Duration) (leader int, err error) 
 		})
 		if leader >= 0 && whole {
 			if m.led.term != status.GetTerm() {
-				m.led = leadership{term: status.GetTerm(), since: time.Now()}
+				m.led = leadership{leader: leader, term: status.GetTerm(), since: time.Now()}
 			}
 			if time.Since(m.led.since) >= led {
 				return leader, nil

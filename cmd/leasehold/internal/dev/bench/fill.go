@@ -21,7 +21,9 @@ func (m *benchRun) leases(n int) (*synthetic.Source, error) {
 
 // agent returns an agent that sends the leases of source to the measured cluster.
 func (m *benchRun) agent(name string, source feed.Source) (*feed.Agent, error) {
-	return feed.New(feed.Config{Source: name, Cluster: m.cluster.GRPC(), Logger: slog.New(slog.DiscardHandler),
+	nodes := m.cluster.GRPC()
+	nodes[0], nodes[m.led.leader] = nodes[m.led.leader], nodes[0] // a follower passes the leases on, which would cost some runs 5 % more
+	return feed.New(feed.Config{Source: name, Cluster: nodes, Logger: slog.New(slog.DiscardHandler),
 		DialOptions: []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}}, source)
 }
 
