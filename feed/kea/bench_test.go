@@ -67,7 +67,7 @@ func BenchmarkMemfile(b *testing.B) {
 }
 
 // writeLarge writes a file of lines like the sample's, each lease several times.
-func writeLarge(b *testing.B, leases, writes int) string {
+func writeLarge(b testing.TB, leases, writes int) string {
 	b.Helper()
 	file, err := os.Create(b.TempDir() + "/kea-leases6.csv")
 	errtest.Must(b, err)

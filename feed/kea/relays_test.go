@@ -123,6 +123,7 @@ func FuzzLine(f *testing.F) {
 		lines := strings.Split(string(text), "\n")
 		for i := 1; i < len(lines)-1; i += 97 {
 			f.Add(lines[0], lines[i])
+			f.Add(lines[0], strings.Replace(lines[i], `"peer"`, `peer`, 1))
 		}
 	}
 	f.Fuzz(func(t *testing.T, header, line string) {
@@ -134,7 +135,10 @@ func FuzzLine(f *testing.F) {
 			}
 			return
 		}
-		if err := p.Parse([]byte(line)); err != nil {
+		skimmed := p.Skim([]byte(line), nil)
+		if err = p.Parse([]byte(line)); (err == nil) != (skimmed == nil) {
+			t.Fatalf("line %q: %v when parsed, %v when skimmed", line, err, skimmed)
+		} else if err != nil {
 			var field *scan.FieldError
 			if !errors.As(err, &field) {
 				t.Fatalf("line %q: %v is no field error", line, err)

@@ -107,12 +107,15 @@ func AppendHex[T string | []byte](dst []byte, text T) (out []byte, ok bool) {
 }
 
 // hexDigit is the value of a hex digit in the text of a DUID, or more than 15.
-func hexDigit(c byte) byte {
-	switch {
-	case c >= '0' && c <= '9':
-		return c - '0'
-	case c|0x20 >= 'a' && c|0x20 <= 'f':
-		return c | 0x20 - 'a' + 10
+func hexDigit(c byte) byte { return hexDigits[c] }
+
+// hexDigits is read-only. With a table the processor need not guess whether a digit is a letter.
+var hexDigits = func() (values [256]byte) {
+	for c := range values {
+		values[c] = 255
+		if value, err := strconv.ParseUint(string(rune(c)), 16, 8); err == nil {
+			values[c] = byte(value)
+		}
 	}
-	return 255
-}
+	return values
+}()

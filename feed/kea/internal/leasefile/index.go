@@ -96,7 +96,7 @@ func (h headless) Error() string {
 func (h headless) Unwrap() error { return scan.ErrHeader }
 
 func (s *FileIndex) indexLine(i int, line []byte, err error) {
-	if err = s.Parser.Read(line, err); errors.Is(err, scan.ErrTorn) {
+	if err = s.Parser.Skim(line, err); errors.Is(err, scan.ErrTorn) {
 		s.Totals.Partial++
 		s.noteLeftOut(i, err)
 		return

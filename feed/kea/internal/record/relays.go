@@ -31,6 +31,7 @@ type UserContext struct {
 	octets    []byte  // the buffer for the options of all relays
 	Problem   error   // why the relay data cannot be used; the JSON itself is valid
 	current   bool    // Relays came from "relay-info", the key that Kea uses since 2.4
+	checkOnly bool    // only the syntax of the JSON is checked
 }
 
 // Parse parses the escaped column user_context. It returns an error only for invalid JSON. For invalid relay data it sets Problem, and Relays is empty.
@@ -68,7 +69,7 @@ func (u *UserContext) read(text []byte) error {
 }
 
 func (u *UserContext) top(key []byte) error {
-	if string(key) == "ISC" && u.json.Next() == '{' {
+	if !u.checkOnly && string(key) == "ISC" && u.json.Next() == '{' {
 		return u.json.Object(u.isc)
 	}
 	return u.json.Skip()

@@ -45,8 +45,8 @@ func (f Family) ParseAddr(text []byte) (netip.Addr, bool) {
 	if len(text) > len("255.255.255.255") {
 		return netip.Addr{}, false
 	}
-	a, err := netip.ParseAddr(string(text))
-	return a, err == nil && a.Is4()
+	a, ok := parseAnyAddr(text)
+	return a, ok && a.Is4()
 }
 
 // SourceFamily is the family of a source. The first input that learns it sets it, and the others then refuse data of the other server. It is safe

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strconv"
 	"unicode/utf8"
+	"unsafe"
 )
 
 // maxDepth bounds the nesting of JSON values.
@@ -301,6 +302,15 @@ func ParseAddr(text []byte) (netip.Addr, bool) {
 	if len(text) > len("ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255") {
 		return netip.Addr{}, false
 	}
-	a, err := netip.ParseAddr(string(text))
-	return a, err == nil && a.Is6() && a.Zone() == ""
+	a, ok := parseAnyAddr(text)
+	return a, ok && a.Is6()
+}
+
+// parseAnyAddr parses an address without a copy of its text. Only the error would keep the text, and that is dropped.
+func parseAnyAddr(text []byte) (netip.Addr, bool) {
+	if bytes.IndexByte(text, '%') >= 0 { // a zone would keep it too
+		return netip.Addr{}, false
+	}
+	a, err := netip.ParseAddr(unsafe.String(unsafe.SliceData(text), len(text)))
+	return a, err == nil
 }
