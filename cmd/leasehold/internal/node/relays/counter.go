@@ -18,6 +18,7 @@ const (
 	// A census is reused for censusReuseFactor times the duration of its walk, so walks cost 0.2 % of a core. The reuse ends after maxCensusAge at the latest.
 	censusReuseFactor = 500
 	maxCensusAge      = time.Minute
+	walkPerLease      = 100 * time.Nanosecond // on a fast machine
 	// If the last walk took longer than longWalk, a report uses the old census and does not wait for a new one. Otherwise the web page would stall
 	// once a minute.
 	longWalk = 50 * time.Millisecond
@@ -85,6 +86,7 @@ func (c *counter) get(ctx context.Context, fresh bool, timeout time.Duration) *c
 	defer cancel()
 	asked, view := time.Now(), c.view()
 	change, linksChanged, clock := view.Change(), view.LinksChanged(), view.Clock()
+	leastWalk := time.Duration(view.Len()) * walkPerLease // while a cluster is filled, the last walk says little about the next
 	view.Release()
 	for {
 		c.mu.Lock()
@@ -96,7 +98,7 @@ func (c *counter) get(ctx context.Context, fresh bool, timeout time.Duration) *c
 		case have == nil:
 		case have.change == change && have.linksChanged == linksChanged && clock < have.staleAt, !have.at.Before(asked):
 			return have
-		case !fresh && asked.Sub(have.at) < min(censusReuseFactor*have.took, maxCensusAge):
+		case !fresh && asked.Sub(have.at) < min(censusReuseFactor*max(have.took, leastWalk), maxCensusAge):
 			return have
 		}
 		select {
