@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	heapHeadroom       = 64 << 20 // how many octets the heap may grow between two garbage collections
+	heapHeadroom       = 32 << 20 // how many octets the heap may grow between two garbage collections
 	minHeadroomPercent = 7        // a large heap may grow by at least this percentage. Its size includes returned parts of the store's slabs
 	tuneGCInterval     = 2 * time.Second
 )
