@@ -115,6 +115,9 @@ func (f *FSM) applyEntry(e opened, r *Result) error {
 	if e.kind == TypeGrace && f.level.Load() >= proofLevel {
 		return f.applyGrace(e, r)
 	}
+	if e.kind == TypeEvents && f.level.Load() >= pairLevel {
+		return f.applyEvents(e, r)
+	}
 	if !e.ignorable {
 		return fmt.Errorf("%w: unknown type of entry: %s", ErrVersion, runNewer)
 	}

@@ -132,21 +132,25 @@ func chained(before uint64, l *raft.Log) uint64 {
 }
 
 // The octets of the rolling hash in a snapshot, 8 each: the hash of the newest command, the index and the hash of the newest
-// checkpoint. From level 6 on, FSM.Ended follows.
+// checkpoint. From level 6 on, FSM.Ended follows. From level 11 on, one more octet with the value 1 says that the cluster keeps events.
 func appendChain(dst []byte, chain uint64, mark Checkpoint) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, chain)
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, mark.Index), mark.Hash)
 }
 
-func parseChain(b []byte, level uint32) (chain uint64, mark Checkpoint, ended binding.Time, err error) {
-	c := newCursor(b)
-	chain = c.uint64("rolling hash")
-	mark = Checkpoint{Index: c.uint64("index of the checkpoint"), Hash: c.uint64("hash of the checkpoint")}
-	if mark.Index == 0 {
+func (r *restored) parseChain(b []byte) error {
+	c, level := newCursor(b), r.header.level
+	r.chain = c.uint64("rolling hash")
+	r.mark = Checkpoint{Index: c.uint64("index of the checkpoint"), Hash: c.uint64("hash of the checkpoint")}
+	if r.mark.Index == 0 {
 		c.fail("index of the checkpoint")
 	}
 	if level >= provenLevel {
-		ended = binding.Time(c.uint64("time of the newest end"))
+		r.ended = binding.Time(c.uint64("time of the newest end"))
 	}
-	return chain, mark, ended, c.err()
+	r.keepsEvents = level < pairLevel || len(c.rest) > 0
+	if level >= pairLevel && r.keepsEvents && c.octet("whether events are kept") != 1 {
+		c.fail("whether events are kept")
+	}
+	return c.err()
 }

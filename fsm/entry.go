@@ -39,9 +39,10 @@ const (
 	TypeVouch       Type = 10 // the leader lists the IPv4 sources whose agents are up to date; since level 9
 	TypeComplete    Type = 11 // up to when agents have proved their sources complete; also a tick; since level 10
 	TypeGrace       Type = 12 // an operator sets the grace time of overdue leases; since level 10
+	TypeEvents      Type = 13 // the cluster has its first reader of events; since level 11
 )
 
-var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document", "vouch", "complete", "grace"}
+var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document", "vouch", "complete", "grace", "events"}
 
 // String returns the name of the log entry's type in lower case.
 func (t Type) String() string {

@@ -34,7 +34,10 @@ func TestEventsLeadToTheState(t *testing.T) {
 	rapidtest.CheckUntil(t, func() bool { return len(seen) >= int(leaseevent.Doubt) }, func(t *rapid.T) {
 		b := drawMoves(t)
 		logs := slices.Clone(b.logs)
-		logs = slices.Insert(logs, 1, b.add(AppendLevel(nil, rapid.Uint32Range(hashedLevel, MaxLevel).Draw(t, "level")), nil))
+		level := rapid.Uint32Range(hashedLevel, MaxLevel).Draw(t, "level")
+		if logs = slices.Insert(logs, 1, b.add(AppendLevel(nil, level), nil)); level >= pairLevel {
+			logs = slices.Insert(logs, 2, b.add(AppendEvents(nil), nil))
+		}
 		one, late := leaseevent.New(1<<20), leaseevent.New(1<<20)
 		f, g, held := New(Config{Events: one}), New(Config{Events: late}), map[netip.Prefix]string{}
 		cut := rapid.IntRange(0, len(logs)-1).Draw(t, "snapshot behind")
@@ -78,4 +81,40 @@ func TestEventsLeadToTheState(t *testing.T) {
 			t.Fatalf("after the snapshot: %+v, want %+v", got, want)
 		}
 	})
+}
+
+func TestEventsAreKeptFromTheFirstReaderOn(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before [][]byte
+		kept   bool
+	}{
+		"a new cluster":       {[][]byte{AppendLevel(nil, pairLevel)}, false},
+		"with a reader":       {[][]byte{AppendLevel(nil, pairLevel), AppendEvents(nil)}, true},
+		"an upgraded cluster": {[][]byte{AppendLevel(nil, proofLevel), AppendLevel(nil, pairLevel)}, true},
+	} {
+		b := newLog(t)
+		for _, entry := range tc.before {
+			b.add(entry, nil)
+		}
+		log, restoredLog := leaseevent.New(0), leaseevent.New(0)
+		f, restored := New(Config{Events: log}), New(Config{Events: restoredLog})
+		f.ApplyBatch(b.logs)
+		errtest.Must(t, restored.Restore(closer{snapshotReader(t, f)}))
+		first := b.changes(Session{Source: "kea", Epoch: 1, Sequence: 1}, upsert(1))
+		reader, second := b.add(AppendEvents(nil), nil), b.changes(Session{Source: "kea", Epoch: 1, Sequence: 2}, upsert(2))
+		for f, log := range map[*FSM]*leaseevent.Log{f: log, restored: restoredLog} {
+			from := log.All.Newest()
+			if apply(t, f, first); f.KeepsEvents() != tc.kept || (log.All.Newest() != from) != tc.kept {
+				t.Errorf("%s: keeps events: %v, and has %v", name, f.KeepsEvents(), eventsAfter(log, from))
+			}
+			apply(t, f, reader)
+			if _, ok := log.Resume(&log.All, from); ok != tc.kept {
+				t.Errorf("%s: can go on from before the reader: %v", name, ok)
+			}
+			from = log.All.Newest()
+			if apply(t, f, second); len(eventsAfter(log, from)) != 1 {
+				t.Errorf("%s: after the reader came %v", name, eventsAfter(log, from))
+			}
+		}
+	}
 }

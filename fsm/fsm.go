@@ -31,7 +31,7 @@ type Config struct {
 	// FeedSize is the number of recent changes that FSM.Feed keeps in memory; 0 means watch.DefaultSize. The size affects only readers on
 	// this node. A reader that needs older changes gets them from the store.
 	FeedSize int
-	// Events gets what happens to leases, for readers on this node. It may be nil.
+	// Events gets what happens to leases, for readers on this node, once FSM.KeepsEvents is true. It may be nil.
 	Events *leaseevent.Log
 }
 
@@ -63,6 +63,8 @@ type FSM struct {
 	maintained atomic.Int64 // time of the newest tick that finished all due work; 0 while work is left
 	ended      atomic.Int64 // time of the newest tick that was allowed to end leases
 	waiters    waiters
+
+	keepsEvents atomic.Bool
 }
 
 var _ raft.BatchingFSM = (*FSM)(nil)
@@ -78,7 +80,6 @@ func New(config Config) *FSM {
 	s := store.New()
 	s.SetHistory(DefaultCatchUp)
 	s.CollectMarks(f.feed.Size())
-	s.ReportEvents(config.Events)
 	f.store.Store(s)
 	return f
 }

@@ -61,6 +61,9 @@ func (f *FSM) applyLevel(e opened, r *Result) error {
 	}
 	f.store.Load().Advance(r.Index, r.Clock)
 	f.store.Load().SetLevel(f.Level())
+	if f.Level() < pairLevel {
+		f.keepEvents(r.Index, r.Clock)
+	}
 	f.maintained.Store(0) // the new level may have given the store work to do
 	return nil
 }

@@ -32,6 +32,9 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	if s.header.level >= provenLevel {
 		s.chain = binary.BigEndian.AppendUint64(s.chain, uint64(f.Ended()))
 	}
+	if s.header.level >= pairLevel && f.KeepsEvents() {
+		s.chain = append(s.chain, 1)
+	}
 	if s.header.level >= documentLevel {
 		s.documents = f.documents.Load()
 	}
@@ -115,6 +118,9 @@ func (f *FSM) Restore(from io.ReadCloser) error {
 	r.store.Continue(f.store.Load())
 	f.store.Store(r.store)
 	r.store.SetLevel(r.header.level)
+	if r.keepsEvents {
+		f.keepEvents(r.header.index, r.header.clock)
+	}
 	f.feed.Restart(r.store.Change())
 	f.publish(r.header.index)
 	return nil
@@ -130,6 +136,8 @@ type restored struct {
 	mark      Checkpoint
 	ended     binding.Time
 	documents [DocumentKinds]Document
+
+	keepsEvents bool
 }
 
 // maxSmallSection is how large settings, sessions and the rolling hash may be in a snapshot.
@@ -171,7 +179,7 @@ func readSnapshot(from io.Reader) (restored, error) {
 		if err != nil {
 			return restored{}, err
 		}
-		if r.chain, r.mark, r.ended, err = parseChain(chain, h.level); err != nil {
+		if err := r.parseChain(chain); err != nil {
 			return restored{}, fmt.Errorf("rolling hash: %w", err)
 		}
 	}

@@ -202,6 +202,7 @@ func busyLog(t *testing.T, size int) *workload {
 	s.add(AppendForget(nil, "four", store.Forget{Agent: "new"}))
 	s.chapter("forget an agent")
 	s.add(AppendGrace(nil, time.Minute))
+	s.add(AppendEvents(nil), nil)
 	s.chapter("expire")
 	s.resync("six", "a", links6(1), leases6)
 	s.add(AppendForget(nil, "six", store.Forget{}))

@@ -80,6 +80,8 @@ func methodRules() map[string]rule {
 		adminv1.Events_Follow_FullMethodName:        {does: "follow the events of leases", roles: seesCustomers, action: audit.FollowEvents, repeated: true, endless: true},
 		adminv1.Events_ReportArchive_FullMethodName: {does: "report on an archive", roles: seesCustomers},
 
+		adminv1.EventKeeping_KeepEvents_FullMethodName: {does: "tell the leader of a reader of events", roles: node},
+
 		adminv1.Revocations_Revoke_FullMethodName:          {does: "revoke a certificate", roles: operator, passedOn: true, action: audit.Revoke},
 		adminv1.Revocations_PlanRevocation_FullMethodName:  {does: "revoke a certificate", roles: operator, passedOn: true},
 		adminv1.Revocations_Unrevoke_FullMethodName:        {does: "take back a revocation", roles: operator, passedOn: true, action: audit.Unrevoke},

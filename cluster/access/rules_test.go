@@ -47,6 +47,7 @@ var mayCall = map[string]string{
 	"/leasehold.admin.v1.Admin/ListBindings":                           "operator",
 	"/leasehold.admin.v1.Admin/ListConflicts":                          "operator",
 	"/leasehold.admin.v1.Admin/SaveSnapshot":                           "node, operator",
+	"/leasehold.admin.v1.EventKeeping/KeepEvents":                      "node",
 	"/leasehold.admin.v1.Events/Follow":                                "operator, support",
 	"/leasehold.admin.v1.Events/ReportArchive":                         "operator, support",
 	"/leasehold.admin.v1.Search/Find":                                  "operator, support",
@@ -101,6 +102,7 @@ func registerOwn(s grpc.ServiceRegistrar) {
 	ingestv1.RegisterIngestServer(s, feeds{})
 	adminv1.RegisterAdminServer(s, adminv1.UnimplementedAdminServer{})
 	adminv1.RegisterEventsServer(s, adminv1.UnimplementedEventsServer{})
+	adminv1.RegisterEventKeepingServer(s, adminv1.UnimplementedEventKeepingServer{})
 	adminv1.RegisterSearchServer(s, adminv1.UnimplementedSearchServer{})
 	adminv1.RegisterSourcesServer(s, adminv1.UnimplementedSourcesServer{})
 	adminv1.RegisterGraceServer(s, adminv1.UnimplementedGraceServer{})

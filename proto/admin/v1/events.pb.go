@@ -96,7 +96,79 @@ func (x LeaseEvent_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LeaseEvent_Kind.Descriptor instead.
 func (LeaseEvent_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{4, 0}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{6, 0}
+}
+
+type KeepEventsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepEventsRequest) Reset() {
+	*x = KeepEventsRequest{}
+	mi := &file_admin_v1_events_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepEventsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepEventsRequest) ProtoMessage() {}
+
+func (x *KeepEventsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_events_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepEventsRequest.ProtoReflect.Descriptor instead.
+func (*KeepEventsRequest) Descriptor() ([]byte, []int) {
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{0}
+}
+
+type KeepEventsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepEventsResponse) Reset() {
+	*x = KeepEventsResponse{}
+	mi := &file_admin_v1_events_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepEventsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepEventsResponse) ProtoMessage() {}
+
+func (x *KeepEventsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_events_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepEventsResponse.ProtoReflect.Descriptor instead.
+func (*KeepEventsResponse) Descriptor() ([]byte, []int) {
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{1}
 }
 
 type FollowRequest struct {
@@ -112,7 +184,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_admin_v1_events_proto_msgTypes[0]
+	mi := &file_admin_v1_events_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -124,7 +196,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[0]
+	mi := &file_admin_v1_events_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -137,7 +209,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{0}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *FollowRequest) GetFrom() string {
@@ -187,7 +259,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_admin_v1_events_proto_msgTypes[1]
+	mi := &file_admin_v1_events_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -199,7 +271,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[1]
+	mi := &file_admin_v1_events_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -212,7 +284,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{1}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FollowResponse) GetEvents() []*LeaseEvent {
@@ -255,7 +327,7 @@ type Pools struct {
 
 func (x *Pools) Reset() {
 	*x = Pools{}
-	mi := &file_admin_v1_events_proto_msgTypes[2]
+	mi := &file_admin_v1_events_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -267,7 +339,7 @@ func (x *Pools) String() string {
 func (*Pools) ProtoMessage() {}
 
 func (x *Pools) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[2]
+	mi := &file_admin_v1_events_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -280,7 +352,7 @@ func (x *Pools) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pools.ProtoReflect.Descriptor instead.
 func (*Pools) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{2}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Pools) GetBounds() [][]byte {
@@ -315,7 +387,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_admin_v1_events_proto_msgTypes[3]
+	mi := &file_admin_v1_events_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -327,7 +399,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[3]
+	mi := &file_admin_v1_events_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -340,7 +412,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{3}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Scope) GetSource() string {
@@ -376,7 +448,7 @@ type LeaseEvent struct {
 
 func (x *LeaseEvent) Reset() {
 	*x = LeaseEvent{}
-	mi := &file_admin_v1_events_proto_msgTypes[4]
+	mi := &file_admin_v1_events_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -388,7 +460,7 @@ func (x *LeaseEvent) String() string {
 func (*LeaseEvent) ProtoMessage() {}
 
 func (x *LeaseEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[4]
+	mi := &file_admin_v1_events_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -401,7 +473,7 @@ func (x *LeaseEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseEvent.ProtoReflect.Descriptor instead.
 func (*LeaseEvent) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{4}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LeaseEvent) GetKind() LeaseEvent_Kind {
@@ -495,7 +567,7 @@ type EventLease struct {
 
 func (x *EventLease) Reset() {
 	*x = EventLease{}
-	mi := &file_admin_v1_events_proto_msgTypes[5]
+	mi := &file_admin_v1_events_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -507,7 +579,7 @@ func (x *EventLease) String() string {
 func (*EventLease) ProtoMessage() {}
 
 func (x *EventLease) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[5]
+	mi := &file_admin_v1_events_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -520,7 +592,7 @@ func (x *EventLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventLease.ProtoReflect.Descriptor instead.
 func (*EventLease) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{5}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *EventLease) GetAddress() string {
@@ -622,7 +694,7 @@ type SourceProof struct {
 
 func (x *SourceProof) Reset() {
 	*x = SourceProof{}
-	mi := &file_admin_v1_events_proto_msgTypes[6]
+	mi := &file_admin_v1_events_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -634,7 +706,7 @@ func (x *SourceProof) String() string {
 func (*SourceProof) ProtoMessage() {}
 
 func (x *SourceProof) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[6]
+	mi := &file_admin_v1_events_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -647,7 +719,7 @@ func (x *SourceProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceProof.ProtoReflect.Descriptor instead.
 func (*SourceProof) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{6}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SourceProof) GetSource() string {
@@ -701,7 +773,7 @@ type Archive struct {
 
 func (x *Archive) Reset() {
 	*x = Archive{}
-	mi := &file_admin_v1_events_proto_msgTypes[7]
+	mi := &file_admin_v1_events_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +785,7 @@ func (x *Archive) String() string {
 func (*Archive) ProtoMessage() {}
 
 func (x *Archive) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[7]
+	mi := &file_admin_v1_events_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +798,7 @@ func (x *Archive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Archive.ProtoReflect.Descriptor instead.
 func (*Archive) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{7}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Archive) GetName() string {
@@ -786,7 +858,7 @@ type ReportArchiveResponse struct {
 
 func (x *ReportArchiveResponse) Reset() {
 	*x = ReportArchiveResponse{}
-	mi := &file_admin_v1_events_proto_msgTypes[8]
+	mi := &file_admin_v1_events_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +870,7 @@ func (x *ReportArchiveResponse) String() string {
 func (*ReportArchiveResponse) ProtoMessage() {}
 
 func (x *ReportArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_events_proto_msgTypes[8]
+	mi := &file_admin_v1_events_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,14 +883,16 @@ func (x *ReportArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportArchiveResponse.ProtoReflect.Descriptor instead.
 func (*ReportArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_events_proto_rawDescGZIP(), []int{8}
+	return file_admin_v1_events_proto_rawDescGZIP(), []int{10}
 }
 
 var File_admin_v1_events_proto protoreflect.FileDescriptor
 
 const file_admin_v1_events_proto_rawDesc = "" +
 	"\n" +
-	"\x15admin/v1/events.proto\x12\x12leasehold.admin.v1\"\x90\x01\n" +
+	"\x15admin/v1/events.proto\x12\x12leasehold.admin.v1\"\x13\n" +
+	"\x11KeepEventsRequest\"\x14\n" +
+	"\x12KeepEventsResponse\"\x90\x01\n" +
 	"\rFollowRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x1a\n" +
 	"\brenewals\x18\x02 \x01(\bR\brenewals\x12\x16\n" +
@@ -902,7 +976,10 @@ const file_admin_v1_events_proto_rawDesc = "" +
 	"\x15ReportArchiveResponse2\xb4\x01\n" +
 	"\x06Events\x12Q\n" +
 	"\x06Follow\x12!.leasehold.admin.v1.FollowRequest\x1a\".leasehold.admin.v1.FollowResponse0\x01\x12W\n" +
-	"\rReportArchive\x12\x1b.leasehold.admin.v1.Archive\x1a).leasehold.admin.v1.ReportArchiveResponseB7Z5github.com/leasehold/leasehold/proto/admin/v1;adminv1b\x06proto3"
+	"\rReportArchive\x12\x1b.leasehold.admin.v1.Archive\x1a).leasehold.admin.v1.ReportArchiveResponse2k\n" +
+	"\fEventKeeping\x12[\n" +
+	"\n" +
+	"KeepEvents\x12%.leasehold.admin.v1.KeepEventsRequest\x1a&.leasehold.admin.v1.KeepEventsResponseB7Z5github.com/leasehold/leasehold/proto/admin/v1;adminv1b\x06proto3"
 
 var (
 	file_admin_v1_events_proto_rawDescOnce sync.Once
@@ -917,35 +994,39 @@ func file_admin_v1_events_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_v1_events_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_admin_v1_events_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_admin_v1_events_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_admin_v1_events_proto_goTypes = []any{
 	(LeaseEvent_Kind)(0),          // 0: leasehold.admin.v1.LeaseEvent.Kind
-	(*FollowRequest)(nil),         // 1: leasehold.admin.v1.FollowRequest
-	(*FollowResponse)(nil),        // 2: leasehold.admin.v1.FollowResponse
-	(*Pools)(nil),                 // 3: leasehold.admin.v1.Pools
-	(*Scope)(nil),                 // 4: leasehold.admin.v1.Scope
-	(*LeaseEvent)(nil),            // 5: leasehold.admin.v1.LeaseEvent
-	(*EventLease)(nil),            // 6: leasehold.admin.v1.EventLease
-	(*SourceProof)(nil),           // 7: leasehold.admin.v1.SourceProof
-	(*Archive)(nil),               // 8: leasehold.admin.v1.Archive
-	(*ReportArchiveResponse)(nil), // 9: leasehold.admin.v1.ReportArchiveResponse
+	(*KeepEventsRequest)(nil),     // 1: leasehold.admin.v1.KeepEventsRequest
+	(*KeepEventsResponse)(nil),    // 2: leasehold.admin.v1.KeepEventsResponse
+	(*FollowRequest)(nil),         // 3: leasehold.admin.v1.FollowRequest
+	(*FollowResponse)(nil),        // 4: leasehold.admin.v1.FollowResponse
+	(*Pools)(nil),                 // 5: leasehold.admin.v1.Pools
+	(*Scope)(nil),                 // 6: leasehold.admin.v1.Scope
+	(*LeaseEvent)(nil),            // 7: leasehold.admin.v1.LeaseEvent
+	(*EventLease)(nil),            // 8: leasehold.admin.v1.EventLease
+	(*SourceProof)(nil),           // 9: leasehold.admin.v1.SourceProof
+	(*Archive)(nil),               // 10: leasehold.admin.v1.Archive
+	(*ReportArchiveResponse)(nil), // 11: leasehold.admin.v1.ReportArchiveResponse
 }
 var file_admin_v1_events_proto_depIdxs = []int32{
-	5, // 0: leasehold.admin.v1.FollowResponse.events:type_name -> leasehold.admin.v1.LeaseEvent
-	3, // 1: leasehold.admin.v1.FollowResponse.pools:type_name -> leasehold.admin.v1.Pools
-	4, // 2: leasehold.admin.v1.Pools.scopes:type_name -> leasehold.admin.v1.Scope
-	0, // 3: leasehold.admin.v1.LeaseEvent.kind:type_name -> leasehold.admin.v1.LeaseEvent.Kind
-	6, // 4: leasehold.admin.v1.LeaseEvent.lease:type_name -> leasehold.admin.v1.EventLease
-	7, // 5: leasehold.admin.v1.LeaseEvent.proof:type_name -> leasehold.admin.v1.SourceProof
-	1, // 6: leasehold.admin.v1.Events.Follow:input_type -> leasehold.admin.v1.FollowRequest
-	8, // 7: leasehold.admin.v1.Events.ReportArchive:input_type -> leasehold.admin.v1.Archive
-	2, // 8: leasehold.admin.v1.Events.Follow:output_type -> leasehold.admin.v1.FollowResponse
-	9, // 9: leasehold.admin.v1.Events.ReportArchive:output_type -> leasehold.admin.v1.ReportArchiveResponse
-	8, // [8:10] is the sub-list for method output_type
-	6, // [6:8] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	7,  // 0: leasehold.admin.v1.FollowResponse.events:type_name -> leasehold.admin.v1.LeaseEvent
+	5,  // 1: leasehold.admin.v1.FollowResponse.pools:type_name -> leasehold.admin.v1.Pools
+	6,  // 2: leasehold.admin.v1.Pools.scopes:type_name -> leasehold.admin.v1.Scope
+	0,  // 3: leasehold.admin.v1.LeaseEvent.kind:type_name -> leasehold.admin.v1.LeaseEvent.Kind
+	8,  // 4: leasehold.admin.v1.LeaseEvent.lease:type_name -> leasehold.admin.v1.EventLease
+	9,  // 5: leasehold.admin.v1.LeaseEvent.proof:type_name -> leasehold.admin.v1.SourceProof
+	3,  // 6: leasehold.admin.v1.Events.Follow:input_type -> leasehold.admin.v1.FollowRequest
+	10, // 7: leasehold.admin.v1.Events.ReportArchive:input_type -> leasehold.admin.v1.Archive
+	1,  // 8: leasehold.admin.v1.EventKeeping.KeepEvents:input_type -> leasehold.admin.v1.KeepEventsRequest
+	4,  // 9: leasehold.admin.v1.Events.Follow:output_type -> leasehold.admin.v1.FollowResponse
+	11, // 10: leasehold.admin.v1.Events.ReportArchive:output_type -> leasehold.admin.v1.ReportArchiveResponse
+	2,  // 11: leasehold.admin.v1.EventKeeping.KeepEvents:output_type -> leasehold.admin.v1.KeepEventsResponse
+	9,  // [9:12] is the sub-list for method output_type
+	6,  // [6:9] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_events_proto_init() }
@@ -959,9 +1040,9 @@ func file_admin_v1_events_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_events_proto_rawDesc), len(file_admin_v1_events_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_admin_v1_events_proto_goTypes,
 		DependencyIndexes: file_admin_v1_events_proto_depIdxs,

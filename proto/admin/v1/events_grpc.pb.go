@@ -173,3 +173,111 @@ var Events_ServiceDesc = grpc.ServiceDesc{
 	},
 	Metadata: "admin/v1/events.proto",
 }
+
+const (
+	EventKeeping_KeepEvents_FullMethodName = "/leasehold.admin.v1.EventKeeping/KeepEvents"
+)
+
+// EventKeepingClient is the client API for EventKeeping service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// EventKeeping is for nodes. A cluster keeps events only from its first reader on, and that reader's node tells the leader.
+type EventKeepingClient interface {
+	// KeepEvents returns when the leader's log says that all nodes keep events. It fails with UNAVAILABLE at any other node.
+	KeepEvents(ctx context.Context, in *KeepEventsRequest, opts ...grpc.CallOption) (*KeepEventsResponse, error)
+}
+
+type eventKeepingClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewEventKeepingClient(cc grpc.ClientConnInterface) EventKeepingClient {
+	return &eventKeepingClient{cc}
+}
+
+func (c *eventKeepingClient) KeepEvents(ctx context.Context, in *KeepEventsRequest, opts ...grpc.CallOption) (*KeepEventsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(KeepEventsResponse)
+	err := c.cc.Invoke(ctx, EventKeeping_KeepEvents_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// EventKeepingServer is the server API for EventKeeping service.
+// All implementations must embed UnimplementedEventKeepingServer
+// for forward compatibility.
+//
+// EventKeeping is for nodes. A cluster keeps events only from its first reader on, and that reader's node tells the leader.
+type EventKeepingServer interface {
+	// KeepEvents returns when the leader's log says that all nodes keep events. It fails with UNAVAILABLE at any other node.
+	KeepEvents(context.Context, *KeepEventsRequest) (*KeepEventsResponse, error)
+	mustEmbedUnimplementedEventKeepingServer()
+}
+
+// UnimplementedEventKeepingServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedEventKeepingServer struct{}
+
+func (UnimplementedEventKeepingServer) KeepEvents(context.Context, *KeepEventsRequest) (*KeepEventsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method KeepEvents not implemented")
+}
+func (UnimplementedEventKeepingServer) mustEmbedUnimplementedEventKeepingServer() {}
+func (UnimplementedEventKeepingServer) testEmbeddedByValue()                      {}
+
+// UnsafeEventKeepingServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to EventKeepingServer will
+// result in compilation errors.
+type UnsafeEventKeepingServer interface {
+	mustEmbedUnimplementedEventKeepingServer()
+}
+
+func RegisterEventKeepingServer(s grpc.ServiceRegistrar, srv EventKeepingServer) {
+	// If the following call panics, it indicates UnimplementedEventKeepingServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&EventKeeping_ServiceDesc, srv)
+}
+
+func _EventKeeping_KeepEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(KeepEventsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EventKeepingServer).KeepEvents(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EventKeeping_KeepEvents_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EventKeepingServer).KeepEvents(ctx, req.(*KeepEventsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// EventKeeping_ServiceDesc is the grpc.ServiceDesc for EventKeeping service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var EventKeeping_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "leasehold.admin.v1.EventKeeping",
+	HandlerType: (*EventKeepingServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "KeepEvents",
+			Handler:    _EventKeeping_KeepEvents_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "admin/v1/events.proto",
+}

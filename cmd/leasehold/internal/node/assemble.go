@@ -166,7 +166,8 @@ func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (
 		return nil, err
 	}
 	n.node, n.machine = node, machine
-	n.events = &events.Service{Node: node, Machine: machine, Log: happened, Archives: events.OpenArchives(n.cfg.DataDir, n.log.With("part", "events"))}
+	n.events = &events.Service{Node: node, Machine: machine, Log: happened, Dialer: n.pool,
+		Archives: events.OpenArchives(n.cfg.DataDir, n.log.With("part", "events"))}
 	return machine, nil
 }
 
@@ -201,6 +202,7 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	adminv1.RegisterGraceServer(n.rpc, n.administration)
 	adminv1.RegisterSearchServer(n.rpc, search.NewService(n.node, n.administration, n.nodePolicy.store))
 	adminv1.RegisterEventsServer(n.rpc, n.events)
+	adminv1.RegisterEventKeepingServer(n.rpc, n.events)
 	n.serveRevocations()
 	peerv1.RegisterPeerServer(n.rpc, rpc.NewPeerService(n.node))
 	engine := leasequery.New(EngineConfig(n.cfg, leasequery.NewMetrics(registry), n.log.With("part", "leasequery")), provingNode{n.node, n.ingest})

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/leaseevent"
@@ -29,9 +30,11 @@ const (
 // FromState is the position from which a reader gets the present state first.
 const FromState = "0"
 
-// Service is the gRPC service Events of a node.
+// Service is the gRPC services Events and EventKeeping of a node.
 type Service struct {
 	adminv1.UnimplementedEventsServer
+	adminv1.UnimplementedEventKeepingServer
+	Dialer   forward.Dialer
 	Node     *cluster.Node
 	Machine  *fsm.FSM
 	Log      *leaseevent.Log
@@ -128,6 +131,9 @@ func (f *follower) requireReady() error {
 func (f *follower) seekStart(ctx context.Context) error {
 	if err := f.requireReady(); err != nil {
 		return err
+	}
+	if err := f.askToKeepEvents(ctx); err != nil {
+		return status.Error(codes.Unavailable, "have the nodes keep events: "+status.Convert(err).Message())
 	}
 	read, err := f.Node.ReadIndex(ctx) // the reader may come from a node that is ahead of this one
 	if err == nil {

@@ -1,0 +1,31 @@
+package fsm
+
+import "github.com/leasehold/leasehold/fsm/binding"
+
+// Events cost each node time and memory, so a cluster keeps them only from its first reader on. A log entry says so, and all nodes then have
+// the same events: a reader can go on at any of them. A cluster that has run at a level below 11 keeps them anyway, because it may have readers.
+
+// AppendEvents appends a log entry that makes all nodes keep events from then on. It needs PairLevel.
+func AppendEvents(dst []byte) []byte { return appendEntryHeader(dst, TypeEvents) }
+
+// KeepsEvents reports whether Config.Events gets what happens to leases. Once it does, it always will.
+func (f *FSM) KeepsEvents() bool { return f.keepsEvents.Load() }
+
+func (f *FSM) applyEvents(e opened, r *Result) error {
+	c := newCursor(e.payload)
+	if err := c.err(); err != nil {
+		return err
+	}
+	f.store.Load().Advance(r.Index, r.Clock)
+	f.keepEvents(r.Index, r.Clock)
+	return nil
+}
+
+// keepEvents begins to keep the events after a log entry, unless they are kept already.
+func (f *FSM) keepEvents(index uint64, clock binding.Time) {
+	if log := f.config.Events; log != nil && !f.KeepsEvents() {
+		log.Restart(clock, index)
+		f.store.Load().ReportEvents(log)
+	}
+	f.keepsEvents.Store(true)
+}
