@@ -30,8 +30,21 @@ func (c Config) builds() (builds []Config, reference string) {
 // Against need not run.
 func partsCompareBuilds(only []string) bool {
 	return len(only) > 0 && !slices.ContainsFunc(only, func(name string) bool {
-		return !slices.Contains([]string{"crowd", "dual-stack", "failover", "rest"}, name)
+		return !slices.Contains([]string{"crowd", "dual-stack", "failover", "kea-file", "rest"}, name)
 	})
+}
+
+// withNewCluster calls measure with a new, empty cluster. The error names the build.
+func (c Config) withNewCluster(ctx context.Context, measure func(*benchRun) error) error {
+	const folder = "new"
+	m, err := c.start(ctx, folder)
+	if err == nil {
+		err = errors.Join(measure(m), m.killCluster(), os.RemoveAll(filepath.Join(c.Dir, folder)))
+	}
+	if err != nil {
+		return fmt.Errorf("measure %s: %w", c.Binary, err)
+	}
+	return nil
 }
 
 // alternateBuilds starts a cluster for each build, and fills it with the given number of bindings. In each round it calls measure once for

@@ -3,12 +3,9 @@ package bench
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/requestor4"
@@ -29,24 +26,15 @@ func (m *benchRun) fill4(n int) error {
 	if err != nil {
 		return err
 	}
-	if _, err := m.awaitStableLeader(0); err != nil { // IPv4 needs the newest format level
-		return err
-	}
 	_, err = m.feed(m.ctx, "ladder4", source)
 	return err
 }
 
 // withIPv4Cluster calls measure with a new, empty cluster that answers DHCPv4 leasequery.
-func (m *benchRun) withIPv4Cluster(measure func(*benchRun) error) (err error) {
-	const folder = "ipv4"
+func (m *benchRun) withIPv4Cluster(measure func(*benchRun) error) error {
 	config := m.Config
 	config.ipv4 = true
-	c, err := config.start(m.ctx, folder)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, c.killCluster(), os.RemoveAll(filepath.Join(m.Dir, folder))) }()
-	return measure(c)
+	return config.withNewCluster(m.ctx, measure)
 }
 
 // measureMemory4 measures the memory per IPv4 lease, in octets, on the node of cluster c that uses the most memory. It fills the cluster in the

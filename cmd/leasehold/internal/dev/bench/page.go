@@ -74,6 +74,7 @@ func pageLines() []pageLine {
 		{"renewals", "renewals", "Raft alone, the same entries"},
 		{"against.ingest", "new bindings, in a new cluster", "the build of `--against`"},
 		{"against.renewals", "renewals, in a new cluster", "the build of `--against`"},
+		{"kea-file", "Kea's lease file with half of the bindings, until all are acknowledged", "without a file, or the build of `--against`"},
 		{"addresses", "changes of a client that has had 16,000 addresses", "clients with 16 each"},
 		{"restart", "ready after a planned restart of all nodes, with half of the bindings", "Raft alone has a leader"},
 		{"memory.smallest", "memory of the smallest node", ""},

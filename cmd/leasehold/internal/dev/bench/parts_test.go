@@ -39,3 +39,15 @@ func TestProcessorTime(t *testing.T) {
 	}
 	t.Error("a minute of work took no processor time")
 }
+
+func TestOneDisturbedTurnChangesNoRatio(t *testing.T) {
+	var measured [2][][]Row
+	for which, values := range [][]float64{{120, 30, 66}, {100, 100, 60}} {
+		for _, v := range values {
+			measured[which] = append(measured[which], []Row{{Value: v}})
+		}
+	}
+	if r := comparePairs(measured, "")[0]; r.Value != 66 || r.Reference != 60 {
+		t.Errorf("%+v, want the last pair", r)
+	}
+}

@@ -56,15 +56,9 @@ func logEntry(source *synthetic.Source, n int) ([]byte, error) {
 	for i := range n / 2 {
 		c := source.Client(i)
 		relay := source.Relay(c.Relay)
-		var options []byte
-		for _, o := range []struct {
-			code  dhcpv6.OptionCode
-			value []byte
-		}{{dhcpv6.OptionInterfaceID, c.InterfaceID}, {dhcpv6.OptionRemoteID, c.RemoteID}, {dhcpv6.OptionRelayID, relay.ID}} {
-			var err error
-			if options, err = dhcpv6.AppendOption(options, o.code, o.value); err != nil {
-				return nil, err
-			}
+		options, err := relayOptions(c, relay)
+		if err != nil {
+			return nil, err
 		}
 		b := binding.Binding{Kind: binding.NA, Prefix: netip.PrefixFrom(c.Address, 128), DUID: c.DUID, IAID: c.IAID, Preferred: 43200, Valid: 86400,
 			Chain: binding.AppendChain(nil, netip.Addr{}, []binding.Level{{Link: relay.Link, Peer: c.Peer, Options: options}})}
@@ -77,6 +71,19 @@ func logEntry(source *synthetic.Source, n int) ([]byte, error) {
 		return nil, fmt.Errorf("make a log entry: %w", err)
 	}
 	return entry, nil
+}
+
+// relayOptions returns the options that a generated client's relay adds.
+func relayOptions(c synthetic.Client, relay synthetic.Relay) (options []byte, err error) {
+	for _, o := range []struct {
+		code  dhcpv6.OptionCode
+		value []byte
+	}{{dhcpv6.OptionInterfaceID, c.InterfaceID}, {dhcpv6.OptionRemoteID, c.RemoteID}, {dhcpv6.OptionRelayID, relay.ID}} {
+		if options, err = dhcpv6.AppendOption(options, o.code, o.value); err != nil {
+			return nil, err
+		}
+	}
+	return options, nil
 }
 
 const (

@@ -21,6 +21,28 @@ func (m *benchRun) inTurns(measure func() ([]Row, error)) error {
 	return nil
 }
 
+// pairOrder returns in which order a measurement (0) and its reference (1) take their turns. Neither is always the first.
+func pairOrder() []int { return []int{0, 1, 1, 0, 0, 1} }
+
+// comparePairs returns each figure from the pair of turns that has the median ratio, so that one disturbed turn changes nothing. measured has
+// the rows of each turn, for the measurement and for its reference.
+func comparePairs(measured [2][][]Row, reference string) (out []Row) {
+	for i, first := range measured[0][0] {
+		var values, references, ratios samples
+		for turn := range measured[0] {
+			ours, theirs := measured[0][turn][i].Value, measured[1][turn][i].Value
+			values, references, ratios = append(values, ours), append(references, theirs), append(ratios, ours/theirs)
+		}
+		median := max(slices.Index(ratios, ratios.median()), 0) // a small run may take no measurable processor time
+		r := row(first.Key, first.Name, values[median], first.Unit, references[median], reference)
+		if !slices.Contains(references, 0) && !slices.Contains(values, 0) {
+			r.Noise = values.noise(references)
+		}
+		out = append(out, r)
+	}
+	return out
+}
+
 // meanRows returns the mean of each figure over several turns. Names and notes come from the last turn.
 func meanRows(all [][]Row) (out []Row) {
 	for i, last := range all[len(all)-1] {
