@@ -159,7 +159,11 @@ func (c *collector) addPrefix(key groupKey, p netip.Prefix, why func() string) {
 // addRound adds the findings about the servers' answers.
 func (c *collector) addRound(r *round) {
 	if r.err != nil {
-		c.add(diagnose.RoutesUnanswered, &diagnose.Finding{Subject: Unit, Title: "No server answers this router", Evidence: r.err.Error()})
+		f := &diagnose.Finding{Subject: Unit, Title: "No server answers this router", Evidence: r.err.Error()}
+		if r.answered > 0 {
+			f.Title = "No server answers for some links of this router"
+		}
+		c.add(diagnose.RoutesUnanswered, f)
 	}
 	if len(r.links) == 0 {
 		c.add(diagnose.RoutesLinkUnknown, &diagnose.Finding{Subject: Unit, Severity: diagnose.Critical, Title: "This router has no customer link",

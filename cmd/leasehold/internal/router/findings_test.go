@@ -99,6 +99,7 @@ func TestFindingsOfARound(t *testing.T) {
 		"note routes-link-unknown leasehold-routes: The servers do not know 1 link":           {links: links, unknown: links[:1]},
 		"2001:db8:8000:400::/56\nand 2 more":                                                  {links: links, unknown: links[:7]},
 		"critical routes-unanswered leasehold-routes: No server answers this router; refused": {links: links, err: errors.New("refused")},
+		"No server answers for some links":                                                    {links: links, answered: 7, err: errors.New("too large")},
 	} {
 		c := newChecked(t, &site{})
 		c.lastRound = &r

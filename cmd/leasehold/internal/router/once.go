@@ -57,10 +57,10 @@ func Examine(ctx context.Context, cfg config.Routes) (Examination, error) {
 }
 
 // examineAndConfirm examines a second time if a route is wrong. The leases, the routes and the packets' ways are read one after the other, while
-// customers come and go, so only what is wrong both times counts.
+// customers come and go, so only what is wrong both times counts. That needs a first look at all links.
 func examineAndConfirm(ctx context.Context, examine func(suspects map[netip.Prefix]bool) (Examination, error)) (Examination, error) {
 	e, err := examine(nil)
-	if err != nil || len(e.wrong) == 0 || !pause(ctx, time.Second) {
+	if err != nil || len(e.wrong) == 0 || e.Unanswered != nil || !pause(ctx, time.Second) {
 		return e, err
 	}
 	return examine(e.wrong)
