@@ -195,5 +195,6 @@ func (m *benchRun) measureRestart() error {
 	}
 	m.note(row("restart", fmt.Sprintf("ready after a restart of all nodes with %d bindings", m.filled), time.Since(begin).Seconds(), "s", bare.Seconds(),
 		"bare raft without data, until there is a leader"))
-	return nil
+	_, err = m.awaitStableLeader(0) // the next parts feed the leader
+	return err
 }
