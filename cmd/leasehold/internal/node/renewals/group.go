@@ -57,9 +57,9 @@ type state struct {
 	Began   binding.Time `json:"began"`   // when the group was first counted
 	Checked binding.Time `json:"checked"` // up to when it is counted
 
-	// When a server of a pair was last down: see mayRebind.
-	LackedFrom  binding.Time `json:"lacked_from"`
-	LackedUntil binding.Time `json:"lacked_until"`
+	// When a server of a pair was down: the last time, and the longest before it whose leases may still run. See mayRebind.
+	Lacked       span `json:"lacked"`
+	LackedBefore span `json:"lacked_before"`
 
 	// These follow the group only while its clients renew, so in a stall they describe the time before it.
 	Since   binding.Time `json:"since"`   // the newest transaction
@@ -84,6 +84,15 @@ type state struct {
 	Fresh       uint32       `json:"fresh"`        // punctual clients with a transaction just before Since, or later
 	Renewed     uint32       `json:"renewed"`      // those of them with one after Since
 }
+
+// span is a time with both its ends.
+type span struct {
+	From  binding.Time `json:"from"`
+	Until binding.Time `json:"until"`
+}
+
+func (s span) length() binding.Time         { return s.Until - s.From }
+func (s span) contains(t binding.Time) bool { return s.From <= t && t <= s.Until }
 
 // tally is the result of one count of a group.
 type tally struct {
@@ -155,21 +164,22 @@ func (g *Group) Count(l Lease) {
 	}
 }
 
-// noteLackingServer notes that a server of a pair may be down during the count under way. If clients still rebind because of a longer outage
-// before, the two count as one.
+// noteLackingServer notes that a server of a pair may be down during the count under way.
 func (g *Group) noteLackingServer() {
-	after, slack := g.lateAfter(g.Valid)
-	if isOver := g.LackedUntil < g.Checked; isOver && (g.LackedUntil-g.LackedFrom <= slack || g.LackedUntil+2*after < g.horizon) {
-		g.LackedFrom = g.Checked
+	if g.Lacked.Until < g.Checked { // it was there at the last count
+		if g.LackedBefore.Until+binding.Time(g.Valid)*1000 < g.horizon || g.LackedBefore.length() < g.Lacked.length() {
+			g.LackedBefore = g.Lacked
+		}
+		g.Lacked.From = g.Checked
 	}
-	g.LackedUntil = g.horizon
+	g.Lacked.Until = g.horizon
 }
 
 // mayRebind reports whether a client with this last transaction may renew in vain, so that it is late only if it does not rebind. That is so if
 // a server of its pair was down when its renewal was due, or when it got its lease: then it asks the wrong one. A reload excuses few clients.
 func (g *Group) mayRebind(last binding.Time) bool {
-	lacked := func(t binding.Time) bool { return g.LackedFrom <= t && t <= g.LackedUntil }
-	return g.LackedUntil >= g.horizon || lacked(last) || lacked(last+g.Interval)
+	lacked := func(t binding.Time) bool { return g.Lacked.contains(t) || g.LackedBefore.contains(t) }
+	return g.Lacked.Until >= g.horizon || lacked(last) || lacked(last+g.Interval)
 }
 
 // isNew reports whether a time lies between the last count and this one.
@@ -183,8 +193,13 @@ func (g *Group) lags() bool {
 	return g.Watched && g.tally.allLate >= minMissed && float64(g.tally.allLate) >= (0.2+2*g.UsualLate)*g.Usual
 }
 
-// failsToRebind reports whether the group lags, and its clients do not get to another server either.
-func (g *Group) failsToRebind() bool { return g.lags() && g.tally.unbound > g.tally.allLate/16 }
+// lagsInPart reports whether the group lags, while others of its clients renew.
+func (g *Group) lagsInPart() bool {
+	return g.lags() && (g.Partial || g.tally.renewed > 0 || !g.isStalled())
+}
+
+// failsToRebind reports whether the group lags in part, and those clients do not get to another server either.
+func (g *Group) failsToRebind() bool { return g.lagsInPart() && g.tally.unbound > g.tally.allLate/16 }
 
 // finishCount draws the conclusions from the count under way. defined says whether a source defines the link now, and unbound whether clients
 // of its source fail to rebind, here or at another place.
@@ -229,7 +244,8 @@ func (g *Group) finishCount(defined, unbound bool) {
 }
 
 // notePartialStall keeps a group stalled from when far more of its clients are late than usual, until half of them are back. So a fault that
-// spares some clients counts, but not the evening of a place where that happens each day, nor a server whose clients rebind to another.
+// spares some clients counts, but not the evening of a place where that happens each day, nor a server whose clients rebind to another:
+// unbound must say that some clients of the source do not.
 func (g *Group) notePartialStall(elapsed binding.Time, unbound bool) {
 	c := &g.tally
 	share := float64(c.allLate) / max(g.Usual, 1)
@@ -237,7 +253,7 @@ func (g *Group) notePartialStall(elapsed binding.Time, unbound bool) {
 	case g.Partial:
 		g.Missed = min(g.Missed, uint32(g.Usual+0.5))
 		g.Partial = float64(c.punctual) < g.Usual-float64(g.Missed)/2
-	case unbound && g.lags() && g.PeakLate > 0 && (c.renewed > 0 || !g.isStalled()):
+	case unbound && g.lagsInPart() && g.PeakLate > 0:
 		after, _ := g.lateAfter(g.Valid)
 		g.Partial, g.Since, g.Missed, g.FirstMissed, g.Offline = true, c.oldest, c.allLate, c.oldest+after, c.oldestExpiry
 	}

@@ -51,7 +51,9 @@ func (t *Tracker) GroupAt(p Place, s Sources) *Group {
 	}
 	if g.horizon == 0 {
 		if g.horizon, g.tally = complete-settleTime, newTally(); s.LacksServer(p.Source) {
+			t.mu.Lock()
 			g.noteLackingServer()
+			t.mu.Unlock()
 		}
 	}
 	return g

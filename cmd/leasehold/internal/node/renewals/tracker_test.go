@@ -206,16 +206,33 @@ func TestDeafServerIsNamedOnceThoughItsLinksRenewAtDifferentTimes(t *testing.T) 
 
 func TestReloadDoesNotDelayTheWarning(t *testing.T) {
 	n := newProvider(t, 0.5)
-	for range 2 {
+	for _, down := range []binding.Time{hour, minute, minute, minute} {
 		n.lacking = "kea"
-		n.advance()
+		n.staySilent("while a server is down", down)
 		n.lacking = ""
-		n.staySilent("after a reload", 90*minute)
+		n.staySilent("after its return", 90*minute)
 	}
 	n.links[3].reaches = 0
 	if n.skip(80 * minute); n.nameStalls() != "[link 2001:db8:4::/48]" {
 		t.Error(n.nameStalls())
 	}
+}
+
+func TestReloadDoesNotHideThatClientsHaveTheWrongServer(t *testing.T) {
+	n := newProvider(t, 0.5)
+	n.staySilent("until the habits are certain", 5*hour)
+	n.lacking = "kea"
+	for _, c := range n.links[0].clients { // as after a power cut
+		c.next = n.now + minute
+	}
+	n.staySilent("while a server is down", 10*minute)
+	for _, c := range n.links[0].clients {
+		c.next = c.last + 4*hour*7/8
+	}
+	for _, n.lacking = range []string{"", "kea", "", "kea", ""} {
+		n.advance()
+	}
+	n.staySilent("until they have rebound", 6*hour)
 }
 
 func TestClientsThatRebindAreNotLate(t *testing.T) {
