@@ -3,7 +3,7 @@ package fsm
 import "github.com/leasehold/leasehold/fsm/binding"
 
 // Events cost each node time and memory, so a cluster keeps them only from its first reader on. A log entry says so, and all nodes then have
-// the same events: a reader can go on at any of them. A cluster that has run at a level below 11 keeps them anyway, because it may have readers.
+// the same events: a reader can go on at any of them. A cluster that was upgraded to level 11 keeps them anyway, because it may have readers.
 
 // AppendEvents appends a log entry that makes all nodes keep events from then on. It needs PairLevel.
 func AppendEvents(dst []byte) []byte { return appendEntryHeader(dst, TypeEvents) }

@@ -31,11 +31,15 @@ func (s *Service) askToKeepEvents(ctx context.Context) error {
 
 // KeepEvents makes all nodes keep events from now on. Only the leader can do that.
 func (s *Service) KeepEvents(ctx context.Context, _ *adminv1.KeepEventsRequest) (*adminv1.KeepEventsResponse, error) {
-	switch level := s.Machine.Level(); {
-	case s.Machine.KeepsEvents():
+	starting, cancel := context.WithTimeout(ctx, leaderHold)
+	defer cancel()
+	for at := s.Machine.Applied(); s.Machine.Level() == fsm.FirstLevel; at = s.Machine.Applied() { // a new cluster is ready just before its level rises
+		if s.Machine.Wait(starting, at+1) != nil {
+			return nil, status.Error(codes.Unavailable, "the cluster is new, and one of its members has never answered: start or remove that node")
+		}
+	}
+	if s.Machine.KeepsEvents() {
 		return &adminv1.KeepEventsResponse{}, nil
-	case level < fsm.PairLevel:
-		return nil, status.Error(codes.Unavailable, "the cluster is new, and not all its nodes have answered yet")
 	}
 	pending, err := s.Node.Propose(ctx, fsm.AppendEvents(nil))
 	if err == nil {
