@@ -121,8 +121,11 @@ func (g *Group) Count(l Lease) {
 		if i := slices.IndexFunc(g.samples, func(s sample) bool { return s.id == l.ID }); i >= 0 {
 			s = g.samples[i]
 		}
-		if g.mayRebind(s.last) { // its interval says nothing now
-			s.last, s.previous, s.retries = l.Last, 0, retries{}
+		if l.Last > s.last && s.retries.count == 0 && g.mayRebind(s.last) { // retries that began before an outage have another cause
+			s.rebindsUntil = s.last + binding.Time(l.Valid)*1000
+		}
+		if s.last < s.rebindsUntil { // its interval says nothing now, and Kea may store renewals that it does not answer
+			s.last, s.previous = l.Last, 0
 		}
 		g.next = append(g.next, s.follow(l))
 	}

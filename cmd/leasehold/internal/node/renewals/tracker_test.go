@@ -235,6 +235,32 @@ func TestReloadDoesNotHideThatClientsHaveTheWrongServer(t *testing.T) {
 	n.staySilent("until they have rebound", 6*hour)
 }
 
+func TestLostRepliesAreNamedAlsoIfAPartnerIsAwayForAMoment(t *testing.T) {
+	n := newProvider(t, 0.5)
+	n.staySilent("until the habits are certain", 5*hour)
+	for n.links[0].deaf = true; n.nameStalls() == "[]"; {
+		n.advance()
+	}
+	for _, n.lacking = range []string{"kea", "", "", "kea", ""} {
+		if n.advance(); n.nameStalls() != "[link 2001:db8:1::/48]" {
+			t.Fatal(n.nameStalls())
+		}
+	}
+}
+
+// After a failover, Kea stores the renewals of the returned server's clients, but they get no reply until they rebind.
+func TestRetriesAfterAFailoverAreNoStall(t *testing.T) {
+	n := newProvider(t, 0.5)
+	n.staySilent("until the habits are certain", 5*hour)
+	l := n.links[0]
+	n.lacking = "kea"
+	n.staySilent("while a server is down", 2*hour)
+	l.deaf, n.lacking = true, ""
+	n.staySilent("until they rebind", 90*minute)
+	l.deaf = false
+	n.staySilent("afterwards", 6*hour)
+}
+
 func TestClientsThatRebindAreNotLate(t *testing.T) {
 	for lacking, every := range map[string]int{"kea": 1, "none that is known": 2} {
 		n := newProvider(t, 0.5)
