@@ -18,7 +18,7 @@ const fullPoolRatio = 0.9
 
 // cureDeclined is the cure if isFullOfDeclined.
 const cureDeclined = "Find the client that declines addresses, or the host that claims them all: Kea logs each as DHCP6_DECLINE_LEASE or DHCP4_DECLINE_LEASE. " +
-	"Kea frees them after decline-probation-period (a day by default), or at once with lease6-del or lease4-del."
+	"Kea frees them after decline-probation-period (a day by default), or at once with lease6-del or lease4-del, at each server of a pair."
 
 // isFullOfDeclined reports whether pools have a finding only because of their declined addresses.
 func isFullOfDeclined(p *adminv1.PoolCount) bool {

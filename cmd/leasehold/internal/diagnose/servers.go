@@ -26,20 +26,22 @@ func serverRules() []Rule {
 		Find:   findServerProblems(ingestv1.ProblemDiskFull, "The disk of the DHCP server of %s is full", ""),
 		Means:  "The disk of the lease file that Kea's agent follows has less than 1 MiB free.",
 		Effect: "A server that cannot write a lease neither gives nor renews it.",
-		Cure:   "Make room on that disk, but delete no lease file. If Kea then still logs that it failed to write, restart it.",
+		Cure: "Make room on that disk, but delete no lease file. If Kea then still logs that it failed to write, restart it. " +
+			"Kea may write leases that it has refused meanwhile: they count until they run out. Half a line stays until Kea's next cleanup (lfc-interval).",
 	}, {
 		ID: SubnetGone, About: Link, Severity: Warning, Alert: time.Minute,
 		Find:   findServerProblems(ingestv1.ProblemSubnetGone, "", "The DHCP server of %s no longer has the subnet %s"),
 		Means:  "Kea has leases in force of a subnet that is not in its configuration, and no other subnet has their link.",
 		Effect: "New customers on this link get no lease, and the others go offline when theirs end.",
-		Cure:   "Put the subnet back, with the same id, and reload Kea. If it is gone on purpose, delete its leases, or wait until they have ended.",
+		Cure:   "Put the subnet back, with the same id, and reload Kea. If it is gone on purpose, delete its leases at each server, or wait until they have ended.",
 	}, {
 		ID: PoolExhausted, About: Link, Severity: Warning, Alert: time.Minute, Find: poolExhausted,
 		Means: "Kea has searched a client's pools in vain at two checks within three minutes, although the link's pools together are not full. " +
 			"Clients whose classes allow no pool do not count.",
 		Effect: "Some new customers get no lease.",
 		Cure: "Kea's log names the clients and their classes, as ALLOC_ENGINE_V6_ALLOC_FAIL or ALLOC_ENGINE_V4_ALLOC_FAIL. " +
-			"Enlarge the pool of that class, or look for reservations that take up its free addresses.", Commands: []string{"leasehold links"},
+			"Enlarge the pool of that class, or look for reservations that take up its free addresses. " +
+			"If you have just freed addresses, this ends by itself within three minutes.", Commands: []string{"leasehold links"},
 	}}
 }
 

@@ -38,7 +38,7 @@ func (w *failureWatch) check(ctx context.Context, kea *control.Control, links ma
 	for _, link := range slices.Sorted(maps.Keys(w.rises)) {
 		if now.Sub(w.rises[link][1]) < failureWindow {
 			out = append(out, &ingestv1.Problem{Code: ingestv1.ProblemPoolExhausted, Link: link,
-				Text: fmt.Sprintf("Kea finds nothing free in the pools that a client may use (its %s is %d, and rising)", name, w.byLink[link])})
+				Text: fmt.Sprintf("in the last three minutes Kea has found nothing free in the pools that a client may use (its %s is %d)", name, w.byLink[link])})
 		}
 	}
 	return out
