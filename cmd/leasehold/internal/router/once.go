@@ -57,13 +57,17 @@ func Examine(ctx context.Context, cfg config.Routes) (Examination, error) {
 }
 
 // examineAndConfirm examines a second time if a route is wrong. The leases, the routes and the packets' ways are read one after the other, while
-// customers come and go, so only what is wrong both times counts. That needs a first look at all links.
+// customers come and go, so only what is wrong both times counts.
 func examineAndConfirm(ctx context.Context, examine func(suspects map[netip.Prefix]bool) (Examination, error)) (Examination, error) {
 	e, err := examine(nil)
-	if err != nil || len(e.wrong) == 0 || e.Unanswered != nil || !pause(ctx, time.Second) {
+	if err != nil || len(e.wrong) == 0 || !pause(ctx, time.Second) {
 		return e, err
 	}
-	return examine(e.wrong)
+	second, err := examine(e.wrong)
+	if e.Unanswered != nil && second.Unanswered == nil { // nothing confirms the routes of the links that were missing at first
+		return e, err
+	}
+	return second, err
 }
 
 // examine makes one examination with a new service. Unless suspects is nil, only their routes can differ or be diverted.
