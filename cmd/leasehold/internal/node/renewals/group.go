@@ -121,11 +121,8 @@ func (g *Group) Count(l Lease) {
 		if i := slices.IndexFunc(g.samples, func(s sample) bool { return s.id == l.ID }); i >= 0 {
 			s = g.samples[i]
 		}
-		if l.Last > s.last && s.retries.count == 0 && g.mayRebind(s.last) { // retries that began before an outage have another cause
-			s.rebindsUntil = s.last + binding.Time(l.Valid)*1000
-		}
-		if s.last < s.rebindsUntil { // its interval says nothing now, and Kea may store renewals that it does not answer
-			s.last, s.previous = l.Last, 0
+		if l.Last > s.last && g.mayRebind(s.last) { // this interval must not become its habit
+			s.previous = 0
 		}
 		g.next = append(g.next, s.follow(l))
 	}
@@ -181,8 +178,13 @@ func (g *Group) noteLackingServer() {
 // mayRebind reports whether a client with this last transaction may renew in vain, so that it is late only if it does not rebind. That is so if
 // a server of its pair was down when its renewal was due, or when it got its lease: then it asks the wrong one. A reload excuses few clients.
 func (g *Group) mayRebind(last binding.Time) bool {
-	lacked := func(t binding.Time) bool { return g.Lacked.contains(t) || g.LackedBefore.contains(t) }
-	return g.Lacked.Until >= g.horizon || lacked(last) || lacked(last+g.Interval)
+	return g.Lacked.Until >= g.horizon || g.meetsOutage(last, 0)
+}
+
+// meetsOutage reports whether a transaction, or the renewal after it, fell into an outage of a server that has lasted at least so long.
+func (g *Group) meetsOutage(last, least binding.Time) bool {
+	meets := func(s span) bool { return s.length() >= least && (s.contains(last) || s.contains(last+g.Interval)) }
+	return meets(g.Lacked) || meets(g.LackedBefore)
 }
 
 // isNew reports whether a time lies between the last count and this one.

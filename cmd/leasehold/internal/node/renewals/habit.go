@@ -46,8 +46,6 @@ type sample struct {
 	habit
 	repeated bool // whether the client has had the interval of its habit twice in a row
 	retries  retries
-
-	rebindsUntil binding.Time // until then it may ask the wrong server of a pair: see Group.mayRebind
 }
 
 // follow returns the sample after a lease of its client was seen. Only a timer repeats its interval: a restart or an outage does not.

@@ -44,11 +44,13 @@ func (s *sample) getsNoReplies(now binding.Time) bool {
 	return r.count >= minRetries && (!r.hasPaused(now-s.last) || !r.hasPaused(r.expiry-s.last))
 }
 
-// noteRetries makes the group stalled if a third of its samples get no replies, and reports whether that is so.
+// noteRetries makes the group stalled if a third of its samples get no replies, and reports whether that is so. Retries because of a failover do
+// not count: Kea stores those renewals too, and answers when the client rebinds. But each failed update looks like an outage for a moment.
 func (g *Group) noteRetries() bool {
 	n, first, expiry := 0, never, never
+	_, slack := g.lateAfter(g.Valid)
 	for i := range g.samples {
-		if s := &g.samples[i]; s.getsNoReplies(g.horizon) {
+		if s := &g.samples[i]; s.getsNoReplies(g.horizon) && !g.meetsOutage(s.retries.first-g.Interval, 2*slack) {
 			n, first, expiry = n+1, min(first, s.retries.first), min(expiry, s.retries.expiry)
 		}
 	}

@@ -238,11 +238,11 @@ func TestReloadDoesNotHideThatClientsHaveTheWrongServer(t *testing.T) {
 func TestLostRepliesAreNamedAlsoIfAPartnerIsAwayForAMoment(t *testing.T) {
 	n := newProvider(t, 0.5)
 	n.staySilent("until the habits are certain", 5*hour)
-	for n.links[0].deaf = true; n.nameStalls() == "[]"; {
-		n.advance()
-	}
-	for _, n.lacking = range []string{"kea", "", "", "kea", ""} {
-		if n.advance(); n.nameStalls() != "[link 2001:db8:1::/48]" {
+	for n.links[0].deaf = true; n.shareOffline(n.links[:1]) < 0.5; n.advance() {
+		if n.lacking = ""; n.now/n.step%3 > 0 {
+			n.lacking = "kea"
+		}
+		if n.shareOffline(n.links[:1]) > 0 && n.nameStalls() != "[link 2001:db8:1::/48]" {
 			t.Fatal(n.nameStalls())
 		}
 	}
