@@ -127,6 +127,24 @@ func TestPartnerBringsAReleasedLeaseBack(t *testing.T) {
 	r.runTo(60)
 	r.want(two, answers{15: "held bob *", 30: NotRecorded})
 	r.want(one, answers{15: "held ann *", 30: NotRecorded, 50: NotRecorded})
+
+	r.proving["kea"] = 4
+	r.runTo(112)
+	end := r.event(ends, one, "ann")
+	end.ExpiresMs = e.GetExpiresMs()
+	r.send(end)
+	r.runTo(130)
+	var verdicts []string
+	for ms := int64(112_000); ms < 120_000; ms += 100 { // the old lease is at most a lead, also just after its end
+		at := time.UnixMilli(t0 + ms)
+		a, err := r.open().Address(t.Context(), prefixOf(one), at, at)
+		if verdicts = append(verdicts, a.Verdict); err != nil || len(a.Near)+len(a.Holders) > 0 {
+			t.Fatalf("at %d ms: %+v, %v", ms, a, err)
+		}
+	}
+	if got := slices.Compact(verdicts); !slices.Equal(got, []string{NotRecorded, Nobody}) {
+		t.Errorf("after its end: %v", got)
+	}
 }
 
 func TestLeaseThatWasGivenBackIsNoConflict(t *testing.T) {

@@ -132,7 +132,8 @@ func (w *writer) dateLease(e *adminv1.LeaseEvent, last *row) int64 {
 		w.addGap("", l.GetAddress(), at, now, "a lease of this address was reported late")
 	case follows, inGap && last.until == never:
 	case !inGap || !w.makeWay(w.loadRow(last.id), s, l, at):
-		w.addGap("", l.GetAddress(), min(last.until, now), cmp.Or(e.GetExpiresMs(), never), "the server went back to an old lease of this address")
+		until := min(cmp.Or(e.GetExpiresMs(), never)+halfSecond, never) // as the row's end: see recordEnd
+		w.addGap("", l.GetAddress(), min(last.until, now), until, "the server went back to an old lease of this address")
 	default:
 		last.until = max(last.from, at)
 	}
