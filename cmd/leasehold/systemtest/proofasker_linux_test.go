@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -43,7 +44,8 @@ type proofQuery struct {
 	address netip.Addr // invalid in a query by MAC address
 	client  uint32
 	sent    time.Time
-	answer  chan answer4
+	answer  chan answer4 // gets the answer when it is judged
+	came    *atomic.Bool // set before that: the judge may have to wait for a database
 }
 
 func newProofAsker(t testing.TB, h *netlab.Host, book *leaseBook) *proofAsker {
@@ -52,7 +54,14 @@ func newProofAsker(t testing.TB, h *netlab.Host, book *leaseBook) *proofAsker {
 	a := &proofAsker{socket: newRelaySocket(t, h, netip.AddrPortFrom(h.Addr4, 67)), giaddr: h.Addr4, open: map[uint32]proofQuery{}, answers: map[answer4]int{}}
 	growReadBuffer(t, a.socket.PacketConn.(*net.UDPConn))
 	types := map[dhcpv4.MessageType]answer4{11: answerUnassigned, 12: answerUnknown, 13: answerActive}
+	judgements := make(chan func(), 1<<16)
 	reader.Go(func() {
+		for judge := range judgements {
+			judge()
+		}
+	})
+	reader.Go(func() {
+		defer close(judgements)
 		for packet := make([]byte, 1500); ; {
 			n, _, err := a.socket.ReadFrom(packet)
 			if err != nil {
@@ -72,8 +81,11 @@ func newProofAsker(t testing.TB, h *netlab.Host, book *leaseBook) *proofAsker {
 			if !ok {
 				continue
 			}
-			book.noteAnswer(q, answer)
-			q.answer <- answer
+			q.came.Store(true)
+			judgements <- func() {
+				book.noteAnswer(q, answer)
+				q.answer <- answer
+			}
 		}
 	})
 	return a
@@ -91,23 +103,23 @@ func growReadBuffer(t testing.TB, conn *net.UDPConn) {
 }
 
 func (a *proofAsker) byAddress(n *nsNode, address netip.Addr) <-chan answer4 {
-	return a.ask(n, requestor4.Query{Address: address}, 0)
+	return a.ask(n, requestor4.Query{Address: address}, 0).answer
 }
 
 func (a *proofAsker) byMAC(n *nsNode, client uint32) <-chan answer4 {
-	return a.ask(n, requestor4.Query{MAC: proofMAC(client)}, client)
+	return a.ask(n, requestor4.Query{MAC: proofMAC(client)}, client).answer
 }
 
-func (a *proofAsker) ask(n *nsNode, q requestor4.Query, client uint32) <-chan answer4 {
-	answer := make(chan answer4, 1)
+func (a *proofAsker) ask(n *nsNode, q requestor4.Query, client uint32) proofQuery {
+	asked := proofQuery{n.Name, q.Address, client, time.Now(), make(chan answer4, 1), new(atomic.Bool)}
 	a.mu.Lock()
 	a.xid++
 	xid := a.xid
 	delete(a.open, xid-1<<16) // no answer comes so late
-	a.open[xid] = proofQuery{n.Name, q.Address, client, time.Now(), answer}
+	a.open[xid] = asked
 	a.mu.Unlock()
 	_, _ = a.socket.WriteTo(q.AppendUDP(nil, xid, a.giaddr), &net.UDPAddr{IP: n.Host.Addr4.AsSlice(), Port: 67}) // then no answer comes
-	return answer
+	return asked
 }
 
 // counts returns how many queries have had each answer.

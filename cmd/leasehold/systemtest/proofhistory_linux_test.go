@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/requestor4"
 	"github.com/leasehold/leasehold/internal/test/randtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 	"github.com/leasehold/leasehold/protocol/udp"
@@ -206,11 +207,11 @@ func (h *proofHistory) scanSite(ctx context.Context, random *rand.Rand, s *proof
 		n, leases := h.Nodes[random.IntN(len(h.Nodes))], h.judge.listLeases(s)
 		h.asker.byMAC(n, s.nameClient(random.IntN(historyClients)))
 		for range 4 {
-			address, sent := s.pool[random.IntN(len(s.pool))], time.Now()
-			if answer := h.asker.byAddress(n, address); leases[address] == nil {
+			address := s.pool[random.IntN(len(s.pool))]
+			if q := h.asker.ask(n, requestor4.Query{Address: address}, 0); leases[address] == nil {
 				waiting.Go(func() {
 					if historyPause(ctx, 2*udp.DefaultHold) { // also if the answer comes at once: a fault that begins must void both outcomes alike
-						h.countFree(s, address, sent, len(answer) > 0)
+						h.countFree(s, address, q.sent, q.came.Load())
 					}
 				})
 			}
