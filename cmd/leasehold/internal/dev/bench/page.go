@@ -16,7 +16,7 @@ import (
 var pageTable = regexp.MustCompile(`(?s)(<!-- bench: (\w+) -->\n).*?(<!-- bench end -->)`)
 
 // FillPage writes tables of the benchmark's figures into a Markdown page, each between "<!-- bench: NAME -->" and "<!-- bench end -->". The
-// names are figures, bindings, requestors, relays and sizing. The former name outage gives the measured restart of relays.
+// names are servers, figures, bindings, requestors, relays and sizing. The former name outage gives the measured restart of relays.
 func FillPage(file string, rows []Row) error {
 	page, err := os.ReadFile(file)
 	if err != nil {
@@ -40,6 +40,8 @@ func fillTables(page []byte, rows []Row) ([]byte, error) {
 		part := pageTable.FindSubmatch(b)
 		table := ""
 		switch name := string(part[2]); name {
+		case "servers":
+			table = serversTable(rows)
 		case "figures":
 			table = figuresTable(rows, "")
 		case "bindings", "requestors", "relays":
@@ -82,6 +84,7 @@ func pageLines() []pageLine {
 		{"restart", "ready after a planned restart of all nodes, with half of the bindings", "Raft alone has a leader"},
 		{"memory.smallest", "memory of the smallest node", ""},
 		{"memory.largest", "memory of the largest node", ""},
+		{"ipv4.memory", "memory of the largest node, DHCPv4 with option 82", ""},
 		{"bulk", "bulk answer, one connection", "prepared frames of the same size"},
 		{"bulk.short", "short bulk answers, one after the other", "prepared answers"},
 		{"tls", "bulk answer inside TLS 1.3", "without TLS"},
@@ -101,12 +104,29 @@ func pageLines() []pageLine {
 		{"links.network", "a shared network with a million bindings gets a subnet: until all have moved", ""},
 		{"links.network-wait", "slowest query while these bindings move", ""},
 		{"together.bulk-renewals", "bulk answer under 14,000 renewals/s", "without renewals"},
+		{"find.mac", "`leasehold find` by MAC address, which reads all leases", "by address"},
+		{"find.udp.p99", "UDP, p99, while the node searches without a pause", "without searches"},
+		{"policy.add", "a relay is added to a policy with 20,000, until all nodes obey", "an empty policy"},
+		{"ui.p50", "the overview of the web UI with 2,000 relays, p50", ""},
+		{"ui.tabs", "seven tabs that fetch it once a second, at the busiest node", ""},
 		{"failover.killed", "leader killed, until a follower has answered", "without probes, or the build of `--against`"},
 		{"failover.frozen", "leader frozen, until a follower has answered", "the same"},
 		{"failover.udp", "leader killed: unanswered of 4,800 queries over UDP", "the same"},
 		{"rest.leader", "the leader at rest, with a fifth of the bindings", "the build of `--against`"},
 		{"rest.follower", "a follower at rest", "the build of `--against`"},
 	}
+}
+
+// serversTable returns a Markdown table of the results that have a real DHCP server as their reference.
+func serversTable(rows []Row) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "|%s DHCPv4 leases|Leasehold|the DHCP server itself|times as fast|\n|---|---|---|---|\n", formatCount(min(comparedLeases, findRow(rows, "bindings").Value)))
+	for _, l := range []pageLine{{"ipv4.bulk", "bulk answer by relay-id, one connection", "Kea 3"}, {"ipv4.udp", "UDP by address, one socket", "ISC dhcpd"}} {
+		if r := findRow(rows, l.key); r.Reference != 0 {
+			fmt.Fprintf(&b, "|%s|%s %s|%s: %s|%s|\n", l.what, formatNumber(r.Value), r.Unit, formatNumber(r.Reference), l.reference, formatNumber(r.Ratio))
+		}
+	}
+	return b.String()
 }
 
 // figuresTable returns a Markdown table of the results whose keys begin with prefix. Each result stands beside its reference.
