@@ -23,7 +23,7 @@ func MariaDB(tb testing.TB, host *netlab.Host) map[string]any {
 	}
 	dir := tb.TempDir()
 	socket := filepath.Join(dir, "s")
-	options := []string{"--no-defaults", "--user=root", "--datadir=" + filepath.Join(dir, "data"), "--innodb-log-file-size=8M"}
+	options := []string{"--no-defaults", "--user=root", "--datadir=" + filepath.Join(dir, "data"), "--tmpdir=" + dir, "--innodb-log-file-size=8M"}
 	run := func(cmd *exec.Cmd) {
 		tb.Helper()
 		if out, err := cmd.CombinedOutput(); err != nil {

@@ -139,6 +139,7 @@ func (d *Database) command(program string, args ...string) *exec.Cmd {
 // listFiles returns the options of MariaDB and MySQL about their files. They wait for no disk, because only their processes are killed.
 func (d *Database) listFiles() []string {
 	options := []string{"--no-defaults", "--datadir=" + filepath.Join(d.Dir, "data"), "--innodb-flush-log-at-trx-commit=2", "--sync-binlog=0"}
+	options = append(options, "--tmpdir="+d.Dir) // a server that starts deletes all temporary tables in that folder
 	if d.Program == MariaDB {
 		return append(options, "--innodb-log-file-size=32M", "--debug-no-sync")
 	}
