@@ -50,7 +50,8 @@ func everyCall() map[string]proto.Message {
 	}
 	for name := range strings.FieldsSeq(`Admin.Status Admin.Members Admin.ListBindings Admin.ListConflicts Admin.Links Admin.Sources Admin.SaveSnapshot Search.Find
 		Relays.ListRelays Relays.CountLeases Relays.CountLinks Relays.ListRequestors Monitor.GetOverview Monitor.GetFacts Policy.Files
-		Revocations.ListRevocations Revocations.NodeCertificate Peer.ReadIndex Peer.Term Peer.Describe Proofs.Prove Events.Follow Events.ReportArchive`) {
+		Revocations.ListRevocations Revocations.NodeCertificate Peer.ReadIndex Peer.Term Peer.Describe Proofs.Prove Events.Follow Events.ReportArchive
+		EventKeeping.KeepEvents`) {
 		calls[name] = nil
 	}
 	return calls
