@@ -21,10 +21,14 @@ func (m *benchRun) leases(n int) (*synthetic.Source, error) {
 
 // agent returns an agent that sends the leases of source to the measured cluster.
 func (m *benchRun) agent(name string, source feed.Source) (*feed.Agent, error) {
+	return feed.New(m.feedConfig(name), source)
+}
+
+func (m *benchRun) feedConfig(name string) feed.Config {
 	nodes := m.cluster.GRPC()
 	nodes[0], nodes[m.led.leader] = nodes[m.led.leader], nodes[0] // a follower passes the leases on, which would cost some runs 5 % more
-	return feed.New(feed.Config{Source: name, Cluster: nodes, Logger: slog.New(slog.DiscardHandler),
-		DialOptions: []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}}, source)
+	return feed.Config{Source: name, Cluster: nodes, Logger: slog.New(slog.DiscardHandler),
+		DialOptions: []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}}
 }
 
 // feed sends the leases of a source to the cluster, and returns how long that took.

@@ -4,13 +4,16 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/requestor4"
+	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // comparedLeases is the maximum number of leases in the DHCPv4 comparison with ISC dhcpd and Kea. These servers need minutes to load millions of leases.
@@ -26,8 +29,13 @@ func (m *benchRun) fill4(n int) error {
 	if err != nil {
 		return err
 	}
-	_, err = m.feed(m.ctx, "ladder4", source)
-	return err
+	config := m.feedConfig("ladder4")
+	config.Epoch = func() uint64 { return ingestv1.CommandEpoch(rand.Uint64()) } // else the source is in doubt when its feeder has ended
+	agent, err := feed.New(config, source)
+	if err != nil {
+		return err
+	}
+	return agent.Run(m.ctx)
 }
 
 // withIPv4Cluster calls measure with a new, empty cluster that answers DHCPv4 leasequery.
