@@ -115,7 +115,7 @@ func (m *benchRun) udpQueries() ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	queries := make([][]byte, min(udpSubjects, m.Bindings/2))
+	queries := make([][]byte, min(udpSubjects, m.filled/2))
 	for i := range queries {
 		b, err := encodeQuery(0, dhcpv6.QueryByAddress, dhcpv6.IAAddress{Address: source.Client(i).Address}.AppendBinary)
 		if err != nil {
