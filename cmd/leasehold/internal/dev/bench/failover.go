@@ -48,9 +48,9 @@ func (m *benchRun) measureFailover() error {
 		if round >= failoverRounds {
 			how, lose, times = "frozen", (*localcluster.Node).Freeze, &frozen[which]
 		}
-		took, err := c.answerWithoutLeader(lose, round)
+		took, err := c.answerWithoutLeader(lose)
 		if err == nil {
-			m.Say("%s: leader %s, an answer after %s ms", who, how, formatNumber(ms(took)))
+			m.Say("%s: leader %s, both answers after %s ms", who, how, formatNumber(ms(took)))
 			*times = append(*times, ms(took))
 		}
 		return err
@@ -58,8 +58,8 @@ func (m *benchRun) measureFailover() error {
 	if err != nil {
 		return err
 	}
-	m.note(medianRow("failover.killed", "leader killed, until a follower has answered completely", "ms", killed, reference))
-	m.note(medianRow("failover.frozen", "leader frozen, until a follower has answered completely", "ms", frozen, reference))
+	m.note(medianRow("failover.killed", "leader killed, until both followers have answered completely", "ms", killed, reference))
+	m.note(medianRow("failover.frozen", "leader frozen, until both followers have answered completely", "ms", frozen, reference))
 	name := fmt.Sprintf("leader killed %d times, unanswered of %d queries over UDP", turns, turns*(benchNodes-1)*failoverQueries)
 	m.note(row("failover.udp", name, unanswered[0], "queries", unanswered[1], reference))
 	return nil
@@ -89,9 +89,9 @@ func (m *benchRun) reviveNode(n *localcluster.Node) (err error) {
 	return err
 }
 
-// answerWithoutLeader returns the time from the loss of the leader to a complete bulk answer at a follower. Successive rounds ask different
-// followers.
-func (m *benchRun) answerWithoutLeader(lose func(*localcluster.Node) error, round int) (time.Duration, error) {
+// answerWithoutLeader returns the time from the loss of the leader until both followers have given a complete bulk answer. The one that is
+// elected answers sooner than the other, so the time of only one would depend on who wins.
+func (m *benchRun) answerWithoutLeader(lose func(*localcluster.Node) error) (time.Duration, error) {
 	leader, followers, err := m.awaitRoles()
 	if err != nil {
 		return 0, err
@@ -100,23 +100,34 @@ func (m *benchRun) answerWithoutLeader(lose func(*localcluster.Node) error, roun
 	if err != nil {
 		return 0, err
 	}
-	asked := followers[round%len(followers)]
 	ctx, cancel := context.WithTimeout(m.ctx, time.Minute)
 	defer cancel()
 	begin := time.Now()
 	if err := lose(leader); err != nil {
 		return 0, err
 	}
+	asking, ctx := errgroup.WithContext(ctx)
+	for _, n := range followers {
+		asking.Go(func() error { return awaitClients(ctx, n, relays[0]) })
+	}
+	if err := asking.Wait(); err != nil {
+		return 0, err
+	}
+	took := time.Since(begin)
+	return took, m.reviveNode(leader)
+}
+
+// awaitClients asks a node for a relay's clients, until it gives a complete answer that is not empty.
+func awaitClients(ctx context.Context, n *localcluster.Node, relayID []byte) error {
 	for {
 		clients := 0
-		err := requestor.QueryAny(ctx, []string{asked.LeasequeryTCP}, requestor.Config{ClientID: requestorID(), Rounds: 1},
-			requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: relays[0]}, func(*requestor.Client) error { clients++; return nil })
+		err := requestor.QueryAny(ctx, []string{n.LeasequeryTCP}, requestor.Config{ClientID: requestorID(), Rounds: 1},
+			requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: relayID}, func(*requestor.Client) error { clients++; return nil })
 		if err == nil && clients > 0 {
-			took := time.Since(begin)
-			return took, m.reviveNode(leader)
+			return nil
 		}
 		if over := wait(ctx, failoverPace); over != nil {
-			return 0, fmt.Errorf("ask %s for a relay's clients after the loss of the leader: %w", asked.Name, errors.Join(over, err))
+			return fmt.Errorf("ask %s for a relay's clients after the loss of the leader: %w", n.Name, errors.Join(over, err))
 		}
 	}
 }
