@@ -20,30 +20,22 @@ import (
 // errKilled ends a source as the death of its agent does: nothing more is sent.
 var errKilled = errors.New("the agent is killed")
 
-// broken is a source that states the leases of clients 0 to n, and is disturbed before the lease in the middle, and behind the end.
-// The first half is in the cluster by then.
+// broken is a source that states the leases of clients 0 to n. It is disturbed before the lease in the middle and after the last one, when
+// the cluster has all that came before, and behind the end.
 type broken struct {
-	n              int
-	middle, behind func() error
+	n                    int
+	memory               uint64
+	middle, last, behind func() error
 }
 
 // Run states them as a resync.
 func (s *broken) Run(ctx context.Context, sink feed.Sink) error {
-	if err := sink.BeginResync(ctx, false); err != nil {
+	if err := feed.BeginStatement(ctx, sink, feed.Statement{Memory: s.memory}); err != nil {
 		return err
 	}
 	for i := range s.n {
-		if i == s.n/2 && s.middle != nil {
-			stated, err := sink.Receipt(ctx)
-			if err != nil {
-				return err
-			}
-			select {
-			case <-stated:
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			}
-			if err := s.middle(); err != nil {
+		if i == s.n/2 {
+			if err := callWhenAcknowledged(ctx, sink, s.middle); err != nil {
 				return err
 			}
 		}
@@ -51,10 +43,30 @@ func (s *broken) Run(ctx context.Context, sink feed.Sink) error {
 			return err
 		}
 	}
+	if err := callWhenAcknowledged(ctx, sink, s.last); err != nil {
+		return err
+	}
 	if err := sink.EndResync(ctx); err != nil || s.behind == nil {
 		return err
 	}
 	return s.behind()
+}
+
+// callWhenAcknowledged calls f, unless it is nil, when the cluster has all that the sink has got.
+func callWhenAcknowledged(ctx context.Context, sink feed.Sink, f func() error) error {
+	if f == nil {
+		return nil
+	}
+	acknowledged, err := sink.Receipt(ctx)
+	if err != nil {
+		return err
+	}
+	select {
+	case <-acknowledged:
+		return f()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // others are feeders of the source with epochs of their own, as many as make the cluster forget any other.
@@ -69,7 +81,8 @@ func (c *trio) others(source string) {
 }
 
 // TestResyncIsBrokenOff: whatever happens to a resync, no lease goes that the source has, and after the next whole one the cluster
-// has what the source has.
+// has what the source has. There is one exception. A resync without a Memory ends leases only if it repeats one that was reported together
+// with them, and the broken resync may have taken over all of those. Then the missing leases stay until they run out.
 func TestResyncIsBrokenOff(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -84,11 +97,14 @@ func TestResyncIsBrokenOff(t *testing.T) {
 		source func(c *trio) *broken
 		kills  bool // the agent
 		left   int  // leases afterwards; below 0: that depends
+		final  int  // leases after the next resync
 		epochs uint64
 	}{
-		{"agent killed in the middle", func(*trio) *broken { return &broken{middle: killed} }, true, before, 1},
-		{"agent killed behind the end", func(*trio) *broken { return &broken{behind: killed} }, true, -1, 1},
-		{"epoch forgotten in the middle", func(c *trio) *broken { return &broken{middle: once(func() { c.others("kea") })} }, false, n, 2},
+		{"agent killed in the middle", func(*trio) *broken { return &broken{middle: killed} }, true, before, n, 1},
+		{"agent killed before the end", func(*trio) *broken { return &broken{last: killed} }, true, before, before, 1},
+		{"agent with a Memory killed before the end", func(*trio) *broken { return &broken{memory: 1, last: killed} }, true, before, n, 1},
+		{"agent with a Memory killed behind the end", func(*trio) *broken { return &broken{memory: 1, behind: killed} }, true, -1, n, 1},
+		{"epoch forgotten in the middle", func(c *trio) *broken { return &broken{middle: once(func() { c.others("kea") })} }, false, n, n, 2},
 		{"another began in the middle", func(c *trio) *broken {
 			return &broken{middle: once(func() {
 				f := call(c.t, c.Leader().GRPCAddress(), "kea", 5)
@@ -97,20 +113,20 @@ func TestResyncIsBrokenOff(t *testing.T) {
 				f.acked(1)
 				f.hangUp()
 			})}
-		}, false, n, 1},
+		}, false, n, n, 1},
 		{"leader killed in the middle", func(c *trio) *broken {
 			return &broken{middle: once(func() { c.kill(c.Leader().Index) })}
-		}, false, n, 1},
+		}, false, n, n, 1},
 		{"leader killed behind the end", func(c *trio) *broken {
 			return &broken{behind: once(func() { c.kill(c.Leader().Index) })}
-		}, false, n, 1},
+		}, false, n, n, 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			c := newTrio(t, clustertest.SlowElections) // sessions that a test makes by hand do not come again
-			c.run(c.agent("kea", 0, &stated{n: before}))
 			source := tc.source(c)
 			source.n = n
+			c.run(c.agent("kea", 0, &broken{n: before, memory: source.memory}))
 			a := c.agent("kea", 1, source)
 			ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 			defer cancel()
@@ -126,8 +142,8 @@ func TestResyncIsBrokenOff(t *testing.T) {
 			if got := c.has(n); got != n {
 				t.Errorf("%d of %d leases are there that the source has", got, n)
 			}
-			c.run(c.agent("kea", 2, &stated{n: n}))
-			c.requireLeases(n)
+			c.run(c.agent("kea", 2, &broken{n: n, memory: source.memory}))
+			c.requireLeases(tc.final)
 		})
 	}
 }
