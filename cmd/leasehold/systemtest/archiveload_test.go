@@ -95,5 +95,6 @@ func measureGrowth(b *testing.B, pace rate.Limit, withArchive bool) {
 	}
 	clitest.Until(b, ctx, "the archive has the last lease", func() bool { return len(ask(growthLeases-1).Holders) > 0 })
 	b.ReportMetric(time.Since(ended).Seconds(), "s-behind")
-	b.ReportMetric(float64(len(ask(0).Gaps)), "gaps")
+	first := ask(0)
+	b.ReportMetric(float64(len(first.Gaps)+len(first.Bridged)), "gaps")
 }
