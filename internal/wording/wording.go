@@ -21,6 +21,13 @@ func IsActiveNeedsTLS(text string) bool {
 	return strings.Contains(text, ActiveNeedsTLS) || strings.Contains(text, firstActiveNeedsTLS)
 }
 
+// PartialAnswer begins the text of the status QueryTerminated with which a node without a majority ends a bulk answer. The leases before it
+// are those that the node has; others may be missing. Requestors of other releases read it, so it never changes.
+const PartialAnswer = "partial answer"
+
+// PartialHeader is a header of the response of /readyz. It has the value "true" while the node gives partial answers.
+const PartialHeader = "Leasehold-Partial"
+
 // ListensIPv4 is in the limits among the facts of a node that answers DHCPv4. Commands read it from other releases too, so it never changes.
 const ListensIPv4 = "leasequery.listen_ipv4 is set"
 
