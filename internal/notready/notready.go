@@ -22,6 +22,7 @@ const (
 	Revoked   Kind = "revoked"   // the other nodes refuse the node's certificate
 	Joining   Kind = "joining"   // the node is not a member of a cluster yet
 	Isolated  Kind = "isolated"  // the node cannot reach a majority of the voters
+	Partial   Kind = "partial"   // the node gives partial answers, so it is the best choice while no node is ready
 	Waiting   Kind = "waiting"   // the leader waits for agents after an outage, a restore or a recovery
 	NoLeader  Kind = "no leader" // the node knows no leader
 	Replaying Kind = "replaying" // the node has not caught up since it started
