@@ -240,6 +240,8 @@ func (d *Database) run(cmd *exec.Cmd) string {
 	d.tb.Helper()
 	var errors strings.Builder
 	cmd.Stderr = &errors
+	runtime.LockOSThread() // as in Start: the program must not lose the thread that has started it
+	defer runtime.UnlockOSThread()
 	out, err := cmd.Output()
 	if err != nil {
 		d.tb.Fatalf("%v: %v: %s%s", cmd, err, out, &errors)
