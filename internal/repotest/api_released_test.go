@@ -119,6 +119,7 @@ var (
 	_ = func(v *cluster.Deps) **mtls.Credentials { return &v.TLS }
 	_ = func(v *cluster.Deps) *cluster.Peers { return &v.Peers }
 	_ = func(v *cluster.Deps) *cluster.Discovery { return &v.Discovery }
+	_ = func(v *cluster.Deps) any { return &v.Names }
 	_ = func(v *cluster.Deps) *func() time.Time { return &v.Wall }
 	_ = func(v *cluster.Deps) *func(source string) (connected bool, current bool) { return &v.Feeds }
 	_ = func(v *cluster.Deps) *func() string { return &v.Policy }
@@ -149,6 +150,9 @@ var (
 	_ = func(v *cluster.Description) *time.Time { return &v.TLSNotAfter }
 	_ = func(v *cluster.Description) *string { return &v.Policy }
 	_ = func(v *cluster.Description) *[2]uint64 { return &v.Documents }
+	_ = func(v *cluster.Description) *uint64 { return &v.Term }
+	_ = func(v *cluster.Description) *bool { return &v.AwaitsVote }
+	_ = func(v *cluster.Description) *[]string { return &v.Unreached }
 	_ *cluster.Discovery
 	_                   = cluster.Discovery.Announce
 	_                   = cluster.Discovery.Learn
@@ -215,12 +219,15 @@ var (
 	_ *cluster.Node
 	_ func(*cluster.Node) bool                                                                                                 = (*cluster.Node).AwaitsAgents
 	_ func(*cluster.Node) bool                                                                                                 = (*cluster.Node).AwaitsNews
+	_ func(*cluster.Node) bool                                                                                                 = (*cluster.Node).AwaitsVote
 	_ func(*cluster.Node, context.Context, fsm.DocumentKind, string, func(fsm.Document) ([]byte, error)) (fsm.Document, error) = (*cluster.Node).ChangeDocument
 	_ func(*cluster.Node) string                                                                                               = (*cluster.Node).ClusterID
 	_ func(*cluster.Node, context.Context, bool) (cluster.Description, error)                                                  = (*cluster.Node).Describe
+	_ func(*cluster.Node) error                                                                                                = (*cluster.Node).DiskStalled
 	_ func(*cluster.Node, error)                                                                                               = (*cluster.Node).Diverged
 	_ func(*cluster.Node, fsm.DocumentKind) fsm.Document                                                                       = (*cluster.Node).Document
 	_ func(*cluster.Node)                                                                                                      = (*cluster.Node).Drain
+	_ func(*cluster.Node)                                                                                                      = (*cluster.Node).DrainAfterFailure
 	_ func(*cluster.Node) uint64                                                                                               = (*cluster.Node).EarlyElections
 	_ func(*cluster.Node, fsm.DocumentKind, func(fsm.Document) error)                                                          = (*cluster.Node).EnforceDocument
 	_ func(*cluster.Node) binding.Feed                                                                                         = (*cluster.Node).Feed
@@ -542,6 +549,7 @@ var (
 	_ func(*health.Server, context.Context, net.Listener) error                = (*health.Server).Run
 	_ func(*health.Server, *mtls.Credentials, func(http.Handler) http.Handler) = (*health.Server).Secure
 	_ func(*health.Server)                                                     = (*health.Server).ServeProfiles
+	_ func(*health.Server, func() bool)                                        = (*health.Server).ServeVoter
 )
 
 // cluster/ingest
@@ -592,6 +600,7 @@ var (
 	_ func(*ingest.Service, string, string)                                                           = (*ingest.Service).Forgot
 	_ func(*ingest.Service, context.Context, *ingestv1.ProveRequest) (*ingestv1.ProveResponse, error) = (*ingest.Service).Prove
 	_ func(*ingest.Service) []ingest.Report                                                           = (*ingest.Service).Reports
+	_ func(*ingest.Service, ...string)                                                                = (*ingest.Service).RequestResync
 	_ func(*ingest.Service)                                                                           = (*ingest.Service).StartAgain
 	_ func(*ingest.Service)                                                                           = (*ingest.Service).Stop
 	_ *ingest.Sessions
@@ -854,6 +863,7 @@ var (
 	_ func(rpc.Server)                                       = (rpc.Server).Stop
 	_ func(err error) error                                  = rpc.ToStatus
 	_ func() []grpc.DialOption                               = rpc.Vigilant
+	_                                                        = rpc.WithNames
 )
 
 // cluster/transport
@@ -897,6 +907,7 @@ var (
 	_ func(*transport.Layer, raft.ServerAddress, time.Duration) (net.Conn, error) = (*transport.Layer).Dial
 	_ func(*transport.Layer)                                                      = (*transport.Layer).HangUp
 	_ func(*transport.Layer, *mtls.Credentials)                                   = (*transport.Layer).Secure
+	_                                                                             = (*transport.Layer).UseNames
 	_ *transport.Leader
 	_                                                                                                                                                                             = func(v *transport.Leader) *string { return &v.Cluster }
 	_                                                                                                                                                                             = func(v *transport.Leader) *raft.ServerID { return &v.ID }
@@ -979,7 +990,9 @@ var (
 	_ = func(v *feed.Condition) *bool { return &v.Stopped }
 	_ = func(v *feed.Condition) *string { return &v.RelayNotice }
 	_ = func(v *feed.Condition) *string { return &v.OtherNotice }
+	_ = func(v *feed.Condition) *string { return &v.Unstored }
 	_ = func(v *feed.Condition) *string { return &v.PairState }
+	_ = func(v *feed.Condition) **feed.Service { return &v.Service }
 	_ *feed.Config
 	_ = func(v *feed.Config) *string { return &v.Source }
 	_ = func(v *feed.Config) *[]string { return &v.Cluster }
@@ -1039,8 +1052,16 @@ var (
 	_ = feed.MetricSkew
 	_ = feed.MetricTrouble
 	_ *feed.Metrics
-	_ func(*feed.Metrics, chan<- prometheus.Metric)                     = (*feed.Metrics).Collect
-	_ func(*feed.Metrics, chan<- *prometheus.Desc)                      = (*feed.Metrics).Describe
+	_ func(*feed.Metrics, chan<- prometheus.Metric)                 = (*feed.Metrics).Collect
+	_ func(*feed.Metrics, chan<- *prometheus.Desc)                  = (*feed.Metrics).Describe
+	_ func(ctx context.Context, source feed.Source) feed.ServerName = feed.NameServer
+	_ *feed.Namer
+	_            = feed.Namer.NameServer
+	_            = feed.Namer.Run
+	_ feed.Namer = (interface {
+		NameServer(ctx context.Context) feed.ServerName
+		feed.Source
+	})(nil)
 	_ func(config feed.Config, source feed.Source) (*feed.Agent, error) = feed.New
 	_ func() uint64                                                     = feed.NewMemory
 	_ func(r prometheus.Registerer) *feed.Metrics                       = feed.NewMetrics
@@ -1051,6 +1072,7 @@ var (
 	_ func(*feed.PersistentSource)                                             = (*feed.PersistentSource).Again
 	_ func(*feed.PersistentSource) feed.Condition                              = (*feed.PersistentSource).Condition
 	_ func(*feed.PersistentSource, context.Context, *ingestv1.Look) feed.Proof = (*feed.PersistentSource).Look
+	_ func(*feed.PersistentSource, context.Context) feed.ServerName            = (*feed.PersistentSource).NameServer
 	_ func(*feed.PersistentSource, context.Context, feed.Sink) error           = (*feed.PersistentSource).Run
 	_ *feed.Progress
 	_               = feed.Progress.Add
@@ -1063,6 +1085,10 @@ var (
 	_ = func(v *feed.Proof) *time.Time { return &v.Began }
 	_ = func(v *feed.Proof) **ingestv1.Keys { return &v.Checked }
 	_ = func(v *feed.Proof) *ingestv1.Partner { return &v.Partner }
+	_ = func(v *feed.Proof) *bool { return &v.ByUpdates }
+	_ = func(v *feed.Proof) *time.Time { return &v.Contact }
+	_ = func(v *feed.Proof) *bool { return &v.PartnerDown }
+	_ = func(v *feed.Proof) *uint64 { return &v.Database }
 	_ = func(v *feed.Proof) *[]netip.Prefix { return &v.LeftOut }
 	_ *feed.Reporter
 	_               = feed.Reporter.Condition
@@ -1071,6 +1097,12 @@ var (
 		Condition() feed.Condition
 		feed.Source
 	})(nil)
+	_ *feed.ServerName
+	_ = func(v *feed.ServerName) *string { return &v.Name }
+	_ = func(v *feed.ServerName) *int { return &v.Servers }
+	_ *feed.Service
+	_ = func(v *feed.Service) *[]*ingestv1.Problem { return &v.Problems }
+	_ = func(v *feed.Service) *[]*ingestv1.Declined { return &v.Declined }
 	_ *feed.Sink
 	_           = feed.Sink.BeginResync
 	_           = feed.Sink.Change
@@ -1250,6 +1282,7 @@ var (
 	_ func(*iscdhcp.Source) feed.Condition                              = (*iscdhcp.Source).Condition
 	_ func(*iscdhcp.Source) bool                                        = (*iscdhcp.Source).IPv4
 	_ func(*iscdhcp.Source, context.Context, *ingestv1.Look) feed.Proof = (*iscdhcp.Source).Look
+	_ func(*iscdhcp.Source, context.Context) feed.ServerName            = (*iscdhcp.Source).NameServer
 	_ func(*iscdhcp.Source, context.Context, feed.Sink) error           = (*iscdhcp.Source).Run
 	_ func(*iscdhcp.Source) iscdhcp.Totals                              = (*iscdhcp.Source).Totals
 	_ iscdhcp.Holds                                                     = iscdhcp.SubscriberID
@@ -1300,8 +1333,9 @@ var (
 
 // feed/kea
 var (
-	_ func(leases string, keaConfig string) error                         = kea.CheckLeases
-	_ func(ctx context.Context, kea *kea.Control, keaConfig string) error = kea.CheckPush
+	_ func(ctx context.Context, config kea.ServerConfig) (warning string, err error) = kea.CheckDatabase
+	_ func(leases string, keaConfig string) error                                    = kea.CheckLeases
+	_ func(ctx context.Context, kea *kea.Control, keaConfig string) error            = kea.CheckPush
 	_ *kea.CommandError
 	_                                     = func(v *kea.CommandError) *string { return &v.Command }
 	_                                     = func(v *kea.CommandError) *int { return &v.Status }
@@ -1353,43 +1387,64 @@ var (
 	_ func(*kea.Control)                                         = (*kea.Control).UnknownSubnet
 	_ func(*kea.Control, context.Context) (string, error)        = (*kea.Control).Version
 	_ *kea.ControlConfig
-	_               = func(v *kea.ControlConfig) *string { return &v.URL }
-	_               = func(v *kea.ControlConfig) *string { return &v.User }
-	_               = func(v *kea.ControlConfig) *string { return &v.Password }
-	_               = func(v *kea.ControlConfig) *string { return &v.PasswordFile }
-	_               = func(v *kea.ControlConfig) *string { return &v.CA }
-	_               = func(v *kea.ControlConfig) *string { return &v.Certificate }
-	_               = func(v *kea.ControlConfig) *string { return &v.Key }
-	_               = func(v *kea.ControlConfig) *string { return &v.ServerName }
-	_               = func(v *kea.ControlConfig) *time.Duration { return &v.Timeout }
-	_               = func(v *kea.ControlConfig) **slog.Logger { return &v.Logger }
-	_               = func(v *kea.ControlConfig) *int { return &v.Longest }
-	_ time.Duration = kea.DefaultPoll
-	_ time.Duration = kea.DefaultResync
-	_ time.Duration = kea.DefaultTimeout
-	_ *error        = &kea.ErrAddress
-	_ *error        = &kea.ErrColumns
-	_ *error        = &kea.ErrComment
-	_ *error        = &kea.ErrConfig
-	_ *error        = &kea.ErrDUID
-	_ *error        = &kea.ErrEscape
-	_ *error        = &kea.ErrForbidden
-	_ *error        = &kea.ErrHeader
-	_ *error        = &kea.ErrHostBits
-	_ *error        = &kea.ErrInclude
-	_ *error        = &kea.ErrMeaning
-	_ *error        = &kea.ErrMissing
-	_ *error        = &kea.ErrNoUpdates
-	_ *error        = &kea.ErrNumber
-	_ *error        = &kea.ErrOrphan
-	_ *error        = &kea.ErrRelays
-	_ *error        = &kea.ErrReply
-	_ *error        = &kea.ErrRotating
-	_ *error        = &kea.ErrShared
-	_ *error        = &kea.ErrTooLong
-	_ *error        = &kea.ErrTorn
-	_ *error        = &kea.ErrUnauthorized
-	_ *error        = &kea.ErrUnsupported
+	_ = func(v *kea.ControlConfig) *string { return &v.URL }
+	_ = func(v *kea.ControlConfig) *string { return &v.User }
+	_ = func(v *kea.ControlConfig) *string { return &v.Password }
+	_ = func(v *kea.ControlConfig) *string { return &v.PasswordFile }
+	_ = func(v *kea.ControlConfig) *string { return &v.CA }
+	_ = func(v *kea.ControlConfig) *string { return &v.Certificate }
+	_ = func(v *kea.ControlConfig) *string { return &v.Key }
+	_ = func(v *kea.ControlConfig) *string { return &v.ServerName }
+	_ = func(v *kea.ControlConfig) *time.Duration { return &v.Timeout }
+	_ = func(v *kea.ControlConfig) **slog.Logger { return &v.Logger }
+	_ = func(v *kea.ControlConfig) *int { return &v.Longest }
+	_ *kea.DatabaseConfig
+	_                                = func(v *kea.DatabaseConfig) *string { return &v.URL }
+	_                                = func(v *kea.DatabaseConfig) *string { return &v.PasswordFile }
+	_                                = func(v *kea.DatabaseConfig) *string { return &v.Publication }
+	_                                = func(v *kea.DatabaseConfig) *string { return &v.CA }
+	_                                = func(v *kea.DatabaseConfig) *string { return &v.Certificate }
+	_                                = func(v *kea.DatabaseConfig) *string { return &v.Key }
+	_                                = func(v *kea.DatabaseConfig) *string { return &v.ServerName }
+	_ func(kea.DatabaseConfig) bool  = (kea.DatabaseConfig).HasPassword
+	_ func(kea.DatabaseConfig) error = (kea.DatabaseConfig).Validate
+	_ *kea.DatabaseNeed
+	_ = func(v *kea.DatabaseNeed) *string { return &v.Problem }
+	_ = func(v *kea.DatabaseNeed) *string { return &v.Cure }
+	_ *kea.DatabaseSetupError
+	_                                                           = func(v kea.DatabaseSetupError) []kea.DatabaseNeed { return ([]kea.DatabaseNeed)(v) }
+	_ func(*kea.DatabaseSetupError, bool, string, ...string)    = (*kea.DatabaseSetupError).AddIf
+	_                                                           = (*kea.DatabaseSetupError).AddNoTable
+	_                                                           = (*kea.DatabaseSetupError).CheckColumns
+	_ func(kea.DatabaseSetupError) string                       = (kea.DatabaseSetupError).Error
+	_ func(kea.DatabaseSetupError) error                        = (kea.DatabaseSetupError).OrNil
+	_ time.Duration                                             = kea.DefaultPoll
+	_ time.Duration                                             = kea.DefaultResync
+	_ time.Duration                                             = kea.DefaultTimeout
+	_ *error                                                    = &kea.ErrAddress
+	_ *error                                                    = &kea.ErrColumns
+	_ *error                                                    = &kea.ErrComment
+	_ *error                                                    = &kea.ErrConfig
+	_ *error                                                    = &kea.ErrDUID
+	_ *error                                                    = &kea.ErrEscape
+	_ *error                                                    = &kea.ErrForbidden
+	_ *error                                                    = &kea.ErrHeader
+	_ *error                                                    = &kea.ErrHostBits
+	_ *error                                                    = &kea.ErrInclude
+	_ *error                                                    = &kea.ErrMeaning
+	_ *error                                                    = &kea.ErrMissing
+	_ *error                                                    = &kea.ErrNoUpdates
+	_ *error                                                    = &kea.ErrNumber
+	_ *error                                                    = &kea.ErrOrphan
+	_ *error                                                    = &kea.ErrRelays
+	_ *error                                                    = &kea.ErrReply
+	_ *error                                                    = &kea.ErrRotating
+	_ *error                                                    = &kea.ErrShared
+	_ *error                                                    = &kea.ErrTooLong
+	_ *error                                                    = &kea.ErrTorn
+	_ *error                                                    = &kea.ErrUnauthorized
+	_ *error                                                    = &kea.ErrUnsupported
+	_ func(ctx context.Context, config kea.ServerConfig) string = kea.FindUnstored
 	_ *kea.LineError
 	_                             = func(v *kea.LineError) *string { return &v.File }
 	_                             = func(v *kea.LineError) *int { return &v.Line }
@@ -1444,6 +1499,7 @@ var (
 	_ func(*kea.Server) feed.Condition                              = (*kea.Server).Condition
 	_ func(*kea.Server) bool                                        = (*kea.Server).IPv4
 	_ func(*kea.Server, context.Context, *ingestv1.Look) feed.Proof = (*kea.Server).Look
+	_ func(*kea.Server, context.Context) feed.ServerName            = (*kea.Server).NameServer
 	_ func(*kea.Server, context.Context, feed.Sink) error           = (*kea.Server).Run
 	_ func(*kea.Server, context.Context) error                      = (*kea.Server).Serve
 	_ func(*kea.Server) kea.ServerTotals                            = (*kea.Server).Totals
@@ -1451,6 +1507,7 @@ var (
 	_ = func(v *kea.ServerConfig) *string { return &v.Leases }
 	_ = func(v *kea.ServerConfig) *string { return &v.KeaConfig }
 	_ = func(v *kea.ServerConfig) **kea.Control { return &v.Control }
+	_ = func(v *kea.ServerConfig) *kea.DatabaseConfig { return &v.Database }
 	_ = func(v *kea.ServerConfig) *bool { return &v.IPv4 }
 	_ = func(v *kea.ServerConfig) *net.Listener { return &v.Push }
 	_ = func(v *kea.ServerConfig) *string { return &v.PushUser }
@@ -1613,6 +1670,7 @@ var (
 	_ func(dst []byte, agreed fsm.Checkpoint) []byte                          = fsm.AppendCheckpoint
 	_                                                                         = fsm.AppendComplete
 	_ func(dst []byte, kind fsm.DocumentKind, d fsm.Document) ([]byte, error) = fsm.AppendDocument
+	_ func(dst []byte) []byte                                                 = fsm.AppendEvents
 	_ func(dst []byte, source string, what store.Forget) ([]byte, error)      = fsm.AppendForget
 	_ func(dst []byte, grace time.Duration) ([]byte, error)                   = fsm.AppendGrace
 	_ func(dst []byte, level uint32) []byte                                   = fsm.AppendLevel
@@ -1689,6 +1747,7 @@ var (
 	_ func(*fsm.FSM) binding.Time                                  = (*fsm.FSM).Ended
 	_ func(*fsm.FSM, string) binding.Family                        = (*fsm.FSM).Family
 	_ func(*fsm.FSM) *watch.Feed                                   = (*fsm.FSM).Feed
+	_ func(*fsm.FSM) bool                                          = (*fsm.FSM).KeepsEvents
 	_ func(*fsm.FSM) uint32                                        = (*fsm.FSM).Level
 	_ func(*fsm.FSM) bool                                          = (*fsm.FSM).MaintenanceDue
 	_ func(*fsm.FSM) uint32                                        = (*fsm.FSM).MaxLevel
@@ -1716,6 +1775,7 @@ var (
 	_ time.Duration                                                = fsm.MinCatchUp
 	_ func(config fsm.Config) *fsm.FSM                             = fsm.New
 	_ uint32                                                       = fsm.PackedLevel
+	_ uint32                                                       = fsm.PairLevel
 	_ uint32                                                       = fsm.PassLevel
 	_ uint32                                                       = fsm.ProofLevel
 	_ *fsm.Result
@@ -1770,6 +1830,7 @@ var (
 	_ fsm.Type                                    = fsm.TypeCheckpoint
 	_ fsm.Type                                    = fsm.TypeComplete
 	_ fsm.Type                                    = fsm.TypeDocument
+	_ fsm.Type                                    = fsm.TypeEvents
 	_ fsm.Type                                    = fsm.TypeForget
 	_ fsm.Type                                    = fsm.TypeGrace
 	_ fsm.Type                                    = fsm.TypeLevel
@@ -1882,6 +1943,8 @@ var (
 	_                                                     = func(v *binding.Entry) *binding.Chain { return &v.Chain }
 	_                                                     = func(v *binding.Entry) *[]byte { return &v.Options }
 	_                                                     = func(v *binding.Entry) *binding.Time { return &v.GraceUntil }
+	_                                                     = func(v *binding.Entry) *bool { return &v.Extended }
+	_                                                     = func(v *binding.Entry) *binding.Time { return &v.OtherExpiry }
 	_ func(*binding.Entry, binding.Time) (uint32, uint32) = (*binding.Entry).Lifetimes
 	_ func(*binding.Entry, binding.Time) bool             = (*binding.Entry).Overdue
 	_ binding.Age                                         = binding.Equal
@@ -2239,6 +2302,7 @@ var (
 	_                     = func(v *store.Forget) *bool { return &v.Missing }
 	_                     = func(v *store.Forget) *string { return &v.Agent }
 	_                     = func(v *store.Forget) *bool { return &v.Keep }
+	_                     = func(v *store.Forget) *bool { return &v.Maintenance }
 	_ time.Duration       = store.MaxGrace
 	_ func() *store.Store = store.New
 	_ *store.Others
@@ -2270,6 +2334,7 @@ var (
 	_ = func(v *store.Statement) *bool { return &v.Once }
 	_ = func(v *store.Statement) *bool { return &v.IPv4 }
 	_ = func(v *store.Statement) *bool { return &v.Copy }
+	_ = func(v *store.Statement) *string { return &v.Host }
 	_ *store.StatementEnd
 	_ = func(v *store.StatementEnd) *uint32 { return &v.Now }
 	_ = func(v *store.StatementEnd) *bool { return &v.Dated }
@@ -2313,6 +2378,7 @@ var (
 	_ func(*store.Store) *store.View                                                    = (*store.Store).View
 	_ func(*store.Store, uint64, binding.Time, []uint16)                                = (*store.Store).Vouch
 	_ *store.View
+	_ func(*store.View, string, uint64) string                                                          = (*store.View).AgentOfSession
 	_ func(*store.View, string) []string                                                                = (*store.View).Agents
 	_ func(*store.View, []binding.Pool) []binding.Pool                                                  = (*store.View).AppendAllPools
 	_ func(*store.View, []binding.Pool, binding.Time) []binding.Pool                                    = (*store.View).AppendPools
@@ -2381,6 +2447,19 @@ var (
 
 // proto/admin/v1
 var (
+	_ *adminv1.Absence
+	_                                                   = func(v adminv1.Absence) int32 { return (int32)(v) }
+	_ func(adminv1.Absence) protoreflect.EnumDescriptor = (adminv1.Absence).Descriptor
+	_ func(adminv1.Absence) *adminv1.Absence            = (adminv1.Absence).Enum
+	_ func(adminv1.Absence) ([]byte, []int)             = (adminv1.Absence).EnumDescriptor
+	_ func(adminv1.Absence) protoreflect.EnumNumber     = (adminv1.Absence).Number
+	_ func(adminv1.Absence) string                      = (adminv1.Absence).String
+	_ func(adminv1.Absence) protoreflect.EnumType       = (adminv1.Absence).Type
+	_ adminv1.Absence                                   = adminv1.Absence_ABSENCE_MAINTENANCE
+	_ adminv1.Absence                                   = adminv1.Absence_ABSENCE_RETIRED
+	_ adminv1.Absence                                   = adminv1.Absence_ABSENCE_UNSPECIFIED
+	_ *map[int32]string                                 = &adminv1.Absence_name
+	_ *map[string]int32                                 = &adminv1.Absence_value
 	_ *adminv1.AdminClient
 	_                     = adminv1.AdminClient.Join
 	_                     = adminv1.AdminClient.Leave
@@ -2515,13 +2594,19 @@ var (
 	_                                              = func(v *adminv1.Agent) *[]*adminv1.Problem { return &v.Problems }
 	_                                              = func(v *adminv1.Agent) **adminv1.CertificateEnd { return &v.Certificate }
 	_                                              = func(v *adminv1.Agent) **uint64 { return &v.UnchangedMs }
+	_                                              = func(v *adminv1.Agent) *int64 { return &v.MaintenanceMs }
+	_                                              = func(v *adminv1.Agent) *string { return &v.Host }
+	_                                              = func(v *adminv1.Agent) *map[string]uint64 { return &v.Declined }
 	_ func(*adminv1.Agent) ([]byte, []int)         = (*adminv1.Agent).Descriptor
 	_ func(*adminv1.Agent) int64                   = (*adminv1.Agent).GetAgentSkewMs
 	_ func(*adminv1.Agent) *adminv1.CertificateEnd = (*adminv1.Agent).GetCertificate
 	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetChangeAgeMs
 	_ func(*adminv1.Agent) bool                    = (*adminv1.Agent).GetConnected
+	_ func(*adminv1.Agent) map[string]uint64       = (*adminv1.Agent).GetDeclined
+	_ func(*adminv1.Agent) string                  = (*adminv1.Agent).GetHost
 	_ func(*adminv1.Agent) string                  = (*adminv1.Agent).GetInstance
 	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetLagMs
+	_ func(*adminv1.Agent) int64                   = (*adminv1.Agent).GetMaintenanceMs
 	_ func(*adminv1.Agent) []*adminv1.Problem      = (*adminv1.Agent).GetProblems
 	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetRefusedChanges
 	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetRefusedRecords
@@ -2563,9 +2648,11 @@ var (
 	_                                             = func(v *adminv1.Archive) *string { return &v.Unproven }
 	_                                             = func(v *adminv1.Archive) *bool { return &v.Forgotten }
 	_                                             = func(v *adminv1.Archive) *int64 { return &v.ReportedMs }
+	_                                             = func(v *adminv1.Archive) *bool { return &v.KeepsDeleted }
 	_ func(*adminv1.Archive) ([]byte, []int)      = (*adminv1.Archive).Descriptor
 	_ func(*adminv1.Archive) string               = (*adminv1.Archive).GetError
 	_ func(*adminv1.Archive) bool                 = (*adminv1.Archive).GetForgotten
+	_ func(*adminv1.Archive) bool                 = (*adminv1.Archive).GetKeepsDeleted
 	_ func(*adminv1.Archive) string               = (*adminv1.Archive).GetName
 	_ func(*adminv1.Archive) int64                = (*adminv1.Archive).GetReportedMs
 	_ func(*adminv1.Archive) string               = (*adminv1.Archive).GetUnproven
@@ -2747,7 +2834,9 @@ var (
 	_ func(*adminv1.CountLeasesResponse)                      = (*adminv1.CountLeasesResponse).Reset
 	_ func(*adminv1.CountLeasesResponse) string               = (*adminv1.CountLeasesResponse).String
 	_ *adminv1.CountLinksRequest
+	_                                                       = func(v *adminv1.CountLinksRequest) *string { return &v.Prefix }
 	_ func(*adminv1.CountLinksRequest) ([]byte, []int)      = (*adminv1.CountLinksRequest).Descriptor
+	_ func(*adminv1.CountLinksRequest) string               = (*adminv1.CountLinksRequest).GetPrefix
 	_ func(*adminv1.CountLinksRequest)                      = (*adminv1.CountLinksRequest).ProtoMessage
 	_ func(*adminv1.CountLinksRequest) protoreflect.Message = (*adminv1.CountLinksRequest).ProtoReflect
 	_ func(*adminv1.CountLinksRequest)                      = (*adminv1.CountLinksRequest).Reset
@@ -2776,6 +2865,15 @@ var (
 	_ func(*adminv1.Event) protoreflect.Message = (*adminv1.Event).ProtoReflect
 	_ func(*adminv1.Event)                      = (*adminv1.Event).Reset
 	_ func(*adminv1.Event) string               = (*adminv1.Event).String
+	_ *adminv1.EventKeepingClient
+	_                            = adminv1.EventKeepingClient.KeepEvents
+	_ adminv1.EventKeepingClient = (interface {
+		KeepEvents(ctx context.Context, in *adminv1.KeepEventsRequest, opts ...grpc.CallOption) (*adminv1.KeepEventsResponse, error)
+	})(nil)
+	_ *adminv1.EventKeepingServer
+	_                   = adminv1.EventKeepingServer.KeepEvents
+	_                   = adminv1.EventKeeping_KeepEvents_FullMethodName
+	_ *grpc.ServiceDesc = &adminv1.EventKeeping_ServiceDesc
 	_ *adminv1.EventLease
 	_                                                = func(v *adminv1.EventLease) *string { return &v.Address }
 	_                                                = func(v *adminv1.EventLease) *string { return &v.Source }
@@ -2921,7 +3019,9 @@ var (
 	_                                                   = func(v *adminv1.FollowRequest) *bool { return &v.Renewals }
 	_                                                   = func(v *adminv1.FollowRequest) *bool { return &v.Proofs }
 	_                                                   = func(v *adminv1.FollowRequest) *bool { return &v.ResumeOnly }
+	_                                                   = func(v *adminv1.FollowRequest) *bool { return &v.Doubts }
 	_ func(*adminv1.FollowRequest) ([]byte, []int)      = (*adminv1.FollowRequest).Descriptor
+	_ func(*adminv1.FollowRequest) bool                 = (*adminv1.FollowRequest).GetDoubts
 	_ func(*adminv1.FollowRequest) string               = (*adminv1.FollowRequest).GetFrom
 	_ func(*adminv1.FollowRequest) bool                 = (*adminv1.FollowRequest).GetProofs
 	_ func(*adminv1.FollowRequest) bool                 = (*adminv1.FollowRequest).GetRenewals
@@ -2950,7 +3050,9 @@ var (
 	_                                                   = func(v *adminv1.ForgetRequest) *string { return &v.Instance }
 	_                                                   = func(v *adminv1.ForgetRequest) *bool { return &v.Forwarded }
 	_                                                   = func(v *adminv1.ForgetRequest) *bool { return &v.KeepLeases }
+	_                                                   = func(v *adminv1.ForgetRequest) *adminv1.Absence { return &v.Absence }
 	_ func(*adminv1.ForgetRequest) ([]byte, []int)      = (*adminv1.ForgetRequest).Descriptor
+	_ func(*adminv1.ForgetRequest) adminv1.Absence      = (*adminv1.ForgetRequest).GetAbsence
 	_ func(*adminv1.ForgetRequest) bool                 = (*adminv1.ForgetRequest).GetForwarded
 	_ func(*adminv1.ForgetRequest) string               = (*adminv1.ForgetRequest).GetInstance
 	_ func(*adminv1.ForgetRequest) bool                 = (*adminv1.ForgetRequest).GetKeepLeases
@@ -3109,6 +3211,18 @@ var (
 	_ func(*adminv1.JoinResponse) protoreflect.Message = (*adminv1.JoinResponse).ProtoReflect
 	_ func(*adminv1.JoinResponse)                      = (*adminv1.JoinResponse).Reset
 	_ func(*adminv1.JoinResponse) string               = (*adminv1.JoinResponse).String
+	_ *adminv1.KeepEventsRequest
+	_ func(*adminv1.KeepEventsRequest) ([]byte, []int)      = (*adminv1.KeepEventsRequest).Descriptor
+	_ func(*adminv1.KeepEventsRequest)                      = (*adminv1.KeepEventsRequest).ProtoMessage
+	_ func(*adminv1.KeepEventsRequest) protoreflect.Message = (*adminv1.KeepEventsRequest).ProtoReflect
+	_ func(*adminv1.KeepEventsRequest)                      = (*adminv1.KeepEventsRequest).Reset
+	_ func(*adminv1.KeepEventsRequest) string               = (*adminv1.KeepEventsRequest).String
+	_ *adminv1.KeepEventsResponse
+	_ func(*adminv1.KeepEventsResponse) ([]byte, []int)      = (*adminv1.KeepEventsResponse).Descriptor
+	_ func(*adminv1.KeepEventsResponse)                      = (*adminv1.KeepEventsResponse).ProtoMessage
+	_ func(*adminv1.KeepEventsResponse) protoreflect.Message = (*adminv1.KeepEventsResponse).ProtoReflect
+	_ func(*adminv1.KeepEventsResponse)                      = (*adminv1.KeepEventsResponse).Reset
+	_ func(*adminv1.KeepEventsResponse) string               = (*adminv1.KeepEventsResponse).String
 	_ *adminv1.Lease4
 	_                                            = func(v *adminv1.Lease4) *uint32 { return &v.HardwareType }
 	_                                            = func(v *adminv1.Lease4) *[]byte { return &v.HardwareAddress }
@@ -3166,6 +3280,8 @@ var (
 	_                                                   = func(v *adminv1.LeaseEvent) *int64 { return &v.LastTransactionMs }
 	_                                                   = func(v *adminv1.LeaseEvent) *int64 { return &v.ExpiresMs }
 	_                                                   = func(v *adminv1.LeaseEvent) **adminv1.SourceProof { return &v.Proof }
+	_                                                   = func(v *adminv1.LeaseEvent) *int64 { return &v.SeenMs }
+	_                                                   = func(v *adminv1.LeaseEvent) *int64 { return &v.UntilMs }
 	_ func(*adminv1.LeaseEvent) ([]byte, []int)         = (*adminv1.LeaseEvent).Descriptor
 	_ func(*adminv1.LeaseEvent) int64                   = (*adminv1.LeaseEvent).GetExpiresMs
 	_ func(*adminv1.LeaseEvent) adminv1.LeaseEvent_Kind = (*adminv1.LeaseEvent).GetKind
@@ -3174,7 +3290,9 @@ var (
 	_ func(*adminv1.LeaseEvent) string                  = (*adminv1.LeaseEvent).GetPosition
 	_ func(*adminv1.LeaseEvent) *adminv1.SourceProof    = (*adminv1.LeaseEvent).GetProof
 	_ func(*adminv1.LeaseEvent) string                  = (*adminv1.LeaseEvent).GetReason
+	_ func(*adminv1.LeaseEvent) int64                   = (*adminv1.LeaseEvent).GetSeenMs
 	_ func(*adminv1.LeaseEvent) int64                   = (*adminv1.LeaseEvent).GetTimeMs
+	_ func(*adminv1.LeaseEvent) int64                   = (*adminv1.LeaseEvent).GetUntilMs
 	_ func(*adminv1.LeaseEvent)                         = (*adminv1.LeaseEvent).ProtoMessage
 	_ func(*adminv1.LeaseEvent) protoreflect.Message    = (*adminv1.LeaseEvent).ProtoReflect
 	_ func(*adminv1.LeaseEvent)                         = (*adminv1.LeaseEvent).Reset
@@ -3199,6 +3317,7 @@ var (
 	_ adminv1.LeaseEvent_Kind                                   = adminv1.LeaseEvent_PRESENT
 	_ adminv1.LeaseEvent_Kind                                   = adminv1.LeaseEvent_PROOF
 	_ adminv1.LeaseEvent_Kind                                   = adminv1.LeaseEvent_RENEW
+	_ adminv1.LeaseEvent_Kind                                   = adminv1.LeaseEvent_UNSEEN
 	_ *adminv1.LeaseFall
 	_                                               = func(v *adminv1.LeaseFall) *string { return &v.Source }
 	_                                               = func(v *adminv1.LeaseFall) *[]byte { return &v.RelayId }
@@ -3246,27 +3365,29 @@ var (
 	_ func(*adminv1.Link)                      = (*adminv1.Link).Reset
 	_ func(*adminv1.Link) string               = (*adminv1.Link).String
 	_ *adminv1.LinkCount
-	_                                               = func(v *adminv1.LinkCount) *string { return &v.Prefix }
-	_                                               = func(v *adminv1.LinkCount) *[]string { return &v.Labels }
-	_                                               = func(v *adminv1.LinkCount) *uint64 { return &v.Leases }
-	_                                               = func(v *adminv1.LinkCount) *uint64 { return &v.WithoutRelayData }
-	_                                               = func(v *adminv1.LinkCount) *float64 { return &v.PoolUsed }
-	_                                               = func(v *adminv1.LinkCount) *[]string { return &v.Pools }
-	_                                               = func(v *adminv1.LinkCount) *string { return &v.Name }
-	_                                               = func(v *adminv1.LinkCount) *[]*adminv1.PoolCount { return &v.PoolUse }
-	_ func(*adminv1.LinkCount) ([]byte, []int)      = (*adminv1.LinkCount).Descriptor
-	_ func(*adminv1.LinkCount) []string             = (*adminv1.LinkCount).GetLabels
-	_ func(*adminv1.LinkCount) uint64               = (*adminv1.LinkCount).GetLeases
-	_ func(*adminv1.LinkCount) string               = (*adminv1.LinkCount).GetName
-	_ func(*adminv1.LinkCount) []*adminv1.PoolCount = (*adminv1.LinkCount).GetPoolUse
-	_ func(*adminv1.LinkCount) float64              = (*adminv1.LinkCount).GetPoolUsed
-	_ func(*adminv1.LinkCount) []string             = (*adminv1.LinkCount).GetPools
-	_ func(*adminv1.LinkCount) string               = (*adminv1.LinkCount).GetPrefix
-	_ func(*adminv1.LinkCount) uint64               = (*adminv1.LinkCount).GetWithoutRelayData
-	_ func(*adminv1.LinkCount)                      = (*adminv1.LinkCount).ProtoMessage
-	_ func(*adminv1.LinkCount) protoreflect.Message = (*adminv1.LinkCount).ProtoReflect
-	_ func(*adminv1.LinkCount)                      = (*adminv1.LinkCount).Reset
-	_ func(*adminv1.LinkCount) string               = (*adminv1.LinkCount).String
+	_                                                  = func(v *adminv1.LinkCount) *string { return &v.Prefix }
+	_                                                  = func(v *adminv1.LinkCount) *[]string { return &v.Labels }
+	_                                                  = func(v *adminv1.LinkCount) *uint64 { return &v.Leases }
+	_                                                  = func(v *adminv1.LinkCount) *uint64 { return &v.WithoutRelayData }
+	_                                                  = func(v *adminv1.LinkCount) *float64 { return &v.PoolUsed }
+	_                                                  = func(v *adminv1.LinkCount) *[]string { return &v.Pools }
+	_                                                  = func(v *adminv1.LinkCount) *string { return &v.Name }
+	_                                                  = func(v *adminv1.LinkCount) *[]*adminv1.PoolCount { return &v.PoolUse }
+	_                                                  = func(v *adminv1.LinkCount) **adminv1.RenewalHistory { return &v.Renewals }
+	_ func(*adminv1.LinkCount) ([]byte, []int)         = (*adminv1.LinkCount).Descriptor
+	_ func(*adminv1.LinkCount) []string                = (*adminv1.LinkCount).GetLabels
+	_ func(*adminv1.LinkCount) uint64                  = (*adminv1.LinkCount).GetLeases
+	_ func(*adminv1.LinkCount) string                  = (*adminv1.LinkCount).GetName
+	_ func(*adminv1.LinkCount) []*adminv1.PoolCount    = (*adminv1.LinkCount).GetPoolUse
+	_ func(*adminv1.LinkCount) float64                 = (*adminv1.LinkCount).GetPoolUsed
+	_ func(*adminv1.LinkCount) []string                = (*adminv1.LinkCount).GetPools
+	_ func(*adminv1.LinkCount) string                  = (*adminv1.LinkCount).GetPrefix
+	_ func(*adminv1.LinkCount) *adminv1.RenewalHistory = (*adminv1.LinkCount).GetRenewals
+	_ func(*adminv1.LinkCount) uint64                  = (*adminv1.LinkCount).GetWithoutRelayData
+	_ func(*adminv1.LinkCount)                         = (*adminv1.LinkCount).ProtoMessage
+	_ func(*adminv1.LinkCount) protoreflect.Message    = (*adminv1.LinkCount).ProtoReflect
+	_ func(*adminv1.LinkCount)                         = (*adminv1.LinkCount).Reset
+	_ func(*adminv1.LinkCount) string                  = (*adminv1.LinkCount).String
 	_ *adminv1.LinksRequest
 	_ func(*adminv1.LinksRequest) ([]byte, []int)      = (*adminv1.LinksRequest).Descriptor
 	_ func(*adminv1.LinksRequest)                      = (*adminv1.LinksRequest).ProtoMessage
@@ -3445,20 +3566,21 @@ var (
 		GetOverview(ctx context.Context, in *adminv1.GetOverviewRequest, opts ...grpc.CallOption) (*adminv1.Overview, error)
 	})(nil)
 	_ *adminv1.MonitorServer
-	_                                                             = adminv1.MonitorServer.GetFacts
-	_                                                             = adminv1.MonitorServer.GetOverview
-	_                                                             = adminv1.Monitor_GetFacts_FullMethodName
-	_                                                             = adminv1.Monitor_GetOverview_FullMethodName
-	_ *grpc.ServiceDesc                                           = &adminv1.Monitor_ServiceDesc
-	_ func(cc grpc.ClientConnInterface) adminv1.AdminClient       = adminv1.NewAdminClient
-	_ func(cc grpc.ClientConnInterface) adminv1.EventsClient      = adminv1.NewEventsClient
-	_ func(cc grpc.ClientConnInterface) adminv1.GraceClient       = adminv1.NewGraceClient
-	_ func(cc grpc.ClientConnInterface) adminv1.MonitorClient     = adminv1.NewMonitorClient
-	_ func(cc grpc.ClientConnInterface) adminv1.PolicyClient      = adminv1.NewPolicyClient
-	_ func(cc grpc.ClientConnInterface) adminv1.RelaysClient      = adminv1.NewRelaysClient
-	_ func(cc grpc.ClientConnInterface) adminv1.RevocationsClient = adminv1.NewRevocationsClient
-	_ func(cc grpc.ClientConnInterface) adminv1.SearchClient      = adminv1.NewSearchClient
-	_ func(cc grpc.ClientConnInterface) adminv1.SourcesClient     = adminv1.NewSourcesClient
+	_                                                              = adminv1.MonitorServer.GetFacts
+	_                                                              = adminv1.MonitorServer.GetOverview
+	_                                                              = adminv1.Monitor_GetFacts_FullMethodName
+	_                                                              = adminv1.Monitor_GetOverview_FullMethodName
+	_ *grpc.ServiceDesc                                            = &adminv1.Monitor_ServiceDesc
+	_ func(cc grpc.ClientConnInterface) adminv1.AdminClient        = adminv1.NewAdminClient
+	_ func(cc grpc.ClientConnInterface) adminv1.EventKeepingClient = adminv1.NewEventKeepingClient
+	_ func(cc grpc.ClientConnInterface) adminv1.EventsClient       = adminv1.NewEventsClient
+	_ func(cc grpc.ClientConnInterface) adminv1.GraceClient        = adminv1.NewGraceClient
+	_ func(cc grpc.ClientConnInterface) adminv1.MonitorClient      = adminv1.NewMonitorClient
+	_ func(cc grpc.ClientConnInterface) adminv1.PolicyClient       = adminv1.NewPolicyClient
+	_ func(cc grpc.ClientConnInterface) adminv1.RelaysClient       = adminv1.NewRelaysClient
+	_ func(cc grpc.ClientConnInterface) adminv1.RevocationsClient  = adminv1.NewRevocationsClient
+	_ func(cc grpc.ClientConnInterface) adminv1.SearchClient       = adminv1.NewSearchClient
+	_ func(cc grpc.ClientConnInterface) adminv1.SourcesClient      = adminv1.NewSourcesClient
 	_ *adminv1.NodeCertificateRequest
 	_ func(*adminv1.NodeCertificateRequest) ([]byte, []int)      = (*adminv1.NodeCertificateRequest).Descriptor
 	_ func(*adminv1.NodeCertificateRequest)                      = (*adminv1.NodeCertificateRequest).ProtoMessage
@@ -3495,6 +3617,7 @@ var (
 	_                                                    = func(v *adminv1.NodeFacts) *bool { return &v.Revoked }
 	_                                                    = func(v *adminv1.NodeFacts) *[]*adminv1.Archive { return &v.Archives }
 	_                                                    = func(v *adminv1.NodeFacts) **adminv1.BackupFacts { return &v.Backup }
+	_                                                    = func(v *adminv1.NodeFacts) *map[string]string { return &v.Unresolved }
 	_ func(*adminv1.NodeFacts) ([]byte, []int)           = (*adminv1.NodeFacts).Descriptor
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetAnswers
 	_ func(*adminv1.NodeFacts) []*adminv1.Archive        = (*adminv1.NodeFacts).GetArchives
@@ -3513,6 +3636,7 @@ var (
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetSlowWrites
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetSnapshotSize
 	_ func(*adminv1.NodeFacts) []string                  = (*adminv1.NodeFacts).GetUnreachable
+	_ func(*adminv1.NodeFacts) map[string]string         = (*adminv1.NodeFacts).GetUnresolved
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetUptimeMs
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetWrites
 	_ func(*adminv1.NodeFacts)                           = (*adminv1.NodeFacts).ProtoMessage
@@ -3539,8 +3663,12 @@ var (
 	_                                                = func(v *adminv1.NodeStatus) *string { return &v.TlsMode }
 	_                                                = func(v *adminv1.NodeStatus) *int64 { return &v.TlsNotAfter }
 	_                                                = func(v *adminv1.NodeStatus) *string { return &v.Policy }
+	_                                                = func(v *adminv1.NodeStatus) *uint64 { return &v.Term }
+	_                                                = func(v *adminv1.NodeStatus) *bool { return &v.AwaitsVote }
+	_                                                = func(v *adminv1.NodeStatus) *[]string { return &v.Unreached }
 	_ func(*adminv1.NodeStatus) ([]byte, []int)      = (*adminv1.NodeStatus).Descriptor
 	_ func(*adminv1.NodeStatus) uint64               = (*adminv1.NodeStatus).GetAppliedIndex
+	_ func(*adminv1.NodeStatus) bool                 = (*adminv1.NodeStatus).GetAwaitsVote
 	_ func(*adminv1.NodeStatus) uint64               = (*adminv1.NodeStatus).GetBindings
 	_ func(*adminv1.NodeStatus) uint32               = (*adminv1.NodeStatus).GetFormatLevel
 	_ func(*adminv1.NodeStatus) uint64               = (*adminv1.NodeStatus).GetFreshMs
@@ -3554,8 +3682,10 @@ var (
 	_ func(*adminv1.NodeStatus) []string             = (*adminv1.NodeStatus).GetReasons
 	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetState
 	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetStateHash
+	_ func(*adminv1.NodeStatus) uint64               = (*adminv1.NodeStatus).GetTerm
 	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetTlsMode
 	_ func(*adminv1.NodeStatus) int64                = (*adminv1.NodeStatus).GetTlsNotAfter
+	_ func(*adminv1.NodeStatus) []string             = (*adminv1.NodeStatus).GetUnreached
 	_ func(*adminv1.NodeStatus) string               = (*adminv1.NodeStatus).GetVersion
 	_ func(*adminv1.NodeStatus) bool                 = (*adminv1.NodeStatus).GetVoter
 	_ func(*adminv1.NodeStatus) int64                = (*adminv1.NodeStatus).GetWallOffsetMs
@@ -3702,7 +3832,9 @@ var (
 	_                                               = func(v *adminv1.PoolCount) *string { return &v.Name }
 	_                                               = func(v *adminv1.PoolCount) *float64 { return &v.Size }
 	_                                               = func(v *adminv1.PoolCount) *[]string { return &v.Pools }
+	_                                               = func(v *adminv1.PoolCount) *uint64 { return &v.Declined }
 	_ func(*adminv1.PoolCount) ([]byte, []int)      = (*adminv1.PoolCount).Descriptor
+	_ func(*adminv1.PoolCount) uint64               = (*adminv1.PoolCount).GetDeclined
 	_ func(*adminv1.PoolCount) string               = (*adminv1.PoolCount).GetKind
 	_ func(*adminv1.PoolCount) uint64               = (*adminv1.PoolCount).GetLeases
 	_ func(*adminv1.PoolCount) string               = (*adminv1.PoolCount).GetName
@@ -3727,32 +3859,37 @@ var (
 	_ *adminv1.Pools
 	_                                           = func(v *adminv1.Pools) *[][]byte { return &v.Bounds }
 	_                                           = func(v *adminv1.Pools) *int64 { return &v.TimeMs }
+	_                                           = func(v *adminv1.Pools) *[]*adminv1.Scope { return &v.Scopes }
 	_ func(*adminv1.Pools) ([]byte, []int)      = (*adminv1.Pools).Descriptor
 	_ func(*adminv1.Pools) [][]byte             = (*adminv1.Pools).GetBounds
+	_ func(*adminv1.Pools) []*adminv1.Scope     = (*adminv1.Pools).GetScopes
 	_ func(*adminv1.Pools) int64                = (*adminv1.Pools).GetTimeMs
 	_ func(*adminv1.Pools)                      = (*adminv1.Pools).ProtoMessage
 	_ func(*adminv1.Pools) protoreflect.Message = (*adminv1.Pools).ProtoReflect
 	_ func(*adminv1.Pools)                      = (*adminv1.Pools).Reset
 	_ func(*adminv1.Pools) string               = (*adminv1.Pools).String
 	_ *adminv1.Problem
-	_                                                              = func(v *adminv1.Problem) *string { return &v.Code }
-	_                                                              = func(v *adminv1.Problem) *string { return &v.Text }
-	_ func(*adminv1.Problem) ([]byte, []int)                       = (*adminv1.Problem).Descriptor
-	_ func(*adminv1.Problem) string                                = (*adminv1.Problem).GetCode
-	_ func(*adminv1.Problem) string                                = (*adminv1.Problem).GetText
-	_ func(*adminv1.Problem)                                       = (*adminv1.Problem).ProtoMessage
-	_ func(*adminv1.Problem) protoreflect.Message                  = (*adminv1.Problem).ProtoReflect
-	_ func(*adminv1.Problem)                                       = (*adminv1.Problem).Reset
-	_ func(*adminv1.Problem) string                                = (*adminv1.Problem).String
-	_ func(s grpc.ServiceRegistrar, srv adminv1.AdminServer)       = adminv1.RegisterAdminServer
-	_ func(s grpc.ServiceRegistrar, srv adminv1.EventsServer)      = adminv1.RegisterEventsServer
-	_ func(s grpc.ServiceRegistrar, srv adminv1.GraceServer)       = adminv1.RegisterGraceServer
-	_ func(s grpc.ServiceRegistrar, srv adminv1.MonitorServer)     = adminv1.RegisterMonitorServer
-	_ func(s grpc.ServiceRegistrar, srv adminv1.PolicyServer)      = adminv1.RegisterPolicyServer
-	_ func(s grpc.ServiceRegistrar, srv adminv1.RelaysServer)      = adminv1.RegisterRelaysServer
-	_ func(s grpc.ServiceRegistrar, srv adminv1.RevocationsServer) = adminv1.RegisterRevocationsServer
-	_ func(s grpc.ServiceRegistrar, srv adminv1.SearchServer)      = adminv1.RegisterSearchServer
-	_ func(s grpc.ServiceRegistrar, srv adminv1.SourcesServer)     = adminv1.RegisterSourcesServer
+	_                                                               = func(v *adminv1.Problem) *string { return &v.Code }
+	_                                                               = func(v *adminv1.Problem) *string { return &v.Text }
+	_                                                               = func(v *adminv1.Problem) *string { return &v.Link }
+	_ func(*adminv1.Problem) ([]byte, []int)                        = (*adminv1.Problem).Descriptor
+	_ func(*adminv1.Problem) string                                 = (*adminv1.Problem).GetCode
+	_ func(*adminv1.Problem) string                                 = (*adminv1.Problem).GetLink
+	_ func(*adminv1.Problem) string                                 = (*adminv1.Problem).GetText
+	_ func(*adminv1.Problem)                                        = (*adminv1.Problem).ProtoMessage
+	_ func(*adminv1.Problem) protoreflect.Message                   = (*adminv1.Problem).ProtoReflect
+	_ func(*adminv1.Problem)                                        = (*adminv1.Problem).Reset
+	_ func(*adminv1.Problem) string                                 = (*adminv1.Problem).String
+	_ func(s grpc.ServiceRegistrar, srv adminv1.AdminServer)        = adminv1.RegisterAdminServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.EventKeepingServer) = adminv1.RegisterEventKeepingServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.EventsServer)       = adminv1.RegisterEventsServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.GraceServer)        = adminv1.RegisterGraceServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.MonitorServer)      = adminv1.RegisterMonitorServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.PolicyServer)       = adminv1.RegisterPolicyServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.RelaysServer)       = adminv1.RegisterRelaysServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.RevocationsServer)  = adminv1.RegisterRevocationsServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.SearchServer)       = adminv1.RegisterSearchServer
+	_ func(s grpc.ServiceRegistrar, srv adminv1.SourcesServer)      = adminv1.RegisterSourcesServer
 	_ *adminv1.Relation
 	_                                              = func(v *adminv1.Relation) *uint32 { return &v.Client }
 	_                                              = func(v *adminv1.Relation) *[]string { return &v.Reasons }
@@ -3782,6 +3919,7 @@ var (
 	_                                              = func(v *adminv1.Relay) *[]*adminv1.RelayAnswer { return &v.Answers }
 	_                                              = func(v *adminv1.Relay) *bool { return &v.Quiet }
 	_                                              = func(v *adminv1.Relay) *uint64 { return &v.Unrenewed }
+	_                                              = func(v *adminv1.Relay) **adminv1.RenewalHistory { return &v.Renewals }
 	_ func(*adminv1.Relay) ([]byte, []int)         = (*adminv1.Relay).Descriptor
 	_ func(*adminv1.Relay) []string                = (*adminv1.Relay).GetAddresses
 	_ func(*adminv1.Relay) []*adminv1.RelayAnswer  = (*adminv1.Relay).GetAnswers
@@ -3796,6 +3934,7 @@ var (
 	_ func(*adminv1.Relay) []*adminv1.RelayQuery   = (*adminv1.Relay).GetQueries
 	_ func(*adminv1.Relay) bool                    = (*adminv1.Relay).GetQuiet
 	_ func(*adminv1.Relay) []byte                  = (*adminv1.Relay).GetRelayId
+	_ func(*adminv1.Relay) *adminv1.RenewalHistory = (*adminv1.Relay).GetRenewals
 	_ func(*adminv1.Relay) []string                = (*adminv1.Relay).GetSources
 	_ func(*adminv1.Relay) bool                    = (*adminv1.Relay).GetStranger
 	_ func(*adminv1.Relay) bool                    = (*adminv1.Relay).GetTrial
@@ -3976,6 +4115,7 @@ var (
 	_                                                    = func(v *adminv1.RelayReport) *[]*adminv1.Relay { return &v.Answers }
 	_                                                    = func(v *adminv1.RelayReport) *uint64 { return &v.UnaskedLeases }
 	_                                                    = func(v *adminv1.RelayReport) *uint32 { return &v.Quiet }
+	_                                                    = func(v *adminv1.RelayReport) **adminv1.RenewalReport { return &v.Renewals }
 	_ func(*adminv1.RelayReport) ([]byte, []int)         = (*adminv1.RelayReport).Descriptor
 	_ func(*adminv1.RelayReport) []*adminv1.Relay        = (*adminv1.RelayReport).GetAnswers
 	_ func(*adminv1.RelayReport) bool                    = (*adminv1.RelayReport).GetAskedByRelayData
@@ -3987,6 +4127,7 @@ var (
 	_ func(*adminv1.RelayReport) int64                   = (*adminv1.RelayReport).GetNowMs
 	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetQuiet
 	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetRelays
+	_ func(*adminv1.RelayReport) *adminv1.RenewalReport  = (*adminv1.RelayReport).GetRenewals
 	_ func(*adminv1.RelayReport) int64                   = (*adminv1.RelayReport).GetSinceMs
 	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetStrangers
 	_ func(*adminv1.RelayReport) uint32                  = (*adminv1.RelayReport).GetSubscriptions
@@ -4095,6 +4236,76 @@ var (
 	_ func(*adminv1.RemoveResponse) protoreflect.Message = (*adminv1.RemoveResponse).ProtoReflect
 	_ func(*adminv1.RemoveResponse)                      = (*adminv1.RemoveResponse).Reset
 	_ func(*adminv1.RemoveResponse) string               = (*adminv1.RemoveResponse).String
+	_ *adminv1.RenewalHistory
+	_                                                    = func(v *adminv1.RenewalHistory) *int64 { return &v.FirstMs }
+	_                                                    = func(v *adminv1.RenewalHistory) *int64 { return &v.WidthMs }
+	_                                                    = func(v *adminv1.RenewalHistory) *[]uint64 { return &v.Came }
+	_                                                    = func(v *adminv1.RenewalHistory) *[]uint64 { return &v.Missed }
+	_                                                    = func(v *adminv1.RenewalHistory) *uint64 { return &v.Watched }
+	_                                                    = func(v *adminv1.RenewalHistory) *int64 { return &v.IntervalMs }
+	_ func(*adminv1.RenewalHistory) ([]byte, []int)      = (*adminv1.RenewalHistory).Descriptor
+	_ func(*adminv1.RenewalHistory) []uint64             = (*adminv1.RenewalHistory).GetCame
+	_ func(*adminv1.RenewalHistory) int64                = (*adminv1.RenewalHistory).GetFirstMs
+	_ func(*adminv1.RenewalHistory) int64                = (*adminv1.RenewalHistory).GetIntervalMs
+	_ func(*adminv1.RenewalHistory) []uint64             = (*adminv1.RenewalHistory).GetMissed
+	_ func(*adminv1.RenewalHistory) uint64               = (*adminv1.RenewalHistory).GetWatched
+	_ func(*adminv1.RenewalHistory) int64                = (*adminv1.RenewalHistory).GetWidthMs
+	_ func(*adminv1.RenewalHistory)                      = (*adminv1.RenewalHistory).ProtoMessage
+	_ func(*adminv1.RenewalHistory) protoreflect.Message = (*adminv1.RenewalHistory).ProtoReflect
+	_ func(*adminv1.RenewalHistory)                      = (*adminv1.RenewalHistory).Reset
+	_ func(*adminv1.RenewalHistory) string               = (*adminv1.RenewalHistory).String
+	_ *adminv1.RenewalReport
+	_                                                      = func(v *adminv1.RenewalReport) *uint64 { return &v.Clients }
+	_                                                      = func(v *adminv1.RenewalReport) *uint64 { return &v.Watched }
+	_                                                      = func(v *adminv1.RenewalReport) *uint64 { return &v.Came }
+	_                                                      = func(v *adminv1.RenewalReport) *uint64 { return &v.Missed }
+	_                                                      = func(v *adminv1.RenewalReport) *[]*adminv1.RenewalStall { return &v.Stalls }
+	_                                                      = func(v *adminv1.RenewalReport) *int64 { return &v.CountedMs }
+	_ func(*adminv1.RenewalReport) ([]byte, []int)         = (*adminv1.RenewalReport).Descriptor
+	_ func(*adminv1.RenewalReport) uint64                  = (*adminv1.RenewalReport).GetCame
+	_ func(*adminv1.RenewalReport) uint64                  = (*adminv1.RenewalReport).GetClients
+	_ func(*adminv1.RenewalReport) int64                   = (*adminv1.RenewalReport).GetCountedMs
+	_ func(*adminv1.RenewalReport) uint64                  = (*adminv1.RenewalReport).GetMissed
+	_ func(*adminv1.RenewalReport) []*adminv1.RenewalStall = (*adminv1.RenewalReport).GetStalls
+	_ func(*adminv1.RenewalReport) uint64                  = (*adminv1.RenewalReport).GetWatched
+	_ func(*adminv1.RenewalReport)                         = (*adminv1.RenewalReport).ProtoMessage
+	_ func(*adminv1.RenewalReport) protoreflect.Message    = (*adminv1.RenewalReport).ProtoReflect
+	_ func(*adminv1.RenewalReport)                         = (*adminv1.RenewalReport).Reset
+	_ func(*adminv1.RenewalReport) string                  = (*adminv1.RenewalReport).String
+	_ *adminv1.RenewalStall
+	_                                                  = func(v *adminv1.RenewalStall) *string { return &v.About }
+	_                                                  = func(v *adminv1.RenewalStall) *string { return &v.Subject }
+	_                                                  = func(v *adminv1.RenewalStall) *string { return &v.Name }
+	_                                                  = func(v *adminv1.RenewalStall) *int64 { return &v.SinceMs }
+	_                                                  = func(v *adminv1.RenewalStall) *uint64 { return &v.Clients }
+	_                                                  = func(v *adminv1.RenewalStall) *uint64 { return &v.Late }
+	_                                                  = func(v *adminv1.RenewalStall) *uint64 { return &v.Renewed }
+	_                                                  = func(v *adminv1.RenewalStall) *int64 { return &v.OfflineMs }
+	_                                                  = func(v *adminv1.RenewalStall) *int64 { return &v.IntervalMs }
+	_                                                  = func(v *adminv1.RenewalStall) *[]string { return &v.Sources }
+	_                                                  = func(v *adminv1.RenewalStall) *[]string { return &v.Relays }
+	_                                                  = func(v *adminv1.RenewalStall) *[]string { return &v.Links }
+	_                                                  = func(v *adminv1.RenewalStall) *uint32 { return &v.LinkCount }
+	_                                                  = func(v *adminv1.RenewalStall) *bool { return &v.Retrying }
+	_ func(*adminv1.RenewalStall) ([]byte, []int)      = (*adminv1.RenewalStall).Descriptor
+	_ func(*adminv1.RenewalStall) string               = (*adminv1.RenewalStall).GetAbout
+	_ func(*adminv1.RenewalStall) uint64               = (*adminv1.RenewalStall).GetClients
+	_ func(*adminv1.RenewalStall) int64                = (*adminv1.RenewalStall).GetIntervalMs
+	_ func(*adminv1.RenewalStall) uint64               = (*adminv1.RenewalStall).GetLate
+	_ func(*adminv1.RenewalStall) uint32               = (*adminv1.RenewalStall).GetLinkCount
+	_ func(*adminv1.RenewalStall) []string             = (*adminv1.RenewalStall).GetLinks
+	_ func(*adminv1.RenewalStall) string               = (*adminv1.RenewalStall).GetName
+	_ func(*adminv1.RenewalStall) int64                = (*adminv1.RenewalStall).GetOfflineMs
+	_ func(*adminv1.RenewalStall) []string             = (*adminv1.RenewalStall).GetRelays
+	_ func(*adminv1.RenewalStall) uint64               = (*adminv1.RenewalStall).GetRenewed
+	_ func(*adminv1.RenewalStall) bool                 = (*adminv1.RenewalStall).GetRetrying
+	_ func(*adminv1.RenewalStall) int64                = (*adminv1.RenewalStall).GetSinceMs
+	_ func(*adminv1.RenewalStall) []string             = (*adminv1.RenewalStall).GetSources
+	_ func(*adminv1.RenewalStall) string               = (*adminv1.RenewalStall).GetSubject
+	_ func(*adminv1.RenewalStall)                      = (*adminv1.RenewalStall).ProtoMessage
+	_ func(*adminv1.RenewalStall) protoreflect.Message = (*adminv1.RenewalStall).ProtoReflect
+	_ func(*adminv1.RenewalStall)                      = (*adminv1.RenewalStall).Reset
+	_ func(*adminv1.RenewalStall) string               = (*adminv1.RenewalStall).String
 	_ *adminv1.ReportArchiveResponse
 	_ func(*adminv1.ReportArchiveResponse) ([]byte, []int)      = (*adminv1.ReportArchiveResponse).Descriptor
 	_ func(*adminv1.ReportArchiveResponse)                      = (*adminv1.ReportArchiveResponse).ProtoMessage
@@ -4238,6 +4449,16 @@ var (
 	_ func(*adminv1.SaveSnapshotResponse) protoreflect.Message = (*adminv1.SaveSnapshotResponse).ProtoReflect
 	_ func(*adminv1.SaveSnapshotResponse)                      = (*adminv1.SaveSnapshotResponse).Reset
 	_ func(*adminv1.SaveSnapshotResponse) string               = (*adminv1.SaveSnapshotResponse).String
+	_ *adminv1.Scope
+	_                                           = func(v *adminv1.Scope) *string { return &v.Source }
+	_                                           = func(v *adminv1.Scope) *[][]byte { return &v.Bounds }
+	_ func(*adminv1.Scope) ([]byte, []int)      = (*adminv1.Scope).Descriptor
+	_ func(*adminv1.Scope) [][]byte             = (*adminv1.Scope).GetBounds
+	_ func(*adminv1.Scope) string               = (*adminv1.Scope).GetSource
+	_ func(*adminv1.Scope)                      = (*adminv1.Scope).ProtoMessage
+	_ func(*adminv1.Scope) protoreflect.Message = (*adminv1.Scope).ProtoReflect
+	_ func(*adminv1.Scope)                      = (*adminv1.Scope).Reset
+	_ func(*adminv1.Scope) string               = (*adminv1.Scope).String
 	_ *adminv1.SearchClient
 	_                      = adminv1.SearchClient.Find
 	_ adminv1.SearchClient = (interface {
@@ -4281,6 +4502,9 @@ var (
 	_                                              = func(v *adminv1.Source) *int64 { return &v.OverdueUntilMs }
 	_                                              = func(v *adminv1.Source) *string { return &v.ProofLimit }
 	_                                              = func(v *adminv1.Source) *[]*adminv1.PoolOverlap { return &v.Overlaps }
+	_                                              = func(v *adminv1.Source) *uint64 { return &v.OverdueElsewhere }
+	_                                              = func(v *adminv1.Source) *string { return &v.Unwatched }
+	_                                              = func(v *adminv1.Source) *string { return &v.Stale }
 	_ func(*adminv1.Source) ([]byte, []int)        = (*adminv1.Source).Descriptor
 	_ func(*adminv1.Source) []*adminv1.Agent       = (*adminv1.Source).GetAgents
 	_ func(*adminv1.Source) uint64                 = (*adminv1.Source).GetBindings
@@ -4294,11 +4518,14 @@ var (
 	_ func(*adminv1.Source) int64                  = (*adminv1.Source).GetLastResyncMs
 	_ func(*adminv1.Source) string                 = (*adminv1.Source).GetName
 	_ func(*adminv1.Source) uint64                 = (*adminv1.Source).GetOverdue
+	_ func(*adminv1.Source) uint64                 = (*adminv1.Source).GetOverdueElsewhere
 	_ func(*adminv1.Source) int64                  = (*adminv1.Source).GetOverdueUntilMs
 	_ func(*adminv1.Source) []*adminv1.PoolOverlap = (*adminv1.Source).GetOverlaps
 	_ func(*adminv1.Source) string                 = (*adminv1.Source).GetProofLimit
 	_ func(*adminv1.Source) bool                   = (*adminv1.Source).GetResyncing
 	_ func(*adminv1.Source) uint64                 = (*adminv1.Source).GetSequence
+	_ func(*adminv1.Source) string                 = (*adminv1.Source).GetStale
+	_ func(*adminv1.Source) string                 = (*adminv1.Source).GetUnwatched
 	_ func(*adminv1.Source)                        = (*adminv1.Source).ProtoMessage
 	_ func(*adminv1.Source) protoreflect.Message   = (*adminv1.Source).ProtoReflect
 	_ func(*adminv1.Source)                        = (*adminv1.Source).Reset
@@ -4324,10 +4551,12 @@ var (
 	_                                                 = func(v *adminv1.SourceProof) *uint32 { return &v.IpVersion }
 	_                                                 = func(v *adminv1.SourceProof) *int64 { return &v.CompleteMs }
 	_                                                 = func(v *adminv1.SourceProof) *[]string { return &v.LeftOut }
+	_                                                 = func(v *adminv1.SourceProof) *int64 { return &v.SeenMs }
 	_ func(*adminv1.SourceProof) ([]byte, []int)      = (*adminv1.SourceProof).Descriptor
 	_ func(*adminv1.SourceProof) int64                = (*adminv1.SourceProof).GetCompleteMs
 	_ func(*adminv1.SourceProof) uint32               = (*adminv1.SourceProof).GetIpVersion
 	_ func(*adminv1.SourceProof) []string             = (*adminv1.SourceProof).GetLeftOut
+	_ func(*adminv1.SourceProof) int64                = (*adminv1.SourceProof).GetSeenMs
 	_ func(*adminv1.SourceProof) string               = (*adminv1.SourceProof).GetSource
 	_ func(*adminv1.SourceProof)                      = (*adminv1.SourceProof).ProtoMessage
 	_ func(*adminv1.SourceProof) protoreflect.Message = (*adminv1.SourceProof).ProtoReflect
@@ -4428,6 +4657,8 @@ var (
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.SourcesRequest) (*adminv1.SourcesResponse, error)                       = (adminv1.UnimplementedAdminServer).Sources
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.StatusRequest) (*adminv1.StatusResponse, error)                         = (adminv1.UnimplementedAdminServer).Status
 	_ func(adminv1.UnimplementedAdminServer, context.Context, *adminv1.TransferLeadershipRequest) (*adminv1.TransferLeadershipResponse, error) = (adminv1.UnimplementedAdminServer).TransferLeadership
+	_ *adminv1.UnimplementedEventKeepingServer
+	_ func(adminv1.UnimplementedEventKeepingServer, context.Context, *adminv1.KeepEventsRequest) (*adminv1.KeepEventsResponse, error) = (adminv1.UnimplementedEventKeepingServer).KeepEvents
 	_ *adminv1.UnimplementedEventsServer
 	_ func(adminv1.UnimplementedEventsServer, *adminv1.FollowRequest, grpc.ServerStreamingServer[adminv1.FollowResponse]) error = (adminv1.UnimplementedEventsServer).Follow
 	_ func(adminv1.UnimplementedEventsServer, context.Context, *adminv1.Archive) (*adminv1.ReportArchiveResponse, error)        = (adminv1.UnimplementedEventsServer).ReportArchive
@@ -4477,6 +4708,7 @@ var (
 	_ func(*adminv1.UnrevokeResponse)                       = (*adminv1.UnrevokeResponse).Reset
 	_ func(*adminv1.UnrevokeResponse) string                = (*adminv1.UnrevokeResponse).String
 	_ *adminv1.UnsafeAdminServer
+	_ *adminv1.UnsafeEventKeepingServer
 	_ *adminv1.UnsafeEventsServer
 	_ *adminv1.UnsafeGraceServer
 	_ *adminv1.UnsafeMonitorServer
@@ -4586,6 +4818,16 @@ var (
 	_ func(*ingestv1.Counts) protoreflect.Message = (*ingestv1.Counts).ProtoReflect
 	_ func(*ingestv1.Counts)                      = (*ingestv1.Counts).Reset
 	_ func(*ingestv1.Counts) string               = (*ingestv1.Counts).String
+	_ *ingestv1.Declined
+	_                                               = func(v *ingestv1.Declined) *string { return &v.Link }
+	_                                               = func(v *ingestv1.Declined) *uint64 { return &v.Addresses }
+	_ func(*ingestv1.Declined) ([]byte, []int)      = (*ingestv1.Declined).Descriptor
+	_ func(*ingestv1.Declined) uint64               = (*ingestv1.Declined).GetAddresses
+	_ func(*ingestv1.Declined) string               = (*ingestv1.Declined).GetLink
+	_ func(*ingestv1.Declined)                      = (*ingestv1.Declined).ProtoMessage
+	_ func(*ingestv1.Declined) protoreflect.Message = (*ingestv1.Declined).ProtoReflect
+	_ func(*ingestv1.Declined)                      = (*ingestv1.Declined).Reset
+	_ func(*ingestv1.Declined) string               = (*ingestv1.Declined).String
 	_ *ingestv1.End
 	_                                          = func(v *ingestv1.End) *ingestv1.Kind { return &v.Kind }
 	_                                          = func(v *ingestv1.End) *[]byte { return &v.Address }
@@ -4687,12 +4929,16 @@ var (
 	_                                            = func(v *ingestv1.Hello) *string { return &v.Instance }
 	_                                            = func(v *ingestv1.Hello) *ingestv1.Family { return &v.Family }
 	_                                            = func(v *ingestv1.Hello) *bool { return &v.Looks }
+	_                                            = func(v *ingestv1.Hello) *string { return &v.Server }
+	_                                            = func(v *ingestv1.Hello) *uint32 { return &v.Servers }
 	_ func(*ingestv1.Hello) ([]byte, []int)      = (*ingestv1.Hello).Descriptor
 	_ func(*ingestv1.Hello) uint64               = (*ingestv1.Hello).GetEpoch
 	_ func(*ingestv1.Hello) ingestv1.Family      = (*ingestv1.Hello).GetFamily
 	_ func(*ingestv1.Hello) bool                 = (*ingestv1.Hello).GetForwarded
 	_ func(*ingestv1.Hello) string               = (*ingestv1.Hello).GetInstance
 	_ func(*ingestv1.Hello) bool                 = (*ingestv1.Hello).GetLooks
+	_ func(*ingestv1.Hello) string               = (*ingestv1.Hello).GetServer
+	_ func(*ingestv1.Hello) uint32               = (*ingestv1.Hello).GetServers
 	_ func(*ingestv1.Hello) string               = (*ingestv1.Hello).GetSource
 	_ func(*ingestv1.Hello)                      = (*ingestv1.Hello).ProtoMessage
 	_ func(*ingestv1.Hello) protoreflect.Message = (*ingestv1.Hello).ProtoReflect
@@ -4862,15 +5108,25 @@ var (
 	_                                                         = func(v *ingestv1.Looked) **ingestv1.Keys { return &v.Checked }
 	_                                                         = func(v *ingestv1.Looked) *ingestv1.Partner { return &v.Partner }
 	_                                                         = func(v *ingestv1.Looked) *[]string { return &v.LeftOut }
+	_                                                         = func(v *ingestv1.Looked) *bool { return &v.ByUpdates }
+	_                                                         = func(v *ingestv1.Looked) *uint64 { return &v.Database }
+	_                                                         = func(v *ingestv1.Looked) **uint64 { return &v.ContactAgeMs }
+	_                                                         = func(v *ingestv1.Looked) *bool { return &v.PartnerDown }
 	_ func(*ingestv1.Looked) ([]byte, []int)                  = (*ingestv1.Looked).Descriptor
 	_ func(*ingestv1.Looked) uint64                           = (*ingestv1.Looked).GetAgeMs
+	_ func(*ingestv1.Looked) bool                             = (*ingestv1.Looked).GetByUpdates
 	_ func(*ingestv1.Looked) *ingestv1.Keys                   = (*ingestv1.Looked).GetChecked
+	_ func(*ingestv1.Looked) uint64                           = (*ingestv1.Looked).GetContactAgeMs
+	_ func(*ingestv1.Looked) uint64                           = (*ingestv1.Looked).GetDatabase
 	_ func(*ingestv1.Looked) []string                         = (*ingestv1.Looked).GetLeftOut
 	_ func(*ingestv1.Looked) ingestv1.Partner                 = (*ingestv1.Looked).GetPartner
+	_ func(*ingestv1.Looked) bool                             = (*ingestv1.Looked).GetPartnerDown
 	_ func(*ingestv1.Looked)                                  = (*ingestv1.Looked).ProtoMessage
 	_ func(*ingestv1.Looked) protoreflect.Message             = (*ingestv1.Looked).ProtoReflect
 	_ func(*ingestv1.Looked)                                  = (*ingestv1.Looked).Reset
 	_ func(*ingestv1.Looked) string                           = (*ingestv1.Looked).String
+	_                                                         = ingestv1.MaxDeclined
+	_                                                         = ingestv1.MaxProblems
 	_                                                         = ingestv1.NeedsUpgrade
 	_ func(cc grpc.ClientConnInterface) ingestv1.IngestClient = ingestv1.NewIngestClient
 	_ func(cc grpc.ClientConnInterface) ingestv1.ProofsClient = ingestv1.NewProofsClient
@@ -4892,16 +5148,23 @@ var (
 	_ *ingestv1.Problem
 	_                                              = func(v *ingestv1.Problem) *string { return &v.Code }
 	_                                              = func(v *ingestv1.Problem) *string { return &v.Text }
+	_                                              = func(v *ingestv1.Problem) *string { return &v.Link }
 	_ func(*ingestv1.Problem) ([]byte, []int)      = (*ingestv1.Problem).Descriptor
 	_ func(*ingestv1.Problem) string               = (*ingestv1.Problem).GetCode
+	_ func(*ingestv1.Problem) string               = (*ingestv1.Problem).GetLink
 	_ func(*ingestv1.Problem) string               = (*ingestv1.Problem).GetText
 	_ func(*ingestv1.Problem)                      = (*ingestv1.Problem).ProtoMessage
 	_ func(*ingestv1.Problem) protoreflect.Message = (*ingestv1.Problem).ProtoReflect
 	_ func(*ingestv1.Problem)                      = (*ingestv1.Problem).Reset
 	_ func(*ingestv1.Problem) string               = (*ingestv1.Problem).String
+	_                                              = ingestv1.ProblemDiskFull
 	_                                              = ingestv1.ProblemNoRelayData
+	_                                              = ingestv1.ProblemNoSocket
 	_                                              = ingestv1.ProblemNotice
+	_                                              = ingestv1.ProblemPoolExhausted
+	_                                              = ingestv1.ProblemSubnetGone
 	_                                              = ingestv1.ProblemUnreadable
+	_                                              = ingestv1.ProblemUnstored
 	_ *ingestv1.ProofsClient
 	_                       = ingestv1.ProofsClient.Prove
 	_ ingestv1.ProofsClient = (interface {
@@ -5019,12 +5282,14 @@ var (
 	_                                             = func(v *ingestv1.Report) *int64 { return &v.CertificateNotAfter }
 	_                                             = func(v *ingestv1.Report) *uint32 { return &v.CertificateLifetime }
 	_                                             = func(v *ingestv1.Report) **uint64 { return &v.UnchangedMs }
+	_                                             = func(v *ingestv1.Report) *[]*ingestv1.Declined { return &v.Declined }
 	_ func(*ingestv1.Report) ([]byte, []int)      = (*ingestv1.Report).Descriptor
 	_ func(*ingestv1.Report) bool                 = (*ingestv1.Report).GetAway
 	_ func(*ingestv1.Report) uint32               = (*ingestv1.Report).GetCertificateLifetime
 	_ func(*ingestv1.Report) int64                = (*ingestv1.Report).GetCertificateNotAfter
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetChangeAgeMs
 	_ func(*ingestv1.Report) int64                = (*ingestv1.Report).GetClockMs
+	_ func(*ingestv1.Report) []*ingestv1.Declined = (*ingestv1.Report).GetDeclined
 	_ func(*ingestv1.Report) string               = (*ingestv1.Report).GetInstance
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetLagMs
 	_ func(*ingestv1.Report) string               = (*ingestv1.Report).GetPairState
@@ -5136,8 +5401,12 @@ var (
 	_                                                     = func(v *peerv1.DescribeResponse) *int64 { return &v.TlsNotAfter }
 	_                                                     = func(v *peerv1.DescribeResponse) *string { return &v.Policy }
 	_                                                     = func(v *peerv1.DescribeResponse) *[]uint64 { return &v.Documents }
+	_                                                     = func(v *peerv1.DescribeResponse) *uint64 { return &v.Term }
+	_                                                     = func(v *peerv1.DescribeResponse) *bool { return &v.AwaitsVote }
+	_                                                     = func(v *peerv1.DescribeResponse) *[]string { return &v.Unreached }
 	_ func(*peerv1.DescribeResponse) ([]byte, []int)      = (*peerv1.DescribeResponse).Descriptor
 	_ func(*peerv1.DescribeResponse) uint64               = (*peerv1.DescribeResponse).GetAppliedIndex
+	_ func(*peerv1.DescribeResponse) bool                 = (*peerv1.DescribeResponse).GetAwaitsVote
 	_ func(*peerv1.DescribeResponse) uint64               = (*peerv1.DescribeResponse).GetBindings
 	_ func(*peerv1.DescribeResponse) uint32               = (*peerv1.DescribeResponse).GetBootstrapExpect
 	_ func(*peerv1.DescribeResponse) uint64               = (*peerv1.DescribeResponse).GetCheckpointHash
@@ -5158,8 +5427,10 @@ var (
 	_ func(*peerv1.DescribeResponse) []string             = (*peerv1.DescribeResponse).GetReasons
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetState
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetStateHash
+	_ func(*peerv1.DescribeResponse) uint64               = (*peerv1.DescribeResponse).GetTerm
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetTlsMode
 	_ func(*peerv1.DescribeResponse) int64                = (*peerv1.DescribeResponse).GetTlsNotAfter
+	_ func(*peerv1.DescribeResponse) []string             = (*peerv1.DescribeResponse).GetUnreached
 	_ func(*peerv1.DescribeResponse) string               = (*peerv1.DescribeResponse).GetVersion
 	_ func(*peerv1.DescribeResponse) bool                 = (*peerv1.DescribeResponse).GetVoter
 	_ func(*peerv1.DescribeResponse) int64                = (*peerv1.DescribeResponse).GetWallOffsetMs
@@ -5649,6 +5920,7 @@ var (
 	_ = func(v *leasequery.Config) *leasequery.RelayDataPlace { return &v.RelayDataPlace }
 	_ = func(v *leasequery.Config) *[]dhcpv6.OptionCode { return &v.ActiveSensitive }
 	_ = func(v *leasequery.Config) *time.Duration { return &v.MaxStaleness }
+	_ = func(v *leasequery.Config) *netip.Addr { return &v.ServerIDIPv4 }
 	_ *leasequery.DiscardError
 	_                                        = func(v *leasequery.DiscardError) *string { return &v.Reason }
 	_                                        = func(v *leasequery.DiscardError) *error { return &v.Err }
@@ -5668,6 +5940,7 @@ var (
 	_ func(*leasequery.Engine) *leasequery.Batch                                                      = (*leasequery.Engine).NewBatch
 	_ func(*leasequery.Engine) (binding.View, bool)                                                   = (*leasequery.Engine).Newest
 	_ func(*leasequery.Engine, []byte, dhcpv6.Message, dhcpv6.Status, string) ([]byte, error)         = (*leasequery.Engine).Refuse
+	_ func(*leasequery.Engine, netip.Addr) netip.Addr                                                 = (*leasequery.Engine).ServerIDIPv4
 	_ func(*leasequery.Engine) leasequery.State                                                       = (*leasequery.Engine).State
 	_ func(*leasequery.Engine, context.Context, leasequery.Request) (*leasequery.Subscription, error) = (*leasequery.Engine).Subscribe
 	_ *error                                                                                          = &leasequery.ErrClosed

@@ -143,6 +143,10 @@ func (w *writer) text(t types.Type) string {
 	})
 	text = qualified.ReplaceAllStringFunc(text, func(name string) string {
 		alias := w.aliases[name]
+		if alias == nil {
+			w.err = errors.Join(w.err, fmt.Errorf("%s is part of an exported type, but other programs cannot name it: export an alias for it", name))
+			return name
+		}
 		return w.name(alias.Pkg()) + "." + alias.Name()
 	})
 	return unnamed.ReplaceAllString(text, "_")
@@ -252,7 +256,9 @@ func (w *writer) typ(t types.Type, full string) {
 	case *types.Struct:
 		w.fields(u, full)
 	default:
-		w.use("= func(v %s) %s { return (%s)(v) }", full, w.text(u), w.text(u))
+		if !w.unnameable(u) {
+			w.use("= func(v %s) %s { return (%s)(v) }", full, w.text(u), w.text(u))
+		}
 	}
 	methods := types.NewMethodSet(types.NewPointer(named))
 	for i := range methods.Len() {

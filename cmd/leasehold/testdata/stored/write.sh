@@ -121,7 +121,7 @@ push kea4 <<<'{"address":"198.51.100.10","mac":"02:00:5e:00:53:01","valid":42949
 "$binary" tls revoke operator/lost --cluster "$grpc"
 
 # One server deletes a lease, the two give one address to different clients, a resync lacks a lease, leases become overdue, and one
-# server is declared dead.
+# server is declared dead. One goes into maintenance, and a source is retired.
 row b 23 0
 row a 26 7200
 row b 26 7200 36
@@ -135,6 +135,9 @@ stop_agents a
 stop_agents b
 until "$binary" sources --cluster "$grpc" | grep overdue; do sleep 0.1; done
 "$binary" sources forget pair4 --agent b --keep-leases --cluster "$grpc"
+"$binary" sources maintenance pair6 b --cluster "$grpc"
+push retired <<<'{"address":"2001:db8:1000::e1","duid":"000300010200000000e1","iaid":1,"valid":4294967295}'
+"$binary" sources retire retired --cluster "$grpc"
 checkpoint 2
 kill $archive && wait $archive
 end=$(date +%s)
