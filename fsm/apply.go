@@ -118,6 +118,9 @@ func (f *FSM) applyEntry(e opened, r *Result) error {
 	if e.kind == TypeEvents && f.level.Load() >= pairLevel {
 		return f.applyEvents(e, r)
 	}
+	if e.kind == TypeAwait && f.level.Load() >= awaitLevel {
+		return f.applyAwait(e, r)
+	}
 	if !e.ignorable {
 		return fmt.Errorf("%w: unknown type of entry: %s", ErrVersion, runNewer)
 	}

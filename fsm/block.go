@@ -13,7 +13,7 @@ import (
 // A snapshot is a header and blocks. Numbers are big endian.
 //
 //	 0 magic       8  "LHSNAP\r\n"
-//	 8 version     2  1 to 9, by level: see snapshotVersions
+//	 8 version     2  1 to 10, by level: see snapshotVersions
 //	10 level       2  the active level; zero in version 1, which is written at level 1
 //	12 cluster    16  the cluster's UUID; zero before the cluster was founded
 //	28 index       8  of the newest applied entry

@@ -40,6 +40,7 @@ const (
 	TypeComplete    Type = 11 // up to when agents have proved their sources complete; also a tick; since level 10
 	TypeGrace       Type = 12 // an operator sets the grace time of overdue leases; since level 10
 	TypeEvents      Type = 13 // the cluster has its first reader of events; since level 11
+	TypeAwait       Type = 14 // the sources that are awaited after an outage; since level 12
 )
 
 var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document", "vouch", "complete", "grace", "events"}

@@ -25,11 +25,12 @@ const (
 	ipv4Level     uint32 = 9  // IPv4 leases and links; the leader vouches for their sources
 	proofLevel    uint32 = 10 // agents prove that their sources are complete; leases are overdue until then
 	pairLevel     uint32 = 11 // no server speaks for another; maintenance; agents have the names of their servers
-	MaxLevel      uint32 = pairLevel
+	awaitLevel    uint32 = 12 // after an outage, single sources are awaited
+	MaxLevel      uint32 = awaitLevel
 )
 
 // snapshotVersions is the version of the snapshots that are written at each level.
-var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5, documentLevel: 6, ipv4Level: 7, proofLevel: 8, pairLevel: 9}
+var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5, documentLevel: 6, ipv4Level: 7, proofLevel: 8, pairLevel: 9, awaitLevel: 10}
 
 // Level returns the active format level: the highest level that a log entry has set.
 func (f *FSM) Level() uint32 { return f.level.Load() }

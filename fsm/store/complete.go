@@ -32,6 +32,8 @@ type completeness struct {
 	lostAt      binding.Time // when the last loss of a DHCPv6 server was found: see keepsLostUntil
 	suspicion   suspicion
 	overdue     overdueLeases
+
+	awaitedSince binding.Time // see Store.Await; 0 if the source is not awaited
 }
 
 // agent is a feeder that is expected to prove that its server's leases are complete.

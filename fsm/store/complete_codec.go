@@ -34,6 +34,10 @@ import (
 //	sources           each: since when its partner is gone 8, proven 8, seen 8, flags 1: 1 interrupted, 2 told; then its agents
 //	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync, 2 had updates
 //	contests          each: flags 1: 1 stale
+//
+// If a source is awaited, which needs format level 12, there follow:
+//
+//	sources           each: awaited since 8
 
 func appendText(b, text []byte) []byte {
 	return append(binary.LittleEndian.AppendUint16(b, uint16(len(text))), text...)
@@ -67,6 +71,11 @@ func (st *state) appendCompleteness(b []byte) []byte {
 	}
 	if st.pairs {
 		b = st.appendPairs(b)
+	}
+	if slices.ContainsFunc(st.resyncs, func(src source) bool { return src.proof.awaitedSince != 0 }) {
+		for i := range st.resyncs {
+			b = appendTime(b, st.resyncs[i].proof.awaitedSince)
+		}
 	}
 	return b
 }
@@ -146,6 +155,11 @@ func (s *Store) parseCompleteness(b []byte) error {
 	}
 	if len(r.b) > 0 {
 		s.parsePairs(r)
+	}
+	if len(r.b) > 0 {
+		for _, src := range s.sources {
+			src.proof.awaitedSince = r.time()
+		}
 	}
 	if r.failed || len(r.b) > 0 || s.grace < 0 || s.grace > binding.Time(MaxGrace.Milliseconds()) {
 		return fmt.Errorf("%w: completeness of the sources", ErrSnapshot)

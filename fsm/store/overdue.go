@@ -38,12 +38,18 @@ type overdueLeases struct {
 	at      position
 }
 
+// walkAgain begins the walk anew, because the grace time has changed.
+func (o *overdueLeases) walkAgain() { o.walking, o.at = o.count > 0, position{} }
+
 // waitsUntil returns the time up to which a source's leases may end by the clock.
 func (src *source) waitsUntil() binding.Time {
-	if !src.proof.expected() {
-		return never
+	switch {
+	case src.proof.expected():
+		return src.proof.complete
+	case src.proof.awaitedSince != 0:
+		return 0
 	}
-	return src.proof.complete
+	return never
 }
 
 // leavesOut reports whether an agent of the source could not send a lease in the prefix.
@@ -107,7 +113,7 @@ func (s *Store) isOverdue(e *entry) bool { return s.lacksProof(e, e.expiry()) }
 // lacksProof reports whether the lease must be kept past its expiry, unless agents prove that it was not renewed before the time t.
 func (s *Store) lacksProof(e *entry, t binding.Time) bool {
 	expiry, src := e.expiry(), s.sourceAt(e.source)
-	return s.clock < expiry+s.grace && (s.mayHaveRenewed(src, e, t) || max(s.clock, expiry) < src.keepsLostUntil(e.gen, e.valid) ||
+	return s.clock < expiry+src.graceTime(s.grace) && (s.mayHaveRenewed(src, e, t) || max(s.clock, expiry) < src.keepsLostUntil(e.gen, e.valid) ||
 		e.hasSecond() && !s.clientHasLeft(&e.second, e) && s.mayHaveRenewed(s.sourceAt(e.second.source), e, t))
 }
 
@@ -138,7 +144,7 @@ func (s *Store) expire(m move) bool {
 		return true
 	}
 	e := old
-	e.overdue, e.until = true, clamp48(old.expiry()+s.grace)
+	e.overdue, e.until = true, clamp48(old.expiry()+s.sourceAt(old.source).graceTime(s.grace))
 	if !old.ranOut() {
 		s.reportUnseen(leaseevent.Overdue, m.duid, &old, min(cmp.Or(s.unseenSince(&old), never), old.expiry()), never)
 	}
@@ -186,7 +192,7 @@ func (s *Store) endOverdue(src *source, limit int, c *Counts) int {
 	looked := 0
 	o.walking = s.walk(&o.at, func(lh uint64, r record, p packed) bool {
 		if looked++; p.overdue() && p.until() > p.expiry() && p.source() == src.number {
-			if e := r.unpack(p); !s.isOverdue(&e) || e.until > e.expiry()+s.grace || !src.awaits(e.expiry()) && e.until > s.clock+recheckAfter {
+			if e := r.unpack(p); !s.isOverdue(&e) || e.until > e.expiry()+src.graceTime(s.grace) || !src.awaits(e.expiry()) && e.until > s.clock+recheckAfter {
 				due = append(due, move{lh, bytes.Clone(r.duid()), e.order()})
 			}
 		}
@@ -209,8 +215,7 @@ func (s *Store) SetGrace(index uint64, clock binding.Time, grace time.Duration) 
 	defer s.mu.Unlock()
 	s.grace = binding.Time(grace.Milliseconds())
 	for _, src := range s.sources { // the walk applies a shorter time to the leases that are overdue already
-		o := &src.proof.overdue
-		o.walking, o.at = o.count > 0, position{}
+		src.proof.overdue.walkAgain()
 	}
 }
 
@@ -222,7 +227,7 @@ type waiting struct {
 
 // waitingSources returns the value of state.waiting.
 func (s *Store) waitingSources() []waiting {
-	if s.grace == 0 || !slices.ContainsFunc(s.sources, func(src *source) bool { return src.proof.expected() }) {
+	if !slices.ContainsFunc(s.sources, func(src *source) bool { return src.graceTime(s.grace) > 0 && src.waitsUntil() != never }) {
 		return nil
 	}
 	out := make([]waiting, len(s.sources))
@@ -240,7 +245,7 @@ func (st *state) graceUntil(p packed, e *binding.Entry) binding.Time {
 		return w.until < expiry || w.leavesOut && st.resyncs[number-1].leavesOut(e.Prefix)
 	}
 	if ends && (waits(e.Source) || p.hasSecond() && waits(p.secondSource())) {
-		return expiry + st.grace
+		return expiry + st.resyncs[e.Source-1].graceTime(st.grace)
 	}
 	if lost := st.resyncs[e.Source-1].keepsLostUntil(p.gen(), e.Valid); ends && lost > expiry {
 		return min(lost, expiry+st.grace)
