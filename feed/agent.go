@@ -58,6 +58,7 @@ type Agent struct {
 
 	nodeIndex      int       // index in Config.Cluster of the address in use
 	failedSessions int       // number of sessions that have failed since the cluster last accepted everything
+	roundBegan     time.Time // when the current round over all addresses began
 	failingSince   time.Time // when the first session counted in failedSessions failed
 	causes         causes    // the last error of each node since failingSince
 }
@@ -200,10 +201,11 @@ func (a *Agent) refuse(c *ingestv1.Change, err error) {
 }
 
 // nextNode selects the next address of the cluster. After each round over all addresses it waits, with exponential backoff. The wait is
-// randomly shortened by up to half, so that many agents do not reconnect at once.
+// randomly shortened by up to half, so that many agents do not reconnect at once. The time that the round took counts as part of it.
 func (a *Agent) nextNode(ctx context.Context, last error) error {
 	if a.failedSessions == 0 {
 		a.failingSince, a.causes = a.now(), make(causes, len(a.config.Cluster))
+		a.roundBegan = a.failingSince
 	}
 	a.failedSessions++
 	a.causes[a.nodeIndex] = last
@@ -216,5 +218,7 @@ func (a *Agent) nextNode(ctx context.Context, last error) error {
 		return nil
 	}
 	wait := min(a.config.BackoffMax, a.config.BackoffMin<<min(rounds-1, 20))
-	return retry.PauseFor(ctx, retry.Spread(wait))
+	wait = max(0, retry.Spread(wait)-a.now().Sub(a.roundBegan)) // after an outage, relays wait for this agent
+	a.roundBegan = a.now().Add(wait)
+	return retry.PauseFor(ctx, wait)
 }

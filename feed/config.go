@@ -63,7 +63,7 @@ func DefaultConfig() Config {
 		MaxPending:    16 << 20,
 		AnswerTimeout: 30 * time.Second,
 		BackoffMin:    50 * time.Millisecond,
-		BackoffMax:    5 * time.Second,
+		BackoffMax:    2 * time.Second,
 		Linger:        2 * time.Second,
 		ReportEvery:   5 * time.Second,
 		Epoch:         randomEpoch,
