@@ -37,6 +37,7 @@ func (n *Node) carriedTime() binding.Time {
 func (n *Node) beginClock(ctx context.Context) (settled bool) {
 	n.jump.Store(nil)
 	n.overdue.Store(nil)
+	n.outageEnd.Store(0)
 	now := n.carriedTime()
 	n.proposer.begin(max(now, n.sm.Clock()), n.instant())
 	n.clockOpen.Store(now == 0)

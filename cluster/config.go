@@ -33,12 +33,13 @@ type Config struct {
 
 	ReadHold      time.Duration // how long View waits for a leader
 	MaxStaleness  time.Duration // if there is no leader, View still succeeds for this long after the node was last up to date
+	MaxIsolation  time.Duration // a node without a majority gives partial answers for this long after it was last up to date; 0: never
 	ProofInterval time.Duration // how often the node checks with the leader that it has all committed entries
 
 	ClockMaxStep       time.Duration // a new leader uses the voters' median wall clock only if most of their clocks are within this distance of the median
 	TickInterval       time.Duration // an idle leader proposes a tick after this long, to advance cluster time
-	OutageGap          time.Duration // minimum time without a leader that counts as an outage; the next leader may then wait for agents (see AwaitsNews)
-	AwaitAgents        time.Duration // after an outage, how long the leader waits for an agent of each source to connect
+	OutageGap          time.Duration // after this time without a leader, the next one also waits for feeders that are no agents
+	AwaitAgents        time.Duration // how long the leader waits for such a feeder to connect, and after a restore for an agent
 	AwaitBatch         time.Duration // after an outage, how long the leader waits for the next batch of an agent that is catching up
 	AwaitNews          time.Duration // after an outage, the longest time that the leader waits for agents to catch up
 	MaintainLimit      uint32        // maximum number of bindings that one tick changes, for example by expiry or sweeping; other writes wait meanwhile
@@ -62,7 +63,7 @@ func DefaultConfig() Config {
 		ClusterName: "leasehold", BootstrapExpect: 1,
 		HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, LeaderLease: 600 * time.Millisecond, ProbeMisses: 5,
 		SnapshotThreshold: 32768, SnapshotBytes: 2 << 30, SnapshotInterval: time.Minute, TrailingLogs: 16384, MaxAppendEntries: 64,
-		ReadHold: 5 * time.Second, MaxStaleness: 10 * time.Second, ProofInterval: 250 * time.Millisecond,
+		ReadHold: 5 * time.Second, MaxStaleness: 10 * time.Second, MaxIsolation: 24 * time.Hour, ProofInterval: 250 * time.Millisecond,
 		ClockMaxStep: time.Minute, TickInterval: time.Second, MaintainLimit: 1024,
 		OutageGap: time.Minute, AwaitAgents: 5 * time.Minute, AwaitBatch: 3 * time.Minute, AwaitNews: 5 * time.Minute,
 		MaxInFlight: 32 << 20, MaxEntry: fsm.MaxEntry,

@@ -77,14 +77,14 @@ func (n *Node) enforceDocuments(ctx context.Context) {
 	}
 }
 
-// documentsInForce reports whether all documents that this node has applied are in force.
+// documentsInForce reports whether all documents that this node has applied are in force, and no others.
 func (n *Node) documentsInForce() bool {
 	for kind := range fsm.DocumentKinds {
 		if n.documents.inForce[kind].Load() < n.Document(kind).Version {
 			return false
 		}
 	}
-	return true
+	return !n.alone.assumes.Load()
 }
 
 // awaitDocuments waits until all documents that this node had applied before the call are in force.

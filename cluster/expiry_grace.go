@@ -11,13 +11,13 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/notfresh"
-	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // A restored or recovered state may have leases that another client has by now. So its leader waits briefly for the agents of all sources.
 //
-// After an outage the leader also waits for sources whose leases cannot be overdue: below format level 10, past the grace time, or if a
-// program feeds them that is no agent. Clients have renewed most of the leases that have run out, but the feeders could not report that. If
+// Below fsm.AwaitLevel, which is during an upgrade, the log cannot say that single sources are awaited (outage.go). There the leader also waits
+// after an outage, for sources whose leases cannot be overdue: below format level 10, past the grace time, or if a program feeds them that is
+// no agent. Clients have renewed most of the leases that have run out, but the feeders could not report that. If
 // the new leader ended these leases, relays would withdraw the routes of customers who are online. So it first waits until the feeders have
 // reported the renewals (the "news" of AwaitsNews). Until then it ends no lease and confirms no read, so no node answers relays. That is worth
 // it only for leases that may have been renewed: see store.View.Overdue.
@@ -75,6 +75,10 @@ func (n *Node) beginTime(now binding.Time) {
 	}
 	o := &overdue{began: n.instant(), now: now, revived: n.revived(), fed: n.newestBatches(),
 		seen: map[string]time.Duration{}, absent: map[string]time.Duration{}, reported: map[string]bool{}}
+	if len(o.revived) == 0 && n.sm.Level() >= fsm.AwaitLevel {
+		n.noteOutage(now)
+		return
+	}
 	o.last = n.lastEnded()
 	by := o.left()
 	if now.Sub(o.last) >= n.cfg.OutageGap {
@@ -112,10 +116,9 @@ func (n *Node) overdueLeases(by binding.Time, o *overdue) map[string]uint64 {
 	}
 	waits := v.Overdue(by.Add(-v.Grace()), o.left().Add(-v.Grace()), o.renewed) // the outage has lasted longer than the grace time
 	for _, s := range n.sources() {
-		program := slices.ContainsFunc(s.Epochs, func(e fsm.EpochState) bool { return !ingestv1.OfCommand(e.Epoch) })
 		switch status, _ := v.Completeness(s.Name); {
 		case status.Expected:
-		case program && ranOut[s.Name] > 0:
+		case isFedByProgram(s, status) && ranOut[s.Name] > 0:
 			waits[s.Name] = ranOut[s.Name]
 		default:
 			delete(waits, s.Name)
@@ -136,13 +139,15 @@ func (o *overdue) all(ranOut map[string]uint64) map[string]uint64 {
 // AwaitsNews reports whether this node is a leader that must not end leases yet. There are two reasons: the leader does not know cluster time
 // yet, or, after an outage, agents may still have lease renewals (the "news") to report. While AwaitsNews returns true, the caller must not
 // propose ticks that end leases.
-func (n *Node) AwaitsNews() bool { return n.clockOpen.Load() || n.overdue.Load() != nil }
+func (n *Node) AwaitsNews() bool {
+	return n.clockOpen.Load() || n.outageEnd.Load() != 0 || n.overdue.Load() != nil
+}
 
 // AwaitsAgents reports whether this node, as the leader, is still waiting for agents to connect and report lease renewals after an outage. It
 // returns false once the timeout for connecting has expired.
 func (n *Node) AwaitsAgents() bool {
 	o := n.overdue.Load()
-	return o != nil && n.instant()-o.began < n.patience(o.ranOut)
+	return o != nil && n.instant()-o.began < n.patience(o.ranOut) || n.awaitsPrograms()
 }
 
 // patience returns how long the leader waits for an agent to connect. The wait is long only if leases would end without the agent.

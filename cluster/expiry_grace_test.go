@@ -36,6 +36,9 @@ func (s *afterOutage) View() *store.View { return s.store.View() }
 // Clock is that of the newest entry.
 func (s *afterOutage) Clock() binding.Time { return s.clock }
 
+// Level is one at which the leader holds all reads.
+func (s *afterOutage) Level() uint32 { return fsm.FirstLevel }
+
 // Ended is when a leader last ended leases.
 func (s *afterOutage) Ended() binding.Time { return s.ended }
 

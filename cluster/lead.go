@@ -74,6 +74,7 @@ func (n *Node) lead(ctx context.Context) {
 	n.changed.notify()
 	n.log.Info("node leads the cluster", "term", term)
 	work.Go(func() { n.keepClock(ctx, settled) })
+	work.Go(func() { n.followOutage(ctx) })
 	work.Go(func() { n.maintain(ctx) })
 	work.Go(func() { n.admit(ctx) })
 	work.Go(func() { n.raiseLevel(ctx) })

@@ -38,6 +38,10 @@ type Deps struct {
 	Feeds     func(source string) (connected, current bool)
 	Policy    func() string                       // returns the value for Description.Policy; nil: that field stays empty
 	Intercept func(raft.Transport) raft.Transport // wraps Raft's transport, so that tests can inject faults; may be nil
+	// AssumeDocuments gets the newest documents in the log of a node that has started alone, before the node answers relays. They may never be
+	// committed: enforce them where they are newer than those of EnforceDocument, and store nothing. When the node has caught up, a call with
+	// zero documents takes them back. After an error the node gives no partial answers. It may be nil.
+	AssumeDocuments func([fsm.DocumentKinds]fsm.Document) error
 }
 
 // Node is a member of a cluster, or a node that is about to create or join one. Its methods may be called from any goroutine.
@@ -98,14 +102,16 @@ type Node struct {
 	freshAt   atomic.Int64         // instant of the newest proof of freshness; negative: none
 	busyUntil atomic.Int64         // the last read's instant plus idleAfter
 
-	// Cluster time and expiry: clock_start.go, expiry_grace.go.
+	// Cluster time and expiry: clock_start.go, outage.go, expiry_grace.go.
 	carried     atomic.Pointer[carried]
 	clockOpen   atomic.Bool // this node leads, but the starting time of its term is not settled yet
 	jump        atomic.Pointer[jump]
 	overdue     atomic.Pointer[overdue] // what this node waits for as leader; nil: nothing
+	outageEnd   atomic.Int64            // cluster time at which this leader ended an outage, until the log says whom it awaits; else 0
 	unconfirmed atomic.Bool             // the leader confirms no reads yet: see overdue
 
-	documents *enforcer // documents.go
+	documents *enforcer  // documents.go
+	alone     aloneState // alone.go, alone_start.go
 
 	// Readiness: readiness.go.
 	isolated  atomic.Bool // no majority of the voters answers: see checkIsolation
@@ -156,6 +162,8 @@ func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 	}
 	n.proposer = newProposer(cfg.MaxInFlight, n.asked)
 	n.freshAt.Store(-1)
+	n.alone.answering = make(chan struct{})
+	n.alone.answer = sync.OnceFunc(func() { close(n.alone.answering) })
 	n.hasState.Store(id.ClusterID != "")
 	n.reads, n.proofs = newSharedCalls(n.askIndex), newSharedCalls(n.proveIndex)
 	return n, nil
@@ -175,7 +183,13 @@ func (n *Node) Name() string { return n.cfg.Name }
 func (n *Node) ClusterID() string { return n.identity().ClusterID }
 
 // ServerDUID returns the DUID that all nodes put into their answers (OPTION_SERVERID), or nil before the cluster is created.
-func (n *Node) ServerDUID() []byte { return n.sm.Settings().ServerDUID }
+func (n *Node) ServerDUID() []byte {
+	duid := n.sm.Settings().ServerDUID
+	if replayed := n.alone.serverDUID.Load(); len(duid) == 0 && replayed != nil {
+		return *replayed
+	}
+	return duid
+}
 
 // Now returns cluster time: the timestamp of the newest applied log entry plus the monotonic time that has elapsed since the node applied
 // that entry.

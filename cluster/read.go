@@ -196,7 +196,8 @@ func (n *Node) noteIndex() (ReadIndex, error) {
 		return ReadIndex{}, fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
 	term := n.readyTerm.Load()
-	if term == 0 || r.State() != raft.Leader || r.CurrentTerm() != term || n.clockOpen.Load() { // the cluster time is not known yet, so no node may answer by it
+	unsettled := n.clockOpen.Load() || n.outageEnd.Load() != 0 // no node can tell yet which leases have run out
+	if term == 0 || r.State() != raft.Leader || r.CurrentTerm() != term || unsettled {
 		return ReadIndex{}, fmt.Errorf("%w, or not ready yet", ErrNotLeader)
 	}
 	if o := n.overdue.Load(); o != nil {

@@ -20,6 +20,11 @@ func (n *Node) Fresh() (time.Duration, bool) {
 	return n.instant() - time.Duration(at), true
 }
 
+// unprovenFor returns the age of the newest proof of freshness or, if there is none, for how long Raft has run.
+func (n *Node) unprovenFor() time.Duration {
+	return n.instant() - max(time.Duration(n.freshAt.Load()), n.began)
+}
+
 // freshSince records that the node had every committed entry at the instant at.
 func (n *Node) freshSince(at time.Duration) {
 	for {
@@ -28,6 +33,7 @@ func (n *Node) freshSince(at time.Duration) {
 			return
 		}
 		if n.freshAt.CompareAndSwap(old, int64(at)) {
+			n.alone.is.Store(false)
 			return
 		}
 	}
@@ -42,6 +48,7 @@ func (n *Node) prove(ctx context.Context) {
 		err := n.proveFresh(proof)
 		if err == nil {
 			if err = n.awaitDocuments(proof); err == nil {
+				n.dropAssumedDocuments()
 				n.freshSince(asked)
 			}
 		}
@@ -54,6 +61,7 @@ func (n *Node) prove(ctx context.Context) {
 			n.checkIsolation(ctx)
 		}
 		if err == nil && len(n.Reasons()) == 0 {
+			n.alone.answer()
 			n.readyOnce.Do(func() { close(n.ready) })
 		}
 		interval := n.cfg.ProofInterval

@@ -59,6 +59,9 @@ func (n *Node) Reasons() []string {
 	if isolated {
 		out = append(out, notready.Isolated.Reason("no majority of the voters answers this node"))
 	}
+	if n.AnswersAlone() && !n.draining.Load() {
+		out = append(out, notready.Partial.Reason("relays get the leases that this node has, and newer ones may be missing"))
+	}
 	if fresh {
 		return out
 	}
@@ -138,14 +141,16 @@ func (n *Node) logReadiness(reasons []string) {
 // reachTimeout limits how long checkIsolation waits for the voters to answer.
 const reachTimeout = time.Second
 
+// isolatedAfter returns how long a node must have had no proof of freshness before it can count as isolated.
+func (n *Node) isolatedAfter() time.Duration { return 2 * n.cfg.HeartbeatTimeout }
+
 // checkIsolation is called when a proof of freshness has failed. It marks the node as isolated if it has had no proof for two heartbeat
-// timeouts, and no majority of the voters answers it. Such a node delays each query for ReadHold, and then answers from old data until
-// MaxStaleness. Relays cannot detect that, so the node reports not ready, and virtual addresses move away from it. During an election all
+// timeouts, and no majority of the voters answers it. Such a node has only old data, and any ready node is a better choice for
+// relays. So the node reports not ready, and virtual addresses move away from it. During an election all
 // nodes lack proofs but reach each other; they must stay ready, or addresses would move needlessly. A node that can receive but not send also
 // counts as isolated, because it gets no answers.
 func (n *Node) checkIsolation(ctx context.Context) {
-	age, proven := n.Fresh()
-	if !proven || age < 2*n.cfg.HeartbeatTimeout || n.raft.Load() == nil {
+	if n.raft.Load() == nil || n.ClusterID() == "" || n.unprovenFor() < n.isolatedAfter() {
 		return
 	}
 	voters, err := n.voters()

@@ -27,11 +27,16 @@ type Copy struct {
 	Entries   List  `json:"entries"`
 }
 
+func (c Copy) newerThan(other Copy) bool {
+	return c.ChangedMS > other.ChangedMS || c.ChangedMS == other.ChangedMS && c.Version > other.Version
+}
+
 // Store holds the revocation list that a node currently applies. It is safe for concurrent use. Create it with Open.
 type Store struct {
 	path    string
 	changed func()
 	current atomic.Pointer[indexed]
+	assumed atomic.Pointer[indexed] // see Assume; may be nil
 
 	mu      sync.Mutex // held by Take
 	unsaved bool       // the file is older than current
@@ -76,6 +81,9 @@ func (s *Store) Current() Copy { return s.current.Load().Copy }
 // Check returns an error that wraps certificate.ErrRevoked if the current list revokes the certificate. role is as for Entry.Covers.
 func (s *Store) Check(c *x509.Certificate, role string) error {
 	x := s.current.Load()
+	if assumed := s.assumed.Load(); role == Relay && assumed != nil && assumed.newerThan(x.Copy) {
+		x = assumed
+	}
 	if len(x.Entries) == 0 {
 		return nil
 	}
@@ -90,12 +98,19 @@ func (s *Store) Check(c *x509.Certificate, role string) error {
 	return nil
 }
 
+// Assume checks relays against c for as long as it is newer than the current list. c may never be committed, so it is not saved, and shuts out
+// no node. The zero Copy takes it back.
+func (s *Store) Assume(c Copy) {
+	s.assumed.Store(index(c))
+	s.changed()
+}
+
 // Take makes c the current list and saves it, unless the current list is newer: a node that replays its log sees older lists again. After an
 // error, c is the current list but is not saved; the next call tries to save it again.
 func (s *Store) Take(c Copy) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if have := s.Current(); c.ChangedMS > have.ChangedMS || c.ChangedMS == have.ChangedMS && c.Version > have.Version {
+	if c.newerThan(s.Current()) {
 		s.current.Store(index(c))
 		s.unsaved = true
 		s.changed()

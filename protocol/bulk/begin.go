@@ -68,7 +68,7 @@ func (c *conn) take(q *query, m message, a answer, err error) (begun bool, _ err
 	case err != nil:
 		return false, c.notBegun(q, m, err)
 	}
-	q.answer, q.begun = a, time.Now()
+	q.answer, q.begun, q.partial = a, time.Now(), isPartial(a)
 	c.note(q, m)
 	c.begun = append(c.begun, q)
 	return true, nil

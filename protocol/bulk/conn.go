@@ -33,7 +33,7 @@ const (
 
 // What bounds the end of a connection.
 const (
-	retireIdle    = time.Second           // without a query, of a connection to a server that is about to stop
+	retireIdle    = time.Second           // without a query, of a connection to a server that is about to stop, or has no majority
 	evictTimeout  = time.Second           // for the last octets of a connection that made room: it no longer counts
 	hurryTimeout  = 10 * time.Millisecond // the same, while as many as may be open are leaving already
 	lingerTimeout = time.Second           // for the peer to close, so that unread input does not turn our last octets into a reset
@@ -80,6 +80,7 @@ type conn struct {
 	endText    string    // what QueryTerminated says
 	unsent     bool      // much of the end of an answer is not written yet, or its requestor reads slowly: the connection is not closed to make room for a new one
 	aborting   bool      // the sender has seen ending and writes the last messages
+	partial    bool      // its last answer was partial
 	hurried    bool      // it must not linger: too many that made room do
 
 	delivery delivery
@@ -245,7 +246,7 @@ func (c *conn) enter(q *query) (duplicate, ok bool) {
 func (c *conn) finish(q *query, left int) {
 	q.close()
 	c.mu.Lock()
-	q.ended, c.unsent = true, left > unsentOctets
+	q.ended, c.unsent, c.partial = true, left > unsentOctets, q.partial
 	c.quietSince = time.Now()
 	c.mu.Unlock()
 }
@@ -297,7 +298,7 @@ func (c *conn) armRead(now time.Time) {
 	case !c.frameSince.IsZero():
 		deadline = c.frameSince.Add(c.server.config().DataTimeout)
 	case len(c.queries) == 0:
-		deadline = c.idleSince.Add(c.server.idleTimeout())
+		deadline = c.idleSince.Add(c.idleTimeout())
 	}
 	// Only a closed socket refuses a deadline, and reading it fails at once anyway.
 	_ = c.socket.SetReadDeadline(deadline)

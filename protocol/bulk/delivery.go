@@ -68,7 +68,7 @@ func (c *conn) position() uint64 {
 	return c.delivery.written
 }
 
-// recordOnArrival records a complete answer as soon as the requestor has acknowledged q.end.
+// recordOnArrival records a complete or partial answer as soon as the requestor has acknowledged q.end.
 func (c *conn) recordOnArrival(q *query, now time.Time) {
 	d := &c.delivery
 	d.mu.Lock()

@@ -17,9 +17,11 @@ func (s *Server) Retire() {
 	s.admission.each((*conn).retire)
 }
 
-// idleTimeout is how long a TCP connection may be without a query.
-func (s *Server) idleTimeout() time.Duration {
-	if s.retiring.Load() {
+// idleTimeout is how long a TCP connection may be without a query. After a partial answer the requestor should go to another node, but may first
+// ask for its other links. mu is held.
+func (c *conn) idleTimeout() time.Duration {
+	s := c.server
+	if s.retiring.Load() || c.partial {
 		return min(s.config().IdleTimeout, retireIdle)
 	}
 	return s.config().IdleTimeout

@@ -35,6 +35,12 @@ type runner interface {
 
 var _ runner = (*leasequery.Answer)(nil)
 
+// isPartial reports whether an answer that is not closed comes from a node without a majority.
+func isPartial(a answer) bool {
+	p, ok := a.(interface{ Partial() bool })
+	return ok && p.Partial()
+}
+
 // query is one message that gets an answer, from its arrival until the kernel has the last octet of the answer.
 type query struct {
 	id      uint32
@@ -43,6 +49,7 @@ type query struct {
 	tokens  *tokens   // the requestor's semaphore, while the query holds a token of it
 	joined  bool      // whether the query is a subscription that has joined the hub
 	answer  answer    // nil until it was begun
+	partial bool      // see isPartial
 	closed  bool      // whether answer was closed
 	ended   bool      // whether its last message is in the send buffer, which frees its transaction-id; guarded by conn.mu
 

@@ -154,7 +154,7 @@ func (c *conn) overdue() error {
 	stop := c.ending != "" || c.draining
 	half := !c.frameSince.IsZero() && now.Sub(c.frameSince) >= c.server.config().DataTimeout
 	late := !c.layer.until.IsZero() && !now.Before(c.layer.until)
-	idle := c.frameSince.IsZero() && len(c.queries) == 0 && now.Sub(c.idleSince) >= c.server.idleTimeout()
+	idle := c.frameSince.IsZero() && len(c.queries) == 0 && now.Sub(c.idleSince) >= c.idleTimeout()
 	c.mu.Unlock()
 	switch {
 	case stop:

@@ -58,7 +58,7 @@ func (c *conn) record(q *query, now time.Time, sent bool, why reason) {
 		o.End = querylog.Complete
 	}
 	o.Last, o.Took = now, now.Sub(q.arrived)
-	if o.End == querylog.Complete {
+	if o.End == querylog.Complete || q.partial && sent { // the socket stays open until the leases have arrived
 		c.recordOnArrival(q, now)
 		return
 	}
@@ -79,11 +79,13 @@ func (s *Server) recordConnection(from querylog.From, end querylog.End, reason s
 	s.config().Queries.Add(from, &querylog.Outcome{Query: querylog.Query{Kind: querylog.Connection, IPv4: s.ipv4}, End: end, Reason: reason, Last: time.Now()})
 }
 
-// recordTurnedAway writes to the log of queries that a connection was not admitted. That the server starts or stops says nothing about
-// the requestor.
+// recordTurnedAway writes to the log of queries that a connection was not admitted. The log of a server that stops has no
+// reader any more.
 func (s *Server) recordTurnedAway(a netip.Addr, names []string, why string) {
 	from := querylog.From{Address: a, Names: names}
 	switch why {
+	case refusedStarting: // readers of the log judge the address when the node has its policy
+		s.recordConnection(from, querylog.CutOff, "the node was starting, and had no leases yet")
 	case refusedLimit:
 		s.recordConnection(from, querylog.Limited, "the node has bulk.max_connections connections")
 	case refusedRequestor:

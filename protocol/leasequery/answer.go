@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -40,6 +41,7 @@ type Answer struct {
 	dated      bool // whether baseAt is known
 	baseAt     binding.Time
 	failed     bool
+	partial    bool // whether the view may lack leases: see answer_partial.go
 	outdated   bool // whether a lease has run out that may have been renewed without this node's knowledge
 
 	refused     *refusal
@@ -86,7 +88,7 @@ func (a *Answer) refuse(r *refusal) *Answer {
 }
 
 // Next appends the next message of the answer to dst, without the TCP length prefix, and reports whether more messages follow. It returns
-// ErrClosed if the answer has already ended or is closed.
+// ErrClosed if the answer has already ended or is closed. Over UDP the error wraps ErrDiscard if a partial answer has found no lease.
 func (a *Answer) Next(dst []byte) (out []byte, more bool, err error) {
 	if a.closed || a.phase == ended {
 		return dst, false, ErrClosed
@@ -112,7 +114,7 @@ func (a *Answer) ReadClock() { a.ticks = 0 }
 // tick reads the clock for the lifetimes in the answer, at every clockEvery-th call.
 func (a *Answer) tick() {
 	if a.ticks--; a.ticks < 0 && !a.base {
-		a.now, a.ticks = a.engine.state.Now(), clockEvery-1
+		a.now, a.ticks = partial.Now(a.engine.state, a.view), clockEvery-1
 	}
 }
 
@@ -124,6 +126,9 @@ func (a *Answer) message(dst []byte) ([]byte, bool, error) {
 	if !a.pending && !a.advance() {
 		if a.outdated {
 			return a.terminate(dst)
+		}
+		if a.partial {
+			return a.endPartial(dst)
 		}
 		a.phase = ended
 		return a.appendBase(dhcpv6.AppendHeader(dst, dhcpv6.MessageLeasequeryDone, a.id)), false, nil
@@ -143,6 +148,13 @@ func (a *Answer) reply(dst []byte) ([]byte, bool, error) {
 	if !a.advance() {
 		if a.outdated {
 			return a.terminate(dst[:start])
+		}
+		if a.partial && a.over == TCP {
+			return a.endPartial(dst[:start])
+		}
+		if a.partial && len(a.clientLinks) == 0 {
+			a.phase = ended
+			return dst[:start], false, a.engine.mayLack
 		}
 		if a.emptied != nil && a.emptied.refused != nil {
 			a.refuse(a.emptied.refused)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -46,6 +47,9 @@ func (a *Answer) renewParts() {
 // readNewest reads the newest state of the answer's current client into a.other, if one of the entries has run out since the view was taken.
 func (a *Answer) readNewest(entries []binding.Entry) bool {
 	if a.base || a.span != nil || a.over != TCP || a.now <= a.view.Clock()+freshFor {
+		return false
+	}
+	if _, alone := a.view.(partial.View); alone { // there is nothing newer, and its leases do not run out
 		return false
 	}
 	c := &a.current.client

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -14,6 +15,7 @@ type Batch struct {
 	engine     *Engine
 	view       binding.View // nil if the batch is closed or Open failed
 	now        binding.Time
+	partial    bool // whether the view may lack leases
 	serverDUID []byte
 	answer     Answer
 	query      query
@@ -38,18 +40,26 @@ type batchTold struct{ queries, clients, bindings uint64 }
 // NewBatch returns a Batch for answers over UDP. Call its Open method before the first answer.
 func (e *Engine) NewBatch() *Batch { return &Batch{engine: e} }
 
-// Open gets the view from which the next queries are answered. The view contains every write that was acknowledged before the call. Open
-// returns an error if this node cannot prove that it is up to date, or if ctx ends. After such an error, the Batch can still build refusals
+// Open gets the view from which the next queries are answered. The view contains every write that was acknowledged before the call, unless
+// Alone is true. Open returns an error if this node cannot prove that it is up to date, or if ctx ends. After such an error, the Batch can still build refusals
 // for queries that are malformed or not allowed.
 func (b *Batch) Open(ctx context.Context) error {
-	view, err := b.engine.state.View(ctx)
+	view, err := partial.BestView(ctx, b.engine.state)
 	b.serverDUID = b.engine.state.ServerDUID()
 	if err != nil {
 		b.stale = &DiscardError{Reason: DiscardNotFresh, Err: err}
 		return err
 	}
-	b.view, b.now = view, b.engine.state.Now()
+	b.view, b.now = view, partial.Now(b.engine.state, view)
+	b.partial = b.Alone() || partial.ExpectsLeases(b.engine.state, view)
 	return nil
+}
+
+// Alone reports whether the open view is that of a node without a majority. Such a view may be old, and queries that find no lease in it get
+// no reply.
+func (b *Batch) Alone() bool {
+	_, alone := b.view.(partial.View)
+	return alone
 }
 
 // Expect announces a LEASEQUERY that the caller will soon give to Answer. The message may be malformed. The next call of Answer prefetches
@@ -119,7 +129,7 @@ func (b *Batch) begin(r Request, kind dhcpv6.QueryType) {
 	*a = Answer{
 		engine: b.engine, over: UDP, kind: kind, id: r.Message.TransactionID,
 		clientID: append(a.clientID[:0], client...), serverDUID: b.serverDUID, envelope: r.Envelope,
-		view: b.view, now: b.now, ticks: clockEvery,
+		view: b.view, now: b.now, ticks: clockEvery, partial: b.partial,
 		clientLinks: a.clientLinks[:0], spare: a.spare,
 		current: clientMessages{
 			client: binding.Client{Entries: a.current.client.Entries[:0]}, parts: a.current.parts, shown: a.current.shown[:0], trailer: a.current.trailer[:0],

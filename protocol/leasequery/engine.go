@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -36,6 +37,7 @@ type Engine struct {
 
 	shared     sharedMessages
 	dispatcher dispatcher
+	mayLack    error // for a query over UDP that finds nothing in a partial view; made once, because there may be many
 }
 
 // New returns an Engine that answers leasequeries with data from the given State.
@@ -46,7 +48,7 @@ func New(config Config, state State) *Engine {
 	if config.Logger == nil {
 		config.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Engine{config: config, state: state, relays: relaysOfChanges{seed: maphash.MakeSeed()}}
+	return &Engine{config: config, state: state, relays: relaysOfChanges{seed: maphash.MakeSeed()}, mayLack: &DiscardError{Reason: DiscardNotFresh}}
 }
 
 // State returns the state that the engine answers from.
@@ -59,7 +61,7 @@ func (e *Engine) ServerIDIPv4(local netip.Addr) netip.Addr {
 
 // Begin starts the answer to a LEASEQUERY. The caller must close the Answer. The error wraps ErrDiscard if the message gets no answer; any
 // other error comes from ctx. If the node cannot prove that it is up to date, a query over TCP gets the status QueryTerminated
-// (RFC 5460 7.2).
+// (RFC 5460 7.2), after the leases if the answer is partial.
 func (e *Engine) Begin(ctx context.Context, r Request) (*Answer, error) {
 	if err := e.acceptable(r.Message); err != nil {
 		return nil, err
@@ -74,13 +76,15 @@ func (e *Engine) Begin(ctx context.Context, r Request) (*Answer, error) {
 	if refused != nil && !a.base {
 		return a.refuse(refused), nil
 	}
-	view, err := e.state.View(ctx)
+	view, err := e.viewFor(ctx, &q)
 	a.serverDUID = e.state.ServerDUID() // a node that has just started may have received it only now
 	if err != nil {
 		return a.withoutView(ctx, refused, err)
 	}
-	a.view, a.now, a.baseAt, a.dated = view, e.state.Now(), view.Clock(), true
-	if a.base {
+	a.view, a.now, a.baseAt, a.dated = view, partial.Now(e.state, view), view.Clock(), true
+	if a.partial = isPartial(view); a.partial {
+		a.baseAt = a.now // the view's may be hours ago, and no requestor continues from an answer that was cut off
+	} else if a.base {
 		a.now = view.Clock() // lifetimes are counted from the base time in the message
 	}
 	if refused != nil {
@@ -175,6 +179,9 @@ func (a *Answer) prepare(r Request, q *query) *Answer {
 		a.span = &s
 	}
 	if refused := a.resolve(q); refused != nil {
+		if a.partial { // the link may be newer than the view
+			return a
+		}
 		return a.refuse(refused)
 	}
 	if a.over == UDP {

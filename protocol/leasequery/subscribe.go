@@ -87,7 +87,7 @@ func (q *query) parseEverything(o dhcpv6.Options) *refusal {
 // if ctx ends.
 func (s *Subscription) begin(ctx context.Context, r Request, q *query) error {
 	a := &s.answer
-	view, err := s.history.View(ctx)
+	view, err := a.engine.viewForSubscription(ctx)
 	a.serverDUID = s.history.ServerDUID()
 	if err != nil {
 		if ctx.Err() != nil {

@@ -19,6 +19,8 @@ const (
 	// turn is how long an answerer works before it looks who else is waiting. It is enough for a full queue of ordinary queries, and leaves
 	// time for two proofs within the default of Config.Hold.
 	turn = 50 * time.Millisecond
+	// aloneDelay is how late a node without a majority answers, so that the answer of a ready node comes first.
+	aloneDelay = 300 * time.Millisecond
 )
 
 // answerer answers the queries that wait in one queue for UDP.
@@ -69,6 +71,9 @@ func (a *answerer) answerBatch(l *queryBatch) {
 		a.accounts.order(queries, time.Now())
 	}
 	if a.open(queries, newest.Add(hold)) {
+		if a.family.alone() { // a query may wait for the batch before it and for its own, and must not become too old
+			<-time.After(time.Until(newest.Add(min(aloneDelay, hold/3))))
+		}
 		l.left = a.answerTurn(a.dropLate(queries, oldest, hold), hold)
 	} else {
 		for i := range queries {

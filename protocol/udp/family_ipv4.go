@@ -88,7 +88,8 @@ func (a *ipv4) prove(ctx context.Context, queries []query) {
 	}
 }
 
-func (a *ipv4) close() { a.batch.Close() }
+func (a *ipv4) alone() bool { return a.batch.Alone() }
+func (a *ipv4) close()      { a.batch.Close() }
 
 func (a *ipv4) expect([]query) {}
 

@@ -67,6 +67,7 @@ func (a *ipv6) unwrap(q *query, maxHops int) (reason string) {
 }
 
 func (a *ipv6) open(ctx context.Context, _ []query) error { return a.batch.Open(ctx) }
+func (a *ipv6) alone() bool                               { return a.batch.Alone() }
 func (a *ipv6) close()                                    { a.batch.Close() }
 
 func (a *ipv6) expect(queries []query) {

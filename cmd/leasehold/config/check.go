@@ -199,6 +199,9 @@ func (c *checker) warnShortBulkTimeout(key string, d time.Duration) {
 }
 
 func (c *checker) checkStaleness(cfg *Config) {
+	if c.isInFile("read.max_staleness") && !c.isInFile("read.max_isolation") { // the file's author has chosen how old an answer may be
+		cfg.Read.MaxIsolation = cfg.Read.MaxStaleness
+	}
 	if cfg.Read.MaxStaleness < 2*(cfg.Raft.HeartbeatTimeout+cfg.Raft.ElectionTimeout) {
 		c.warnf("read.max_staleness", "%v is shorter than an election may take: queries are refused during elections", cfg.Read.MaxStaleness)
 	}

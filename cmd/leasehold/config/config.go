@@ -55,8 +55,8 @@ type Cluster struct {
 	// ClockMaxStep limits how much the wall clocks of the voters may differ. A new leader trusts their median time only if a majority of the
 	// clocks is this close to the median.
 	ClockMaxStep time.Duration `yaml:"clock_max_step" range:"1s,24h" reload:"start"`
-	// AwaitAgents applies if leases expired while the cluster had no leader. Clients may have renewed these leases, so the new leader waits this
-	// long for the agents to connect.
+	// AwaitAgents is how long leases that have run out wait for their feeder to connect: after an outage if that is no agent, and after
+	// a restore.
 	AwaitAgents time.Duration `yaml:"await_agents" range:"1s,24h" reload:"start"`
 	// FirstPolicy is a file with the initial policy. It is used only if the cluster has never had a policy.
 	FirstPolicy string `yaml:"first_policy" file:"read" reload:"founding"`
@@ -128,6 +128,9 @@ type Read struct {
 	Hold time.Duration `yaml:"hold" range:"0s,24h"`
 	// MaxStaleness applies after Hold: the node still answers if it was known to be up to date at most this long ago.
 	MaxStaleness time.Duration `yaml:"max_staleness" range:"0s,24h"`
+	// MaxIsolation is for how long after it was last up to date a node without a majority gives partial answers; 0: never. If a file sets only
+	// MaxStaleness, it has that value.
+	MaxIsolation time.Duration `yaml:"max_isolation" range:"0s,8760h"`
 }
 
 // Drain configures the graceful shutdown of a node.
@@ -164,7 +167,7 @@ func Default() Config {
 			MaxQueriesPerRequestor: bulk.DefaultMaxQueriesPerRequestor, MaxWaiting: 2000, MaxWait: bulk.DefaultMaxWait,
 			IdleTimeout: bulk.DefaultIdleTimeout, DataTimeout: bulk.DefaultDataTimeout, MaxViewAge: bulk.DefaultMaxViewAge,
 		},
-		Read:  Read{Hold: node.ReadHold, MaxStaleness: node.MaxStaleness},
+		Read:  Read{Hold: node.ReadHold, MaxStaleness: node.MaxStaleness, MaxIsolation: node.MaxIsolation},
 		Drain: Drain{Delay: 5 * time.Second, Timeout: bulk.DefaultDrainTimeout},
 		Active: Active{
 			MaxSubscriptions: active.DefaultMaxSubscriptions, IdleInterval: active.DefaultIdleInterval, DataTimeout: active.DefaultDataTimeout,

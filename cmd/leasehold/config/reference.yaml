@@ -22,8 +22,9 @@ cluster:
   first_policy: ""
   # A new leader trusts the wall clocks of the voters only if a majority of them are within this time of their median.
   clock_max_step: 1m
-  # If leases ran out while the cluster had no leader, clients may have renewed them. The new leader waits this long for the agents of
-  # their sources to connect, and then ends these leases. Meanwhile no node answers relays. Set the same value on all nodes.
+  # After an outage, the leases that a program of your own feeds are overdue until it is back, at most for this long. After a restore
+  # in which leases have run out, no node answers relays until their agents are back, at most for this long.
+  # Set the same value on all nodes.
   await_agents: 5m
   # TLS on the cluster's own ports: Raft, gRPC and HTTP (docs/security.md). Both sides show a certificate, and the role in it says
   # what its holder may do. `leasehold tls` makes them. Changed files are read within 10 s, a changed mode on SIGHUP, changed paths at
@@ -126,6 +127,9 @@ read:
   # … and then gets an answer if the node can prove that it was up to date this recently. Otherwise it gets QueryTerminated, so that
   # the relay asks another node.
   max_staleness: 10s
+  # A node without a majority hands over the leases that it has, and then says QueryTerminated (docs/failures.md). It does so for
+  # this long after it was last up to date; 0s: never. If a file sets max_staleness and not this key, both have that value.
+  max_isolation: 24h
 
 # A planned stop (SIGTERM or an interrupt). At once /readyz says no, and another node becomes leader.
 drain:

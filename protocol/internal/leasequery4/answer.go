@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -32,6 +33,7 @@ type Answer struct {
 	sight  sight
 	view   binding.View4 // nil if the query is refused
 	judge  proof.Judge   // the view, if the answer needs a proof; else nil
+	alone  partial.View  // the view, if the node has no majority; else nil
 	proof  *proof.Set
 	began  binding.Time  // leases are in force if they were so then
 	now    binding.Time  // times in the messages count from it
@@ -70,13 +72,16 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 		return a, context.Cause(ctx)
 	}
 	a.view, a.judge, a.proof, a.began = view4(view), judgeOf(e.State(), view), evidence.set, evidence.at
-	a.now, a.sight = e.State().Now(), sight{to: r.Requestor.Restricted, view: view}
-	if a.query.shown.has(dhcpv4.OptionBaseTime) { // a requestor asks for later changes with this time: it must not be after the view's
+	a.now, a.sight = partial.Now(e.State(), view), sight{to: r.Requestor.Restricted, view: view}
+	if a.alone, _ = view.(partial.View); a.alone != nil {
+		a.began = a.now
+	} else if a.query.shown.has(dhcpv4.OptionBaseTime) { // a requestor asks for later changes with this time: it must not be after the view's
 		a.now = view.Clock()
 	}
 	switch all := a.query.kind == leasequery.QueryForAll; {
 	case a.judge == nil && a.query.vpn:
 		a.status = noVPN()
+	case a.alone != nil: // it knows of no address that it is free
 	case a.judge == nil && all:
 		a.pools = a.view.AppendPools(nil, a.began)
 	case all:
@@ -89,21 +94,23 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 // provenView returns a view that has everything which the agents have found in a look after the query came.
 func (a *Answer) provenView(ctx context.Context) (binding.View, evidence, error) {
 	state := a.engine.State()
-	view, err := state.View(ctx)
-	if err != nil || judgeOf(state, view) == nil {
+	view, err := partial.BestView(ctx, state)
+	if _, alone := view.(partial.View); err != nil || alone || judgeOf(state, view) == nil {
 		return view, evidence{at: state.Now()}, err
 	}
 	view.Release()
 	asking, cancel := context.WithTimeout(ctx, 2*proofWait)
 	defer cancel()
 	e, _ := gather(asking, state, []proof.Key{a.query.key()}, proofWait) // without a proof the answer ends with QueryTerminated
-	view, err = state.View(ctx)
+	view, err = partial.BestView(ctx, state)
 	return view, e, err
 }
 
 // lastDoubt returns why an answer that has sent all its leases cannot end with success, which means that there are no more (RFC 6926 8.2).
 func (a *Answer) lastDoubt() Refusal {
 	switch {
+	case a.alone != nil:
+		return Refusal{ReasonInDoubt, dhcpv6.StatusQueryTerminated, a.alone.Reason()}
 	case a.doubt.Reason != "":
 		return a.doubt
 	case a.claimed && a.leases == 0:
@@ -122,7 +129,7 @@ func (a *Answer) lastDoubt() Refusal {
 
 // ReadClock makes the next messages count from the present time, unless they have a base-time.
 func (a *Answer) ReadClock() {
-	now := a.engine.State().Now()
+	now := partial.Now(a.engine.State(), a.view)
 	if a.late = now > a.began+freshFor; !a.query.shown.has(dhcpv4.OptionBaseTime) {
 		a.now = now
 	}
@@ -243,7 +250,7 @@ func (a *Answer) nextLease() *binding.Entry {
 // appendLease appends the message about a lease of the view. If it has run out since, the newest state decides.
 func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 	c := &a.walk.client
-	if !inForce(e, a.now) {
+	if !inForce(e, a.now) && a.alone == nil {
 		address, last := e.Prefix.Addr(), e.LastTransaction
 		if !a.takeNewest() {
 			return dst
@@ -316,6 +323,9 @@ func (a *Answer) releaseNewest() {
 // Failed reports that the server could not answer: the connection then ends after the status (RFC 6926 8.5).
 func (a *Answer) Failed() bool { return a.status.Reason == leasequery.DiscardNotFresh }
 
+// Partial reports whether the answer comes from a node without a majority.
+func (a *Answer) Partial() bool { return a.alone != nil }
+
 // A view may also report how much memory it holds. optional_test.go checks that *store.View does.
 type (
 	pinCounter  interface{ Pinned() int64 }
@@ -350,5 +360,5 @@ func (a *Answer) Close() {
 	if a.view != nil {
 		a.view.Release()
 	}
-	a.ended, a.view, a.judge, a.sight, a.walk, a.lookup = true, nil, nil, sight{}, walk{}, walk{}
+	a.ended, a.view, a.alone, a.judge, a.sight, a.walk, a.lookup = true, nil, nil, nil, sight{}, walk{}, walk{}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -62,14 +63,20 @@ func (b *Batch) Prove(ctx context.Context, keys []proof.Key, wait time.Duration)
 // Open gets the view for the next answers, with everything that was acknowledged before the call. After an error, which is that of
 // leasequery.State, queries get silence.
 func (b *Batch) Open(ctx context.Context) error {
-	view, err := b.state.View(ctx)
+	view, err := partial.BestView(ctx, b.state)
 	if err == nil {
-		b.view, b.judge, b.now = view4(view), judgeOf(b.state, view), b.state.Now()
-		if b.evidence.set != nil {
+		b.view, b.judge, b.now = view4(view), judgeOf(b.state, view), partial.Now(b.state, view)
+		if b.evidence.set != nil && !b.Alone() {
 			b.now = b.evidence.at
 		}
 	}
 	return err
+}
+
+// Alone reports whether the open view is that of a node without a majority. Queries that find no lease in it get silence.
+func (b *Batch) Alone() bool {
+	_, alone := b.view.(partial.View)
+	return alone
 }
 
 // Close releases the view.
@@ -122,12 +129,14 @@ func (b *Batch) decide() (dhcpv4.MessageType, Refusal) {
 		return 0, inDoubt(doubtVPN)
 	case len(b.addresses) > 0:
 		return dhcpv4.MessageLeaseActive, Refusal{}
-	case b.judge == nil:
+	case b.judge == nil && !b.Alone():
 		return b.decideVouched(hidden)
 	case claimed:
 		return 0, inDoubt(doubtSource)
 	case q.widen():
 		return b.decide()
+	case b.Alone():
+		return 0, notFresh()
 	case b.evidence.set == nil:
 		return 0, Refusal{}
 	case q.kind != dhcpv6.QueryByAddress:

@@ -143,7 +143,7 @@ func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (
 	c.RaftAddress = cmp.Or(n.cfg.Raft.Advertise, n.listeners.raft.Addr().String())
 	c.GRPCAddress = cmp.Or(n.cfg.GRPC.Advertise, n.listeners.grpc.Addr().String())
 	deps := cluster.Deps{Logger: n.log.With("part", "cluster"), Clock: clock, Listener: n.listeners.raft, TLS: n.security.credentials, Peers: n.peers,
-		Names:  &n.names,
+		Names: &n.names, AssumeDocuments: n.assumeDocuments,
 		Policy: func() string { return *n.nodePolicy.digest.Load() },
 		Feeds:  func(source string) (connected, current bool) { return n.ingest.Feeds(source) }} // n.ingest is set before the node runs
 	if usesGossip(&n.cfg) {
@@ -208,7 +208,7 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	engine := leasequery.New(EngineConfig(n.cfg, leasequery.NewMetrics(registry), n.log.With("part", "leasequery")), provingNode{n.node, n.ingest})
 	answering := n.budget.lowerLimits(BulkConfig(n.cfg, n.tls), daemon.OpenFiles(), n.log)
 	n.queries = querylog.New()
-	answering.Answering, answering.Queries = n.node.Ready(), n.queries
+	answering.Answering, answering.Queries = n.node.Answering(), n.queries
 	overTCP, overUDP := bulk.NewMetrics(registry), (*udp.Metrics)(nil)
 	if len(n.listeners.udp) > 0 || n.listeners.udp4 != nil {
 		overUDP = udp.NewMetrics(registry)

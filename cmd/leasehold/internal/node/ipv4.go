@@ -47,8 +47,8 @@ func (n *Process) assembleIPv4(engine *leasequery.Engine, policy *leasequery.Pol
 		return
 	}
 	b, u := n.bulkConfigIPv4(&n.cfg), udpConfig(n.cfg)
-	b.Answering, b.Queries = n.node.Ready(), n.queries
-	u.Answering, u.Queries = n.node.Ready(), n.queries
+	b.Answering, b.Queries = n.node.Answering(), n.queries
+	u.Answering, u.Queries = n.node.Answering(), n.queries
 	n.bulk4 = bulk.NewIPv4(b, engine, policy, n.log.With("part", "bulk ipv4"), overTCP)
 	n.udp4 = udp.NewIPv4(u, engine, policy, n.log.With("part", "udp ipv4"), overUDP)
 }

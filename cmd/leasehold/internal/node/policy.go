@@ -22,7 +22,8 @@ type nodePolicy struct {
 	digest atomic.Pointer[string] // a hash of the field merged, by which nodes compare their policies
 
 	mu         sync.Mutex         // held while the policy or the file changes, until the servers have the result
-	cluster    config.Policy      // the version of the cluster's policy that is in force
+	cluster    config.Policy      // the newest committed version of the cluster's policy
+	assumed    config.Policy      // see assumeDocuments; in force while it is newer than the field cluster
 	merged     config.Policy      // the cluster's policy, merged with the node's file
 	requestors *leasequery.Policy // the rules for requestors, built from the field merged
 }
@@ -37,7 +38,11 @@ func (r *nodePolicy) inForce() (config.Policy, *leasequery.Policy) {
 // merge merges a version of the cluster's policy with the node's file, and stores the result. It returns the rules for requestors that follow
 // from the result. The caller holds mu.
 func (r *nodePolicy) merge(cluster config.Policy, cfg *config.Config) (*leasequery.Policy, error) {
-	merged := policydoc.Merge(cluster, cfg.Policy())
+	newest := cluster
+	if r.assumed.Version > cluster.Version {
+		newest = r.assumed
+	}
+	merged := policydoc.Merge(newest, cfg.Policy())
 	requestors, err := policydoc.Requestors(merged, cfg.Active.Sensitive)
 	if err != nil {
 		return nil, err
@@ -74,6 +79,23 @@ func (n *Process) enforcePolicy(d fsm.Document) error {
 	}
 	n.log.Info("the cluster's policy is in force", "version", d.Version, "author", d.Author, "relays", len(cluster.Relays), "requestors", len(cluster.Requestors))
 	return nil
+}
+
+// assumeDocuments enforces the policy and the revocations in the log of a node that has started alone: see cluster.Deps.
+func (n *Process) assumeDocuments(documents [fsm.DocumentKinds]fsm.Document) (err error) {
+	var assumed config.Policy
+	if d := documents[fsm.DocumentPolicy]; d.Version > 0 {
+		if assumed, err = policydoc.Decode(d); err != nil {
+			return err
+		}
+	}
+	if err := n.security.revocations.Assume(documents[fsm.DocumentRevocations]); err != nil {
+		return err
+	}
+	n.nodePolicy.mu.Lock()
+	defer n.nodePolicy.mu.Unlock()
+	n.nodePolicy.assumed = assumed
+	return n.reconfigure(n.nodePolicy.cluster, n.currentCfg.Load(), slog.New(slog.DiscardHandler))
 }
 
 // enforceFile applies the requestor stanzas and the limits of the node's configuration file to the running servers.

@@ -23,7 +23,7 @@ func nodeConfig(cfg config.Config, version string) cluster.Config {
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = cfg.Raft.HeartbeatTimeout, cfg.Raft.ElectionTimeout, cfg.Raft.LeaderLease
 	c.ProbeInterval, c.ProbeMisses = cfg.Raft.ProbeInterval, cfg.Raft.ProbeMisses
 	c.SnapshotThreshold, c.SnapshotBytes, c.TrailingLogs = cfg.Raft.SnapshotThreshold, cfg.Raft.SnapshotBytes, cfg.Raft.TrailingLogs
-	c.ReadHold, c.MaxStaleness = cfg.Read.Hold, cfg.Read.MaxStaleness
+	c.ReadHold, c.MaxStaleness, c.MaxIsolation = cfg.Read.Hold, cfg.Read.MaxStaleness, cfg.Read.MaxIsolation
 	c.ClockMaxStep = cfg.Cluster.ClockMaxStep
 	c.AwaitAgents = cfg.Cluster.AwaitAgents
 	c.ServerDUID, c.CatchUp = cfg.ServerDUIDBytes(), cfg.Active.CatchUp

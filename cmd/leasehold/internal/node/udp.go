@@ -59,9 +59,9 @@ func (n *Process) assembleUDP(engine *leasequery.Engine, policy *leasequery.Poli
 		return
 	}
 	c := udpConfig(n.cfg)
-	c.Answering, c.Queries = n.node.Ready(), n.queries
+	c.Answering, c.Queries = n.node.Answering(), n.queries
 	if len(n.cfg.UDP.Multicast) > 0 {
-		c.Leader = n.node.IsLeader
+		c.Leader = func() bool { return n.node.IsLeader() || n.node.AnswersAlone() }
 	}
 	c.Raw = n.listeners.raw6
 	n.udp = udp.New(c, engine, policy, n.log.With("part", "udp"), metrics)

@@ -54,6 +54,16 @@ func (s *Service) Enforce(d fsm.Document) error {
 	return s.store.Take(revocation.Copy{Version: d.Version, ChangedMS: int64(d.Time), Entries: list})
 }
 
+// Assume also refuses the relays on a list that may never be committed: see revocation.Store.Assume.
+func (s *Service) Assume(d fsm.Document) error {
+	list, err := revocation.Decode(d.Data)
+	if err != nil {
+		return err
+	}
+	s.store.Assume(revocation.Copy{Version: d.Version, ChangedMS: int64(d.Time), Entries: list})
+	return nil
+}
+
 // ListRevocations returns the list in force on this node.
 func (s *Service) ListRevocations(context.Context, *adminv1.ListRevocationsRequest) (*adminv1.ListRevocationsResponse, error) {
 	behind := len(s.node.Reasons()) > 0 // read this first: a node has the list before it is ready

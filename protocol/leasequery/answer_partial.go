@@ -1,0 +1,69 @@
+package leasequery
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/partial"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+)
+
+// A partial answer has the leases of a node without a majority, and ends with QueryTerminated (RFC 5460 5.5). It never says that there is no
+// lease, or that one has ended.
+
+// errAlone is why a node without a majority refuses to send changes.
+var errAlone = errors.New("this node has no majority")
+
+// agentsInterval is how often a query looks whether the agents have delivered what they kept during an outage.
+const agentsInterval = 50 * time.Millisecond
+
+// viewFor returns the view for an answer of Begin.
+func (e *Engine) viewFor(ctx context.Context, q *query) (binding.View, error) {
+	for {
+		view, err := partial.BestView(ctx, e.state)
+		if err != nil {
+			return nil, err
+		}
+		if isPartial(view) && (q.span.hasStart || q.span.hasEnd) { // its ends may be those of leases that are in use again
+			view.Release()
+			return nil, errAlone
+		}
+		if !partial.ExpectsLeases(e.state, view) {
+			return view, nil
+		}
+		view.Release()
+		select {
+		case <-time.After(agentsInterval):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// viewForSubscription returns the view at which a subscription begins. A node without a majority refuses without a wait.
+func (e *Engine) viewForSubscription(ctx context.Context) (binding.View, error) {
+	if alone := partial.ViewAlone(e.state); alone != nil {
+		alone.Release()
+		return nil, errAlone
+	}
+	return e.state.View(ctx)
+}
+
+// isPartial reports whether a bulk answer from the view must not end with success.
+func isPartial(view binding.View) bool {
+	alone, ok := view.(partial.View)
+	return ok && !alone.Recent()
+}
+
+// Partial reports whether the answer comes from a node without a majority, and so ends with QueryTerminated after its leases. Unlike after a
+// failure, the other answers on the connection must go on.
+func (a *Answer) Partial() bool { return a.partial }
+
+// endPartial appends the last message of a partial answer.
+func (a *Answer) endPartial(dst []byte) ([]byte, bool, error) {
+	dst, err := a.Abort(dst, dhcpv6.StatusQueryTerminated, a.view.(partial.View).Reason())
+	a.failed = false
+	return dst, false, err
+}
