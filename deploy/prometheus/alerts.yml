@@ -7,7 +7,7 @@ groups:
         for: 30s
         annotations:
           summary: "{{ $labels.subject }}: No node that answers knows a leader."
-          description: "Relays get no answers, and no lease changes. A relay that restarts now cannot restore its routes. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-quorum."
+          description: "No lease changes, and relays get at most partial answers. A relay that restarts now lacks the routes of new customers. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-quorum."
       - alert: LeaseholdNotFounded
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"not-founded\"}) unless on (cluster) (leasehold_leader == 1)"
         for: 300s
@@ -19,7 +19,7 @@ groups:
         for: 300s
         annotations:
           summary: "{{ $labels.subject }}: The cluster has two voters, a voter cannot reach the Raft port of another, or a node that the cluster needs has no vote yet. The last is a note in the first minute of that node."
-          description: "None now. If a voter stops, all answers stop. If its disk is lost too, the cluster must be recovered. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-redundancy."
+          description: "None now. If a voter stops, new leases and complete answers stop. If its disk is lost too, the cluster must be recovered. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-redundancy."
       - alert: LeaseholdDns
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"dns\"})"
         for: 300s
@@ -96,7 +96,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-cut-off\"})"
         for: 120s
         annotations:
-          summary: "{{ $labels.subject }}: An answer by relay-id or link-address ended early, and no node has completed one for 10 s."
+          summary: "{{ $labels.subject }}: An answer by relay-id or link-address was partial or ended early, or a starting node turned the relay away. No node has completed an answer for 10 s."
           description: "The relay has no route for the customers that were not sent. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-cut-off."
       - alert: LeaseholdRelayEmpty
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-empty\"})"
@@ -241,19 +241,19 @@ groups:
         for: 120s
         annotations:
           summary: "{{ $labels.subject }}: The other nodes refuse a member, because its certificate is revoked."
-          description: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-revoked."
+          description: "Its relays must ask the other nodes. If a majority of the voters fails, new leases and complete answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-revoked."
       - alert: LeaseholdDiskStalled
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"disk-stalled\"})"
         for: 30s
         annotations:
           summary: "{{ $labels.subject }}: No write to a node's log has ended for twice raft.election_timeout (at least 2 s), as when its file system is frozen or its storage is cut off."
-          description: "The node is not ready and does not lead. Its relays and agents use the other nodes. If a majority of the voters fails, all answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#disk-stalled."
+          description: "The node is not ready and does not lead. Its relays and agents use the other nodes. If a majority of the voters fails, new leases and complete answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#disk-stalled."
       - alert: LeaseholdNodeDown
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-down\"})"
         for: 120s
         annotations:
           summary: "{{ $labels.subject }}: A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready."
-          description: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-down."
+          description: "Its relays must ask the other nodes. If a majority of the voters fails, new leases and complete answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-down."
       - alert: LeaseholdPeerBlocked
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"peer-blocked\"})"
         for: 300s

@@ -89,6 +89,20 @@ func (l *Log) Add(from From, o *Outcome) {
 	t.mu.Unlock()
 }
 
+// Resolve sets Outcome.Resolved in those outcomes of an address for which the callback "is" returns true. So the knowledge outlives the
+// record of the later answer, which another node may have given.
+func (l *Log) Resolve(address netip.Addr, is func(*Outcome) bool) {
+	t := &l.requestors
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e := t.byAddress[address]; e != nil {
+		outcomes := e.Value.(*Record).Outcomes
+		for i := range outcomes {
+			outcomes[i].Resolved = outcomes[i].Resolved || is(&outcomes[i])
+		}
+	}
+}
+
 // Records returns a copy of all records, including running subscriptions. A record can have several outcomes that differ only in the
 // queried value (such as the address or link). If the argument brief is true, only the newest of these outcomes is returned.
 func (l *Log) Records(brief bool) (out []Record) {

@@ -118,6 +118,7 @@ type Outcome struct {
 	First     time.Time // when the first of the merged queries ended; set by the Log
 	Last      time.Time // when the newest query ended, or when a Running subscription began
 	Took      time.Duration
+	Resolved  bool // whether the requestor is known to have got its answer later: see Log.Resolve
 
 	Delay       time.Duration // how long the changes of a Running subscription have been waiting to be sent
 	DataMissing time.Time     // when a Running subscription last sent the status DataMissing (RFC 7653 8.4.1)

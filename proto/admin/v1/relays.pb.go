@@ -1575,6 +1575,9 @@ type RelayQuery struct {
 	DataMissingMs int64          `protobuf:"varint,18,opt,name=data_missing_ms,json=dataMissingMs,proto3" json:"data_missing_ms,omitempty"` // for a subscription: when the node last sent it the status DataMissing; 0: never
 	Ipv4          bool           `protobuf:"varint,19,opt,name=ipv4,proto3" json:"ipv4,omitempty"`                                          // whether this is a DHCPv4 query
 	Narrowed      bool           `protobuf:"varint,20,opt,name=narrowed,proto3" json:"narrowed,omitempty"`                                  // whether it asks only for a span of time, or by relay-id only for one link
+	// Whether the node could not give the whole answer, and has not learnt since that the relay got one. Unlike other failures, this one still
+	// counts when the records of another node are missing.
+	Outstanding   bool `protobuf:"varint,21,opt,name=outstanding,proto3" json:"outstanding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1745,6 +1748,13 @@ func (x *RelayQuery) GetIpv4() bool {
 func (x *RelayQuery) GetNarrowed() bool {
 	if x != nil {
 		return x.Narrowed
+	}
+	return false
+}
+
+func (x *RelayQuery) GetOutstanding() bool {
+	if x != nil {
+		return x.Outstanding
 	}
 	return false
 }
@@ -2455,7 +2465,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x04sent\x18\x02 \x01(\x04R\x04sent\x12\x18\n" +
 	"\amissing\x18\x03 \x01(\x04R\amissing\x12%\n" +
 	"\x0ehidden_options\x18\x04 \x03(\rR\rhiddenOptions\x12\x1a\n" +
-	"\battempts\x18\x05 \x01(\rR\battempts\"\x8c\x06\n" +
+	"\battempts\x18\x05 \x01(\rR\battempts\"\xae\x06\n" +
 	"\n" +
 	"RelayQuery\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
@@ -2479,7 +2489,8 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\bdelay_ms\x18\x11 \x01(\x03R\adelayMs\x12&\n" +
 	"\x0fdata_missing_ms\x18\x12 \x01(\x03R\rdataMissingMs\x12\x12\n" +
 	"\x04ipv4\x18\x13 \x01(\bR\x04ipv4\x12\x1a\n" +
-	"\bnarrowed\x18\x14 \x01(\bR\bnarrowed\"Q\n" +
+	"\bnarrowed\x18\x14 \x01(\bR\bnarrowed\x12 \n" +
+	"\voutstanding\x18\x15 \x01(\bR\voutstanding\"Q\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04BULK\x10\x01\x12\x10\n" +

@@ -15,7 +15,7 @@ func clusterRules() []Rule {
 		ID: NoQuorum, About: Cluster, Severity: Critical, Alert: 30 * time.Second, Find: noQuorum,
 		Unless:   "leasehold_leader == 1", // a node that is cut off cannot know that the others go on
 		Means:    "No node that answers knows a leader.",
-		Effect:   "Relays get no answers, and no lease changes. A relay that restarts now cannot restore its routes.",
+		Effect:   "No lease changes, and relays get at most partial answers. A relay that restarts now lacks the routes of new customers.",
 		Cure:     "Start the missing voters, or repair the network between them. If they are lost for good, see Lost quorum in docs/recovery.md.",
 		Commands: []string{"leasehold status"},
 	}, {
@@ -27,7 +27,7 @@ func clusterRules() []Rule {
 	}, {
 		ID: "no-redundancy", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: noRedundancy,
 		Means:  "The cluster has two voters, a voter cannot reach the Raft port of another, or a node that the cluster needs has no vote yet. The last is a note in the first minute of that node.",
-		Effect: "None now. If a voter stops, all answers stop. If its disk is lost too, the cluster must be recovered.",
+		Effect: "None now. If a voter stops, new leases and complete answers stop. If its disk is lost too, the cluster must be recovered.",
 		Cure: "Stop no node now. If a node cannot reach another, check the firewalls, and the address that DNS gives for its name. " +
 			"A new node gets its vote at most 10 s after it has caught up. If there are only two nodes, add a third.", Commands: []string{"leasehold status"},
 	}, {

@@ -17,18 +17,18 @@ func nodeRules() []Rule {
 	return []Rule{{
 		ID: NodeRevoked, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeRevoked,
 		Means:    "The other nodes refuse a member, because its certificate is revoked.",
-		Effect:   "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop.",
+		Effect:   "Its relays must ask the other nodes. If a majority of the voters fails, new leases and complete answers stop.",
 		Cure:     "Make a new certificate and copy it to the node, or stop the node and remove it. See A key is lost in docs/security.md.",
 		Commands: []string{"leasehold tls revoked", "leasehold tls node NAME --renew"},
 	}, {
 		ID: DiskStalled, About: Node, Severity: Warning, Alert: 30 * time.Second, Find: diskStalled,
 		Means:  "No write to a node's log has ended for twice raft.election_timeout (at least 2 s), as when its file system is frozen or its storage is cut off.",
-		Effect: "The node is not ready and does not lead. Its relays and agents use the other nodes. If a majority of the voters fails, all answers stop.",
+		Effect: "The node is not ready and does not lead. Its relays and agents use the other nodes. If a majority of the voters fails, new leases and complete answers stop.",
 		Cure:   "Look at the disk of the node's data directory, and for a backup that freezes it. The node goes on by itself when the disk does.", Commands: []string{"journalctl -k"},
 	}, {
 		ID: NodeDown, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeDown, HiddenBy: []string{NoQuorum, NodeRevoked, DiskStalled},
 		Means:  "A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready.",
-		Effect: "Its relays must ask the other nodes. If a majority of the voters fails, all answers stop.",
+		Effect: "Its relays must ask the other nodes. If a majority of the voters fails, new leases and complete answers stop.",
 		Cure:   "Look at the node's own machine. See A node is not ready in docs/operations.md.", Commands: []string{"systemctl status leasehold", "leasehold doctor"},
 	}, {
 		ID: PeerBlocked, About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: peerBlocked, HiddenBy: []string{NoQuorum, NodeDown},
@@ -108,7 +108,7 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 			f.Cure, f.Commands = "Start the agents: the leader waits until they have reported which leases were renewed.", []string{"leasehold sources"}
 		}
 		if !slices.ContainsFunc(nodes, (*adminv1.NodeStatus).GetReady) {
-			f.Severity, f.Effect = Critical, "No node is ready, so relays get no answers."
+			f.Severity, f.Effect = Critical, "No node is ready, so relays get no complete answers."
 		}
 		out = append(out, f)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/shell"
+	"github.com/leasehold/leasehold/internal/wording"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -38,7 +39,7 @@ func relayRules() []Rule {
 	}, {
 		ID: RelayCutOff, About: Relay, Severity: Critical, Alert: 2 * time.Minute, HiddenBy: []string{NoQuorum},
 		Find:  findRelayProblems(adminv1.RelayProblem_CUT_OFF, retryGrace, "%s did not get its whole answer"),
-		Means: "An answer by relay-id or link-address ended early, and no node has completed one for 10 s.", Effect: "The relay has no route for the customers that were not sent.",
+		Means: "An answer by relay-id or link-address was partial or ended early, or a starting node turned the relay away. No node has completed an answer for 10 s.", Effect: "The relay has no route for the customers that were not sent.",
 		Cure: "Make the relay ask again. If it reads slowly, raise bulk.data_timeout and bulk.max_view_age.",
 	}, {
 		ID: RelayUnanswered, About: Relay, Severity: Note, HiddenBy: []string{NoQuorum},
@@ -183,6 +184,11 @@ func Asked(q *adminv1.RelayQuery) string {
 	return text
 }
 
+// IsPartial reports whether a query got the leases of a node without a majority.
+func IsPartial(q *adminv1.RelayQuery) bool {
+	return strings.HasPrefix(q.GetReason(), wording.PartialAnswer)
+}
+
 // Got describes in a few words how a query ended.
 func Got(q *adminv1.RelayQuery) (text string) {
 	switch q.GetEnd() {
@@ -198,6 +204,9 @@ func Got(q *adminv1.RelayQuery) (text string) {
 		text = "no TLS"
 	case adminv1.RelayQuery_CUT_OFF:
 		text = "ended after " + formatLeases(q.GetLeases())
+		if IsPartial(q) {
+			text = "partial, " + formatLeases(q.GetLeases())
+		}
 	default:
 		text = cmp.Or(q.GetStatus(), "refused")
 	}

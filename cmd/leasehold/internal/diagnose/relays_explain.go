@@ -54,6 +54,9 @@ func cureOf(r *adminv1.Relay, p *adminv1.RelayProblem) (string, []string) {
 		}
 		return "Raise " + general + " in each node's file. Then, on each node:", []string{"systemctl reload leasehold"}
 	case adminv1.RelayProblem_CUT_OFF:
+		if IsPartial(q) || q.GetKind() == adminv1.RelayQuery_CONNECTION {
+			return "When a node is ready, make the relay ask again. This lists all relays, those in trouble first:", []string{"leasehold relays"}
+		}
 		if q.GetStatus() != "" {
 			return "The node has ended the answer, for the reason above. When that is over, make the relay ask again.", look
 		}
@@ -155,6 +158,9 @@ func resultInWords(q *adminv1.RelayQuery) string {
 	case adminv1.RelayQuery_UNANSWERED:
 		text = "It got no answer"
 	case adminv1.RelayQuery_CUT_OFF:
+		if IsPartial(q) {
+			return "It got a partial answer with " + formatLeases(q.GetLeases()) + ", because the node had no majority."
+		}
 		text = "The answer was cut off"
 	default:
 		if q.GetStatus() != "" {

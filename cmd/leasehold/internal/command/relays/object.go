@@ -40,6 +40,7 @@ type QueryObject struct {
 	Reason   string `json:"reason,omitempty"`
 	Leases   uint64 `json:"leases"`
 	Complete bool   `json:"complete"`
+	Partial  bool   `json:"partial,omitempty"` // from a node without a majority; End is cut-off
 	TookMS   int64  `json:"took_ms"`
 	DelayMS  int64  `json:"delay_ms,omitempty"`
 	Trial    bool   `json:"trial,omitempty"`
@@ -60,7 +61,7 @@ func objectOf(r *adminv1.Relay, steps []diagnose.Step) Object {
 			Time: q.GetLastMs() / 1000, First: q.GetFirstMs() / 1000, Count: q.GetCount(), Node: q.GetNode(), From: q.GetFrom(),
 			Kind: strings.ToLower(q.GetKind().String()), Type: q.GetType(), Value: q.GetValue(), End: strings.ReplaceAll(strings.ToLower(q.GetEnd().String()), "_", "-"),
 			Status: q.GetStatus(), Reason: q.GetReason(), Leases: q.GetLeases(), Complete: q.GetEnd() == adminv1.RelayQuery_COMPLETE,
-			TookMS: q.GetTookUs() / 1000, DelayMS: q.GetDelayMs(), Trial: q.GetTrial(), IPv4: q.GetIpv4(),
+			TookMS: q.GetTookUs() / 1000, DelayMS: q.GetDelayMs(), Trial: q.GetTrial(), IPv4: q.GetIpv4(), Partial: diagnose.IsPartial(q),
 		})
 	}
 	return o

@@ -77,18 +77,15 @@ func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*ad
 			return adminv1.RelayProblem_RELAY_DATA_UNASKED, q.GetFirstMs()
 		}
 		return 0, 0
+	case q.GetOutstanding() && (age < maxProblemAge || x.Leases > 0):
 	case q.GetLastMs() < j.records.heard, age > maxProblemAge, q.GetKind() == adminv1.RelayQuery_UDP && age > maxTransientAge:
 		return 0, 0
 	}
 	kind := j.failureKind(q)
-	if kind != adminv1.RelayProblem_REFUSED && q.GetLastMs() < j.records.since {
+	if kind != adminv1.RelayProblem_REFUSED && !q.GetOutstanding() && q.GetLastMs() < j.records.since {
 		return 0, 0
 	}
-	if kind == 0 || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
-		bothByLink := q.GetType() == diagnose.ByLink && o.GetType() == diagnose.ByLink
-		otherLink := kind == adminv1.RelayProblem_CUT_OFF && !x.forgotten && bothByLink && o.GetValue() != q.GetValue()
-		return !otherLink && resolvesFailure(o, q, kind)
-	}) {
+	if kind == 0 || x.hasRecovered(q, kind, all) {
 		return 0, 0
 	}
 	// q also stands for earlier failures, which may have been resolved. A rate limit is an exception, because some datagrams always pass it.
@@ -96,6 +93,15 @@ func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*ad
 		return kind, failingSince(q, all)
 	}
 	return kind, q.GetFirstMs()
+}
+
+// hasRecovered reports whether one of all, the relay's queries of the same family, resolves the failure of q.
+func (x *relay) hasRecovered(q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind, all []*adminv1.RelayQuery) bool {
+	return slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
+		bothByLink := q.GetType() == diagnose.ByLink && o.GetType() == diagnose.ByLink
+		otherLink := kind == adminv1.RelayProblem_CUT_OFF && !x.forgotten && bothByLink && o.GetValue() != q.GetValue()
+		return !otherLink && resolvesFailure(o, q, kind)
+	})
 }
 
 // failingSince returns when a series of failures began, in Unix milliseconds. The record q may stand for several failed queries. If the relay
@@ -133,7 +139,7 @@ func (j *joinedRelays) failureKind(q *adminv1.RelayQuery) adminv1.RelayProblem_K
 		return adminv1.RelayProblem_LIMIT
 	case end == adminv1.RelayQuery_CUT_OFF && q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION:
 		return adminv1.RelayProblem_GONE
-	case end == adminv1.RelayQuery_CUT_OFF && diagnose.ListsLeases(q):
+	case end == adminv1.RelayQuery_CUT_OFF && (diagnose.ListsLeases(q) || q.GetKind() == adminv1.RelayQuery_CONNECTION):
 		return adminv1.RelayProblem_CUT_OFF
 	case end == adminv1.RelayQuery_HANDSHAKE, end == adminv1.RelayQuery_REFUSED && !wasAnswered(q):
 		return adminv1.RelayProblem_REFUSED
@@ -180,7 +186,7 @@ func resolvesFailure(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) b
 	case q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION:
 		return runs || subscribed && later
 	case q.GetKind() == adminv1.RelayQuery_CONNECTION:
-		return later && o.GetKind() != adminv1.RelayQuery_UDP
+		return later && o.GetKind() != adminv1.RelayQuery_UDP || runs && kind == adminv1.RelayProblem_CUT_OFF
 	case q.GetKind() == adminv1.RelayQuery_UDP && q.GetIpv4() && kind != adminv1.RelayProblem_LIMIT: // it may concern only some of its subnets, which ask less often
 		return o.GetKind() == q.GetKind() && o.GetLastMs() > q.GetLastMs()+retryIPv4.Milliseconds()
 	case q.GetKind() == adminv1.RelayQuery_UDP && kind == adminv1.RelayProblem_LIMIT: // some pass, while others are dropped

@@ -53,7 +53,7 @@ func queryOf(o *querylog.Outcome) *adminv1.RelayQuery {
 	q := &adminv1.RelayQuery{
 		Kind: adminv1.RelayQuery_Kind(o.Kind), End: adminv1.RelayQuery_End(o.End), // both have the same numbers
 		Reason: strings.ToValidUTF8(o.Reason, "?"), Leases: o.Leases, Count: o.Count, RelayData: o.RelayData, Trial: o.Trial, Ipv4: o.IPv4, Narrowed: o.Narrowed,
-		FirstMs: o.First.UnixMilli(), LastMs: o.Last.UnixMilli(), TookUs: o.Took.Microseconds(), DelayMs: o.Delay.Milliseconds(),
+		FirstMs: o.First.UnixMilli(), LastMs: o.Last.UnixMilli(), TookUs: o.Took.Microseconds(), DelayMs: o.Delay.Milliseconds(), Outstanding: isOutstanding(o),
 	}
 	if o.Status != dhcpv6.StatusSuccess || o.End == querylog.Complete || o.End == querylog.Running {
 		q.Status = o.Status.String()

@@ -63,10 +63,11 @@ func NewService(c Config) *Service {
 
 // Run counts leases whenever a call needs it, until ctx ends.
 func (s *Service) Run(ctx context.Context) {
-	var saving sync.WaitGroup
-	defer saving.Wait()
+	var running sync.WaitGroup
+	defer running.Wait()
 	s.loadRenewals()
-	saving.Go(func() { s.keepRenewals(ctx) })
+	running.Go(func() { s.resolveWhenReady(ctx) })
+	running.Go(func() { s.keepRenewals(ctx) })
 	s.counter.run(ctx, s.config.Node.Ready())
 }
 
@@ -84,6 +85,7 @@ func (s *Service) fetchAndJoin(ctx context.Context, brief, fresh bool, timeout t
 	counting.Wait()
 	j, view := joinRelays(s.currentRoster(), m, counted, time.Now()), s.config.Node.StaleView()
 	defer view.Release()
+	j.noteResolved(s.config.Node.Name(), s.config.Queries)
 	j.declined = s.countDeclined(counted)
 	j.findUnsent(view, &s.unsent)
 	return j

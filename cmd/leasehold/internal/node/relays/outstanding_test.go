@@ -1,0 +1,44 @@
+package relays
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/querylog"
+)
+
+// TestSentAwayUntilAnswered: node1 sends a relay away, and node2 starts later. node2 answers the relay, and restarts again.
+func TestSentAwayUntilAnswered(t *testing.T) {
+	const address = "3fff::1"
+	policy, now := config.Policy{Relays: []config.Relay{{Name: "bng", Addresses: []string{address}}}}, time.Now()
+	requestors, err := policydoc.Requestors(policy, nil)
+	errtest.Must(t, err)
+	list := querylog.Query{Kind: querylog.Bulk, Type: dhcpv6.QueryByRelayID, Value: []byte{0, 2, 1}}
+	for name, failure := range map[string]querylog.Outcome{
+		"partial":  {Query: list, Status: dhcpv6.StatusQueryTerminated},
+		"starting": {Query: querylog.Query{Kind: querylog.Connection}},
+	} {
+		log := querylog.New()
+		failure.End, failure.Last = querylog.CutOff, now.Add(-time.Hour)
+		log.Add(querylog.From{Address: netip.MustParseAddr(address)}, &failure)
+		listed := func(atNode2 ...*adminv1.RelayQuery) bool {
+			q, restart := queryOf(&log.Records(false)[0].Outcomes[0]), now.Add(-time.Minute).UnixMilli()
+			q.Node, q.From = "node1", address
+			all := []*adminv1.Requestor{{Address: address, Allowed: true, Whole: true, Queries: append(atNode2, q)}}
+			j := joinRelays(newRoster(policy, requestors), queryRecords{requestors: all, since: restart, heard: restart}, nil, now)
+			j.noteResolved("node1", log)
+			return diagnose.ProblemOf(j.seen[0].Relay, adminv1.RelayProblem_CUT_OFF) != nil
+		}
+		answer := queryOf(&querylog.Outcome{Query: list, End: querylog.Complete, Leases: 1, Last: now})
+		if got := [...]bool{listed(), listed(), listed(answer), listed()}; got != [...]bool{true, true, false, false} {
+			t.Errorf("%s: listed twice before the answer, with it, and after its record is gone: %v", name, got)
+		}
+	}
+}
