@@ -43,7 +43,7 @@ const (
 	TypeAwait       Type = 14 // the sources that are awaited after an outage; since level 12
 )
 
-var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document", "vouch", "complete", "grace", "events"}
+var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document", "vouch", "complete", "grace", "events", "await"}
 
 // String returns the name of the log entry's type in lower case.
 func (t Type) String() string {

@@ -201,6 +201,8 @@ func busyLog(t *testing.T, size int) *workload {
 	s.chapter("overdue")
 	s.add(AppendForget(nil, "four", store.Forget{Agent: "new"}))
 	s.chapter("forget an agent")
+	s.add(AppendAwait(nil, s.clock, []uint16{1, 2}), nil)
+	s.add(AppendAwait(nil, 0, nil), nil)
 	s.add(AppendGrace(nil, time.Minute))
 	s.add(AppendEvents(nil), nil)
 	s.chapter("expire")

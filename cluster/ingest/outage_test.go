@@ -2,8 +2,6 @@ package ingest
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -116,7 +114,7 @@ func (c *trio) requireNoEnd(i, leases int) {
 	var client binding.Client
 	for cursor := v.Select(binding.Query{}); cursor.Next(&client); {
 		for _, e := range client.Entries {
-			if until, ends := binding.Expiry(e.Valid, e.LastTransaction); e.State != binding.Active || ends && until <= v.Clock() {
+			if _, valid := e.Lifetimes(v.Clock()); e.State != binding.Active || valid == 0 {
 				c.t.Fatalf("node %d tells that %v ended: %v", i, e.Prefix, e.State)
 			}
 			live++
@@ -127,10 +125,15 @@ func (c *trio) requireNoEnd(i, leases int) {
 	}
 }
 
-// waiting reports whether a node says that it waits for news.
+// waiting reports whether a node is ready, and awaits a source.
 func waiting(m *clustertest.Member) bool {
 	n := m.Running()
-	return n != nil && strings.Contains(fmt.Sprint(n.Reasons()), "waiting: ")
+	if n == nil || len(n.Reasons()) > 0 {
+		return false
+	}
+	v := n.StaleView()
+	defer v.Release()
+	return v.AwaitsIPv6Since() != 0
 }
 
 // TestLeasesRenewedDuringAPowerCut: all nodes are off for longer than leases last. The DHCP server and its agent run on, and clients renew. When the
@@ -169,6 +172,8 @@ func TestLeasesRenewedDuringAPowerCut(t *testing.T) {
 	for i, m := range c.Members() {
 		c.WaitReady(m)
 		c.requireNoEnd(i, leases)
+		waittest.Until(t, "the agent has delivered", func() bool { return !waiting(m) })
+		c.requireNoEnd(i, leases)
 	}
 }
 
@@ -196,6 +201,8 @@ func TestLeasesRenewedWithoutAQuorum(t *testing.T) {
 	c.Heal()
 	for i, m := range c.Members() {
 		c.WaitReady(m)
+		c.requireNoEnd(i, leases)
+		waittest.Until(t, "the agent has delivered", func() bool { return !waiting(m) })
 		c.requireNoEnd(i, leases)
 	}
 }

@@ -150,3 +150,13 @@ func TestStoreKeepsTheNewestCopy(t *testing.T) {
 		t.Errorf("a damaged file: %v", err)
 	}
 }
+
+func TestAssumedListIsNotKept(t *testing.T) {
+	s, c := storeOf(t), issue("bng-1")
+	s.Assume(revocation.Copy{Version: 2, Entries: revocation.List{must(revocation.OfCertificate(c))}})
+	if s.Check(c, revocation.Relay) == nil || s.Current().Version != 1 {
+		t.Errorf("the relay is let in, or the list to save and pass on is %+v", s.Current())
+	}
+	s.Assume(revocation.Copy{})
+	errtest.Must(t, s.Check(c, revocation.Relay))
+}

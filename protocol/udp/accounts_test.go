@@ -25,6 +25,7 @@ type priced struct {
 }
 
 func (*priced) open(context.Context, []query) error { return nil }
+func (*priced) alone() bool                         { return false }
 func (*priced) close()                              {}
 func (*priced) expect([]query)                      {}
 

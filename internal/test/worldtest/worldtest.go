@@ -8,6 +8,8 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/partial"
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
 
@@ -49,6 +51,30 @@ func (w *World) View(ctx context.Context) (binding.View, error) {
 	}
 	return w.Store.View(), nil
 }
+
+// Alone is a World on a node without a majority.
+type Alone struct{ *World }
+
+// ViewAlone implements partial.Node.
+func (a Alone) ViewAlone() partial.View { return AloneView{a.Store.View(), a.Now()} }
+
+// ExpectsLeases implements partial.Node.
+func (Alone) ExpectsLeases(binding.View) bool { return false }
+
+// AloneView is a partial.View at a fixed time.
+type AloneView struct {
+	*store.View
+	At binding.Time
+}
+
+// Now implements partial.View.
+func (v AloneView) Now() binding.Time { return v.At }
+
+// Reason implements partial.View.
+func (AloneView) Reason() string { return wording.PartialAnswer }
+
+// Recent implements partial.View.
+func (AloneView) Recent() bool { return false }
 
 // Now returns the cluster time, which is always leasequerytest.Now.
 func (w *World) Now() binding.Time { return leasequerytest.Now }

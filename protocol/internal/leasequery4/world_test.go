@@ -36,6 +36,7 @@ type world struct {
 	index  atomic.Uint64
 	now    atomic.Int64
 	cutOff atomic.Bool
+	alone  atomic.Bool
 	agent  *agent // nil below format level 10
 }
 

@@ -1,18 +1,18 @@
 package cluster_test
 
 import (
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
 // TestLeadersWaitForAgents stops the cluster for longer than some leases last. The next leader waits for the agent of these leases: for the first
-// time only until one should have come, then until it has told everything.
+// time only until one should have come, then until it has told everything. The node answers meanwhile.
 func TestLeadersWaitForAgents(t *testing.T) {
 	slowtest.Skip(t)
 	var off atomic.Int64
@@ -21,6 +21,7 @@ func TestLeadersWaitForAgents(t *testing.T) {
 		Voters: 1, Wall: func(int) time.Time { return time.Now().Add(time.Duration(off.Load())) },
 		Config: func(_ int, conf *cluster.Config) {
 			conf.AwaitAgents, conf.AwaitNews = 300*time.Millisecond, clustertest.Patience
+			conf.ReadHold = 5 * time.Second
 			if limited.Load() {
 				conf.AwaitNews = time.Second
 			}
@@ -35,40 +36,51 @@ func TestLeadersWaitForAgents(t *testing.T) {
 		off.Add(int64(after))
 		m.Start()
 	}
-	waits := func() bool { return strings.Contains(strings.Join(m.Node().Reasons(), ";"), "waiting: leases of test") }
+	awaits := func() bool {
+		c.WaitReady(m)
+		v := m.Node().StaleView()
+		defer v.Release()
+		return v.AwaitsIPv6Since() != 0
+	}
+	left := func(want uint64) {
+		t.Helper()
+		c.Until("the wait is over, and the leases that have run out have ended", func() bool { return !awaits() && bindings(t, m) == want })
+	}
+	c.Until("the format level has risen", func() bool { return m.FSM().Level() >= fsm.AwaitLevel })
 	put(t, c, func() []byte { return lease(t, 1, 1, 0, 10, 3600) })
 	put(t, c, func() []byte { return lease(t, 1, 2, 10, 5, 3*3600) })
 	put(t, c, func() []byte { return lease(t, 1, 3, 20, 5, 5*3600) })
 
 	restart(time.Minute / 2)
-	c.WaitReady(m)
-	if m.Node().AwaitsNews() {
+	if awaits() {
 		t.Error("the leader waits though no lease has run out")
 	}
 
 	restart(2 * time.Hour) // nobody comes
-	c.WaitReady(m)
-	if got := bindings(t, m); got != 10 {
-		t.Errorf("%d bindings, want 10", got)
-	}
+	left(10)
 
 	connected.Store(true)
 	restart(2 * time.Hour) // an agent comes
-	c.Until("the node waits for it", waits)
+	c.Until("the node waits for it", awaits)
+	expects := func() bool {
+		v := m.Node().StaleView()
+		defer v.Release()
+		return m.Node().ExpectsLeases(v)
+	}
+	if !expects() {
+		t.Error("the first answers do not wait for the feeder")
+	}
+	c.Until("answers no longer wait, although the feeder has not delivered", func() bool { return !expects() })
+	restart(0) // the next leader goes on
+	c.Until("a tick has had the right to end leases", func() bool { return awaits() && m.Node().Now().Sub(m.FSM().Ended()) < time.Second })
 	if got := bindings(t, m); got != 10 {
 		t.Errorf("%d bindings while the leader waits, want 10", got)
 	}
 	current.Store(true)
-	c.WaitReady(m)
-	if got := bindings(t, m); got != 5 {
-		t.Errorf("%d bindings, want 5", got)
-	}
+	left(5)
 
 	current.Store(false)
 	limited.Store(true)
 	restart(2 * time.Hour) // an agent never tells everything
-	c.WaitReady(m)
-	if got := bindings(t, m); got != 0 {
-		t.Errorf("%d bindings, want 0", got)
-	}
+	left(0)
 }

@@ -1,0 +1,58 @@
+package bulk
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/partial"
+	"github.com/leasehold/leasehold/internal/test/waittest"
+	"github.com/leasehold/leasehold/internal/test/worldtest"
+	"github.com/leasehold/leasehold/internal/wording"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/querylog"
+)
+
+func TestPartialAnswersOnOneConnection(t *testing.T) {
+	w := dialWire(t, serveState(t, worldtest.Alone{World: many(t, 5000, 0).World}, Config{}, leasequery.Config{}).addr)
+	end := opt(optStatus, u16(stTerminated), []byte(wording.PartialAnswer))
+	w.send(lqMsg(1, lq(qLink, "2001:db8:dead::1")), lqMsg(2, lq(qLink, "2001:db8:ffff::1")))
+	w.expect(answerOK(1, end)) // not NotConfigured, and it does not end the other answer
+	for i := range 5000 {
+		if w.next()[2] == msgDone {
+			t.Fatalf("the answer ends after %d clients", i)
+		}
+	}
+	w.expect(msg(msgDone, 2, end))
+	w.expectEnd()
+}
+
+// afterOutage is a state whose agents have not delivered before it has a lease.
+type afterOutage struct {
+	*world
+	asked atomic.Bool
+}
+
+func (*afterOutage) ViewAlone() partial.View { return nil }
+
+func (s *afterOutage) ExpectsLeases(v binding.View) bool {
+	s.asked.Store(true)
+	return v.Index() == 0
+}
+
+func TestFirstAnswerWaitsForTheAgents(t *testing.T) {
+	state := &afterOutage{world: newWorld()}
+	w := dialWire(t, serveState(t, state, Config{}, leasequery.Config{}).addr)
+	w.send(lqMsg(1, lq(qLink, "2001:db8:1::1")))
+	waittest.Until(t, "the query has seen the state without the lease", state.asked.Load)
+	state.put(t, lease(binding.NA, "2001:db8:1::a", "client", nil))
+	w.expect(answerOK(1, client("client", 100, leased("2001:db8:1::a"))), done(1))
+}
+
+func TestStartingServerRemembersWhomItTurnedAway(t *testing.T) {
+	log := querylog.New()
+	dialWire(t, serve(t, newWorld(), Config{Answering: make(chan struct{}), Queries: log}).addr).expectEnd()
+	if r := log.Records(false); len(r) != 1 || r[0].Outcomes[0].End != querylog.CutOff {
+		t.Errorf("the log has %+v", r)
+	}
+}
