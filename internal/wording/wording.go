@@ -25,9 +25,6 @@ func IsActiveNeedsTLS(text string) bool {
 // are those that the node has; others may be missing. Requestors of other releases read it, so it never changes.
 const PartialAnswer = "partial answer"
 
-// PartialHeader is a header of the response of /readyz. It has the value "true" while the node gives partial answers.
-const PartialHeader = "Leasehold-Partial"
-
 // ListensIPv4 is in the limits among the facts of a node that answers DHCPv4. Commands read it from other releases too, so it never changes.
 const ListensIPv4 = "leasequery.listen_ipv4 is set"
 
@@ -37,3 +34,6 @@ const (
 	SubscriptionAt    = "subscription at "
 	HandshakeWithNode = "TLS handshake with node "
 )
+
+// NameAt stands between a server's name and one of its addresses, where a failed attempt names the server.
+const NameAt = " at "

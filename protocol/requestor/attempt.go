@@ -3,12 +3,8 @@ package requestor
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"sync/atomic"
 	"time"
-
-	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
 // sinkError is an error of the function that receives the clients, or of the temporary file: asking another server does not help.
@@ -69,25 +65,4 @@ func (a *attempt) found(message []byte, handOver func() error) (err error) {
 		return &sinkError{err}
 	}
 	return nil
-}
-
-// replay gives the clients of a server's complete, stored answer to the caller.
-func (a *attempt) replay() error {
-	r, err := a.spool.reader()
-	if err != nil {
-		return err
-	}
-	frames := dhcpv6.NewReader(r, make([]byte, readBuffer))
-	for {
-		frame, err := frames.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("read the stored answer: %w", err)
-		}
-		if err := a.race.replayed(frame); err != nil {
-			return err
-		}
-	}
 }

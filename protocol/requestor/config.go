@@ -78,6 +78,9 @@ type Config struct {
 	// fails if an answer is interrupted after its first client. It cannot ask another server, because that server would repeat the answer from
 	// the start.
 	Stream bool
+	// AcceptPartial makes QueryAny and Race hand over the largest partial answer (see ErrPartialAnswer) if no answer is complete. They still
+	// return an *AttemptsError.
+	AcceptPartial bool
 	// Tolerant makes the requestor accept an answer even if the data or relay data of a client is malformed. Such a client is reported with
 	// Client.Flaw set. Without Tolerant, the query fails with ErrProtocol. Use Tolerant for a server that sends some malformed messages,
 	// because the server's other messages are still useful (RFC 5007 4.3.3).

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -17,6 +18,9 @@ var (
 	// wraps ErrIncomplete.
 	ErrTurnedAway = errors.New("server closed the connection without an answer; perhaps it is still starting, does not allow this host, or " +
 		"allows fewer connections or queries")
+	// ErrPartialAnswer matches the *StatusError with which a Leasehold node without a majority ends its answer. The node has sent the leases
+	// that it has, perhaps none. Others may be missing, and some may have ended.
+	ErrPartialAnswer = errors.New(wording.PartialAnswer)
 	// ErrProtocol means that the server's answer is malformed or violates the protocol. The connection is then unusable.
 	ErrProtocol = errors.New("malformed answer")
 	// ErrStalled means that the server sent nothing for Config.DataTimeout (BULK_LQ_DATA_TIMEOUT, RFC 5460 6.3).
@@ -56,6 +60,11 @@ func (e *StatusError) Error() string {
 		return s + ": " + strconv.QuoteToGraphic(e.Text)
 	}
 	return s + ": " + e.Text
+}
+
+// Is reports whether target is ErrPartialAnswer, and the status ends such an answer.
+func (e *StatusError) Is(target error) bool {
+	return target == ErrPartialAnswer && e.Status == dhcpv6.StatusQueryTerminated && strings.HasPrefix(e.Text, wording.PartialAnswer)
 }
 
 // Attempt is one failed try to get an answer from one server.

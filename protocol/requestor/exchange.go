@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -95,7 +97,24 @@ func (x *exchange) check(m dhcpv6.Message) error {
 		x.conn.broken = true
 		return fmt.Errorf("query to %s: %w", x.conn.server, err)
 	}
+	if err := announcedPartial(m); err != nil && !x.conn.config.AcceptPartial { // its leases would only hold up the next server
+		x.conn.broken = true
+		return err
+	}
 	return x.status(m)
+}
+
+// announcedPartial returns the error with which an answer will end, if its LEASEQUERY-REPLY has the status Success with the text of a partial
+// answer. Otherwise it returns nil.
+func announcedPartial(reply dhcpv6.Message) error {
+	value, ok := reply.Options.First(dhcpv6.OptionStatusCode)
+	if !ok {
+		return nil
+	}
+	if s, err := dhcpv6.ParseStatusCode(value); err == nil && s.Status == dhcpv6.StatusSuccess && strings.HasPrefix(s.Text, wording.PartialAnswer) {
+		return &StatusError{Status: dhcpv6.StatusQueryTerminated, Text: s.Text}
+	}
+	return nil
 }
 
 // bad returns the error for a message that a server's answer must not contain; the connection can no longer be used.

@@ -23,8 +23,9 @@ type hedgedQuery struct {
 	running  sync.WaitGroup
 	stop     context.CancelFunc // ends every attempt
 
-	all    []*attempt // that have not failed
-	failed []Attempt  // in the order in which they did
+	all     []*attempt // that have not failed
+	failed  []Attempt  // in the order in which they did
+	partial spool      // with Config.AcceptPartial, the largest partial answer
 }
 
 func newHedgedQuery(given []string, config Config, ask asker, replayed func([]byte) error) (*hedgedQuery, error) {
@@ -84,6 +85,11 @@ func (r *hedgedQuery) rounds(ctx, attempts context.Context) error {
 	}
 	for len(r.all) > 0 { // the silent ones
 		if err := r.await(ctx, nil); err != nil {
+			return err
+		}
+	}
+	if r.partial.size > 0 {
+		if err := r.partial.replay(r.replayed); err != nil {
 			return err
 		}
 	}
@@ -148,7 +154,9 @@ func (r *hedgedQuery) patience() time.Duration {
 	}
 	var left time.Duration
 	for _, a := range r.all {
-		left = max(left, r.config.Patience-time.Since(r.start)+time.Duration(a.heard.Load()))
+		if !a.silent { // an answer that begins late may be a partial one, so it must not hold up the other servers
+			left = max(left, r.config.Patience-time.Since(r.start)+time.Duration(a.heard.Load()))
+		}
 	}
 	if left > 0 {
 		return left
@@ -219,6 +227,9 @@ func (r *hedgedQuery) take(ctx context.Context, a *attempt) error {
 	}
 	a.target.refused = refusal(a.err)
 	r.fail(Attempt{Server: a.target.name, Err: a.err})
+	if r.config.AcceptPartial && errors.Is(a.err, ErrPartialAnswer) && a.spool.size >= r.partial.size {
+		r.partial, a.spool = a.spool, r.partial
+	}
 	if err := a.spool.close(); err != nil {
 		return &sinkError{err}
 	}
@@ -235,7 +246,7 @@ func (r *hedgedQuery) win(a *attempt) error {
 	r.stop()
 	defer func() { r.all = append(r.all, a) }() // so that close closes it with the others
 	if !r.config.Stream {
-		if err := a.replay(); err != nil {
+		if err := a.spool.replay(r.replayed); err != nil {
 			return &sinkError{err}
 		}
 	}
@@ -246,7 +257,7 @@ func (r *hedgedQuery) win(a *attempt) error {
 func (r *hedgedQuery) close() error {
 	r.stop()
 	r.running.Wait()
-	var errs []error
+	errs := []error{r.partial.close()}
 	for _, a := range r.all {
 		errs = append(errs, a.spool.close())
 	}

@@ -91,3 +91,24 @@ func (s *spool) close() error {
 	}
 	return nil
 }
+
+// replay calls each with every stored message.
+func (s *spool) replay(each func(message []byte) error) error {
+	r, err := s.reader()
+	if err != nil {
+		return err
+	}
+	frames := dhcpv6.NewReader(r, make([]byte, readBuffer))
+	for {
+		frame, err := frames.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("read the stored answer: %w", err)
+		}
+		if err := each(frame); err != nil {
+			return err
+		}
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"github.com/leasehold/leasehold/internal/wording"
 )
 
 // target is one address of a server, and what is known about it.
@@ -92,7 +94,7 @@ func (s *server) lookUp(ctx context.Context, config Config) error {
 		address := net.JoinHostPort(a.Unmap().String(), port)
 		t := known[address]
 		if t == nil {
-			t = &target{name: s.given + " at " + address, asked: s.given, address: address}
+			t = &target{name: s.given + wording.NameAt + address, asked: s.given, address: address}
 		}
 		s.targets = append(s.targets, t)
 	}

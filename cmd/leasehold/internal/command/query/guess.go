@@ -68,6 +68,10 @@ func (f *QueryFlags) run(cmd *cobra.Command, args []string) error {
 		err = f.runQuery(cmd, q.Kind, q.Value)
 		status, ok := errors.AsType[cli.ExitStatus](err)
 		switch {
+		case f.gotPartial && f.printed > 0:
+			return err
+		case f.gotPartial: // the node may have leases for another meaning
+			refused = err
 		case !ok || status.Code != ExitNothing && status.Code != ExitRefused:
 			return err
 		case status.Code == ExitNothing:

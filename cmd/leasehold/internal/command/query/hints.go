@@ -153,3 +153,16 @@ func relayDataHint(by dhcpv6.QueryType) string {
 	}
 	return ". This query finds only leases whose relay the DHCP server has recorded. Kea records it with store-extended-info, from each client's next renewal on"
 }
+
+// loneNodeHint explains a partial answer. It returns "" if no server has given one.
+func (f *QueryFlags) loneNodeHint(failed *requestor.AttemptsError) string {
+	switch {
+	case !errors.Is(failed, requestor.ErrPartialAnswer):
+		return ""
+	case !f.partial:
+		return "\nA node without a majority gave a partial answer. To see the leases that it has, add --partial"
+	case f.printed == 0:
+		return "\nA node without a majority has no such lease, but it lacks new leases"
+	}
+	return "\nThis is the partial answer of a node without a majority: leases may be missing, or may have ended"
+}

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -103,7 +104,7 @@ func (f *QueryFlags) checkFlagsIPv4(cmd *cobra.Command, kind string) error {
 		return fmt.Errorf("--source-port %d: want 0 to 65535", f.sourcePort)
 	}
 	f.tcp = f.tcp || bulkOnly
-	with := map[string][]string{"IPv6": {"link", "requestor-id"}, "--tcp": {"stream", "patience", "rounds", "data-timeout", "receive-buffer"}}
+	with := map[string][]string{"IPv6": {"link", "requestor-id"}, "--tcp": {"stream", "partial", "patience", "rounds", "data-timeout", "receive-buffer"}}
 	if f.tcp {
 		with["--tcp"], with["UDP"] = nil, []string{"source-port"}
 	}
@@ -154,7 +155,7 @@ func (f *QueryFlags) runQueryIPv4(cmd *cobra.Command, kind, value string) error 
 	if !ok || len(readings) == 1 {
 		return err
 	}
-	if status.Code != ExitNothing {
+	if status.Code != ExitNothing && (!f.gotPartial || f.printed > 0) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: %q was taken as hex. If it is text, write %s\n", value, shell.Word(readings[1]))
 		return err
 	}
@@ -172,22 +173,23 @@ func (f *QueryFlags) exchangeIPv4(cmd *cobra.Command, kind, value string) error 
 		return err
 	}
 	cfg := requestor.Config{DataTimeout: f.timeout, Patience: f.patience, Rounds: f.rounds, Stream: f.stream, ReceiveBuffer: f.receiveBuffer,
-		SourcePort: f.sourcePort, Report: cli.NewAttemptTeller(cmd.ErrOrStderr()).Report}
+		SourcePort: f.sourcePort, AcceptPartial: f.partial, Report: cli.NewAttemptTeller(cmd.ErrOrStderr()).Report}
 	out, exchange := newBufferedOutput(cmd.OutOrStdout(), f.stream), requestor4.QueryUDP
 	if f.tcp {
 		exchange = requestor4.QueryTCP
 	}
 	p := leasePrinter{w: out, json: f.json, printFree: f.tcp, options: f.options}
 	err = exchange(cmd.Context(), f.servers, cfg, q, p.print)
+	f.gotPartial, f.printed = f.partial && errors.Is(err, requestor.ErrPartialAnswer), p.printed
 	if flushErr := out.Flush(); err == nil {
 		err = flushErr
 	}
 	attempts, _ := errors.AsType[*requestor.AttemptsError](err)
 	switch count := binding.FormatCount(p.printed, "address", "addresses"); {
 	case attempts != nil && attempts.Refused():
-		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + unknownRequestorHint(attempts)}
+		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + unknownRequestorHint(attempts) + f.loneNodeHint(attempts)}
 	case attempts != nil:
-		return cli.ExitStatus{Code: 1, Message: "no complete answer" + f.noAnswerHintIPv4(attempts)}
+		return cli.ExitStatus{Code: 1, Message: "no complete answer" + cmp.Or(f.loneNodeHint(attempts), f.noAnswerHintIPv4(attempts))}
 	case err != nil && p.printed > 0:
 		return fmt.Errorf("incomplete after %s: %w", count, err)
 	case err != nil:

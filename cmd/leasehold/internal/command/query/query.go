@@ -30,9 +30,12 @@ type QueryFlags struct {
 	servers       []string
 	serverChosen  bool   // findServer has already run
 	given         string // the value as the user typed it
+	gotPartial    bool   // with --partial, the last query has had only partial answers
+	printed       int    // how many clients or addresses the last query has printed
 	Link          string
 	relayData     bool
 	json          bool
+	partial       bool
 	stream        bool
 	requestorID   string
 	options       []uint
@@ -58,6 +61,9 @@ func QueryCommand() *cobra.Command {
 			"--patience, the next one is asked at the same time, and the first complete answer counts. A name stands for all of its\n" +
 			"addresses. After the last server comes a pause, then the first again. The answer is printed when it is complete. Standard\n" +
 			"error shows earlier failures, and what was left out because a server sent it wrong.\n\n" +
+			"A node without a majority gives a partial answer: leases may be missing, or may have ended. That counts as an error status.\n" +
+			"If no answer is complete, --partial prints the largest partial one; the exit status stays the same. --stream may print leases\n" +
+			"before it can know that the answer is partial, and then fails as for any answer that is cut off.\n\n" +
 			"With --udp a query by address or by client-id is sent over UDP (RFC 5007). Without an answer it is sent again after 1, 2,\n" +
 			"4 and 8 seconds, each time to one more server. If a client is on several links, each link is asked for. ISC dhcpd and some\n" +
 			"other servers answer only to UDP port 546, where DHCPv6 clients listen. So the query is sent from that port, which needs\n" +
@@ -96,6 +102,7 @@ func QueryCommand() *cobra.Command {
 	fl.BoolVar(&f.relayData, "relay-data", false, "ask for the relays that forwarded each client's message")
 	fl.BoolVar(&f.json, "json", false, "print one JSON object a line for each client")
 	fl.BoolVar(&f.stream, "stream", false, "print clients as they come, and a status line on standard error at the end")
+	fl.BoolVar(&f.partial, "partial", false, "if no answer is complete, print the leases that a node without a majority has")
 	fl.StringVar(&f.requestorID, "requestor-id", "", "the DUID to ask as, in hex (default: made up for this query)")
 	fl.UintSliceVar(&f.options, "option", nil, "codes of client options to ask for, such as 39 for the host name")
 	fl.DurationVar(&f.timeout, "data-timeout", requestor.DefaultDataTimeout, "BULK_LQ_DATA_TIMEOUT: how long a server may be silent")
@@ -133,7 +140,7 @@ func (f *QueryFlags) runQuery(cmd *cobra.Command, kind, value string) error {
 		return err
 	}
 	cfg := requestor.Config{TLS: secure, ClientID: id, DataTimeout: f.timeout, Patience: f.patience, Rounds: f.rounds, Stream: f.stream, ReceiveBuffer: f.receiveBuffer,
-		SourcePort: f.sourcePort}
+		SourcePort: f.sourcePort, AcceptPartial: f.partial}
 	if err := f.findServer(cmd, worksOverUDP(q.Type) && !f.tls.Use); err != nil {
 		return err
 	}
@@ -147,6 +154,7 @@ func (f *QueryFlags) runQuery(cmd *cobra.Command, kind, value string) error {
 		p.askedPrefix, _ = typed.Prefix(f.given) // stays zero for a plain address
 	}
 	err = f.exchange(cmd.Context(), cfg, q, p.print)
+	f.gotPartial, f.printed = f.partial && errors.Is(err, requestor.ErrPartialAnswer), p.clients
 	skipped.printSummary()
 	if flushErr := out.Flush(); err == nil {
 		err = flushErr
@@ -154,11 +162,14 @@ func (f *QueryFlags) runQuery(cmd *cobra.Command, kind, value string) error {
 	var attempts *requestor.AttemptsError
 	switch {
 	case errors.As(err, &attempts) && attempts.Refused(): // each was reported when it failed
-		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + unknownRequestorHint(attempts) + notReadyHint(attempts) + notConfiguredHint(attempts, q)}
+		hints := unknownRequestorHint(attempts) + notReadyHint(attempts) + notConfiguredHint(attempts, q)
+		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + hints + f.loneNodeHint(attempts)}
 	case attempts != nil:
 		hints := cli.MeantPorts(f.servers) + cmp.Or(cli.WrongPort(f.servers), usualPortHint(attempts)) + notReadyHint(attempts)
 		if f.udp {
 			hints += udpSilenceHint(attempts)
+		} else if lone := f.loneNodeHint(attempts); lone != "" {
+			hints = notReadyHint(attempts) + lone // a node has answered, so the port and the protocol are right
 		} else if !f.tls.Use {
 			hints += tryUDPHint(attempts, q.Type)
 		}

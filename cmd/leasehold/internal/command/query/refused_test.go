@@ -18,7 +18,7 @@ import (
 )
 
 // serve runs a server that has this requestor in its configuration.
-func serve(t *testing.T, r leasequery.Requestor, state *leasequerytest.State) string {
+func serve(t *testing.T, r leasequery.Requestor, state leasequery.State) string {
 	t.Helper()
 	policy, err := leasequery.NewPolicy([]leasequery.Requestor{r})
 	errtest.Must(t, err)

@@ -23,6 +23,8 @@ func (f *QueryFlags) checkFlagsUDP(cmd *cobra.Command, kind string, q requestor.
 		return fmt.Errorf("%s needs TCP: over UDP there are only queries by address and by client-id (RFC 5460 4); leave --udp out", kind)
 	case f.tls.Use:
 		return errors.New("--tls goes with TCP: leave --udp out")
+	case f.partial:
+		return errors.New("--partial goes with TCP: over UDP nothing shows that an answer is partial")
 	case f.stream:
 		return errors.New("--stream goes with TCP: over UDP an answer is one message")
 	}

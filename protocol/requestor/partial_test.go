@@ -1,0 +1,61 @@
+package requestor
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/wording"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	lq "github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
+)
+
+// alone is a partial answer with so many clients.
+func alone(clients int, announced bool) func(dhcpv6.TransactionID) []dhcpv6.Message {
+	status := func(s dhcpv6.Status) []byte {
+		return lq.Opt(13, lq.U16(int(s)), []byte(wording.PartialAnswer+": no majority"))
+	}
+	return func(id dhcpv6.TransactionID) []dhcpv6.Message {
+		messages := part(0, clients)(id)
+		if announced {
+			messages[0].Options = append(messages[0].Options, status(dhcpv6.StatusSuccess)...)
+		}
+		return append(messages, message(dhcpv6.MessageLeasequeryDone, id, status(dhcpv6.StatusQueryTerminated)))
+	}
+}
+
+func TestPartialAnswers(t *testing.T) {
+	for name, tc := range map[string]struct {
+		a, b, c        act
+		accept, stream bool
+		clients        int
+		err            error
+		took           time.Duration
+	}{
+		"not asked for":               {a: once(alone(2, false)), err: ErrPartialAnswer},
+		"the largest":                 {a: once(alone(2, false)), b: once(alone(4, true)), c: once(alone(3, false)), accept: true, clients: 4, err: ErrPartialAnswer},
+		"a complete one wins":         {a: once(alone(4, false)), b: once(whole(0, 2)), accept: true, clients: 2},
+		"one that is cut off is none": {a: once(terminated(0, 2, dhcpv6.StatusQueryTerminated)), accept: true, err: ErrIncomplete},
+		"an announced one is not read": {
+			a: act{replies: answers(alone(4, true)), after: time.Second, stops: 2}, b: once(whole(0, 2)), stream: true, clients: 2, took: time.Second,
+		},
+		"a late one holds nobody up": {
+			a: act{replies: answers(alone(4, false)), after: 4 * time.Second, stops: 2}, b: act{silent: true}, c: once(whole(0, 2)),
+			clients: 2, took: 2 * DefaultPatience,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				config, began := newScripted(t, map[string][]act{"a": {tc.a}, "b": {tc.b}, "c": {tc.c}}).config(), time.Now()
+				config.Rounds, config.AcceptPartial, config.Stream = 1, tc.accept, tc.stream
+				var got []int
+				err := QueryAny(t.Context(), []string{"a", "b", "c"}, config, Query{Type: dhcpv6.QueryByRelayID, RelayID: ownID}, collect(&got))
+				if !errors.Is(err, tc.err) || !slices.Equal(got, upTo(tc.clients)) || time.Since(began) != tc.took {
+					t.Errorf("clients %v and error %v after %v", got, err, time.Since(began))
+				}
+			})
+		})
+	}
+}
