@@ -27,6 +27,7 @@ type Routes struct {
 	StateFile      string         `yaml:"state_file" file:"write"` // if empty, leases are not saved
 	Active         bool           `yaml:"active"`
 	PollInterval   time.Duration  `yaml:"poll_interval" range:"1s"`
+	Grace          time.Duration  `yaml:"grace" range:"0s"`
 	MaxAnswerMiB   int            `yaml:"max_answer_mib" range:"1,65536"`
 	Findings       RoutesFindings `yaml:"findings"`
 	HTTP           RoutesHTTP     `yaml:"http"`
@@ -82,7 +83,7 @@ func (f FixedID) encodings() []string {
 func DefaultRoutes() Routes {
 	return Routes{
 		Interfaces: []string{"*"}, Metric: 1139, StateFile: "/var/lib/leasehold-routes/routes.json", Active: true, PollInterval: 5 * time.Minute,
-		MaxAnswerMiB: 64, Log: Log{Level: "info", Format: "text"},
+		Grace: 24 * time.Hour, MaxAnswerMiB: 64, Log: Log{Level: "info", Format: "text"},
 	}
 }
 
@@ -103,7 +104,7 @@ func ParseRoutes(file string, data []byte, sets []string) (Routes, []Problem, er
 // Table returns the settings that package table needs to compute the routes.
 func (r *Routes) Table() table.Config {
 	c := table.Config{Interfaces: r.Interfaces, IDsAreNames: r.InterfaceIDs.Names, IDs: map[string]string{}, Unreachable: r.Unreachable, Metric: r.Metric}
-	c.Upstream = r.UpstreamRelays
+	c.Upstream, c.Grace = r.UpstreamRelays, r.Grace
 	for _, l := range r.FurtherLinks {
 		c.Further = append(c.Further, table.FurtherLink(l))
 	}

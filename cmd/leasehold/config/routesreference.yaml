@@ -36,6 +36,9 @@ state_file: /var/lib/leasehold-routes/routes.json
 active: true
 # Without a subscription, all links are asked for again this often.
 poll_interval: 5m
+# While no server gives a complete answer, a route stays this long after its lease has run out, because the customer may have renewed.
+# With 0 it goes with the lease.
+grace: 24h
 # The largest answer for one link, in MiB. A customer takes about 200 octets. A larger answer counts as failed.
 max_answer_mib: 64
 

@@ -26,8 +26,8 @@ func (r *Rule) byRouter() bool { return r.Find == nil && r.Alert > 0 }
 func routerRules() []Rule {
 	return []Rule{{
 		ID: RoutesUnanswered, About: Machine, Severity: Critical, Alert: 2 * time.Minute,
-		Means:  "No server of routes.yaml answers this router's query for a link.",
-		Effect: "New customers get no route. The routes that exist stay until their leases would have ended.",
+		Means:  "No server of routes.yaml gives a complete answer to this router's query for a link.",
+		Effect: "New customers get no route. The routes that exist stay until their leases would have ended, and then for the grace time of routes.yaml.",
 		Cure:   "Check servers and tls in routes.yaml, and that the servers allow bulk leasequery from this router's address, on TCP port 547.",
 	}, {
 		ID: RoutesForwarding, About: Machine, Severity: Critical, Alert: time.Minute,

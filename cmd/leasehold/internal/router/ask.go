@@ -29,6 +29,9 @@ type round struct {
 	unknown  []netip.Prefix // the links for which the server answered NotConfigured
 	err      error          // the error of the first link that failed
 	aborted  bool           // no server answered, so the remaining links were not queried
+	partial  bool           // a link has had only partial answers
+	open     []netip.Prefix // the links without a complete answer
+	inGrace  int            // how many leases stay although they have run out
 	base     *uint32        // a base time from before the first query; nil if the answers had no base time
 	took     time.Duration
 }
@@ -48,8 +51,11 @@ func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r ro
 	}
 	if ctx.Err() == nil {
 		s.withTable(func(t *table.Table) {
-			t.EndRound(complete)
-			t.Expire(began.Add(-lifetimeRounding))
+			t.EndRound(complete, began)
+			r.inGrace = t.Expire(began.Add(-lifetimeRounding), r.open...)
+			if r.err == nil {
+				clear(s.partialAt)
+			}
 		})
 		notify(s.tableChanged)
 	}
@@ -75,14 +81,18 @@ func (s *service) askNewLinks(ctx context.Context, keep *requestor.Connections) 
 // askLinks sends a bulk query for each link in r.links, and records the results in r.
 func (s *service) askLinks(ctx context.Context, client requestor.Config, r *round) {
 	began := time.Now()
-	for _, link := range r.links {
+	for i, link := range r.links {
 		s.withTable(func(t *table.Table) { t.Asking(link) })
+		fallback := s.newFallback(ctx, client, r.links[i:])
+		client.Report = fallback.noteAttempt
 		err := s.askLink(ctx, client, link, nil, func(c *requestor.Client) {
+			fallback.stop()
 			if r.base == nil && c.HasBaseTime {
 				r.base = new(c.BaseTime - uint32(time.Since(began)/time.Second) - 1)
 			}
 			s.applyClient(c, link.Masked())
 		})
+		fallback.finish(err)
 		switch {
 		case err == nil:
 			r.answered++
@@ -91,6 +101,7 @@ func (s *service) askLinks(ctx context.Context, client requestor.Config, r *roun
 			r.unknown = append(r.unknown, link.Masked())
 		default:
 			s.metrics.failures.Inc()
+			r.open, r.partial = append(r.open, link), r.partial || errors.Is(err, requestor.ErrPartialAnswer)
 			if errors.Is(err, requestor.ErrTooLarge) {
 				err = fmt.Errorf("%w (see max_answer_mib)", err)
 			}
@@ -99,6 +110,7 @@ func (s *service) askLinks(ctx context.Context, client requestor.Config, r *roun
 			}
 		}
 		if r.aborted {
+			r.open = append(r.open, r.links[i+1:]...)
 			return
 		}
 	}
@@ -133,16 +145,18 @@ func (s *service) askMissing(ctx context.Context, client requestor.Config, links
 func (s *service) askLink(ctx context.Context, client requestor.Config, link netip.Prefix, since *uint32, found func(*requestor.Client)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	failed := map[string]bool{}
+	failed, report := map[string]bool{}, client.Report
 	client.Report = func(a requestor.Attempt) {
+		if report != nil {
+			report(a)
+		}
 		if notConfigured(a.Err) {
 			cancel(a.Err) // do not wait for the other servers: they are in the same cluster, and one may be silent
 		} else {
 			failed[a.Server] = true
 		}
 	}
-	q := requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: link.Addr(), RelayData: true, BaseTime: true, StartTime: since}
-	err := requestor.QueryAny(ctx, s.servers, client, q, func(c *requestor.Client) error {
+	err := requestor.QueryAny(ctx, s.servers, client, linkQuery(link, since), func(c *requestor.Client) error {
 		found(c)
 		return nil
 	})
@@ -156,6 +170,10 @@ func (s *service) askLink(ctx context.Context, client requestor.Config, link net
 		return why
 	}
 	return err
+}
+
+func linkQuery(link netip.Prefix, since *uint32) requestor.Query {
+	return requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: link.Addr(), RelayData: true, BaseTime: true, StartTime: since}
 }
 
 // applyClient passes a client's leases to the table. asked is the queried link, or zero if the client comes from a subscription.
@@ -188,7 +206,9 @@ func notConfigured(err error) bool {
 
 // affectsOneLink reports whether a query's error may be specific to the queried link. If so, queries for other links may still succeed.
 func affectsOneLink(err error) bool {
-	linkStatus := anyStatus(err, func(s *requestor.StatusError) bool { return s.Partial || s.Status != dhcpv6.StatusQueryTerminated })
+	linkStatus := anyStatus(err, func(s *requestor.StatusError) bool {
+		return s.Partial && !errors.Is(s, requestor.ErrPartialAnswer) || s.Status != dhcpv6.StatusQueryTerminated
+	})
 	badAnswer := errors.Is(err, requestor.ErrProtocol) || errors.Is(err, requestor.ErrTooLarge)
 	cutShort := errors.Is(err, requestor.ErrIncomplete) && !errors.Is(err, requestor.ErrTurnedAway)
 	return linkStatus || badAnswer || cutShort
@@ -215,12 +235,18 @@ func (s *service) reportRound(r round) {
 		}
 		s.unknown = r.unknown
 	}
+	if s.metrics.inGrace.Set(float64(r.inGrace)); r.inGrace > 0 && !s.inGrace {
+		s.log.Warn("leases have run out while no server gives a complete answer; their routes stay for the grace time", "leases", r.inGrace, "grace", s.cfg.Grace)
+	}
+	s.inGrace = r.inGrace > 0
 	trouble := ""
 	switch {
+	case r.partial:
+		trouble = "only nodes without a majority answer; their partial answers add routes, and remove none"
 	case r.aborted:
-		trouble = "no server answers; routes stay until their leases end"
+		trouble = "no server answers; routes stay until their leases and the grace time end"
 	case r.err != nil:
-		trouble = "a link has no complete answer; its routes stay until their leases end"
+		trouble = "a link has no complete answer; its routes stay until their leases and the grace time end"
 	case len(r.links) == 0:
 		trouble = "no interface has a global IPv6 address yet, so there is no link to ask for"
 	default:

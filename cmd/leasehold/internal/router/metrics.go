@@ -7,7 +7,7 @@ import (
 )
 
 type metrics struct {
-	installed, unplaced, kept, refused, silent, links, unknown, subscribed, lastAnswer prometheus.Gauge
+	installed, unplaced, kept, inGrace, refused, silent, links, unknown, subscribed, lastAnswer prometheus.Gauge
 
 	changes         *prometheus.CounterVec
 	failures, flaws prometheus.Counter
@@ -25,6 +25,7 @@ func newMetrics() *metrics {
 		installed:  gauge("installed", "Routes that this program has in the kernel."),
 		unplaced:   gauge("unplaced", "Delegated prefixes without a route, because their interface or next hop is not known."),
 		kept:       gauge("kept", "Routes that stay although the servers lack their leases, or these can no longer be placed."),
+		inGrace:    gauge("in_grace", "Leases that have run out, and keep their routes because no server gives a complete answer."),
 		refused:    gauge("refused", "Changes of routes that the kernel refuses."),
 		silent:     gauge("silent", "Routes whose next hop does not answer neighbour solicitations."),
 		links:      gauge("links", "Links that the router asks for."),
@@ -45,7 +46,8 @@ func newMetrics() *metrics {
 }
 
 func (m *metrics) register(r prometheus.Registerer) {
-	r.MustRegister(m.installed, m.unplaced, m.kept, m.refused, m.silent, m.links, m.unknown, m.subscribed, m.lastAnswer, m.changes, m.failures, m.flaws, m.findings)
+	r.MustRegister(m.installed, m.unplaced, m.kept, m.inGrace, m.refused, m.silent, m.links, m.unknown, m.subscribed, m.lastAnswer,
+		m.changes, m.failures, m.flaws, m.findings)
 }
 
 // DescribeMetrics registers the command's metrics without values, for the reference.

@@ -50,6 +50,7 @@ type service struct {
 	client        requestor.Config
 	unknown       []netip.Prefix // links that the server did not know in the last round
 	trouble       string         // why the last round failed
+	inGrace       bool           // whether routes were in their grace time after the last round
 	unlistedQueue []netip.Prefix // the links of unlisted interfaces that are still to be asked for in this pass
 
 	// Only the goroutine that installs routes uses these fields.
@@ -66,8 +67,9 @@ type service struct {
 
 	mu        sync.Mutex
 	table     *table.Table
-	lastRound *round                         // nil until the first round is over
-	unlisted  map[netip.Prefix][]table.Route // by the link of an unlisted interface: routes that some of its customers need
+	lastRound *round                                // nil until the first round is over
+	unlisted  map[netip.Prefix][]table.Route        // by the link of an unlisted interface: routes that some of its customers need
+	partialAt map[netip.Prefix]map[string]time.Time // by link and server: when the last partial answer was read
 
 	tableChanged   chan struct{} // the table has changed
 	kernelChanged  chan struct{} // the kernel has changed
@@ -83,7 +85,8 @@ func newService(cfg config.Routes, k routingKernel, log *slog.Logger, out *outpu
 	s := &service{
 		cfg: cfg, kernel: k, log: log, out: out, metrics: newMetrics(), table: table.New(cfg.Table()), proc: os.DirFS("/proc"),
 		paths: pathCheck{diverted: map[table.Route]table.Path{}}, unlisted: map[netip.Prefix][]table.Route{},
-		silent: map[table.Route]bool{}, refused: map[netip.Prefix]bool{}, kernelErrorLog: rate.Sometimes{Interval: time.Minute},
+		partialAt: map[netip.Prefix]map[string]time.Time{},
+		silent:    map[table.Route]bool{}, refused: map[netip.Prefix]bool{}, kernelErrorLog: rate.Sometimes{Interval: time.Minute},
 		tableChanged: make(chan struct{}, 1), kernelChanged: make(chan struct{}, 1), newLinks: make(chan struct{}, 1),
 		unlocatedLease: make(chan struct{}, 1), firstRoundDone: make(chan struct{}), alive: make(chan struct{}), ready: make(chan struct{}),
 	}
@@ -144,7 +147,7 @@ func (s *service) Run(ctx context.Context) error {
 	if err := s.out.flush(); err != nil {
 		return err
 	}
-	if len(saved) > 0 {
+	if slices.ContainsFunc(saved, func(l *table.Lease) bool { return !l.Ended }) {
 		s.log.Info("restored the state file", "leases", len(s.table.Leases()), "routes", s.table.Counts().Installed)
 		s.setReady()
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/logtest"
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	lq "github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -34,6 +35,8 @@ type site struct {
 	ends    map[int]time.Time // of the server's leases, by customer
 	gone    bool              // the server
 	away    bool              // the agent: leases that have run out are overdue
+	alone   bool              // the server gives partial answers
+	others  map[string]*site  // further servers, by address
 	log     logtest.Buffer
 	queries int
 	busy    int // so many lists of the interfaces fail
@@ -87,6 +90,13 @@ func (s *site) Lookup(netip.Addr, int) (table.Path, error) {
 }
 
 func (s *site) dial(ctx context.Context, server string) (conn net.Conn, err error) {
+	if other := s.others[server]; other != nil {
+		return other.dial(ctx, server)
+	}
+	if server == "hangs:547" {
+		conn, _ = net.Pipe()
+		return conn, nil
+	}
 	if server == "[2001:db8::dead]:547" {
 		s.with(func() { s.wasted++ })
 		<-ctx.Done()
@@ -118,8 +128,11 @@ func (s *site) answer(c net.Conn) {
 	}
 	id, _ := dhcpv6.Options(query[4:]).First(dhcpv6.OptionClientID)
 	kind, head := dhcpv6.MessageLeasequeryReply, lq.Cat(lq.Opt(1, id), lq.Opt(2, []byte("server")))
+	var status []byte
 	s.with(func() {
-		s.queries++
+		if s.queries++; s.alone {
+			status = lq.Opt(13, lq.U16(int(dhcpv6.StatusQueryTerminated)), []byte(wording.PartialAnswer))
+		}
 		for n, end := range s.ends {
 			left, age := uint32(max(time.Until(end), 0)/time.Second), uint32(max(time.Since(end)+time.Minute, 0)/time.Second)
 			if left == 0 && s.away {
@@ -135,7 +148,7 @@ func (s *site) answer(c net.Conn) {
 	if head == nil {
 		kind = dhcpv6.MessageLeasequeryDone
 	}
-	add(kind, head)
+	add(kind, head, status)
 	_, _ = c.Write(out) // the requestor may have left
 }
 
@@ -174,7 +187,7 @@ func (s *site) run(t *testing.T, stateFile string, during func(after func(d time
 	errtest.Must(t, <-ended)
 }
 
-func TestServersGoneForAnHour(t *testing.T) {
+func TestServersGoneWithoutGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file, now := filepath.Join(t.TempDir(), "state"), time.Now()
 		s := &site{routes: map[netip.Prefix]table.Route{}, ends: map[int]time.Time{1: now.Add(20 * time.Minute), 2: now.Add(50 * time.Minute), 3: now.Add(2 * time.Hour)}}
@@ -183,7 +196,7 @@ func TestServersGoneForAnHour(t *testing.T) {
 			s.with(func() { s.gone = true })
 			after(20*time.Minute-time.Second, 3)
 			after(10*time.Second, 2)
-		})
+		}, "grace=0")
 		clear(s.routes) // the router restarts
 		s.run(t, file, func(after func(time.Duration, int)) {
 			after(0, 2)
@@ -191,7 +204,7 @@ func TestServersGoneForAnHour(t *testing.T) {
 			after(11*time.Minute, 1)
 			s.with(func() { s.gone, s.ends[1] = false, time.Now().Add(time.Hour) })
 			after(2*time.Second, 2)
-		})
+		}, "grace=0")
 	})
 }
 

@@ -107,7 +107,7 @@ func (s *service) keepStateFile(ctx context.Context) {
 		var version uint64
 		s.withTable(func(t *table.Table) {
 			if version = t.Version(); version != saved {
-				leases = t.Leases()
+				leases = t.State()
 			}
 		})
 		if version == saved {

@@ -318,8 +318,8 @@ spec:
           expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-unanswered\"})"
           for: 120s
           annotations:
-            summary: "{{ $labels.instance }}, {{ $labels.subject }}: No server of routes.yaml answers this router's query for a link."
-            description: "New customers get no route. The routes that exist stay until their leases would have ended. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-unanswered."
+            summary: "{{ $labels.instance }}, {{ $labels.subject }}: No server of routes.yaml gives a complete answer to this router's query for a link."
+            description: "New customers get no route. The routes that exist stay until their leases would have ended, and then for the grace time of routes.yaml. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-unanswered."
         - alert: LeaseholdRoutesForwarding
           expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-forwarding\"})"
           for: 60s

@@ -44,7 +44,7 @@ func TestOnlyNewerEvidenceRemoves(t *testing.T) {
 		for _, change := range c.changes {
 			r.ApplyChange(change)
 		}
-		r.EndRound(true)
+		r.EndRound(true, epoch())
 		r.Expire(expiryTime(59, epoch()))
 		r.want(name, c.want...)
 		if r.Expire(expiryTime(61, epoch())); len(r.Leases()) > 0 {

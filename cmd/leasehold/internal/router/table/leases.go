@@ -23,36 +23,42 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (u
 	for _, a := range c.Addresses {
 		t.applyAddress(c.DUID, a, now)
 	}
-	found := t.locateClient(c, asked, now)
+	found := t.locateClient(c, asked, now, &t.previous)
 	if l := t.links[asked]; l != nil {
 		l.lastAnswer.add(&found)
 	}
 	for _, p := range c.Prefixes {
-		l, old := found, t.leases[p.Prefix.Masked()]
-		l.Prefix, l.Until = p.Prefix.Masked(), expiryTime(p.Valid, now)
-		same := old != nil && bytes.Equal(old.DUID, c.DUID)
-		l.Lifetime = uint32(min(uint64(c.LastTransaction)+uint64(p.Valid), math.MaxUint32))
-		if same {
-			l.inheritFrom(old, c.LastTransaction, p.Valid)
-		}
+		l, old, same := t.reportedLease(found, c, p, now)
 		switch {
 		case p.Valid == 0 && (old == nil || !same && old.adopted == nil): // the end of a former client's lease has come late
 		case p.Valid == 0 && isOlder(c, old, netip.Prefix{}): // an older copy of the lease, from a backup, has expired
 			t.doubts[l.Prefix], t.dirty[l.Prefix] = doubt{why: whyOlder}, struct{}{}
 		case p.Valid == 0:
-			t.removeLease(l.Prefix)
+			t.endLease(l.Prefix, now)
 		case c.Flaw != nil && old != nil && old.adopted != nil: // its relay data cannot be read
 			t.putLease(&Lease{Prefix: l.Prefix, Until: l.Until, round: t.round, adopted: old.adopted})
 		case old != nil && isOlder(c, old, asked):
 			t.applyOlder(&l, old)
 		case !l.Link.IsValid(): // it is behind another router
 			unlocated = unlocated || len(l.Levels) == 0 && len(c.Addresses) == 0
-			t.removeLease(l.Prefix)
+			t.endLease(l.Prefix, now)
 		default:
 			t.putLease(&l)
 		}
 	}
 	return unlocated
+}
+
+// reportedLease completes l, a result of locateClient, for one prefix of the client. old is the stored lease of that prefix, or nil. same is
+// true if it has the same client.
+func (t *Table) reportedLease(l Lease, c *requestor.Client, p requestor.Prefix, now time.Time) (_ Lease, old *Lease, same bool) {
+	l.Prefix, l.Until = p.Prefix.Masked(), expiryTime(p.Valid, now)
+	l.Lifetime = uint32(min(uint64(c.LastTransaction)+uint64(p.Valid), math.MaxUint32))
+	old = t.leases[l.Prefix]
+	if same = old != nil && bytes.Equal(old.DUID, c.DUID); same {
+		l.inheritFrom(old, c.LastTransaction, p.Valid)
+	}
+	return l, old, same
 }
 
 // inheritFrom completes the reported lease l with data from old, the same client's previous lease. age is the reported time since the last
@@ -121,12 +127,12 @@ func levelsOf(c *requestor.Client) (levels []Level) {
 }
 
 // locateClient returns a Lease with the fields that all leases of a client share. Its Link is zero if the client is not known to be this
-// router's customer.
-func (t *Table) locateClient(c *requestor.Client, asked netip.Prefix, now time.Time) Lease {
+// router's customer. before has the result for the previous message of the same answer, and gets this one.
+func (t *Table) locateClient(c *requestor.Client, asked netip.Prefix, now time.Time, before *Lease) Lease {
 	l := Lease{DUID: bytes.Clone(c.DUID), Link: asked, Transaction: transactionOf(c), round: t.round}
 	l.transactionTime = now.Add(-time.Duration(c.LastTransaction) * time.Second)
 	l.Levels = levelsOf(c)
-	switch before := &t.previous; {
+	switch {
 	case len(l.Levels) > 0:
 		inner, _ := longestMatch(t.links, t.lengths, clientLink(l.Levels))
 		own, _ := longestMatch(t.links, t.lengths, l.Levels[t.ownLevel(l.Levels)].Link) // a match keeps the lease, whatever its inner link is
@@ -141,7 +147,7 @@ func (t *Table) locateClient(c *requestor.Client, asked netip.Prefix, now time.T
 			}
 		}
 	}
-	t.previous = l
+	*before = l
 	return l
 }
 
@@ -167,6 +173,7 @@ func (t *Table) putLease(l *Lease) {
 	moved := t.moved[l.Prefix] || l.adopted == nil && (old == nil || t.hasMoved(old, l))
 	t.removeLease(l.Prefix)
 	t.leases[l.Prefix], t.dirty[l.Prefix], t.moved[l.Prefix] = l, struct{}{}, moved
+	delete(t.ended, l.Prefix)
 	t.leaseTree.Insert(l.Prefix)
 	t.version++
 	if l.Overdue {
@@ -179,7 +186,11 @@ func (t *Table) putLease(l *Lease) {
 }
 
 func (t *Table) updateFirstEnd(l *Lease) {
-	if end := l.end(); !end.IsZero() && (t.firstEnd.IsZero() || end.Before(t.firstEnd)) {
+	end := l.end()
+	if !end.IsZero() && end.Before(t.expired) {
+		end = end.Add(t.config.Grace)
+	}
+	if !end.IsZero() && (t.firstEnd.IsZero() || end.Before(t.firstEnd)) {
 		t.firstEnd = end
 	}
 }
@@ -204,7 +215,7 @@ func (t *Table) removeLease(p netip.Prefix) {
 	}
 }
 
-// HasEnded reports whether a lease has ended before the time, as far as the table knows. It may have been renewed.
+// HasEnded reports whether a lease, or its grace time, has ended before the time, as far as the table knows. It may have been renewed.
 func (t *Table) HasEnded(before time.Time) bool {
 	if t.firstEnd.IsZero() || !t.firstEnd.Before(before) {
 		return false
@@ -216,16 +227,27 @@ func (t *Table) HasEnded(before time.Time) bool {
 	return !t.firstEnd.IsZero() && t.firstEnd.Before(before)
 }
 
-// Expire removes the leases that have ended before the time.
-func (t *Table) Expire(before time.Time) {
-	if !t.HasEnded(before) {
-		return
+// Expire removes the leases that have ended before the time. unanswered are the links that have had no complete answer since then. Their
+// customers may have renewed, so their leases stay for Config.Grace. Expire returns how many stay for that reason.
+func (t *Table) Expire(before time.Time, unanswered ...netip.Prefix) (inGrace int) {
+	open := map[netip.Prefix]bool{{}: len(unanswered) > 0} // an adopted route has no link, and may belong to any
+	for _, link := range unanswered {
+		open[link.Masked()] = true
 	}
 	for p, l := range t.leases {
-		if end := l.end(); !end.IsZero() && end.Before(before) {
+		switch end := l.end(); {
+		case end.IsZero() || !end.Before(before):
+		case !open[l.Link]:
+			t.endLease(p, before)
+		case before.Sub(end) > t.config.Grace:
 			t.removeLease(p)
+		default:
+			inGrace++
 		}
 	}
+	t.expired = before
+	t.forgetEnds(before)
+	return inGrace
 }
 
 // Version changes whenever a lease does.

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// adoptionGrace is how long a kernel route is kept after the start, if the state file says that its lease has ended. The lease may have been
-// renewed, and a server can confirm that in this time.
+// adoptionGrace is how long a kernel route is kept after the start, if the state file says that its lease and its grace time have ended. The
+// lease may have been renewed, and a server can confirm that in this time.
 const adoptionGrace = time.Minute
 
 // Restore is called once, after Update and SetRoutes, with the leases of the state file. The kernel's routes may be newer than
@@ -14,6 +14,10 @@ const adoptionGrace = time.Minute
 func (t *Table) Restore(saved []*Lease, now time.Time) {
 	ends, clients := map[netip.Prefix]time.Time{}, map[netip.Addr]string{}
 	for _, l := range saved {
+		if l.Ended {
+			t.ended[l.Prefix] = l
+			continue
+		}
 		if len(l.Levels) > 0 { // only one of the sessions that shared a peer may be left
 			peer := l.Levels[t.ownLevel(l.Levels)].Peer
 			if other, seen := clients[peer]; seen && other != string(l.DUID) {
@@ -22,7 +26,7 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 			clients[peer] = string(l.DUID)
 		}
 		_, routed := t.installed[l.Prefix]
-		if l.end().After(now) {
+		if l.end().Add(t.config.Grace).After(now) {
 			if t.addLink(l.Link); !l.Overdue {
 				l.transactionTime = l.Until.Add(-time.Duration(l.Lifetime) * time.Second)
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -45,15 +46,15 @@ func (t *Table) Answered(link netip.Prefix) { t.links[link.Masked()].answered = 
 
 // EndRound removes the leases that have ended according to this round's answers. Other leases that are missing from the answers become problems.
 // complete is true if at least one link was answered, and no query has failed.
-func (t *Table) EndRound(complete bool) {
+func (t *Table) EndRound(complete bool, now time.Time) {
 	for p, links := range t.missingLeases(complete) {
 		d := t.doubts[p]
-		if d.why = t.whyKept(t.leases[p], links); d.why != "" && !d.ended {
+		if d.why = t.whyKept(t.leases[p], links); d.why != "" && !d.ended && !t.leases[p].Partial {
 			t.doubts[p], t.dirty[p] = d, struct{}{}
 		} else if d.older != nil && d.older.round == t.round {
 			t.putLease(d.older)
 		} else {
-			t.removeLease(p)
+			t.endLease(p, now)
 		}
 	}
 	for p, l := range t.leases {

@@ -17,6 +17,7 @@ type Config struct {
 	IDs         map[string]string // names of interfaces, by the octets of Interface-Ids that never change
 	Unreachable []netip.Prefix    // pools that get an unreachable route
 	Metric      uint32
+	Grace       time.Duration // how long a lease stays after its end, while its link has no complete answer
 }
 
 // FurtherLink is a link whose relay forwards to this router's relay.
@@ -44,6 +45,12 @@ type Lease struct {
 
 	// Transaction is when the client last spoke to its DHCP server, as a base time by the leasequery server's clock; 0 if that sends none.
 	Transaction uint32 `json:"transaction,omitempty"`
+
+	// Partial is true if this report comes from a partial answer. Any complete answer for the link overrules it.
+	Partial bool `json:"partial,omitempty"`
+
+	// Ended marks a note that the prefix had no lease on this router at the time Until. Older releases take it for a lease that has run out.
+	Ended bool `json:"ended,omitempty"`
 
 	transactionTime time.Time // the last transaction by this router's clock
 	round           uint32    // the round in which the lease was last reported
@@ -99,9 +106,13 @@ type Table struct {
 	leaseTree bart.Lite                     // the keys of leases
 	byNextHop map[netip.Addr][]netip.Prefix // the prefixes of each Lease.Address
 	previous  Lease                         // the last result of locateClient
-	firstEnd  time.Time                     // no lease ends before this time; zero if no lease has an end
+	firstEnd  time.Time                     // no lease is due before this time; zero if no lease has an end
+	expired   time.Time                     // the time of the last Expire; leases that ended before it are in their grace time
 	version   uint64
 	overdue   int // how many leases are overdue
+
+	// The code for this field is in partial.go.
+	ended map[netip.Prefix]*Lease // see Lease.Ended
 
 	// The code for these fields is in round.go.
 	round             uint32
@@ -129,7 +140,7 @@ func New(c Config) *Table {
 		own:         sets[netip.Addr, int]{}, ownLinks: sets[netip.Prefix, int]{}, links: map[netip.Prefix]*link{}, leases: map[netip.Prefix]*Lease{},
 		byNextHop: map[netip.Addr][]netip.Prefix{}, unreadableClients: map[string]bool{}, doubts: map[netip.Prefix]doubt{}, installed: map[netip.Prefix]Route{},
 		routesOn: sets[int, netip.Prefix]{}, dirty: map[netip.Prefix]struct{}{}, moved: map[netip.Prefix]bool{}, problems: map[netip.Prefix]placement{},
-		waiting: sets[dependency, netip.Prefix]{}, refused: map[netip.Prefix]string{},
+		waiting: sets[dependency, netip.Prefix]{}, refused: map[netip.Prefix]string{}, ended: map[netip.Prefix]*Lease{},
 	}
 	for _, name := range c.IDs {
 		t.fixed[name] = true

@@ -89,7 +89,7 @@ func (r rig) round(complete bool, answers map[string][]*requestor.Client) {
 			r.Answered(link)
 		}
 	}
-	r.EndRound(complete)
+	r.EndRound(complete, epoch())
 }
 
 func (r rig) plan() (lines []string) {

@@ -1,0 +1,78 @@
+package table
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// A node without a majority sends the leases that it had when it was cut off. The router may know better, so such a partial answer only fills
+// gaps.
+
+// minEndMemory is the shortest time for which an end is remembered. By default, a node gives partial answers for this long.
+const minEndMemory = 24 * time.Hour
+
+// PartialAnswer returns a function that stores the clients of one partial answer for a link. asked is when the query was sent.
+func (t *Table) PartialAnswer(link netip.Prefix, asked time.Time) func(*requestor.Client) {
+	var previous Lease // several answers may be read at once
+	return func(c *requestor.Client) {
+		if c.Unreadable {
+			return
+		}
+		found := t.locateClient(c, link.Masked(), asked, &previous)
+		found.Partial, found.round = true, 0 // it confirms nothing
+		for _, p := range c.Prefixes {
+			if l, old, same := t.reportedLease(found, c, p, asked); p.Valid > 0 && t.mayReplace(&l, old, same, asked) && !t.isOutdated(&l) {
+				t.putLease(&l)
+			}
+		}
+	}
+}
+
+// isNewer reports whether the transaction of l is surely later than that of other; see isOlder for the second. The age of an adopted route is
+// not known.
+func isNewer(l, other *Lease) bool {
+	return other.adopted == nil && l.Transaction > other.Transaction+1
+}
+
+// mayReplace reports whether l, from a partial answer, may take the place of old, the stored lease of its prefix.
+func (t *Table) mayReplace(l, old *Lease, same bool, now time.Time) bool {
+	if old == nil {
+		return true
+	}
+	extends := same && old.end().Before(now) && !isNewer(old, l) && !t.hasMoved(old, l)
+	return (extends || isNewer(l, old)) && (t.place(l).route != Route{} || t.installed[l.Prefix] == Route{})
+}
+
+// isOutdated reports whether the router has seen l end, or has a newer lease of another client for some of its addresses.
+func (t *Table) isOutdated(l *Lease) bool {
+	if e := t.ended[l.Prefix]; e != nil && (!isNewer(l, e) || l.transactionTime.Sub(e.Until) <= time.Second) { // ages are whole seconds
+		return true
+	}
+	for p := range overlapping(&t.leaseTree, l.Prefix) {
+		if other := t.leases[p]; !bytes.Equal(other.DUID, l.DUID) && !isNewer(l, other) {
+			return true
+		}
+	}
+	return false
+}
+
+// endLease removes a lease on the word of a server. It notes that, so that no partial answer brings the lease back.
+func (t *Table) endLease(p netip.Prefix, now time.Time) {
+	if l := t.leases[p]; l != nil {
+		t.removeLease(p)
+		t.ended[p] = &Lease{Prefix: p, Link: cmp.Or(l.Link, p), Transaction: l.Transaction, Until: now, Ended: true} // the state file needs a link
+	}
+}
+
+func (t *Table) forgetEnds(now time.Time) {
+	maps.DeleteFunc(t.ended, func(_ netip.Prefix, e *Lease) bool { return now.Sub(e.Until) > max(t.config.Grace, minEndMemory) })
+}
+
+// State returns what Restore needs: the result of Leases, and the notes about ends.
+func (t *Table) State() []*Lease { return slices.AppendSeq(t.Leases(), maps.Values(t.ended)) }

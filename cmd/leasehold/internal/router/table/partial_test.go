@@ -1,0 +1,51 @@
+package table
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+func TestPartialAnswersOnlyFillGaps(t *testing.T) {
+	r, elapsed := newRig(t, Config{}, usual()), uint32(0)
+	aged := func(age uint32, duid, prefix string, valid uint32) *requestor.Client {
+		c := client(duid, prefix, valid, "2001:db8:1::1 fe80::"+duid)
+		c.HasBaseTime, c.BaseTime, c.LastTransaction = true, 1000+elapsed, age
+		return c
+	}
+	partial := func(c *requestor.Client) {
+		r.PartialAnswer(netip.MustParsePrefix(link1), expiryTime(elapsed, epoch()))(c)
+	}
+	partial(aged(50, "a", p1, 60))
+	r.want("unknown", "add "+p1+" fe80::a 2")
+	partial(aged(60, "b", p1, 60))
+	partial(aged(60, "b", "2001:db8:1000::/60", 60))
+	partial(aged(0, "a", p1, 0))
+	nowhere := aged(0, "b", p1, 60)
+	nowhere.HasRelay = false
+	partial(nowhere)
+	r.want("older, ended, or without a place")
+	partial(aged(40, "b", p1, 60))
+	r.want("newer", "change "+p1+" fe80::b 2")
+	r.apply(subscription, aged(0, "b", p1, 0))
+	r.want("released", "remove "+p1)
+	elapsed = 100
+	partial(aged(120, "b", p1, 60))
+	r.want("renewed before the release")
+	partial(aged(10, "b", p1, 60))
+	r.want("leased after the release", "add "+p1+" fe80::b 2")
+	r.round(true, map[string][]*requestor.Client{link1: nil})
+	r.want("a complete answer lacks it", "remove "+p1)
+}
+
+func TestGraceIsOnlyForUnansweredLinks(t *testing.T) {
+	r, now := newRig(t, Config{Grace: time.Hour}, usual()), expiryTime(70, epoch())
+	r.apply(subscription, client("a", p1, 60, "2001:db8:1::1 fe80::a"), client("b", p2, 60, "2001:db8:2::1 fe80::b"))
+	r.plan()
+	if n := r.Expire(now, netip.MustParsePrefix(link1)); n != 1 || r.HasEnded(now) || !r.HasEnded(now.Add(time.Hour)) {
+		t.Errorf("%d leases stay, want 1, for which a round is due only after the grace time", n)
+	}
+	r.want("one link is answered", "remove "+p2)
+}
