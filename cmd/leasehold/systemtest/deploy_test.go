@@ -107,7 +107,7 @@ func TestDeployIPv4(t *testing.T) {
 		files := texts(t, dir)
 		for _, x := range [][3]string{
 			{"a/bird.conf", "local 192.0.2.1 as", "local 2001:db8::1 as"},
-			{"a/leasehold-ready.service", `--listens 203.0.113.67; test $? -ne 3; then /usr/sbin/birdc enable leasehold_ipv4; fi"`, "enable leasehold; fi &&"},
+			{"a/leasehold-ready.service", `--listens 203.0.113.67; test $? -ne 3; then /usr/sbin/birdc enable leasehold_ipv4; fi &&`, "enable leasehold; fi &&"},
 			{"a/leasehold-anycast.service", "replace 203.0.113.67/32", "replace 2001:db8:1::547/128"},
 			{"a/keepalived.conf", "unicast_src_ip 192.0.2.1\n    unicast_peer {\n        192.0.2.2\n", "unicast_src_ip 2001:db8::1\n    unicast_peer {\n        2001:db8::2\n"},
 			{"a/keepalived.conf", "        192.0.2.67/24\n    }", "fe80::"},

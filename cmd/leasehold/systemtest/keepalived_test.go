@@ -31,6 +31,7 @@ func shareAddress(t testing.TB, c *nsCluster, flags ...string) *failoverRig {
 	binary := safeBinary(t)
 	r := &failoverRig{nsCluster: c, Server: net.JoinHostPort(virtual, "547")}
 	r.Relay = r.Lab.Host("relay")
+	errtest.Must(t, os.Chmod(filepath.Dir(r.Lab.Dir()), 0o711)) // keepalived's check reads a track file as nobody
 	tracks := map[*nsNode]string{}
 	daemons := map[*nsNode]*netlab.Process{}
 	for _, n := range r.Nodes {

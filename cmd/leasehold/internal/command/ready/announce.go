@@ -18,19 +18,25 @@ const (
 	announceRetry = time.Second     // the pause before a failed announcement is repeated
 )
 
-// readiness says whether a node should get the relays' queries. Its number is written to the track file, which keepalived reads.
+// readiness says whether a node should get the relays' queries. Its number is written to the track file, which keepalived reads; but see
+// writeTrackFiles.
 type readiness int
 
 const (
-	isReady  readiness = 0
-	notReady readiness = 1 // use this node only if no other node is ready
-	isGone   readiness = 3 // never use this node: it is draining, hangs or does not run
+	isReady   readiness = 0
+	notReady  readiness = 1 // use this node only if no other node answers
+	isPartial readiness = 2 // it is not ready, but gives partial answers: use it if no node is ready
+	isGone    readiness = 3 // never use this node: it is draining, hangs or does not run
 )
+
+// PartialSuffix makes the name of a second file from that of the track file. It has 1 while the node gives partial answers, and else 0.
+const PartialSuffix = ".partial"
 
 // announceTarget says how the node's readiness is announced to other programs: by a file, by shell commands, or by both.
 type announceTarget struct {
 	file     string // path of the file to which the readiness is written as a number; may be empty
 	up, down string // up runs when the node is ready, and down when it is not; both are shell commands, and may be empty
+	partial  string // unless it is empty, it runs instead of down while the node gives partial answers
 }
 
 // publish announces the node's readiness to other programs, such as keepalived. It runs the command even if it cannot write the file.
@@ -38,10 +44,12 @@ func (a announceTarget) publish(ctx context.Context, r readiness) error {
 	command := a.down
 	if r == isReady {
 		command = a.up
+	} else if r == isPartial && a.partial != "" {
+		command = a.partial
 	}
 	var errs []error
 	if a.file != "" {
-		errs = append(errs, writeTrackFile(a.file, fmt.Sprintf("%d\n", r)))
+		errs = append(errs, writeTrackFiles(a.file, r))
 	}
 	if command != "" {
 		errs = append(errs, runHook(ctx, command))
@@ -49,9 +57,21 @@ func (a announceTarget) publish(ctx context.Context, r readiness) error {
 	return errors.Join(errs...)
 }
 
+// writeTrackFiles writes the track file, and the second file beside it. For keepalived any number above 1 in the first is a fault, so isPartial
+// needs the second. That one raises the priority, so it has 1 only while the first lowers it.
+func writeTrackFiles(path string, r readiness) error {
+	if r != isPartial {
+		return errors.Join(writeTrackFile(path+PartialSuffix, 0), writeTrackFile(path, int(r)))
+	}
+	if err := writeTrackFile(path, int(notReady)); err != nil {
+		return err
+	}
+	return writeTrackFile(path+PartialSuffix, 1)
+}
+
 // writeTrackFile atomically replaces the file from which keepalived reads the node's readiness.
-func writeTrackFile(path, text string) error {
-	if err := atomicfile.Write(path, []byte(text), 0o644); err != nil {
+func writeTrackFile(path string, value int) error {
+	if err := atomicfile.Write(path, fmt.Appendln(nil, value), 0o644); err != nil {
 		return fmt.Errorf("write track file: %w", err)
 	}
 	return nil
@@ -146,7 +166,7 @@ func (a *announcer) publishAndLog(ctx context.Context, is readiness, why string,
 	case changed && is == isReady:
 		a.log.Info("ready")
 	case changed:
-		a.log.Warn("not ready", "gone", is == isGone, "why", why)
+		a.log.Warn("not ready", "gone", is == isGone, "partial", is == isPartial, "why", why)
 	}
 	return err
 }

@@ -92,6 +92,8 @@ func (f *follower) readStream(ctx context.Context, client *http.Client) error {
 			f.report(isReady, "")
 		case notready.Has(reasons, notready.Diverged, notready.Draining, notready.Stopping, notready.Removed): // the node does not recover from these states by itself
 			f.report(isGone, notready.Join(reasons))
+		case notready.Has(reasons, notready.Partial):
+			f.report(isPartial, notready.Join(reasons))
 		default:
 			f.report(notReady, notready.Join(reasons))
 		}

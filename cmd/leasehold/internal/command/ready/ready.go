@@ -44,6 +44,8 @@ func Command() *cobra.Command {
 			"the node within milliseconds, a killed node at once, and a hanging node after --silence. --track-file is for keepalived's\n" +
 			"track_file: 0 ready, 1 not ready, 3 draining, hanging or gone. --up and --down are shell commands, such as `birdc enable\n" +
 			"anycast`, run at each change and again every --repeat. When you stop the agent, it reports the node as gone.\n\n" +
+			"A node without a majority is not ready, but may give partial answers. Then --partial runs instead of --down, and a second\n" +
+			"track file, whose name ends in .partial, has 1 instead of 0.\n\n" +
 			"With --listens the command asks only whether the node listens for relays at an address, ready or not. Exit status: 0 it\n" +
 			"does, or is of a release that does not say; 3 it does not, or does not answer.",
 		Example: "  leasehold ready --http 127.0.0.1:5473\n" +
@@ -69,6 +71,7 @@ func Command() *cobra.Command {
 	fl.StringVar(&f.target.file, "track-file", "", "with --follow: file to write 0 (ready), 1 (not ready) or 3 (gone) to")
 	fl.StringVar(&f.target.up, "up", "", "with --follow: shell command to run when the node is ready")
 	fl.StringVar(&f.target.down, "down", "", "with --follow: shell command to run when the node is not ready")
+	fl.StringVar(&f.target.partial, "partial", "", "with --follow: shell command to run instead of --down while the node gives partial answers")
 	fl.DurationVar(&f.repeat, "repeat", 10*time.Second, "with --follow: run --up or --down again this often, because the program that they control may restart; 0: never")
 	fl.StringArrayVar(&f.listens, "listens", nil, "ask whether the node listens at this virtual or anycast address; if repeated, at all of them")
 	c.MarkFlagsMutuallyExclusive("listens", "follow")
@@ -112,6 +115,8 @@ func (f *readyFlags) run(cmd *cobra.Command) error {
 		return errors.New("--follow needs --track-file, or --up and --down")
 	case (f.target.up == "") != (f.target.down == ""):
 		return errors.New("--up and --down go together")
+	case f.target.partial != "" && f.target.up == "":
+		return errors.New("--partial goes with --up and --down")
 	case f.silence < 2*heartbeat:
 		return fmt.Errorf("--silence %v: the node sends a message every %v; want at least twice that", f.silence, heartbeat)
 	case f.repeat < 0:

@@ -53,21 +53,25 @@ func (b Bird) Files() ([]File, error) {
 	if b.Socket != "" {
 		birdc += " -s " + b.Socket
 	}
-	var enable, disable []string
+	var enable, disable, enablePartial, disablePartial []string
 	for i, protocol := range []string{"leasehold", "leasehold_ipv4"} { // a static protocol has one family
 		if addresses := b.Of(i == 1); len(addresses) > 0 {
-			enable = append(enable, fmt.Sprintf("if %s; then %s enable %s; fi", b.IfListens(addresses...), birdc, protocol))
-			disable = append(disable, birdc+" disable "+protocol)
+			on := fmt.Sprintf("if %s; then %s enable %s", b.IfListens(addresses...), birdc, protocol)
+			off := birdc + " disable " + protocol
+			enable, enablePartial = append(enable, on+"; fi"), append(enablePartial, on+"_partial; fi")
+			disable, disablePartial = append(disable, off), append(disablePartial, off+"_partial")
 		}
 	}
-	up, down := strings.Join(enable, " && "), strings.Join(disable, " && ")
+	// The usual protocols come first: a bird that still runs an older file lacks the others.
+	join := func(usual, partial []string) string { return strings.Join(slices.Concat(usual, partial), " && ") }
+	up, partial, down := join(enable, disablePartial), join(disable, enablePartial), join(disable, disablePartial)
 	first := b.RouterIDs.As4()
 	var files []File
 	for i, n := range b.Nodes {
 		var id [4]byte
 		binary.BigEndian.PutUint32(id[:], binary.BigEndian.Uint32(first[:])+uint32(i)+1)
 		data := birdNode{Bird: b, Node: n, RouterID: netip.AddrFrom4(id),
-			Agent:    fmt.Sprintf("--up \"%s\" --down \"%s\"", up, down),
+			Agent:    fmt.Sprintf("--up \"%s\" --partial \"%s\" --down \"%s\"", up, partial, down),
 			AfterAll: down, User: "bird"}
 		for _, f := range [][2]string{{"bird.conf", "bird.conf.tmpl"}, {"leasehold-ready.service", "ready.service.tmpl"},
 			{"leasehold-anycast.service", "anycast.service.tmpl"}} {

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"path"
 	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/ready"
 )
 
 // Defaults of Keepalived.
@@ -20,8 +22,10 @@ const (
 const (
 	holderPriority = 254
 	firstPriority  = 253
-	lastPriority   = 121 // higher than the priority that the files of older releases give to a node that is not ready
-	priorityStep   = 50  // makes the next backup wait 20 ms longer, with the default interval
+	partialPenalty = 134                // for a node that gives partial answers; the holder then has 120, less than a ready node in the files of any release
+	lastPriority   = partialPenalty + 2 // so that such a node stays above one that gives nothing, which has 1
+	unreadyPenalty = 253                // the weight of the track file, as the template has it
+	priorityStep   = 50                 // makes the next backup wait 20 ms longer, with the default interval
 )
 
 // backupPriority returns the VRRP priority of a ready node that does not hold the address. i is the node's index, and n is the number of nodes.
@@ -38,6 +42,12 @@ type Keepalived struct {
 	Unicast   bool           // advertise to each node's address, for networks without multicast
 	TrackFile string         // file in which the agent reports readiness to keepalived
 }
+
+// PartialFile is the file in which the agent reports that the node gives partial answers.
+func (k Keepalived) PartialFile() string { return k.TrackFile + ready.PartialSuffix }
+
+// PartialWeight is the weight of PartialFile. It gives back a part of what the node has lost by not being ready.
+func (Keepalived) PartialWeight() int { return unreadyPenalty - partialPenalty }
 
 // vrrp is the template data for one virtual address.
 type vrrp struct {
