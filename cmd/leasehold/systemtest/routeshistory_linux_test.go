@@ -38,7 +38,7 @@ func TestRoutesHistory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ids := fmt.Sprintf("interface_ids: {fixed: [{interface: cust3, hex: \"%x\"}, {interface: cust4, hex: \"%x\"}]}\n", "cust3", "cust4")
-			h := &routesHistory{routesRig: newRoutesRig(t, ids+config), polling: config != ""}
+			h := &routesHistory{routesRig: newRoutesRig(t, ids+config+"grace: 2s\n"), polling: config != ""}
 			h.monitor = h.routesRig.monitor()
 			h.step("the start", func() {
 				all := []string{customerLease(1, "cust1", 1, twoHours), customerLease(2, "cust2", 2, twoHours), customerLease(3, "cust3", 3, twoHours)}
@@ -176,7 +176,7 @@ func (h *routesHistory) kills() {
 	}
 }
 
-// outage kills the only server. A lease runs out meanwhile.
+// outage kills the only server. A lease and its grace time run out meanwhile.
 func (h *routesHistory) outage() {
 	h.pushes("a short lease", customerLease(8, "cust1", 8, 4))
 	h.node.Kill()
