@@ -91,6 +91,9 @@ func (n *Node) ageByWallClock(entry binding.Time) (age time.Duration, known bool
 
 // watchAlone finds out when the node is alone, until ctx ends. If it was never up to date since its start, it then reads its own log.
 func (n *Node) watchAlone(ctx context.Context) {
+	if n.cfg.MaxIsolation <= 0 {
+		return
+	}
 	for hadLeader := time.Now(); pause(ctx, n.cfg.ProofInterval); {
 		if _, leader := n.raft.Load().LeaderWithID(); leader != "" {
 			hadLeader = time.Now()
@@ -102,7 +105,7 @@ func (n *Node) watchAlone(ctx context.Context) {
 		n.alone.is.Store(true)
 		while, end := context.WithCancel(ctx)
 		var replaying sync.WaitGroup
-		if _, proven := n.Fresh(); !proven && n.cfg.MaxIsolation > 0 {
+		if _, proven := n.Fresh(); !proven {
 			replaying.Go(func() { n.startAlone(while) })
 		}
 		for pause(ctx, n.cfg.ProofInterval) && n.alone.is.Load() { // freshSince ends it at once

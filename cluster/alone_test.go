@@ -31,7 +31,7 @@ func TestIsolatedNodeHandsOverItsLeases(t *testing.T) {
 	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{Config: func(i int, c *cluster.Config) {
 		if i == 1 {
-			c.ReadHold, c.MaxStaleness, c.MaxIsolation = time.Second, time.Hour, 0
+			c.ReadHold, c.MaxStaleness = time.Second, time.Hour
 		}
 	}})
 	put(t, c, func() []byte { return lease(t, 1, 1, 0, 10, 3600) })

@@ -25,9 +25,8 @@ import (
 // agentsInterval is how often the leader looks whether the agents have caught up.
 const agentsInterval = 500 * time.Millisecond
 
-// awaitRevived is how long the leader of a restored cluster waits for an agent if none of its source's leases has run out. A running agent
-// tries all node addresses every few seconds, and each unreachable address costs it 4 s.
-const awaitRevived = 15 * time.Second
+// awaitRevived is how long the leader of a restored cluster waits for an agent if none of its source's leases has run out.
+const awaitRevived = agentsConnect
 
 // agentsReturn is the time within which running agents connect to a new leader. A lease that runs out within this time is treated as already
 // run out. The leader does not keep relays waiting for leases that run out later.

@@ -16,12 +16,11 @@ import (
 // each off that list when its feeders have delivered, or have not come. No lease of an awaited source ends by the clock. Other sources go on
 // as usual. This needs fsm.AwaitLevel.
 
-const (
-	// shortestOutage is the time without a leader after which agents pause between their attempts. An ordinary election is shorter.
-	shortestOutage = 3 * time.Second
-	// agentsConnect is the time within which a running agent finds a new leader.
-	agentsConnect = 5 * time.Second
-)
+// shortestOutage is the time without a leader after which agents pause between their attempts. An ordinary election is shorter.
+const shortestOutage = 3 * time.Second
+
+// agentsConnect is the time within which a running agent finds a new leader. Each unreachable address of a node costs it 4 s.
+const agentsConnect = 15 * time.Second
 
 // ExpectsLeases reports whether feeders are about to deliver IPv6 leases that the view lacks, because an outage has just ended. It is true for
 // at most Config.ReadHold, so that a dead agent costs no more.
@@ -45,18 +44,19 @@ func (n *Node) noteOutage(now binding.Time) {
 
 // followOutage keeps the list of awaited sources until it is empty, or ctx ends. It continues the list of the leader before.
 func (n *Node) followOutage(ctx context.Context) {
+	busy := map[string]binding.Time{}
 	for n.deps.Feeds != nil {
-		if !n.clockOpen.Load() && !n.reviewAwaited(ctx) || !pause(ctx, retryPause) {
+		if !n.clockOpen.Load() && !n.reviewAwaited(ctx, busy) || !pause(ctx, retryPause) {
 			return
 		}
 	}
 }
 
 // reviewAwaited proposes the list of awaited sources if it has changed. It returns false if nothing is left to do.
-func (n *Node) reviewAwaited(ctx context.Context) bool {
+func (n *Node) reviewAwaited(ctx context.Context, busy map[string]binding.Time) bool {
 	v := n.sm.View()
 	since, before := v.Awaited()
-	awaited := slices.DeleteFunc(slices.Clone(before), func(number uint16) bool { return !n.stillAwaits(v, v.SourceName(number), since) })
+	awaited := slices.DeleteFunc(slices.Clone(before), func(number uint16) bool { return !n.stillAwaits(v, v.SourceName(number), since, busy) })
 	v.Release()
 	if end := binding.Time(n.outageEnd.Load()); end != 0 {
 		since, awaited = end, n.sourcesToAwait(end)
@@ -102,15 +102,19 @@ func hasAgent(status proof.Status) bool {
 }
 
 // stillAwaits reports whether an awaited source stays on the list. An absent agent gets little time, because its leases have the grace time.
-func (n *Node) stillAwaits(v *store.View, source string, since binding.Time) bool {
-	waited := n.Now().Sub(since)
+// busy has when each source was last seen delivering, so that its feeder has time to connect again.
+func (n *Node) stillAwaits(v *store.View, source string, since binding.Time, busy map[string]binding.Time) bool {
+	now := n.Now()
 	status, _ := v.Completeness(source)
 	connected, delivered := n.deps.Feeds(source)
-	delivers, toConnect := connected && !delivered, n.cfg.AwaitAgents
+	if connected && !delivered {
+		busy[source] = now
+	}
+	toConnect := n.cfg.AwaitAgents
 	if hasAgent(status) {
 		delivered, toConnect = !status.Expected || status.Complete >= since, max(agentsConnect, n.cfg.ReadHold)
 	}
-	return !delivered && (waited < toConnect || delivers && waited < toConnect+n.cfg.AwaitNews)
+	return !delivered && now.Sub(max(since, busy[source])) < toConnect && now.Sub(since) < toConnect+n.cfg.AwaitNews
 }
 
 // awaitsPrograms reports whether feeders of awaited sources still have time to connect.

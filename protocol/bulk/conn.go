@@ -33,7 +33,8 @@ const (
 
 // What bounds the end of a connection.
 const (
-	retireIdle    = time.Second           // without a query, of a connection to a server that is about to stop, or has no majority
+	retireIdle    = time.Second           // without a query, of a connection to a server that is about to stop
+	partialIdle   = 3 * time.Second       // the same, after a partial answer
 	evictTimeout  = time.Second           // for the last octets of a connection that made room: it no longer counts
 	hurryTimeout  = 10 * time.Millisecond // the same, while as many as may be open are leaving already
 	lingerTimeout = time.Second           // for the peer to close, so that unread input does not turn our last octets into a reset

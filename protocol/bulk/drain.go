@@ -21,8 +21,11 @@ func (s *Server) Retire() {
 // ask for its other links. mu is held.
 func (c *conn) idleTimeout() time.Duration {
 	s := c.server
-	if s.retiring.Load() || c.partial {
+	if s.retiring.Load() {
 		return min(s.config().IdleTimeout, retireIdle)
+	}
+	if c.partial {
+		return min(s.config().IdleTimeout, partialIdle)
 	}
 	return s.config().IdleTimeout
 }

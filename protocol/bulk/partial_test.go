@@ -16,7 +16,7 @@ import (
 func TestPartialAnswersOnOneConnection(t *testing.T) {
 	w := dialWire(t, serveState(t, worldtest.Alone{World: many(t, 5000, 0).World}, Config{}, leasequery.Config{}).addr)
 	end := opt(optStatus, u16(stTerminated), []byte(wording.PartialAnswer))
-	w.send(lqMsg(1, lq(qLink, "2001:db8:dead::1")), lqMsg(2, lq(qLink, "2001:db8:ffff::1")))
+	w.send(lqMsg(1, lq(qLink, "3fff::1")), lqMsg(2, lq(qLink, "2001:db8:ffff::1")))
 	w.expect(answerOK(1, end)) // not NotConfigured, and it does not end the other answer
 	for i := range 5000 {
 		if w.next()[2] == msgDone {

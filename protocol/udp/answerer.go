@@ -71,8 +71,8 @@ func (a *answerer) answerBatch(l *queryBatch) {
 		a.accounts.order(queries, time.Now())
 	}
 	if a.open(queries, newest.Add(hold)) {
-		if a.family.alone() { // a query may wait for the batch before it and for its own, and must not become too old
-			<-time.After(time.Until(newest.Add(min(aloneDelay, hold/3))))
+		if a.family.alone() && !queries[0].left { // a query may wait for the batch before it and for its own, and must not become too old
+			a.room.rest(newest.Add(min(aloneDelay, hold/3)))
 		}
 		l.left = a.answerTurn(a.dropLate(queries, oldest, hold), hold)
 	} else {

@@ -248,6 +248,24 @@ func (r *queryQueue) take() *queryBatch {
 	}
 }
 
+// rest makes the answerer wait until the given time, unless so many queries arrive that some would be dropped.
+func (r *queryQueue) rest(until time.Time) {
+	over := time.After(time.Until(until))
+	for {
+		r.mu.Lock()
+		crowded := r.gathered.weight >= loadOctets/2
+		r.mu.Unlock()
+		if crowded {
+			return
+		}
+		select {
+		case <-r.wake:
+		case <-over:
+			return
+		}
+	}
+}
+
 // waiting records since when the answerer of queries over UDP waits for a view of the state; the zero Time means that it no
 // longer waits.
 func (r *queryQueue) waiting(since time.Time) {

@@ -25,7 +25,7 @@ func (n *Process) drain(stopSignals <-chan os.Signal, failed chan *daemon.Servic
 	n.systemd.Stopping(n.cfg.Drain.Delay + n.cfg.Drain.Timeout + stopMargin)
 	n.node.Drain()
 	select {
-	case <-n.node.Ready():
+	case <-n.node.Answering():
 	default:
 		return // nobody was ever answered here, so there is nobody to move
 	}

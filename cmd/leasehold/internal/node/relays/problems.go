@@ -68,6 +68,7 @@ func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*ad
 	switch {
 	case x.Stranger && q.GetStranger() && age < maxProblemAge && (x.Leases > 0 || age < maxTransientAge):
 		return adminv1.RelayProblem_STRANGER, q.GetFirstMs()
+	case x.Stranger && q.GetOutstanding() && age < maxProblemAge && j.roster.byCertificate: // a starting node closes before it sees the certificate
 	case x.Stranger, q.GetStranger() && j.roster.stanzaOf(q.GetFrom(), "") != nil: // the policy has changed since the query. Without a stanza for its address, a relay is known only by its certificate
 		return 0, 0
 	case end == adminv1.RelayQuery_RUNNING:
@@ -77,7 +78,7 @@ func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*ad
 			return adminv1.RelayProblem_RELAY_DATA_UNASKED, q.GetFirstMs()
 		}
 		return 0, 0
-	case q.GetOutstanding() && (age < maxProblemAge || x.Leases > 0):
+	case q.GetOutstanding() && (age < maxProblemAge || x.Leases > 0 && (diagnose.IsPartial(q) || q.GetKind() == adminv1.RelayQuery_CONNECTION)):
 	case q.GetLastMs() < j.records.heard, age > maxProblemAge, q.GetKind() == adminv1.RelayQuery_UDP && age > maxTransientAge:
 		return 0, 0
 	}
@@ -99,7 +100,9 @@ func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*ad
 func (x *relay) hasRecovered(q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind, all []*adminv1.RelayQuery) bool {
 	return slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
 		bothByLink := q.GetType() == diagnose.ByLink && o.GetType() == diagnose.ByLink
-		otherLink := kind == adminv1.RelayProblem_CUT_OFF && !x.forgotten && bothByLink && o.GetValue() != q.GetValue()
+		// A full record may have lost the answer for the same link. But in the round in which an outage ended, the first links had none.
+		anyLinkCounts := x.forgotten && (!diagnose.IsPartial(q) || o.GetLastMs() > q.GetLastMs()+roundGap.Milliseconds())
+		otherLink := kind == adminv1.RelayProblem_CUT_OFF && !anyLinkCounts && bothByLink && o.GetValue() != q.GetValue()
 		return !otherLink && resolvesFailure(o, q, kind)
 	})
 }

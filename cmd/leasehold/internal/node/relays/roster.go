@@ -17,10 +17,12 @@ type roster struct {
 	byAddress     bart.Table[*config.Relay]
 	owners        map[string]string // relay names by relay-id
 	nobodyAllowed bool
+	byCertificate bool // whether a stanza knows its requestors by the names in their certificates
 }
 
 func newRoster(p config.Policy, requestors *leasequery.Policy) *roster {
 	r := &roster{requestors: requestors, relays: p.Relays, owners: map[string]string{}, nobodyAllowed: len(p.Relays)+len(p.Requestors) == 0}
+	r.byCertificate = slices.ContainsFunc(p.Requestors, func(x config.Requestor) bool { return len(x.Names) > 0 })
 	for i := range r.relays {
 		relay := &r.relays[i]
 		for _, prefix := range relay.Prefixes() {
