@@ -165,14 +165,7 @@ func (f *QueryFlags) runQuery(cmd *cobra.Command, kind, value string) error {
 		hints := unknownRequestorHint(attempts) + notReadyHint(attempts) + notConfiguredHint(attempts, q)
 		return cli.ExitStatus{Code: ExitRefused, Message: "every server answered with an error status" + hints + f.loneNodeHint(attempts)}
 	case attempts != nil:
-		hints := cli.MeantPorts(f.servers) + cmp.Or(cli.WrongPort(f.servers), usualPortHint(attempts)) + notReadyHint(attempts)
-		if f.udp {
-			hints += udpSilenceHint(attempts)
-		} else if lone := f.loneNodeHint(attempts); lone != "" {
-			hints = notReadyHint(attempts) + lone // a node has answered, so the port and the protocol are right
-		} else if !f.tls.Use {
-			hints += tryUDPHint(attempts, q.Type)
-		}
+		hints := f.noAnswerHint(attempts, q.Type)
 		if len(attempts.Attempts) == 1 {
 			return cli.ExitStatus{Code: 1, Message: "no complete answer" + hints}
 		}
@@ -194,6 +187,20 @@ func (f *QueryFlags) runQuery(cmd *cobra.Command, kind, value string) error {
 		fmt.Fprintf(cmd.ErrOrStderr(), "leasehold: %s\n", p.partialHint)
 	}
 	return nil
+}
+
+// noAnswerHint returns the possible causes if no server has given a complete answer.
+func (f *QueryFlags) noAnswerHint(failed *requestor.AttemptsError, by dhcpv6.QueryType) string {
+	if lone := f.loneNodeHint(failed); lone != "" { // a node has answered, so the port and the protocol are right
+		return notReadyHint(failed) + lone
+	}
+	hints := cli.MeantPorts(f.servers) + cmp.Or(cli.WrongPort(f.servers), usualPortHint(failed)) + notReadyHint(failed)
+	if f.udp {
+		hints += udpSilenceHint(failed)
+	} else if !f.tls.Use {
+		hints += tryUDPHint(failed, by)
+	}
+	return hints
 }
 
 // buildQuery builds a DHCPv6 query from its type, its value and the flags.
