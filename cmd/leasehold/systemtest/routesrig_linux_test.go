@@ -39,7 +39,12 @@ var routesGateways = map[string]string{
 type routeTable map[string]string
 
 func newRoutesRig(t *testing.T, config string) *routesRig {
-	r := &routesRig{nsCluster: startNSCluster(t, 1, "cluster.join=[]"), t: t}
+	return newRoutesRigOn(t, startNSCluster(t, 1, "cluster.join=[]"), config)
+}
+
+// newRoutesRigOn uses the first node of a cluster.
+func newRoutesRigOn(t *testing.T, c *nsCluster, config string) *routesRig {
+	r := &routesRig{nsCluster: c, t: t}
 	r.node, r.router, r.ports = r.Nodes[0], r.Lab.Host("router"), r.Lab.Host("ports")
 	file := filepath.Join(r.Lab.Dir(), "routes.yaml")
 	errtest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "servers: [%q]\ninterfaces: [\"cust*\"]\n%s", r.node.Leasequery, config), 0o644))
@@ -92,7 +97,12 @@ func (r *routesRig) run(want int, wrapper []string, flags ...string) (stdout, st
 
 func (r *routesRig) push(lines ...string) {
 	r.t.Helper()
-	r.node.Host.Run("sh", "-c", `printf '%s' "$2" | "$0" feed push --source kea --give-up 1m --cluster "$1"`, r.node.Binary, r.node.GRPC, strings.Join(lines, "\n"))
+	r.node.push("kea", lines...)
+}
+
+func (n *nsNode) push(source string, lines ...string) {
+	n.tb.Helper()
+	n.Host.Run("sh", "-c", `printf '%s' "$3" | "$0" feed push --source "$2" --give-up 1m --cluster "$1"`, n.Binary, n.GRPC, source, strings.Join(lines, "\n"))
 }
 
 // customerPrefix is the prefix of the customer of a number.
