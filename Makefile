@@ -9,6 +9,7 @@ MODELS      := /(fsm|fsm/store|protocol/leasequery)$$
 BROWSER     := internal/tools/browser
 FUZZTIME    ?= 20s
 SOAK        ?= 1h
+NIGHT       ?= 30m
 DEBIAN      := protobuf-compiler tshark iproute2 nftables keepalived bird2 kea-dhcp6-server kea-dhcp4-server kea-ctrl-agent kea-admin isc-dhcp-server isc-dhcp-relay isc-dhcp-client iputils-ping dnsmasq-base postgresql mariadb-server prometheus jq systemd chromium
 KEA         ?= bookworm trixie sid # releases of Debian, which have Kea 2.2, 2.6 and 3.0
 MYSQL       := $(CURDIR)/.tools/mysql
@@ -126,10 +127,10 @@ bench: build ## the benchmark, beside its references in the same run; it fails i
 FAULT_PARTS := faults-kea-files faults-kea-pair faults-path-60s faults-path-15s faults-path-5s
 faults: DEBIAN += buildah
 faults: export LEASEHOLD_WHOLE = 1
-faults: packages ## make test-all at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile, an hour of faults with real servers
-	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-long faults-elections faults-archive faults-maintenance faults-history)
+faults: packages ## make test-all at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile, half an hour of power cuts and an hour of other faults with real servers
+	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-long faults-elections faults-archive faults-maintenance faults-night faults-history)
 
-.PHONY: faults-kea-files faults-kea-pair faults-long faults-elections faults-archive faults-maintenance faults-history
+.PHONY: faults-kea-files faults-kea-pair faults-long faults-elections faults-archive faults-maintenance faults-night faults-history
 faults-path-%: test-tools
 	LEASEHOLD_OUTAGE=$* CGO_ENABLED=0 $(PART) -timeout 10m -run '^TestInterruptedPath$$' ./protocol/bulk
 	$(PASSED)
@@ -157,6 +158,11 @@ faults-archive: test-tools
 
 faults-maintenance: test-tools
 	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 20m -run '^TestMaintenanceOfAnUpgradedPair$$' ./cmd/leasehold/systemtest
+	$(PASSED)
+
+faults-night: FORMAT = standard-verbose
+faults-night: test-tools
+	LEASEHOLD_LONG=1 LEASEHOLD_SOAK=$(NIGHT) CGO_ENABLED=0 $(PART) -timeout 80m -run '^TestRandomNights$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 # It prints a wrong answer when it happens, and goes on. Its priority is high, because agents that wait for a processor leave queries unanswered.

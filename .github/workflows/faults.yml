@@ -15,7 +15,7 @@ jobs:
     container:
       image: golang:1.26-bookworm # the tests use Debian's Kea, keepalived and bird
       options: --privileged --init # for network namespaces
-    timeout-minutes: 330 # the random history alone takes an hour
+    timeout-minutes: 360 # the random history takes an hour, and the random nights half an hour
     steps:
       - uses: actions/checkout@v4
         with:
