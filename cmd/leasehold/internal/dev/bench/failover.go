@@ -13,7 +13,6 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
-	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
 const (
@@ -120,9 +119,7 @@ func (m *benchRun) answerWithoutLeader(lose func(*localcluster.Node) error) (tim
 // awaitClients asks a node for a relay's clients, until it gives a complete answer that is not empty.
 func awaitClients(ctx context.Context, n *localcluster.Node, relayID []byte) error {
 	for {
-		clients := 0
-		err := requestor.QueryAny(ctx, []string{n.LeasequeryTCP}, requestor.Config{ClientID: requestorID(), Rounds: 1},
-			requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: relayID}, func(*requestor.Client) error { clients++; return nil })
+		clients, err := countClients(ctx, n, relayID)
 		if err == nil && clients > 0 {
 			return nil
 		}

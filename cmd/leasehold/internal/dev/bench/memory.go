@@ -3,8 +3,9 @@ package bench
 import (
 	"fmt"
 	"os"
-	"strconv"
 	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 )
 
 // measureMemory fills the cluster, and records the lowest and the highest memory per binding among the nodes.
@@ -25,23 +26,34 @@ func (m *benchRun) measureMemory() error {
 // residentMemory returns the lowest and the highest resident memory among the nodes, in octets.
 func (m *benchRun) residentMemory() (least, most int64, err error) {
 	for i, n := range m.cluster.Nodes {
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID))
+		octets, err := readMemory(n, memoryNow)
 		if err != nil {
-			return 0, 0, fmt.Errorf("read the memory of %s: %w", n.Name, err)
+			return 0, 0, err
 		}
-		_, rest, _ := strings.Cut(string(b), "VmRSS:")
-		fields := strings.Fields(rest)
-		if len(fields) == 0 {
-			return 0, 0, fmt.Errorf("read the memory of %s: no VmRSS", n.Name)
-		}
-		kib, err := strconv.ParseInt(fields[0], 10, 64)
-		if err != nil {
-			return 0, 0, fmt.Errorf("read the memory of %s: %w", n.Name, err)
-		}
-		most = max(most, kib<<10)
-		if i == 0 || kib<<10 < least {
-			least = kib << 10
+		most = max(most, octets)
+		if i == 0 || octets < least {
+			least = octets
 		}
 	}
 	return least, most, nil
+}
+
+// The fields of /proc/PID/status about resident memory.
+const (
+	memoryNow  = "VmRSS"
+	memoryPeak = "VmHWM"
+)
+
+// readMemory returns memoryNow or memoryPeak of a node's process, in octets.
+func readMemory(n *localcluster.Node, field string) (int64, error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID))
+	if err != nil {
+		return 0, fmt.Errorf("read the memory of %s: %w", n.Name, err)
+	}
+	_, rest, _ := strings.Cut(string(b), field+":")
+	var kib int64
+	if _, err := fmt.Sscan(rest, &kib); err != nil {
+		return 0, fmt.Errorf("read %s of %s: %w", field, n.Name, err)
+	}
+	return kib << 10, nil
 }

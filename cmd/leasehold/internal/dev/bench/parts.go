@@ -35,6 +35,7 @@ func benchParts() []benchPart {
 		{"ipv4", "DHCPv4: memory, UDP beside ISC dhcpd (needs root) and bulk answers beside Kea 3, if these are in PATH", (*benchRun).measureDHCPv4},
 		{"dual-stack", "IPv6 with as many IPv4 leases in the store, beside IPv6 alone", (*benchRun).measureDualStack},
 		{"failover", "the leader is killed or frozen: how long relays wait, and what is lost over UDP", (*benchRun).measureFailover},
+		{"alone", "a node starts without the others: how soon it answers, and its memory; also ordinary starts", (*benchRun).measureAlone},
 		{"kea-file", "Kea's lease file into three nodes", (*benchRun).measureKeaFile},
 		{"rest", "processor time of nodes that have nothing to do", (*benchRun).measureIdle},
 	}

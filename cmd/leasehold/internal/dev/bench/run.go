@@ -120,14 +120,17 @@ func (c Config) start(ctx context.Context, name string) (*benchRun, error) {
 }
 
 // killCluster kills the nodes without a clean shutdown, because their data is not needed any more.
-func (m *benchRun) killCluster() error {
+func (m *benchRun) killCluster() error { return errors.Join(m.killNodes(), m.cluster.Close()) }
+
+// killNodes kills the nodes that run. They can be started again.
+func (m *benchRun) killNodes() error {
 	var errs []error
 	for _, n := range m.cluster.Nodes {
 		if n.Running() {
 			errs = append(errs, n.Kill())
 		}
 	}
-	return errors.Join(append(errs, m.cluster.Close())...)
+	return errors.Join(errs...)
 }
 
 // stopNodes shuts the nodes down cleanly. It allows enough time for a snapshot of ten million bindings.
