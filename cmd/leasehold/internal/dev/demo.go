@@ -35,8 +35,9 @@ func DemoCommand() *cobra.Command {
 		Short: "Show a cluster: feed it, ask it, kill its leader in the middle of an answer",
 		Long: "Start three nodes on this machine, feed them the leases of a real Kea, and ask every node by every query type, over TCP\n" +
 			"and UDP. Then subscribe to the changes of a link, feed many more leases behind one relay, and kill the leader in the\n" +
-			"middle of that relay's answer: the answer completes and the subscription continues at another node. Exit status 0 only if\n" +
-			"all of this worked. Everything is removed at the end.",
+			"middle of that relay's answer: the answer completes and the subscription continues at another node. At last kill a second\n" +
+			"node, and get the relay's leases from the one that is left. Exit status 0 only if all of this worked. Everything is\n" +
+			"removed at the end.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), cmd.OutOrStdout()) },
 	}
@@ -90,7 +91,7 @@ func (f *demoFlags) run(ctx context.Context, out io.Writer) (err error) {
 	f.leases, f.keaConfig = cmp.Or(f.leases, leases), cmp.Or(f.keaConfig, keaConfig)
 	d := &demo{demoFlags: *f, ctx: ctx, out: out, start: time.Now(), cluster: cluster}
 	defer func() { d.follower.close() }()
-	for _, step := range []func() error{d.startCluster, d.feedKea, d.queryAllNodes, d.subscribe, d.feedGenerated, d.killTheLeader, d.checkSubscriptionResumes} {
+	for _, step := range []func() error{d.startCluster, d.feedKea, d.queryAllNodes, d.subscribe, d.feedGenerated, d.killTheLeader, d.checkSubscriptionResumes, d.askTheLastNode} {
 		if err := step(); err != nil {
 			if interrupted.Err() != nil {
 				return errors.New("interrupted; the nodes are stopped")

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 	"github.com/leasehold/leasehold/feed/synthetic"
+	"github.com/leasehold/leasehold/internal/wording"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -88,6 +90,35 @@ func (d *demo) killTheLeader() error {
 	}
 	d.logf("the answer is complete elsewhere %.2f s after the leader's death: %d clients, each once", took.Seconds(), len(broken.clients))
 	return nil
+}
+
+// askTheLastNode kills a second node. The last one must hand over all leases behind the relay, and say that it cannot know whether that is all.
+func (d *demo) askTheLastNode() error {
+	source, err := d.generatedSource()
+	if err != nil {
+		return err
+	}
+	running := slices.DeleteFunc(slices.Clone(d.cluster.Nodes), func(n *localcluster.Node) bool { return n.LeasequeryTCP == d.killedServer })
+	second, last := running[0], running[1]
+	d.logf("a second node dies, %s: kill -9 %d; %s has no majority", second.Name, second.PID, last.Name)
+	if err := second.Kill(); err != nil {
+		return err
+	}
+	q := requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: source.Relay(0).ID, RelayData: true}
+	for { // for read.max_staleness, an answer may still be complete
+		var answer answerCounter
+		err := requestor.QueryAny(d.ctx, []string{last.LeasequeryTCP}, requestor.Config{ClientID: cli.NewDUID(), Stream: true}, q, answer.add)
+		if wrong := answer.check(source); wrong != nil {
+			return fmt.Errorf("the answer of the last node: %w", errors.Join(wrong, err))
+		}
+		if end, ok := errors.AsType[*requestor.StatusError](err); ok && strings.HasPrefix(end.Text, wording.PartialAnswer) {
+			d.logf("%s alone hands over all %d clients, each once, and adds: %s", last.Name, len(answer.clients), end.Text)
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("ask the last node: %w", err)
+		}
+	}
 }
 
 // findLeader returns the leader, and the leasequery addresses of the other nodes.
