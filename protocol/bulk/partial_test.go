@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"bytes"
 	"sync/atomic"
 	"testing"
 
@@ -18,7 +19,10 @@ func TestPartialAnswersOnOneConnection(t *testing.T) {
 	end := opt(optStatus, u16(stTerminated), []byte(wording.PartialAnswer))
 	w.send(lqMsg(1, lq(qLink, "3fff::1")), lqMsg(2, lq(qLink, "2001:db8:ffff::1")))
 	w.expect(answerOK(1, end)) // not NotConfigured, and it does not end the other answer
-	for i := range 5000 {
+	if first := w.next(); !bytes.Contains(first, opt(optStatus, u16(0), []byte(wording.PartialAnswer))) {
+		t.Errorf("the first message does not say that the answer is partial:\n%s", dump(first))
+	}
+	for i := 1; i < 5000; i++ {
 		if w.next()[2] == msgDone {
 			t.Fatalf("the answer ends after %d clients", i)
 		}

@@ -163,6 +163,9 @@ func (a *Answer) reply(dst []byte) ([]byte, bool, error) {
 		return a.withoutData(dst, start)
 	}
 	a.phase = data
+	if a.partial && a.over == TCP {
+		dst = a.announcePartial(dst)
+	}
 	dst = a.tell(dst, start)
 	if a.over == TCP {
 		return dst, true, nil

@@ -61,6 +61,13 @@ func isPartial(view binding.View) bool {
 // failure, the other answers on the connection must go on.
 func (a *Answer) Partial() bool { return a.partial }
 
+// announcePartial appends the status Success to the first message, with the text of the last one. So a requestor that knows this text can ask
+// another node at once.
+func (a *Answer) announcePartial(dst []byte) []byte {
+	dst, _ = dhcpv6.StatusCode{Status: dhcpv6.StatusSuccess, Text: a.view.(partial.View).Reason()}.AppendBinary(dst) // the text is short
+	return dst
+}
+
 // endPartial appends the last message of a partial answer.
 func (a *Answer) endPartial(dst []byte) ([]byte, bool, error) {
 	dst, err := a.Abort(dst, dhcpv6.StatusQueryTerminated, a.view.(partial.View).Reason())
