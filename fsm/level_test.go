@@ -84,7 +84,7 @@ func TestHaltsAtAnEntryOfALevelThatCannotBeRead(t *testing.T) {
 		"checkpoint of itself":      {checkpoint(77, 1), ErrCorrupt, "index of the checkpoint"},
 		"checkpoint cut":            {reseal(checkpoint(5, 1)[:entryHeader+6]), ErrCorrupt, "hash at offset 1"},
 		"checkpoint with one more":  {longer(checkpoint(5, 1)), ErrCorrupt, "1 octets too many"},
-		"a type of the next level":  {reseal(append(appendEntryHeader(nil, 14), 1)), ErrVersion, "(type 14): unknown format version: unknown type of entry: run the newer version"},
+		"a type of the next level":  {reseal(append(appendEntryHeader(nil, 15), 1)), ErrVersion, "(type 15): unknown format version: unknown type of entry: run the newer version"},
 		"a type of a later level":   {reseal(append(appendEntryHeader(nil, 8), 1)), ErrVersion, "(forget): unknown format version"},
 		"a version of the next one": {func() []byte { e := level(1); e[offVersion] = 2; return reseal(e) }(), ErrVersion, "this node reads version 1: run the newer version"},
 	} {
