@@ -84,7 +84,7 @@ func (n *night) requireRecovery(site int, node *nsNode, want answerEnd) {
 // awaitFinding waits until doctor names the router if it must ask again, and only then.
 func (r *nightRouter) awaitFinding() {
 	n, a := r.night, r.last
-	if a.node == nil || a.end == endBroken || !n.worksSince(a.sent, a.node.Name) { // a node has its record of queries only in memory
+	if a.node == nil || a.end == endBroken || !n.worksSince(a.sent, a.node.Name) { // a node that loses power forgets its answers, and its newest refusals
 		return
 	}
 	want := a.end != endComplete

@@ -21,14 +21,20 @@ func isOutstanding(o *querylog.Outcome) bool {
 	return sentAway && o.End == querylog.CutOff && !o.Trial && !o.Resolved
 }
 
-// noteResolved marks the outstanding queries in the log of a node that have got their answers.
-func (j *joinedRelays) noteResolved(node string, log *querylog.Log) {
+// isOfOutage reports whether an outstanding query got a partial list of leases, or met a starting node.
+func isOfOutage(q *adminv1.RelayQuery) bool {
+	return diagnose.IsPartial(q) && diagnose.ListsLeases(q) || q.GetKind() == adminv1.RelayQuery_CONNECTION
+}
+
+// noteResolved marks the outstanding queries in the log of a node that have got their answers, and reports whether there were any.
+func (j *joinedRelays) noteResolved(node string, log *querylog.Log) (found bool) {
 	for _, x := range j.seen {
 		for _, q := range x.Queries {
 			if !q.GetOutstanding() || q.GetNode() != node {
 				continue
 			}
 			if x.hasRecovered(q, adminv1.RelayProblem_CUT_OFF, queriesOfFamily(diagnose.OwnQueries(x.Queries), q.GetIpv4())) {
+				found = true
 				from, _ := netip.ParseAddr(q.GetFrom()) // joinRelays has read it before
 				log.Resolve(from, func(o *querylog.Outcome) bool {
 					return o.Last.UnixMilli() == q.GetLastMs() && queryOf(o).GetValue() == q.GetValue()
@@ -36,16 +42,12 @@ func (j *joinedRelays) noteResolved(node string, log *querylog.Log) {
 			}
 		}
 	}
+	return found
 }
 
-// resolveWhenReady looks at once for the answers of the relays that this node has turned away while it started. In a rolling restart, the node
+// resolveAtOnce looks for the answers of the relays that this node has turned away while it started. In a rolling restart, the node
 // that gave them is about to forget them.
-func (s *Service) resolveWhenReady(ctx context.Context) {
-	select {
-	case <-s.config.Node.Ready():
-	case <-ctx.Done():
-		return
-	}
+func (s *Service) resolveAtOnce(ctx context.Context) {
 	if slices.ContainsFunc(s.ownRequestors(true), func(r *adminv1.Requestor) bool {
 		return slices.ContainsFunc(r.GetQueries(), (*adminv1.RelayQuery).GetOutstanding)
 	}) {

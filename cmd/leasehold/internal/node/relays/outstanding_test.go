@@ -2,6 +2,7 @@ package relays
 
 import (
 	"net/netip"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -9,12 +10,13 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/wording"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
-// TestSentAwayUntilAnswered: node1 sends a relay away, and node2 starts later. node2 answers the relay, and restarts again.
+// TestSentAwayUntilAnswered: node1 sends a relay away and restarts, and node2 starts later. node2 answers the relay, and restarts again.
 func TestSentAwayUntilAnswered(t *testing.T) {
 	const address = "3fff::1"
 	policy, now := config.Policy{Relays: []config.Relay{{Name: "bng", Addresses: []string{address}}}}, time.Now()
@@ -22,12 +24,18 @@ func TestSentAwayUntilAnswered(t *testing.T) {
 	errtest.Must(t, err)
 	list := querylog.Query{Kind: querylog.Bulk, Type: dhcpv6.QueryByRelayID, Value: []byte{0, 2, 1}}
 	for name, failure := range map[string]querylog.Outcome{
-		"partial":  {Query: list, Status: dhcpv6.StatusQueryTerminated},
+		"partial":  {Query: list, Status: dhcpv6.StatusQueryTerminated, Reason: wording.PartialAnswer},
 		"starting": {Query: querylog.Query{Kind: querylog.Connection}},
 	} {
 		log := querylog.New()
 		failure.End, failure.Last = querylog.CutOff, now.Add(-time.Hour)
 		log.Add(querylog.From{Address: netip.MustParseAddr(address)}, &failure)
+		path := filepath.Join(t.TempDir(), outstandingFile)
+		_, err := saveOutstanding(path, log, nil)
+		errtest.Must(t, err)
+		log = querylog.New()
+		_, err = loadOutstanding(path, log)
+		errtest.Must(t, err)
 		listed := func(atNode2 ...*adminv1.RelayQuery) bool {
 			q, restart := queryOf(&log.Records(false)[0].Outcomes[0]), now.Add(-time.Minute).UnixMilli()
 			q.Node, q.From = "node1", address

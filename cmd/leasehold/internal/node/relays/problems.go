@@ -78,7 +78,7 @@ func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*ad
 			return adminv1.RelayProblem_RELAY_DATA_UNASKED, q.GetFirstMs()
 		}
 		return 0, 0
-	case q.GetOutstanding() && (age < maxProblemAge || x.Leases > 0 && (diagnose.IsPartial(q) || q.GetKind() == adminv1.RelayQuery_CONNECTION)):
+	case q.GetOutstanding() && (age < maxProblemAge || x.Leases > 0 && isOfOutage(q)):
 	case q.GetLastMs() < j.records.heard, age > maxProblemAge, q.GetKind() == adminv1.RelayQuery_UDP && age > maxTransientAge:
 		return 0, 0
 	}

@@ -46,6 +46,7 @@ type Service struct {
 	counter *counter
 	unsent  unsentCache
 
+	resolved   atomic.Bool   // whether an outstanding query was resolved since the file was saved
 	stalls     atomic.Int64  // how many the last report had
 	saveWanted chan struct{} // holds a token when that has changed
 
@@ -66,7 +67,7 @@ func (s *Service) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	s.loadRenewals()
-	running.Go(func() { s.resolveWhenReady(ctx) })
+	running.Go(func() { s.keepOutstanding(ctx) })
 	running.Go(func() { s.keepRenewals(ctx) })
 	s.counter.run(ctx, s.config.Node.Ready())
 }
@@ -85,7 +86,9 @@ func (s *Service) fetchAndJoin(ctx context.Context, brief, fresh bool, timeout t
 	counting.Wait()
 	j, view := joinRelays(s.currentRoster(), m, counted, time.Now()), s.config.Node.StaleView()
 	defer view.Release()
-	j.noteResolved(s.config.Node.Name(), s.config.Queries)
+	if j.noteResolved(s.config.Node.Name(), s.config.Queries) {
+		s.resolved.Store(true)
+	}
 	j.declined = s.countDeclined(counted)
 	j.findUnsent(view, &s.unsent)
 	return j
