@@ -33,12 +33,21 @@ type State interface {
 	Now() binding.Time
 }
 
-// ViewAlone calls Node.ViewAlone if the state has that method, and otherwise returns nil.
-func ViewAlone(s State) View {
+// viewAlone calls Node.ViewAlone if the state has that method, and otherwise returns nil.
+func viewAlone(s State) View {
 	if n, ok := s.(Node); ok {
 		return n.ViewAlone()
 	}
 	return nil
+}
+
+// IsAlone reports whether the state is that of a node which answers without a majority.
+func IsAlone(s State) bool {
+	v := viewAlone(s)
+	if v != nil {
+		v.Release()
+	}
+	return v != nil
 }
 
 // ExpectsLeases calls Node.ExpectsLeases if the state has that method, and otherwise returns false.
@@ -49,11 +58,11 @@ func ExpectsLeases(s State, v binding.View) bool {
 
 // BestView returns a view that is up to date or, from a node without a majority, a View. The error is that of State.View.
 func BestView(ctx context.Context, s State) (binding.View, error) {
-	if alone := ViewAlone(s); alone != nil {
+	if alone := viewAlone(s); alone != nil {
 		return alone, nil
 	}
 	v, err := s.View(ctx)
-	alone := ViewAlone(s) // the node may have found that out while the query waited for a leader
+	alone := viewAlone(s) // the node may have found that out while the query waited for a leader
 	if alone == nil {
 		return v, err
 	}

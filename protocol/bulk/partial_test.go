@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/partial"
@@ -59,4 +60,32 @@ func TestStartingServerRemembersWhomItTurnedAway(t *testing.T) {
 	if r := log.Records(false); len(r) != 1 || r[0].Outcomes[0].End != querylog.CutOff {
 		t.Errorf("the log has %+v", r)
 	}
+}
+
+// losingMajority is a state whose node finds that it is alone.
+type losingMajority struct {
+	*moving
+	alone atomic.Bool
+}
+
+func (*losingMajority) ExpectsLeases(binding.View) bool { return false }
+
+func (s *losingMajority) ViewAlone() partial.View {
+	if !s.alone.Load() {
+		return nil
+	}
+	return worldtest.AloneView{View: s.store.View()}
+}
+
+func TestSubscribersLeaveALoneNodeDespiteALongStaleness(t *testing.T) {
+	state := &losingMajority{moving: activeHouse(t)}
+	s := serveState(t, state, inClear(), leasequery.Config{MaxStaleness: time.Hour})
+	w := dialWire(t, s.addr)
+	w.send(subscribe(1))
+	w.expect(subscribed(1, base(0)))
+	state.alone.Store(true)
+	w.expectDone(1, stTerminated, base(0))
+	w = dialWire(t, s.addr)
+	w.send(subscribe(2))
+	w.expectText(subscribed(2, base(0)), stTerminated)
 }

@@ -44,8 +44,7 @@ func (e *Engine) viewFor(ctx context.Context, q *query) (binding.View, error) {
 
 // viewForSubscription returns the view at which a subscription begins. A node without a majority refuses without a wait.
 func (e *Engine) viewForSubscription(ctx context.Context) (binding.View, error) {
-	if alone := partial.ViewAlone(e.state); alone != nil {
-		alone.Release()
+	if partial.IsAlone(e.state) {
 		return nil, errAlone
 	}
 	return e.state.View(ctx)

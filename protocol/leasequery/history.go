@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/partial"
 )
 
 // History is a State that also provides a stream of changes. Subscriptions (RFC 7653) need this stream. The View method of a History
@@ -24,7 +25,7 @@ type History interface {
 const defaultStaleness = 10 * time.Second
 
 // stale reports whether this node has failed for too long to prove that it is up to date. It may be cut off from the cluster, and
-// subscribers would then trust its idle messages forever.
+// subscribers would then trust its idle messages forever. A node that knows that it is alone is stale, however long MaxStaleness is.
 //
 // While a subscription catches up, the age of the proof does not matter. The changes that it must send were proven when it was accepted,
 // and the requestor does not trust its base times yet. If the subscription ended, the requestor would have to begin again from its old base
@@ -36,7 +37,7 @@ func (e *Engine) stale(h History, catchingUp bool) bool {
 		bound = defaultStaleness
 	}
 	age, ok := h.Fresh()
-	return !ok || age > bound && !catchingUp
+	return !ok || !catchingUp && (age > bound || partial.IsAlone(h))
 }
 
 // Newest returns a view of this node's newest state. Use it when the view of a running answer has become old. The caller must release the
