@@ -286,6 +286,11 @@ func (n *Node) Describe(ctx context.Context, stateHash bool) (Description, error
 	v := n.sm.View()
 	defer v.Release()
 	d.Bindings, d.AppliedIndex = v.Len(), v.Index()
+	if m := n.alone.replayed.Load(); m != nil { // relays get these
+		replayed := m.View()
+		d.Bindings = replayed.Len()
+		replayed.Release()
+	}
 	if stateHash {
 		d.StateHash = fmt.Sprintf("%x", v.Hash())
 	}

@@ -102,9 +102,9 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 		}
 		switch {
 		case len(status.Agents) > 1:
-			why += ". If its server is gone for good or has a new name, retire it. If it is down, run: " + shell.Command("leasehold sources maintenance %s %s", x.Name, a.Agent)
+			why += ". If its server is gone for good or has a new name, retire it. Only if that server is down, let its overdue leases end with: " + shell.Command("leasehold sources maintenance %s %s", x.Name, a.Agent)
 		case !reports(p, a.Agent):
-			why += ". If its server is gone for good, run: " + shell.Command("leasehold sources retire %s", x.Name)
+			why += ". Only if all its DHCP servers are gone for good, end its overdue leases with: " + shell.Command("leasehold sources retire %s", x.Name)
 		}
 		return why, since
 	}

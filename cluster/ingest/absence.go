@@ -37,7 +37,7 @@ func (a *absence) text(source string) string {
 	if a.earlier {
 		or = " or earlier"
 	}
-	return fmt.Sprintf("no agent has fed this source since %s%s: start its agent. If its server is gone for good, run: %s",
+	return fmt.Sprintf("no agent has fed this source since %s%s: start its agent. Only if all its DHCP servers are gone for good, end its overdue leases with: %s",
 		instant(a.since), or, shell.Command("leasehold sources retire %s", source))
 }
 

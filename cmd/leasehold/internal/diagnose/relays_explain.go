@@ -55,7 +55,7 @@ func cureOf(r *adminv1.Relay, p *adminv1.RelayProblem) (string, []string) {
 		return "Raise " + general + " in each node's file. Then, on each node:", []string{"systemctl reload leasehold"}
 	case adminv1.RelayProblem_CUT_OFF:
 		if IsPartial(q) || q.GetKind() == adminv1.RelayQuery_CONNECTION {
-			return "When a node is ready, make the relay ask again. This lists all relays, those in trouble first:", []string{"leasehold relays"}
+			return "When a node is ready and the agents are back, make the relay ask again. This lists all relays, those in trouble first:", []string{"leasehold relays"}
 		}
 		if q.GetStatus() != "" {
 			return "The node has ended the answer, for the reason above. When that is over, make the relay ask again.", look

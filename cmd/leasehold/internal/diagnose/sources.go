@@ -227,7 +227,7 @@ func findAgentProblems(title string, codes ...string) func(*adminv1.Overview) []
 			}
 			if p.GetCode() == ingestv1.ProblemUnreadable {
 				if f.Effect = effectOf(s); len(s.GetAgents()) > 1 {
-					f.Evidence += ". Only if its DHCP server is down, run: " + shell.Command("leasehold sources maintenance %s %s", s.GetName(), a.GetInstance())
+					f.Evidence += ". Only if its DHCP server is down, let its overdue leases end with: " + shell.Command("leasehold sources maintenance %s %s", s.GetName(), a.GetInstance())
 				}
 			}
 			return f
@@ -241,7 +241,7 @@ func sourceUnfed(o *adminv1.Overview) (out []*Finding) {
 		if i >= 0 && !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) {
 			a := s.GetAgents()[i]
 			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent feeds " + s.GetName(), Effect: effectOf(s),
-				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %s. If it is gone for good, run: %s",
+				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %s. Only if all its DHCP servers are gone for good, end its overdue leases with: %s",
 					a.GetInstance(), Span(milliseconds(a.GetReportAgeMs())), formatLeases(s.GetBindings()), shell.Command("leasehold sources retire %s", s.GetName()))})
 		}
 	}

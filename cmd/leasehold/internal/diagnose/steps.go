@@ -152,7 +152,7 @@ func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 	}
 	switch {
 	case counts == nil:
-		return Step{State: Unknown, Evidence: "the node is still counting"}
+		return Step{State: Unknown, Evidence: "the node has not counted its leases yet"}
 	case all == 0:
 		return Step{State: Failed, Evidence: none, Cure: "Start an agent beside the DHCP server.", Commands: []string{"leasehold sources"}}
 	case r.GetLeases() == 0:

@@ -90,7 +90,7 @@ func describeTrouble(r *adminv1.Relay) string {
 func printCounts(w io.Writer, c *adminv1.LeaseCounts) error {
 	fmt.Fprintln(w)
 	if c == nil {
-		fmt.Fprintln(w, "The node is still counting the leases.")
+		fmt.Fprintln(w, "The node has not counted the leases yet.")
 		return nil
 	}
 	if err := cmp.Or(printRelayIDs(w, c, "RELAY-ID IN LEASES"), printRelayIDs(w, c.GetIpv4(), "RELAY-ID IN IPV4 LEASES")); err != nil {

@@ -25,7 +25,7 @@ func maintenanceCommand() *cobra.Command {
 		Use:   "maintenance SOURCE SERVER",
 		Short: "Say that a DHCP server is down for a while",
 		Long: "Say that a DHCP server is down, for maintenance or after a failure. The cluster stops waiting for its agent: free\n" +
-			"addresses are answered again, and leases that nobody renews run out. The command itself ends no lease.\n\n" +
+			"addresses are answered again, and leases that nobody renews run out. Leases that are overdue because of it end now.\n\n" +
 			"Run it after the server has stopped, and never for a server that gives leases: those could be called free. SERVER is\n" +
 			"the name below AGENT in `leasehold sources`.\n\n" +
 			"The server counts again by itself when its agent starts or sends a lease, or when its partner has contact with it again.",
@@ -64,7 +64,7 @@ func retireCommand() *cobra.Command {
 
 // markServerAbsent runs `sources maintenance` or `sources retire`. args is the source and, optionally, the server.
 func markServerAbsent(cmd *cobra.Command, call *cli.AdminCall, args []string, absence adminv1.Absence) error {
-	r, who, result := &adminv1.ForgetRequest{Source: args[0], KeepLeases: true, Absence: absence}, args[0], "is retired; its leases stay until they run out"
+	r, who, result := &adminv1.ForgetRequest{Source: args[0], KeepLeases: true, Absence: absence}, args[0], "is retired; its leases stay until they run out, and overdue ones end now"
 	if absence == adminv1.Absence_ABSENCE_MAINTENANCE {
 		who, result = "the partner in "+args[0], "is in maintenance; it counts again when it returns"
 	}

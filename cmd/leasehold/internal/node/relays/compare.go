@@ -203,7 +203,7 @@ func (j *joinedRelays) compareWithOthers(x *relay) {
 				p.Names = append(p.Names, o.Name)
 			}
 		}
-		if owner := j.roster.owners[string(relayIDOf(q))]; owner != "" && len(p.GetNames()) == 0 && !q.GetIpv4() {
+		if owner := j.roster.owners[string(relayIDOf(q))]; owner != "" && owner != x.Name && len(p.GetNames()) == 0 && !q.GetIpv4() {
 			p.Names = []string{owner}
 		}
 		if len(p.GetNames()) > 0 {

@@ -31,9 +31,9 @@ func (c *census) linkCount(id binding.LinkID, declined declinedPools) *adminv1.L
 
 // CountLinks returns the counts of each link, by this node's copy of the leases.
 func (s *Service) CountLinks(ctx context.Context, r *adminv1.CountLinksRequest) (*adminv1.CountLinksResponse, error) {
-	c, out := s.counter.get(ctx, false, listTimeout), &adminv1.CountLinksResponse{}
+	c, out := s.getCensus(ctx, false, listTimeout), &adminv1.CountLinksResponse{}
 	if c == nil {
-		return nil, status.Error(codes.Unavailable, "the node is still counting the leases")
+		return nil, status.Error(codes.Unavailable, "the node has not counted the leases yet")
 	}
 	declined := s.countDeclined(c)
 	wanted, _ := netip.ParsePrefix(r.GetPrefix()) // no link has what is no prefix

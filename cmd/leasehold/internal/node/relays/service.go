@@ -81,7 +81,7 @@ func (s *Service) Report(ctx context.Context) *adminv1.RelayReport {
 func (s *Service) fetchAndJoin(ctx context.Context, brief, fresh bool, timeout time.Duration) *joinedRelays {
 	var counted *census
 	var counting sync.WaitGroup
-	counting.Go(func() { counted = s.counter.get(ctx, fresh, timeout) })
+	counting.Go(func() { counted = s.getCensus(ctx, fresh, timeout) })
 	m := s.fetchRecords(ctx, brief, timeout)
 	counting.Wait()
 	j, view := joinRelays(s.currentRoster(), m, counted, time.Now()), s.config.Node.StaleView()
@@ -92,6 +92,14 @@ func (s *Service) fetchAndJoin(ctx context.Context, brief, fresh bool, timeout t
 	j.declined = s.countDeclined(counted)
 	j.findUnsent(view, &s.unsent)
 	return j
+}
+
+// getCensus is counter.get, but returns nil until the node has caught up: its state may be empty, although relays get partial answers.
+func (s *Service) getCensus(ctx context.Context, fresh bool, timeout time.Duration) *census {
+	if _, caughtUp := s.config.Node.Fresh(); !caughtUp {
+		return nil
+	}
+	return s.counter.get(ctx, fresh, timeout)
 }
 
 func (s *Service) currentRoster() *roster {
@@ -132,7 +140,7 @@ func (s *Service) ListRelays(r *adminv1.ListRelaysRequest, stream grpc.ServerStr
 
 // CountLeases returns the counts of this node's copy of the leases.
 func (s *Service) CountLeases(ctx context.Context, r *adminv1.CountLeasesRequest) (*adminv1.CountLeasesResponse, error) {
-	counts := s.counter.get(ctx, false, reportTimeout).summary(s.currentRoster().owners, r.GetRelayId(), time.Now())
+	counts := s.getCensus(ctx, false, reportTimeout).summary(s.currentRoster().owners, r.GetRelayId(), time.Now())
 	return &adminv1.CountLeasesResponse{Counts: counts, ServerDuid: s.config.Node.ServerDUID()}, nil
 }
 

@@ -16,7 +16,7 @@ import (
 
 // Leases returns the counts by which a change of the policy is judged; nil if the node is still counting.
 func (s *Service) Leases(ctx context.Context) policy.Leases {
-	if c := s.counter.get(ctx, true, listTimeout); c != nil {
+	if c := s.getCensus(ctx, true, listTimeout); c != nil {
 		return c
 	}
 	return nil
