@@ -79,7 +79,7 @@ type Config struct {
 	// the start.
 	Stream bool
 	// AcceptPartial makes QueryAny and Race hand over the largest partial answer (see ErrPartialAnswer) if no answer is complete. They still
-	// return an *AttemptsError.
+	// return an *AttemptsError. Without it, Conn.Query ends at once if the first message says that the answer is partial.
 	AcceptPartial bool
 	// Tolerant makes the requestor accept an answer even if the data or relay data of a client is malformed. Such a client is reported with
 	// Client.Flaw set. Without Tolerant, the query fails with ErrProtocol. Use Tolerant for a server that sends some malformed messages,

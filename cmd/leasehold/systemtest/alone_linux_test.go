@@ -16,7 +16,6 @@ import (
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
-	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
 // beforePartialAnswers is the commit of 0.5.0, the last release that knows no partial answers.
@@ -26,11 +25,6 @@ const (
 	aloneAddress4 = "198.51.100.7"
 	aloneLease4   = `{"address":"` + aloneAddress4 + `","mac":"02:00:5e:00:53:01","valid":3600}`
 )
-
-func isPartial(err error) bool {
-	s, ok := errors.AsType[*requestor.StatusError](err)
-	return ok && s.Status == dhcpv6.StatusQueryTerminated && strings.HasPrefix(s.Text, wording.PartialAnswer)
-}
 
 // awaitPrinted runs a program on a host until it prints a text, whatever its exit status.
 func awaitPrinted(t *testing.T, h *netlab.Host, want, program string, args ...string) {
@@ -137,7 +131,7 @@ func TestLoneNodeObeysTheStoredPolicy(t *testing.T) {
 				lone.configure(t, []string{`cluster.first_policy=""`})
 			}
 			six, four := "query address 2001:db8:8001:: --server "+lone.Leasequery, "query mac 02:00:5e:00:53:01 --server "+lone.Host.Addr4.String()
-			queries := map[string]string{six + " --stream": customerPrefix(1), six + " --udp": customerPrefix(1), four + " --tcp --stream": aloneAddress4, four: aloneAddress4}
+			queries := map[string]string{six + " --partial": customerPrefix(1), six + " --udp": customerPrefix(1), four + " --tcp --stream": aloneAddress4, four: aloneAddress4}
 			awaitLeases := func(h *netlab.Host) {
 				for query, lease := range queries {
 					awaitPrinted(t, h, lease, lone.Binary, strings.Fields(query)...)

@@ -105,7 +105,9 @@ func (n *night) askPrefixes(ctx context.Context, from *netlab.Host, node *nsNode
 	ctx, cancel := context.WithTimeout(ctx, routerPatience)
 	defer cancel()
 	a := nightAnswer{node: node, sent: time.Now(), leases: map[nightLease]bool{}, end: endUnreached}
-	conn, err := requestor.Dial(ctx, node.Leasequery, nsRequestor(from))
+	config := nsRequestor(from)
+	config.AcceptPartial = true
+	conn, err := requestor.Dial(ctx, node.Leasequery, config)
 	if a.err = err; err != nil {
 		return a
 	}
@@ -120,7 +122,7 @@ func (n *night) askPrefixes(ctx context.Context, from *netlab.Host, node *nsNode
 	case a.err == nil:
 		a.end = endComplete
 		n.judgePrefixes(&a)
-	case isPartial(a.err):
+	case errors.Is(a.err, requestor.ErrPartialAnswer):
 		a.end = endPartial
 		n.judgePrefixes(&a)
 	case errors.Is(a.err, requestor.ErrIncomplete) && ctx.Err() == nil && !errors.Is(a.err, syscall.ETIMEDOUT), errors.As(a.err, new(*requestor.StatusError)):

@@ -107,7 +107,7 @@ func (d *demo) askTheLastNode() error {
 	q := requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: source.Relay(0).ID, RelayData: true}
 	for { // for read.max_staleness, an answer may still be complete
 		var answer answerCounter
-		err := requestor.QueryAny(d.ctx, []string{last.LeasequeryTCP}, requestor.Config{ClientID: cli.NewDUID(), Stream: true}, q, answer.add)
+		err := requestor.QueryAny(d.ctx, []string{last.LeasequeryTCP}, requestor.Config{ClientID: cli.NewDUID(), Stream: true, AcceptPartial: true}, q, answer.add)
 		if wrong := answer.check(source); wrong != nil {
 			return fmt.Errorf("the answer of the last node: %w", errors.Join(wrong, err))
 		}

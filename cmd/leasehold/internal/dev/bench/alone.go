@@ -116,7 +116,7 @@ func (m *benchRun) startAlone(f *aloneFigures) error {
 
 // countClients asks a node once for a relay's clients. It also counts those of an answer that ends with an error.
 func countClients(ctx context.Context, n *localcluster.Node, relayID []byte) (clients int, err error) {
-	err = requestor.QueryAny(ctx, []string{n.LeasequeryTCP}, requestor.Config{ClientID: requestorID(), Rounds: 1, Stream: true},
+	err = requestor.QueryAny(ctx, []string{n.LeasequeryTCP}, requestor.Config{ClientID: requestorID(), Rounds: 1, Stream: true, AcceptPartial: true},
 		requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: relayID}, func(*requestor.Client) error { clients++; return nil })
 	return clients, err
 }
