@@ -1,0 +1,142 @@
+// Package replay applies a log, and digests what happens. ../digests/print.sh copies it into other versions, so this file uses only what
+// the first release had. The recorded digests depend on which values are added, and on their order: neither can change.
+package replay
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"reflect"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// Log is a Raft log from its first entry on.
+type Log struct {
+	Name    string
+	Level   uint32 // the highest that it reaches
+	Entries []*raft.Log
+}
+
+// Digests has the digests of one replay. Readers and Local are empty before format level 11.
+type Digests struct {
+	Log     string // the entries themselves
+	State   string // results, state hashes and snapshots
+	Readers string // what readers see at every node
+	Local   string // what readers see, and a restore loses
+}
+
+// newMachine returns a state machine, and a function that adds what its readers see after an entry. With the index 0, that function only
+// skips what a restore has brought. readers.go replaces newMachine.
+var newMachine = func(c fsm.Config, readers, local *digest) (*fsm.FSM, func(index uint64)) {
+	return fsm.New(c), func(uint64) {}
+}
+
+// Run replays the log. Unless restoreEvery is 0, a new state machine takes over from a snapshot after that many entries, again and again.
+func (l Log) Run(restoreEvery int) (Digests, error) {
+	var log, state, readers, local digest
+	config := fsm.Config{Diverged: func(error) {}} // the checkpoints of these logs carry no hash
+	f, read := newMachine(config, &readers, &local)
+	for i, e := range l.Entries {
+		log.add(e.Index, e.Term, e.Type, e.Data)
+		apply(f, e, &state)
+		read(e.Index)
+		records := i%20 == 19 || i == len(l.Entries)-1
+		restores := restoreEvery > 0 && i%restoreEvery == 0
+		if !records && !restores {
+			continue
+		}
+		octets, err := snapshot(f)
+		if records {
+			state.add(octets)
+		}
+		if restores && err == nil {
+			f, read = newMachine(config, &readers, &local)
+			err = f.Restore(io.NopCloser(bytes.NewReader(octets)))
+			read(0)
+		}
+		if err != nil {
+			return Digests{}, fmt.Errorf("log %s, entry %d: %w", l.Name, e.Index, err)
+		}
+	}
+	return Digests{log.String(), state.String(), readers.String(), local.String()}, nil
+}
+
+func apply(f *fsm.FSM, e *raft.Log, d *digest) {
+	defer func() {
+		switch p := recover().(type) {
+		case nil:
+		case *fsm.EntryError: // a node would stop, but the entry has changed nothing, so the replay can go on
+			d.add("stopped")
+		default:
+			panic(p)
+		}
+	}()
+	r := f.Apply(e).(fsm.Result)
+	void := reflect.ValueOf(r).FieldByName("Void") // the first release lacks it
+	d.add(r.Index, r.Clock, r.Duplicate, r.Expected, r.UnknownEpoch, r.Superseded, void.IsValid() && void.Bool(), r.More, r.Err != nil)
+	d.add(r.Counts.Changed, r.Counts.Unchanged, r.Counts.Ignored, r.Counts.Swept, r.Counts.Expired, r.Counts.Pruned)
+	v := f.View()
+	defer v.Release()
+	if v.Len() < 100 || e.Index%10 == 0 { // a large state takes long to hash
+		hash := v.Hash()
+		d.add(hash[:])
+	}
+}
+
+type sink struct{ bytes.Buffer }
+
+func (*sink) ID() string    { return "" }
+func (*sink) Cancel() error { return nil }
+func (*sink) Close() error  { return nil }
+
+func snapshot(f *fsm.FSM) ([]byte, error) {
+	s, err := f.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer s.Release()
+	var to sink
+	err = s.Persist(&to)
+	return to.Bytes(), err
+}
+
+type digest struct{ octets []byte }
+
+// add takes no structs, and calls no String method: a new field or a new wording must not change a digest.
+func (d *digest) add(values ...any) {
+	for _, value := range values {
+		switch v := reflect.ValueOf(value); {
+		case v.CanInt():
+			d.octets = binary.AppendVarint(d.octets, v.Int())
+		case v.CanUint():
+			d.octets = binary.AppendUvarint(d.octets, v.Uint())
+		case v.Kind() == reflect.Bool:
+			d.octets, _ = binary.Append(d.octets, binary.BigEndian, v.Bool())
+		case v.Kind() == reflect.String:
+			d.add([]byte(v.String()))
+		case v.Kind() != reflect.Slice: // an address or a prefix
+			d.octets, _ = value.(encoding.BinaryAppender).AppendBinary(d.octets)
+		case v.Type().Elem().Kind() == reflect.Uint8:
+			d.add(v.Len())
+			d.octets = append(d.octets, v.Bytes()...)
+		default:
+			d.add(v.Len())
+			for i := range v.Len() {
+				d.add(v.Index(i).Interface())
+			}
+		}
+	}
+}
+
+func (d *digest) String() string {
+	if len(d.octets) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%.6x", sha256.Sum256(d.octets))
+}
