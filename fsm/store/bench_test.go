@@ -82,6 +82,13 @@ func (g *generator) reset() {
 	g.changes, g.buf = g.changes[:0], g.buf[:0]
 }
 
+// newAtNewestLevel returns a store with the rules that clusters use. This package cannot import fsm.MaxLevel.
+func newAtNewestLevel() *Store {
+	s := New()
+	s.SetLevel(^uint32(0))
+	return s
+}
+
 func benchLinks(s *Store) {
 	var changes []binding.Change
 	for relay := range benchRelays {
@@ -142,7 +149,7 @@ func newBenchStore(tb testing.TB) *benchStore {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	resident := rss(tb)
-	s := New()
+	s := newAtNewestLevel()
 	benchLinks(s)
 	b := &benchStore{store: s, insert: fillStore(tb, s, *benchBindings)}
 	b.rss = rss(tb) - resident

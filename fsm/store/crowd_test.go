@@ -46,14 +46,14 @@ func TestCrowdedAddress(t *testing.T) {
 func BenchmarkChangeOfHands(b *testing.B) {
 	for _, before := range []uint64{0, 3000} {
 		b.Run(map[uint64]string{0: "first", 3000: "after 3000"}[before], func(b *testing.B) {
-			s := New()
+			s := newAtNewestLevel()
 			n := uint64(0)
 			for ; n < before; n++ {
 				handOn(s, n, binding.Upsert)
 			}
 			for b.Loop() {
 				if before == 0 && n%crowd == 0 {
-					s = New()
+					s = newAtNewestLevel()
 				}
 				handOn(s, n, binding.Upsert)
 				n++
@@ -67,7 +67,7 @@ func BenchmarkManyAddresses(b *testing.B) {
 	for _, before := range []int{0, 16_000} {
 		for _, relayed := range []bool{false, true} {
 			b.Run(fmt.Sprintf("%d before, relayed %v", before, relayed), func(b *testing.B) {
-				s, n, duid := New(), 0, []byte("duid")
+				s, n, duid := newAtNewestLevel(), 0, []byte("duid")
 				lease := func(event binding.Event, n int) {
 					c := binding.Change{Event: event, Reason: binding.Released, Binding: binding.Binding{Kind: binding.NA, DUID: duid, IAID: 1,
 						Prefix: netip.PrefixFrom(netip.AddrFrom16([16]byte{0x20, 1, 0xd, 0xb8, 12: byte(n >> 24), 13: byte(n >> 16), 14: byte(n >> 8), 15: byte(n)}), 128),

@@ -11,7 +11,7 @@ import (
 
 // crowdedClient is a store in which one client has that many addresses and prefixes without a relay.
 func crowdedClient(leases int) *Store {
-	s := New()
+	s := newAtNewestLevel()
 	for n := range leases {
 		address := [16]byte{0x20, 1, 0xd, 0xb8}
 		binary.BigEndian.PutUint32(address[12:], uint32(n))
@@ -51,7 +51,7 @@ func BenchmarkNameWithoutLink(b *testing.B) {
 	for _, leases := range []int{25_000, 50_000, 100_000} {
 		b.Run(fmt.Sprintf("%d prefixes", leases), func(b *testing.B) {
 			for b.Loop() {
-				s := New()
+				s := newAtNewestLevel()
 				for _, event := range []binding.Event{binding.Upsert, binding.End} {
 					for n := range leases {
 						s.Apply(Batch{Index: s.index + 1, Clock: s.clock + 1, Source: "kea", Changes: []binding.Change{{Event: event, Reason: binding.Released, Binding: binding.Binding{

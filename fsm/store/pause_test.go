@@ -32,7 +32,6 @@ func TestMaintainLooksAtALittleAtATime(t *testing.T) {
 func BenchmarkPauses(b *testing.B) {
 	x := newBenchStore(b)
 	s := x.store
-	s.JudgeSilence()
 	for _, limit := range []int{8192, 1024} {
 		for _, what := range []string{"sweep", "review"} {
 			b.Run(fmt.Sprint(what, "/limit=", limit), func(b *testing.B) {
@@ -43,7 +42,6 @@ func BenchmarkPauses(b *testing.B) {
 						s.BeginStatement(s.index, s.clock, "kea", Statement{Epoch: 1, Agent: "a"})
 						s.EndStatement(s.index, s.clock, "kea", 1, 0)
 					} else {
-						s.PreferProof()
 						s.links.ReviewAgain()
 					}
 					for more := true; more; ticks++ {
