@@ -65,17 +65,10 @@ func BenchmarkDecode(b *testing.B) {
 }
 
 func BenchmarkApplyRenewals(b *testing.B) {
-	b.Run("level1", func(b *testing.B) { applyRenewals(b, false) })
-	b.Run("hashed", func(b *testing.B) { applyRenewals(b, true) })
-}
-
-func applyRenewals(b *testing.B, hashed bool) {
 	const n = 100_000
 	f, s := newFSM(b), Session{Source: "kea", Epoch: 1}
 	first := newLog(b)
-	if hashed {
-		first.raise()
-	}
+	first.add(AppendLevel(nil, MaxLevel), nil)
 	feed(b, first, &s, n, 0)
 	f.ApplyBatch(first.logs)
 	rounds, last := 0, uint64(len(first.logs))
@@ -110,6 +103,7 @@ func BenchmarkSnapshotAndRestore(b *testing.B) {
 	const n = 1_000_000
 	f, s := newFSM(b), Session{Source: "kea", Epoch: 1}
 	log := newLog(b)
+	log.add(AppendLevel(nil, MaxLevel), nil)
 	feed(b, log, &s, n, 0)
 	for _, l := range log.logs {
 		f.ApplyBatch([]*raft.Log{l})

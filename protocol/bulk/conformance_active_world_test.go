@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/watch"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -33,9 +34,8 @@ type moving struct {
 }
 
 func newMoving() *moving {
-	m := &moving{store: store.New(), feed: watch.New(0), clock: now, source: "kea"}
+	m := &moving{store: worldtest.NewStore(), feed: watch.New(0), clock: now, source: "kea"}
 	m.store.CollectMarks(m.feed.Size())
-	m.store.SetLevel(3) // ends keep the client's last transaction
 	m.store.SetHistory(10 * time.Minute)
 	return m
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -27,12 +28,12 @@ func (m *moving) resync(t testing.TB, ms int, changes ...binding.Change) *moving
 	t.Helper()
 	m.mu.Lock()
 	m.index++
-	m.store.BeginResync(m.index, m.Now(), m.source, false)
+	m.store.BeginStatement(m.index, m.Now(), m.source, store.Statement{All: true})
 	m.mu.Unlock()
 	m.put(t, ms, changes...)
 	m.mu.Lock()
 	m.index++
-	m.store.EndResync(m.index, m.Now(), m.source)
+	m.store.EndStatement(m.index, m.Now(), m.source, 0, 0)
 	m.mu.Unlock()
 	return m.pass(0)
 }

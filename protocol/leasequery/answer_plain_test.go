@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
+	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -61,7 +62,7 @@ func motley(t *testing.T, r *rand.Rand, clients int) stored {
 		chains = append(chains, chain("2001:db8:ffff::1", level(0, "2001:db8:ffff::1", "fe80::c", opt(optInterfaceID, []byte("ge-0/0/1")),
 			opt(optRelayID, []byte(id)), opt(optRemoteID, u32(9), []byte("port-1")))))
 	}
-	s := stored{store.New(), now}
+	s := stored{worldtest.NewStore(), now}
 	for n := range clients {
 		duid := binary.BigEndian.AppendUint32([]byte("client"), uint32(n))
 		usual := 1 + r.IntN(2)

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/rapidtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
+	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -159,7 +160,7 @@ func benchStore(t testing.TB) stored {
 	for i := range changes {
 		errtest.Must(t, changes[i].Validate())
 	}
-	s := stored{store.New(), now}
+	s := stored{worldtest.NewStore(), now}
 	s.Apply(store.Batch{Index: 1, Clock: now, Source: "kea", Changes: changes})
 	return s
 }

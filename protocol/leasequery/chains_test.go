@@ -105,7 +105,7 @@ func TestBindingsWithoutARelayChain(t *testing.T) {
 
 // threePorts is a client with a lease at each of three ports, of two relays.
 func threePorts(t *testing.T) *play {
-	p := playing(t)
+	p := playingAtLevel1(t)
 	at := func(prefix string, c binding.Chain) binding.Change {
 		return p.leased(binding.PD, prefix, "c", behind(c), on("one"))
 	}

@@ -198,7 +198,7 @@ func TestBulkDoesNotEndWhatMovesToAnotherLink(t *testing.T) {
 		"the old link, a time of before": {func(p *play) { at(p, 2000, "one"); at(p, 2000, "one") }, before, "2001:db8:2::", [][]byte{ended}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := playing(t)
+			p := playingAtLevel1(t)
 			at(p, 0, "two")
 			c.happens(p)
 			p.at(1000)

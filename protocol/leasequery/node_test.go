@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/watch"
+	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
@@ -25,6 +26,7 @@ type entry struct {
 
 // history is a log that nodes follow.
 type history struct {
+	level1  bool          // whether its nodes stay at the first format level
 	window  time.Duration // for which ends are kept
 	entries []entry
 }
@@ -51,7 +53,10 @@ type node struct {
 }
 
 func (h *history) node(feed int) *node {
-	n := &node{log: h, store: store.New(), feed: watch.New(feed), fresh: true}
+	n := &node{log: h, store: worldtest.NewStore(), feed: watch.New(feed), fresh: true}
+	if h.level1 {
+		n.store = store.New()
+	}
 	n.store.CollectMarks(n.feed.Size())
 	n.store.SetHistory(h.window)
 	return n

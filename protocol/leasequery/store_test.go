@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/rapidtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
+	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -50,7 +51,7 @@ func (s *scene) store(t *rapid.T) stored {
 	for i := range changes {
 		errtest.Must(t, changes[i].Validate())
 	}
-	out := stored{store.New(), s.now}
+	out := stored{worldtest.NewStore(), s.now}
 	out.Apply(store.Batch{Index: 1, Clock: s.clock, Source: "kea", Changes: changes})
 	return out
 }

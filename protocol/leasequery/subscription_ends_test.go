@@ -24,7 +24,7 @@ func byRelay(id string) []byte {
 
 // twoBindings is a client of an address and a prefix behind relay A, a thousand milliseconds ago.
 func twoBindings(t *testing.T) *play {
-	p := playing(t)
+	p := playingAtLevel1(t)
 	return p.at(0, p.leased(binding.NA, "2001:db8:1::a", "client-a", behind(relayA)), p.leased(binding.PD, "2001:db8:1:a00::/56", "client-a", behind(relayA)))
 }
 

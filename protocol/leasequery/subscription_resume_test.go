@@ -103,7 +103,6 @@ func TestSubscriptionResumesAfterItsSelectionHasChanged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := playing(t)
-			p.node.store.SetLevel(10)
 			p.at(0, p.leased(binding.NA, "2001:db8:1:1::a", "a"), p.leased(binding.NA, "2001:db8:2::b", "b"))
 			c.change(p.pass(2000))
 			caughtUp := [][]byte{subReply(4000), subData(4000, status(catchUpComplete, ""))}

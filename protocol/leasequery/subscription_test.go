@@ -48,8 +48,14 @@ var (
 )
 
 // playing is a state with two links, and the log that makes it.
-func playing(t *testing.T) *play {
-	h := &history{window: 10 * time.Minute}
+func playing(t *testing.T) *play { return playingWith(t, &history{window: 10 * time.Minute}) }
+
+// playingAtLevel1 is for tests that expect its rules: an end has the time of the end, and a link's name outranks a lease's address.
+func playingAtLevel1(t *testing.T) *play {
+	return playingWith(t, &history{window: 10 * time.Minute, level1: true})
+}
+
+func playingWith(t *testing.T, h *history) *play {
 	p := &play{T: t, log: h, node: h.node(0), now: now}
 	p.at(0, define("one", []string{"2001:db8:1::/48"}, "2001:db8:ffff::1"), define("two", []string{"2001:db8:2::/48"}, "2001:db8:ffff::2"))
 	return p

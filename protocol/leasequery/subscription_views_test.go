@@ -46,7 +46,7 @@ func TestLinkThatIsUsedAgainBeforeItsEndsAreTold(t *testing.T) {
 func TestSubscriptionDoesNotEndWhatMovesToAnotherLink(t *testing.T) {
 	const prefix = "2001:db8:a00::/56"
 	moved := func(query []byte) *play {
-		p := playing(t)
+		p := playingAtLevel1(t)
 		p.at(0, p.leased(binding.PD, prefix, "client-a", behind(relayA), on("one")))
 		p.subscribe(leasequery.Config{}, nil, active(query)).expect(subReply(0))
 		p.at(1000, p.leased(binding.PD, prefix, "client-a", behind(relayA), on("two")), p.leased(binding.NA, "2001:db8:1::b", "client-b", behind(relayA), on("one")))
@@ -68,7 +68,7 @@ func TestBindingsWithoutAChainMoveToAnotherLink(t *testing.T) {
 		"address":   lq(byAddress, "::", iaAddr(address, 0, 0), everything),
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := playing(t)
+			p := playingAtLevel1(t)
 			both := func(link string) []binding.Change {
 				return []binding.Change{p.leased(binding.PD, prefix, "client-a", on(link)), p.leased(binding.NA, address, "client-a", behind(relayA), on(link))}
 			}

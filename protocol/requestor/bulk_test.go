@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -34,7 +35,7 @@ func newNode(t testing.TB, clients int) *node {
 }
 
 func newNodeOf(t testing.TB, clients int, config bulk.Config, requestors ...leasequery.Requestor) *node {
-	n := &node{store: store.New()}
+	n := &node{store: worldtest.NewStore()}
 	chain := binding.AppendChain(nil, netip.Addr{}, []binding.Level{{
 		Link: netip.MustParseAddr("2001:db8::"), Peer: netip.MustParseAddr("fe80::1"),
 		Options: leasequerytest.Cat(leasequerytest.Opt(leasequerytest.OptRelayID, []byte("relay-1")), leasequerytest.Opt(leasequerytest.OptInterfaceID, []byte("if-1"))),

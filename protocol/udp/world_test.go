@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -23,7 +22,7 @@ var link, lease = leasequerytest.DefineLink, leasequerytest.Lease
 // world is a state to ask: the real store, filled by a test, at one moment.
 type world struct{ *worldtest.World }
 
-func newWorld() *world { return &world{worldtest.New(store.New(), clusterID)} }
+func newWorld() *world { return &world{worldtest.New(worldtest.NewStore(), clusterID)} }
 
 // put applies changes of the source "kea", in one entry.
 func (w *world) put(t testing.TB, changes ...binding.Change) *world {

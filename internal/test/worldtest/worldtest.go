@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/partial"
@@ -22,6 +23,13 @@ type World struct {
 	mu   sync.Mutex
 	fail error         // if not nil, View returns this error
 	hold chan struct{} // if not nil, View waits until this channel is closed
+}
+
+// NewStore returns an empty store at the newest format level. store.New alone has the rules of level 1, which no cluster uses.
+func NewStore() *store.Store {
+	s := store.New()
+	s.SetLevel(fsm.MaxLevel)
+	return s
 }
 
 // New returns a World that answers from s, with the given server DUID.
