@@ -25,6 +25,7 @@ import (
 // logsOfLevel is how many logs of a round end at each level.
 var logsOfLevel = [...]int{1: 3, 4, 6, 8, 10, 16, 10, 3, 16, 40, 56, 12}
 
+// randomLogs yields the logs of some rounds of seeds. With round 0, the fixed logs follow.
 func randomLogs(t *testing.T, firstRound, rounds int) iter.Seq[replay.Log] {
 	return func(yield func(replay.Log) bool) {
 		for level := fsm.FirstLevel; level <= fsm.MaxLevel; level++ {
@@ -33,6 +34,11 @@ func randomLogs(t *testing.T, firstRound, rounds int) iter.Seq[replay.Log] {
 				if !yield(randomLog(t, level, seed)) {
 					return
 				}
+			}
+		}
+		for _, f := range fixedLogs {
+			if firstRound > 0 || !yield(f.log(t)) {
+				return
 			}
 		}
 	}
@@ -53,12 +59,16 @@ type network struct {
 	granted []binding.Binding
 }
 
+func newNetwork(t *testing.T, level uint32, seed int) *network {
+	return &network{Rand: rand.New(rand.NewPCG(uint64(seed), uint64(level))), t: t, level: 1, term: 1, clock: 1_800_000_000_000}
+}
+
 func (n *network) oneIn(count int) bool { return n.IntN(count) == 0 }
 
 func pick[T any](n *network, of ...T) T { return of[n.IntN(len(of))] }
 
 func randomLog(t *testing.T, level uint32, seed int) replay.Log {
-	n := &network{Rand: rand.New(rand.NewPCG(uint64(seed), uint64(level))), t: t, level: 1, term: 1, clock: 1_800_000_000_000}
+	n := newNetwork(t, level, seed)
 	n.log = replay.Log{Name: fmt.Sprintf("level%d-seed%d", level, seed), Level: level}
 	n.calm = n.oneIn(2)
 	n.settings()

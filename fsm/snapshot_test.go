@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -282,4 +283,11 @@ func fitted(data []byte) []byte {
 		rest = rest[blockHeader+n:]
 	}
 	return data
+}
+
+func TestStoreOfAnUnknownFormatIsRefused(t *testing.T) {
+	_, err := store.Restore(strings.NewReader("LHSTORE\xff"))
+	if !errors.Is(err, store.ErrSnapshot) || !strings.Contains(err.Error(), "begins with") {
+		t.Errorf("got %v, want an error about the first octets", err)
+	}
 }

@@ -101,3 +101,14 @@ func TestEndedOfAnOldSnapshot(t *testing.T) {
 		t.Errorf("leases ended at %d, want %d", got, fed)
 	}
 }
+
+// Only the level whose snapshots begin to tell it sets it back to the newest batch.
+func TestEndedOutlivesTheRiseToAnOldLevel(t *testing.T) {
+	b, f := newLog(t), newFSM(t)
+	apply(t, f, b.tick(1))
+	ended := b.clock
+	apply(t, f, b.add(AppendLevel(nil, StatementLevel-1), nil))
+	if got := f.Ended(); got != ended {
+		t.Errorf("leases ended at %d, want %d", got, ended)
+	}
+}
