@@ -49,7 +49,11 @@ func (r *reader) read(index uint64) {
 	}
 	r.shared.add(v.Change(), v.HistorySince(), v.Reselected(), v.Grace(), v.TakesProofs(), r.f.TakesPools())
 	if index%40 == 0 || index%5 == 0 && v.Links().Len()+int(v.Len()) < 200 { // a large state takes long to read
-		r.shared.leases(v)
+		r.shared.leases(v, binding.IPv6)
+		r.shared.leases(v, binding.IPv4)
+		for e := range v.AsEvents {
+			r.shared.event(e)
+		}
 		r.shared.sources(v)
 		r.shared.negativeAnswers(v)
 		r.local.disagreements(r.f)
@@ -61,9 +65,9 @@ func (d *digest) event(e leaseevent.Event) {
 	d.add(e.Time, e.Valid, e.Seen, e.Until, e.DUID, e.Chain, e.Options, e.LeftOut)
 }
 
-func (d *digest) leases(v *store.View) {
+func (d *digest) leases(v *store.View, family binding.Family) {
 	var c binding.Client
-	for all := v.Select(binding.Query{Ended: true}); all.Next(&c); {
+	for all := v.Select(binding.Query{Family: family, Ended: true}); all.Next(&c); {
 		d.add(c.Link, c.DUID, v.SelectLinks(nil, v.Representative(c.Link)))
 		for _, e := range c.Entries {
 			d.add(e.Kind, e.State, e.Prefix, e.IAID, e.Preferred, e.Valid, e.LastTransaction, e.Changed, e.Change)
@@ -71,12 +75,9 @@ func (d *digest) leases(v *store.View) {
 		}
 	}
 	for _, by := range []binding.By{binding.ByRelayID, binding.ByRemoteID} {
-		for found := v.Select(binding.Query{By: by, Value: []byte("line0")}); found.Next(&c); {
+		for found := v.Select(binding.Query{Family: family, By: by, Value: []byte("line0")}); found.Next(&c); {
 			d.add(by, c.Link, c.DUID)
 		}
-	}
-	for e := range v.AsEvents {
-		d.event(e)
 	}
 }
 
