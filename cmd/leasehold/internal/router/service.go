@@ -155,9 +155,10 @@ func (s *service) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	var watchErr error
 	servers := slices.Clone(s.servers) // follow reorders them
+	restored := s.table.Version()      // before follow can change it
 	running.Go(func() { s.names.Run(ctx, func() []string { return servers }, s.log) })
 	running.Go(func() { s.follow(ctx) })
-	running.Go(func() { s.keepStateFile(ctx) })
+	running.Go(func() { s.keepStateFile(ctx, restored) })
 	running.Go(func() {
 		defer cancel()
 		if err := s.kernel.Watch(ctx, func() { notify(s.kernelChanged) }); ctx.Err() == nil {

@@ -93,13 +93,12 @@ func encodeState(to io.Writer, leases []*table.Lease, now time.Time) error {
 	return w.Flush()
 }
 
-// keepStateFile writes the state file when leases have changed, and when ctx ends. A large file is written less often.
-func (s *service) keepStateFile(ctx context.Context) {
+// keepStateFile writes the state file when leases have changed, and when ctx ends. A large file is written less often. saved is the
+// version of the table that the file already has.
+func (s *service) keepStateFile(ctx context.Context, saved uint64) {
 	if s.cfg.StateFile == "" {
 		return
 	}
-	var saved uint64
-	s.withTable(func(t *table.Table) { saved = t.Version() })
 	failing := false
 	for rest, more := time.Second, true; more; {
 		more, rest = pause(ctx, rest), time.Second
