@@ -52,7 +52,7 @@ func (f *FSM) applyLog(l *raft.Log) Result {
 	if l.Index <= f.applied { // the restored snapshot already contains this entry: see Restore
 		return Result{Index: l.Index, Clock: f.Clock()}
 	}
-	if l.Term != f.term && f.level.Load() >= ipv4Level { // agents may have leases from the time without a leader
+	if l.Term != f.term && f.switches().IPv4 { // agents may have leases from the time without a leader
 		f.store.Load().Vouch(l.Index, f.Clock(), nil)
 	}
 	f.term, f.applied = l.Term, l.Index
@@ -100,25 +100,25 @@ func (f *FSM) applyEntry(e opened, r *Result) error {
 	case TypeCheckpoint:
 		return f.applyCheckpoint(e, r)
 	}
-	if e.kind == TypeForget && f.level.Load() >= provenLevel {
+	if e.kind == TypeForget && f.switches().ResyncsPerSession {
 		return f.applyForget(e, r)
 	}
-	if e.kind == TypeDocument && f.level.Load() >= documentLevel {
+	if e.kind == TypeDocument && f.switches().Documents {
 		return f.applyDocument(e, r)
 	}
-	if e.kind == TypeVouch && f.level.Load() >= ipv4Level {
+	if e.kind == TypeVouch && f.switches().IPv4 {
 		return f.applyVouch(e, r)
 	}
-	if e.kind == TypeComplete && f.level.Load() >= proofLevel {
+	if e.kind == TypeComplete && f.switches().Proofs {
 		return f.applyComplete(e, r)
 	}
-	if e.kind == TypeGrace && f.level.Load() >= proofLevel {
+	if e.kind == TypeGrace && f.switches().Proofs {
 		return f.applyGrace(e, r)
 	}
-	if e.kind == TypeEvents && f.level.Load() >= pairLevel {
+	if e.kind == TypeEvents && f.switches().EventsOnDemand {
 		return f.applyEvents(e, r)
 	}
-	if e.kind == TypeAwait && f.level.Load() >= awaitLevel {
+	if e.kind == TypeAwait && f.switches().AwaitsSources {
 		return f.applyAwait(e, r)
 	}
 	if !e.ignorable {
@@ -162,16 +162,16 @@ func (f *FSM) applyResync(e opened, r *Result) error {
 	c := newCursor(e.payload)
 	session := c.session()
 	st, end := store.Statement{}, store.StatementEnd{}
-	judges := f.level.Load() >= provenLevel
+	perSession := f.switches().ResyncsPerSession
 	switch {
 	case e.kind == TypeResyncBegin:
-		st = c.statement(session.epoch, f.level.Load())
-	case judges && len(c.rest) > 0:
+		st = c.statement(session.epoch, f.switches())
+	case perSession && len(c.rest) > 0:
 		end.Now = c.uint32("clock of the server")
-		if len(c.rest) >= 8 && f.level.Load() >= proofLevel {
+		if len(c.rest) >= 8 && f.switches().Proofs {
 			end.Lost, end.LongestLease = c.uint32("loss") != 0, c.uint32("longest lease time")
 		}
-		if end.Dated = len(c.rest) > 0 && f.level.Load() >= ipv4Level; end.Dated {
+		if end.Dated = len(c.rest) > 0 && f.switches().IPv4; end.Dated {
 			end.DataAge = c.uint32("age of the data")
 		}
 	}
@@ -183,12 +183,12 @@ func (f *FSM) applyResync(e opened, r *Result) error {
 	switch {
 	case src == nil:
 		s.Advance(r.Index, r.Clock)
-	case e.kind == TypeResyncBegin && judges:
+	case e.kind == TypeResyncBegin && perSession:
 		s.BeginStatement(r.Index, r.Clock, src.name, st)
 	case e.kind == TypeResyncBegin:
 		src.resync = session.epoch
 		s.BeginResync(r.Index, r.Clock, src.name, st.Links)
-	case judges:
+	case perSession:
 		r.Superseded = !s.EndStatementWith(r.Index, r.Clock, src.name, session.epoch, end)
 		r.Void = r.Superseded && src.resync == session.epoch // only a resync that began below StatementLevel sets src.resync
 		f.maintained.Store(0)

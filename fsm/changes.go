@@ -36,8 +36,8 @@ type Change struct {
 //	   names      varint of how many, then texts
 //	   prefixes   varint of how many, then each as above
 //	   relays     varint of how many, then 16 octets each; IPv4 is mapped
-//	of a definition with more to say (event 5, from provenLevel on), then:
-//	   flags      1: 1 if it is complete; 2 if it has details (from proofLevel on)
+//	of a definition with more to say (event 5, from level.Sessions on), then:
+//	   flags      1: 1 if it is complete; 2 if it has details (from level.Proofs on)
 //	   pools      varint of how many, then each as above
 //	of a definition with details, then:
 //	   title      text
@@ -63,7 +63,7 @@ const (
 
 // TakesPools reports whether the format level allows link definitions with Pools and Complete. Until it does, links must be proposed
 // without these fields.
-func (f *FSM) TakesPools() bool { return f.Level() >= provenLevel }
+func (f *FSM) TakesPools() bool { return f.switches().LinkByEvidence }
 
 // AppendChanges appends a log entry with 1 to MaxChanges changes of one source. The error wraps binding.ErrInvalid and names the invalid
 // change. After an error, dst is returned unchanged.

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
 // Checkpoint is the rolling hash over all log entries that a state machine has applied, up to and including Index.
@@ -139,17 +140,17 @@ func appendChain(dst []byte, chain uint64, mark Checkpoint) []byte {
 }
 
 func (r *restored) parseChain(b []byte) error {
-	c, level := newCursor(b), r.header.level
+	c, on := newCursor(b), level.At(r.header.level)
 	r.chain = c.uint64("rolling hash")
 	r.mark = Checkpoint{Index: c.uint64("index of the checkpoint"), Hash: c.uint64("hash of the checkpoint")}
 	if r.mark.Index == 0 {
 		c.fail("index of the checkpoint")
 	}
-	if level >= provenLevel {
+	if on.RemembersLastTick {
 		r.ended = binding.Time(c.uint64("time of the newest end"))
 	}
-	r.keepsEvents = level < pairLevel || len(c.rest) > 0
-	if level >= pairLevel && r.keepsEvents && c.octet("whether events are kept") != 1 {
+	r.keepsEvents = !on.EventsOnDemand || len(c.rest) > 0
+	if on.EventsOnDemand && r.keepsEvents && c.octet("whether events are kept") != 1 {
 		c.fail("whether events are kept")
 	}
 	return c.err()

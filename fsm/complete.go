@@ -7,17 +7,18 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // ProofLevel is the lowest format level at which agents prove that their sources are complete, and at which AppendComplete and AppendGrace may
 // be used.
-const ProofLevel = proofLevel
+const ProofLevel = level.Proofs
 
 // PairLevel is the lowest format level at which a report concerns only the server that it comes from, and at which a server can be in
 // maintenance.
-const PairLevel = pairLevel
+const PairLevel = level.Pairs
 
 // The payload of a complete entry is the limit of a tick, as a varint, and then the records up to its end. A record is:
 //
@@ -80,7 +81,7 @@ func (f *FSM) applyComplete(e opened, r *Result) error {
 	}
 	var records []proof.Record
 	for len(c.rest) > 0 {
-		records = append(records, c.record(f.level.Load()))
+		records = append(records, c.record(f.switches()))
 	}
 	if err := c.err(); err != nil {
 		return err
@@ -90,9 +91,9 @@ func (f *FSM) applyComplete(e opened, r *Result) error {
 	return nil
 }
 
-func (c *cursor) record(level uint32) proof.Record {
+func (c *cursor) record(on level.Switches) proof.Record {
 	source, agent, complete, flags := c.uvarint("source"), c.octets(MaxSource, "agent"), c.uvarint("time"), c.octet("flags")
-	if source > math.MaxUint16 || complete > uint64(maxClock) || flags >= recordMore<<1 || flags >= recordPartner4 && level < pairLevel {
+	if source > math.MaxUint16 || complete > uint64(maxClock) || flags >= recordMore<<1 || flags >= recordPartner4 && !on.ClaimsPerServer {
 		c.fail("record")
 	}
 	r := proof.Record{Source: uint16(source), Agent: string(agent), Complete: binding.Time(complete), Partner: proof.Partner(flags & recordPartner),

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -114,7 +115,7 @@ func everywhere(t testingT, logs []*raft.Log) *FSM {
 	return whole
 }
 
-// TestConflictCells applies every cell of the table of DESIGN.md, with batches of two sources. What is known is source m's, of
+// TestConflictCells applies every cell of the table of store/internal/rules/DESIGN.md, with batches of two sources. What is known is source m's, of
 // second 50; the news is m's own, or a lower or higher name's, of a second before, of the same and of one after.
 func TestConflictCells(t *testing.T) {
 	slowtest.Skip(t)
@@ -288,19 +289,19 @@ func TestSweepBesideAnotherSource(t *testing.T) {
 
 // TestSweptLeasesBeforeLevel4 keeps what a sweep meant at the levels before, to the octet: an end like any other.
 func TestSweptLeasesBeforeLevel4(t *testing.T) {
-	for level, want := range map[uint32]string{lastLevel: "", sweptLevel: fmt.Sprintf("b %x 50", upsert(1).Binding.DUID)} {
+	for number, want := range map[uint32]string{level.LastTransactions: "", level.Sweeps: fmt.Sprintf("b %x 50", upsert(1).Binding.DUID)} {
 		s := &story{newLog(t), map[string]uint64{}, 0}
-		s.add(AppendLevel(nil, level), nil)
+		s.add(AppendLevel(nil, number), nil)
 		s.clock += 100_000
 		s.say("b", 50, upsert(1))
 		s.say("a", 51, upsert(1))
 		s.sweep("a")
 		s.say("b", 50, upsert(1))
 		if got := inForce(t, everywhere(t, s.logs)); got != want {
-			t.Errorf("level %d: %q in force, want %q", level, got, want)
+			t.Errorf("level %d: %q in force, want %q", number, got, want)
 		}
-		if level == lastLevel { // raised later, the next statement has it again
-			s.add(AppendLevel(nil, sweptLevel), nil)
+		if number == level.LastTransactions { // raised later, the next statement has it again
+			s.add(AppendLevel(nil, level.Sweeps), nil)
 			s.say("b", 50, upsert(1))
 			if got := inForce(t, everywhere(t, s.logs)); got == "" {
 				t.Error("not in force after the level was raised")

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
@@ -21,7 +22,7 @@ func TestGoldenOfLevel8(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v7", "snapshot"))
 	errtest.Must(t, err)
 	f := restore(t, old)
-	if f.Level() != boundedLevel || !bytes.Equal(snapshotOf(t, f), old) {
+	if f.Level() != level.Bounds || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 7, want the same octets again", f.Level())
 	}
 	b := newLog(t)

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/internal/test/rapidtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -36,7 +37,7 @@ func TestEndsThatNoSourceReports(t *testing.T) {
 	for _, raised := range []bool{false, true} {
 		b, f := newLog(t), newFSM(t)
 		if raised {
-			apply(t, f, b.add(AppendLevel(nil, lastLevel), nil))
+			apply(t, f, b.add(AppendLevel(nil, level.LastTransactions), nil))
 		}
 		s := Session{Source: "kea", Epoch: 1}
 		next := func() Session { s.Sequence++; return s }
@@ -90,7 +91,7 @@ func TestEndsOfALevelBeforeStay(t *testing.T) {
 	b.clock += 100_000
 	apply(t, f, b.tick(10))
 	before := endOf(t, f, 1)
-	apply(t, f, b.add(AppendLevel(nil, lastLevel), nil))
+	apply(t, f, b.add(AppendLevel(nil, level.LastTransactions), nil))
 	for _, m := range []*FSM{f, restore(t, snapshotOf(t, f))} {
 		if e := endOf(t, m, 1); e.LastTransaction != before.LastTransaction || e.LastTransaction != b.clock {
 			t.Errorf("end at %d, %d before the level was raised", e.LastTransaction, before.LastTransaction)
@@ -106,7 +107,7 @@ func TestRestoreEqualsReplayWhenLevelsAreRaised(t *testing.T) {
 		b := drawMoves(t)
 		logs := b.logs
 		at := rapid.IntRange(0, len(logs)).Draw(t, "raised behind")
-		level := b.add(AppendLevel(nil, rapid.Uint32Range(hashedLevel, MaxLevel).Draw(t, "level")), nil)
+		level := b.add(AppendLevel(nil, rapid.Uint32Range(level.Hashes, MaxLevel).Draw(t, "level")), nil)
 		logs = append(append(logs[:at:at], level), logs[at:]...)
 		for i, l := range logs {
 			l.Index = uint64(i + 1)

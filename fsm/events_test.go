@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/internal/leaseevent"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/rapidtest"
@@ -34,8 +35,8 @@ func TestEventsLeadToTheState(t *testing.T) {
 	rapidtest.CheckUntil(t, func() bool { return len(seen) >= int(leaseevent.Doubt) }, func(t *rapid.T) {
 		b := drawMoves(t)
 		logs := slices.Clone(b.logs)
-		level := rapid.Uint32Range(hashedLevel, MaxLevel).Draw(t, "level")
-		if logs = slices.Insert(logs, 1, b.add(AppendLevel(nil, level), nil)); level >= pairLevel {
+		number := rapid.Uint32Range(level.Hashes, MaxLevel).Draw(t, "level")
+		if logs = slices.Insert(logs, 1, b.add(AppendLevel(nil, number), nil)); number >= level.Pairs {
 			logs = slices.Insert(logs, 2, b.add(AppendEvents(nil), nil))
 		}
 		one, late := leaseevent.New(1<<20), leaseevent.New(1<<20)
@@ -88,9 +89,9 @@ func TestEventsAreKeptFromTheFirstReaderOn(t *testing.T) {
 		before [][]byte
 		kept   bool
 	}{
-		"a new cluster":       {[][]byte{AppendLevel(nil, pairLevel)}, false},
-		"with a reader":       {[][]byte{AppendLevel(nil, pairLevel), AppendEvents(nil)}, true},
-		"an upgraded cluster": {[][]byte{AppendLevel(nil, proofLevel), AppendLevel(nil, pairLevel)}, true},
+		"a new cluster":       {[][]byte{AppendLevel(nil, level.Pairs)}, false},
+		"with a reader":       {[][]byte{AppendLevel(nil, level.Pairs), AppendEvents(nil)}, true},
+		"an upgraded cluster": {[][]byte{AppendLevel(nil, level.Proofs), AppendLevel(nil, level.Pairs)}, true},
 	} {
 		b := newLog(t)
 		for _, entry := range tc.before {

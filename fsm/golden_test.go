@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
@@ -142,7 +143,7 @@ func TestGoldenOfLevel3(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v2", "snapshot"))
 	errtest.Must(t, err)
 	f := restore(t, old)
-	if f.Level() != hashedLevel || !bytes.Equal(snapshotOf(t, f), old) {
+	if f.Level() != level.Hashes || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 2, want the same octets again", f.Level())
 	}
 	b := newLog(t)
@@ -170,7 +171,7 @@ func TestGoldenOfLevel4(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v3", "snapshot"))
 	errtest.Must(t, err)
 	f := restore(t, old)
-	if f.Level() != lastLevel || !bytes.Equal(snapshotOf(t, f), old) {
+	if f.Level() != level.LastTransactions || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 3, want the same octets again", f.Level())
 	}
 	b := newLog(t)
@@ -207,7 +208,7 @@ func TestGoldenOfLevel5(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v4", "snapshot"))
 	errtest.Must(t, err)
 	f := restore(t, old)
-	if f.Level() != sweptLevel || !bytes.Equal(snapshotOf(t, f), old) {
+	if f.Level() != level.Sweeps || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 4, want the same octets again", f.Level())
 	}
 	b := newLog(t)
@@ -240,7 +241,7 @@ func TestGoldenOfLevel6(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v5", "snapshot"))
 	errtest.Must(t, err)
 	f := restore(t, old)
-	if f.Level() != silentLevel || !bytes.Equal(snapshotOf(t, f), old) {
+	if f.Level() != level.Expiries || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 5, want the same octets again", f.Level())
 	}
 	b := newLog(t)
@@ -287,7 +288,7 @@ func TestGoldenOfLevel7(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v6", "snapshot"))
 	errtest.Must(t, err)
 	f := restore(t, old)
-	if f.Level() != provenLevel || !bytes.Equal(snapshotOf(t, f), old) {
+	if f.Level() != level.Sessions || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 6, want the same octets again", f.Level())
 	}
 	b := newLog(t)

@@ -5,32 +5,28 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
 // A format level is a version of all data that the nodes of a cluster exchange: the types of log entry, and the snapshot format. A log
 // begins at FirstLevel. A level entry raises the level once every member supports the next one. Nodes use the features of a level only when
 // it is active, so an older binary can stay in the cluster until then.
 //
-// To add a level, add a constant here and its snapshot version to snapshotVersions. Code that proposes a newer type of entry must check
-// FSM.Level first.
+// Package internal/level says what each level changes. Code that proposes a newer type of entry must check FSM.Level first.
 const (
-	FirstLevel    uint32 = 1  // the initial format level: allows log entries with changes, resyncs, ticks and settings
-	hashedLevel   uint32 = 2  // applied entries are hashed, checkpoints compare the hashes; levels can be raised
-	lastLevel     uint32 = 3  // ends that no source reports keep the client's last transaction
-	sweptLevel    uint32 = 4  // any source may send a swept lease again
-	silentLevel   uint32 = 5  // an expiry does not count as a transaction of the client
-	provenLevel   uint32 = 6  // a lease's address, relay or pool outranks its link name; a resync ends only leases that its server had
-	boundedLevel  uint32 = 7  // bindings move to other links a part at a time; leases keep their relays, and a second reporter
-	documentLevel uint32 = 8  // the cluster keeps documents: its policy, and revoked certificates
-	ipv4Level     uint32 = 9  // IPv4 leases and links; the leader vouches for their sources
-	proofLevel    uint32 = 10 // agents prove that their sources are complete; leases are overdue until then
-	pairLevel     uint32 = 11 // no server speaks for another; maintenance; agents have the names of their servers
-	awaitLevel    uint32 = 12 // after an outage, single sources are awaited
-	MaxLevel      uint32 = awaitLevel
+	FirstLevel uint32 = level.First // the initial format level: allows log entries with changes, resyncs, ticks and settings
+	MaxLevel   uint32 = level.Max
 )
 
 // snapshotVersions is the version of the snapshots that are written at each level.
-var snapshotVersions = [MaxLevel + 1]uint16{FirstLevel: 1, hashedLevel: 2, lastLevel: 3, sweptLevel: 3, silentLevel: 3, provenLevel: 4, boundedLevel: 5, documentLevel: 6, ipv4Level: 7, proofLevel: 8, pairLevel: 9, awaitLevel: 10}
+var snapshotVersions = [MaxLevel + 1]uint16{
+	level.First: 1, level.Hashes: 2, level.LastTransactions: 3, level.Sweeps: 3, level.Expiries: 3, level.Sessions: 4,
+	level.Bounds: 5, level.Documents: 6, level.IPv4: 7, level.Proofs: 8, level.Pairs: 9, level.Outages: 10,
+}
+
+// switches returns the rules of the active format level.
+func (f *FSM) switches() level.Switches { return level.At(f.Level()) }
 
 // Level returns the active format level: the highest level that a log entry has set.
 func (f *FSM) Level() uint32 { return f.level.Load() }
@@ -57,12 +53,14 @@ func (f *FSM) applyLevel(e opened, r *Result) error {
 	if level > uint64(MaxLevel) {
 		return fmt.Errorf("%w: the cluster changes to format level %d, this version reads levels up to %d: %s", ErrVersion, level, MaxLevel, runNewer)
 	}
-	if f.level.Swap(max(f.level.Load(), uint32(level))) < provenLevel && level >= uint64(provenLevel) {
+	before := f.switches()
+	f.level.Store(max(f.Level(), uint32(level)))
+	if f.switches().RemembersLastTick && !before.RemembersLastTick {
 		f.ended.Store(int64(f.sources.fed())) // the same value as on a node that restores a snapshot of a lower level
 	}
 	f.store.Load().Advance(r.Index, r.Clock)
 	f.store.Load().SetLevel(f.Level())
-	if f.Level() < pairLevel {
+	if !f.switches().EventsOnDemand {
 		f.keepEvents(r.Index, r.Clock)
 	}
 	f.maintained.Store(0) // the new level may have given the store work to do
@@ -74,7 +72,7 @@ const runNewer = "run the newer version on this node, too"
 
 // follow adds an applied command to the rolling hash, from format level 2 on.
 func (f *FSM) follow(l *raft.Log, kind Type) {
-	if f.level.Load() < hashedLevel {
+	if !f.switches().RollingHash {
 		return
 	}
 	f.chain = chained(f.chain, l)

@@ -9,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
 // raise is an entry that makes level 2 active.
-func (b *builder) raise() *raft.Log { return b.add(AppendLevel(nil, hashedLevel), nil) }
+func (b *builder) raise() *raft.Log { return b.add(AppendLevel(nil, level.Hashes), nil) }
 
 // TestNothingOfALevelIsWrittenBeforeIt holds what nodes of the level before must read to what they wrote themselves.
 func TestNothingOfALevelIsWrittenBeforeIt(t *testing.T) {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"testing"
 
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
@@ -19,8 +20,8 @@ func TestLongestLeaseOfAnEnd(t *testing.T) {
 	}
 	for _, dated := range []bool{false, true} {
 		end := store.StatementEnd{Dated: dated, LongestLease: 3600}
-		errtest.Must(t, after(proofLevel, end))
-		if after(ipv4Level, end) == nil {
+		errtest.Must(t, after(level.Proofs, end))
+		if after(level.IPv4, end) == nil {
 			t.Errorf("level 9 takes %+v", end)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // TestSweepsAndOwnersAtRandom lets sources state, end and sweep leases of one address at random, against a linear model of the table in
-// DESIGN.md: a sweep removes what its source owns and has not stated since, and nothing else, however often the owner has changed. What
+// store/internal/source/DESIGN.md: a sweep removes what its source owns and has not stated since, and nothing else, however often the owner has changed. What
 // other sources have reported too passes to the first of them.
 func TestSweepsAndOwnersAtRandom(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

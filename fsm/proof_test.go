@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
 // leased is news that client n has an address, in the subnet that its source calls id.
@@ -41,7 +42,7 @@ func TestRaisedLevelPutsLeasesBack(t *testing.T) {
 	b, f := newLog(t), newFSM(t)
 	s := Session{Source: "kea", Epoch: 1}
 	next := func() Session { s.Sequence++; return s }
-	apply(t, f, b.add(AppendLevel(nil, silentLevel), nil))
+	apply(t, f, b.add(AppendLevel(nil, level.Expiries), nil))
 	link := func(id int, prefix string) Change {
 		c := defineLink(fmt.Sprint("subnet ", id), prefix, fmt.Sprint(id))
 		c.Link.Relays = nil
@@ -61,7 +62,7 @@ func TestRaisedLevelPutsLeasesBack(t *testing.T) {
 	apply(t, f, b.changes(next(), link(3, "2001:db8:a::/48")))
 
 	raised := len(b.logs)
-	apply(t, f, b.add(AppendLevel(nil, provenLevel), nil))
+	apply(t, f, b.add(AppendLevel(nil, level.Sessions), nil))
 	steps := 1
 	for ; apply(t, f, b.tick(20)).More; steps++ {
 	}
@@ -103,7 +104,7 @@ func TestSubnetsNumberedAgain(t *testing.T) {
 		b, f := newLog(t), newFSM(t)
 		s := Session{Source: "kea", Epoch: 1}
 		next := func() Session { s.Sequence++; return s }
-		apply(t, f, b.add(AppendLevel(nil, provenLevel), nil))
+		apply(t, f, b.add(AppendLevel(nil, level.Sessions), nil))
 		apply(t, f, b.changes(next(), subnet(1, "a"), subnet(2, "b"), subnet(3, "c"),
 			leased(1, "2001:db8:a::/64", "1"), leased(2, "2001:db8:b::/64", "2"), leased(3, "2001:db8:c::/64", "3"),
 			delegated(4, "2001:db8:9000::/56", "1", "2001:db8:a::1"), delegated(5, "2001:db8:9000:100::/56", "2", "2001:db8:b::1"),

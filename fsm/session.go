@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
@@ -126,10 +127,14 @@ func AppendStatementBegin(dst []byte, s Session, st store.Statement) ([]byte, er
 }
 
 // statement reads what follows the session in a log entry that begins a resync.
-func (c *cursor) statement(epoch uint64, level uint32) store.Statement {
+func (c *cursor) statement(epoch uint64, on level.Switches) store.Statement {
 	flags := c.octet("flags of a resync")
-	if flags >= beginHost<<1 || flags >= beginHost && level < pairLevel || flags >= beginCopy && level < proofLevel ||
-		flags >= beginOnce && level < ipv4Level || flags > beginLinks && level < provenLevel {
+	switch {
+	case flags >= beginHost<<1,
+		flags >= beginHost && !on.ClaimsPerServer,
+		flags >= beginCopy && !on.Proofs,
+		flags >= beginOnce && !on.IPv4,
+		flags > beginLinks && !on.ResyncsPerSession:
 		c.fail("flags of a resync")
 	}
 	st := store.Statement{Epoch: epoch, Links: flags&beginLinks != 0, All: flags&beginAll != 0, Once: flags&beginOnce != 0, IPv4: flags&beginIPv4 != 0,

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
@@ -31,15 +32,15 @@ func TestExpiryIsNoWordOfTheClient(t *testing.T) {
 		{"a has told it, and b is late", func(s *story) { s.say("a", 40, brief); s.say("a", 60, over); s.say("b", 50, lease) }, false},
 		{"b is first", func(s *story) { s.say("b", 50, lease); s.say("a", 40, brief); s.tick(100) }, true},
 	} {
-		for _, level := range []uint32{sweptLevel, silentLevel} {
-			s := storyAt(t, level)
+		for _, number := range []uint32{level.Sweeps, level.Expiries} {
+			s := storyAt(t, number)
 			tc.say(s)
 			want := ""
-			if tc.before || level == silentLevel {
+			if tc.before || number == level.Expiries {
 				want = "b 00010001 50"
 			}
 			if got := inForce(t, everywhere(t, s.logs)); got != want {
-				t.Errorf("%s: %q in force at level %d, want %q", tc.name, got, level, want)
+				t.Errorf("%s: %q in force at level %d, want %q", tc.name, got, number, want)
 			}
 		}
 	}
@@ -53,7 +54,7 @@ func TestSweptAddressTakesItsPrefixesAlong(t *testing.T) {
 	lease.Binding.Chain, lease.Binding.LinkName = nil, nil
 	prefix := lease
 	prefix.Binding.Kind, prefix.Binding.Prefix = binding.PD, netip.MustParsePrefix("2001:db8:f:100::/56")
-	for level, want := range map[uint32]int{sweptLevel: 1, silentLevel: 0} {
+	for level, want := range map[uint32]int{level.Sweeps: 1, level.Expiries: 0} {
 		s := storyAt(t, level)
 		s.say("a", 50, lease)
 		s.say("a", 50, prefix)
@@ -85,7 +86,7 @@ func TestForgottenSourceIsListedUntilItsLeasesEnd(t *testing.T) {
 // begin again, once. The other's was superseded before.
 func TestLevelIsRaisedWithinResyncs(t *testing.T) {
 	b, f := newLog(t), newFSM(t)
-	apply(t, f, b.add(AppendLevel(nil, silentLevel), nil))
+	apply(t, f, b.add(AppendLevel(nil, level.Expiries), nil))
 	one, two, again := Session{Source: "pair", Epoch: 1, Sequence: 1}, Session{Source: "pair", Epoch: 2, Sequence: 1}, Session{Source: "pair", Epoch: 3, Sequence: 1}
 	apply(t, f, b.begin(one, false))
 	apply(t, f, b.begin(two, false))

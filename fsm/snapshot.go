@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
@@ -26,16 +27,16 @@ type snapshot struct {
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	s := &snapshot{view: f.store.Load().Snapshot(), sources: f.sources.append(nil)}
 	s.header = header{level: f.Level(), index: s.view.Index(), term: f.term, clock: f.Clock()}
-	if s.header.level >= hashedLevel {
+	if f.switches().RollingHash {
 		s.chain = appendChain(nil, f.chain, f.mark)
 	}
-	if s.header.level >= provenLevel {
+	if f.switches().RemembersLastTick {
 		s.chain = binary.BigEndian.AppendUint64(s.chain, uint64(f.Ended()))
 	}
-	if s.header.level >= pairLevel && f.KeepsEvents() {
+	if f.switches().EventsOnDemand && f.KeepsEvents() {
 		s.chain = append(s.chain, 1)
 	}
-	if s.header.level >= documentLevel {
+	if f.switches().Documents {
 		s.documents = f.documents.Load()
 	}
 	if f.settings.ClusterID != "" {
@@ -174,7 +175,7 @@ func readSnapshot(from io.Reader) (restored, error) {
 	if r.store, err = store.Restore(b); err != nil {
 		return restored{}, fmt.Errorf("bindings: %w", err)
 	}
-	if h.level >= hashedLevel {
+	if level.At(h.level).RollingHash {
 		chain, err := b.whole(sectionChain, maxSmallSection)
 		if err != nil {
 			return restored{}, err
@@ -183,7 +184,7 @@ func readSnapshot(from io.Reader) (restored, error) {
 			return restored{}, fmt.Errorf("rolling hash: %w", err)
 		}
 	}
-	if h.level >= documentLevel {
+	if level.At(h.level).Documents {
 		documents, err := b.whole(sectionDocuments, maxDocumentsSection)
 		if err != nil {
 			return restored{}, err
@@ -192,7 +193,7 @@ func readSnapshot(from io.Reader) (restored, error) {
 			return restored{}, fmt.Errorf("documents: %w", err)
 		}
 	}
-	if h.level < provenLevel { // the header's clock is no substitute: it may come from a leader that ended no leases, or from Succeed
+	if !level.At(h.level).RemembersLastTick { // the header's clock is no substitute: it may come from a leader that ended no leases, or from Succeed
 		r.ended = r.sources.fed()
 	}
 	return r, b.close()

@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
 // IPv4Level is the lowest format level at which IPv4 leases, IPv4 links and the entries of AppendVouch may be proposed.
-const IPv4Level = ipv4Level
+const IPv4Level = level.IPv4
 
 // AppendVouch appends a log entry that lists all IPv4 sources whose agents are up to date: see store.Store.Vouch. The entry's payload is
 // the sorted source numbers, each as a varint. The start of a new Raft term has the same effect as an entry with an empty list.

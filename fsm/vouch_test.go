@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
@@ -52,7 +53,7 @@ func TestGoldenOfLevel9(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join("testdata", "v8", "snapshot"))
 	errtest.Must(t, err)
 	f := restore(t, old)
-	if f.Level() != documentLevel || !bytes.Equal(snapshotOf(t, f), old) {
+	if f.Level() != level.Documents || !bytes.Equal(snapshotOf(t, f), old) {
 		t.Errorf("level %d after a snapshot of level 8, want the same octets again", f.Level())
 	}
 	b := newLog(t)

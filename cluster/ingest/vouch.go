@@ -13,7 +13,7 @@ import (
 
 // Where there is no proof by a look, the leader estimates whether a feeder is up to date: it has a session, has completed a resync, and keeps
 // up with its server. The estimate serves feeders that answer no Look, and format level 9, at which the leader vouches for IPv4 sources
-// (fsm/store/doubt.go).
+// (fsm/store/internal/source/vouch.go).
 const (
 	vouchEvery  = store.VouchFor / 5
 	reportLasts = 3 * time.Second // an IPv4 agent reports every second; without that it may be frozen, or cut off

@@ -1,8 +1,7 @@
-package store
+package store_test
 
 import (
 	"bytes"
-	"encoding/binary"
 	"flag"
 	"io"
 	"math/rand/v2"
@@ -11,119 +10,18 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/btree"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // benchBindings is how many bindings the benchmarks' store has.
 var benchBindings = flag.Int("bindings", 200_000, "bindings in the store of a benchmark")
-
-const (
-	benchRelays = 1000
-	benchBatch  = 512
-	benchStart  = binding.Time(1_700_000_000_000)
-)
-
-// generator makes the bindings of clients: an address and a /56 each, relayed with Interface-Id, Remote-Id and Relay-Id.
-type generator struct {
-	changes []binding.Change
-	buf     []byte
-	options []byte
-}
-
-func benchRelayID(relay int) []byte {
-	return binary.BigEndian.AppendUint32([]byte{0, 3, 0, 1, 2, 0, 0, 0, 0, 0}, uint32(relay))
-}
-
-// client appends the two bindings of a client to the batch; their slices hold until reset.
-func (g *generator) client(n int, now binding.Time) {
-	relay := n % benchRelays
-	r := rand.New(rand.NewPCG(uint64(n), 7))
-	from := len(g.buf)
-	g.buf = append(g.buf, 0, 1, 0, 1)
-	for range 6 + n%9 {
-		g.buf = append(g.buf, byte(r.Uint32()))
-	}
-	duid := g.buf[from:len(g.buf):len(g.buf)]
-
-	o := g.options[:0]
-	o = strconv.AppendInt(append(o, 0, 18, 0, 11), int64(10_000_000_000+n), 10)
-	o = append(o, 0, 37, 0, 20, 0, 0, 0, 9)
-	o = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(o, uint64(n)), r.Uint64())
-	id := benchRelayID(relay)
-	o = append(append(o, 0, 53, 0, byte(len(id))), id...)
-	g.options = o
-	var peer [16]byte
-	peer[0], peer[1] = 0xfe, 0x80
-	binary.BigEndian.PutUint64(peer[8:], r.Uint64())
-	link := netip.AddrFrom16([16]byte{0x20, 1, 0xd, 0xb8, 0, 1, byte(relay >> 8), byte(relay), 15: 1})
-	from = len(g.buf)
-	g.buf = binding.AppendChain(g.buf, link, []binding.Level{{Link: link, Peer: netip.AddrFrom16(peer), Options: o}})
-	chain := binding.Chain(g.buf[from:len(g.buf):len(g.buf)])
-
-	address := [16]byte{0x20, 1, 0xd, 0xb8, 0, 1, byte(relay >> 8), byte(relay)}
-	binary.BigEndian.PutUint64(address[8:], r.Uint64()|1<<63)
-	prefix := [16]byte{0x20, 1, 0xd, 0xb9, byte(n >> 16), byte(n >> 8), byte(n)}
-	from = len(g.buf)
-	g.buf = strconv.AppendInt(g.buf, int64(relay), 10)
-	name := g.buf[from:len(g.buf):len(g.buf)]
-	b := binding.Binding{Kind: binding.NA, Prefix: netip.PrefixFrom(netip.AddrFrom16(address), 128), DUID: duid, IAID: uint32(n),
-		Preferred: 3600, Valid: 7200, LastTransaction: now, Stamp: uint32(now / 1000), LinkName: name, Chain: chain}
-	g.changes = append(g.changes, binding.Change{Event: binding.Upsert, Binding: b})
-	b.Kind, b.Prefix = binding.PD, netip.PrefixFrom(netip.AddrFrom16(prefix), 56)
-	g.changes = append(g.changes, binding.Change{Event: binding.Upsert, Binding: b})
-}
-
-func (g *generator) reset() {
-	g.changes, g.buf = g.changes[:0], g.buf[:0]
-}
-
-// newAtNewestLevel returns a store with the rules that clusters use. This package cannot import fsm.MaxLevel.
-func newAtNewestLevel() *Store {
-	s := New()
-	s.SetLevel(^uint32(0))
-	return s
-}
-
-func benchLinks(s *Store) {
-	var changes []binding.Change
-	for relay := range benchRelays {
-		n := strconv.Itoa(relay)
-		p := netip.PrefixFrom(netip.AddrFrom16([16]byte{0x20, 1, 0xd, 0xb8, 0, 1, byte(relay >> 8), byte(relay)}), 64)
-		changes = append(changes, binding.Change{Event: binding.DefineLink, Link: &binding.Link{Label: n, Names: []string{n}, Prefixes: []netip.Prefix{p}}})
-	}
-	s.Apply(Batch{Index: 1, Clock: benchStart, Source: "kea", Changes: changes})
-}
-
-// fillStore inserts the clients in random order and returns the time spent in Apply.
-func fillStore(tb testing.TB, s *Store, bindings int) time.Duration {
-	var g generator
-	var spent time.Duration
-	clients := bindings / 2
-	for i := range clients {
-		g.client(int(uint64(i)*1_000_000_007%uint64(clients)), benchStart) // all, in an order without pattern, as long as it is no multiple
-		if len(g.changes) == benchBatch || i == clients-1 {
-			begin := cpu(tb)
-			s.Apply(Batch{Index: uint64(i + 2), Clock: benchStart, Source: "kea", Changes: g.changes})
-			spent += cpu(tb) - begin
-			g.reset()
-		}
-	}
-	return spent
-}
-
-// cpu is the processor time that the process has used: the other clock would measure the machine's other work, too.
-func cpu(tb testing.TB) time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		tb.Skip(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
 
 // rss is the resident memory of the process in octets.
 func rss(tb testing.TB) int64 {
@@ -138,7 +36,7 @@ func rss(tb testing.TB) int64 {
 
 // benchStore is a filled store, made once for all benchmarks of a run.
 type benchStore struct {
-	store  *Store
+	store  *store.Store
 	insert time.Duration
 	rss    int64
 	heap   uint64
@@ -149,9 +47,9 @@ func newBenchStore(tb testing.TB) *benchStore {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	resident := rss(tb)
-	s := newAtNewestLevel()
-	benchLinks(s)
-	b := &benchStore{store: s, insert: fillStore(tb, s, *benchBindings)}
+	s := storetest.NewAtNewestLevel()
+	storetest.BenchLinks(s)
+	b := &benchStore{store: s, insert: storetest.FillStore(tb, s, *benchBindings)}
 	b.rss = rss(tb) - resident
 	runtime.GC()
 	runtime.ReadMemStats(&after)
@@ -188,11 +86,11 @@ func BenchmarkStore(b *testing.B) {
 	b.Run("hash", func(b *testing.B) {
 		v := x.store.View()
 		defer v.Release()
-		begin := cpu(b)
+		begin := storetest.CPU(b)
 		for b.Loop() {
 			v.Hash()
 		}
-		perSecond(b, b.N*int(v.Len()), cpu(b)-begin)
+		perSecond(b, b.N*int(v.Len()), storetest.CPU(b)-begin)
 	})
 }
 
@@ -200,90 +98,90 @@ func perSecond(b *testing.B, bindings int, spent time.Duration) {
 	b.ReportMetric(float64(bindings)/spent.Seconds(), "bindings/s")
 }
 
-func benchRenew(b *testing.B, s *Store) {
+func benchRenew(b *testing.B, s *store.Store) {
 	r := rand.New(rand.NewPCG(3, 4))
 	clients := int(s.Len() / 2)
-	var g generator
+	var g storetest.Generator
 	var spent time.Duration
-	now := s.clock
+	now := storetest.Context(s).Clock
 	for b.Loop() {
 		now += 1000
-		for len(g.changes) < benchBatch {
-			g.client(r.IntN(clients), now)
+		for len(g.Changes) < storetest.BenchBatch {
+			g.Client(r.IntN(clients), now)
 		}
-		begin := cpu(b)
-		c := s.Apply(Batch{Index: s.index + 1, Clock: now, Source: "kea", Changes: g.changes})
-		spent += cpu(b) - begin
-		if c.Changed < benchBatch*9/10 {
+		begin := storetest.CPU(b)
+		c := s.Apply(store.Batch{Index: storetest.Context(s).Index + 1, Clock: now, Source: "kea", Changes: g.Changes})
+		spent += storetest.CPU(b) - begin
+		if c.Changed < storetest.BenchBatch*9/10 {
 			b.Fatalf("%+v", c)
 		}
-		g.reset()
+		g.Reset()
 	}
-	b.ReportMetric(float64(b.N*benchBatch)/spent.Seconds(), "bindings/s")
+	b.ReportMetric(float64(b.N*storetest.BenchBatch)/spent.Seconds(), "bindings/s")
 }
 
 // benchView takes views while as many pairs as possible wait for the indexes.
-func benchView(b *testing.B, s *Store) {
-	var g generator
+func benchView(b *testing.B, s *store.Store) {
+	var g storetest.Generator
 	var spent time.Duration
 	n := *benchBindings / 2
 	for b.Loop() {
-		for range leftWaiting {
-			g.client(n, s.clock)
+		for range btree.LeftWaiting {
+			g.Client(n, storetest.Context(s).Clock)
 			n++
 		}
-		s.Apply(Batch{Index: s.index + 1, Clock: s.clock, Source: "kea", Changes: g.changes})
-		g.reset()
-		begin := cpu(b)
+		s.Apply(store.Batch{Index: storetest.Context(s).Index + 1, Clock: storetest.Context(s).Clock, Source: "kea", Changes: g.Changes})
+		g.Reset()
+		begin := storetest.CPU(b)
 		v := s.View()
-		spent += cpu(b) - begin
+		spent += storetest.CPU(b) - begin
 		v.Release()
 	}
 	b.ReportMetric(float64(spent.Microseconds())/float64(b.N), "cpu-µs/view")
 }
 
-func benchRelaysScan(b *testing.B, s *Store) {
+func benchRelaysScan(b *testing.B, s *store.Store) {
 	v := s.View()
 	defer v.Release()
 	relay, n := 0, 0
 	b.ReportAllocs()
 	var c binding.Client
-	begin := cpu(b)
+	begin := storetest.CPU(b)
 	for b.Loop() {
 		relay++
-		for cur := v.Walk(binding.Query{By: binding.ByRelayID, Value: benchRelayID(relay % benchRelays)}); cur.Next(&c); {
+		for cur := v.Walk(binding.Query{By: binding.ByRelayID, Value: storetest.BenchRelayID(relay % storetest.BenchRelays)}); cur.Next(&c); {
 			n += len(c.Entries)
 		}
 	}
-	perSecond(b, n, cpu(b)-begin)
+	perSecond(b, n, storetest.CPU(b)-begin)
 }
 
-func benchScan(b *testing.B, s *Store, q binding.Query) {
+func benchScan(b *testing.B, s *store.Store, q binding.Query) {
 	v := s.View()
 	defer v.Release()
 	n := 0
 	b.ReportAllocs()
 	var c binding.Client
-	begin := cpu(b)
+	begin := storetest.CPU(b)
 	for b.Loop() {
 		for cur := v.Walk(q); cur.Next(&c); {
 			n += len(c.Entries)
 		}
 	}
-	perSecond(b, n, cpu(b)-begin)
+	perSecond(b, n, storetest.CPU(b)-begin)
 }
 
-func benchFind(b *testing.B, s *Store) {
+func benchFind(b *testing.B, s *store.Store) {
 	v := s.View()
 	defer v.Release()
-	var g generator
+	var g storetest.Generator
 	for n := range 1000 {
-		g.client(n*7%int(s.Len()/2), benchStart)
+		g.Client(n*7%int(s.Len()/2), storetest.BenchStart)
 	}
 	i := 0
 	for b.Loop() {
-		k := g.changes[i%len(g.changes)].Binding.Key()
-		if _, ok := v.state.findLive(k); !ok {
+		k := g.Changes[i%len(g.Changes)].Binding.Key()
+		if _, ok := v.FindActive(k); !ok {
 			b.Fatal(k)
 		}
 		i += 2
@@ -291,19 +189,19 @@ func benchFind(b *testing.B, s *Store) {
 }
 
 // benchFindMany looks up 64 of many addresses together, like a node that answers 64 queries at the same time.
-func benchFindMany(b *testing.B, s *Store, together bool) {
+func benchFindMany(b *testing.B, s *store.Store, together bool) {
 	v := s.View()
 	defer v.Release()
-	var g generator
+	var g storetest.Generator
 	var addresses []netip.Addr
 	clients := int(s.Len() / 2)
 	for n := range min(clients, 1<<17) {
-		g.client(int(uint64(n)*1_000_000_007%uint64(clients)), benchStart)
-		addresses = append(addresses, g.changes[0].Binding.Prefix.Addr())
-		g.reset()
+		g.Client(int(uint64(n)*1_000_000_007%uint64(clients)), storetest.BenchStart)
+		addresses = append(addresses, g.Changes[0].Binding.Prefix.Addr())
+		g.Reset()
 	}
 	i := 0
-	begin := cpu(b)
+	begin := storetest.CPU(b)
 	for b.Loop() {
 		next := addresses[i : i+64]
 		if together {
@@ -318,24 +216,24 @@ func benchFindMany(b *testing.B, s *Store, together bool) {
 			i = 0
 		}
 	}
-	b.ReportMetric(float64(cpu(b)-begin)/float64(b.N)/64, "ns/address")
+	b.ReportMetric(float64(storetest.CPU(b)-begin)/float64(b.N)/64, "ns/address")
 }
 
-func benchSnapshot(b *testing.B, s *Store) {
+func benchSnapshot(b *testing.B, s *store.Store) {
 	v := s.Snapshot()
 	defer v.Release()
 	var written, read time.Duration
 	var size int64
 	for b.Loop() {
 		var buf bytes.Buffer
-		begin := cpu(b)
+		begin := storetest.CPU(b)
 		n, err := v.WriteTo(io.Writer(&buf))
-		written += cpu(b) - begin
+		written += storetest.CPU(b) - begin
 		errtest.Must(b, err)
 		size = n
-		begin = cpu(b)
-		r, err := Restore(&buf)
-		read += cpu(b) - begin
+		begin = storetest.CPU(b)
+		r, err := store.Restore(&buf)
+		read += storetest.CPU(b) - begin
 		if err != nil || r.Len() != s.Len() {
 			b.Fatal(err)
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/btree"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
@@ -43,28 +45,28 @@ func (c *Changes) Next(out *binding.Client) bool {
 	st := c.cursor.st
 	if !c.begun {
 		c.begun = true
-		if !p.seek(st.clients.root, st.clients.height, &key{}) {
+		if !p.Seek(st.table.Clients.Root, st.table.Clients.Height, &record.Key{}) {
 			return false
 		}
 	}
-	for p.page != nil {
-		if p.page.newest() <= c.after && !p.nextChanged(c.after) || !p.settle() {
+	for p.Page != nil {
+		if p.Page.Newest() <= c.after && !p.NextChanged(c.after) || !p.Settle() {
 			return false
 		}
-		if p.page.newest() <= c.after {
+		if p.Page.Newest() <= c.after {
 			continue
 		}
-		if _, newest := p.record().bounds(0); newest <= c.after || p.record().family() != binding.IPv6 {
-			p.i++
-			if !p.settle() {
+		if _, newest := p.Record().Bounds(0); newest <= c.after || p.Record().Family() != binding.IPv6 {
+			p.Slot++
+			if !p.Settle() {
 				return false
 			}
 			continue
 		}
-		lh, duid := p.place(), p.record().duid()
-		p.seek(st.clients.root, st.clients.height, &key{place: lh, duid: duid}) // a client begins with its first record
-		p.settle()
-		c.newest = c.newestOf(lh, duid)
+		place, duid := p.Place(), p.Record().DUID()
+		p.Seek(st.table.Clients.Root, st.table.Clients.Height, &record.Key{Place: place, DUID: duid}) // a client begins with its first record
+		p.Settle()
+		c.newest = c.newestOf(place, duid)
 		c.cursor.fill(out)
 		return true
 	}
@@ -72,46 +74,12 @@ func (c *Changes) Next(out *binding.Client) bool {
 }
 
 // newestOf is the newest change of the client that the walk is at.
-func (c *Changes) newestOf(lh uint64, duid []byte) (newest uint64) {
-	for p, ok := c.cursor.path, true; ok && p.isAt(p.i, lh, duid); ok = p.next() {
-		_, m := p.record().bounds(0)
+func (c *Changes) newestOf(place uint64, duid []byte) (newest uint64) {
+	for p, ok := c.cursor.path, true; ok && p.IsAt(p.Slot, place, duid); ok = p.Next() {
+		_, m := p.Record().Bounds(0)
 		newest = max(newest, m)
 	}
 	return newest
-}
-
-// nextChanged moves p to the first record of the next page that may have a change with a number above after.
-func (p *path) nextChanged(after uint64) bool {
-	d := p.depth - 1
-	for {
-		n := p.nodes[d]
-		for p.at[d]++; p.at[d] < n.n && n.newest[p.at[d]] <= after; p.at[d]++ {
-		}
-		switch {
-		case p.at[d] < n.n && d == p.depth-1:
-			p.page, p.i = n.pages[p.at[d]], 0
-			return true
-		case p.at[d] < n.n:
-			d++
-			p.nodes[d], p.at[d] = n.kids[p.at[d-1]], -1
-		case d == 0:
-			p.page = nil
-			return false
-		default:
-			d--
-		}
-	}
-}
-
-// BeginHistory restarts the change history at the time t, or at the store's clock if the clock is later. The clock and the change numbers
-// continue from that time. A reader that asks for earlier changes learns that they are not available (RFC 7653 8.4.1).
-//
-// Call BeginHistory if the store has lost changes, and readers may already have seen those changes. No log entry ever causes this call.
-func (s *Store) BeginHistory(t binding.Time) {
-	s.begin(s.index, t)
-	defer s.mu.Unlock()
-	s.historySince = max(s.historySince, s.clock)
-	s.mark = max(s.mark, ChangeAt(s.historySince)) // a reader that begins now is not behind the history
 }
 
 var _ binding.Tracker = (*View)(nil)
@@ -125,36 +93,26 @@ func (v *View) LinksChanged() uint64 { return v.linksChanged }
 func (v *View) Reselected() binding.Time { return v.reselected }
 
 // LinkOf returns the link on which a change was made.
-func (v *View) LinkOf(m binding.Mark) binding.LinkID { return placeLink(m.Place) }
+func (v *View) LinkOf(m binding.Mark) binding.LinkID { return record.LinkOf(m.Place) }
 
 // At finds the IPv6 entry whose last change is m, and stores that entry's client in *out, including the client's ended bindings. At returns
 // false if there is no such entry. It allocates only if the slices in *out are too small.
 func (v *View) At(m binding.Mark, out *binding.Client) bool {
 	c := Cursor{st: v.state}
 	p := &c.path
-	if !p.seek(v.clients.root, v.clients.height, &key{place: m.Place}) {
+	if !p.Seek(v.table.Clients.Root, v.table.Clients.Height, &record.Key{Place: m.Place}) {
 		return false
 	}
-	for p.settle() && p.place() == m.Place && p.record().family() == binding.IPv6 {
+	for p.Settle() && p.Place() == m.Place && p.Record().Family() == binding.IPv6 {
 		first := *p
-		duid := p.record().duid()
+		duid := p.Record().DUID()
 		has := false
-		for ok := true; ok && p.isAt(p.i, m.Place, duid); ok = p.next() {
-			has = has || p.record().has(m.Change)
+		for ok := true; ok && p.IsAt(p.Slot, m.Place, duid); ok = p.Next() {
+			has = has || p.Record().HasChange(m.Change)
 		}
 		if has {
 			c.path = first
 			c.take(out)
-			return true
-		}
-	}
-	return false
-}
-
-// has reports whether an entry of the client's record in the store was changed last by the change.
-func (r record) has(change uint64) bool {
-	for e := range r.all {
-		if e.mark() == change {
 			return true
 		}
 	}
@@ -170,21 +128,21 @@ func (r record) has(change uint64) bool {
 func (v *View) Since(m binding.Mark, c *binding.Client) (alone bool) {
 	w := Cursor{st: v.state}
 	p := &w.path
-	c.Link, c.Entries, alone = placeLink(m.Place), c.Entries[:0], true
-	for ok := p.seek(v.clients.root, v.clients.height, &key{place: m.Place}); ok; ok = p.nextPage() {
-		n, at := p.nodes[p.depth-1], p.at[p.depth-1]
-		if at > 0 && n.place[at] > m.Place || at == 0 && p.page.place(0) > m.Place { // a node's first bound may be too high
+	c.Link, c.Entries, alone = record.LinkOf(m.Place), c.Entries[:0], true
+	for ok := p.Seek(v.table.Clients.Root, v.table.Clients.Height, &record.Key{Place: m.Place}); ok; ok = p.NextPage() {
+		n, at := p.Nodes[p.Depth-1], p.At[p.Depth-1]
+		if at > 0 && n.Place[at] > m.Place || at == 0 && p.Page.Place(0) > m.Place { // a node's first bound may be too high
 			break
 		}
-		if n.newest[at] <= m.Change {
+		if n.Newest[at] <= m.Change {
 			continue
 		}
-		for ; p.i < p.page.count() && p.place() == m.Place; p.i++ {
-			if r := p.record(); !r.isOf(c.DUID) || r.family() != binding.IPv6 {
+		for ; p.Slot < p.Page.Count() && p.Place() == m.Place; p.Slot++ {
+			if r := p.Record(); !r.IsOf(c.DUID) || r.Family() != binding.IPv6 {
 				alone = false
 			} else if before := len(c.Entries); m.Change == 0 {
 				w.unpack(r, c)
-			} else if _, newest := r.bounds(0); newest > m.Change {
+			} else if _, newest := r.Bounds(0); newest > m.Change {
 				w.unpack(r, c)
 				changed := slices.DeleteFunc(c.Entries[before:], func(e binding.Entry) bool { return e.Change <= m.Change })
 				c.Entries = c.Entries[:before+len(changed)]
@@ -197,9 +155,9 @@ func (v *View) Since(m binding.Mark, c *binding.Client) (alone bool) {
 // Keeps reports whether this view still contains the ended binding *end, which the caller has read from an earlier view. c.DUID and the
 // argument place (see binding.Mark.Place) identify the client.
 func (v *View) Keeps(place uint64, c *binding.Client, end *binding.Entry) bool {
-	var p path
-	o := order{kind: end.Kind, octets: end.Prefix.Addr().As16(), bits: uint8(end.Prefix.Bits()), mark: end.Change}
-	return p.locate(v.clients.root, v.clients.height, place, c.DUID, &o) && p.record().has(end.Change)
+	var p btree.Path
+	o := record.Order{Kind: end.Kind, Octets: end.Prefix.Addr().As16(), Bits: uint8(end.Prefix.Bits()), Change: end.Change}
+	return p.Locate(v.table.Clients.Root, v.table.Clients.Height, place, c.DUID, &o) && p.Record().HasChange(end.Change)
 }
 
 // Oldest appends to dst the changes with a number > after, oldest first, until dst is at its capacity. An ended binding is one change.
@@ -213,19 +171,19 @@ func (v *View) Oldest(after uint64, dst []binding.Mark) []binding.Mark {
 	if cap(o.marks) == 0 {
 		return dst
 	}
-	var p path
-	for ok := p.seek(v.clients.root, v.clients.height, &key{}); ok; {
-		if p.page.newest() <= after {
-			ok = p.nextChanged(after)
+	var p btree.Path
+	for ok := p.Seek(v.table.Clients.Root, v.table.Clients.Height, &record.Key{}); ok; {
+		if p.Page.Newest() <= after {
+			ok = p.NextChanged(after)
 			continue
 		}
-		prefetch.Octets(p.following())
-		for i := range p.page.count() {
-			if r := p.page.record(i); r.family() == binding.IPv6 {
-				o.look(p.page.place(i), r)
+		prefetch.Octets(p.Following())
+		for i := range p.Page.Count() {
+			if r := p.Page.Record(i); r.Family() == binding.IPv6 {
+				o.look(p.Page.Place(i), r)
 			}
 		}
-		ok = p.nextPage()
+		ok = p.NextPage()
 	}
 	o.client()
 	slices.SortFunc(o.marks, func(x, y binding.Mark) int { return cmp.Compare(x.Change, y.Change) })
@@ -239,29 +197,29 @@ type oldest struct {
 	place uint64 // of the client that was looked at last
 	duid  []byte
 	chain []byte // of its binding in force that was looked at last
-	live  uint64 // the newest mark of those with that chain, since another was met
+	live  uint64 // the newest change in the current run of active bindings with that chain
 }
 
-// look takes the marks of changes in a client's record in the store. A client's records come one behind the other.
-func (o *oldest) look(lh uint64, r record) {
-	if duid := r.duid(); lh != o.place || !bytes.Equal(duid, o.duid) {
+// look collects the marks of a record. The records of one client must come in a row.
+func (o *oldest) look(place uint64, r record.Record) {
+	if duid := r.DUID(); place != o.place || !bytes.Equal(duid, o.duid) {
 		o.client()
-		o.place, o.duid, o.chain = lh, duid, nil
+		o.place, o.duid, o.chain = place, duid, nil
 	}
 	last := -1 // number of o.chain in this record, if it is known
-	for e := range r.all {
-		if e.state() != binding.Active {
-			o.add(e.mark())
+	for e := range r.All {
+		if e.State() != binding.Active {
+			o.add(e.Change())
 			continue
 		}
 		if n := int(e[2]); n != last {
 			last = n
-			if chain := r.text(e[2]); !bytes.Equal(chain, o.chain) {
+			if chain := r.Text(e[2]); !bytes.Equal(chain, o.chain) {
 				o.client()
 				o.chain = chain
 			}
 		}
-		o.live = max(o.live, e.mark())
+		o.live = max(o.live, e.Change())
 	}
 }
 
@@ -274,7 +232,7 @@ func (o *oldest) client() {
 	o.live = 0
 }
 
-// add takes the mark of a change of the present client, if it is one of the oldest behind after.
+// add keeps a change of the current client, if it is among the oldest that are newer than o.after.
 func (o *oldest) add(change uint64) {
 	if change <= o.after {
 		return

@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"cmp"
@@ -9,57 +9,25 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
 
-// shown is a client as a view shows it, with what the model knows of it.
-type shown struct {
-	Home    string
-	DUID    string
-	Entries []shownEntry
-}
-
-type shownEntry struct {
-	Kind             binding.Kind
-	State            binding.State
-	Prefix           string
-	IAID             uint32
-	Preferred, Valid uint32
-	LT, Changed      binding.Time
-	Source           string
-	Chain, Options   string
-}
-
-func showClient(v *View, c *binding.Client) shown {
-	s := shown{Home: string(v.Links().Identity(c.Link)), DUID: string(c.DUID)}
-	for _, e := range c.Entries {
-		s.Entries = append(s.Entries, shownEntry{e.Kind, e.State, e.Prefix.String(), e.IAID, e.Preferred, e.Valid, e.LastTransaction,
-			e.Changed, v.SourceName(e.Source), string(e.Chain), string(e.Options)})
-	}
-	return s
-}
-
-func showModel(home, duid string, es []*held) shown {
-	s := shown{Home: home, DUID: duid}
+func showModel(home, duid string, es []*held) storetest.Shown {
+	s := storetest.Shown{Home: home, DUID: duid}
 	for _, e := range es {
-		s.Entries = append(s.Entries, shownEntry{e.Kind, e.state, e.Prefix.String(), e.IAID, e.Preferred, e.Valid, e.LastTransaction,
-			e.changed, e.source, string(e.Chain), string(e.Options)})
+		s.Entries = append(s.Entries, storetest.ShownEntry{Kind: e.Kind, State: e.state, Prefix: e.Prefix.String(), IAID: e.IAID, Preferred: e.Preferred, Valid: e.Valid, LT: e.LastTransaction,
+			Changed: e.changed, Source: e.source, Chain: string(e.Chain), Options: string(e.Options)})
 	}
 	return s
 }
 
-// collect reads a cursor to its end.
-func collect(v *View, c interface{ Next(*binding.Client) bool }) (out []shown) {
-	var cl binding.Client
-	for c.Next(&cl) {
-		out = append(out, showClient(v, &cl))
-	}
-	return out
+func byHome(x, y storetest.Shown) int {
+	return cmp.Or(cmp.Compare(x.Home, y.Home), cmp.Compare(x.DUID, y.DUID))
 }
-
-func byHome(x, y shown) int { return cmp.Or(cmp.Compare(x.Home, y.Home), cmp.Compare(x.DUID, y.DUID)) }
 
 // sameClients compares what a walk yields with what the model has, and checks that the walk keeps the one order.
-func sameClients(v *View, what string, order map[[2]string]int, got []shown, want map[[2]string][]*held) error {
+func sameClients(v *store.View, what string, order map[[2]string]int, got []storetest.Shown, want map[[2]string][]*held) error {
 	last := -1
 	for _, c := range got {
 		i, ok := order[[2]string{c.Home, c.DUID}]
@@ -68,7 +36,7 @@ func sameClients(v *View, what string, order map[[2]string]int, got []shown, wan
 		}
 		last = i
 	}
-	var model []shown
+	var model []storetest.Shown
 	for k, es := range want {
 		model = append(model, showModel(k[0], k[1], es))
 	}
@@ -84,7 +52,7 @@ func sameClients(v *View, what string, order map[[2]string]int, got []shown, wan
 func isLive(b *held) bool { return b.state == binding.Active }
 
 // clientOrder is the place of each client in the one order.
-func clientOrder(all []shown) map[[2]string]int {
+func clientOrder(all []storetest.Shown) map[[2]string]int {
 	order := map[[2]string]int{}
 	for i, c := range all {
 		order[[2]string{c.Home, c.DUID}] = i
@@ -93,19 +61,19 @@ func clientOrder(all []shown) map[[2]string]int {
 }
 
 // checkAll compares all clients and all their entries with the model.
-func checkAll(v *View, m *model) error {
-	all := collect(v, v.Changes(0))
+func checkAll(v *store.View, m *model) error {
+	all := storetest.Collect(v, v.Changes(0))
 	return sameClients(v, "all", clientOrder(all), all, m.clients(func(*held) bool { return true }))
 }
 
 // check compares everything that a view can be asked with the model.
-func check(v *View, m *model) error {
+func check(v *store.View, m *model) error {
 	if err := checkAll(v, m); err != nil {
 		return err
 	}
-	order := clientOrder(collect(v, v.Changes(0)))
+	order := clientOrder(storetest.Collect(v, v.Changes(0)))
 	ask := func(what string, q binding.Query, match func(*held) bool) error {
-		return sameClients(v, what, order, collect(v, v.Select(q)), m.clients(func(b *held) bool { return isLive(b) && match(b) }))
+		return sameClients(v, what, order, storetest.Collect(v, v.Select(q)), m.clients(func(b *held) bool { return isLive(b) && match(b) }))
 	}
 	if err := ask("everything", binding.Query{}, func(*held) bool { return true }); err != nil {
 		return err
@@ -123,13 +91,13 @@ func check(v *View, m *model) error {
 		return fmt.Errorf("history since %d, model says %d", v.HistorySince(), m.since)
 	}
 	for _, at := range []binding.Time{0, m.clock - 15_000, m.clock, m.clock + 1} {
-		got := collect(v, v.Changes(ChangeAt(at)))
+		got := storetest.Collect(v, v.Changes(store.ChangeAt(at)))
 		if err := sameClients(v, fmt.Sprintf("changed since %d", at), order, got, m.clients(func(b *held) bool { return b.changed >= at })); err != nil {
 			return err
 		}
 	}
 	filters := [][]string{nil}
-	for _, a := range append(worldRelays[:3:3], worldAddresses...) {
+	for _, a := range append(storetest.WorldRelays[:3:3], storetest.WorldAddresses...) {
 		addr := netip.MustParseAddr(a)
 		ids := v.SelectLinks(nil, addr)
 		var got []string
@@ -162,13 +130,13 @@ func check(v *View, m *model) error {
 		}
 		slices.Sort(links)
 		on := func(b *held) bool { return filter == nil || slices.Contains(filter, b.home) }
-		for _, d := range append(worldDUIDs, "nobody") {
+		for _, d := range append(storetest.WorldDUIDs, "nobody") {
 			q := binding.Query{By: binding.ByClientID, Value: []byte(d), Links: links}
 			if err := ask("by duid "+d, q, func(b *held) bool { return on(b) && string(b.DUID) == d }); err != nil {
 				return err
 			}
 		}
-		for _, id := range append(worldIDs, "nobody") {
+		for _, id := range append(storetest.WorldIDs, "nobody") {
 			q := binding.Query{By: binding.ByRelayID, Value: []byte(id), Links: links}
 			if err := ask("by relay-id "+id, q, func(b *held) bool { return on(b) && b.Chain.HasRelayID([]byte(id)) }); err != nil {
 				return err
@@ -182,8 +150,8 @@ func check(v *View, m *model) error {
 	return checkFind(v, m, ask)
 }
 
-func checkFind(v *View, m *model, ask func(string, binding.Query, func(*held) bool) error) error {
-	for _, a := range append(worldAddresses, "2001:db8:a:1:8000::9", "2001:db8:b:ffff::") {
+func checkFind(v *store.View, m *model, ask func(string, binding.Query, func(*held) bool) error) error {
+	for _, a := range append(storetest.WorldAddresses, "2001:db8:a:1:8000::9", "2001:db8:b:ffff::") {
 		addr := netip.MustParseAddr(a)
 		k := binding.Key{Prefix: netip.PrefixFrom(addr, 128)}
 		if err := ask("by address "+a, binding.Query{By: binding.ByAddress, Key: k}, func(b *held) bool { return b.Key() == k }); err != nil {
@@ -211,7 +179,7 @@ func checkFind(v *View, m *model, ask func(string, binding.Query, func(*held) bo
 			return fmt.Errorf("link holding %v: %d %v, model has %x", addr, h, ok, want)
 		}
 	}
-	for _, p := range worldPrefixes {
+	for _, p := range storetest.WorldPrefixes {
 		k := binding.Key{Prefix: netip.MustParsePrefix(p).Masked(), Delegated: true}
 		if err := ask("by prefix "+p, binding.Query{By: binding.ByAddress, Key: k}, func(b *held) bool { return b.Key() == k }); err != nil {
 			return err

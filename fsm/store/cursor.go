@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/btree"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
@@ -11,23 +13,23 @@ import (
 type Cursor struct {
 	st      *state
 	query   binding.Query
-	address address
+	address record.Address
 	byDUID  bool                                 // whether the walk is by the index of DUIDs
 	duid    []byte                               // with byDUID: the DUID to look for
 	room    [3 + binding.MaxHardwareAddress]byte // for duid
 	byID4   bool                                 // whether the query's value is an id in the options of an IPv4 lease
-	path    path                                 // the record where the walk goes on
+	path    btree.Path                           // the record where the walk goes on
 	ready   bool                                 // whether path leads anywhere yet
-	pairs   pairPath                             // by index: the place being walked
-	index   pairRoot
-	thing   uint32
+	pairs   btree.IndexPath                      // by index: the place being walked
+	index   btree.IndexRoot
+	keyHash uint32
 	place   uint64 // by index: the place that path is in
 	inPlace bool
-	link    int    // of query.Links: all before have been passed
-	page    page   // the page that taken refers to
-	taken   int    // clients taken from page
-	ahead   []byte // the part of the next page that is not prefetched yet
-	share   int    // octets of ahead to prefetch for each client
+	link    int        // of query.Links: all before have been passed
+	page    btree.Page // the page that taken refers to
+	taken   int        // clients taken from page
+	ahead   []byte     // the part of the next page that is not prefetched yet
+	share   int        // octets of ahead to prefetch for each client
 }
 
 var _ binding.Cursor = (*Cursor)(nil)
@@ -53,41 +55,41 @@ func (v *View) Reselect(old binding.Cursor, q binding.Query) binding.Cursor {
 	return c
 }
 
-// walk makes c the beginning of a walk over the clients in the store.
+// walk resets c to the start of the query q.
 func (v *View) walk(c *Cursor, q binding.Query) {
 	*c = Cursor{st: v.state, query: q}
 	switch ipv4 := q.Family == binding.IPv4; {
 	case q.By == binding.ByAddress:
-		c.address, c.query.Family = addressOf(q.Key), binding.FamilyOf(q.Key.Prefix.Addr())
-		c.by(v.addresses, c.address.hash(v.hash))
+		c.address, c.query.Family = record.AddressOf(q.Key), binding.FamilyOf(q.Key.Prefix.Addr())
+		c.by(v.table.Addresses, c.address.Hash(v.table.Hash))
 	case q.By == binding.ByMAC:
 		c.query.Family = binding.IPv4
 		c.byClient(q.Value)
 	case ipv4 && q.By == binding.ByRelayID:
 		c.byID4 = true
-		c.by(v.relays, v.hash.of4(q.By, q.Value))
+		c.by(v.table.Relays, v.table.Hash.Of4(q.By, q.Value))
 	case ipv4 && (q.By == binding.ByRemoteID || q.By == binding.ByClientID):
 		c.byID4 = true
-		c.by(v.remotes, v.hash.of4(q.By, q.Value))
+		c.by(v.table.Remotes, v.table.Hash.Of4(q.By, q.Value))
 	case q.By == binding.ByClientID:
 		c.byClient(q.Value)
 	case q.By == binding.ByRelayID:
-		c.by(v.relays, v.hash.of(q.Value))
+		c.by(v.table.Relays, v.table.Hash.Of(q.Value))
 	case q.By == binding.ByRemoteID:
-		c.by(v.remotes, v.hash.of(q.Value))
+		c.by(v.table.Remotes, v.table.Hash.Of(q.Value))
 	case q.By == binding.ByLinkAddress && q.Links == nil:
 		c.query.Links = []binding.LinkID{}
 	}
 }
 
-func (c *Cursor) by(index pairRoot, thing uint32) {
-	c.index, c.thing = index, thing
-	c.pairs.seek(index.root, index.height, pair{thing: thing})
+func (c *Cursor) by(index btree.IndexRoot, keyHash uint32) {
+	c.index, c.keyHash = index, keyHash
+	c.pairs.Seek(index.Root, index.Height, btree.Pair{KeyHash: keyHash})
 }
 
 func (c *Cursor) byClient(duid []byte) {
 	c.byDUID, c.duid = true, duid
-	c.by(c.st.duids, c.st.hash.of(duid))
+	c.by(c.st.table.DUIDs, c.st.table.Hash.Of(duid))
 }
 
 // goOnByMAC continues an IPv4 query by client-id after the index of ids is exhausted: it looks up the client whose hardware address equals
@@ -115,7 +117,7 @@ func (c *Cursor) Next(out *binding.Client) bool {
 // lead moves the cursor to the record of the next client of the query's family. It returns false at the end. A link has one family, so
 // links of the other family are skipped in one step.
 func (c *Cursor) lead() bool {
-	if c.index.root != nil {
+	if c.index.Root != nil {
 		for ; c.nextInIndex(); c.inPlace = false {
 			if c.inFamily() {
 				return true
@@ -127,39 +129,39 @@ func (c *Cursor) lead() bool {
 		if c.inFamily() {
 			return true
 		}
-		c.path.seek(c.st.clients.root, c.st.clients.height, &key{place: place(placeLink(c.path.place())+1, 0)})
+		c.path.Seek(c.st.table.Clients.Root, c.st.table.Clients.Height, &record.Key{Place: record.PlaceOf(record.LinkOf(c.path.Place())+1, 0)})
 	}
 	return false
 }
 
 func (c *Cursor) inFamily() bool {
-	return c.query.Family == binding.AnyFamily || c.path.record().family() == c.query.Family
+	return c.query.Family == binding.AnyFamily || c.path.Record().Family() == c.query.Family
 }
 
-// nextOnLinks leads to the record of the next client on the query's links.
+// nextOnLinks moves the cursor to the record of the next client on the query's links.
 func (c *Cursor) nextOnLinks() bool {
 	if !c.ready {
 		c.ready = true
-		if !c.path.seek(c.st.clients.root, c.st.clients.height, &key{}) {
+		if !c.path.Seek(c.st.table.Clients.Root, c.st.table.Clients.Height, &record.Key{}) {
 			return false
 		}
 	}
-	if !c.path.settle() {
+	if !c.path.Settle() {
 		return false
 	}
 	if c.query.Links == nil {
 		return true
 	}
 	for {
-		id := placeLink(c.path.place())
+		id := record.LinkOf(c.path.Place())
 		if !c.passTo(id) {
 			return false
 		}
 		if c.query.Links[c.link] == id {
 			return true
 		}
-		c.path.seek(c.st.clients.root, c.st.clients.height, &key{place: place(c.query.Links[c.link], 0)})
-		if !c.path.settle() {
+		c.path.Seek(c.st.table.Clients.Root, c.st.table.Clients.Height, &record.Key{Place: record.PlaceOf(c.query.Links[c.link], 0)})
+		if !c.path.Settle() {
 			return false
 		}
 	}
@@ -175,19 +177,19 @@ func (c *Cursor) passTo(id binding.LinkID) bool {
 	return c.link < len(links)
 }
 
-// nextInIndex leads to the next client at a place that the index has for the query.
+// nextInIndex moves the cursor to the next client at a place that the index has for the query.
 func (c *Cursor) nextInIndex() bool {
 	for {
-		if c.inPlace && c.path.settle() && c.path.place() == c.place {
+		if c.inPlace && c.path.Settle() && c.path.Place() == c.place {
 			return true
 		}
 		c.inPlace = false
-		lh, ok := c.nextPlace()
+		place, ok := c.nextPlace()
 		if !ok {
 			return false
 		}
-		c.place = lh
-		c.goTo(lh)
+		c.place = place
+		c.goTo(place)
 		c.inPlace = c.query.Only || !c.isOver()
 	}
 }
@@ -196,94 +198,95 @@ func (c *Cursor) nextInIndex() bool {
 // there has it. Otherwise it would read whole clients, and one may have had thousands of addresses.
 func (c *Cursor) isOver() bool {
 	p := &c.path
-	return c.query.By == binding.ByAddress && !c.query.Ended && p.settle() && p.place() == c.place && !p.alone() && !c.st.holds(c.place, &c.address)
+	return c.query.By == binding.ByAddress && !c.query.Ended && p.Settle() && p.Place() == c.place && !p.Alone() && !c.st.table.Holds(c.place, &c.address)
 }
 
-// nextPlace is the next place in the store's index that is on the query's links.
+// nextPlace returns the next place from the index that is on one of the query's links.
 func (c *Cursor) nextPlace() (uint64, bool) {
-	for c.pairs.settle() && c.pairs.pair().thing == c.thing {
-		q := c.pairs.pair()
-		lh := q.place()
+	for c.pairs.Settle() && c.pairs.Pair().KeyHash == c.keyHash {
+		q := c.pairs.Pair()
+		place := q.Place()
 		if c.byDUID {
-			lh = place(binding.LinkID(q.link), c.thing)
+			place = record.PlaceOf(binding.LinkID(q.Link), c.keyHash)
 		}
-		if c.ready && lh <= c.place {
+		if c.ready && place <= c.place {
 			c.passPlace()
 			continue
 		}
 		if c.query.Links != nil {
-			id := placeLink(lh)
+			id := record.LinkOf(place)
 			if !c.passTo(id) {
 				return 0, false
 			}
 			if want := c.query.Links[c.link]; want != id {
-				c.pairs.seek(c.index.root, c.index.height, pair{thing: c.thing, link: uint32(want)})
+				c.pairs.Seek(c.index.Root, c.index.Height, btree.Pair{KeyHash: c.keyHash, Link: uint32(want)})
 				continue
 			}
 		}
-		c.pairs.i++
-		return lh, true
+		c.pairs.Slot++
+		return place, true
 	}
 	return 0, false
 }
 
 // passPlace skips an index pair whose place the cursor has already visited. AppendPlain may have moved far ahead without the index.
 func (c *Cursor) passPlace() {
-	l, at := c.pairs.leaf, pairOf(c.thing, c.place)
-	if !c.byDUID && l.p[l.n-1].less(at) {
-		c.pairs.seek(c.index.root, c.index.height, at)
+	l, at := c.pairs.Leaf, btree.PairOf(c.keyHash, c.place)
+	if !c.byDUID && l.P[l.N-1].Less(at) {
+		c.pairs.Seek(c.index.Root, c.index.Height, at)
 		return
 	}
-	c.pairs.i++
+	c.pairs.Slot++
 }
 
-// goTo leads to the store's first record at a place that is not before the present one.
-func (c *Cursor) goTo(lh uint64) {
+// goTo moves the cursor forward to the first record at the place.
+func (c *Cursor) goTo(place uint64) {
 	p := &c.path
-	if c.ready && p.page != nil {
-		if p.i < p.page.count() && p.place() == lh {
+	if c.ready && p.Page != nil {
+		if p.Slot < p.Page.Count() && p.Place() == place {
 			return
 		}
-		d := p.depth - 1
-		n := p.nodes[d]
-		if i := p.at[d]; i+1 < n.n && lh < n.place[i+1] {
-			p.i = p.page.lowerPlace(lh)
+		d := p.Depth - 1
+		n := p.Nodes[d]
+		if i := p.At[d]; i+1 < n.N && place < n.Place[i+1] {
+			p.Slot = p.Page.LowerPlace(place)
 			return
 		}
-		if lh < n.place[n.n-1] {
-			p.at[d] = n.find(&key{place: lh})
-			p.page = n.pages[p.at[d]]
-			p.i = p.page.lowerPlace(lh)
+		if place < n.Place[n.N-1] {
+			p.At[d] = n.Find(&record.Key{Place: place})
+			p.Page = n.Pages[p.At[d]]
+			p.Slot = p.Page.LowerPlace(place)
 			return
 		}
 	}
 	c.ready = true
-	p.seek(c.st.clients.root, c.st.clients.height, &key{place: lh})
+	p.Seek(c.st.table.Clients.Root, c.st.table.Clients.Height, &record.Key{Place: place})
 }
 
 // fill decodes the records of the client at c.path into out, moves to the next client, and reports whether the client matches the query.
 func (c *Cursor) fill(out *binding.Client) (matched bool) {
 	c.planFetch()
 	c.taken, c.ahead = c.taken+1, fetchPart(c.ahead, c.share)
-	if c.query.Only && !c.path.alone() {
+	if c.query.Only && !c.path.Alone() {
 		return c.takeOnly(out)
 	}
 	matched = c.take(out)
 	return matched && (!c.byDUID || string(out.DUID) == string(c.duid))
 }
 
-// dense is how many clients a walk by index has to take from a page for the next page to be worth fetching early.
+// dense is how many clients a walk by index must take from a page before it prefetches the next page.
 const dense = 4
 
 // planFetch decides, once for each page, to fetch the next one if the walk is likely to go on there: a part with each client. The processor
 // fetches only some dozen lines of its cache at a time, and would wait if it were asked for a whole page.
 func (c *Cursor) planFetch() {
-	if p := &c.path; len(c.page) == 0 || &p.page[0] != &c.page[0] {
-		if c.ahead = nil; c.index.root == nil || c.taken >= dense {
-			c.ahead = p.following()
-			c.share = len(c.ahead) / max(1, min(c.taken, p.page.count())*3/4) // done early, so that the last part has come in time
+	if p := &c.path; len(c.page) == 0 || &p.Page[0] != &c.page[0] {
+		c.ahead = nil
+		if c.index.Root == nil || c.taken >= dense {
+			c.ahead = p.Following()
+			c.share = len(c.ahead) / max(1, min(c.taken, p.Page.Count())*3/4) // done early, so that the last part has come in time
 		}
-		c.page, c.taken = p.page, 0
+		c.page, c.taken = p.Page, 0
 	}
 }
 

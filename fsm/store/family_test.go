@@ -1,8 +1,7 @@
-package store
+package store_test
 
 import (
 	"bytes"
-	"fmt"
 	"net/netip"
 	"slices"
 	"testing"
@@ -11,49 +10,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
-
-// store4 is a store at the level of IPv4, with a clock and an index that tests advance.
-type store4 struct {
-	*Store
-	now binding.Time
-}
-
-func newStore4(h hasher) *store4 {
-	s := &store4{Store: newStore(h), now: 1_800_000_000_000}
-	s.SetLevel(9)
-	return s
-}
-
-func (s *store4) apply(source string, epoch uint64, changes ...binding.Change) Counts {
-	for i := range changes {
-		if err := changes[i].Validate(); err != nil {
-			panic(err)
-		}
-	}
-	return s.Apply(Batch{Index: s.index + 1, Clock: s.now, Source: source, Epoch: epoch, Changes: changes})
-}
-
-func (s *store4) settle() {
-	for more := true; more; {
-		_, more = s.Maintain(s.index+1, s.now, 1000)
-	}
-}
-
-// grant4 is the report of a lease of 1,000 s whose last transaction was at the time at.
-func grant4(l binding.Lease4, at binding.Time) binding.Change {
-	c := binding.Change{Event: binding.Upsert, Binding: binding.Binding{Valid: 1000, LastTransaction: at, Stamp: uint32(at / 1000)}}
-	l.Fill(&c.Binding, nil)
-	return c
-}
-
-func subnet4(label, prefix string, pools ...string) binding.Change {
-	l := &binding.Link{Label: label, Prefixes: []netip.Prefix{netip.MustParsePrefix(prefix)}}
-	for _, p := range pools {
-		l.Pools, _ = binding.AppendPool(l.Pools, p)
-	}
-	return binding.Change{Event: binding.DefineLink, Link: l}
-}
 
 // drawTwin draws a change of either family. The two have the same octets wherever they can: in DUID, remote-id, relay-id and address.
 func drawTwin(t *rapid.T, f binding.Family, now binding.Time) binding.Change {
@@ -67,7 +27,7 @@ func drawTwin(t *rapid.T, f binding.Family, now binding.Time) binding.Change {
 	if rapid.Bool().Draw(t, "client-id of a MAC address") { // its own, or that of the device before
 		l.ClientID = append([]byte{1}, id("client-id")...)
 	}
-	c := grant4(l, now)
+	c := storetest.Grant4(l, now)
 	if f == binding.IPv6 {
 		var a [16]byte
 		copy(a[:], l.Address.AsSlice())
@@ -80,7 +40,7 @@ func drawTwin(t *rapid.T, f binding.Family, now binding.Time) binding.Change {
 		c.Event, c.Reason = binding.End, binding.Released
 	case 1:
 		if f == binding.IPv4 {
-			return subnet4("a", netip.PrefixFrom(l.Address, 21+int(small("length"))).Masked().String())
+			return storetest.Subnet4("a", netip.PrefixFrom(l.Address, 21+int(small("length"))).Masked().String())
 		}
 	}
 	return c
@@ -90,17 +50,17 @@ func drawTwin(t *rapid.T, f binding.Family, now binding.Time) binding.Change {
 // store, and each index must find what a walk over everything finds.
 func TestFamiliesStayApart(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := hasher{values: rapid.SampledFrom([]uint32{0, 3}).Draw(t, "hashes")}
-		both, alone := newStore4(h), [2]*store4{newStore4(h), newStore4(h)}
+		h := record.Hasher{Values: rapid.SampledFrom([]uint32{0, 3}).Draw(t, "hashes")}
+		both, alone := storetest.Drive(store.NewWithHasher(h)), [2]*storetest.Driver{storetest.Drive(store.NewWithHasher(h)), storetest.Drive(store.NewWithHasher(h))}
 		for range rapid.IntRange(1, 60).Draw(t, "changes") {
 			f := binding.Family(rapid.IntRange(0, 1).Draw(t, "family"))
-			now := both.now + rapid.SampledFrom([]binding.Time{1000, 1000, 400_000}).Draw(t, "later")
+			now := both.Now + rapid.SampledFrom([]binding.Time{1000, 1000, 400_000}).Draw(t, "later")
 			c := drawTwin(t, f, now)
-			both.now, alone[0].now, alone[1].now = now, now, now
-			both.apply(f.String(), 1, c)
-			alone[f].apply(f.String(), 1, c)
-			for _, s := range []*store4{both, alone[0], alone[1]} {
-				s.settle()
+			both.Now, alone[0].Now, alone[1].Now = now, now, now
+			both.Send(f.String(), 1, c)
+			alone[f].Send(f.String(), 1, c)
+			for _, s := range []*storetest.Driver{both, alone[0], alone[1]} {
+				s.Settle()
 			}
 		}
 		if rapid.Bool().Draw(t, "restored") {
@@ -109,7 +69,7 @@ func TestFamiliesStayApart(t *testing.T) {
 			_, err := v.WriteTo(&b)
 			v.Release()
 			if err == nil {
-				both.Store, err = restore(&b, h)
+				both.Store, err = store.RestoreWithHasher(&b, h)
 			}
 			if err != nil {
 				t.Fatalf("snapshot: %v", err)
@@ -131,7 +91,7 @@ func TestFamiliesStayApart(t *testing.T) {
 		}
 		for cursor := v.Walk(binding.Query{Family: binding.IPv4, Ended: true}); cursor.Next(&c); {
 			mapped := netip.AddrFrom16(c.Entries[0].Prefix.Addr().As16())
-			m := binding.Mark{Change: c.Entries[0].Change, Place: place(c.Link, h.of(c.DUID))}
+			m := binding.Mark{Change: c.Entries[0].Change, Place: record.PlaceOf(c.Link, h.Of(c.DUID))}
 			since := binding.Client{DUID: c.DUID}
 			v.Since(binding.Mark{Place: m.Place}, &since)
 			if _, _, found := v.FindAddress(mapped); found || slices.Contains(v.SelectLinks(nil, mapped), c.Link) || v.At(m, new(binding.Client)) || len(since.Entries) > 0 {
@@ -156,16 +116,16 @@ func twinQueries(f binding.Family) (list []binding.Query) {
 	return list
 }
 
-func compareFamily(t *rapid.T, both, own *View, f binding.Family) {
-	sorted := func(v *View, c interface{ Next(*binding.Client) bool }) []shown {
-		return slices.SortedFunc(slices.Values(collect(v, c)), byHome)
+func compareFamily(t *rapid.T, both, own *store.View, f binding.Family) {
+	sorted := func(v *store.View, c interface{ Next(*binding.Client) bool }) []storetest.Shown {
+		return slices.SortedFunc(slices.Values(storetest.Collect(v, c)), byHome)
 	}
 	for _, q := range twinQueries(f) {
 		if d := gocmp.Diff(sorted(own, own.Select(q)), sorted(both, both.Select(q))); d != "" {
 			t.Fatalf("%+v (-alone +with the other family):\n%s", q, d)
 		}
 		_, clients, _ := both.Walk(q).AppendPlain(make([]byte, 0, 1<<16), 1<<16, nil, both.Clock())
-		if most := len(collect(own, own.Select(q))); clients > most || f == binding.IPv4 && clients > 0 {
+		if most := len(storetest.Collect(own, own.Select(q))); clients > most || f == binding.IPv4 && clients > 0 {
 			t.Fatalf("%+v: DHCPv6 messages about %d clients", q, clients)
 		}
 	}
@@ -176,9 +136,9 @@ func compareFamily(t *rapid.T, both, own *View, f binding.Family) {
 	}
 }
 
-func checkIndexes4(t *rapid.T, v *View) {
+func checkIndexes4(t *rapid.T, v *store.View) {
 	for _, q := range twinQueries(binding.IPv4)[2:] {
-		var want []shown
+		var want []storetest.Shown
 		var c binding.Client
 		for all := v.Select(binding.Query{Family: binding.IPv4}); all.Next(&c); {
 			if slices.ContainsFunc(c.Entries, func(e binding.Entry) bool {
@@ -188,46 +148,11 @@ func checkIndexes4(t *rapid.T, v *View) {
 				}
 				return e.State == binding.Active && (bytes.Equal(l.ID(q.By), q.Value) || q.By == binding.ByMAC && bytes.Equal(c.DUID, q.Value))
 			}) {
-				want = append(want, showClient(v, &c))
+				want = append(want, storetest.ShowClient(v, &c))
 			}
 		}
-		if d := gocmp.Diff(slices.SortedFunc(slices.Values(want), byHome), slices.SortedFunc(slices.Values(collect(v, v.Select(q))), byHome)); d != "" {
+		if d := gocmp.Diff(slices.SortedFunc(slices.Values(want), byHome), slices.SortedFunc(slices.Values(storetest.Collect(v, v.Select(q))), byHome)); d != "" {
 			t.Fatalf("%+v (-walk +index):\n%s", q, d)
 		}
-	}
-}
-
-func TestASourceKeepsItsFamily(t *testing.T) {
-	s := newStore4(hasher{})
-	lease := grant4(binding.Lease4{Address: netip.MustParseAddr("192.0.2.7"), ClientID: []byte("a")}, s.now)
-	six := binding.Change{Event: binding.Upsert, Binding: binding.Binding{Prefix: netip.MustParsePrefix("2001:db8::7/128"), DUID: []byte("a"), Valid: 10, LastTransaction: s.now}}
-	for _, step := range []struct {
-		later  binding.Time
-		change binding.Change
-		want   string
-	}{
-		{0, six, "1 IPv6"}, {0, lease, "0 IPv6"}, {0, subnet4("a", "192.0.2.0/24"), "0 IPv6"},
-		{11_000, lease, "1 IPv4"}, // its only IPv6 lease has run out
-		{0, six, "0 IPv4"},
-	} {
-		s.now += step.later
-		s.settle()
-		if got := fmt.Sprint(s.apply("kea", 1, step.change).Changed, s.Family("kea")); got != step.want {
-			t.Errorf("a change of %v: changed and family are %s, want %s", step.change.Family(), got, step.want)
-		}
-	}
-}
-
-func TestAnIPv4LeaseWithoutASubnetIsOnItsSlash24(t *testing.T) {
-	s := newStore4(hasher{})
-	a := netip.MustParseAddr("192.0.2.7")
-	s.apply("kea", 1, grant4(binding.Lease4{Address: a, ClientID: []byte("a")}, s.now))
-	for _, want := range []string{"[192.0.2.0/24] 192.0.2.0", "[192.0.0.0/22] 192.0.0.0"} {
-		v := s.View()
-		if _, id, _ := v.FindAddress(a); fmt.Sprint(v.LinkPrefixes(id), v.Representative(id)) != want {
-			t.Errorf("the lease is on %v, represented by %v, want %s", v.LinkPrefixes(id), v.Representative(id), want)
-		}
-		v.Release()
-		s.apply("kea", 1, subnet4("a", "192.0.0.0/22"))
 	}
 }

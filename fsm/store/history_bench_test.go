@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"fmt"
@@ -7,7 +7,11 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
 	"github.com/leasehold/leasehold/fsm/watch"
+	"github.com/leasehold/leasehold/internal/test/fieldtest"
 )
 
 // BenchmarkHistory measures what readers of the order of changes cost: the writer, and themselves. With -bindings 2000000 it is
@@ -23,38 +27,38 @@ func BenchmarkHistory(b *testing.B) {
 }
 
 // benchTold renews with marks collected and published to a feed, and without, by turns.
-func benchTold(b *testing.B, s *Store) {
+func benchTold(b *testing.B, s *store.Store) {
 	r := rand.New(rand.NewPCG(5, 6))
 	clients := int(s.Len() / 2)
 	feed := watch.New(0)
 	feed.Restart(s.Change())
-	var g generator
+	var g storetest.Generator
 	var spent [2]time.Duration
-	now := s.clock
+	now := storetest.Context(s).Clock
 	for i := 0; b.Loop(); i++ {
 		now += 1000
-		for len(g.changes) < benchBatch {
-			g.client(r.IntN(clients), now)
+		for len(g.Changes) < storetest.BenchBatch {
+			g.Client(r.IntN(clients), now)
 		}
 		told := i % 2
 		s.CollectMarks(told * feed.Size())
 		if told == 1 {
-			s.marks.made = make([]binding.Mark, 0, benchBatch) // as it is when marks are collected all the time
+			*madeMarks(storetest.Table(s)) = make([]binding.Mark, 0, storetest.BenchBatch) // as it is when marks are collected all the time
 		}
-		begin := cpu(b)
-		s.Apply(Batch{Index: s.index + 1, Clock: now, Source: "kea", Changes: g.changes})
+		begin := storetest.CPU(b)
+		s.Apply(store.Batch{Index: storetest.Context(s).Index + 1, Clock: now, Source: "kea", Changes: g.Changes})
 		if told == 1 {
 			feed.Publish(s.TakeMarks())
 		}
-		spent[told] += cpu(b) - begin
-		g.reset()
+		spent[told] += storetest.CPU(b) - begin
+		g.Reset()
 	}
-	b.ReportMetric(float64(spent[0].Nanoseconds())/float64((b.N+1)/2*benchBatch), "ns/binding-untold")
-	b.ReportMetric(float64(spent[1].Nanoseconds())/float64(max(b.N/2, 1)*benchBatch), "ns/binding-told")
+	b.ReportMetric(float64(spent[0].Nanoseconds())/float64((b.N+1)/2*storetest.BenchBatch), "ns/binding-untold")
+	b.ReportMetric(float64(spent[1].Nanoseconds())/float64(max(b.N/2, 1)*storetest.BenchBatch), "ns/binding-told")
 	s.CollectMarks(0)
 }
 
-func benchAt(b *testing.B, s *Store) {
+func benchAt(b *testing.B, s *store.Store) {
 	v := s.View()
 	defer v.Release()
 	marks := v.Oldest(0, make([]binding.Mark, 0, 1<<16))
@@ -72,24 +76,24 @@ func benchAt(b *testing.B, s *Store) {
 	}
 }
 
-func benchOldest(b *testing.B, s *Store, room int) {
+func benchOldest(b *testing.B, s *store.Store, room int) {
 	v := s.View()
 	defer v.Release()
 	dst := make([]binding.Mark, 0, room)
 	b.ReportAllocs()
-	begin := cpu(b)
+	begin := storetest.CPU(b)
 	for b.Loop() {
 		v.Oldest(0, dst)
 	}
-	b.ReportMetric(float64((cpu(b)-begin).Milliseconds())/float64(b.N), "cpu-ms/page")
+	b.ReportMetric(float64((storetest.CPU(b)-begin).Milliseconds())/float64(b.N), "cpu-ms/page")
 }
 
 // benchCatchUp reads from the begin to the end, in pages of 64 k.
-func benchCatchUp(b *testing.B, s *Store) {
+func benchCatchUp(b *testing.B, s *store.Store) {
 	v := s.View()
 	defer v.Release()
 	dst := make([]binding.Mark, 0, 1<<16)
-	begin, told := cpu(b), 0
+	begin, told := storetest.CPU(b), 0
 	for b.Loop() {
 		for position := uint64(0); ; {
 			marks := v.Oldest(position, dst)
@@ -100,6 +104,8 @@ func benchCatchUp(b *testing.B, s *Store) {
 			told += len(marks)
 		}
 	}
-	b.ReportMetric(float64((cpu(b)-begin).Milliseconds())/float64(b.N), "cpu-ms")
+	b.ReportMetric(float64((storetest.CPU(b)-begin).Milliseconds())/float64(b.N), "cpu-ms")
 	b.ReportMetric(float64(told)/float64(b.N), "marks")
 }
+
+var madeMarks = fieldtest.Of[table.Table, []binding.Mark]("marks", "made")

@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"bytes"
@@ -8,20 +8,22 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
 
 // TestBeginHistoryChangesNothingElse: whatever the store has, only its clock, the number of the newest change and where the history
 // begins are others afterwards; none of them goes back.
 func TestBeginHistoryChangesNothingElse(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, clock := New(), binding.Time(1_790_000_000_000)
+		s, clock := store.New(), binding.Time(1_790_000_000_000)
 		for i := range rapid.IntRange(0, 20).Draw(t, "batches") {
 			clock += binding.Time(rapid.IntRange(0, 30_000).Draw(t, "pause"))
 			if rapid.IntRange(0, 5).Draw(t, "maintain") == 0 {
 				s.Maintain(uint64(i+1), clock, 3)
 				continue
 			}
-			s.Apply(Batch{Index: uint64(i + 1), Clock: clock, Source: "kea-a", Changes: []binding.Change{drawChange(t, clock)}})
+			s.Apply(store.Batch{Index: uint64(i + 1), Clock: clock, Source: "kea-a", Changes: []binding.Change{storetest.DrawChange(t, clock)}})
 		}
 		before, old := written(t, s), s.View()
 		defer old.Release()
@@ -48,7 +50,7 @@ func TestBeginHistoryChangesNothingElse(t *testing.T) {
 }
 
 // written is the store's snapshot.
-func written(t *rapid.T, s *Store) []byte {
+func written(t *rapid.T, s *store.Store) []byte {
 	v := s.Snapshot()
 	defer v.Release()
 	var b bytes.Buffer

@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"bytes"
@@ -8,6 +8,8 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/link"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
 // model is the store as one would write it down to be sure: lists, and a scan for everything.
@@ -43,7 +45,7 @@ type held struct {
 }
 
 func newModel() *model {
-	return &model{links: link.New(), sources: map[string]*modelSource{}, history: binding.Time(defaultHistory.Milliseconds())}
+	return &model{links: link.New(), sources: map[string]*modelSource{}, history: binding.Time(store.DefaultHistory.Milliseconds())}
 }
 
 func (m *model) source(name string) *modelSource {
@@ -126,7 +128,7 @@ func (m *model) finish(b *held, reason binding.State, at binding.Time) *held {
 	m.drop(b)
 	expiry, ends := binding.Expiry(b.Valid, b.LastTransaction)
 	if !ends {
-		expiry = never
+		expiry = record.Never
 	}
 	if reason != binding.Moved && expiry > m.clock {
 		e.until = min(expiry, m.clock+24*3600*1000)
@@ -231,12 +233,12 @@ func (m *model) due(b *held) binding.Time {
 	if at, ok := binding.Expiry(b.Valid, b.LastTransaction); ok {
 		return at
 	}
-	return never
+	return record.Never
 }
 
 // tended does what the store said it did of one thing that was due: rank orders the clients as the store does, and gone tells
 // whether the store no longer has a binding in force.
-func (m *model) tended(c Counts, rank func(*held) int, gone func(*held) bool) {
+func (m *model) tended(c store.Counts, rank func(*held) int, gone func(*held) bool) {
 	var found *held
 	for _, b := range m.bindings {
 		switch src := m.sources[b.source]; {

@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"bytes"
@@ -12,18 +12,21 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // allMarks is the marks of all entries, in order, by a walk over everything. Oldest may show any, and must show those that are due: of every
 // end, and the newest of what a client has in force behind each relay chain.
-func allMarks(v *View) (marks []binding.Mark, due map[binding.Mark]bool) {
+func allMarks(v *store.View) (marks []binding.Mark, due map[binding.Mark]bool) {
 	due = map[binding.Mark]bool{}
 	var c binding.Client
 	for w := v.Changes(0); w.Next(&c); {
 		newest := map[string]binding.Mark{}
 		for _, e := range c.Entries {
-			m := binding.Mark{Change: e.Change, Place: place(c.Link, v.hash.of(c.DUID))}
+			m := binding.Mark{Change: e.Change, Place: record.PlaceOf(c.Link, v.Hasher().Of(c.DUID))}
 			marks = append(marks, m)
 			if e.State != binding.Active {
 				due[m] = true
@@ -42,7 +45,7 @@ func allMarks(v *View) (marks []binding.Mark, due map[binding.Mark]bool) {
 func compareMarks(x, y binding.Mark) int { return cmp.Compare(x.Change, y.Change) }
 
 // checkOldest compares pages of Oldest, from each number on, with a walk.
-func checkOldest(v *View, room int) error {
+func checkOldest(v *store.View, room int) error {
 	all, due := allMarks(v)
 	dst := make([]binding.Mark, 0, room)
 	for from := range len(all) + 1 {
@@ -75,11 +78,11 @@ func checkOldest(v *View, room int) error {
 }
 
 // checkAt asks for every entry by its mark, and for marks that there are not.
-func checkAt(v *View) error {
+func checkAt(v *store.View) error {
 	var c, got binding.Client
 	for w := v.Changes(0); w.Next(&c); {
 		for _, e := range c.Entries {
-			m := binding.Mark{Change: e.Change, Place: place(c.Link, v.hash.of(c.DUID))}
+			m := binding.Mark{Change: e.Change, Place: record.PlaceOf(c.Link, v.Hasher().Of(c.DUID))}
 			if !v.At(m, &got) {
 				return fmt.Errorf("nothing at %v of client %q", m, c.DUID)
 			}
@@ -100,14 +103,14 @@ func checkAt(v *View) error {
 }
 
 // checkSince compares what has happened to each client behind each of its changes with a walk.
-func checkSince(v *View) error {
+func checkSince(v *store.View) error {
 	clients := map[uint64]int{}
 	var c, got binding.Client
 	for w := v.Changes(0); w.Next(&c); {
-		clients[place(c.Link, v.hash.of(c.DUID))]++
+		clients[record.PlaceOf(c.Link, v.Hasher().Of(c.DUID))]++
 	}
 	for w := v.Changes(0); w.Next(&c); {
-		m := binding.Mark{Place: place(c.Link, v.hash.of(c.DUID))}
+		m := binding.Mark{Place: record.PlaceOf(c.Link, v.Hasher().Of(c.DUID))}
 		got.DUID = c.DUID
 		if alone := v.Since(m, &got); alone != (clients[m.Place] == 1) || got.Link != c.Link || !slices.EqualFunc(got.Entries, c.Entries, sameEntry) {
 			return fmt.Errorf("%q is %v (alone %v), want %v", c.DUID, got.Entries, alone, c.Entries)
@@ -139,18 +142,18 @@ func sameEntry(x, y binding.Entry) bool {
 }
 
 // checkEnded asks by everything there is, with ends.
-func checkEnded(v *View) error {
-	everything := collect(v, v.Changes(0))
+func checkEnded(v *store.View) error {
+	everything := storetest.Collect(v, v.Changes(0))
 	order := clientOrder(everything)
 	for _, q := range endedQueries() {
-		var want []shown
+		var want []storetest.Shown
 		var c binding.Client
 		for w := v.Changes(0); w.Next(&c); {
 			if slices.ContainsFunc(c.Entries, func(e binding.Entry) bool { return matchesQuery(q, &c, &e) }) {
-				want = append(want, showClient(v, &c))
+				want = append(want, storetest.ShowClient(v, &c))
 			}
 		}
-		got := collect(v, v.Select(q))
+		got := storetest.Collect(v, v.Select(q))
 		last := -1
 		for _, s := range got {
 			if i := order[[2]string{s.Home, s.DUID}]; i <= last {
@@ -168,10 +171,10 @@ func checkEnded(v *View) error {
 
 func endedQueries() []binding.Query {
 	qs := []binding.Query{{}}
-	for _, d := range worldDUIDs {
+	for _, d := range storetest.WorldDUIDs {
 		qs = append(qs, binding.Query{By: binding.ByClientID, Value: []byte(d)})
 	}
-	for _, id := range worldIDs {
+	for _, id := range storetest.WorldIDs {
 		qs = append(qs, binding.Query{By: binding.ByRelayID, Value: []byte(id)}, binding.Query{By: binding.ByRemoteID, Value: []byte(id)})
 	}
 	for _, k := range worldKeys() {
@@ -204,11 +207,11 @@ type selection struct {
 }
 
 // check wants LinksChanged to grow when anything is selected that was not, or is another link now.
-func (s *selection) check(t *rapid.T, of *Store) {
+func (s *selection) check(t *rapid.T, of *store.Store) {
 	v := of.View()
 	defer v.Release()
 	links := ""
-	for _, a := range append(worldRelays, worldAddresses...) {
+	for _, a := range append(storetest.WorldRelays, storetest.WorldAddresses...) {
 		for _, id := range v.SelectLinks(nil, netip.MustParseAddr(a)) {
 			links += fmt.Sprintf("%s: %d %x\n", a, id, v.Links().Identity(id))
 		}
@@ -227,11 +230,10 @@ func (x *machine) checkHistory(t *rapid.T) {
 	}
 }
 
-func testHistory(t *testing.T, h hasher) {
+func testHistory(t *testing.T, h record.Hasher) {
 	rapid.Check(t, func(t *rapid.T) {
-		x := &machine{store: newStore(h), model: newModel()}
+		x := &machine{store: store.NewWithHasher(h), model: newModel()}
 		x.model.clock = 1_000_000
-		x.store.crowd = crowd
 		var selected selection
 		t.Repeat(map[string]func(*rapid.T){
 			"apply": x.apply, "apply again": x.apply, "apply once more": x.apply, "resync": x.resync, "tick": x.tick,
@@ -247,6 +249,6 @@ func testHistory(t *testing.T, h hasher) {
 	})
 }
 
-func TestHistoryEqualsWalk(t *testing.T) { testHistory(t, hasher{}) }
+func TestHistoryEqualsWalk(t *testing.T) { testHistory(t, record.Hasher{}) }
 
-func TestHistoryEqualsWalkWithCollidingHashes(t *testing.T) { testHistory(t, hasher{values: 3}) }
+func TestHistoryEqualsWalkWithCollidingHashes(t *testing.T) { testHistory(t, record.Hasher{Values: 3}) }

@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"fmt"
@@ -9,6 +9,8 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -16,7 +18,7 @@ import (
 // TestOnlyReadsNoOtherLeases: who looks up each lease of a client that has hundreds is not shown all the others each time.
 func TestOnlyReadsNoOtherLeases(t *testing.T) {
 	slowtest.Skip(t)
-	s := crowdedClient(300)
+	s := storetest.CrowdedClient(300)
 	var all, c binding.Client
 	before := s.View()
 	defer before.Release()
@@ -25,8 +27,8 @@ func TestOnlyReadsNoOtherLeases(t *testing.T) {
 	}
 	for i := range all.Entries {
 		if e := &all.Entries[i]; i%3 == 0 {
-			s.Apply(Batch{Index: s.index + 1, Clock: s.clock + 1, Source: "kea", Changes: []binding.Change{{Event: binding.End, Reason: binding.Released,
-				Binding: binding.Binding{Kind: e.Kind, Prefix: e.Prefix, DUID: all.DUID, LastTransaction: s.clock + 1}}}})
+			s.Apply(store.Batch{Index: storetest.Context(s).Index + 1, Clock: storetest.Context(s).Clock + 1, Source: "kea", Changes: []binding.Change{{Event: binding.End, Reason: binding.Released,
+				Binding: binding.Binding{Kind: e.Kind, Prefix: e.Prefix, DUID: all.DUID, LastTransaction: storetest.Context(s).Clock + 1}}}})
 		}
 	}
 	v := s.View()
@@ -42,14 +44,14 @@ func TestOnlyReadsNoOtherLeases(t *testing.T) {
 }
 
 // checkOnly compares what a walk shows of a key with and without the entries for other keys.
-func checkOnly(v *View, k binding.Key) error {
+func checkOnly(v *store.View, k binding.Key) error {
 	for _, ended := range []bool{false, true} {
-		var found [2][]shown
+		var found [2][]storetest.Shown
 		for i := range found {
-			found[i] = collect(v, v.Select(binding.Query{By: binding.ByAddress, Key: k, Ended: ended, Only: i == 1}))
+			found[i] = storetest.Collect(v, v.Select(binding.Query{By: binding.ByAddress, Key: k, Ended: ended, Only: i == 1}))
 			for j := range found[i] {
 				c := &found[i][j]
-				c.Entries = slices.DeleteFunc(c.Entries, func(e shownEntry) bool {
+				c.Entries = slices.DeleteFunc(c.Entries, func(e storetest.ShownEntry) bool {
 					return e.Prefix != k.Prefix.String() || (e.Kind == binding.PD) != k.Delegated
 				})
 			}
@@ -62,7 +64,7 @@ func checkOnly(v *View, k binding.Key) error {
 }
 
 // checkLinksWithEnds compares the links with ends of what came through a link-address with the model.
-func checkLinksWithEnds(v *View, m *model, linkAddress netip.Addr) error {
+func checkLinksWithEnds(v *store.View, m *model, linkAddress netip.Addr) error {
 	var got, want []string
 	for _, id := range v.SelectEnded(nil, linkAddress) {
 		got = append(got, string(v.Links().Identity(id)))

@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"net/netip"
@@ -7,6 +7,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
 
 // news is what one source says of one key, or of its links, in its order.
@@ -19,7 +22,7 @@ type news struct {
 // moment, and where several have a key none ends it before the others' last word: the conflict table settles the rest by the
 // order of the log, because an end that comes after an end is not remembered.
 func drawNews(t *rapid.T) (all []news) {
-	for i, a := range append(worldAddresses, worldPrefixes...) {
+	for i, a := range append(storetest.WorldAddresses, storetest.WorldPrefixes...) {
 		first := binding.Change{Event: binding.Upsert}
 		b := &first.Binding
 		if p, err := netip.ParsePrefix(a); err == nil {
@@ -27,10 +30,10 @@ func drawNews(t *rapid.T) (all []news) {
 		} else {
 			b.Prefix = netip.PrefixFrom(netip.MustParseAddr(a), 128)
 		}
-		b.DUID = []byte(rapid.SampledFrom(worldDUIDs).Draw(t, "duid"))
+		b.DUID = []byte(rapid.SampledFrom(storetest.WorldDUIDs).Draw(t, "duid"))
 		b.IAID = uint32(i)
 		b.Valid, b.Preferred = 1000, 500
-		sources := rapid.SliceOfNDistinct(rapid.SampledFrom(worldSources), 0, 3, rapid.ID).Draw(t, "sources")
+		sources := rapid.SliceOfNDistinct(rapid.SampledFrom(storetest.WorldSources), 0, 3, rapid.ID).Draw(t, "sources")
 		for n, source := range sources {
 			one := news{source: source}
 			for j := range rapid.IntRange(1, 4).Draw(t, "changes") {
@@ -40,8 +43,8 @@ func drawNews(t *rapid.T) (all []news) {
 				if len(sources) == 1 && rapid.IntRange(0, 2).Draw(t, "end") == 0 {
 					c.Event, c.Reason = binding.End, binding.Released
 				} else {
-					c.Binding.LinkName = []byte(rapid.SampledFrom(worldNames).Draw(t, "name"))
-					c.Binding.Chain = drawChain(t)
+					c.Binding.LinkName = []byte(rapid.SampledFrom(storetest.WorldNames).Draw(t, "name"))
+					c.Binding.Chain = storetest.DrawChain(t)
 				}
 				one.changes = append(one.changes, c)
 			}
@@ -53,11 +56,11 @@ func drawNews(t *rapid.T) (all []news) {
 			all = append(all, one)
 		}
 	}
-	for _, source := range worldSources {
+	for _, source := range storetest.WorldSources {
 		for _, label := range []string{"x", "y"} {
 			one := news{source: source}
 			for range rapid.IntRange(0, 3).Draw(t, "definitions") {
-				c := binding.Change{Event: rapid.SampledFrom([]binding.Event{3, 3, 4}).Draw(t, "event"), Link: drawLink(t)}
+				c := binding.Change{Event: rapid.SampledFrom([]binding.Event{3, 3, 4}).Draw(t, "event"), Link: storetest.DrawLink(t)}
 				c.Link.Label = label
 				one.changes = append(one.changes, c)
 			}
@@ -75,12 +78,12 @@ func TestHashDoesNotDependOnOrder(t *testing.T) {
 		var hash [32]byte
 		proven := rapid.Bool().Draw(t, "proven")
 		for round := range 3 {
-			s := newStore(hasher{values: rapid.SampledFrom([]uint32{0, 3}).Draw(t, "hashes")})
+			s := store.NewWithHasher(record.Hasher{Values: rapid.SampledFrom([]uint32{0, 3}).Draw(t, "hashes")})
 			if proven {
 				s.PreferProof()
 			}
 			left := make([]int, len(all))
-			var batch Batch
+			var batch store.Batch
 			flush := func() {
 				batch.Index++
 				batch.Clock = 2_000_000 + binding.Time(batch.Index)
@@ -106,7 +109,7 @@ func TestHashDoesNotDependOnOrder(t *testing.T) {
 				left[i]++
 			}
 			flush()
-			s.reviewAll(s.clock)
+			s.ReviewAll(storetest.Context(s).Clock)
 			v := s.View()
 			if h := v.Hash(); round == 0 {
 				hash = h

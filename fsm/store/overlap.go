@@ -14,8 +14,8 @@ type PoolOverlap struct {
 // PoolOverlaps returns, for each source, the other sources whose IPv4 pools overlap its own. It reads all links.
 func (v *View) PoolOverlaps() map[string][]PoolOverlap {
 	var pools []PoolOverlap
-	for id := range v.links.All() {
-		for _, server := range v.links.Servers(id) {
+	for id := range v.sources.Links.All() {
+		for _, server := range v.sources.Links.Servers(id) {
 			for _, p := range server.Pools {
 				pools = append(pools, PoolOverlap{server.Source, p})
 			}

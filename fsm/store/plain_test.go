@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"bytes"
@@ -9,6 +9,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/test/rapidtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -19,22 +22,22 @@ func TestPlainClientsAreThoseOfNext(t *testing.T) {
 	slowtest.Skip(t)
 	plain := 0
 	rapidtest.CheckUntil(t, func() bool { return plain > 0 }, func(t *rapid.T) {
-		s := newStore(hasher{values: rapid.SampledFrom([]uint32{0, 2}).Draw(t, "hashes")})
+		s := store.NewWithHasher(record.Hasher{Values: rapid.SampledFrom([]uint32{0, 2}).Draw(t, "hashes")})
 		clock := binding.Time(1_000_000)
 		for n := range uint64(rapid.IntRange(1, 30).Draw(t, "entries")) {
 			clock += 500
-			s.Apply(Batch{Index: n + 1, Clock: clock, Source: "kea", Changes: []binding.Change{drawChange(t, clock)}})
+			s.Apply(store.Batch{Index: n + 1, Clock: clock, Source: "kea", Changes: []binding.Change{storetest.DrawChange(t, clock)}})
 		}
 		v := s.View()
 		defer v.Release()
-		for _, q := range []binding.Query{{}, {By: binding.ByRelayID, Value: []byte(worldIDs[0])}, {By: binding.ByRemoteID, Value: []byte(worldIDs[1])},
-			{By: binding.ByLinkAddress, Links: []binding.LinkID{1, 3}}, {By: binding.ByRelayID, Value: []byte(worldIDs[0]), Links: []binding.LinkID{2}}} {
+		for _, q := range []binding.Query{{}, {By: binding.ByRelayID, Value: []byte(storetest.WorldIDs[0])}, {By: binding.ByRemoteID, Value: []byte(storetest.WorldIDs[1])},
+			{By: binding.ByLinkAddress, Links: []binding.LinkID{1, 3}}, {By: binding.ByRelayID, Value: []byte(storetest.WorldIDs[0]), Links: []binding.LinkID{2}}} {
 			var want []string
 			var client binding.Client
 			for c := v.Walk(q); c.Next(&client); {
 				want = append(want, string(client.DUID))
 			}
-			head, buffer := []byte("head"), make([]byte, 0, 4*plainRoom)
+			head, buffer := []byte("head"), make([]byte, 0, 4*store.PlainRoom)
 			for c := v.Walk(q); ; {
 				b, clients, bindings := c.AppendPlain(buffer, rapid.IntRange(0, 500).Draw(t, "stop"), head, clock)
 				plain += clients
@@ -71,9 +74,9 @@ func TestPlainClientsAreThoseOfNext(t *testing.T) {
 func TestPrefixOfEveryLength(t *testing.T) {
 	for bits := range uint8(129) {
 		prefix := netip.PrefixFrom(netip.MustParseAddr("a1a3:a5a7:a9ab:adaf:b1b3:b5b7:b9bb:bdbf"), int(bits)).Masked().Addr().AsSlice()
-		entry := append(bytes.Repeat([]byte{0xff}, entryHead), prefix[:addressOctets(bits)]...)
-		var got [prefixOption]byte
-		putPrefix(&got, (*[16]byte)(entry[len(entry)-16:]), bits, 1<<32|2)
+		entry := append(bytes.Repeat([]byte{0xff}, record.EntryHead), prefix[:record.AddressOctets(bits)]...)
+		var got [store.PrefixOption]byte
+		store.PutPrefix(&got, (*[16]byte)(entry[len(entry)-16:]), bits, 1<<32|2)
 		if want := append([]byte{0, 26, 0, 25, 0, 0, 0, 1, 0, 0, 0, 2, bits}, prefix...); !bytes.Equal(got[:], want) {
 			t.Errorf("length %d: %x, want %x", bits, got, want)
 		}

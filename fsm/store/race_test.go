@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"bytes"
@@ -7,23 +7,28 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/btree"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/test/fieldtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
+
+var pinsOf = fieldtest.Reader[btree.Epochs, []*btree.Pin]("pins")
 
 // TestReadersWhileWriting has readers take views, hold several at once and read them twice, while bindings come, are renewed
 // and end. Under the race detector it shows that nothing a view sees is written, nor used again too early.
 func TestReadersWhileWriting(t *testing.T) {
 	const clients, rounds, readers = 300, 60, 4
-	s := New()
-	benchLinks(s)
+	s := store.New()
+	storetest.BenchLinks(s)
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	for reader := range readers {
 		wg.Go(func() {
 			r := rand.New(rand.NewPCG(uint64(reader), 1))
 			type heldOne struct {
-				view *View
+				view *store.View
 				hash [32]byte
 			}
 			var views []heldOne
@@ -53,102 +58,19 @@ func TestReadersWhileWriting(t *testing.T) {
 			}
 		})
 	}
-	write(s, clients, rounds)
+	storetest.Write(s, clients, rounds)
 	close(done)
 	wg.Wait()
-	s.Advance(s.index+1, s.clock)
-	if n := len(s.epochs.pins); n != 0 {
+	s.Advance(storetest.Context(s).Index+1, storetest.Context(s).Clock)
+	if n := len(pinsOf(storetest.Clients(s).Epochs)); n != 0 {
 		t.Errorf("%d pins are left when all views are released", n)
-	}
-}
-
-// write lets clients come, renew and go.
-func write(s *Store, clients, rounds int) {
-	r := rand.New(rand.NewPCG(8, 9))
-	var g generator
-	for round := range rounds {
-		now := benchStart + binding.Time(round)*10_000
-		for range 40 {
-			g.client(r.IntN(clients), now)
-		}
-		for i := range g.changes {
-			if r.IntN(4) == 0 {
-				g.changes[i].Event, g.changes[i].Reason = binding.End, binding.Released
-			}
-		}
-		s.Apply(Batch{Index: uint64(round + 2), Clock: now, Source: "kea", Changes: g.changes})
-		g.reset()
-		s.Maintain(uint64(round+2), now, 10)
-	}
-}
-
-// TestPinnedGrowsAndGoes checks what a view says that it costs.
-func TestPinnedGrowsAndGoes(t *testing.T) {
-	s := New()
-	write(s, 100, 3)
-	v, w := s.View(), s.View()
-	if v.Pinned() != 0 {
-		t.Fatalf("%d octets pinned before anything was written", v.Pinned())
-	}
-	write(s, 100, 3)
-	if v.Pinned() == 0 || v.Pinned() != w.Pinned() {
-		t.Fatalf("%d and %d octets pinned after writes", v.Pinned(), w.Pinned())
-	}
-	v.Release()
-	w.Release()
-	s.Advance(10, 0)
-	if len(s.epochs.pins) != 0 || len(s.epochs.free.pages) == 0 {
-		t.Fatal("released views give nothing back")
-	}
-}
-
-// TestViewsKeepTogether holds a view after each of many writes: the oldest one says what all of them keep, whichever are released between,
-// and letting go of the oldest ones bounds it.
-func TestViewsKeepTogether(t *testing.T) {
-	s := New()
-	write(s, 2000, 10)
-	kept := func() (octets int64) {
-		for _, p := range s.epochs.pins {
-			octets += p.bytes.Load()
-		}
-		return octets
-	}
-	var held []*View
-	for range 40 {
-		held = append(held, s.View())
-		write(s, 2000, 3)
-	}
-	for _, n := range []int{39, 20, 1} { // the newest, one between, and the one behind the oldest
-		held[n].Release()
-		held = append(held[:n], held[n+1:]...)
-		s.Advance(100, 0)
-		if got := held[0].Kept(); got == 0 || got != kept() {
-			t.Fatalf("the oldest of %d views says that %d octets are kept, there are %d", len(held), got, kept())
-		}
-	}
-	last := held[len(held)-1]
-	if last.Kept() != last.Pinned() || last.Kept() >= held[0].Kept() {
-		t.Errorf("the newest view keeps %d octets, of which %d alone; the oldest and all behind it %d", last.Kept(), last.Pinned(), held[0].Kept())
-	}
-	for bound := kept() / 4; held[0].Kept() > bound; held = held[1:] {
-		held[0].Release()
-		if s.Advance(100, 0); held[1].Kept() != kept() {
-			t.Fatalf("the oldest of %d views says that %d octets are kept, there are %d", len(held)-1, held[1].Kept(), kept())
-		}
-	}
-	for _, v := range held {
-		v.Release()
-	}
-	s.Advance(101, 0)
-	if kept() != 0 || len(s.epochs.pins) != 0 {
-		t.Errorf("%d octets are kept for nobody", kept())
 	}
 }
 
 // FuzzRestore reads octets that are no snapshot, or were one. What is accepted must be written again as it was.
 func FuzzRestore(f *testing.F) {
-	s := New()
-	write(s, 20, 3)
+	s := store.New()
+	storetest.Write(s, 20, 3)
 	v := s.Snapshot()
 	defer v.Release()
 	var buf bytes.Buffer
@@ -157,7 +79,7 @@ func FuzzRestore(f *testing.F) {
 	}
 	f.Add(buf.Bytes())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s, err := Restore(bytes.NewReader(b))
+		s, err := store.Restore(bytes.NewReader(b))
 		if err != nil {
 			return
 		}
@@ -173,8 +95,8 @@ func FuzzRestore(f *testing.F) {
 // TestRestoreOfEveryPrefixFails cuts a snapshot short at every octet.
 func TestRestoreOfEveryPrefixFails(t *testing.T) {
 	slowtest.Skip(t)
-	s := New()
-	write(s, 10, 1)
+	s := store.New()
+	storetest.Write(s, 10, 1)
 	v := s.Snapshot()
 	defer v.Release()
 	var buf bytes.Buffer
@@ -183,7 +105,7 @@ func TestRestoreOfEveryPrefixFails(t *testing.T) {
 		t.Fatal(n, err)
 	}
 	for i := range buf.Len() {
-		if _, err := Restore(bytes.NewReader(buf.Bytes()[:i])); err == nil {
+		if _, err := store.Restore(bytes.NewReader(buf.Bytes()[:i])); err == nil {
 			t.Fatalf("%d octets of %d are accepted", i, buf.Len())
 		}
 	}

@@ -1,50 +1,41 @@
 package store
 
 import (
-	"math"
+	"cmp"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// source is the store's state for one source of bindings.
-type source struct {
-	name             string
-	number           uint16
-	family           binding.Family // of its bindings and links: see adopt
-	trust            trust          // of an IPv4 source
-	proof            completeness   // from format level 10 on
-	coverage         coverage
-	linkless         bool // only in a view: it is an IPv4 source that defines no link
-	retiring         bool // only in a view: see link_retire.go
-	bindings         uint64
-	extended         uint64 // its leases that are extended, and have not run out: see patrol.go
-	overdueElsewhere uint64 // overdue leases of other sources that it is the second reporter of
-	passed           Passed // in no snapshot
-	gen              uint8  // counts its resyncs
-	resyncing        bool
-	sweeping         bool
-	links            bool // whether the resync includes the links
-	lastResync       binding.Time
-	swept            position
+// The methods of Store that are about sources.
 
-	stated     *[256]uint32   // bindings in force, and those that it is the second reporter of, by generation
-	statements []statement    // in the order of their begins; replaced, never changed, while a view may have them
-	sentences  *[256]sentence // what the sweep does, by generation; nil: it ends all that is not of gen
-	speaker    *statement     // newest resync of the current session (see speak); nil if it has made none
-	speaks     uint8          // generation of the current session's reports
-	listed     bool           // whether the source's agents make resyncs; only set while speaker is nil
-	session    uint32         // the current session in 32 bits, for ends to store: see sessionOf
-	compared   []*comparison  // counts of the running sweep, by agent: both agents of a pair may have ended a resync
-	agents     map[string]Comparison
-}
+// The default and the maximum of the grace time.
+const (
+	DefaultGrace = source.DefaultGrace
+	MaxGrace     = source.MaxGrace
+)
 
-// position is the progress of a sweep: every entry up to it has been examined.
-type position struct {
-	place uint64
-	duid  []byte
-	order order
-}
+// VouchFor is how long an IPv4 source counts as up to date after the leader has vouched for it. Afterwards the source is in doubt.
+const VouchFor = source.VouchFor
+
+type (
+	// Statement describes the begin of a resync: a complete list of a DHCP server's leases, sent by one session of an agent.
+	Statement = source.ResyncBegin
+	// StatementEnd is what a source says about its DHCP server at the end of a resync.
+	StatementEnd = source.ResyncEnd
+	// Forget selects which bindings of a source are ended at an operator's request. The zero value selects all, and the source's links.
+	Forget = source.Forget
+	// Passed counts the bindings that a sweep has transferred to another source or agent, instead of ending them.
+	Passed = source.Passed
+	// Comparison counts the stored bindings of a source that an agent's newest resync did not list. It is not replicated.
+	Comparison = source.Comparison
+	// Others is the part of a Comparison that counts the bindings which only one other agent has sent.
+	Others = source.Others
+)
 
 // Source is the status of one source of bindings.
 type Source struct {
@@ -60,54 +51,11 @@ type Source struct {
 	LostUntil binding.Time // IPv4 only: the source is in doubt until this time, because its server may have lost leases before reporting them
 }
 
-// source finds a source by name, or numbers a new one; nil when there are no more numbers.
-func (s *Store) source(name string) *source {
-	if src, ok := s.byName[name]; ok {
-		return src
-	}
-	if len(s.sources) == math.MaxUint16 {
-		return nil
-	}
-	src := &source{name: name, number: uint16(len(s.sources) + 1), stated: new([256]uint32)}
-	s.sources = append(s.sources, src)
-	s.byName[name] = src
-	return src
-}
-
-func (s *Store) sourceAt(number uint16) *source { return s.sources[number-1] }
-
-// adopt sets the family of a source to f. It returns false if the source has bindings or links of the other family. Without this check, the
-// lease file of the wrong server would be a resync that ends all leases of the source.
-func (s *Store) adopt(src *source, f binding.Family) bool {
-	switch {
-	case f == src.family || f == binding.AnyFamily:
-	case s.hasFamily(src):
-		return false
-	default:
-		src.family, src.trust = f, trust{}
-	}
-	return true
-}
-
-func (s *Store) hasFamily(src *source) bool {
-	return *src.stated != [256]uint32{} || s.links.Defines(src.name)
-}
-
-// Family returns the family of a source's bindings and links; binding.AnyFamily if it has none. It may be called from any goroutine.
-func (s *Store) Family(name string) binding.Family {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if src := s.byName[name]; src != nil && s.hasFamily(src) {
-		return src.family
-	}
-	return binding.AnyFamily
-}
-
 // Sources returns every source that has ever reported, sorted by number.
 func (s *Store) Sources() []Source {
-	out := make([]Source, len(s.sources))
-	for i, src := range s.sources {
-		out[i] = Source{src.name, src.number, src.bindings, src.resyncing, src.sweeping || s.retiring(src), src.lastResync, src.family, src.trust.vouched, src.trust.lostUntil}
+	out := make([]Source, len(s.sources.All))
+	for i, src := range s.sources.All {
+		out[i] = Source{src.Name, src.Number, src.Leases, src.Resyncing, src.Sweeping || s.sources.IsRetiring(src), src.LastResync, src.Family, src.Trust.Vouched, src.Trust.LostUntil}
 	}
 	return out
 }
@@ -115,75 +63,131 @@ func (s *Store) Sources() []Source {
 // Sweeping returns the sorted names of the sources that have an unfinished sweep.
 func (s *Store) Sweeping() []string {
 	var out []string
-	for _, src := range s.sources {
-		if src.sweeping || s.retiring(src) {
-			out = append(out, src.name)
+	for _, src := range s.sources.All {
+		if src.Sweeping || s.sources.IsRetiring(src) {
+			out = append(out, src.Name)
 		}
 	}
 	slices.Sort(out)
 	return out
 }
 
+// Family returns the family of a source's bindings and links; binding.AnyFamily if it has none. It may be called from any goroutine.
+func (s *Store) Family(name string) binding.Family {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if src := s.sources.ByName[name]; src != nil && s.sources.HasFamily(src) {
+		return src.Family
+	}
+	return binding.AnyFamily
+}
+
+// Passed returns how many bindings of the source were transferred to another source or agent. Counting starts when the store is created or
+// restored. Any goroutine may call this method.
+func (s *Store) Passed(name string) Passed {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if src := s.sources.ByName[name]; src != nil {
+		return src.Passed
+	}
+	return Passed{}
+}
+
+// Comparisons returns the Comparison of each agent of the source, sorted by agent. It may be called from any goroutine.
+func (s *Store) Comparisons(source string) []Comparison {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	src := s.sources.ByName[source]
+	if src == nil {
+		return nil
+	}
+	return slices.SortedFunc(maps.Values(src.Comparisons), func(a, b Comparison) int { return cmp.Compare(a.Agent, b.Agent) })
+}
+
+// BeginStatement begins a resync of the source with the given name ("statement" is the released name for a resync). It cancels an unfinished
+// resync of the same session. Resyncs of other sessions continue.
+func (s *Store) BeginStatement(index uint64, clock binding.Time, name string, st Statement) {
+	s.begin(index, clock)
+	defer s.mu.Unlock()
+	s.rules.ApplyResyncBegin(name, st)
+}
+
+// EndStatement ends the resync of the session with this epoch, and reports whether that session had a resync in progress. Links that the
+// resync did not list are removed: at once up to format level 9, and then a part at a time. Bindings that the resync did not list
+// are removed only if they are known to have ended; Maintain removes them, a part at a time.
+// The argument now is the DHCP server's clock in seconds modulo 2^32, or 0 if the clock is unknown.
+func (s *Store) EndStatement(index uint64, clock binding.Time, name string, epoch uint64, now uint32) bool {
+	return s.EndStatementWith(index, clock, name, epoch, StatementEnd{Now: now})
+}
+
+// EndStatementWith is like EndStatement, but takes a whole StatementEnd.
+func (s *Store) EndStatementWith(index uint64, clock binding.Time, name string, epoch uint64, end StatementEnd) bool {
+	s.begin(index, clock)
+	defer s.mu.Unlock()
+	return s.rules.ApplyResyncEnd(name, epoch, end)
+}
+
 // BeginResync begins a resync of the source with the given name. Bindings that the source does not send again before EndResync are swept.
 // BeginResync cancels an earlier resync if that resync, or its sweep, has not finished. If the argument links is true, the source also
 // sends all its link definitions. From format level 6 on, BeginResync calls BeginStatement, with an empty Agent, Epoch and Memory.
 func (s *Store) BeginResync(index uint64, clock binding.Time, name string, links bool) {
-	if s.judges {
-		s.BeginStatement(index, clock, name, Statement{Links: links})
-		return
-	}
 	s.begin(index, clock)
 	defer s.mu.Unlock()
-	src := s.source(name)
-	if src == nil {
-		return
-	}
-	if src.gen == math.MaxUint8 {
-		s.regenerate(src)
-	}
-	src.gen++
-	src.resyncing, src.sweeping, src.links = true, false, links
-	src.swept = position{}
-	if links {
-		s.links.BeginSweep(name)
+	if s.context.Level.ResyncsPerSession {
+		s.rules.ApplyResyncBegin(name, Statement{Links: links})
+	} else {
+		s.rules.ApplyOldResyncBegin(name, links)
 	}
 }
 
 // EndResync ends the resync of the source with the given name. Links that the resync did not list are removed at once. Bindings that the
 // resync did not list are removed later by Maintain, a part at a time. EndResync does nothing if no resync is in progress.
 func (s *Store) EndResync(index uint64, clock binding.Time, name string) {
-	if s.judges {
-		s.EndStatement(index, clock, name, 0, 0)
-		return
-	}
 	s.begin(index, clock)
 	defer s.mu.Unlock()
-	src := s.byName[name]
-	if src == nil || !src.resyncing {
-		return
+	if s.context.Level.ResyncsPerSession {
+		s.rules.ApplyResyncEnd(name, 0, StatementEnd{})
+	} else {
+		s.rules.ApplyOldResyncEnd(name)
 	}
-	src.resyncing = false
-	src.lastResync = s.clock
-	if src.links {
-		src.links = false
-		s.rehome(s.links.EndSweep(name))
-	}
-	src.sweeping, src.swept = true, position{}
 }
 
-// regenerate frees all generation numbers: it moves all bindings of the source to generation 0, which becomes the current one.
-func (s *Store) regenerate(src *source) {
-	var p path
-	if s.clients.seek(&p, &key{}) {
-		for ok := p.settle(); ok; ok = p.next() {
-			s.clients.own(&p)
-			for e := range p.record().all {
-				if e.source() == src.number {
-					e.setGen(0)
-				}
-			}
-		}
-	}
-	src.gen = 0
-	*src.stated = [256]uint32{uint32(src.bindings)}
+// Complete records the newest looks of agents. It is used from format level 10 on.
+func (s *Store) Complete(index uint64, clock binding.Time, records []proof.Record) {
+	s.begin(index, clock)
+	defer s.mu.Unlock()
+	s.rules.ApplyLooks(records)
+}
+
+// Forget ends bindings of a source at an operator's request. Maintain removes these bindings, a part at a time. Bindings that the source
+// sends after this call are kept. From format level 7 on, a lease does not end if a second source or agent has also reported it: the lease
+// is transferred to that source or agent.
+func (s *Store) Forget(index uint64, clock binding.Time, name string, what Forget) {
+	s.begin(index, clock)
+	defer s.mu.Unlock()
+	s.rules.ApplyForget(name, what)
+}
+
+// Vouch records that the agents of the listed sources are up to date. The argument numbers is the sorted list of these sources' numbers.
+// Every other IPv4 source is in doubt from this moment, unless that source needs no agent (see Statement.Once).
+func (s *Store) Vouch(index uint64, clock binding.Time, numbers []uint16) {
+	s.begin(index, clock)
+	defer s.mu.Unlock()
+	s.sources.Vouch(numbers)
+}
+
+// SetGrace sets how long an overdue lease is kept, from 0 to MaxGrace. It is used from format level 10 on.
+func (s *Store) SetGrace(index uint64, clock binding.Time, grace time.Duration) {
+	s.begin(index, clock)
+	defer s.mu.Unlock()
+	s.sources.SetGrace(grace)
+}
+
+// Await replaces the list of the sources whose feeders may still have renewals from an outage that ended at the time since. Leases of these
+// sources are overdue when they run out, whatever the grace time is, and also if the source has no agent. Unknown numbers are ignored. It is
+// used from format level 12 on.
+func (s *Store) Await(index uint64, clock, since binding.Time, sources []uint16) {
+	s.begin(index, clock)
+	defer s.mu.Unlock()
+	s.sources.Await(since, sources)
 }

@@ -1,4 +1,4 @@
-package store
+package store_test
 
 import (
 	"bytes"
@@ -12,19 +12,24 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/fieldtest"
 )
 
 // heldView is a view that is still held, and what it showed when it was taken.
 type heldView struct {
-	view *View
-	all  []shown
+	view *store.View
+	all  []storetest.Shown
 	hash [32]byte
 }
 
 // machine drives a store and the model side by side.
 type machine struct {
-	store *Store
+	store *store.Store
 	model *model
 	index uint64
 	views []heldView
@@ -33,19 +38,19 @@ type machine struct {
 
 func (x *machine) apply(t *rapid.T) {
 	x.index++
-	b := Batch{Index: x.index, Clock: x.model.clock, Source: rapid.SampledFrom(worldSources).Draw(t, "source")}
+	b := store.Batch{Index: x.index, Clock: x.model.clock, Source: rapid.SampledFrom(storetest.WorldSources).Draw(t, "source")}
 	changes := rapid.IntRange(1, 4).Draw(t, "changes")
-	if x.store.proven {
+	if storetest.Context(x.store).Level.LinkByEvidence {
 		changes = 1 // what a changed link moves is moved before the next
 	}
 	for range changes {
-		b.Changes = append(b.Changes, drawChange(t, x.model.clock))
+		b.Changes = append(b.Changes, storetest.DrawChange(t, x.model.clock))
 	}
 	c := x.store.Apply(b)
 	if n := c.Changed + c.Unchanged + c.Ignored; n != uint64(len(b.Changes)) {
 		t.Fatalf("%d changes counted of %d", n, len(b.Changes))
 	}
-	x.store.reviewAll(x.model.clock)
+	x.store.ReviewAll(x.model.clock)
 	for i := range b.Changes {
 		x.model.apply(b.Source, &b.Changes[i])
 	}
@@ -53,14 +58,14 @@ func (x *machine) apply(t *rapid.T) {
 
 func (x *machine) resync(t *rapid.T) {
 	x.index++
-	name := rapid.SampledFrom(worldSources).Draw(t, "source")
+	name := rapid.SampledFrom(storetest.WorldSources).Draw(t, "source")
 	src := x.model.source(name)
 	if src.resyncing {
 		x.store.EndResync(x.index, x.model.clock, name)
 		// The model moves everything before the sweep begins. Only this test has reviews together with the sweeps of format level 5.
-		x.store.byName[name].sweeping = false
-		x.store.reviewAll(x.model.clock)
-		x.store.byName[name].sweeping = true
+		storetest.Sources(x.store).ByName[name].Sweeping = false
+		x.store.ReviewAll(x.model.clock)
+		storetest.Sources(x.store).ByName[name].Sweeping = true
 		src.resyncing = false
 		if src.links {
 			src.links = false
@@ -88,7 +93,7 @@ func (x *machine) maintain(t *rapid.T) {
 		x.index++
 		before := x.store.View()
 		rank := map[[2]string]int{}
-		for i, c := range collect(before, before.Changes(0)) {
+		for i, c := range storetest.Collect(before, before.Changes(0)) {
 			rank[[2]string{c.Home, c.DUID}] = i
 		}
 		c, more := x.store.Maintain(x.index, x.model.clock, 1)
@@ -114,7 +119,7 @@ func (x *machine) maintain(t *rapid.T) {
 
 func (x *machine) hold(*rapid.T) {
 	v := x.store.View()
-	x.views = append(x.views, heldView{v, collect(v, v.Changes(0)), v.Hash()})
+	x.views = append(x.views, heldView{v, storetest.Collect(v, v.Changes(0)), v.Hash()})
 }
 
 func (x *machine) release(t *rapid.T) {
@@ -128,7 +133,7 @@ func (x *machine) release(t *rapid.T) {
 }
 
 func (h *heldView) same() error {
-	if d := gocmp.Diff(h.all, collect(h.view, h.view.Changes(0))); d != "" {
+	if d := gocmp.Diff(h.all, storetest.Collect(h.view, h.view.Changes(0))); d != "" {
 		return fmt.Errorf("a view changed (-when taken +now):\n%s", d)
 	}
 	if h.view.Hash() != h.hash {
@@ -144,7 +149,7 @@ func (x *machine) restore(t *rapid.T) {
 	if _, err := v.WriteTo(&first); err != nil {
 		t.Fatal(err)
 	}
-	s, err := restore(bytes.NewReader(first.Bytes()), x.store.hash)
+	s, err := store.RestoreWithHasher(bytes.NewReader(first.Bytes()), v.Hasher())
 	errtest.Must(t, err)
 	w := s.View()
 	defer w.Release()
@@ -154,8 +159,7 @@ func (x *machine) restore(t *rapid.T) {
 	if !bytes.Equal(first.Bytes(), second.Bytes()) {
 		t.Fatal("a restored store writes another snapshot")
 	}
-	s.crowd, s.keepLast, s.revive, s.silent = x.store.crowd, x.store.keepLast, x.store.revive, x.store.silent
-	s.proven = x.store.proven
+	*crowdOf(storetest.Table(s)), storetest.Context(s).Level = *crowdOf(storetest.Table(x.store)), storetest.Context(x.store).Level
 	s.Continue(x.store)
 	for _, h := range x.views {
 		errtest.Must(t, h.same())
@@ -188,17 +192,8 @@ func (x *machine) silence(*rapid.T) {
 func (x *machine) proof(*rapid.T) {
 	x.store.PreferProof()
 	x.model.links.PreferProof()
-	x.store.reviewAll(x.model.clock)
+	x.store.ReviewAll(x.model.clock)
 	x.model.settle()
-}
-
-// reviewAll does what ticks do after links have changed, one binding at a time.
-func (s *Store) reviewAll(clock binding.Time) {
-	s.begin(s.index, clock)
-	defer s.mu.Unlock()
-	for _, due := s.links.Review(); due; _, due = s.links.Review() {
-		s.review(1)
-	}
 }
 
 // check compares with the model after each step: all clients, and every fifth time everything that can be asked.
@@ -214,14 +209,14 @@ func (x *machine) compare(t *rapid.T, everything bool) {
 	if everything {
 		compare = check
 	}
-	errtest.Must(t, cmp.Or(compare(v, x.model), checkMemory(x.store)))
+	errtest.Must(t, cmp.Or(compare(v, x.model), storetest.CheckMemory(x.store)))
 }
 
-func testMachine(t *testing.T, h hasher) {
+func testMachine(t *testing.T, h record.Hasher) {
 	rapid.Check(t, func(t *rapid.T) {
-		x := &machine{store: newStore(h), model: newModel()}
+		x := &machine{store: store.NewWithHasher(h), model: newModel()}
 		x.model.clock = 1_000_000
-		x.store.crowd = rapid.SampledFrom([]int{1, 2, crowd}).Draw(t, "crowd")
+		*crowdOf(storetest.Table(x.store)) = rapid.SampledFrom([]int{1, 2, *crowdOf(storetest.Table(x.store))}).Draw(t, "crowd")
 		t.Repeat(map[string]func(*rapid.T){
 			"apply": x.apply, "apply again": x.apply, "apply once more": x.apply, "resync": x.resync, "tick": x.tick,
 			"maintain": x.maintain, "hold": x.hold, "release": x.release, "restore": x.restore, "set history": x.setHistory,
@@ -236,6 +231,11 @@ func testMachine(t *testing.T, h hasher) {
 	})
 }
 
-func TestStoreEqualsLinearScan(t *testing.T) { testMachine(t, hasher{}) }
+func TestStoreEqualsLinearScan(t *testing.T) { testMachine(t, record.Hasher{}) }
 
-func TestStoreEqualsLinearScanWithCollidingHashes(t *testing.T) { testMachine(t, hasher{values: 3}) }
+func TestStoreEqualsLinearScanWithCollidingHashes(t *testing.T) {
+	testMachine(t, record.Hasher{Values: 3})
+}
+
+// crowdOf gives the number of entries from which a table caches an address.
+var crowdOf = fieldtest.Of[table.Table, int]("crowd")

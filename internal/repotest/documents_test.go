@@ -52,7 +52,7 @@ func TestDocumentsNameFilesThatExist(t *testing.T) {
 		files = append(files, "/"+filepath.ToSlash(f.fset.Position(f.ast.Package).Filename))
 	}
 	documents := []string{"CONTRIBUTING.md", "docs/architecture.md"}
-	for _, pattern := range []string{"*/DESIGN.md", "*/*/DESIGN.md"} {
+	for _, pattern := range []string{"*/DESIGN.md", "*/*/DESIGN.md", "fsm/store/internal/*/DESIGN.md"} {
 		found, _ := filepath.Glob(pattern) // the patterns are well-formed
 		documents = append(documents, found...)
 	}

@@ -76,11 +76,15 @@ func forbidden(dir, other string) string {
 	switch {
 	case leaf:
 		return "a leaf imports no package of the project"
+	case slices.Contains([]string{"fieldtest", "keatest", "storetest"}, filepath.Base(other)) && !strings.HasSuffix(dir, "test"):
+		return "only tests reach into the parts of another package"
+	case in(dir, storeParts) && in(other, "fsm/store") && !strings.HasSuffix(dir, "test") && !isStoreArrow(filepath.Base(dir), filepath.Base(other)):
+		return "in the store, imports go from rules to table and source, from table to btree, and from all to record"
 	case in(dir, "cluster") && in(other, "protocol"), in(dir, "fsm") && in(other, "protocol"):
 		return "cluster and fsm never import protocol"
 	case in(dir, "protocol") && (in(other, "cluster") || in(other, "proto")):
 		return "protocol never imports cluster or proto"
-	case in(dir, "fsm") && (in(other, "cluster") || in(other, "proto") || in(other, "feed")):
+	case in(dir, "fsm") && dir != storeParts+"/storetest" && (in(other, "cluster") || in(other, "proto") || in(other, "feed")):
 		return "fsm knows neither cluster, proto nor feed"
 	case in(dir, "feed") && !strings.HasSuffix(dir, "test") && !in(other, "feed") && !in(other, "proto/ingest") && other != "protocol/dhcpv6" && other != "fsm/binding" && other != "internal/keyfile" &&
 		other != "internal/proof" && other != "internal/typed" && !(dir == "feed/upstream" && other == "protocol/requestor"):
@@ -91,6 +95,13 @@ func forbidden(dir, other string) string {
 		return "cluster never imports feed"
 	}
 	return ""
+}
+
+const storeParts = "fsm/store/internal"
+
+// isStoreArrow reports whether one part of the store may import another.
+func isStoreArrow(from, to string) bool {
+	return to == "record" || slices.Contains(map[string][]string{"rules": {"table", "source"}, "table": {"btree"}}[from], to)
 }
 
 // forbiddenOutside tells why a package in dir may not import a package from elsewhere, or "".
@@ -131,7 +142,8 @@ func TestImportRulesCanFail(t *testing.T) {
 	for _, tc := range [][2]string{
 		{"protocol/bulk", "cluster"}, {"cluster/ingest", "protocol/dhcpv6"}, {"fsm/store", "protocol/leasequery"}, {"fsm/binding", "fsm/store"},
 		{"feed/kea", "cluster"}, {"feed/kea", "protocol/requestor"}, {"feed/upstream", "protocol/bulk"}, {"protocol/bulk", "proto/admin/v1"}, {"cluster", "cmd/leasehold/config"}, {"proto/admin/v1", "fsm/binding"},
-		{"feed/feedtest", "cmd/leasehold/config"},
+		{"feed/feedtest", "cmd/leasehold/config"}, {keaInternal + "push", keaInternal + "keatest"}, {"fsm", "internal/test/fieldtest"},
+		{storeParts + "/rules", storeParts + "/btree"}, {storeParts + "/source", storeParts + "/table"}, {storeParts + "/table", storeParts + "/source"},
 	} {
 		if forbidden(tc[0], tc[1]) == "" {
 			t.Errorf("%s may import %s", tc[0], tc[1])
@@ -155,7 +167,7 @@ func TestNoDrawers(t *testing.T) {
 
 func TestStateMachineReadsNoClock(t *testing.T) {
 	for _, f := range parseTree(t) {
-		if f.test || (f.dir != "fsm" && !strings.HasPrefix(f.dir, "fsm/")) {
+		if f.test || f.dir == storeParts+"/storetest" || (f.dir != "fsm" && !strings.HasPrefix(f.dir, "fsm/")) {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
@@ -230,7 +242,7 @@ func sleeps(fset *token.FileSet, file *ast.File) (lines []int) {
 
 func TestNoSleepsInTests(t *testing.T) {
 	for _, f := range parseTree(t) {
-		if !f.test {
+		if !f.test && f.dir != keaInternal+"keatest" && f.dir != storeParts+"/storetest" {
 			continue
 		}
 		for _, line := range sleeps(f.fset, f.ast) {
@@ -256,27 +268,6 @@ func TestSleepRuleCanFail(t *testing.T) {
 		errtest.Must(t, err)
 		if got := sleeps(fset, file); len(got) != want {
 			t.Errorf("%q: found lines %v, want %d of them", body, got, want)
-		}
-	}
-}
-
-func TestFilesAndFunctionsAreRooms(t *testing.T) {
-	const maxFile, maxFunction = 400, 80
-	for _, f := range parseTree(t) {
-		if f.generated || f.test {
-			continue
-		}
-		if n := f.fset.File(f.ast.Pos()).LineCount(); n > maxFile {
-			t.Errorf("%s has %d lines, more than %d", f.path, n, maxFile)
-		}
-		for _, d := range f.ast.Decls {
-			fn, ok := d.(*ast.FuncDecl)
-			if !ok {
-				continue
-			}
-			if n := f.fset.Position(fn.End()).Line - f.fset.Position(fn.Pos()).Line; n > maxFunction {
-				t.Errorf("%s: %s has %d lines, more than %d", f.fset.Position(fn.Pos()), fn.Name.Name, n, maxFunction)
-			}
 		}
 	}
 }

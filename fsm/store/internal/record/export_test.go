@@ -1,0 +1,5 @@
+package record
+
+const PackedInferred = packedInferred
+
+func (p Packed) Inferred() bool { return p.inferred() }

@@ -1,0 +1,171 @@
+package rules
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
+)
+
+// No server speaks for another: an operator's command, or a late request from its partner, deletes a lease at one server only. So each server
+// that has a lease has a claim to it, which only its own reports withdraw. A claim to an IPv4 lease that is not in the table is a contest.
+
+// mergeClaims returns a lease's other claims after one report (owner) has beaten another (loser). It keeps the earlier claims (before), and
+// adds the loser's if that comes from another server. The result is valid until the next call.
+func (r *Rules) mergeClaims(owner, loser *record.Entry, before record.Claim) record.Claim {
+	switch {
+	case !r.Level.SecondClaim:
+		return record.Claim{}
+	case !r.Level.ClaimsPerServer:
+		return r.chooseOneClaim(owner, loser, before)
+	}
+	claims := r.claimsExcept(&before, owner, loser)
+	if x := loser.OwnerClaim(); r.sources.IsOtherServer(&x, owner) {
+		claims.Add(x, owner.Source)
+	}
+	return claims
+}
+
+// claimsExcept returns the claims without those of the servers that have reported a and b. a owns the lease. The result is valid until the
+// next call.
+func (r *Rules) claimsExcept(claims *record.Claim, a, b *record.Entry) record.Claim {
+	left := record.Claim{Further: r.further[:0]}
+	for x := range claims.All {
+		if r.sources.IsOtherServer(&x, a) && r.sources.IsOtherServer(&x, b) {
+			left.Add(x, a.Source)
+		}
+	}
+	return left
+}
+
+// noteLoser updates the claims to the active lease stored, after the report e has lost against it. If e is the same lease, its server gets a
+// claim. If e is an end or another lease, its server loses its claim.
+func (r *Rules) noteLoser(stored *table.Stored, e *record.Entry, sameLease bool) {
+	if sameLease && stored.Entry.Reprieve() == record.Presumed { // a server has it
+		r.table.Edit(stored.Key(), (*record.Entry).EndReprieve)
+	}
+	claims := stored.Entry.OtherClaims
+	switch {
+	case sameLease:
+		claims = r.mergeClaims(&stored.Entry, e, claims)
+	case r.Level.ClaimsPerServer:
+		claims = r.claimsExcept(&claims, &stored.Entry, e)
+	case !r.sources.IsOtherServer(&claims, e):
+		claims = record.Claim{}
+	}
+	if claims.Source != 0 || stored.Entry.OtherClaims.Source != 0 {
+		r.table.SetClaims(stored.Key(), claims)
+	}
+}
+
+// withdrawClaim removes the claim of a server that has deleted the active lease old. deletion is that server's report. If no other server has
+// the lease, it changes nothing and returns false: the lease must end.
+func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, deletion *record.Entry) (stays bool) {
+	deleter := r.sources.RunningAgent(deletion.Source, deletion.Generation)
+	if deleter == nil {
+		return false
+	}
+	heir, isPresumed := r.findHeir(old, deleter)
+	switch heir.Source {
+	case 0: // a resync repeats a deletion, and the server that got the lease then may be down now
+		owner := r.sources.RunningAgent(old.Source, old.Generation)
+		return owner != nil && owner.InMaintenance() && !r.hasClaim(deleter, old)
+	case old.Source: // no change for relays: the client uses the lifetime of its newest transaction
+		r.table.Edit(key, func(e *record.Entry) {
+			e.Generation, e.Replaced = heir.Generation, true
+			e.OtherClaims = r.claimsExcept(&old.OtherClaims, e, deletion)
+			if isPresumed && r.Clock < e.Expiry() {
+				e.Reprieved, e.Until = true, r.Clock
+			}
+		})
+	default:
+		r.changeOwner(by, key, *old, &heir, true)
+	}
+	if r.Events != nil {
+		r.emitDeleted(by, key.DUID, old, &heir)
+	}
+	return true
+}
+
+// findHeir returns the claim of a server that has the lease e, or may have it, after the deleter's server has deleted it. isPresumed says
+// that the next look at that server decides.
+func (r *Rules) findHeir(e *record.Entry, deleter *source.Agent) (heir record.Claim, isPresumed bool) {
+	for x := range e.Claims {
+		if r.sources.Claimant(&x, e, deleter) != nil && !r.clientHasLeft(&x, e) {
+			return x, false
+		}
+	}
+	heir, looksSoon := r.sources.PresumePartner(e, deleter)
+	return heir, looksSoon || r.sources.Grace > 0 // without a grace time no tick waits for a look, so an absent agent's next resync decides
+}
+
+// hasClaim reports whether the server of an agent is among those that have reported the lease e.
+func (r *Rules) hasClaim(a *source.Agent, e *record.Entry) bool {
+	for x := range e.Claims {
+		if a.ReadsDataOf(r.sources.RunningAgent(x.Source, x.Generation)) {
+			return true
+		}
+	}
+	return false
+}
+
+// clientHasLeft reports whether the client has left the source with the claim x. It has if it renewed the lease e elsewhere after the last
+// look at that source.
+func (r *Rules) clientHasLeft(x *record.Claim, e *record.Entry) bool {
+	otherTransaction := max(x.Expiry()-e.Expiry(), e.Expiry()-x.Expiry()) > record.ExpiryRounding
+	return r.Level.ClaimsPerServer && x.Source != e.Source && e.LastTransaction > r.sources.At(x.Source).ProvenUntil() && otherTransaction
+}
+
+// awaitsLook reports whether the agent that is presumed to have the lease e has not looked at its server since.
+func (r *Rules) awaitsLook(e *record.Entry) bool {
+	a := r.sources.RunningAgent(e.Source, e.Generation)
+	return a != nil && a.Complete < e.Until && r.sources.Grace > 0
+}
+
+// keepPresumed sets when a presumed lease is checked again: an agent that has only lost its connection makes no resync. Near its expiry the
+// lease becomes an ordinary one, so that the patrol can extend it.
+func (r *Rules) keepPresumed(key record.EntryKey, old *record.Entry) {
+	away := r.Clock - r.sources.RunningAgent(old.Source, old.Generation).Complete
+	r.table.Edit(key, func(e *record.Entry) {
+		e.Until = r.Clock + min(max(away, source.MarkAfter), recheckAfter)
+		if e.Until >= extendFrom(e.Expiry(), e.Valid) {
+			e.EndReprieve()
+		}
+	})
+}
+
+// outlivesEnd reports whether the reported lease e takes effect although a newer end is stored. It does if another server has only deleted
+// its own copy.
+func (r *Rules) outlivesEnd(stored *table.Stored, duid []byte, e *record.Entry) bool {
+	end, a := &stored.Entry, r.sources.RunningAgent(e.Source, e.Generation)
+	switch {
+	case a == nil || !end.Ended() || e.Expiry() <= r.Clock:
+		return false
+	case e.IPv4() && r.sources.ContestsAreScarce(): // a stale lease costs less than doubt about all
+		return true
+	case end.State != binding.Deleted || !bytes.Equal(stored.DUID, duid):
+		return false
+	case e.IPv4() && record.ChangeTime(end.Change) <= a.Returned: // this server was in maintenance: most likely it was a release, and a contest is enough
+		return false
+	}
+	return r.sources.IsEndOfOtherServer(end, a)
+}
+
+// changeOwner makes the server with the claim x the owner of the lease old.
+func (r *Rules) changeOwner(by *source.Reporter, key record.EntryKey, old record.Entry, x *record.Claim, replaced bool) {
+	e := old
+	e.Source, e.Generation, e.LinkName, e.Replaced = x.Source, x.Generation, x.LinkName, replaced
+	e.OtherClaims = r.claimsExcept(&old.OtherClaims, &e, &old)
+	e.EndReprieve()                              // a tick decides again, for the new owner
+	if x.Expiry() < e.Expiry()-record.AgeSlack { // it knows only an earlier transaction
+		e.Valid = uint32(max(x.Expiry()-e.LastTransaction, 1000) / 1000)
+		e.Preferred = min(e.Preferred, e.Valid)
+	}
+	e.Change = r.table.NextChange(key.Place, r.Clock)
+	r.emitChange(by, key.Place, key.DUID, &old, &e)
+	r.replaceVersion(key.Place, key.DUID, old, &e)
+	r.moveToItsLink(key) // the other source may have another link for it
+	r.movePrefixesWithAddress(key.DUID, &e)
+}

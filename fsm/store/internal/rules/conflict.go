@@ -1,0 +1,180 @@
+package rules
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
+)
+
+// An address has at most one active lease. This file decides between a report and what is stored for its address.
+
+// resolveConflict decides between the reported lease e and the stored entry of its address. That entry is an end, another client's lease, or
+// the same lease on another link.
+func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, e *record.Entry, stored *table.Stored) outcome {
+	old := &stored.Entry
+	if old.Ended() && !old.Inferred { // it has the time of the end, not of a transaction
+		r.inferStamp(e, 0, 0)
+	} else {
+		r.inferStamp(e, old.LastTransaction, old.Stamp)
+	}
+	sameLease := !old.Ended() && bytes.Equal(stored.DUID, duid) && sameIA(old, e)
+	switch wins := r.takesEffect(by, duid, e, stored); {
+	case !wins && sameLease:
+		return r.ignoreOldLink(by, e, stored)
+	case !wins:
+		r.ignoreLoser(duid, e, stored)
+		return ignored
+	case old.Ended():
+		r.beginLease(by, place, duid, e, nil)
+	case sameLease:
+		r.moveReportedLease(by, place, e, stored)
+	default:
+		r.endReassigned(by, stored)
+		r.noteOverruled(by, stored, duid, e)
+		r.sources.KeepClaimsAsContests(stored.DUID, old, e)
+		r.beginLease(by, place, duid, e, stored)
+	}
+	return changed
+}
+
+// takesEffect reports whether the reported lease e replaces the entry stored. It changes nothing.
+func (r *Rules) takesEffect(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) bool {
+	repeated := bytes.Equal(stored.DUID, duid) && sameTransaction(&stored.Entry, e)
+	if repeated && r.stillRuns(&stored.Entry, e) {
+		return true
+	}
+	return r.leaseWins(by, &stored.Entry, e, repeated) || r.outlivesEnd(stored, duid, e)
+}
+
+// ignoreOldLink handles an outdated report, which names a link that the client has left.
+func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *table.Stored) outcome {
+	if r.Level.ResyncsPerSession && stored.Entry.Source == e.Source {
+		var h table.Handle
+		if a := e.Address(); r.table.FindActive(&h, table.Hint{}, stored.Place, stored.DUID, &a) {
+			r.noteOlderVersion(by, &h, &stored.Entry, e)
+		}
+	}
+	return r.ignoreOlderReport(by, e, stored)
+}
+
+// ignoreOlderReport handles a report that has lost against an active lease of the same client. It may still bring option 82.
+func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *table.Stored) outcome {
+	r.noteDispute(stored.DUID, e, stored.DUID, &stored.Entry)
+	r.noteLoser(stored, e, sameIA(&stored.Entry, e))
+	if e.IPv4() {
+		return r.supplyOption82(by, stored, e)
+	}
+	return ignored
+}
+
+// ignoreLoser handles a reported lease that has lost against an end, or against another lease. Its client may use it all the same.
+func (r *Rules) ignoreLoser(duid []byte, e *record.Entry, stored *table.Stored) {
+	r.noteDispute(duid, e, stored.DUID, &stored.Entry)
+	r.sources.KeepClaimsAsContests(duid, e, nil)
+	if !stored.Entry.Ended() {
+		r.noteLoser(stored, e, false)
+	}
+}
+
+// moveReportedLease moves the stored lease to the link that the report e gives it.
+func (r *Rules) moveReportedLease(by *source.Reporter, place uint64, e *record.Entry, stored *table.Stored) {
+	old, duid := &stored.Entry, stored.DUID
+	by.NoteRepeated(old, e)
+	e.OtherClaims = r.mergeClaims(e, old, old.OtherClaims)
+	r.endMoved(stored.Place, duid, old)
+	r.noteOverruled(by, stored, duid, e)
+	r.settleConflicts(e)
+	e.Change = r.table.NextChange(place, r.Clock)
+	r.emitChange(by, place, duid, old, e)
+	r.table.Insert(place, duid, e)
+	r.movePrefixesWithAddress(duid, old)
+	r.movePrefixesWithAddress(duid, e)
+}
+
+// noteOverruled records a dispute if the report e has replaced a lease that another server still has.
+func (r *Rules) noteOverruled(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
+	old := &stored.Entry
+	deleted := r.Level.ClaimsPerServer && old.Replaced
+	if !deleted && (old.Source != e.Source || by.IsOfOtherServer(old)) {
+		r.noteDispute(stored.DUID, old, duid, e)
+	}
+}
+
+// leaseWins reports whether the reported lease e is newer than the entry old. repeated says that both are of one transaction.
+func (r *Rules) leaseWins(by *source.Reporter, old, e *record.Entry, repeated bool) bool {
+	if !repeated && r.returnsAtOnce(by, old, e) {
+		return true
+	}
+	at := e.LastTransaction
+	if repeated && r.Level.SecondClaim && isCopyOf(e, old) {
+		at = old.LastTransaction // two sources calculate slightly different times, and that must not decide which owns the lease
+	}
+	return r.reportWins(binding.News{Event: binding.Upsert}, by, old, at, repeated)
+}
+
+// isCopyOf reports whether e is the active lease old, as another source has it.
+func isCopyOf(e, old *record.Entry) bool {
+	if old.Source == e.Source || old.Ended() {
+		return false
+	}
+	return sameLifetimes(old, e) && isNear(e.LastTransaction, old.LastTransaction, record.ClockSlack) && bytes.Equal(old.Chain, e.Chain)
+}
+
+// reportWins reports whether a lease or an end with the time "at" replaces the entry old. binding.News.Wins has the table.
+func (r *Rules) reportWins(n binding.News, by *source.Reporter, old *record.Entry, at binding.Time, repeated bool) bool {
+	stored := old.LastEvent()
+	if r.Level.ExpiryIsNoTransaction && old.Inferred && old.State == binding.Expired {
+		stored = old.LastTransaction
+	}
+	n.SameSource = old.Source == by.Number
+	n.Age = binding.CompareAge(at, stored)
+	n.Ended = old.Ended()
+	n.Swept = r.Level.SweptLeaseMayReturn && old.State == binding.Swept
+	n.Higher = by.Name > r.sources.At(old.Source).Name
+	if n.SameSource && by.IsLateUpdate(old, at, n.Expiry) {
+		return false
+	}
+	if n.SameSource && by.IsOfOtherServer(old) {
+		n.SameSource, n.Higher = false, true
+		if repeated || isNear(at, stored, record.HalfSecond) {
+			n.Age = binding.Equal
+		}
+	}
+	return n.Wins()
+}
+
+// returnsAtOnce reports whether the lease e may have been granted right after the reported end old. Servers write whole seconds, so the
+// lease may seem older than the end. Within a session the order of reports decides; this rule is for an agent that restarted in between.
+//
+// With Proofs it is also for the other server of a pair, whose agent may be the only one that reports the lease. If that report is only late,
+// the same agent reports the end, too.
+func (r *Rules) returnsAtOnce(by *source.Reporter, old, e *record.Entry) bool {
+	endedBySource := old.Ended() && !old.Inferred && old.Source == e.Source
+	if !r.Level.KeepsRelays || !endedBySource {
+		return false
+	}
+	older := int32(e.Stamp-old.Stamp) < 0 || e.LastTransaction <= old.LastTransaction-1000-record.HalfSecond
+	return !older && (r.Level.Proofs || !by.IsEndOfOtherAgent(old))
+}
+
+// stillRuns reports whether old is stored as expired, while the same source's report e says that it is still valid. It is false if old
+// was ended early. Both must be of the same transaction.
+func (r *Rules) stillRuns(old, e *record.Entry) bool {
+	return old.Source == e.Source && old.State == binding.Expired && old.Until == 0 && e.Expiry() > r.Clock
+}
+
+// sameIA reports whether two entries belong to the same identity association of a client.
+func sameIA(x, y *record.Entry) bool { return x.Kind == y.Kind && x.IAID == y.IAID }
+
+// sameTransaction reports whether two entries of a client have the same identity association and the same known stamp.
+func sameTransaction(x, y *record.Entry) bool {
+	return x.Stamp == y.Stamp && x.Stamp != 0 && sameIA(x, y)
+}
+
+func sameLifetimes(x, y *record.Entry) bool { return x.Preferred == y.Preferred && x.Valid == y.Valid }
+
+// isNear reports whether two times differ by less than slack.
+func isNear(x, y, slack binding.Time) bool { return -slack < x-y && x-y < slack }

@@ -1,0 +1,261 @@
+package rules
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/internal/leaseevent"
+)
+
+// disputes is the table of reports that lost against other sources. It affects no decision, is not part of a snapshot, and starts empty.
+// Only the writer changes it, with the mutex held. The writer may read rows without the mutex.
+type disputes struct {
+	mu      sync.Mutex
+	limit   int // rows
+	rows    map[disputeKey]*dispute
+	order   []disputeKey // of rows, the oldest first; some may be gone
+	total   [binding.EndedKind + 1]uint64
+	dropped uint64
+	since   binding.Time // the table is complete since this time; 0 means since the beginning
+}
+
+// maxDisputes bounds the table: about a megabyte.
+const maxDisputes = 4096
+
+// disputeKey identifies a row: the last losing report of one source and agent for an address.
+type disputeKey struct {
+	address record.Address
+	source  uint16
+	agent   string // which of the source's agents; empty: not known
+}
+
+// dispute is a losing report, and the stored entry that it lost against.
+type dispute struct {
+	lost, won side
+	gen       uint8 // generation of the losing report
+	kind      binding.ConflictKind
+	first     binding.Time
+	last      binding.Time
+}
+
+// side is what one of the two servers in a dispute says of the address.
+type side struct {
+	source          uint16
+	agent           string
+	kind            binding.Kind
+	state           binding.State
+	duid            []byte
+	iaid            uint32
+	valid           uint32
+	lastTransaction binding.Time
+}
+
+func sideOf(duid []byte, e *record.Entry) side {
+	return side{source: e.Source, kind: e.Kind, state: e.State, duid: duid, iaid: e.IAID, valid: e.Valid, lastTransaction: e.LastEvent()}
+}
+
+func (c *side) expiry() binding.Time { return record.ExpiryOf(c.valid, c.lastTransaction) }
+
+// lifetimeSlack is by how much a lease may outlast another, in milliseconds, without the two being in conflict.
+const lifetimeSlack = 60_000
+
+// disagrees returns how the losing lease c differs from the winner. ok is false if they do not conflict.
+func (c *side) disagrees(won *side) (kind binding.ConflictKind, ok bool) {
+	switch {
+	case won.state != binding.Active:
+		return binding.EndedKind, true
+	case c.iaid != won.iaid || c.kind != won.kind || !bytes.Equal(c.duid, won.duid):
+		return binding.ClientKind, true
+	case c.expiry()-lifetimeSlack > won.expiry():
+		return binding.LifetimeKind, true
+	}
+	return 0, false
+}
+
+// settleConflicts removes the conflict of e's agent for e's address, because the agent has sent a newer report.
+func (r *Rules) settleConflicts(e *record.Entry) {
+	r.sources.SettleContest(e)
+	r.removeDispute(e)
+}
+
+func (r *Rules) removeDispute(e *record.Entry) {
+	d := &r.Disputes
+	if len(d.rows) == 0 {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.rows, disputeKey{e.Address(), e.Source, r.sources.AgentOf(e)})
+}
+
+func (d *disputes) add(k disputeKey, row dispute) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if old := d.rows[k]; old != nil {
+		if old.kind != row.kind {
+			d.total[row.kind]++
+		}
+		row.first = old.first
+		*old = row
+		return
+	}
+	if d.rows == nil {
+		d.rows = map[disputeKey]*dispute{}
+	}
+	d.total[row.kind]++
+	for len(d.rows) >= d.limit {
+		oldest := d.order[0]
+		d.order = d.order[1:]
+		if d.rows[oldest] != nil {
+			delete(d.rows, oldest)
+			d.dropped++
+		}
+	}
+	d.rows[k] = &row
+	d.order = append(d.order, k)
+	if len(d.order) > 2*d.limit {
+		d.compact()
+	}
+}
+
+// Continue makes d, the table of a restored store, take over the counters of old. d is complete only from the time clock on.
+func (d *disputes) Continue(old *disputes, clock binding.Time) {
+	old.mu.Lock()
+	defer old.mu.Unlock()
+	d.total, d.dropped, d.limit, d.since = old.total, old.dropped, old.limit, clock
+}
+
+// compact removes the keys of settled conflicts from d.order.
+func (d *disputes) compact() {
+	seen := make(map[disputeKey]bool, len(d.rows))
+	kept := make([]disputeKey, 0, 2*d.limit)
+	for _, k := range d.order {
+		if d.rows[k] != nil && !seen[k] {
+			seen[k] = true
+			kept = append(kept, k)
+		}
+	}
+	d.order = kept
+}
+
+// Conflicts lists the bindings about which sources disagree, as far as one store has seen.
+type Conflicts struct {
+	Rows    []binding.Conflict // sorted by address, prefix length, and name of the losing source
+	Since   binding.Time       // Rows lacks the conflicts whose last report was before this time; 0 if Rows is complete
+	Dropped uint64             // number of rows that were dropped since the node started, because the table was full
+	Total   map[binding.ConflictKind]uint64
+}
+
+func compareDisputes(x, y disputeKey) int {
+	return cmp.Or(bytes.Compare(x.address.Octets[:], y.address.Octets[:]), cmp.Compare(x.address.Bits, y.address.Bits),
+		cmp.Compare(x.source, y.source), cmp.Compare(x.agent, y.agent))
+}
+
+// noteDispute records a conflict: lost is the lease that was ignored or replaced, and won is the entry that stays.
+func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte, won *record.Entry) {
+	x, y := sideOf(lostDUID, lost), sideOf(wonDUID, won)
+	kind, differ := x.disagrees(&y)
+	x.agent, y.agent = r.sources.AgentOf(lost), r.sources.AgentOf(won)
+	sameSource, valid := x.source == y.source, x.expiry() > r.Clock
+	twoServers := !sameSource || x.agent != y.agent
+	twoClients := !lost.Ended() && !bytes.Equal(lostDUID, wonDUID)
+	if valid && twoServers && twoClients {
+		r.emit(leaseevent.Doubt, leaseevent.Conflict, 0, lostDUID, lost)
+	}
+	harmless := sameSource && kind != binding.ClientKind // the servers of a pair hear of renewals and ends at different times
+	if !differ || !valid || !twoServers || harmless {
+		r.removeDispute(lost)
+		if r.sources.RunningAgent(lost.Source, lost.Generation) == nil { // lost may be older than an agent's contest
+			r.sources.SettleContest(lost)
+		}
+		return
+	}
+	if r.Level.Contests && lost.IPv4() && twoClients {
+		r.sources.NoteContest(lostDUID, lost, sameSource)
+	}
+	x.duid, y.duid = bytes.Clone(x.duid), bytes.Clone(y.duid)
+	r.Disputes.add(disputeKey{lost.Address(), lost.Source, x.agent}, dispute{lost: x, won: y, gen: lost.Generation, kind: kind, first: r.Clock, last: r.Clock})
+}
+
+// Totals returns the number of conflicts since the node started, by kind. Any goroutine may call it.
+func (d *disputes) Totals() map[binding.ConflictKind]uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	out := make(map[binding.ConflictKind]uint64, len(d.total))
+	for kind := binding.ClientKind; kind <= binding.EndedKind; kind++ {
+		out[kind] = d.total[kind]
+	}
+	return out
+}
+
+// Unresolved returns the conflicts that still exist in the newest state, which it gets from takeView. Any goroutine may call it.
+func (d *disputes) Unresolved(takeView func() (binding.View, *source.View)) Conflicts {
+	d.mu.Lock()
+	rows := make(map[disputeKey]dispute, len(d.rows))
+	for k, row := range d.rows {
+		rows[k] = *row
+	}
+	out := Conflicts{Since: d.since, Dropped: d.dropped}
+	d.mu.Unlock()
+	out.Total = d.Totals()
+	leases, sources := takeView() // not older than the rows
+	defer leases.Release()
+	for _, k := range slices.SortedFunc(maps.Keys(rows), compareDisputes) {
+		row := rows[k]
+		if c, ok := row.check(leases, sources, &k.address); ok {
+			out.Rows = append(out.Rows, c)
+		}
+	}
+	slices.SortStableFunc(out.Rows, func(x, y binding.Conflict) int {
+		return cmp.Or(x.Key.Prefix.Compare(y.Key.Prefix), cmp.Compare(x.Lost.Source, y.Lost.Source))
+	})
+	return out
+}
+
+// check returns the dispute about an address as it stands now; ok is false if it is settled.
+func (d *dispute) check(leases binding.View, sources *source.View, a *record.Address) (c binding.Conflict, ok bool) {
+	if d.lost.expiry() <= leases.Clock() || sources.At(d.lost.source).HasResyncedSince(d.lost.agent, d.gen, d.last) {
+		return c, false // the losing lease has expired, or a later resync of its source did not list it
+	}
+	won, kind := d.won, d.kind
+	if active, is := findHolder(leases, a); is {
+		won = active
+		kind, ok = d.lost.disagrees(&active)
+		if !ok || active.source == d.lost.source && (d.lost.agent == "" || kind != binding.ClientKind) {
+			return c, false
+		}
+		if active.source == d.won.source {
+			won.agent = d.won.agent
+		}
+	} else if won.state == binding.Active {
+		won.state, kind = binding.Deleted, binding.EndedKind // the winning lease is gone, and the losing lease was not sent again
+	}
+	return binding.Conflict{
+		Key: binding.Key{Prefix: a.Prefix(), Delegated: a.Delegated}, Kind: kind, First: d.first, Last: d.last,
+		Lost: d.lost.describe(sources), Won: won.describe(sources), Tie: d.lost.lastTransaction == won.lastTransaction,
+	}, true
+}
+
+func (c *side) describe(sources *source.View) binding.Claim {
+	return binding.Claim{Source: sources.At(c.source).Name, Agent: c.agent, DUID: c.duid, IAID: c.iaid, Valid: c.valid, LastTransaction: c.lastTransaction, State: c.state}
+}
+
+// findHolder returns the active binding of the address, so that a recorded conflict can be checked against it.
+func findHolder(v binding.View, a *record.Address) (c side, ok bool) {
+	var client binding.Client
+	key := binding.Key{Prefix: a.Prefix(), Delegated: a.Delegated}
+	for cursor := v.Select(binding.Query{By: binding.ByAddress, Key: key}); cursor.Next(&client); {
+		for _, e := range client.Entries {
+			if e.State == binding.Active && e.Prefix == key.Prefix && (e.Kind == binding.PD) == key.Delegated {
+				return side{source: e.Source, kind: e.Kind, state: e.State, duid: bytes.Clone(client.DUID), iaid: e.IAID, valid: e.Valid, lastTransaction: e.LastTransaction}, true
+			}
+		}
+	}
+	return c, false
+}

@@ -1,0 +1,238 @@
+package rules
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
+)
+
+// Only this file ends leases. There is one function for each cause:
+//
+//	function         cause                                                                  state of the end
+//	endReported      a source reports a release, a decline, an expiry or a deletion         as reported
+//	endReassigned    the address goes to another client, or another identity association    Reassigned
+//	endMoved         the lease goes on behind other relays, or on another link              Moved
+//	endExpired       it has run out, and a renewal is ruled out or the grace time is over   Expired
+//	endSuperseded    it has run out, and a newer lease contradicts it                       Expired
+//	endSwept         a resync proves that its server has removed it, or an operator asks    Swept
+//	endSweptEarly    the same, just before a move; only at format level 5                   Swept
+//	endReplaced      its server lacks it, and its client has another or a partner ended it  Expired
+//	endPresumed      one server has deleted it, and its partner turns out not to have it    Deleted
+//
+// Each first decides, which changes nothing, and then acts. The order of the effects is part of the format level.
+
+// reportedEnd is what a reported end does to the active lease of its address.
+type reportedEnd uint8
+
+const (
+	endIsForOtherLease reportedEnd = iota // nothing happens
+	endIsTooOld                           // the lease stays, and the reporter loses its claim
+	endIsDeletion                         // the lease ends, unless another server has it
+	endIsExpiry                           // the lease ends, and keeps the time of its last transaction
+	endIsTransaction                      // the lease ends at the reported time
+)
+
+// judgeReportedEnd decides what the reported end c does to the active lease stored.
+func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, stored *table.Stored) reportedEnd {
+	b, old := &c.Binding, &stored.Entry
+	namesClient, ownLease := len(b.DUID) > 0, old.Source == by.Number
+	expiry := r.Level.ExpiryIsNoTransaction && c.Reason == binding.Expired
+	// A server that has got the lease by withdrawClaim may know only an older transaction.
+	inherited := r.Level.ClaimsPerServer && old.Replaced && ownLease && old.Generation == by.Generation
+	newEnough := inherited && !expiry || r.reportWins(binding.News{Event: binding.End, Expiry: expiry}, by, old, record.ClampTime(b.LastTransaction), false)
+	switch {
+	case namesClient && (!bytes.Equal(b.DUID, stored.DUID) || b.IAID != old.IAID):
+		return endIsForOtherLease
+	case !namesClient && r.Level.Contests && old.IPv4() && !ownLease: // it may mean a lease that has lost against this one
+		return endIsForOtherLease
+	case !newEnough:
+		return endIsTooOld
+	case c.Reason == binding.Deleted:
+		return endIsDeletion
+	case expiry:
+		return endIsExpiry
+	}
+	return endIsTransaction
+}
+
+// endReported applies a source's report that a client no longer has a lease.
+func (r *Rules) endReported(by *source.Reporter, c *binding.Change) outcome {
+	a := record.AddressOf(c.Binding.Key())
+	report := record.Entry{Kind: c.Binding.Kind, Octets: a.Octets, Bits: a.Bits, Source: by.Number, Generation: by.Generation}
+	r.settleConflicts(&report)
+	stored, found := r.table.FindAddress(&a)
+	if !found || stored.Entry.Ended() {
+		return ignored
+	}
+	switch r.judgeReportedEnd(by, c, &stored) {
+	case endIsForOtherLease:
+		return ignored
+	case endIsTooOld:
+		r.noteLoser(&stored, &report, false)
+		return ignored
+	case endIsDeletion:
+		if r.withdrawClaim(by, stored.Key(), &stored.Entry, &report) {
+			return ignored
+		}
+		r.storeReportedEnd(by, &stored, c)
+	case endIsTransaction:
+		r.storeReportedEnd(by, &stored, c)
+	case endIsExpiry:
+		r.storeInferredEnd(by, stored.Place, stored.DUID, &stored.Entry, c.Reason)
+	}
+	r.sources.KeepClaimsAsContests(stored.DUID, &stored.Entry, &report)
+	r.movePrefixesWithAddress(stored.DUID, &stored.Entry)
+	return changed
+}
+
+// endReassigned ends a lease that has lost its address to a reported one. conflict.go has decided that.
+func (r *Rules) endReassigned(by *source.Reporter, stored *table.Stored) {
+	r.storeInferredEnd(by, stored.Place, stored.DUID, &stored.Entry, binding.Reassigned)
+}
+
+// endMoved leaves an end where a lease has been, so that the relays there learn of the move. The caller stores the lease again.
+func (r *Rules) endMoved(place uint64, duid []byte, old *record.Entry) {
+	r.storeInferredEnd(nil, place, duid, old, binding.Moved)
+}
+
+// dueLease is what becomes of a lease whose time has come.
+type dueLease uint8
+
+const (
+	dueAwaitsPartner dueLease = iota // it is presumed, and its agent has not looked yet
+	dueDeleted                       // it was presumed, and its agent has not found it
+	dueOverdue                       // it has run out, and may have been renewed
+	dueExpired
+	dueSuperseded
+)
+
+// judgeDue decides about an active lease that has run out, or is presumed.
+func (r *Rules) judgeDue(place uint64, duid []byte, e *record.Entry) dueLease {
+	switch {
+	case e.Reprieve() == record.Presumed && r.awaitsLook(e):
+		return dueAwaitsPartner
+	case e.Reprieve() == record.Presumed:
+		return dueDeleted
+	case !r.isOverdue(e):
+		return dueExpired
+	case r.isSuperseded(place, duid, e):
+		return dueSuperseded
+	}
+	return dueOverdue
+}
+
+// endIfDue ends a lease whose time has come, or keeps it for a while longer. It reports whether the lease has ended.
+func (r *Rules) endIfDue(key record.EntryKey) bool {
+	old, found := r.table.Get(key)
+	if !found || old.Ended() {
+		return false
+	}
+	switch r.judgeDue(key.Place, key.DUID, &old) {
+	case dueAwaitsPartner:
+		r.keepPresumed(key, &old)
+	case dueOverdue:
+		r.keepOverdue(key, old)
+	case dueDeleted:
+		return r.endPresumed(key)
+	case dueExpired:
+		return r.endExpired(key)
+	case dueSuperseded:
+		return r.endSuperseded(key)
+	}
+	return false
+}
+
+// endExpired ends a lease that has run out and is not overdue. Another server may still have a longer version.
+func (r *Rules) endExpired(key record.EntryKey) bool {
+	old, ended := r.endAt(nil, key, binding.Expired)
+	if ended {
+		r.sources.KeepClaimsAsContests(key.DUID, &old, nil)
+	}
+	return ended
+}
+
+// endSuperseded ends an IPv6 lease that would be overdue, because a newer lease shows that it is not in use.
+func (r *Rules) endSuperseded(key record.EntryKey) bool {
+	_, ended := r.endAt(nil, key, binding.Expired)
+	return ended
+}
+
+// endPresumed ends a lease that was deleted at one server, and only presumed to be at another.
+func (r *Rules) endPresumed(key record.EntryKey) bool {
+	_, ended := r.endAt(nil, key, binding.Deleted)
+	return ended
+}
+
+// endSwept ends a lease that the sweep of its source has selected, unless it passes to another server that has it.
+func (r *Rules) endSwept(src *source.Source, key record.EntryKey) {
+	if !r.passOn(src, key) {
+		r.endAt(nil, key, binding.Swept)
+	}
+}
+
+// endSweptEarly is endSwept for a lease that was about to move to another link. Only format level 5 does that: see moveTo.
+func (r *Rules) endSweptEarly(key record.EntryKey, old *record.Entry) {
+	r.storeInferredEnd(nil, key.Place, key.DUID, old, binding.Swept)
+}
+
+// endReplaced ends a missing lease whose client has got another, or that a partner has deleted. It stays if a second server still has it.
+func (r *Rules) endReplaced(by *source.Reporter, key record.EntryKey) {
+	if old, found := r.table.Get(key); found && !r.withdrawClaim(by, key, &old, &old) {
+		r.endAt(by, key, binding.Expired)
+	}
+}
+
+// endAt ends the lease with this key, if it is still active, and returns it.
+func (r *Rules) endAt(by *source.Reporter, key record.EntryKey, reason binding.State) (old record.Entry, ended bool) {
+	old, found := r.table.Get(key)
+	if !found || old.Ended() {
+		return old, false
+	}
+	r.storeInferredEnd(by, key.Place, key.DUID, &old, reason)
+	r.movePrefixesWithAddress(key.DUID, &old)
+	return old, true
+}
+
+// storeInferredEnd stores an end that was no transaction of the client. old must be a copy of the lease.
+func (r *Rules) storeInferredEnd(by *source.Reporter, place uint64, duid []byte, old *record.Entry, reason binding.State) {
+	end := *old
+	end.State = reason
+	if r.Level.EndKeepsLastTransaction {
+		end.Inferred = true
+	} else {
+		end.LastTransaction = r.Clock
+	}
+	if r.Level.ResyncsPerSession && reason != binding.Moved { // later reports are never compared with the end of a move
+		end.SetEnder(r.sources.At(old.Source).ServerOf(old.Generation))
+	}
+	r.storeEnd(by, place, duid, old, &end)
+}
+
+// storeReportedEnd stores the reported end c. It belongs to the reporter's source, even if another source owned the lease.
+func (r *Rules) storeReportedEnd(by *source.Reporter, stored *table.Stored, c *binding.Change) {
+	end := stored.Entry
+	end.State, end.LastTransaction, end.Source = c.Reason, record.ClampTime(c.Binding.LastTransaction), by.Number
+	if r.Level.ResyncsPerSession {
+		end.Generation = by.Generation
+		end.SetEnder(by.Session)
+	}
+	r.storeEnd(by, stored.Place, stored.DUID, &stored.Entry, &end)
+	if stored.Entry.Source != by.Number {
+		r.noteDispute(stored.DUID, &stored.Entry, stored.DUID, &end)
+	}
+}
+
+// storeEnd puts an end in the place of the lease old. The end stays for subscribers, and so that a late report cannot bring the lease back.
+func (r *Rules) storeEnd(by *source.Reporter, place uint64, duid []byte, old, end *record.Entry) {
+	r.emitEnd(by, place, duid, old, end.State)
+	end.Change = r.table.NextChange(place, r.Clock)
+	end.EndReprieve()
+	if !end.Moved() && old.Expiry() > r.Clock {
+		end.Until = record.ClampTime(min(old.Expiry(), r.Clock+record.KeepEarlyEndFor))
+	}
+	end.KeptForRelays = !end.Moved() && len(end.Chain) > 0 && r.Level.KeepsRelays
+	r.table.ReplaceByEnd(place, duid, old, end)
+}

@@ -1,0 +1,158 @@
+package rules
+
+import (
+	"bytes"
+	"cmp"
+	"net/netip"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/internal/leaseevent"
+)
+
+// The store keeps only the newest version of a lease, so it cannot say later when one began. It reports that as it happens. Nothing in this
+// file changes the state.
+
+// emit reports an event of the lease e, on a link that may be 0.
+func (r *Rules) emit(kind leaseevent.Kind, reason string, link binding.LinkID, duid []byte, e *record.Entry) {
+	r.emitWithTimes(kind, reason, link, duid, e, 0, 0)
+}
+
+// emitWithTimes is like emit, for an event that has the fields Seen and Until.
+func (r *Rules) emitWithTimes(kind leaseevent.Kind, reason string, link binding.LinkID, duid []byte, e *record.Entry, seen, until binding.Time) {
+	if r.Events == nil {
+		return
+	}
+	event := beginEvent(e, duid, r.sources.At(e.Source).Name, r.Links.FirstPrefix(link))
+	event.Clock, event.Index, event.Kind, event.Reason, event.Seen, event.Until = r.Clock, r.Index, kind, reason, seen, until
+	r.Events.Add(&event)
+}
+
+// beginEvent returns the begin of a lease, without a position. It shares memory with the entry.
+func beginEvent(e *record.Entry, duid []byte, source string, link netip.Prefix) leaseevent.Event {
+	a := e.Address()
+	return leaseevent.Event{Kind: leaseevent.Begin, Source: source, Prefix: a.Prefix(), Delegated: e.Kind == binding.PD, Link: link,
+		Time: e.LastTransaction, Valid: e.Valid, DUID: duid, Chain: e.Chain, Options: e.Options}
+}
+
+// emitBegin reports a new lease.
+func (r *Rules) emitBegin(place uint64, duid []byte, e *record.Entry) {
+	r.emit(leaseevent.Begin, "", record.LinkOf(place), duid, e)
+	if c := &r.sources.At(e.Source).Coverage; c.Seen != 0 && e.LastTransaction < c.Proven-leaseevent.Exactness {
+		r.emitUnseen(leaseevent.Old, duid, e, e.LastTransaction, e.Expiry())
+	}
+}
+
+// emitUnseen reports that the client of the lease e may have been without it between two times.
+func (r *Rules) emitUnseen(reason string, duid []byte, e *record.Entry, from, until binding.Time) {
+	if until == record.Never {
+		until = 0
+	}
+	if r.Level.Coverage {
+		r.emitWithTimes(leaseevent.Unseen, reason, 0, duid, e, from, until)
+	}
+}
+
+// emitMissing reports a lease that a sweep keeps although its server lacks it. That is safe for a route, but may name the wrong customer.
+func (r *Rules) emitMissing(src *source.Source, rec record.Record, e record.Packed) {
+	if r.Events == nil || !src.Lacks(e.Generation()) || !r.Level.Coverage && src.HasLost(r.Clock) { // below level 11 a loss puts the whole source in doubt
+		return
+	}
+	if lease := rec.Unpack(e); r.sources.LastLook(&lease) < r.Clock-leaseevent.Exactness {
+		r.emitWithTimes(leaseevent.Doubt, leaseevent.Missing, 0, rec.DUID(), &lease, max(src.Coverage.Proven, lease.LastTransaction), 0)
+	}
+}
+
+// emitSettled ends the doubt about a lease, if it was missing.
+func (r *Rules) emitSettled(duid []byte, e *record.Entry) {
+	if r.Events != nil && r.sources.At(e.Source).Lacks(e.Generation) {
+		r.emit(leaseevent.Doubt, leaseevent.Settled, 0, duid, e)
+	}
+}
+
+// emitDeleted reports that one server has deleted the lease e, which stays because of the claim heir. If only a resync lacks the lease,
+// that is no reason for doubt as long as the heir's agent sees it.
+func (r *Rules) emitDeleted(by *source.Reporter, duid []byte, e *record.Entry, heir *record.Claim) {
+	if a := r.sources.RunningAgent(heir.Source, heir.Generation); by != nil || a == nil || a.SeenUntil() < r.Clock-leaseevent.Exactness {
+		r.emitUnseen(leaseevent.Deleted, duid, e, cmp.Or(r.sources.EndUnseenSince(by, e, binding.Deleted), r.Clock), e.Expiry())
+	}
+}
+
+// emitEnd reports the end of a lease, unless it only moves.
+func (r *Rules) emitEnd(by *source.Reporter, place uint64, duid []byte, e *record.Entry, reason binding.State) {
+	if r.Events == nil || reason == binding.Moved {
+		return
+	}
+	r.emitWithTimes(leaseevent.End, reason.String(), record.LinkOf(place), duid, e, r.sources.EndUnseenSince(by, e, reason), 0)
+	if reason != binding.Reassigned { // then its client may still use it
+		r.emitSettled(duid, e)
+	}
+}
+
+// overdueTime returns from when, and for how many seconds, an overdue lease is in doubt: until a tick has looked at it again.
+func overdueTime(e *record.Entry, now binding.Time) (binding.Time, uint32) {
+	return e.Expiry(), uint32((now + recheckAfter + source.MarkAfter - e.Expiry()) / 1000)
+}
+
+// yieldDoubts yields the doubts about an active lease, whose begin is e. It returns false if yield does.
+func yieldDoubts(v *source.View, src *source.Source, lease *record.Entry, e leaseevent.Event, yield func(leaseevent.Event) bool) bool {
+	doubt := func(kind leaseevent.Kind, reason string) bool {
+		e.Kind, e.Reason = kind, reason
+		return yield(e)
+	}
+	switch {
+	case lease.Reprieve() == record.RanOut && v.Level.Coverage:
+		e.Seen = lease.LastTransaction
+		return doubt(leaseevent.Unseen, leaseevent.Overdue) && (!src.Lacks(lease.Generation) || doubt(leaseevent.Doubt, leaseevent.Missing))
+	case lease.Reprieve() == record.RanOut:
+		e.Time, e.Valid = overdueTime(lease, v.Clock)
+		return doubt(leaseevent.Doubt, leaseevent.Overdue)
+	case src.Lacks(lease.Generation) && (v.Level.Coverage || !src.HasLost(v.Clock)):
+		return doubt(leaseevent.Doubt, leaseevent.Missing)
+	case lease.Replaced && v.Level.Coverage:
+		e.Seen = lease.LastTransaction
+		e.Until, _ = binding.Expiry(lease.Valid, lease.LastTransaction)
+		return doubt(leaseevent.Unseen, leaseevent.Deleted)
+	}
+	return true
+}
+
+// emitChange reports that the lease old becomes e, for the same client.
+func (r *Rules) emitChange(by *source.Reporter, place uint64, duid []byte, old, e *record.Entry) {
+	if r.Events == nil {
+		return
+	}
+	confirmed := old.Replaced && !e.Replaced || old.Reprieve() == record.RanOut && !e.Reprieved
+	if r.Level.Coverage && confirmed {
+		r.emitWithTimes(leaseevent.Doubt, leaseevent.Settled, 0, duid, old, 0, e.LastTransaction)
+	} else {
+		r.emitSettled(duid, old)
+	}
+	kind, reason, seen := leaseevent.Renew, "", r.sources.UnseenSince(by, old)
+	from := max(seen, old.LastTransaction)
+	if old.Source != e.Source {
+		kind, reason = leaseevent.Move, leaseevent.NewSource
+	}
+	if !bytes.Equal(old.Chain, e.Chain) || !bytes.Equal(old.Options, e.Options) {
+		switch before := leaseevent.LineOf(e.IPv4(), old.Chain, old.Options); {
+		case before.Equal(leaseevent.LineOf(e.IPv4(), e.Chain, e.Options)):
+		case before.IsKnown():
+			kind, reason, seen = leaseevent.Move, leaseevent.NewLine, r.sources.LineUnseenSince(by, old)
+			from = seen
+		default:
+			kind, reason = leaseevent.Move, leaseevent.KnownLine
+		}
+	}
+	if seen != 0 && (e.LastTransaction > old.LastTransaction+record.HalfSecond || e.LastTransaction > from+record.HalfSecond) {
+		r.emitUnseen(leaseevent.Renewed, duid, old, from, max(e.LastTransaction, from))
+	}
+	r.emitWithTimes(kind, reason, record.LinkOf(place), duid, e, seen, 0)
+}
+
+// LeaseAsEvents yields the begin of an active lease, and the doubts about it. It returns false if yield does.
+func LeaseAsEvents(v *source.View, id binding.LinkID, duid []byte, lease *record.Entry, yield func(leaseevent.Event) bool) bool {
+	src := v.At(lease.Source)
+	e := beginEvent(lease, duid, src.Name, cmp.Or(v.Links.Prefixes(id)...))
+	return yield(e) && yieldDoubts(v, src, lease, e, yield)
+}

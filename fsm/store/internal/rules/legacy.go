@@ -1,0 +1,121 @@
+package rules
+
+import (
+	"maps"
+	"math"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/link"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+)
+
+// No cluster at the newest format level uses this file. It stays because every log begins at level 1, and old logs must give the same state.
+
+// ApplyOldResyncBegin begins a resync below format level 6. There a source has one resync at a time, and it ends all that it does not list.
+func (r *Rules) ApplyOldResyncBegin(name string, withLinks bool) {
+	src := r.sources.FindOrAdd(name)
+	if src == nil {
+		return
+	}
+	if src.DefaultGeneration == math.MaxUint8 {
+		r.table.MergeGenerations(src.Number, func(uint8) bool { return true }, 0)
+		src.DefaultGeneration = 0
+	}
+	src.DefaultGeneration++
+	src.Resyncing, src.Sweeping, src.ResyncHasLinks = true, false, withLinks
+	src.Swept = record.EntryKey{}
+	if withLinks {
+		r.Links.BeginSweep(name)
+	}
+}
+
+// ApplyOldResyncEnd ends a resync below format level 6.
+func (r *Rules) ApplyOldResyncEnd(name string) {
+	src := r.sources.ByName[name]
+	if src == nil || !src.Resyncing {
+		return
+	}
+	src.Resyncing = false
+	src.LastResync = r.Clock
+	if src.ResyncHasLinks {
+		src.ResyncHasLinks = false
+		r.applyLinkChange(r.Links.EndSweep(name))
+	}
+	src.Sweeping, src.Swept = true, record.EntryKey{}
+}
+
+// mergeAtOnce frees generation numbers below format level 7: when none is left, in one walk over all leases.
+func (r *Rules) mergeAtOnce(src *source.Source) {
+	if src.SpareGenerations() < 0 {
+		old, into := src.MergeOldResyncs()
+		r.table.MergeGenerations(src.Number, func(gen uint8) bool { return old[gen] }, into)
+	}
+}
+
+// chooseOneClaim is mergeClaims below format level 11, where a lease has room for only one other claim. Another source is preferred to another
+// agent, because it survives the removal of the owner's whole source.
+func (r *Rules) chooseOneClaim(owner, loser *record.Entry, before record.Claim) record.Claim {
+	if !r.sources.IsOtherServer(&before, owner) {
+		before = record.Claim{}
+	}
+	x := loser.OwnerClaim()
+	if !r.sources.IsOtherServer(&x, owner) || x.Source == owner.Source && r.sources.IsOtherServer(&before, loser) {
+		return before
+	}
+	return x
+}
+
+// moveAtOnce moves all leases that a change of the link table concerns, below format level 7. This work has no limit.
+func (r *Rules) moveAtOnce(effect link.Effect) {
+	links := map[binding.LinkID]struct{}{}
+	if src := r.sources.ByName[effect.Source]; src != nil {
+		for _, name := range effect.Names {
+			r.table.AddLinksNamed(links, src.Number, name)
+		}
+	}
+	for _, p := range effect.Prefixes {
+		r.table.AddLinksIn(links, p)
+		if r.Level.LinkByEvidence {
+			for _, id := range r.Links.Having(p) {
+				links[id] = struct{}{}
+			}
+		}
+	}
+	for _, a := range effect.Relays {
+		r.table.AddLinksIn(links, netip.PrefixFrom(a, a.BitLen()))
+	}
+	ids := slices.Sorted(maps.Keys(links))
+	for _, anchored := range []bool{false, true} { // addresses first: delegated prefixes follow them in one step
+		for _, id := range ids {
+			r.moveFromLink(id, anchored)
+		}
+	}
+	if r.Level.LinkByEvidence && len(effect.Prefixes)+len(effect.Pools) > 0 {
+		r.Links.ReviewAgain() // the census does not count relayed leases by their own addresses
+	}
+}
+
+// moveFromLink moves the misplaced leases of a link: its unrelayed delegated prefixes if anchored is true, and otherwise the rest.
+func (r *Rules) moveFromLink(id binding.LinkID, anchored bool) {
+	const atOnce = 1024
+	at := record.EntryKey{Place: record.PlaceOf(id, 0)}
+	for more := true; more; {
+		var misplaced []record.EntryKey
+		more = r.table.Walk(&at, func(place uint64, rec record.Record, e record.Packed) bool {
+			if record.LinkOf(place) != id {
+				return false
+			}
+			isAnchored := e.Kind() == binding.PD && !e.HasChain()
+			if e.State() == binding.Active && isAnchored == anchored && r.isMisplaced(place, rec, e) {
+				misplaced = append(misplaced, rec.KeyOf(place, e))
+			}
+			return len(misplaced) < atOnce
+		}) && record.LinkOf(at.Place) == id
+		for _, key := range misplaced {
+			r.moveToItsLink(key)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package rules
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/link"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+)
+
+// link.Table.Home decides on which link a lease is. A delegated prefix that came through no relay does not show where its client is. So it
+// goes to the link of the client's lowest address, its anchor.
+
+// chooseLink returns the link that a lease belongs on.
+func (r *Rules) chooseLink(e *record.Entry, duid []byte) binding.LinkID {
+	anchor := binding.LinkID(0)
+	if e.Delegated() && len(e.Chain) == 0 {
+		anchor = r.findAnchor(e.Source, duid)
+	}
+	return r.chooseLinkWith(e, anchor)
+}
+
+// chooseLinkWith is chooseLink for a lease whose anchor is known already.
+func (r *Rules) chooseLinkWith(e *record.Entry, anchor binding.LinkID) binding.LinkID {
+	a := e.Address()
+	f := link.Facts{Source: r.sources.At(e.Source).Name, Name: e.LinkName, Prefix: a.Prefix(), Delegated: e.Delegated(), Anchor: anchor}
+	if a, ok := binding.Chain(e.Chain).LinkAddress(); ok {
+		f.LinkAddress = a
+	}
+	return r.Links.Home(f)
+}
+
+// isUnrelayedLease reports whether x is an active lease of a source, and came through no relay.
+func isUnrelayedLease(x record.Packed, number uint16) bool {
+	return x.State() == binding.Active && x.Source() == number && !x.HasChain()
+}
+
+// findAnchor returns the link of the client's lowest unrelayed address from a source; 0 if it has none.
+func (r *Rules) findAnchor(number uint16, duid []byte) (id binding.LinkID) {
+	var lowest [16]byte
+	r.table.EachRecord(duid, binding.NA, func(place uint64, rec record.Record) bool {
+		for x := range rec.All {
+			if x.Kind() == binding.PD {
+				break
+			}
+			if o := x.Octets(); isUnrelayedLease(x, number) && (id == 0 || bytes.Compare(o[:], lowest[:]) < 0) {
+				id, lowest = record.LinkOf(place), o
+			}
+		}
+		return true
+	})
+	return id
+}
+
+// movePrefixesWithAddress moves the client's unrelayed prefixes to their anchor, after its lease e has begun, changed or ended.
+func (r *Rules) movePrefixesWithAddress(duid []byte, e *record.Entry) {
+	if e.Delegated() || len(e.Chain) > 0 || e.IPv4() {
+		return // e is no anchor
+	}
+	var prefixes []record.EntryKey
+	r.table.EachRecord(duid, binding.PD, func(place uint64, rec record.Record) bool {
+		for x := range rec.All {
+			if x.Kind() == binding.PD && isUnrelayedLease(x, e.Source) {
+				prefixes = append(prefixes, record.EntryKey{Place: place, DUID: duid, Order: x.Order()})
+			}
+		}
+		return true
+	})
+	if len(prefixes) == 0 {
+		return
+	}
+	anchor := r.findAnchor(e.Source, duid) // once: a client may have thousands of addresses and prefixes
+	for _, key := range prefixes {
+		if old, found := r.table.Get(key); found {
+			r.moveTo(r.chooseLinkWith(&old, anchor), key, &old)
+		}
+	}
+}
+
+// moveToItsLink moves a lease to the link that it belongs on, if it is not there.
+func (r *Rules) moveToItsLink(key record.EntryKey) {
+	if old, found := r.table.Get(key); found && !old.Ended() {
+		r.moveTo(r.chooseLink(&old, key.DUID), key, &old)
+	}
+}
+
+// moveTo moves a lease to the link home. old is a copy of the lease. A lease that the sweep is about to end needs care: the sweep may have
+// passed the new link already.
+func (r *Rules) moveTo(home binding.LinkID, key record.EntryKey, old *record.Entry) {
+	if home == record.LinkOf(key.Place) {
+		return
+	}
+	r.Links.Acquire(home)
+	defer r.Links.Release(home)
+	src := r.sources.At(old.Source)
+	switch willEnd := src.Sweeping && src.StateAfterSweep(old.Generation, old.Stamp, old.Valid, old.Replaced) != binding.Active; {
+	case willEnd && r.Level.ResyncsPerSession:
+		return // the sweep ends it where it is
+	case willEnd && r.Level.ExpiryIsNoTransaction:
+		r.endSweptEarly(key, old)
+		return
+	case willEnd:
+		src.Swept = record.EntryKey{} // the sweep begins again
+	}
+	r.endMoved(key.Place, key.DUID, old)
+	e, place := *old, r.table.PlaceOn(home, key.DUID)
+	e.Change = r.table.NextChange(place, r.Clock)
+	r.table.Insert(place, key.DUID, &e)
+}

@@ -1,0 +1,130 @@
+package rules
+
+import (
+	"math"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/link"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+)
+
+// When links change, stored leases may belong on other links. A review finds and moves them, a part at a time.
+
+const (
+	reviewShare = 4    // how many entries a review may read for each lease that it may move
+	reviewLimit = 1024 // how many leases a review may move in one log entry
+)
+
+// defineLink applies a source's definition of a link.
+func (r *Rules) defineLink(by *source.Reporter, l *binding.Link) outcome {
+	agent := by.LinkAgent()
+	if agent == "" {
+		return r.applyLinkChange(r.Links.Define(by.Name, l))
+	}
+	by.NoteLinksOf(agent)
+	return min(r.applyLinkChange(r.Links.DefineFor(by.Name, agent, l)), r.applyLinkChange(r.Links.Remove(by.Name, l.Label))) // changed, if one is
+}
+
+// removeLink applies a source's removal of a link.
+func (r *Rules) removeLink(by *source.Reporter, label string) outcome {
+	return min(r.applyLinkChange(r.Links.RemoveFor(by.Name, by.LinkAgent(), label)), r.applyLinkChange(r.Links.Remove(by.Name, label)))
+}
+
+// applyLinkChange asks for a review if a change of the link table may concern leases.
+func (r *Rules) applyLinkChange(effect link.Effect) outcome {
+	if effect.None() {
+		return unchanged
+	}
+	r.noteReselection()
+	if !r.Level.BoundedWork {
+		r.moveAtOnce(effect)
+	} else if len(effect.Names)+len(effect.Prefixes)+len(effect.Relays)+len(effect.Pools) > 0 {
+		r.Links.ReviewAgain()
+		r.relinked = true
+	}
+	return changed
+}
+
+// noteReselection records the time if a link-address now selects other links. Subscribers by link cannot catch up past that.
+func (r *Rules) noteReselection() {
+	if r.Links.TakeReselection() && r.Level.Proofs {
+		r.Reselected = r.Clock
+	}
+}
+
+// reviewAtOnce does a part of the review at the end of a log entry that has changed links. In a small store that is all of it.
+func (r *Rules) reviewAtOnce() {
+	if r.relinked {
+		r.relinked = false
+		r.Review(reviewLimit)
+	}
+}
+
+// Review continues the review (see link.Table.Review). It waits while retired links are removed, or it would move leases from one such link
+// to the next. It stops only between two places, because the link table remembers no more than the place.
+func (r *Rules) Review(limit int) {
+	from, due := r.Links.Review()
+	if !due || limit <= 0 || slices.ContainsFunc(r.sources.All, r.sources.IsRetiring) {
+		return
+	}
+	at := record.EntryKey{Place: from}
+	looked, last := 0, from
+	var misplaced []record.EntryKey
+	more := r.table.Walk(&at, func(place uint64, rec record.Record, e record.Packed) bool {
+		enough := looked >= limit*reviewShare || len(misplaced) >= limit && r.Level.BoundedWork
+		if enough && place != last {
+			return false
+		}
+		looked, last = looked+1, place
+		if e.State() == binding.Active && r.isMisplaced(place, rec, e) {
+			misplaced = append(misplaced, rec.KeyOf(place, e))
+		}
+		return true
+	})
+	for _, key := range misplaced {
+		if e, found := r.table.Get(key); found {
+			r.moveToItsLink(key)
+			r.movePrefixesWithAddress(key.DUID, &e)
+		}
+	}
+	r.Links.Reviewed(at.Place, more)
+	r.noteReselection()
+}
+
+// isMisplaced reports whether a lease belongs on another link than the one where it is.
+func (r *Rules) isMisplaced(place uint64, rec record.Record, p record.Packed) bool {
+	e := rec.Unpack(p)
+	home := r.chooseLink(&e, rec.DUID())
+	if home == record.LinkOf(place) {
+		return false
+	}
+	r.Links.Acquire(home)
+	r.Links.Release(home) // a made-up link is made up again when the lease moves
+	return true
+}
+
+// removeLinksAtOnce does a part of the removal, if the current log entry has retired links. For most sources that is all of it.
+func (r *Rules) removeLinksAtOnce() {
+	if !r.sources.TakeRetired() {
+		return
+	}
+	if r.Level.Proofs {
+		r.removeLinks(source.RetireLimit)
+	} else {
+		r.removeLinks(math.MaxInt)
+	}
+	r.reviewAtOnce()
+}
+
+// removeLinks continues the removal of retired links.
+func (r *Rules) removeLinks(limit int) {
+	for _, src := range r.sources.All {
+		if limit > 0 && r.sources.IsRetiring(src) {
+			effect, left := r.Links.RemoveRetired(src.Name, limit)
+			r.applyLinkChange(effect)
+			limit = left
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package rules
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
+)
+
+// Option 82 shows where a customer is connected, but many reports of a lease lack it: a unicast renewal bypasses the relay, and the
+// failover partner of an ISC dhcpd never receives it. So while a client keeps its address, the store keeps the option until a report has a
+// newer one. The order in which the reports arrive does not matter.
+
+// keepOption82 copies option 82 from old to the reported lease e, if e has none. old is the stored entry of the same address and client. It
+// must be active, or have expired only because its renewal was reported late. The new options are valid until the next call.
+func (r *Rules) keepOption82(duid []byte, e, old *record.Entry) {
+	if old.Ended() && old.State != binding.Expired || !old.LastsUntil(e.LastTransaction) {
+		return
+	}
+	l := record.Lease4(duid, e.Options)
+	if len(l.RelayAgentInfo) > 0 {
+		return
+	}
+	l.RelayAgentInfo = record.Lease4(nil, old.Options).RelayAgentInfo
+	if len(l.RelayAgentInfo) == 0 {
+		return
+	}
+	r.options = l.AppendOptions(r.options[:0])
+	e.Options = r.options
+	if old.HasOlderOption82() || !sameTransaction(old, e) {
+		e.Preferred = old.Option82Time()
+	}
+}
+
+// supplyOption82 copies option 82 to the active lease k from e, a losing report of the same lease, if k has no option 82 or an older one.
+func (r *Rules) supplyOption82(by *source.Reporter, k *table.Stored, e *record.Entry) outcome {
+	at := k.Key()
+	old, ok := r.table.Get(at) // its claims may have changed
+	l, info := record.Lease4(k.DUID, old.Options), record.Lease4(nil, e.Options).RelayAgentInfo
+	switch {
+	case !ok || len(info) == 0 || e.HasOlderOption82() || !e.LastsUntil(old.LastTransaction):
+		return ignored
+	case len(l.RelayAgentInfo) > 0 && (!old.HasOlderOption82() || e.Option82Time() < old.Option82Time()):
+		return ignored
+	case bytes.Equal(info, l.RelayAgentInfo):
+		r.table.Edit(at, func(x *record.Entry) { x.Preferred = e.Option82Time() })
+		return ignored
+	}
+	next := old
+	l.RelayAgentInfo = info
+	next.Options, next.Preferred, next.Change = l.AppendOptions(nil), e.Option82Time(), r.table.NextChange(k.Place, r.Clock)
+	r.emitChange(by, k.Place, k.DUID, &old, &next)
+	r.replaceVersion(k.Place, k.DUID, old, &next)
+	return changed
+}

@@ -1,0 +1,98 @@
+package rules_test
+
+import (
+	"net/netip"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+)
+
+var infoAddress = netip.MustParseAddr("192.0.2.7")
+
+// infoReport is a report of infoAddress for the client with a MAC address that ends in mac, on the line with this remote-id; "" is without
+// option 82.
+func infoReport(mac byte, line string, at binding.Time) binding.Change {
+	l := binding.Lease4{Address: infoAddress, HardwareType: 1, HardwareAddress: []byte{2, 0, 0, 0, 0, mac}}
+	if line != "" {
+		l.RelayAgentInfo = append([]byte{binding.SubOptionRemoteID, byte(len(line))}, line...)
+	}
+	return storetest.Grant4(l, at)
+}
+
+// lineOf returns the lines of "abc" by whose remote-id the store finds a lease.
+func lineOf(s *storetest.Driver) (lines string) {
+	v := s.View()
+	defer v.Release()
+	for _, line := range "abc" {
+		if v.Select(binding.Query{Family: binding.IPv4, By: binding.ByRemoteID, Value: []byte{byte(line)}}).Next(new(binding.Client)) {
+			lines += string(line)
+		}
+	}
+	return lines
+}
+
+func TestOption82OutlastsReportsWithoutIt(t *testing.T) {
+	type step struct {
+		now, at int // seconds
+		source  string
+		mac     byte
+		line    string // "-": a release
+	}
+	for name, c := range map[string]struct {
+		steps []step
+		want  string
+	}{
+		"a renewal by unicast":                     {[]step{{0, 0, "x", 1, "a"}, {500, 500, "x", 1, ""}, {1200, 1200, "x", 1, ""}}, "a"},
+		"a move to another port":                   {[]step{{0, 0, "x", 1, "a"}, {500, 500, "x", 1, "b"}}, "b"},
+		"another client":                           {[]step{{0, 0, "x", 1, "a"}, {500, 500, "x", 2, ""}}, ""},
+		"after a release":                          {[]step{{0, 0, "x", 1, "a"}, {5, 5, "x", 1, "-"}, {9, 9, "x", 1, ""}}, ""},
+		"after it has run out":                     {[]step{{0, 0, "x", 1, "a"}, {1100, 1100, "x", 1, ""}}, ""},
+		"a renewal that is reported late":          {[]step{{0, 0, "x", 1, "a"}, {1100, 500, "x", 1, ""}}, "a"},
+		"the partner reports later":                {[]step{{0, 0, "x", 1, "a"}, {2, 2, "y", 1, ""}}, "a"},
+		"the partner reports first":                {[]step{{2, 2, "y", 1, ""}, {3, 0, "x", 1, "a"}}, "a"},
+		"the partner reports a move first":         {[]step{{0, 0, "x", 1, "a"}, {502, 502, "y", 1, ""}, {503, 500, "x", 1, "b"}}, "b"},
+		"an older port does not replace a newer":   {[]step{{500, 500, "x", 1, "b"}, {600, 600, "x", 1, ""}, {601, 0, "y", 1, "a"}}, "b"},
+		"a lease that ran out long ago gives none": {[]step{{5000, 5000, "y", 1, ""}, {5001, 0, "x", 1, "a"}}, ""},
+	} {
+		s := storetest.NewDriver()
+		start := s.Now
+		for _, x := range c.steps {
+			s.Now = start + binding.Time(x.now)*1000
+			s.Settle()
+			change := infoReport(x.mac, x.line, start+binding.Time(x.at)*1000)
+			if x.line == "-" {
+				change.Event, change.Reason = binding.End, binding.Released
+			}
+			s.Send(x.source, 1, change)
+		}
+		if got := lineOf(s); got != c.want {
+			t.Errorf("%s: found on the lines %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// TestTheNewestOption82WinsInAnyOrder has each transaction of a client reported by a source of its own.
+func TestTheNewestOption82WinsInAnyOrder(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s, want := storetest.NewDriver(), ""
+		var reports []binding.Change
+		for _, line := range rapid.SliceOfN(rapid.SampledFrom([]string{"", "", "a", "b", "c"}), 1, 8).Draw(t, "lines") {
+			s.Now += 10_000
+			if reports = append(reports, infoReport(1, line, s.Now)); line != "" {
+				want = line
+			}
+		}
+		for i, c := range rapid.Permutation(reports).Draw(t, "order") {
+			s.Send(string(rune('k'+i)), 1, c)
+			if again := s.Send(string(rune('k'+i)), 1, c); again.Changed > 0 {
+				t.Fatalf("report %d changed the lease twice", i)
+			}
+		}
+		if got := lineOf(s); got != want {
+			t.Fatalf("found on the lines %q, want %q", got, want)
+		}
+	})
+}

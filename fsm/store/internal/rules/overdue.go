@@ -1,0 +1,104 @@
+package rules
+
+import (
+	"cmp"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/internal/leaseevent"
+)
+
+// A lease ends by the clock only when its source is complete past its expiry: otherwise the client may have renewed it. Until then the lease
+// is overdue, for at most the grace time. Readers see that from Entry.GraceUntil at once. A tick also marks the entry, for two reasons: it
+// must not be found due again and again, and subscribers need a change, because their copy of the lease runs out.
+
+// recheckAfter is how often, in milliseconds, a tick checks a lease that is overdue although its source is complete. Such a lease was left out
+// by its agent, was lost by its server, or waits for another source with a claim.
+const recheckAfter = 30_000
+
+// isOverdue reports whether a lease that has run out must be kept.
+func (r *Rules) isOverdue(e *record.Entry) bool { return r.lacksProof(e, e.Expiry()) }
+
+// lacksProof reports whether the lease may have been renewed before the time t without the cluster's knowledge, and is within its grace time.
+func (r *Rules) lacksProof(e *record.Entry, t binding.Time) bool {
+	src := r.sources.At(e.Source)
+	switch {
+	case r.Clock >= e.Expiry()+src.GraceTime(r.sources.Grace):
+		return false
+	case r.sources.MayHaveRenewed(src, e, t):
+		return true
+	case max(r.Clock, e.Expiry()) < src.KeepsLostUntil(e.Generation, e.Valid): // the server may have lost the renewal
+		return true
+	}
+	return e.HasOtherClaims() && !r.clientHasLeft(&e.OtherClaims, e) && r.sources.MayHaveRenewed(r.sources.At(e.OtherClaims.Source), e, t)
+}
+
+// keepOverdue marks a lease that has run out as overdue, and sets when a tick must look at it again.
+func (r *Rules) keepOverdue(key record.EntryKey, old record.Entry) {
+	e, src := old, r.sources.At(old.Source)
+	e.Reprieved, e.Until = true, record.ClampTime(old.Expiry()+src.GraceTime(r.sources.Grace))
+	if old.Reprieve() != record.RanOut {
+		r.emitUnseen(leaseevent.Overdue, key.DUID, &old, min(cmp.Or(r.sources.UnseenSince(nil, &old), record.Never), old.Expiry()), record.Never)
+	}
+	if !src.AwaitProofPast(old.Expiry()) { // the source is complete, so the lease has a reason of its own
+		e.Until = min(e.Until, r.Clock+recheckAfter)
+		if lost := src.KeepsLostUntil(old.Generation, old.Valid); lost > r.Clock {
+			e.Until = min(e.Until, lost)
+		}
+		inDoubt := e
+		inDoubt.LastTransaction, inDoubt.Valid = overdueTime(&e, r.Clock)
+		r.emit(leaseevent.Doubt, leaseevent.Overdue, 0, key.DUID, &inDoubt)
+	}
+	if !e.IPv4() { // subscribers get a whole lifetime, and again after half of it
+		half := max(binding.Time(e.Valid)*500, 1000)
+		if !old.Reprieved || record.ChangeTime(old.Change)+half <= r.Clock {
+			e.Change = r.table.NextChange(key.Place, r.Clock)
+		}
+		e.Until = min(e.Until, record.ChangeTime(e.Change)+half)
+	}
+	r.replaceVersion(key.Place, key.DUID, old, &e)
+}
+
+// reviewOverdue goes on walking over a source's overdue leases, or begins if some can end now. It returns how much of limit it used.
+func (r *Rules) reviewOverdue(src *source.Source, limit int, c *Counts) int {
+	o := &src.Proof.Overdue
+	switch {
+	case src.Overdue == 0:
+		*o = source.OverdueLeases{}
+		return 0
+	case !o.Walking && (o.Oldest == 0 || src.ProvenUntil() < o.Oldest):
+		return 0
+	case !o.Walking:
+		o.Oldest = 0
+	}
+	var due []record.EntryKey
+	looked := 0
+	o.Walking = r.table.Walk(&o.At, func(place uint64, rec record.Record, p record.Packed) bool {
+		looked++
+		if p.Reprieved() && p.Source() == src.Number {
+			if e := rec.Unpack(p); e.Reprieve() == record.RanOut && r.isDueEarlier(src, &e) {
+				due = append(due, rec.KeyOf(place, p))
+			}
+		}
+		return len(due) < limit && looked < limit*sweepShare
+	})
+	for _, key := range due {
+		if r.endIfDue(key) {
+			c.Expired++
+		}
+	}
+	if !o.Walking {
+		o.At = record.EntryKey{}
+	}
+	return max(len(due), looked/sweepShare)
+}
+
+// isDueEarlier reports whether an overdue lease must be judged before the time that keepOverdue has set.
+func (r *Rules) isDueEarlier(src *source.Source, e *record.Entry) bool {
+	graceIsShorter := e.Until > e.Expiry()+src.GraceTime(r.sources.Grace)
+	if !r.isOverdue(e) || graceIsShorter {
+		return true
+	}
+	return !src.AwaitProofPast(e.Expiry()) && e.Until > r.Clock+recheckAfter
+}

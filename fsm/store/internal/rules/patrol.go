@@ -1,0 +1,158 @@
+package rules
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
+)
+
+// While an IPv6 source lacks proof, ticks walk over all leases again and again. This patrol does what no index can find:
+//
+//   - It extends a lease that is about to become overdue, so that subscribers get the new lifetime before the old one ends.
+//   - It finds an overdue lease that a newer lease contradicts. Overdue is a guess, and gives way to knowledge.
+
+const (
+	// extendAhead is how many milliseconds before its expiry a lease is extended; at most a third of its lifetime, because clients renew after half.
+	extendAhead = 300_000
+	// patrolRate is how many entries the patrol reads in a millisecond of cluster time, on average. With ten million, a round takes half of extendAhead.
+	patrolRate = 64
+	// lookupCost is the work of one lookup in an index, counted in entries read.
+	lookupCost = 4
+)
+
+// extendFrom returns from when on the patrol may extend a lease with this expiry and valid lifetime.
+func extendFrom(expiry binding.Time, valid uint32) binding.Time {
+	return expiry - min(extendAhead, binding.Time(valid)*1000/3)
+}
+
+// needsPatrol reports whether IPv6 leases are overdue or extended because of a source, or may become so.
+func (r *Rules) needsPatrol(src *source.Source) bool {
+	if src.Family != binding.IPv6 || *src.LeasesByGeneration == [256]uint32{} {
+		return false
+	}
+	unproven := src.ProvenUntil() < r.Clock-source.MarkAfter || src.HasLost(r.Clock) || src.LeavesOut(netip.PrefixFrom(netip.IPv6Unspecified(), 0))
+	return src.Overdue > 0 || src.Extended > 0 || unproven && r.sources.Grace > 0
+}
+
+// patrolLeases continues the patrol, or begins a round if one is due. It changes about limit leases at most.
+func (r *Rules) patrolLeases(limit int, c *Counts) {
+	if !r.Patrol.UnderWay() {
+		if r.Clock < r.Patrol.Next || !slices.ContainsFunc(r.sources.All, r.needsPatrol) {
+			return
+		}
+		r.Patrol.Next = r.Clock + binding.Time((r.table.Sums.Active+r.table.Sums.Ended)/patrolRate)
+	}
+	found := patrolFindings{anyOverdue: slices.ContainsFunc(r.sources.All, func(src *source.Source) bool { return src.Family == binding.IPv6 && src.Overdue > 0 })}
+	more := r.table.Walk(&r.Patrol.At, func(place uint64, rec record.Record, p record.Packed) bool {
+		found.work++
+		if p.State() == binding.Active && !p.IPv4() {
+			r.inspectLease(&found, place, rec, p)
+		}
+		return len(found.over)+len(found.toggled) < limit && found.work < limit*sweepShare
+	})
+	if !more {
+		r.Patrol.At = record.EntryKey{}
+	}
+	for _, key := range found.toggled {
+		r.toggleExtension(key)
+	}
+	for _, x := range found.over {
+		end := r.endExpired
+		if x.superseded {
+			end = r.endSuperseded
+		}
+		if end(x.key) {
+			c.Expired++
+		}
+	}
+}
+
+// patrolFindings collects what one step of the patrol will change. The table must not change during a walk.
+type patrolFindings struct {
+	anyOverdue bool              // whether any IPv6 lease is overdue
+	over       []overLease       // overdue leases that end
+	toggled    []record.EntryKey // leases whose extension begins or ends
+	work       int               // in entries read
+}
+
+type overLease struct {
+	key        record.EntryKey
+	superseded bool // otherwise its source has become complete
+}
+
+// inspectLease checks the active IPv6 lease p, and adds to found the leases that must end or change their extension.
+func (r *Rules) inspectLease(found *patrolFindings, place uint64, rec record.Record, p record.Packed) {
+	if found.anyOverdue && p.Kind() == binding.PD {
+		e := rec.Unpack(p)
+		found.work += lookupCost * r.table.EachPrefixAround(rec.DUID(), &e, func(around table.Stored) {
+			if around.Entry.Reprieve() == record.RanOut && around.Entry.LastTransaction < e.LastTransaction {
+				found.over = append(found.over, overLease{around.Key(), true})
+			}
+		})
+	}
+	if r.Clock < extendFrom(p.Expiry(), p.Valid()) {
+		return
+	}
+	found.work += lookupCost
+	e := rec.Unpack(p)
+	if e.Reprieve() == record.RanOut {
+		if verdict := r.judgeDue(place, rec.DUID(), &e); verdict != dueOverdue {
+			found.over = append(found.over, overLease{rec.KeyOf(place, p), verdict == dueSuperseded})
+			return
+		}
+	}
+	if r.Clock < e.Expiry() && e.Reprieve() != record.Presumed {
+		needsExtension := r.sources.Grace > 0 && r.lacksProof(&e, r.Clock-source.MarkAfter)
+		if needsExtension != (e.Reprieve() == record.Extended) {
+			found.toggled = append(found.toggled, rec.KeyOf(place, p))
+		}
+	}
+}
+
+// toggleExtension extends a lease, or takes that back. Subscribers learn only the first: they get the lease's end when it runs out.
+func (r *Rules) toggleExtension(key record.EntryKey) {
+	switch old, found := r.table.Get(key); {
+	case !found:
+	case old.Reprieve() == record.Extended:
+		r.table.Edit(key, (*record.Entry).EndReprieve)
+	default:
+		e := old
+		e.Reprieved, e.Until, e.Change = true, old.Expiry(), r.table.NextChange(key.Place, r.Clock)
+		r.replaceVersion(key.Place, key.DUID, old, &e)
+	}
+}
+
+// isSuperseded reports whether a newer lease shows that the IPv6 lease e, which has run out, is no longer in use: a prefix of another client
+// around it, or a lease of the same identity association.
+func (r *Rules) isSuperseded(place uint64, duid []byte, e *record.Entry) (superseded bool) {
+	if !r.Level.Patrol || e.IPv4() {
+		return false
+	}
+	if e.Delegated() {
+		r.table.EachPrefixAround(duid, e, func(around table.Stored) { superseded = superseded || around.Entry.LastTransaction > e.LastTransaction })
+	}
+	// The IAID 0 may be unknown, and the newer transaction may also have renewed a lease that was left out.
+	if a := e.Address(); superseded || e.IAID == 0 || r.sources.At(e.Source).LeavesOut(a.Prefix()) {
+		return superseded
+	}
+	records := 0
+	r.table.EachRecord(duid, e.Kind, func(at uint64, rec record.Record) bool {
+		for x := range rec.All {
+			newer := isLeaseOfIA(x, e) && !x.IPv4() && x.LastTransaction() > e.LastTransaction+record.AgeSlack
+			superseded = superseded || newer && r.hasWholeTransaction(x) && !r.mayBeOtherDevice(e, record.LinkOf(place), rec.Chain(x), record.LinkOf(at))
+		}
+		records++
+		return !superseded && records < lookupCost // a client may have thousands of leases
+	})
+	return superseded
+}
+
+// hasWholeTransaction reports whether x's agent has looked since x's last transaction. Then all leases of that transaction have arrived.
+func (r *Rules) hasWholeTransaction(x record.Packed) bool {
+	a := r.sources.RunningAgent(x.Source(), x.Generation())
+	return a != nil && a.Complete > x.LastTransaction()+record.ExpiryRounding
+}

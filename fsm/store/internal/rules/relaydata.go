@@ -1,0 +1,51 @@
+package rules
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
+)
+
+// Kea keeps a released or expired lease for its client, by default for an hour, but deletes its relay data. When the client comes back, Kea
+// reports the lease without relays until the next renewal, and no query by relay-id or remote-id would find it. So a lease that is reported
+// without relays keeps those that it had.
+
+// isKeptOnlyForRelays reports whether an end is still stored only because of its relay chain. Such an end blocks no other lease.
+func (r *Rules) isKeptOnlyForRelays(e *record.Entry) bool {
+	return e.KeptForRelays && max(record.ChangeTime(e.Change)+r.table.History, e.Until) <= r.Clock
+}
+
+// keepsRelays reports whether the reported lease e inherits the relays of old, the stored entry of the same address and client. IAID and link
+// must be the same.
+func (r *Rules) keepsRelays(duid []byte, e *record.Entry, newLink binding.LinkID, old *record.Entry, oldLink binding.LinkID) bool {
+	if len(e.Chain) > 0 || len(old.Chain) == 0 || !r.Level.KeepsRelays || !sameIA(e, old) {
+		return false
+	}
+	sameName := bytes.Equal(e.LinkName, old.LinkName)
+	namedAlike := sameName && len(e.LinkName) > 0 && e.Source == old.Source
+	linkIsUnknown := !r.Links.Configured(newLink) && (sameName || len(e.LinkName) == 0) // it was made up from the lease alone
+	return (newLink == oldLink || namedAlike || linkIsUnknown) && !r.hasMoved(duid, e, old.Chain)
+}
+
+// hasMoved reports whether the client got another lease in the same transaction as e, through other relays than chain. Answers then use
+// those relays for e, as for every lease without relay data.
+func (r *Rules) hasMoved(duid []byte, e *record.Entry, chain []byte) (moved bool) {
+	r.table.EachRecord(duid, binding.NA, func(_ uint64, rec record.Record) bool {
+		for x := range rec.All {
+			together := x.State() == binding.Active && x.Stamp() == e.Stamp && e.Stamp != 0
+			moved = moved || together && x.HasChain() && !bytes.Equal(rec.Chain(x), chain)
+		}
+		return !moved
+	})
+	return moved
+}
+
+// applyWithRelays applies a reported lease as if it had come through these relays. They may decide its link.
+func (r *Rules) applyWithRelays(by *source.Reporter, b *binding.Binding, chain []byte) outcome {
+	kept := *b
+	kept.Chain = bytes.Clone(chain)
+	return r.applyLease(by, &kept, table.Hint{})
+}

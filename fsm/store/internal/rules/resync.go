@@ -1,0 +1,67 @@
+package rules
+
+import (
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// Resyncs, looks and operators change what is known of a source, which package source keeps. They reach leases only through the sweep that
+// follows, and through the links that they retire.
+
+// ApplyResyncBegin begins a resync of a source.
+func (r *Rules) ApplyResyncBegin(name string, begin source.ResyncBegin) {
+	src := r.sources.FindOrAdd(name)
+	if src == nil || begin.IPv4 && !r.sources.AdoptFamily(src, binding.IPv4) {
+		return
+	}
+	r.sources.NoteFeeder(src, &begin)
+	if r.freeGenerations(src, source.ForgetRoom) {
+		r.sources.OpenResync(src, begin, r.table.Change)
+	} else {
+		src.IgnoreResync(begin.Epoch)
+	}
+}
+
+// ApplyResyncEnd ends the resync of a session, and begins the sweep. It returns false if the session has no open resync.
+func (r *Rules) ApplyResyncEnd(name string, epoch uint64, end source.ResyncEnd) bool {
+	src := r.sources.ByName[name]
+	if src == nil || !r.sources.CloseResync(src, epoch, end) {
+		return false
+	}
+	r.removeLinksAtOnce()
+	return true
+}
+
+// ApplyLooks records the newest looks of agents at their servers.
+func (r *Rules) ApplyLooks(records []proof.Record) {
+	r.sources.RecordLooks(records)
+	r.removeLinksAtOnce()
+	r.sources.AdvanceAll()
+}
+
+// ApplyForget applies an operator's word about a source: that leases are to end, or that a server does not count.
+func (r *Rules) ApplyForget(name string, what source.Forget) {
+	switch src := r.sources.ByName[name]; {
+	case src == nil:
+	case what.Maintenance:
+		r.sources.BeginMaintenance(src, what.Agent)
+	default:
+		src.EnsureSweepRules()
+		if r.freeGenerations(src, 0) { // false only if it is called again and again, and the sweeps have not run
+			r.sources.Forget(src, what)
+			r.removeLinksAtOnce()
+		}
+	}
+}
+
+// freeGenerations reports whether the source has generation numbers for another resync, plus a reserve of spare numbers. It frees some if few
+// are left.
+func (r *Rules) freeGenerations(src *source.Source, spare int) bool {
+	src.DropEmptyResyncs()
+	if !r.Level.BoundedWork {
+		r.mergeAtOnce(src)
+		return true
+	}
+	return r.sources.MakeRoom(src, spare)
+}

@@ -1,0 +1,55 @@
+package rules_test
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+)
+
+// TestWhatAMissingLeaseMeans goes through the table of judge.
+func TestWhatAMissingLeaseMeans(t *testing.T) {
+	a, b := store.Statement{Epoch: 1, Agent: "a", Memory: 10}, store.Statement{Epoch: 2, Agent: "b", Memory: 20}
+	with := func(st store.Statement, change func(*store.Statement)) store.Statement {
+		change(&st)
+		return st
+	}
+	forgot := with(a, func(st *store.Statement) { st.Memory = 11 })
+	again := with(a, func(st *store.Statement) { st.Epoch, st.Memory = 3, 12 })
+	one, two, three := [2]int{1, 500}, [2]int{2, 500}, [2]int{3, 501}
+	for _, tc := range []struct {
+		name string
+		then store.Statement
+		has  [][2]int
+		want string
+	}{
+		{"the server remembers", a, [][2]int{one}, "[1]"},
+		{"the server remembers, and has nothing left", a, nil, "[]"},
+		{"the server has lost everything", forgot, nil, "[1 2 3]"},
+		{"and has given leases since", forgot, [][2]int{{4, 600}, {5, 600}}, "[1 2 3 4 5]"},
+		{"and a client has renewed", forgot, [][2]int{{1, 600}}, "[1 2 3]"},
+		{"its file lacks one in the middle", forgot, [][2]int{one, three}, "[1 2 3]"},
+		{"the newest lease is missing", forgot, [][2]int{one, two}, "[1 2 3]"},
+		{"its file ends in the middle of a second", forgot, [][2]int{one}, "[1 2 3]"},
+		{"an older state was restored", forgot, [][2]int{{1, 400}, two}, "[1 2 3]"},
+		{"the agent has begun again, and does not know whether the server has", again, [][2]int{one, three}, "[1 2 3]"},
+		{"the agent alone has begun again", with(a, func(st *store.Statement) { st.Epoch = 3 }), [][2]int{one}, "[1]"},
+		{"the agent and its server have begun again", again, nil, "[1 2 3]"},
+		{"another server has none of them", b, [][2]int{{7, 600}}, "[1 2 3 7]"},
+		{"the partner of a pair lacks one", b, [][2]int{one, three}, "[1 2 3]"},
+		{"a feeder of which nothing is known", store.Statement{Epoch: 9}, [][2]int{one, three}, "[1 3]"},
+		{"the same, which has nothing", store.Statement{Epoch: 9}, nil, "[1 2 3]"},
+		{"somebody who knows everything", store.Statement{Epoch: 9, All: true}, [][2]int{{8, 1}}, "[8]"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			s := storetest.NewServer(t)
+			s.List(a, one, two, three)
+			if got := s.List(tc.then, tc.has...); got != tc.want {
+				t.Errorf("%s are there, want %s", got, tc.want)
+			}
+			if got := s.List(tc.then, tc.has...); got != tc.want {
+				t.Errorf("after another statement %s are there, want %s", got, tc.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,78 @@
+package rules
+
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+)
+
+// Tick does the work that time brings: leases run out, sweeps and the patrol go on, old ends are pruned, and leases move to changed links. It
+// changes about limit entries at most, and reports whether work is left.
+func (r *Rules) Tick(limit int) (c Counts, more bool) {
+	left, horizon := limit, r.horizon()
+	for ; left > 0; left-- {
+		key, found := r.table.NextDue(horizon)
+		if !found {
+			break
+		}
+		r.settleDue(key, &c)
+	}
+	for _, src := range r.sources.All {
+		if src.Sweeping && left > 0 {
+			left -= r.sweep(src, left, &c)
+		}
+		if r.Level.Proofs && left > 0 {
+			left -= r.reviewOverdue(src, left, &c)
+		}
+		if r.Level.Coverage {
+			r.sources.ReviewCoverage(src, src.Proof.Pushed) // no look comes for a pushed list, nor while all agents are away
+		}
+	}
+	if r.Level.Patrol && left > 0 {
+		r.patrolLeases(left, &c)
+	}
+	if r.Level.BoundedWork { // only the review moves leases, so it gets a budget that sweeps cannot use up
+		left = min(limit, reviewLimit)
+	}
+	r.removeLinks(min(limit*reviewShare, source.RetireLimit))
+	r.relinked = false
+	r.Review(left)
+	return c, r.hasWork(horizon)
+}
+
+// settleDue handles an entry whose time has come: a lease, or an end that is old enough to be pruned.
+func (r *Rules) settleDue(key record.EntryKey, c *Counts) {
+	if key.IsEnd() {
+		if r.table.Prune(key) {
+			c.Pruned++
+		}
+	} else if r.endIfDue(key) {
+		c.Expired++
+	}
+}
+
+// hasWork reports whether another tick is needed at once.
+func (r *Rules) hasWork(horizon binding.Time) bool {
+	busy := func(src *source.Source) bool {
+		return src.Sweeping || r.sources.IsRetiring(src) || src.Proof.Overdue.Walking
+	}
+	if _, reviewing := r.Links.Review(); reviewing || r.Patrol.UnderWay() || slices.ContainsFunc(r.sources.All, busy) {
+		return true
+	}
+	_, due := r.table.NextDue(horizon)
+	return due
+}
+
+// horizon returns the time up to which a tick handles leases that have run out. It stays a moment behind the clock, until working agents have
+// looked: otherwise each lease would be marked as overdue just before it ends.
+func (r *Rules) horizon() binding.Time {
+	t := r.Clock
+	for _, src := range r.sources.All {
+		if until := src.ProvenUntil(); r.sources.Grace > 0 && until > r.Clock-source.MarkAfter {
+			t = min(t, until)
+		}
+	}
+	return t
+}

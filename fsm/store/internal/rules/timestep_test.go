@@ -1,0 +1,85 @@
+package rules_test
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+)
+
+// hour is in milliseconds.
+const hour binding.Time = 3600_000
+
+// TestClusterTimeStepsForward has cluster time be an hour behind, and then be right at once. Servers list their leases again, with ages that were right
+// all the time. So a lease runs as long as it does at its server. Lists whose ages differ by seconds are no news.
+func TestClusterTimeStepsForward(t *testing.T) {
+	for name, then := range map[string]store.Statement{
+		"the same memory": {Epoch: 2, Agent: "a", Memory: 10},
+		"another memory":  {Epoch: 2, Agent: "a", Memory: 11},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := storetest.NewServer(t)
+			s.Clock = 10 * hour
+			s.ListAged(store.Statement{Epoch: 1, Agent: "a", Memory: 10}, 0)
+			s.Clock += hour
+			if got := s.ListAged(then, 60_000); got.Changed != 1 {
+				t.Errorf("%+v when the lease is listed after the step, want a change", got)
+			}
+			for i := range binding.Time(5) {
+				if got := s.ListAged(then, 60_000-i*5000); got.Unchanged != 1 {
+					t.Errorf("%+v when it is listed again, want no change", got)
+				}
+			}
+			if s.Clock += 2*hour - 61_000; s.Settle() != "[1]" {
+				t.Error("the lease has ended, though it runs at its server")
+			}
+			if s.Clock += 2000; s.Settle() != "[]" {
+				t.Error("the lease is there, though it has run out")
+			}
+		})
+	}
+}
+
+// TestExpiredBeforeItIsListedAgain has cluster time step forward by so much that a lease has run out by the old time. Its server then lists it, after
+// it has begun anew or not, with the age that was right all the time.
+func TestExpiredBeforeItIsListedAgain(t *testing.T) {
+	before := store.Statement{Epoch: 1, Agent: "a", Memory: 10}
+	for _, tc := range []struct {
+		name string
+		then store.Statement
+		age  binding.Time
+		want string
+	}{
+		{"the same memory", store.Statement{Epoch: 2, Agent: "a", Memory: 10}, 60_000, "[1]"},
+		{"another memory", store.Statement{Epoch: 2, Agent: "a", Memory: 11}, 60_000, "[1]"},
+		{"no memory", store.Statement{Epoch: 2, Agent: "a"}, 60_000, "[1]"},
+		{"the partner of a pair", store.Statement{Epoch: 2, Agent: "b", Memory: 20}, 60_000, "[1]"},
+		{"it has run out at its server too", store.Statement{Epoch: 2, Agent: "a", Memory: 11}, 2 * hour, "[]"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			s := storetest.NewServer(t)
+			s.Clock = 10 * hour
+			s.ListAged(before, 0)
+			if s.Clock += 3 * hour; s.Settle() != "[]" {
+				t.Fatal("the lease is there, though it has run out by cluster time")
+			}
+			if s.ListAged(tc.then, tc.age); s.Settle() != tc.want {
+				t.Errorf("%s are there, want %s", s.Settle(), tc.want)
+			}
+		})
+	}
+}
+
+// TestReplacedLeaseIsListedAgain: a lease that its client got another one for has not run out. An old copy of it stays ended, whatever its age.
+func TestReplacedLeaseIsListedAgain(t *testing.T) {
+	s := storetest.NewServer(t)
+	s.Clock = 10 * hour
+	s.ListAged(store.Statement{Epoch: 1, Agent: "a", Memory: 10}, 60_000)
+	s.List(store.Statement{Epoch: 1, Agent: "a", Memory: 11})
+	s.Apply(store.Batch{Index: storetest.Context(s.Store).Index + 1, Clock: s.Clock, Source: "kea", Epoch: 1, Changes: []binding.Change{{Event: binding.Upsert, Binding: binding.Binding{
+		Kind: binding.PD, Prefix: storetest.Delegated(2), DUID: []byte("client 1"), IAID: 1, Valid: 7200, Stamp: 560, LastTransaction: s.Clock}}}})
+	if s.ListAged(store.Statement{Epoch: 2, Agent: "b", Memory: 20}, 60_000); s.Holds() != "[2@36000]" {
+		t.Errorf("%s are there, want only the lease that the client has now", s.Holds())
+	}
+}

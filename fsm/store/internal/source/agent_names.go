@@ -1,0 +1,97 @@
+package source
+
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// An agent has the name of its server if that has one (from format level 11 on), and otherwise that of its host. This file follows an agent
+// that gets another name, so that the store does not wait for the old one.
+
+// greetAgent records the agent that begins a resync, and finds out whether it had another name before. host is ResyncBegin.Host.
+func (s *Set) greetAgent(src *Source, name, host string) {
+	c := &src.Proof
+	former := slices.DeleteFunc(slices.Clone(c.agents), func(a Agent) bool {
+		gainsName := host != "" && a.host == "" && a.Agent == host
+		losesName := host == "" && a.host != "" && a.host == name
+		return a.Agent == name || !gainsName && !losesName
+	})
+	if known := c.agent(name); host != "" && (known == nil || known.host == "") {
+		newHost := known == nil && (len(former) != 1 || former[0].Complete == 0)
+		for _, old := range c.agents { // a host without leases may be long gone: up to format level 10 its partner's proof hid that
+			if old.host == "" && (newHost || !src.hasLeasesOf(old.Agent)) {
+				c.edit(old.Agent).renamed = true
+			}
+		}
+	}
+	if len(former) == 1 {
+		s.renameAgent(src, former[0], name)
+	}
+	s.EndMaintenance(src, name)
+	a := c.edit(name)
+	a.host, a.needsResync, a.renamed = host, false, false
+}
+
+func (src *Source) hasLeasesOf(agent string) bool {
+	return slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.Agent == agent && src.LeasesByGeneration[x.gen] > 0 })
+}
+
+// renameAgent gives the state and the claims of an agent to its new name. The resync that follows replaces its links.
+func (s *Set) renameAgent(src *Source, old Agent, name string) {
+	c := &src.Proof
+	c.remove(old.Agent)
+	if c.agent(name) == nil {
+		a := c.edit(name)
+		*a = old
+		a.Agent, a.linked = name, false
+	}
+	src.resyncs = slices.Clone(src.resyncs)
+	for i := range src.resyncs {
+		if st := &src.resyncs[i]; st.Agent == old.Agent {
+			st.Agent = name
+		}
+	}
+	// The agent proves nothing until the end of the resync, which repeats the leases of these contests.
+	s.contests.removeIf(func(x contest) bool { return x.source == src.Number && x.agent == old.Agent })
+}
+
+// mayReplace notes that a new agent may be the agent old under another name, for example in a new container.
+func (c *completeness) mayReplace(agent, old string) {
+	a, b := c.agent(agent), c.agent(old)
+	isNew := a != nil && a.Complete == 0
+	if isNew && b != nil && a != b && !b.renamed {
+		c.edit(old).renamed = true
+	}
+}
+
+// replaceAgents stops waiting for the old names of the agent that made the look r. In a pair, the leader says which name is old. For a server
+// that works alone, every name with the flag renamed is old. A name with other subnets or pools is another server, and stays.
+func (s *Set) replaceAgents(src *Source, r *proof.Record) {
+	alone := func(p proof.Partner) bool { return p == proof.None || p == proof.Assumed }
+	for _, old := range src.Proof.agents {
+		worksAlone := r.Sole && alone(r.Partner) && alone(old.Partner)
+		namedByLeader := r.Replaces != "" && r.Replaces == old.Agent
+		switch {
+		case !old.renamed || old.Agent == r.Agent || !worksAlone && !namedByLeader:
+		case s.Links.AgentsApart(src.Name, old.Agent, r.Agent, RetireLimit):
+			src.Proof.edit(old.Agent).renamed = false
+		default:
+			s.forgetAgent(src, old.Agent, false)
+			if s.Level.ClaimsPerServer {
+				src.markMissing(old.Agent)
+			}
+		}
+	}
+}
+
+// markMissing marks the leases that only the old name of an agent has sent as missing. Those that the agent has deleted under its new name end.
+func (src *Source) markMissing(agent string) {
+	src.resyncs = slices.Clone(src.resyncs)
+	for i := range src.resyncs {
+		if st := &src.resyncs[i]; st.Agent == agent && isAgentEpoch(st.Epoch) && src.LeasesByGeneration[st.gen] > 0 {
+			st.lost = true
+			src.beginSweep()
+		}
+	}
+}

@@ -1,0 +1,183 @@
+package source
+
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// A lease and its claims name a source and a generation. This file finds the servers behind them.
+
+// AgentOf returns the agent that last sent the entry, or "" if it is unknown.
+func (s *Set) AgentOf(e *record.Entry) string {
+	if of := s.At(e.Source).resyncOf(e.Generation); of != nil {
+		return of.Agent
+	}
+	return ""
+}
+
+// singleAgentOf returns the agent that sent the leases of a generation. It returns "" if the agent is unknown, or there may be several.
+func (s *Set) singleAgentOf(source uint16, gen uint8) string {
+	if of := s.At(source).resyncOf(gen); of != nil && !of.All && of.Agent != severalAgents {
+		return of.Agent
+	}
+	return ""
+}
+
+// RunningAgent returns the agent that has sent a generation of a source. It returns nil below format level 11. It also returns nil for other
+// kinds of feeder, because they might never withdraw a claim.
+func (s *Set) RunningAgent(source uint16, gen uint8) *Agent {
+	if !s.Level.ClaimsPerServer {
+		return nil
+	}
+	if a := s.At(source).Proof.agent(s.singleAgentOf(source, gen)); a != nil && a.Runs && a.Agent != "" {
+		return a
+	}
+	return nil
+}
+
+// IsOtherServer reports whether the claim x has not expired, and certainly belongs to another server than the one that sent e.
+func (s *Set) IsOtherServer(x *record.Claim, e *record.Entry) bool {
+	switch {
+	case x.Source == 0 || x.Source == e.Source && x.Generation == e.Generation || x.Expiry() <= s.Clock:
+		return false
+	case x.Source != e.Source:
+		return true
+	}
+	agent := s.singleAgentOf(x.Source, x.Generation)
+	return agent != "" && agent != s.singleAgentOf(e.Source, e.Generation)
+}
+
+// HasDropped reports whether the server with the claim x has since made a resync without the lease e.
+func (s *Set) HasDropped(x *record.Claim, e *record.Entry) bool {
+	src := s.At(x.Source)
+	return src.Lacks(x.Generation) || src.Sweeping && src.sweepEnds(x.Generation, e.Stamp, e.Valid)
+}
+
+// Claimant returns the agent with the claim x, if its server counts and still has the lease e. It returns nil if that agent reads the same
+// data as the agent except, which may be nil.
+func (s *Set) Claimant(x *record.Claim, e *record.Entry, except *Agent) *Agent {
+	a := s.RunningAgent(x.Source, x.Generation)
+	if a == nil || a.InMaintenance() || a.ReadsDataOf(except) || s.HasDropped(x, e) {
+		return nil
+	}
+	if x.Expiry() <= s.Clock && (e.IPv4() || x.Expiry() <= a.Complete) { // otherwise it may have renewed the lease, and DHCPv6 cannot be silent
+		return nil
+	}
+	return a
+}
+
+// PresumePartner returns a partner of the deleter's server that may have the IPv6 lease e, although its agent has not reported that. looksSoon
+// is true if that agent is about to show it. DHCPv4 needs no such guess: it is silent until all agents have looked.
+func (s *Set) PresumePartner(e *record.Entry, deleter *Agent) (x record.Claim, looksSoon bool) {
+	src := s.At(e.Source)
+	if e.IPv4() || src.Proof.agent(deleter.Agent) != deleter || deleter.Partner == proof.None {
+		return x, false
+	}
+	oldest := record.Never
+	for i := range src.resyncs {
+		y := e.OwnerClaim()
+		y.Generation = src.resyncs[i].gen
+		a := s.Claimant(&y, e, deleter)
+		if a == nil || a.Partner == proof.None {
+			continue
+		}
+		away := a.Complete < s.Clock-MarkAfter
+		// If the partner has deleted the lease before, that was a release, unless it has synchronized while its agent was away.
+		mayHaveIt := !e.Replaced || away && !a.Polls && len(src.Proof.agents) == 2
+		if mayHaveIt && a.Complete <= oldest { // of several partners, the one that is longest unheard
+			x, looksSoon, oldest = y, !away, a.Complete
+		}
+	}
+	return x, looksSoon
+}
+
+// IsEndOfOtherServer reports whether an end was reported by an agent that reads other data than the agent a.
+func (s *Set) IsEndOfOtherServer(end *record.Entry, a *Agent) bool {
+	return slices.ContainsFunc(s.At(end.Source).resyncs, func(x resync) bool {
+		ender := s.RunningAgent(end.Source, x.gen)
+		return sessionOf(x.Epoch) == end.Ender() && ender != nil && !a.ReadsDataOf(ender)
+	})
+}
+
+// KeepClaimsAsContests turns the claims to the IPv4 lease e into contests, because e has ended or was not stored. by is the report that ended
+// the lease, or nil. The server that sent by gets no contest.
+func (s *Set) KeepClaimsAsContests(duid []byte, e, by *record.Entry) {
+	if !s.Level.ClaimsPerServer || !e.IPv4() {
+		return
+	}
+	for x := range e.Claims {
+		var ender *Agent
+		if by != nil {
+			ender = s.RunningAgent(by.Source, by.Generation) // each time, because addContest may replace the agents
+		}
+		a, until := s.Claimant(&x, e, ender), x.Expiry()
+		if until-record.ExpiryRounding <= e.Expiry() {
+			until = min(until, e.Expiry())
+		}
+		endedByOperator := by != nil && ender == nil && by.Source == x.Source // an operator speaks for the whole source
+		if a == nil || until <= s.Clock || endedByOperator {
+			continue
+		}
+		claim := s.newContest(duid, e)
+		claim.source, claim.agent, claim.until, claim.stale = x.Source, a.Agent, until, true
+		if i, found := s.findContest(claim.address, claim.source, claim.agent); found && !s.contests.list[i].stale && s.contests.list[i].until >= until {
+			claim = s.contests.list[i] // a conflict of two clients stays one
+			claim.noted = s.Clock
+		}
+		s.addContest(claim)
+	}
+}
+
+// untracked says that the store does not have all claims of a server. Its looks prove no negative answer meanwhile.
+type untracked struct {
+	since binding.Time // a resync that begins at this time or later brings them back
+	until binding.Time // when the last of them expires
+}
+
+// dropClaims makes room for the contest x. It stops tracking the claims of the server with the most contests, so that only that one is in doubt.
+func (s *Set) dropClaims(x contest) {
+	type server struct {
+		source uint16
+		agent  string
+	}
+	most, counts := server{x.source, x.agent}, map[server]int{}
+	for _, y := range s.contests.list {
+		its := server{y.source, y.agent}
+		counts[its]++
+		if counts[its] > counts[most] && y.agent != "" && s.At(y.source).Proof.agent(y.agent) != nil {
+			most = its
+		}
+	}
+	a := s.At(most.source).Proof.edit(most.agent)
+	conflicts := 0
+	drop := func(y contest) bool {
+		if (server{y.source, y.agent}) != most {
+			return false
+		}
+		a.untracked = (untracked{s.Clock + 1, max(a.untracked.until, y.until)})
+		if !y.stale {
+			conflicts++
+		}
+		return true
+	}
+	s.contests.removeIf(drop)
+	if !drop(x) {
+		s.addContest(x)
+	}
+	a.needsResync = a.needsResync || conflicts < counts[most]/4 // a resync brings conflicts of two clients back, and the list would be full again
+}
+
+// settleClaims removes the contests that the resync st, which has just ended, did not repeat.
+func (s *Set) settleClaims(src *Source, st *resync) {
+	a := s.RunningAgent(src.Number, st.gen)
+	if a == nil {
+		return
+	}
+	s.contests.removeIf(func(x contest) bool { return x.source == src.Number && x.agent == st.Agent && x.noted < st.began })
+	if a.untracked.since <= st.began {
+		src.Proof.edit(st.Agent).untracked = untracked{}
+	}
+}

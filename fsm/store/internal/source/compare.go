@@ -1,0 +1,111 @@
+package source
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+)
+
+// Comparison counts the stored bindings of a source that an agent's newest resync did not list. The counts are information for operators,
+// and are not replicated. A node that restarts has no Comparison for an agent until that agent's next resync.
+type Comparison struct {
+	Agent   string
+	Missing uint64       // bindings that the agent's server once had, and may have lost; the cluster keeps them until they expire
+	Until   binding.Time // cluster time at which the last missing binding expires; 0 if any missing binding has an infinite lifetime
+	Others  []Others     // bindings that only other agents have sent, sorted by agent
+}
+
+// Others is part of a Comparison. It counts the bindings that another agent of the same source has sent. The DHCP server of
+// Comparison.Agent does not have these bindings.
+type Others struct {
+	Agent    string
+	Bindings uint64
+}
+
+// comparison collects the counts for a Comparison during a sweep.
+type comparison struct {
+	agent  string
+	before binding.Time // newer bindings are not counted: they may have come during the resync, or not yet have reached the partner server
+	by     [256]struct {
+		bindings uint64
+		until    binding.Time
+	}
+}
+
+// OnTheWay is how long a lease may take from the server that gave it to its partner, in milliseconds.
+const OnTheWay = 5_000
+
+func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
+	if record.ChangeTime(e.Change()) >= c.before {
+		return
+	}
+	x, reporters := &c.by[e.Generation()], r.OtherClaims(e)
+	for y := range reporters.All { // this server's own report counts, whichever has sent the lease last
+		if of := src.resyncOf(y.Generation); y.Source == src.Number && of != nil && of.Agent == c.agent {
+			x = &c.by[y.Generation]
+		}
+	}
+	x.bindings++
+	at, ends := binding.Expiry(e.Valid(), e.LastTransaction())
+	if !ends {
+		at = record.Never
+	}
+	x.until = max(x.until, at)
+}
+
+// compareAgain begins a comparison. It also restarts those whose sweep has not ended, because a new sweep begins now.
+func (src *Source) compareAgain(c comparison) {
+	again := []*comparison{&c}
+	for _, old := range src.comparing {
+		if old.agent != c.agent {
+			again = append(again, &comparison{agent: old.agent, before: old.before})
+		}
+	}
+	src.comparing = again
+}
+
+// compareAll stores the comparisons of the sweep that has just ended.
+func (src *Source) compareAll() {
+	for _, c := range src.comparing {
+		src.compare(c)
+	}
+	src.comparing = nil
+}
+
+func (src *Source) compare(c *comparison) {
+	out := Comparison{Agent: c.agent}
+	others := map[string]uint64{}
+	for gen := range c.by {
+		x, of := &c.by[gen], src.resyncOf(uint8(gen))
+		switch {
+		case x.bindings == 0 || of == nil || of.Agent == severalAgents:
+		case of.Agent != c.agent:
+			others[of.Agent] += x.bindings
+		case of.lost:
+			out.Missing += x.bindings
+			out.Until = max(out.Until, x.until)
+		}
+	}
+	for _, agent := range slices.Sorted(maps.Keys(others)) {
+		out.Others = append(out.Others, Others{agent, others[agent]})
+	}
+	if out.Until == record.Never {
+		out.Until = 0
+	}
+	if src.Comparisons == nil {
+		src.Comparisons = map[string]Comparison{}
+	}
+	src.Comparisons[c.agent] = out
+	maps.DeleteFunc(src.Comparisons, func(agent string, _ Comparison) bool {
+		return !slices.ContainsFunc(src.resyncs, func(st resync) bool { return st.Agent == agent })
+	})
+}
+
+// CountKept counts a lease that the sweep keeps, for the comparisons that are under way.
+func (src *Source) CountKept(rec record.Record, e record.Packed) {
+	for _, c := range src.comparing {
+		c.add(src, rec, e)
+	}
+}

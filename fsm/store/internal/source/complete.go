@@ -1,0 +1,195 @@
+package source
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// From format level 10 on, each source is known to be complete up to a time: each of its agents began a look at its server at that time or
+// later, and everything that these looks found is applied. This file keeps that time. Package rules uses it to end leases, and judge.go decides
+// about negative answers.
+
+// The kinds of feeder, by the lowest 16 bits of their epochs. They repeat proto/ingest/v1, which this package must not import.
+func isAgentEpoch(epoch uint64) bool { return uint16(epoch) == 0xfffe }
+
+func isCommandEpoch(epoch uint64) bool { return uint16(epoch) == 0xffff }
+
+// completeness is what the store knows about how complete one source is.
+type completeness struct {
+	agents      []Agent      // sorted by name; replaced, never changed, while a view may have them
+	complete    binding.Time // never goes back
+	resynced    bool         // whether the source has begun a resync since it was last forgotten
+	Pushed      bool         // whether a command has pushed all its leases, and no agent has come since
+	partnerGone bool         // whether the operator has declared that a server which is apart has no partner to wait for
+	goneSince   binding.Time // when the operator declared that; from format level 11 on
+	wentBack    bool         // whether a resync had an older version of a lease, and none has ended since: an agent may begin several
+	lostAt      binding.Time // when the last loss of a DHCPv6 server was found: see KeepsLostUntil
+	suspicion   suspicion
+	Overdue     OverdueLeases
+
+	awaitedSince binding.Time // see Set.Await; 0 if the source is not awaited
+}
+
+// Agent is a feeder that is expected to prove that its server's leases are complete.
+type Agent struct {
+	proof.Record
+	linked  bool // whether it has defined IPv4 links under its name. Otherwise any address of the source may be its server's
+	renamed bool // whether another agent may have taken its place: see replaceAgents
+
+	// From format level 11 on:
+	host        string       // see ResyncBegin.Host
+	maintenance binding.Time // since when its server is in maintenance; 0 if it is not
+	Returned    binding.Time // when its last maintenance ended
+	untracked   untracked
+	needsResync bool
+	hadUpdates  bool // whether its server has ever worked in a pair. A backup server of Kea never does
+}
+
+// informed reports whether the agent's server got the leases of its partners at the last look.
+func (a *Agent) informed() bool { return a.Partner.Covers() || a.Partner == proof.Updated }
+
+// ReadsDataOf reports whether b is the same agent, or reads the same database. b may be nil.
+func (a *Agent) ReadsDataOf(b *Agent) bool {
+	return a == b || b != nil && a.Database != 0 && a.Database == b.Database
+}
+
+// coveredBy reports whether another agent's look also counts for a's server. p and database are from that look.
+func (a *Agent) coveredBy(p proof.Partner, database uint64) bool {
+	unnamed := database == 0 || a.Database == 0 && a.Partner.Covers() // agents of 0.4.0 and older do not say, and are believed
+	return a.coverable() && p.Covers() && (unnamed || database == a.Database)
+}
+
+// coverable reports whether a partner's proof may count for a's server. It may not if the server works alone, or was cut off from its partner
+// at a's last look. After such a cut, late updates can overwrite newer leases, and only the server's own file shows that.
+func (a *Agent) coverable() bool { return a.informed() || a.Complete == 0 }
+
+func (c *completeness) agent(name string) *Agent {
+	if i := slices.IndexFunc(c.agents, func(a Agent) bool { return a.Agent == name }); i >= 0 {
+		return &c.agents[i]
+	}
+	return nil
+}
+
+// edit returns the agent with this name, ready to be changed. It adds the agent if it is new.
+func (c *completeness) edit(name string) *Agent {
+	c.agents = slices.Clone(c.agents)
+	if a := c.agent(name); a != nil {
+		return a
+	}
+	if len(c.agents) == record.MaxAgents {
+		c.remove(slices.MinFunc(c.agents, func(x, y Agent) int { return cmp.Compare(x.Complete, y.Complete) }).Agent)
+	}
+	c.agents = append(c.agents, Agent{Record: proof.Record{Agent: name}})
+	slices.SortFunc(c.agents, func(x, y Agent) int { return cmp.Compare(x.Agent, y.Agent) })
+	return c.agent(name)
+}
+
+func (c *completeness) remove(name string) {
+	c.agents = slices.DeleteFunc(slices.Clone(c.agents), func(a Agent) bool { return a.Agent == name })
+}
+
+// expected reports whether the source has an agent that must look before leases can expire.
+func (c *completeness) expected() bool {
+	return slices.ContainsFunc(c.agents, func(a Agent) bool { return a.Runs && !a.InMaintenance() })
+}
+
+// lacksPartner reports whether a server with the partner state p is cut off from a partner that has no agent. Its looks are then not enough.
+func (c *completeness) lacksPartner(p proof.Partner) bool {
+	n := 0
+	for i := range c.agents {
+		if c.awaited(&c.agents[i]) || c.agents[i].InMaintenance() {
+			n++
+		}
+	}
+	return p == proof.Apart && n == 1 && !c.partnerGone
+}
+
+// provenFor returns up to which time the leases of a's server are complete: by its own proof, or by that of a partner that has them.
+func (c *completeness) provenFor(a *Agent) binding.Time {
+	if c.lacksPartner(a.Partner) {
+		return 0
+	}
+	t := a.Complete
+	for i := range c.agents {
+		if other := &c.agents[i]; a.coveredBy(other.Partner, other.Database) {
+			t = max(t, other.Complete)
+		}
+	}
+	return t
+}
+
+// awaited reports whether the source needs a's looks to be complete. Other kinds of feeder count only if the source has no agent.
+func (c *completeness) awaited(a *Agent) bool { return !a.InMaintenance() && (a.Runs || !c.expected()) }
+
+// advance makes the source complete up to the oldest proof of its agents. That time never goes back.
+func (src *Source) advance() {
+	c, t := &src.Proof, record.Never
+	for i := range c.agents {
+		if c.awaited(&c.agents[i]) {
+			t = min(t, c.provenFor(&c.agents[i]))
+		}
+	}
+	if t != record.Never && t > c.complete {
+		c.complete = t
+		if src.Family == binding.IPv4 && src.LastResync > 0 { // for programs that use View.Vacancy
+			src.Trust.Vouched = t.Add(VouchFor)
+		}
+	}
+}
+
+// expect records the feeder that begins a resync.
+func (c *completeness) expect(st *ResyncBegin) {
+	c.resynced = true
+	if !st.Once && !isCommandEpoch(st.Epoch) {
+		c.Pushed, c.edit(st.Agent).Runs = false, isAgentEpoch(st.Epoch)
+	}
+}
+
+func (s *Set) recordLook(src *Source, r proof.Record) {
+	c := &src.Proof
+	s.replaceAgents(src, &r)
+	partnerIsBack := r.Partner == proof.Shared
+	if s.Level.ClaimsPerServer {
+		partnerIsBack = s.noteContact(src, &r)
+		s.noteCut(src, &r)
+		c.notePartnerDown(&r)
+	}
+	returns := s.Level.ClaimsPerServer && c.agent(r.Agent) == nil && r.Runs && src.hasResyncOf(r.Agent) // it was taken for replaced, so its claims are gone
+	a := c.edit(r.Agent)
+	a.needsResync, r.Replaces, r.Contact = a.needsResync || returns, "", min(r.Contact, s.Clock)
+	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.Clock))
+	a.hadUpdates = a.hadUpdates || r.Partner == proof.Updated
+	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
+	c.Pushed, c.partnerGone = false, c.partnerGone && !partnerIsBack
+}
+
+// followsLog reports whether the agent follows the log of a database, and so misses no change.
+func (a *Agent) followsLog() bool { return a.Database != 0 && !a.Polls }
+
+// RecordLooks records the newest looks of agents. It may retire links. Call AdvanceAll next.
+func (s *Set) RecordLooks(records []proof.Record) {
+	for _, r := range records {
+		if r.Source == 0 || int(r.Source) > len(s.All) {
+			continue
+		}
+		if src := s.At(r.Source); src.Proof.resynced || src.Leases > 0 && !src.Sweeping { // else it was forgotten during the look
+			s.recordLook(src, r)
+		}
+	}
+}
+
+// AdvanceAll works out up to when each source is complete, after RecordLooks.
+func (s *Set) AdvanceAll() {
+	for _, src := range s.All {
+		src.advance()
+		if !src.Resyncing { // a file that is copied back may come without a resync
+			src.reviewLoss()
+		}
+	}
+	s.contests.prune(s.Clock)
+	s.emitProofs()
+}

@@ -1,0 +1,193 @@
+package source
+
+import (
+	"bytes"
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// If two servers give one IPv4 address to different clients, the store keeps only the newer lease. The other lease is still in use, also after
+// the winner has ended. So the store remembers it as a contest, and neither its address nor its client gets a negative answer. Unlike the
+// table of disputes, contests are replicated, because answers depend on them. From format level 10 on.
+
+// MaxContests limits the list of contests. If it is full, a whole source or server is put in doubt instead: see dropClaims.
+const MaxContests = 4096
+
+// contest is an IPv4 lease that a server still has, although it has lost a conflict or has ended in the table.
+type contest struct {
+	address [4]byte
+	source  uint16
+	agent   string       // whose newer report settles it; empty: that of any agent of the source
+	until   binding.Time // the lease's expiry
+	noted   binding.Time // when the source last sent it
+	duid    []byte
+	options []byte
+	stale   bool // the lease has ended, and only this server still has it: see KeepClaimsAsContests
+}
+
+// contests is a list of contests, sorted by address, source and, from format level 11 on, agent.
+type contests struct {
+	list   []contest
+	shared bool // whether a view has the list
+}
+
+func (c *contests) find(address [4]byte, source uint16) (int, bool) {
+	return slices.BinarySearchFunc(c.list, source, func(x contest, source uint16) int {
+		return cmp.Or(bytes.Compare(x.address[:], address[:]), cmp.Compare(x.source, source))
+	})
+}
+
+// findContest returns the position of an agent's contest for an address, and whether it exists. Below format level 11 the agents of a source
+// share a contest.
+func (s *Set) findContest(address [4]byte, source uint16, agent string) (int, bool) {
+	if !s.Level.ClaimsPerServer {
+		return s.contests.find(address, source)
+	}
+	return slices.BinarySearchFunc(s.contests.list, agent, func(x contest, agent string) int {
+		return x.compare(contest{address: address, source: source, agent: agent})
+	})
+}
+
+func (x contest) compare(y contest) int {
+	return cmp.Or(bytes.Compare(x.address[:], y.address[:]), cmp.Compare(x.source, y.source), cmp.Compare(x.agent, y.agent))
+}
+
+func (c *contests) makeWritable() {
+	if c.shared {
+		c.list, c.shared = slices.Clone(c.list), false
+	}
+}
+
+// NoteContest records that an IPv4 lease of the client duid has lost a conflict, and that its server still has it.
+// withinSource says that it has lost against another server of the same source.
+func (s *Set) NoteContest(duid []byte, lost *record.Entry, withinSource bool) {
+	x := s.newContest(duid, lost)
+	if withinSource || s.RunningAgent(lost.Source, lost.Generation) != nil {
+		x.agent = s.AgentOf(lost)
+		if s.At(lost.Source).Proof.agent(x.agent) == nil { // nobody would settle it
+			return
+		}
+	}
+	s.addContest(x)
+}
+
+func (s *Set) newContest(duid []byte, e *record.Entry) contest {
+	return contest{address: [4]byte(e.Octets[:4]), source: e.Source, until: e.Expiry(), noted: s.Clock, duid: bytes.Clone(duid), options: bytes.Clone(e.Options)}
+}
+
+func (s *Set) addContest(x contest) {
+	c := &s.contests
+	switch i, found := s.findContest(x.address, x.source, x.agent); {
+	case found:
+		c.makeWritable()
+		c.list[i] = x
+	case len(c.list) < MaxContests:
+		c.makeWritable()
+		c.list = slices.Insert(c.list, i, x)
+	case s.Level.ClaimsPerServer && x.agent != "":
+		s.dropClaims(x)
+	default:
+		t := &s.At(x.source).Trust
+		t.LostUntil = max(t.LostUntil, min(x.until, s.Clock+record.KeepEarlyEndFor))
+	}
+}
+
+// SettleContest removes the contest of e's source for e's address, because the source has sent a newer report.
+func (s *Set) SettleContest(e *record.Entry) {
+	c := &s.contests
+	if len(c.list) == 0 || !e.IPv4() {
+		return
+	}
+	for _, agent := range [...]string{"", s.AgentOf(e)} {
+		if i, found := s.findContest([4]byte(e.Octets[:4]), e.Source, agent); found && c.list[i].agent == agent {
+			c.makeWritable()
+			c.list = slices.Delete(c.list, i, i+1)
+		}
+	}
+}
+
+func (c *contests) prune(now binding.Time) {
+	c.removeIf(func(x contest) bool { return x.until <= now })
+}
+
+// removeBefore removes the contests of a source that it has not sent since the time t.
+func (c *contests) removeBefore(source uint16, t binding.Time) {
+	c.removeIf(func(x contest) bool { return x.source == source && x.noted < t })
+}
+
+func (c *contests) removeIf(gone func(contest) bool) {
+	if slices.ContainsFunc(c.list, gone) {
+		c.makeWritable()
+		c.list = slices.DeleteFunc(c.list, gone)
+	}
+}
+
+func (c *contests) count(source uint16, now binding.Time) (n int) {
+	for i := range c.list {
+		if c.list[i].source == source && c.list[i].until > now && !c.list[i].stale {
+			n++
+		}
+	}
+	return n
+}
+
+// staleAddresses returns the addresses of ended leases that a's server still has. It omits ends that may still be on their way to that server.
+func (v *View) staleAddresses(src *Source, a *Agent, isLeased func(netip.Addr) bool) (stale []netip.Addr) {
+	for _, x := range v.contests.list {
+		isOwn := x.source == src.Number && x.agent == a.Agent
+		if !x.stale || !isOwn || x.until <= v.Clock || x.noted+OnTheWay > a.Complete {
+			continue
+		}
+		if !isLeased(netip.AddrFrom4(x.address)) {
+			stale = append(stale, netip.AddrFrom4(x.address))
+		}
+	}
+	return stale
+}
+
+// contestCounts returns a function that reports whether a contest forbids a negative answer. It does not if it has run out, or if it is the
+// stale lease of a server that an operator has declared down at its partner.
+func (v *View) contestCounts(s *proof.Set, now binding.Time) func(*contest) bool {
+	return func(x *contest) bool {
+		declaresDown := func(l proof.Look) bool { return l.Partner == proof.Down && l.Agent != x.agent }
+		return x.until > now && !(x.stale && slices.ContainsFunc(s.Looks[v.sources[x.source-1].Name], declaresDown))
+	}
+}
+
+// ofAddress returns the source that has a contested lease of the address, or 0.
+func (c *contests) ofAddress(a netip.Addr, counts func(*contest) bool) uint16 {
+	for i, _ := c.find(a.As4(), 0); i < len(c.list) && c.list[i].address == a.As4(); i++ {
+		if counts(&c.list[i]) {
+			return c.list[i].source
+		}
+	}
+	return 0
+}
+
+// matching returns a source that has a contested lease for which matches is true, or 0.
+func (c *contests) matching(matches func(duid []byte, e *binding.Entry) bool, counts func(*contest) bool) uint16 {
+	if len(c.list) == 0 {
+		return 0
+	}
+	e := new(binding.Entry)
+	for i := range c.list {
+		x := &c.list[i]
+		e.State = binding.Active
+		if x.stale {
+			e.State = binding.Released
+		}
+		e.Prefix, e.Options = netip.PrefixFrom(netip.AddrFrom4(x.address), record.IPv4Bits), x.options
+		if matches(x.duid, e) && counts(x) {
+			return x.source
+		}
+	}
+	return 0
+}
+
+// ContestsAreScarce reports whether half of the room for contests is in use.
+func (s *Set) ContestsAreScarce() bool { return len(s.contests.list) >= MaxContests/2 }

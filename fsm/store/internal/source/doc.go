@@ -1,0 +1,14 @@
+// Package source keeps what is known of each DHCP server: its resyncs, its agent's looks, whether it may have lost data, and the IPv4 leases
+// that it has and the table lacks. From that it judges whether "no lease" is proven. It changes no lease, and knows no tree.
+//
+//	source       a DHCP server, or several that share their leases
+//	session      one run of a feeder, named by its epoch. The Reporter is the session whose changes are being applied
+//	resync       a list of all leases of one server
+//	generation   a number in each lease, which leads to the resync, and so to the server, that sent it last
+//	Memory       a number in a resync that changes when the server may have lost leases
+//	missing      a lease that a resync lacks, although nothing proves that it has ended
+//	look         an agent's proof that the cluster has all that its server had at some time. The source is complete up to the oldest look
+//	contest      an IPv4 lease that a server has, and the table has not
+//
+// DESIGN.md has the reasons.
+package source

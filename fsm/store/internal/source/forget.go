@@ -1,0 +1,108 @@
+package source
+
+import "github.com/leasehold/leasehold/fsm/binding"
+
+// Forget selects which bindings of a source are ended at an operator's request. The zero value selects all bindings of the source, and also
+// the source's link definitions.
+type Forget struct {
+	Missing bool   // select only bindings that a DHCP server may have lost: the server once had them, but its newest resync omits them
+	Agent   string // select only bindings whose latest report came from this agent; empty means any agent
+	Keep    bool   // select no binding, and only stop waiting for Agent; from format level 10 on, and without Agent from level 11 on
+
+	// Maintenance selects no binding. The server of Agent does not count until it returns; without Agent, the partner that has no agent. From
+	// format level 11 on.
+	Maintenance bool
+}
+
+// Forget begins the sweep that ends the leases which an operator has selected. It may retire links. Call EnsureSweepRules and DropEmptyResyncs
+// first.
+func (s *Set) Forget(src *Source, what Forget) {
+	var selected []uint8
+	for gen, n := range src.LeasesByGeneration {
+		if n > 0 && what.selects(src.resyncOf(uint8(gen))) {
+			selected = append(selected, uint8(gen))
+		}
+	}
+	src.renewGenerations(map[uint64]bool{}) // the empty set also separates the generation of several agents, which has no epoch
+	for _, gen := range selected {
+		src.sweepRules[gen] = sweepRule{all: true, forget: s.Level.SecondClaim}
+	}
+	src.beginSweep()
+	hadLost := src.Trust.LostUntil > s.Clock || len(selected) > 0
+	src.comparing = nil
+	delete(src.Comparisons, what.Agent)
+	if what.Agent == "" {
+		src.Trust.LostUntil, src.Comparisons = 0, nil
+	}
+	if what == (Forget{}) {
+		src.Trust = trust{}
+		src.Resyncing = src.Resyncing && src.Family != binding.IPv4 // a first resync that never ended is no reason for doubt any more
+		s.Links.BeginSweep(src.Name)
+		s.retireLinks(src, anyAgent)
+	}
+	if s.Level.Proofs {
+		s.forgetProofs(src, what, hadLost)
+	}
+}
+
+// selects reports whether the leases of a resync are to end. nil stands for the leases that came without a resync.
+func (f Forget) selects(of *resync) bool {
+	switch {
+	case f.Keep:
+		return false
+	case of == nil:
+		return !f.Missing && f.Agent == ""
+	}
+	return (!f.Missing || of.lost) && (f.Agent == "" || of.Agent == f.Agent)
+}
+
+// forgetProofs applies an operator's Forget to the completeness of a source. Forget.Missing can also declare that a partner is gone, but only
+// if the source had lost no leases (hadLost is false).
+func (s *Set) forgetProofs(src *Source, what Forget, hadLost bool) {
+	c := &src.Proof
+	wholeSource := what.Agent == "" || len(c.agents) == 1 && c.agent(what.Agent) != nil
+	switch {
+	case what == (Forget{}):
+		*c = completeness{Overdue: c.Overdue}
+	case what.Missing:
+		c.suspicion = (suspicion{})
+		if !hadLost && len(c.agents) > 0 && c.lacksPartner(c.agents[0].Partner) {
+			s.declarePartnerGone(c)
+		}
+	case what.Keep && s.Level.ClaimsPerServer && wholeSource:
+		s.retireSource(src)
+	case c.agent(what.Agent) != nil:
+		if !c.agent(what.Agent).renamed {
+			s.declarePartnerGone(c)
+		}
+		s.forgetAgent(src, what.Agent, what.Keep)
+	}
+	if what.Agent == "" {
+		s.contests.removeIf(func(x contest) bool {
+			return x.source == src.Number && !(s.Level.ClaimsPerServer && (what.Keep || c.agent(x.agent) != nil))
+		})
+	}
+	src.advance()
+}
+
+// forgetAgent stops waiting for an agent, and retires its IPv4 links. keep means that its server's leases are still in use.
+func (s *Set) forgetAgent(src *Source, name string, keep bool) {
+	src.Proof.remove(name)
+	if name != "" {
+		s.contests.removeIf(func(x contest) bool { return (!keep || x.stale) && x.source == src.Number && x.agent == name })
+		its := func(agent string) bool { return agent == name }
+		s.Links.BeginSweepOf(src.Name, its)
+		s.retireLinks(src, its)
+	}
+}
+
+// retireSource stops counting all servers of a source. Its leases stay until they run out, and so do its IPv6 links: relays ask by them.
+func (s *Set) retireSource(src *Source) {
+	src.Proof, src.Resyncing = completeness{Overdue: src.Proof.Overdue}, false
+	src.Trust.Vouched, src.Trust.LostUntil = 0, 0
+	s.contests.removeIf(func(x contest) bool { return x.stale && x.source == src.Number })
+	if src.Family == binding.IPv4 {
+		s.Links.BeginSweep(src.Name)
+		s.retireLinks(src, anyAgent)
+	}
+}

@@ -1,0 +1,192 @@
+package source
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// A look finds only what the server has. If a DHCPv4 server lost data while no agent read it, clients may use leases that neither the server
+// nor the cluster has. The source is then in doubt for its longest lease time. If a DHCPv6 server did, clients may have renewed the missing
+// leases, which are then overdue for one lifetime. This file finds such a loss, from format level 10 on.
+
+// suspicion tells the sweep to look for evidence that the server has lost data. Evidence is a missing lease that is at least as new as every
+// lease that the resync repeated unchanged. An older lease may simply have been released.
+type suspicion struct {
+	until binding.Time // the value for trust.LostUntil if there is evidence; 0: no suspicion
+	kept  newestKept   // the newest lease that the resync repeated unchanged
+	after binding.Time // only the leases of resyncs that began after this time are evidence: earlier losses were judged before
+	began binding.Time // and not those of resyncs that began later than this
+	older bool         // whether a missing lease came back in an older version: see noteFound
+}
+
+// newestKept is the stamp of the newest lease that a resync repeated unchanged, if there is one.
+type newestKept struct {
+	any   bool
+	stamp uint32
+}
+
+func (k *newestKept) add(stamp uint32) {
+	if !k.any || int32(stamp-k.stamp) > 0 {
+		*k = newestKept{true, stamp}
+	}
+}
+
+// noteFound records that the source has repeated the missing lease old as e, while the source is in doubt. The server may have its data back.
+func (src *Source) noteFound(old, e *record.Entry) {
+	x := &src.Proof.suspicion
+	inDoubt := src.Trust.LostUntil != 0 && len(src.Proof.agents) > 0 && x.until == 0
+	if !inDoubt || old.Source != src.Number || !src.Lacks(old.Generation) {
+		return
+	}
+	x.older = x.older || int32(e.Stamp-old.Stamp) < 0
+	if e.Stamp == old.Stamp {
+		x.kept.add(old.Stamp)
+		x.began = max(x.began, src.resyncOf(old.Generation).began)
+	}
+}
+
+// reviewLoss turns the doubt back into a suspicion if missing leases were found. The sweep then decides whether the data is as new as the
+// cluster's was. What the server gave after the loss does not count: the cluster has got that.
+func (src *Source) reviewLoss() {
+	if x := &src.Proof.suspicion; x.until == 0 && x.kept.any && !x.older {
+		x.until, src.Trust.LostUntil = src.Trust.LostUntil, 0
+		src.beginSweep()
+	}
+}
+
+// judgedUpTo returns up to when the losses of an agent's server are already judged: the begin of its newest resync with missing leases.
+func (src *Source) judgedUpTo(agent string) (t binding.Time) {
+	if x := &src.Proof.suspicion; x.until != 0 { // the sweep has not judged them yet
+		return x.after
+	}
+	for i := range src.resyncs {
+		if x := &src.resyncs[i]; x.lost && !x.isOfOtherAgent(agent) {
+			t = max(t, x.began)
+		}
+	}
+	return t
+}
+
+// judgeLoss decides at the end of the resync st whether the server may have lost leases that the cluster never had. Losses up to the time
+// judged are already dealt with. Call judgedUpTo to get that time, then setSweepRules, then judgeLoss.
+func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.Time) {
+	t, since := &src.Trust, max(cmp.Or(src.Proof.complete, src.Trust.Vouched), src.LastResync)
+	until := s.Clock.Add(time.Duration(t.longest) * time.Second)
+	if end.Lost && src.Family == binding.IPv4 {
+		t.LostUntil = until
+		return
+	}
+	if st.All || since == 0 || since == record.Never || s.wasWatched(src, st, since) {
+		return
+	}
+	found, wentBack := src.compareWithEarlier(st, judged), src.Proof.wentBack
+	youngData := end.Dated && s.Clock.Add(-time.Duration(end.DataAge)*time.Second) > since // nothing in it is from the time of the last look
+	if src.Family != binding.IPv4 {
+		emptyList := !end.Dated && src.LeasesByGeneration[st.gen] == 0
+		startedAnew := youngData && !found.repeated || emptyList
+		if found.missing && (wentBack || startedAnew) {
+			src.Proof.lostAt = s.Clock
+		}
+		return
+	}
+	isPartner := func(a Agent) bool { return a.Agent != st.Agent && a.Partner != proof.None && !a.InMaintenance() }
+	paired := s.Level.ClaimsPerServer && slices.ContainsFunc(src.Proof.agents, isPartner)
+	startedAnew := youngData && !t.recalled && (found.missing || !found.repeated)
+	ageUnknown := !end.Dated && !found.repeated && (found.missing || !found.anyBefore) // and nothing links the list to the time before
+	switch {
+	case paired && !found.missing && !wentBack: // all that is old may have come from the partner, like the very first leases of a pair
+	case wentBack, startedAnew, ageUnknown:
+		t.LostUntil = until
+	case found.missing:
+		src.Proof.suspicion = suspicion{until: until, kept: found.kept, after: judged, began: record.Never}
+	}
+}
+
+// earlierLeases is what a resync shows about the leases that its agent had sent before.
+type earlierLeases struct {
+	anyBefore bool // whether the source had any leases from a resync
+	missing   bool // whether some are missing that were not judged before
+	repeated  bool // whether it has repeated some
+	kept      newestKept
+}
+
+// compareWithEarlier compares the resync st with the earlier ones of its agent. Missing leases count only if their resync began after the time
+// judged.
+func (src *Source) compareWithEarlier(st *resync, judged binding.Time) (found earlierLeases) {
+	for _, x := range src.resyncs {
+		seen, left := st.repeated[x.gen], src.LeasesByGeneration[x.gen]
+		found.anyBefore = found.anyBefore || seen.existedBefore
+		if !seen.existedBefore || x.isOfOtherAgent(st.Agent) {
+			continue
+		}
+		found.missing = found.missing || x.lost && x.began > judged && left > 0
+		found.repeated = found.repeated || seen.any || left == 0
+		if seen.any {
+			found.kept.add(seen.stamp)
+		}
+	}
+	return found
+}
+
+// wasWatched reports whether the cluster has received every lease that the server of the resync st granted. That is so if its agent or a
+// partner's agent has read the same data all the time, or if the server was in maintenance. An agent that only kept running may have been
+// frozen, or between two lists. It counts only if it sends no Memory, because then a loss cannot be told from releases.
+func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
+	for _, a := range src.Proof.agents {
+		partner := !a.InMaintenance() && (a.informed() || s.Level.ClaimsPerServer && a.Partner == proof.Apart) // a server that restarts is apart until it has synchronized
+		looking := a.Complete.Add(VouchFor) > st.began || s.Level.ClaimsPerServer && a.Polls
+		watchedByPartner := a.Agent != st.Agent && partner && looking
+		if watchedByPartner || a.Agent == st.Agent && a.returning() {
+			return true
+		}
+	}
+	return slices.ContainsFunc(src.resyncs, func(x resync) bool { // not a later resync, which may have been aborted
+		sameData := x.Epoch == st.Epoch && st.Memory == 0 || x.Memory == st.Memory && st.Memory != 0
+		return x.gen != st.gen && x.began <= since && sameData
+	})
+}
+
+// NoteKept checks whether a lease that the sweep keeps is evidence of a loss (see suspicion). If so, the source is in doubt.
+func (s *Set) NoteKept(src *Source, e record.Packed) {
+	x := &src.Proof.suspicion
+	if x.until == 0 || !src.Lacks(e.Generation()) || e.Expiry() <= s.Clock {
+		return
+	}
+	if began := src.resyncOf(e.Generation()).began; x.after < began && began <= x.began && (!x.kept.any || int32(e.Stamp()-x.kept.stamp) >= 0) {
+		src.Trust.LostUntil, *x = max(src.Trust.LostUntil, x.until), suspicion{}
+	}
+}
+
+// wasWiped reports whether the resync st of a database lacks nearly all leases that were sent with its Memory. An agent keeps the Memory of a
+// database when it restarts, and cannot see whether single leases were deleted meanwhile, or the whole table. Clients still use those of a wipe.
+func (src *Source) wasWiped(st *resync) bool {
+	if st.Memory == 0 || st.All || !slices.ContainsFunc(src.Proof.agents, func(a Agent) bool { return a.Database != 0 }) {
+		return false
+	}
+	var listed, most int
+	missing := map[string]int{} // by agent, because each has sent all leases. That of another agent includes the listed ones
+	for gen, n := range src.LeasesByGeneration {
+		if of := src.resyncOf(uint8(gen)); !st.repeated[gen].existedBefore {
+			listed += int(n)
+		} else if of != nil && of.Memory == st.Memory && !of.lost {
+			missing[of.Agent] += int(n)
+			most = max(most, missing[of.Agent])
+		}
+	}
+	return proof.IsWipe(most, listed)
+}
+
+// separateMemory gives a different Memory to every closed resync that has the Memory of st. If st has not listed a lease of theirs, that
+// lease then counts as missing, instead of ending.
+func (src *Source) separateMemory(st *resync) {
+	for i := range src.resyncs {
+		if x := &src.resyncs[i]; !x.Open && x.Memory == st.Memory {
+			x.Memory = max(1, ^x.Memory)
+		}
+	}
+}

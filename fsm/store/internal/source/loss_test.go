@@ -1,0 +1,75 @@
+package source_test
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+func TestDoubtLastsForTheConfiguredLeaseTime(t *testing.T) {
+	const week = 7 * 86400
+	s := storetest.NewProving()
+	s.State("x", storetest.Run("a", 1), storetest.Host4("192.0.2.1", 1, s.Now-10_000))
+	s.Looked("x", "a", proof.None)
+	s.Now += 60_000
+	st := storetest.Run("a", 2)
+	s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st)
+	s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, store.StatementEnd{Dated: true, LongestLease: week})
+	if got := storetest.Sources(s.Store).ByName["x"].Trust.LostUntil - s.Now; got != week*1000 {
+		t.Errorf("in doubt for %d ms, want a week", got)
+	}
+}
+
+// TestDatabaseThatWasWipedUnseenKeepsItsLeases: the agents of a database keep its Memory when they restart, whatever was deleted meanwhile.
+func TestDatabaseThatWasWipedUnseenKeepsItsLeases(t *testing.T) {
+	for name, tc := range map[string]struct {
+		database        uint64
+		had, left, want int
+	}{
+		"most were deleted":        {7, 30, 4, 4},
+		"nearly all were deleted":  {7, 30, 2, 30},
+		"all were deleted":         {7, 3, 0, 3},
+		"one customer was deleted": {7, 2, 0, 0},
+		"no database":              {0, 30, 0, 0},
+	} {
+		s, epoch := storetest.NewProving(), uint64(0)
+		s.SetLevel(level.Pairs)
+		var leases []binding.Change
+		for i := range tc.had {
+			leases = append(leases, storetest.Grant6(1+i, s.Now))
+		}
+		restartAgent := func(agent string, leases []binding.Change) {
+			epoch++
+			st := storetest.Run(agent, epoch)
+			st.Memory = 99
+			s.State6("x", st, leases...)
+			s.Now += 1000
+			s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{{Source: 1, Agent: agent, Complete: s.Now, Partner: proof.Shared, Database: tc.database, Runs: true}})
+			s.Settle()
+		}
+		restartAgent("a", leases)
+		restartAgent("b", leases)
+		for _, agent := range []string{"a", "a", "b"} {
+			restartAgent(agent, leases[:tc.left])
+		}
+		s.WantLeases(t, name, uint64(tc.want))
+	}
+}
+
+// TestNewestLeaseCountsAsMissing: a failover loses the leases of its last moments, and the operator decides by this number whether to forget them.
+func TestNewestLeaseCountsAsMissing(t *testing.T) {
+	s := storetest.NewProving()
+	s.SetLevel(level.Pairs)
+	kept, lost := storetest.Grant6(1, s.Now), storetest.Grant6(2, s.Now)
+	s.State6("x", storetest.Run("a", 1), kept, lost)
+	s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{{Source: 1, Agent: "a", Complete: s.Now, Partner: proof.Shared, Database: 7, Runs: true}})
+	s.Now += 1000
+	s.State6("x", storetest.Run("a", 2), kept)
+	if got := s.Comparisons("x"); len(got) != 1 || got[0].Missing != 1 {
+		t.Errorf("%+v, want one missing lease", got)
+	}
+}

@@ -1,0 +1,104 @@
+package source
+
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// A server stops counting only when an operator says so: for maintenance, or for good. Nothing then waits for its agent, and it has no claims.
+// Any sign of life ends the maintenance: a resync or a lease from its agent, or new contact with its partner. From format level 11 on.
+
+// InMaintenance reports whether an operator has said that the agent's server does not count.
+func (a *Agent) InMaintenance() bool { return a.maintenance != 0 }
+
+// returning reports whether the agent's server is back from maintenance, and no resync has ended since.
+func (a *Agent) returning() bool { return a.untracked == untracked{a.Returned, record.Never} }
+
+// BeginMaintenance applies Forget.Maintenance.
+func (s *Set) BeginMaintenance(src *Source, name string) {
+	switch c := &src.Proof; {
+	case name == "":
+		s.declarePartnerGone(c)
+	case c.agent(name) == nil:
+	case !c.agent(name).linked && !src.hasResyncOf(name): // only a resync names the sender of leases, so this agent counts again by its next proof
+		s.declarePartnerGone(c)
+		c.remove(name)
+	default:
+		a := c.edit(name)
+		a.maintenance, a.needsResync = s.Clock, false
+		s.contests.removeIf(func(x contest) bool { return x.stale && x.source == src.Number && x.agent == name })
+	}
+	src.advance()
+}
+
+// declarePartnerGone records an operator's word that a partner without an agent does not count.
+func (s *Set) declarePartnerGone(c *completeness) {
+	c.partnerGone = true
+	if s.Level.ClaimsPerServer {
+		c.goneSince = s.Clock
+	}
+}
+
+func (src *Source) hasResyncOf(agent string) bool {
+	return slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.Agent == agent })
+}
+
+// EndMaintenance makes the server of an agent count again, if it is in maintenance. It may still have leases that have ended meanwhile.
+func (s *Set) EndMaintenance(src *Source, name string) {
+	if a := src.Proof.agent(name); a != nil && a.InMaintenance() {
+		a = src.Proof.edit(name)
+		a.maintenance, a.Returned, a.untracked, a.needsResync = 0, s.Clock, untracked{s.Clock, record.Never}, true
+	}
+}
+
+// regainsContact reports whether p changes the agent's partner state to Updated. A repeated Updated proves nothing, because a server needs
+// some seconds to notice that its partner has stopped.
+func (c *completeness) regainsContact(agent string, p proof.Partner) bool {
+	a := c.agent(agent)
+	return p == proof.Updated && a != nil && a.Partner != proof.Updated
+}
+
+// wasHeard reports whether the server resting has had contact with its partners since its maintenance began. This finds its return even if
+// nobody saw it stop. r is the newest look at another server. All other servers must have had contact too, because with a hub and several
+// branches, r may be about another branch.
+func (c *completeness) wasHeard(resting *Agent, r *proof.Record) bool {
+	lacksContact := func(a Agent) bool {
+		return a.Agent != r.Agent && c.awaited(&a) && a.hadUpdates && a.Contact <= resting.maintenance
+	}
+	isPartner := resting.hadUpdates || len(c.agents) == 2
+	return isPartner && r.Contact > resting.maintenance && !slices.ContainsFunc(c.agents, lacksContact)
+}
+
+// notePartnerDown lets the looks of a server count for its partners, if an operator has just told it that they are down. The agent of such a
+// partner may have seen its server stop, and reported it as apart. If it reports that again, its server may be back, and counts again.
+func (c *completeness) notePartnerDown(r *proof.Record) {
+	if own := c.agent(r.Agent); r.Partner != proof.Down || own != nil && own.Partner == proof.Down {
+		return
+	}
+	for _, a := range c.agents {
+		if a.Partner == proof.Apart {
+			c.edit(a.Agent).Partner = proof.Updated
+		}
+	}
+}
+
+// noteContact ends the maintenance of servers if the record shows that they are back, although their agents may still be away. It reports
+// whether the operator's word that a partner is gone no longer holds.
+func (s *Set) noteContact(src *Source, r *proof.Record) bool {
+	c := &src.Proof
+	regains := c.regainsContact(r.Agent, r.Partner)
+	for _, a := range c.agents {
+		if regains || a.InMaintenance() && c.wasHeard(&a, r) {
+			s.EndMaintenance(src, a.Agent)
+		}
+	}
+	return regains || r.Contact > c.goneSince || len(c.agents) > 1 || r.Partner == proof.Shared
+}
+
+// partnerReturns reports whether the looks show that a server is back from maintenance, and the log does not have that yet.
+func (c *completeness) partnerReturns(looks []proof.Look) bool {
+	return slices.ContainsFunc(c.agents, func(a Agent) bool { return a.InMaintenance() }) &&
+		slices.ContainsFunc(looks, func(l proof.Look) bool { return c.regainsContact(l.Agent, l.Partner) })
+}

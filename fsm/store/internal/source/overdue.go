@@ -1,0 +1,166 @@
+package source
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// This file says whether a source may have renewed a lease without the cluster's knowledge. Package rules keeps such a lease as overdue.
+
+// The default and the maximum of the grace time.
+const (
+	DefaultGrace = 24 * time.Hour
+	MaxGrace     = 365 * 24 * time.Hour
+)
+
+// MarkAfter is how long, in milliseconds, a tick waits for a source's next proof before it marks leases. Agents look once a second, so a lease
+// of a working source ends before that, and subscribers get only its end.
+const MarkAfter = 2000
+
+// OverdueLeases is the state of a source's overdue leases. When the source has become complete past the oldest, a walk ends them.
+type OverdueLeases struct {
+	Oldest  binding.Time // earliest expiry of those that wait for the source's time; 0 if there is none
+	Walking bool
+	At      record.EntryKey
+}
+
+// walkAgain begins the walk over the source's overdue leases anew, because their grace time has changed.
+func (src *Source) walkAgain() {
+	src.Proof.Overdue.Walking, src.Proof.Overdue.At = src.Overdue > 0, record.EntryKey{}
+}
+
+// Patrol is how far the rules have come in their walk over all leases that lack proof. Snapshots keep it among the data of the sources.
+type Patrol struct {
+	At   record.EntryKey // the zero value between two rounds
+	Next binding.Time    // when the next round may begin
+}
+
+// UnderWay reports whether a round has begun and not ended.
+func (p *Patrol) UnderWay() bool { return p.At.Place != 0 }
+
+// ProvenUntil returns the time up to which a source's leases may end by the clock.
+func (src *Source) ProvenUntil() binding.Time {
+	switch {
+	case src.Proof.expected():
+		return src.Proof.complete
+	case src.Proof.awaitedSince != 0:
+		return 0
+	}
+	return record.Never
+}
+
+// LeavesOut reports whether an agent of the source could not send a lease in the prefix.
+func (src *Source) LeavesOut(p netip.Prefix) bool {
+	return slices.ContainsFunc(src.Proof.agents, func(a Agent) bool {
+		return a.Runs && !a.InMaintenance() && proof.Overlaps(a.LeftOut, p) && src.Proof.provenFor(&a) <= a.Complete.Add(VouchFor) // else it is away, and its partner proves for it
+	})
+}
+
+// MayHaveRenewed reports whether a source may have renewed the lease e before the time t without the cluster knowing it.
+func (s *Set) MayHaveRenewed(src *Source, e *record.Entry, t binding.Time) bool {
+	a := e.Address()
+	return src.ProvenUntil() < t && !s.provenByPartner(src, e, t) || src.LeavesOut(a.Prefix())
+}
+
+// provenByPartner reports whether a server had its partners' updates up to the time t, and has the IPv6 lease e. A server
+// that does not have the lease may not have its subnet either, like another branch of the same hub.
+func (s *Set) provenByPartner(src *Source, e *record.Entry, t binding.Time) bool {
+	c := &src.Proof
+	if e.IPv4() || slices.ContainsFunc(c.agents, func(a Agent) bool { return c.awaited(&a) && a.Complete < t && !a.coverable() }) {
+		return false
+	}
+	proves := func(a Agent) bool { return a.Contact >= t }
+	for x := range e.Claims {
+		if a := s.RunningAgent(x.Source, x.Generation); x.Source == src.Number && a != nil && proves(*a) && !s.HasDropped(&x, e) {
+			return true
+		}
+	}
+	// It had the lease, and has deleted it. An agent that polls may have missed a renewal before that.
+	return e.Replaced && len(c.agents) == 2 && slices.ContainsFunc(c.agents, func(a Agent) bool { return proves(a) && !a.Polls })
+}
+
+// noteCut marks the absent agents of an IPv6 pair as apart, unless the record shows that the pair has gone on working. After a cut line, a Kea
+// may never get the renewals of that time.
+func (s *Set) noteCut(src *Source, r *proof.Record) {
+	c := &src.Proof
+	own := c.agent(r.Agent)
+	if src.Family != binding.IPv6 || own == nil || own.InMaintenance() {
+		return
+	}
+	if r.Partner == proof.Updated && (r.Polls || r.Complete <= own.Complete.Add(VouchFor)) {
+		return // the agent has seen the pair work without a break
+	}
+	for _, a := range c.agents {
+		if a.Agent != r.Agent && a.Partner == proof.Updated && c.awaited(&a) && a.Complete < s.Clock-MarkAfter {
+			c.edit(a.Agent).Partner = proof.Apart
+		}
+	}
+}
+
+// KeepsLostUntil returns when a missing lease runs out if its client renewed it just before the server lost its data. It returns 0 for any
+// other lease.
+func (src *Source) KeepsLostUntil(gen uint8, valid uint32) binding.Time {
+	if src.Proof.lostAt == 0 || !src.Lacks(gen) {
+		return 0
+	}
+	return src.Proof.lostAt + binding.Time(valid)*1000
+}
+
+// AwaitProofPast notes that an overdue lease waits until the source is complete past expiry. It returns false if the source is already
+// complete that far.
+func (src *Source) AwaitProofPast(expiry binding.Time) bool {
+	if src.ProvenUntil() >= expiry {
+		return false
+	}
+	src.Proof.Overdue.Oldest = min(cmp.Or(src.Proof.Overdue.Oldest, record.Never), expiry)
+	return true
+}
+
+// SetGrace sets how long an overdue lease is kept, from 0 to MaxGrace.
+// See store.Store.SetGrace for details.
+func (s *Set) SetGrace(grace time.Duration) {
+	s.Grace = binding.Time(grace.Milliseconds())
+	for _, src := range s.All { // the walk applies a shorter time to the leases that are overdue already
+		src.walkAgain()
+	}
+}
+
+// waiting is what a reader needs of one source to set Entry.GraceUntil.
+type waiting struct {
+	until     binding.Time // see ProvenUntil
+	leavesOut bool         // whether an agent has left out any lease
+}
+
+// waitingSources returns the value of View.waiting: one element for each source, or nil if no lease can be overdue.
+func (s *Set) waitingSources() []waiting {
+	if !slices.ContainsFunc(s.All, func(src *Source) bool { return src.GraceTime(s.Grace) > 0 && src.ProvenUntil() != record.Never }) {
+		return nil
+	}
+	out := make([]waiting, len(s.All))
+	for i, src := range s.All {
+		out[i] = waiting{src.ProvenUntil(), slices.ContainsFunc(src.Proof.agents, func(a Agent) bool { return len(a.LeftOut) > 0 })}
+	}
+	return out
+}
+
+// GraceUntil returns Entry.GraceUntil for the active entry e, which was read from p.
+func (v *View) GraceUntil(p record.Packed, e *binding.Entry) binding.Time {
+	expiry, ends := binding.Expiry(e.Valid, e.LastTransaction)
+	waits := func(number uint16) bool {
+		w := &v.waiting[number-1]
+		return w.until < expiry || w.leavesOut && v.sources[number-1].LeavesOut(e.Prefix)
+	}
+	if ends && (waits(e.Source) || p.HasOtherClaims() && waits(p.FirstClaimSource())) {
+		return expiry + v.sources[e.Source-1].GraceTime(v.Grace)
+	}
+	if lost := v.sources[e.Source-1].KeepsLostUntil(p.Generation(), e.Valid); ends && lost > expiry {
+		return min(lost, expiry+v.Grace)
+	}
+	return 0
+}

@@ -1,0 +1,179 @@
+package source
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+)
+
+// Reporter is the session whose changes are being applied.
+type Reporter struct {
+	*Source
+	Resync       *resync // the session's newest resync; nil if it has made none
+	Generation   uint8   // the generation that its reports get
+	Session      uint32  // the session in 32 bits, for ends to store
+	awaitsResync bool    // whether it has made no resync yet, although the source's agents make them
+}
+
+// ReporterOf returns the session of a source with this epoch.
+func (s *Set) ReporterOf(src *Source, epoch uint64) Reporter {
+	by := Reporter{Source: src, Generation: src.DefaultGeneration, Session: sessionOf(epoch)}
+	if !s.Level.ResyncsPerSession {
+		return by
+	}
+	by.Resync = src.newestResync(epoch)
+	if by.Resync != nil {
+		by.Generation = by.Resync.gen
+	} else {
+		by.awaitsResync = src.listedByAgents()
+	}
+	return by
+}
+
+// sessionOf identifies a session in 32 bits, short enough for each end to keep.
+func sessionOf(epoch uint64) uint32 { return uint32(epoch ^ epoch>>32) }
+
+// listedByAgents reports whether agents have made resyncs of the source. Complete lists (All) of an operator or a script do not count.
+func (src *Source) listedByAgents() bool {
+	if len(src.resyncs) == 0 {
+		return src.LastResync > 0 // it was made below format level 6
+	}
+	return slices.ContainsFunc(src.resyncs, func(x resync) bool { return !x.All })
+}
+
+// IsOfOtherServer reports whether the entry old came from another server of the reporter's source. The same server with another Memory counts
+// as another one, because it may have lost data.
+//
+// As long as a server's memory is the same, its reports count in the order in which they come. Between two servers, the client's newest
+// transaction counts. A session that has made no resync yet may belong to any server, and may repeat old leases: an agent reads Kea's
+// lease file before it asks Kea.
+//
+// A complete list (All) overrides everything that was reported before it began. Reports that other sessions have sent since then may be
+// newer.
+func (by *Reporter) IsOfOtherServer(old *record.Entry) bool {
+	st := by.Resync
+	switch {
+	case st == nil && !by.awaitsResync: // the source has no agents, so it is one server
+		return false
+	case st != nil && st.All && st.beganAfter(old):
+		return false
+	case old.Ended() && !old.Inferred:
+		return old.Ender() != by.Session
+	case old.Inferred:
+		// Compare the enders: the number of the lease's generation may have been reused since.
+		return old.Ender() != anyServer && (st == nil || old.Ender() != st.server())
+	case st != nil && old.Generation == by.Generation:
+		return false
+	}
+	switch of := by.resyncOf(old.Generation); {
+	case of == nil:
+		return true // the reporter of the lease is unknown
+	case of.All:
+		return false
+	case st == nil || of.lost:
+		return true
+	default:
+		return of.Memory != st.Memory || st.Memory == 0 && of.Epoch != st.Epoch
+	}
+}
+
+// IsLateUpdate reports whether a server of a pair reports an older version of the active lease old, or the expiry of one. After a cut line, Kea
+// stores a late update from its partner over a newer lease. The client still uses the newer one.
+func (by *Reporter) IsLateUpdate(old *record.Entry, at binding.Time, expiry bool) bool {
+	if len(by.Proof.agents) < 2 || old.Ended() || by.Resync != nil && by.Resync.All {
+		return false
+	}
+	return at <= old.LastTransaction-record.HalfSecond || expiry && at < old.Expiry()-record.HalfSecond
+}
+
+// NoteRepeated records that the running resync has repeated a binding of an earlier generation.
+func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
+	by.noteFound(old, e)
+	if by.Resync == nil || by.Resync.repeated == nil || old.Generation == by.Generation {
+		return
+	}
+	if len(by.Proof.agents) > 1 {
+		if of := by.resyncOf(old.Generation); of != nil {
+			by.Proof.mayReplace(by.Resync.Agent, of.Agent)
+		}
+	}
+	p := &by.Resync.repeated[old.Generation]
+	switch d := int32(e.Stamp - old.Stamp); {
+	case d < 0:
+		p.wentBack = true
+		if of := by.resyncOf(old.Generation); len(by.Proof.agents) > 0 && of != nil && !of.isOfOtherAgent(by.Resync.Agent) {
+			by.Proof.wentBack = true
+		}
+	case d == 0:
+		by.Trust.recalled = by.Trust.recalled || record.ChangeTime(old.Change) < by.Trust.Vouched
+		// A lease that this session reported after its previous resync proves nothing: the server may have granted it after losing the
+		// others. This does not apply to an earlier session, which would have made a resync at any restart of the server.
+		if of := by.resyncOf(old.Generation); of != nil && of.Epoch == by.Resync.Epoch && of.mayHaveBegunBefore(old) {
+			return
+		}
+		if !p.any || int32(old.Stamp-p.stamp) > 0 {
+			p.any, p.stamp = true, old.Stamp
+		}
+	}
+}
+
+// HasListed reports whether the current session's resync listed the leases of the generation gen. A resync has several generations if other
+// resyncs began meanwhile.
+func (by *Reporter) HasListed(gen uint8) bool {
+	of, st := by.resyncOf(gen), by.Resync
+	if of == nil || st == nil {
+		return false
+	}
+	return of.Epoch == st.Epoch && of.began == st.began && of.Memory == st.Memory
+}
+
+// IsStillListing reports whether the current session has yet to send all leases of its server: it is in a resync, or before its first one.
+func (by *Reporter) IsStillListing() bool {
+	if by.Resync == nil {
+		return by.awaitsResync
+	}
+	return by.Resync.Open
+}
+
+// MayLackLeases reports whether the source has leases that its server is known to lack, or that this session has yet to list.
+func (by *Reporter) MayLackLeases() bool {
+	undecided := by.IsStillListing()
+	return slices.ContainsFunc(by.resyncs, func(x resync) bool {
+		return (x.lost || undecided) && x.gen != by.Generation && by.LeasesByGeneration[x.gen] > 0
+	})
+}
+
+// IsEndOfOtherAgent reports whether it is known that another agent of the source has reported the end.
+func (by *Reporter) IsEndOfOtherAgent(end *record.Entry) bool {
+	return by.Resync != nil && slices.ContainsFunc(by.resyncs, func(x resync) bool {
+		return sessionOf(x.Epoch) == end.Ender() && x.isOfOtherAgent(by.Resync.Agent)
+	})
+}
+
+// The ender of an end, if no single server reported the lease last.
+const (
+	unknownServer uint32 = iota
+	anyServer            // the lease was in a complete list of the whole source
+	firstServer
+)
+
+// server identifies the server of a resync in 32 bits, short enough for each end to keep. Resyncs with the same Memory have the same
+// server. A resync without a Memory counts as a server of its own.
+func (x *resync) server() uint32 {
+	n := cmp.Or(x.Memory, x.Epoch)
+	return max(uint32(n^n>>32), firstServer)
+}
+
+// ServerOf identifies the server that reported the leases of a generation last.
+func (src *Source) ServerOf(gen uint8) uint32 {
+	switch of := src.resyncOf(gen); {
+	case of == nil || of.lost || of.Agent == severalAgents:
+		return unknownServer
+	case of.All:
+		return anyServer
+	default:
+		return of.server()
+	}
+}

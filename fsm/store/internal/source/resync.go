@@ -1,0 +1,255 @@
+package source
+
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+)
+
+// ResyncBegin describes a resync: a complete list of a DHCP server's leases, sent by one session of an agent.
+type ResyncBegin struct {
+	Epoch  uint64 // epoch of the session; 0 if unknown
+	Agent  string // name of the agent, because several agents may share a source; empty if unknown
+	Memory uint64 // a number that changes when the DHCP server may have lost leases; 0 if unknown
+	Links  bool   // whether the resync includes the source's link definitions
+	All    bool   // whether the resync lists all leases of the source; then unlisted leases end, even if another agent sent them
+	Once   bool   // whether the resync comes from a command that runs once, so no running agent is expected; from format level 9 on
+	IPv4   bool   // whether the source is known to be a DHCPv4 server, even if the resync has no leases; from format level 9 on
+	Copy   bool   // whether the server goes on granting leases after a command has sent this list; from format level 10 on
+	Host   string // name of the agent's host, if Agent is the name of its server; from format level 11 on
+}
+
+// resync stands for one list of leases, and for its session's later reports. Each binding has a generation, which identifies the
+// resync that reported it last. Generations without a resync belong to sessions that have made no resync, or are older than format
+// level 6.
+//
+// A binding that a resync omits has ended only if the server had it and has lost no leases since (see setSweepRules). So the store remembers which
+// resync reported each binding last.
+type resync struct {
+	ResyncBegin
+	gen        uint8
+	began      binding.Time  // by cluster time
+	lastChange uint64        // the number of the store's last change when it began
+	Open       bool          // between its begin and its end
+	lost       bool          // a later resync of the same agent omitted the remaining bindings of this one, but did not prove that they ended
+	repeated   *[256]repeats // while it is open: the bindings that it has repeated, by their previous generation
+}
+
+// repeats summarizes the bindings of an earlier generation that an open resync has repeated. stamp is the time of the newest transaction that
+// it repeated unchanged.
+type repeats struct {
+	any           bool
+	wentBack      bool   // the resync had an older version of a known lease: so the server may also have lost other leases of that time
+	existedBefore bool   // whether the generation had bindings when the resync began
+	stamp         uint32 // seconds modulo 2^32
+}
+
+// covers reports whether the resync proves that an omitted lease with this stamp has ended: the server certainly had the lease, and has
+// removed it since.
+func (p repeats) covers(stamp uint32) bool {
+	d := int32(stamp - p.stamp)
+	return p.any && (d < 0 || d == 0 && !p.wentBack)
+}
+
+// resyncOf returns the source's resync with the generation gen, or nil.
+func (src *Source) resyncOf(gen uint8) *resync {
+	if i := slices.IndexFunc(src.resyncs, func(x resync) bool { return x.gen == gen }); i >= 0 {
+		return &src.resyncs[i]
+	}
+	return nil
+}
+
+// newestResync returns the newest resync of the session with this epoch, or nil.
+func (src *Source) newestResync(epoch uint64) *resync {
+	for i := len(src.resyncs) - 1; i >= 0; i-- {
+		if src.resyncs[i].Epoch == epoch {
+			return &src.resyncs[i]
+		}
+	}
+	return nil
+}
+
+// beganAfter reports whether the resync began after the entry old was reported. For an active lease the generation decides, because its last
+// change may only have been a move to another link.
+func (x *resync) beganAfter(old *record.Entry) bool {
+	if old.Ended() {
+		return record.ChangeTime(old.Change) <= x.began
+	}
+	return x.repeated == nil || x.repeated[old.Generation].existedBefore
+}
+
+// mayHaveBegunBefore reports whether the resync may have begun before the lease old was granted. It compares times with some slack: servers
+// write whole seconds, and on a busy machine the begin arrives late.
+func (x *resync) mayHaveBegunBefore(old *record.Entry) bool {
+	return old.Change > x.lastChange && old.LastTransaction >= x.began-record.AgeSlack
+}
+
+// renewGenerations gives a new generation to all sessions except those in done. This distinguishes their future reports from their earlier ones,
+// also for bindings that the new resync repeats meanwhile.
+func (src *Source) renewGenerations(done map[uint64]bool) {
+	if src.LeasesByGeneration[src.DefaultGeneration] > 0 {
+		src.DefaultGeneration = src.takeGeneration()
+	}
+	for i := len(src.resyncs) - 1; i >= 0; i-- {
+		if old := src.resyncs[i]; !done[old.Epoch] {
+			done[old.Epoch] = true
+			if src.LeasesByGeneration[old.gen] == 0 {
+				continue
+			}
+			old.gen = src.takeGeneration() // while the resync is still there, for resetGeneration
+			src.resyncs[i].Open, src.resyncs[i].repeated = false, nil
+			src.resyncs = append(src.resyncs, old)
+		}
+	}
+}
+
+// ResyncEnd holds information about the DHCP server. A source sends this information at the end of a resync.
+type ResyncEnd struct {
+	Now     uint32 // the server's clock, in seconds modulo 2^32; 0: not known
+	Dated   bool   // whether DataAge is known; from format level 9 on
+	DataAge uint32 // minimum age of the server's lease data, in seconds
+
+	LongestLease uint32 // the longest finite lease time of the server's configuration, in seconds; 0: not known. From format level 10 on
+	Lost         bool   // whether the agent knows that a DHCPv4 server has lost leases that were never sent. From format level 10 on
+}
+
+// hasOpenResync reports whether a resync of the source is open. An unfinished resync does not count once the same agent has ended a later one.
+func (src *Source) hasOpenResync() bool {
+	return slices.ContainsFunc(src.resyncs, func(x resync) bool {
+		return x.Open && !slices.ContainsFunc(src.resyncs, func(y resync) bool { return !y.Open && y.Agent == x.Agent && y.began > x.began })
+	})
+}
+
+// isSendingLinks reports whether another resync, which began at the time since or later, is still sending the source's links. If so, old
+// links are removed at the end of that resync, because its begin reset the record of which links were sent.
+func (src *Source) isSendingLinks(since binding.Time) bool {
+	return slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.Open && x.Links && x.began >= since })
+}
+
+// isOfOtherAgent reports whether the resync was made by another agent than the one with this name, or by several agents.
+func (x *resync) isOfOtherAgent(agent string) bool {
+	return x.Agent == severalAgents || x.Agent != agent && x.Agent != "" && agent != ""
+}
+
+// Lacks reports whether the leases of a generation are missing: their server had them, and may have lost them.
+func (src *Source) Lacks(gen uint8) bool {
+	of := src.resyncOf(gen)
+	return of != nil && of.lost
+}
+
+// HasResyncedSince reports whether an agent has completed a resync since the time t. If the agent is not known, it reports whether the source
+// has completed one since the generation gen.
+func (src *Source) HasResyncedSince(agent string, gen uint8, t binding.Time) bool {
+	if agent == "" {
+		return src.DefaultGeneration != gen && !src.Resyncing
+	}
+	return slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.Agent == agent && !x.Open && x.began > t })
+}
+
+// NoteFeeder records who begins a resync.
+func (s *Set) NoteFeeder(src *Source, begin *ResyncBegin) {
+	src.Trust.recalled = false
+	if !begin.Once && src.Trust.Vouched == record.Never {
+		src.Trust.Vouched = s.Clock // an agent takes over from a command
+	}
+	if !s.Level.Proofs {
+		return
+	}
+	s.emitInterruption(src, begin)
+	if s.Level.ClaimsPerServer && isAgentEpoch(begin.Epoch) {
+		s.greetAgent(src, begin.Agent, begin.Host)
+	}
+	src.Proof.expect(begin)
+	for _, old := range src.Proof.agents {
+		if !src.hasLeasesOf(old.Agent) {
+			src.Proof.mayReplace(begin.Agent, old.Agent)
+		}
+	}
+}
+
+// IgnoreResync drops a resync that finds no free generation. Its session then counts as having made none, because the server may have another
+// Memory by now. Call DropEmptyResyncs first.
+func (src *Source) IgnoreResync(epoch uint64) {
+	src.resyncs = slices.DeleteFunc(src.resyncs, func(x resync) bool { return x.Epoch == epoch })
+	src.Resyncing = src.hasOpenResync()
+}
+
+// OpenResync begins a resync, and cancels an unfinished one of the same session. lastChange is the number of the table's newest change. Call
+// DropEmptyResyncs first.
+func (s *Set) OpenResync(src *Source, begin ResyncBegin, lastChange uint64) {
+	if before := src.newestResync(begin.Epoch); before != nil {
+		before.Open, before.repeated = false, nil
+	}
+	seen := new([256]repeats)
+	for gen, n := range src.LeasesByGeneration {
+		seen[gen].existedBefore = n > 0
+	}
+	src.renewGenerations(map[uint64]bool{begin.Epoch: true})
+	src.resyncs = append(src.resyncs, resync{ResyncBegin: begin, gen: src.takeGeneration(), began: s.Clock, lastChange: lastChange, Open: true, repeated: seen})
+	src.Resyncing = true
+	if begin.Links {
+		s.Links.BeginSweepOf(src.Name, src.sweptBy(&begin))
+	}
+}
+
+// CloseResync ends the resync of a session, and begins the sweep. It may retire links. It returns false if the session has no open resync.
+func (s *Set) CloseResync(src *Source, epoch uint64, end ResyncEnd) bool {
+	src.resyncs = slices.Clone(src.resyncs) // views share the old slice
+	st := src.newestResync(epoch)
+	if st == nil || !st.Open {
+		return false
+	}
+	if src.Trust.longest > 0 || end.Lost { // otherwise each new server would be in doubt after a restart of its agent, because it has no data
+		src.Trust.NoteLeaseTime(end.LongestLease)
+	}
+	s.judgeResync(src, st, end)
+	st.Open, st.repeated = false, nil
+	src.Resyncing = src.hasOpenResync()
+	src.LastResync = s.Clock
+	src.beginSweep()
+	linksAreAgents := s.Level.Proofs && src.Family == binding.IPv4 && st.Agent != ""
+	if st.Links && (linksAreAgents || !src.isSendingLinks(st.began)) {
+		s.retireLinks(src, src.sweptBy(&st.ResyncBegin))
+	}
+	c := comparison{agent: st.Agent, before: st.began - OnTheWay}
+	if a := src.Proof.agent(st.Agent); a != nil && a.followsLog() { // no lease is on its way into a log, and a failover loses the newest
+		c.before = st.began + 1
+	}
+	src.compareAgain(c)
+	return true
+}
+
+// judgeResync decides at the end of the resync st which leases the sweep ends, and whether the server has lost data.
+func (s *Set) judgeResync(src *Source, st *resync, end ResyncEnd) {
+	ipv4 := src.Family == binding.IPv4
+	if s.Level.Proofs && ipv4 && st.Once && st.All {
+		src.Trust.LostUntil = 0
+	}
+	if st.All || len(src.Proof.agents) == 1 { // its only server no longer has them
+		s.contests.removeBefore(src.Number, st.began)
+	}
+	src.reviewLoss()
+	if s.Level.ClaimsPerServer && src.wasWiped(st) {
+		src.separateMemory(st)
+	}
+	judged := src.judgedUpTo(st.Agent)
+	s.setSweepRules(src, st, end.Now)
+	switch {
+	case !s.Level.Proofs:
+		if ipv4 {
+			s.judgeTrust(src, st, end)
+		}
+	case st.Once && st.All && !st.Copy:
+		src.Proof.Pushed, src.Proof.agents = true, nil
+		if ipv4 {
+			src.Trust.Vouched = record.Never
+		}
+	case st.Once:
+		src.Proof.Pushed, src.Trust.Vouched = false, min(src.Trust.Vouched, s.Clock)
+	default:
+		s.judgeLoss(src, st, end, judged)
+	}
+	src.Proof.wentBack = false
+	s.settleClaims(src, st)
+}

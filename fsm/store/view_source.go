@@ -1,0 +1,105 @@
+package store
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// What a view knows of the sources. Package source has the reasoning.
+
+var (
+	_ proof.Judge   = (*View)(nil)
+	_ binding.View4 = (*View)(nil)
+)
+
+// Grace returns how long an overdue lease is kept; 0 below format level 10.
+func (v *View) Grace() time.Duration { return time.Duration(v.sources.Grace) * time.Millisecond }
+
+// TakesProofs reports whether the format level is 10 or higher.
+func (v *View) TakesProofs() bool { return v.sources.Level.Proofs }
+
+// Completeness returns how complete the leases of a source are. ok is false for an unknown source, and below format level 10.
+func (v *View) Completeness(name string) (status proof.Status, ok bool) {
+	return v.sources.Completeness(name, func(a netip.Addr) bool {
+		_, _, leased := v.FindAddress(a)
+		return leased
+	})
+}
+
+// JudgeAddress returns the status of an IPv4 address that has no lease in force: see proof.Judge. These must prove it:
+//
+//	the address is in a pool      the agents that have it in a pool; then it is Free
+//	it is only in a subnet        the agents that have the subnet, because it may be reserved for a client; then it is Unpooled
+//	it is in no subnet            all sources, because any server may have got a new subnet; then it is Unpooled
+//
+// In each case the source whose lease of the address has run out must prove it, too.
+func (v *View) JudgeAddress(s *proof.Set, a netip.Addr, holder uint16, now binding.Time) (binding.Vacancy, proof.Doubt) {
+	return v.sources.JudgeAddress(s, a, holder, now)
+}
+
+// JudgeClients returns whether the view has all IPv4 leases with a key that is no address: see proof.Judge. Any server may have the client,
+// so all sources must prove it.
+func (v *View) JudgeClients(s *proof.Set, k proof.Key, matches func(duid []byte, e *binding.Entry) bool, now binding.Time) proof.Doubt {
+	return v.sources.JudgeClients(s, k, matches, now)
+}
+
+// HasSeveralSources reports whether an IPv4 address is in pools of more than one source.
+func (v *View) HasSeveralSources(a netip.Addr) bool { return v.sources.HasSeveralSources(a) }
+
+// MayLease reports whether a source's server may have a lease of an IPv4 address, so that its agents must look. An address in no known subnet
+// may be in a new subnet of any server.
+func (v *View) MayLease(source string, a netip.Addr) bool { return v.sources.MayLease(source, a) }
+
+// Stated4 reports whether any IPv4 source has completed a resync.
+func (v *View) Stated4() bool { return v.sources.Stated4() }
+
+// Vacancy returns the status of an IPv4 address, assuming that the address has no active lease. It relies on proofs that are up to
+// VouchFor old, so it may miss a new lease. The first matching rule applies:
+//
+//	the address is in a pool of a source that is not in doubt   Free: servers that share a pool also share its leases
+//	the address is in a pool of a source in doubt               InDoubt
+//	the address is in subnets whose sources are all in doubt    InDoubt: the address may be reserved for a client
+//	a source without subnets is in doubt, or Stated4 is false   InDoubt
+//	otherwise                                                   Unpooled
+func (v *View) Vacancy(a netip.Addr, now binding.Time) binding.Vacancy {
+	return v.sources.Vacancy(a, now)
+}
+
+// AppendPools appends to dst the pools whose unleased addresses have the status binding.Free. The pools are whole: leased addresses are not
+// cut out. The pools are sorted by address, and do not overlap.
+func (v *View) AppendPools(dst []binding.Pool, now binding.Time) []binding.Pool {
+	return v.sources.AppendPools(dst, now)
+}
+
+// AppendAllPools is like AppendPools, but also appends the pools of sources that are in doubt.
+func (v *View) AppendAllPools(dst []binding.Pool) []binding.Pool {
+	return v.sources.AppendAllPools(dst)
+}
+
+// Stating reports whether the source's session with this epoch has a resync in progress. The argument within is an age limit: a resync that
+// began longer ago does not count, because a resync may never end. Below format level 6, the store knows neither the session nor the start
+// time of a resync, so any unfinished resync of the source counts.
+func (v *View) Stating(name string, epoch uint64, within time.Duration) bool {
+	return v.sources.Stating(name, epoch, within)
+}
+
+// HasBegun reports whether the source's session with this epoch has begun a resync.
+func (v *View) HasBegun(name string, epoch uint64) bool { return v.sources.HasBegun(name, epoch) }
+
+// AgentOfSession returns the name under which the source's session with this epoch has begun a resync; "" if it has begun none.
+func (v *View) AgentOfSession(name string, epoch uint64) string {
+	return v.sources.AgentOfSession(name, epoch)
+}
+
+// Agents returns the agent name of each resync that the store remembers for the source. Resyncs with Statement.All are skipped and,
+// from format level 11 on, those of agents whose servers do not count. The list may contain duplicates.
+func (v *View) Agents(name string) (agents []string) { return v.sources.Agents(name) }
+
+// Awaited returns what Store.Await has set. since is 0 if no source is awaited.
+func (v *View) Awaited() (since binding.Time, sources []uint16) { return v.sources.Awaited() }
+
+// AwaitsIPv6Since returns since when a source of IPv6 leases is awaited; 0 if none is.
+func (v *View) AwaitsIPv6Since() binding.Time { return v.sources.AwaitsIPv6Since() }
