@@ -3,9 +3,9 @@ SHELL       := /bin/bash
 GO          ?= go
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 PROTO       := $(shell find proto -name '*.proto')
-LONGEST     := ./cluster ./feed/feedtest ./cluster/ingest ./feed/kea # packages whose tests take longest: first, so that the others fill up what they leave idle
+LONGEST     := ./cluster ./feed/feedtest ./cluster/ingest $(addprefix ./feed/kea/internal/,database pages leasefile) # packages whose tests take longest: first, so that the others fill up what they leave idle
 WATCHED     := /(fsm|protocol)(/|$$)
-MODELS      := /(fsm|fsm/store|protocol/leasequery)$$
+MODELS      := /(fsm|fsm/store(/internal/.*)?|protocol/leasequery)$$
 BROWSER     := internal/tools/browser
 FUZZTIME    ?= 20s
 SOAK        ?= 1h
@@ -136,7 +136,7 @@ faults-path-%: test-tools
 	$(PASSED)
 
 faults-kea-files: test-tools
-	LEASEHOLD_ROUNDS=1 CGO_ENABLED=0 $(PART) -timeout 20m -run '^(TestSetOpenedWhileKeaRotates|TestEveryStepOfKeaBetweenAnyTwoOfTheFollower)$$' ./feed/kea
+	LEASEHOLD_ROUNDS=1 CGO_ENABLED=0 $(PART) -timeout 20m -run '^(TestSetOpenedWhileKeaRotates|TestEveryStepOfKeaBetweenAnyTwoOfTheFollower)$$' ./feed/kea/internal/leasefile
 	$(PASSED)
 
 faults-kea-pair: test-tools
@@ -178,7 +178,7 @@ interop: packages $(if $(LEASEHOLD_MYSQL),,$(MYSQL)/bin/mysqld) ## the tests wit
 	@[ "$$(id -u)" = 0 ] || { echo "make interop needs root, for network namespaces"; exit 1; }
 	@set -e; for suite in $(KEA); do \
 		bin=$$(internal/tools/kea/unpack $$suite .tools/kea/$$suite); echo "== Kea $$($$bin/kea-dhcp6 -v), of $$suite"; \
-		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -parallel 3 -timeout 30m ./feed/feedtest ./feed/kea; \
+		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -parallel 3 -timeout 30m ./feed/feedtest ./feed/kea/...; \
 		PATH="$$bin:$$PATH" LEASEHOLD_WHOLE=1 CGO_ENABLED=0 $(GO) test -count=1 -timeout 10m -run '^TestDatabasePage$$' ./cmd/leasehold/systemtest; done
 	LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -parallel 2 -timeout 20m -run '^TestRoutesPage$$' -v ./cmd/leasehold/systemtest
 

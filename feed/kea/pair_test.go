@@ -1,10 +1,12 @@
-package kea
+package kea_test
 
 import (
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/feed/kea/internal/keatest"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -20,12 +22,12 @@ func TestCacheOfARealKeaIsReported(t *testing.T) {
 		{map[string]any{"cache-threshold": 0.25}, true},
 		{map[string]any{"cache-threshold": 0.25, "cache-max-age": 0}, false},
 	} {
-		k := newKea(t, tc.members)
-		k.start()
+		k := keatest.NewKea(t, tc.members)
+		k.Start()
 		sink := leasetest.NewSink(time.Time{})
-		s := follow4(t, ServerConfig{Control: k.asks()}, sink)
+		s := keatest.Follow4(t, kea.ServerConfig{Control: k.Asks()}, sink)
 		await4(t, sink, "a resync", func(s leasetest.Seen) bool { return s.Resyncs > 0 })
-		got, checked := s.Condition().Unstored, FindUnstored(t.Context(), ServerConfig{Control: k.asks()})
+		got, checked := s.Condition().Unstored, kea.FindUnstored(t.Context(), kea.ServerConfig{Control: k.Asks()})
 		if strings.Contains(got, "cache-threshold") != tc.want || checked != got {
 			t.Errorf("%v: the agent says %q, the check %q", tc.members, got, checked)
 		}

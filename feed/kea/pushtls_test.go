@@ -1,4 +1,4 @@
-package kea
+package kea_test
 
 import (
 	"crypto/tls"
@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/feed/kea/internal/keatest"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
@@ -64,8 +66,8 @@ func (l lab) client(ca, name string) *http.Client {
 	return &http.Client{Transport: transport}
 }
 
-func (l lab) files(name, ca string) PushFiles {
-	f := PushFiles{Certificate: l.path(name + ".pem"), Key: l.path(name + ".key")}
+func (l lab) files(name, ca string) kea.PushFiles {
+	f := kea.PushFiles{Certificate: l.path(name + ".pem"), Key: l.path(name + ".key")}
 	if ca != "" {
 		f.ClientCA = l.path(ca + ".pem")
 	}
@@ -82,12 +84,12 @@ func TestMutualTLSAndRenewal(t *testing.T) {
 	l.issue(others, "stranger", authority.Requestor)
 	config, err := l.files("server", "ours").TLS(nil)
 	errtest.Must(t, err)
-	r := start(t, ServerConfig{now: recordedNow, PushTLS: config})
-	r.url = strings.Replace(r.url, "http:", "https:", 1)
-	body := bulk([]map[string]any{someLease(0, nil)}, nil)
+	r := keatest.Start(t, keatest.WithClock(kea.ServerConfig{PushTLS: config}, keatest.RecordedNow))
+	r.URL = strings.Replace(r.URL, "http:", "https:", 1)
+	body := keatest.Bulk([]map[string]any{keatest.SomeLease(0, nil)}, nil)
 	works := func(c *http.Client) bool {
-		reply, err := post(t.Context(), c, r.url, body, nil)
-		return err == nil && reply.result == 0 && reply.status == http.StatusOK
+		reply, err := keatest.Post(t.Context(), c, r.URL, body, nil)
+		return err == nil && reply.Result == 0 && reply.Status == http.StatusOK
 	}
 	if !works(l.client("ours", "kea")) {
 		t.Error("Kea is not let in")
@@ -97,7 +99,7 @@ func TestMutualTLSAndRenewal(t *testing.T) {
 			t.Errorf("%q is let in", name)
 		}
 	}
-	if got := r.server.Totals().Requests; got != 1 {
+	if got := r.Server.Totals().Requests; got != 1 {
 		t.Errorf("%d requests", got)
 	}
 	errtest.Must(t, os.WriteFile(l.path("server.key"), []byte("half"), 0o600))
@@ -115,10 +117,10 @@ func TestTLSWithoutClientCertificates(t *testing.T) {
 	l.issue(l.authority("ours"), "server", authority.Server)
 	config, err := l.files("server", "").TLS(nil)
 	errtest.Must(t, err)
-	r := start(t, ServerConfig{now: recordedNow, PushTLS: config, PushUser: "kea", PushPassword: "x"})
-	r.url = strings.Replace(r.url, "http:", "https:", 1)
-	reply, err := post(t.Context(), l.client("ours", ""), r.url, bulk(nil, nil), func(q *http.Request) { q.SetBasicAuth("kea", "x") })
-	if err != nil || reply.status != http.StatusOK {
+	r := keatest.Start(t, keatest.WithClock(kea.ServerConfig{PushTLS: config, PushUser: "kea", PushPassword: "x"}, keatest.RecordedNow))
+	r.URL = strings.Replace(r.URL, "http:", "https:", 1)
+	reply, err := keatest.Post(t.Context(), l.client("ours", ""), r.URL, keatest.Bulk(nil, nil), func(q *http.Request) { q.SetBasicAuth("kea", "x") })
+	if err != nil || reply.Status != http.StatusOK {
 		t.Errorf("%+v, %v", reply, err)
 	}
 }
@@ -127,7 +129,7 @@ func TestTLSFilesThatCannotBeUsed(t *testing.T) {
 	l := lab{t, t.TempDir()}
 	l.issue(l.authority("ours"), "server", authority.Server)
 	errtest.Must(t, os.WriteFile(l.path("empty.pem"), nil, 0o600))
-	for name, f := range map[string]PushFiles{
+	for name, f := range map[string]kea.PushFiles{
 		"no certificate": l.files("absent", ""), "no authority": l.files("server", "absent"), "an empty authority": l.files("server", "empty"),
 	} {
 		if _, err := f.TLS(nil); !errors.Is(err, scan.ErrConfig) || !strings.Contains(err.Error(), l.folder) {

@@ -37,7 +37,7 @@ func TestKeaInputsDoNotKnowEachOther(t *testing.T) {
 	for _, f := range files {
 		for _, spec := range f.ast.Imports {
 			other := strings.TrimPrefix(strings.Trim(spec.Path.Value, `"`), module+"/")
-			if inputs[other] && !f.test && f.dir != "feed/kea" {
+			if inputs[other] && !f.test && f.dir != "feed/kea" && f.dir != keaInternal+"keatest" {
 				t.Errorf("%s imports the input %s: put what they share into package input or keastate", f.fset.Position(spec.Pos()), path.Base(other))
 			}
 		}

@@ -1,0 +1,70 @@
+package sender_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keatest"
+	"github.com/leasehold/leasehold/feed/kea/internal/merge"
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/feed/leasetest"
+)
+
+// TestAgentRestartedAfterKeasClockWasSetForward: a new agent finds the same Kea, which lists no lease that seems to have run out.
+func TestAgentRestartedAfterKeasClockWasSetForward(t *testing.T) {
+	sink, ahead := leasetest.NewSink(time.Unix(keatest.SomeCLTT, 0)), int64(0)
+	for _, listed := range [][]int{{1, 2}, {3}, {3}} {
+		h := keatest.NewHand(t, false)
+		h.Running = keatest.Sender(h.Server).NewRun(t.Context(), sink)
+		for range 2 {
+			keatest.State(h.Server).Clock.Pushed.Note(keatest.SomeCLTT+ahead, h.Now)
+		}
+		h.Push(keatest.Numbered(3, keatest.SomeCLTT+ahead))
+		h.Say(merge.Lister, &input.Begin{Memory: 1})
+		for _, n := range listed {
+			h.Say(merge.Lister, input.Snapshot{Rows: []record.Row{keatest.Numbered(n, keatest.SomeCLTT+ahead)}, Asked: h.Tick()})
+		}
+		h.Say(merge.Lister, input.End{})
+		if got := len(sink.Seen().Leases); got != 3 {
+			t.Errorf("%d leases, want 3: clients have them", got)
+		}
+		ahead = 3 * 3600
+	}
+}
+
+// TestDeletedWhileAClockIsAhead: with flush-reclaimed-timer-wait-time 0, Kea writes the same line for a lease that only seems to have run out as
+// for a released one. Its client is online.
+func TestDeletedWhileAClockIsAhead(t *testing.T) {
+	deleted := func(i int, cltt int64) record.Row {
+		r := keatest.Numbered(i, cltt)
+		r.Valid, r.Expire = 0, cltt
+		return r
+	}
+	for _, back := range []bool{false, true} { // before the agent has read the lines
+		h := keatest.NewHand(t, true)
+		lead := time.Duration(0)
+		keatest.State(h.Server).Clock.WallLead = func() time.Duration { return lead }
+		set := func(by time.Duration) {
+			h.Now, lead = h.Now.Add(by), lead+by
+			h.Condition() // the agent asks for it all the time
+		}
+		h.Say(merge.Journal, input.Changes{Rows: []record.Row{keatest.Numbered(1, keatest.SomeCLTT), keatest.Numbered(2, keatest.SomeCLTT), keatest.Numbered(3, keatest.SomeCLTT), keatest.Numbered(4, keatest.SomeCLTT)}})
+		h.Say(merge.Journal, input.Changes{Rows: []record.Row{deleted(4, keatest.SomeCLTT)}})
+		h.Holds(1, 2, 3)
+		set(24 * time.Hour)
+		if back {
+			set(-24 * time.Hour)
+		}
+		released := keatest.Numbered(3, keatest.SomeCLTT)
+		released.State = record.StateReleased
+		h.Say(merge.Journal, input.Changes{Rows: []record.Row{deleted(1, keatest.SomeCLTT), deleted(2, keatest.SomeCLTT), released}})
+		h.Holds(1, 2)
+		h.Say(merge.Journal, input.Snapshot{Rows: []record.Row{deleted(1, keatest.SomeCLTT), deleted(2, keatest.SomeCLTT)}, Asked: h.Tick()}) // the file is read again
+		h.Holds(1, 2)
+		h.Now = h.Now.Add(time.Minute)
+		renewed := h.Now.Unix()
+		h.Say(merge.Journal, input.Changes{Rows: []record.Row{keatest.Numbered(1, renewed), deleted(1, renewed)}})
+		h.Holds(2)
+	}
+}
