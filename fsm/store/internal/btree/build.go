@@ -78,7 +78,7 @@ const (
 // Bucketed holds the pairs that a part of a snapshot has for an index: bucket by bucket, and inside a bucket in the order of the part.
 type Bucketed struct {
 	pairs []Pair
-	ends  []uint32 // of each bucket
+	ends  []uint32 // for each bucket, the index in pairs at which it ends
 }
 
 // InBuckets copies pairs into their buckets.
@@ -136,7 +136,8 @@ func (t *Index) Build(parts []Bucketed, unique bool) {
 	b.finish()
 }
 
-// sortByKeyHash sorts pairs by the lower width bits of the key hash, and keeps the order of equal ones. The result may be in room.
+// sortByKeyHash does a stable sort of pairs by the low bits of the key hash; width is the number of these bits. The second slice is a scratch buffer
+// of the same length. The result is one of the two slices.
 func sortByKeyHash(pairs, room []Pair, width int) []Pair {
 	const digit = 11
 	for shift := 0; shift < width && len(pairs) > 1; shift += digit {

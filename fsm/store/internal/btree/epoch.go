@@ -53,7 +53,7 @@ const maxFree = 4096
 // NewEpochs returns the epochs for the trees of one table.
 func NewEpochs() Epochs { return Epochs{now: 1, memory: &memory{}} }
 
-// shared reports whether a view may see a node that was made in this epoch. Such a node must not be changed.
+// shared reports whether a view may see a node that was made in the given epoch. Such a node must not be changed.
 func (e *Epochs) shared(epoch uint64) bool { return epoch <= e.pinned }
 
 // PinNow pins the current state for a new view, and begins a new epoch.

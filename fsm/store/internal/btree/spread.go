@@ -13,8 +13,8 @@ func (it *Item) Need() int { return len(it.Rec) + slotSize }
 
 const pageRoom = pageSize - pageHeader
 
-// spread inserts the record add, or replaces the record at p with it, when the page has no room. It distributes the records of this page
-// and its neighbours evenly, and adds a page if they are nearly full.
+// spread stores a record when the page at p has no room for it. It inserts the record at p or, if replace is true, replaces the record there. It
+// distributes the records of this page and its neighbours evenly, and adds a page if they are nearly full.
 func (t *Tree) spread(p *Path, add Item, replace bool) {
 	d := p.Depth - 1
 	n := p.Nodes[d]
@@ -75,7 +75,8 @@ func (t *Tree) spread(p *Path, add Item, replace bool) {
 	clear(t.old)
 }
 
-// appendItems appends the page's records to items, with add at the position at. If replace is true, it omits the record that was there.
+// appendItems appends the page's records to items, and inserts one new item at the given slot. If replace is true, it omits the record that was in
+// that slot. With the slot -1 it inserts nothing.
 func (p Page) appendItems(items []Item, at int, add Item, replace bool) []Item {
 	for i := range p.Count() {
 		if i == at {
@@ -117,7 +118,8 @@ func cut(items []Item, target int) int {
 	return max(n, 1)
 }
 
-// pageFor returns a page with these records. It reuses the next page of old if the size fits and no view sees it.
+// pageFor returns a page with these records. It takes the first page from the list *old, and reuses it if it has the right size and no view sees it.
+// Otherwise it drops that page, and makes a new one.
 func (t *Tree) pageFor(items []Item, old *[]Page) Page {
 	if len(*old) > 0 {
 		pg := (*old)[0]
@@ -187,7 +189,7 @@ func Parting(left, right Page) (uint64, rest) {
 	return place, rest{duid: string(rec.DUID()), order: &o}
 }
 
-// addPage inserts the new page pg into the tree, directly after the page left.
+// addPage inserts the new page pg into the tree, directly after its left neighbour. That neighbour is nil if the tree is empty.
 func (t *Tree) addPage(pg, left Page) {
 	place, r := Parting(left, pg)
 	c := Child{Place: place, Rest: r, Due: pg.Due(), Newest: pg.Newest(), Page: pg}

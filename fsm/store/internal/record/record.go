@@ -109,7 +109,7 @@ type Encoder struct {
 	texts [][]byte
 }
 
-// maxTexts is how many octet strings a record can number.
+// maxTexts is the maximum number of octet strings in a record, because an entry refers to each by a one-octet number.
 const maxTexts = 255
 
 // Encode returns a record with a client's entries, valid until the next call. ok is false if they need more than maxTexts octet strings.

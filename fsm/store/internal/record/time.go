@@ -28,10 +28,11 @@ const ExpiryRounding = 1000 + HalfSecond
 // KeepEarlyEndFor is the longest time for which the end of a binding is kept because it came before the binding's expiry.
 const KeepEarlyEndFor = binding.Time(24 * time.Hour / time.Millisecond)
 
-// keepRelaysFor is how long the end of a relayed lease is kept at least, for its client's return: twice Kea's default hold-reclaimed-time.
+// keepRelaysFor is the minimum time for which the end of a relayed lease is kept. If the client returns within this time, its lease can inherit the
+// relay data. The value is twice Kea's default hold-reclaimed-time.
 const keepRelaysFor = binding.Time(2 * time.Hour / time.Millisecond)
 
-// put48 and get48 hold a time of an entry in six octets, signed: ±4,400 years around 1970 in milliseconds.
+// put48 writes a time as a signed number of milliseconds in six octets, and get48 reads it. The range is ±4,400 years around 1970.
 func put48(b []byte, t binding.Time) {
 	binary.LittleEndian.PutUint32(b, uint32(t))
 	binary.LittleEndian.PutUint16(b[4:], uint16(t>>32))

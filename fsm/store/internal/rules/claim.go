@@ -12,8 +12,9 @@ import (
 // No server speaks for another: an operator's command, or a late request from its partner, deletes a lease at one server only. So each server
 // that has a lease has a claim to it, which only its own reports withdraw. A claim to an IPv4 lease that is not in the table is a contest.
 
-// mergeClaims returns a lease's other claims after one report (owner) has beaten another (loser). It keeps the earlier claims (before), and
-// adds the loser's if that comes from another server. The result is valid until the next call.
+// mergeClaims returns the other claims to a lease after two reports of it were compared. Its arguments are the winning report, the losing report,
+// and the claims so far. The claims of third servers stay. The losing report becomes a claim if it is from another server than the winning one. The
+// result is valid until the next call.
 func (r *Rules) mergeClaims(owner, loser *record.Entry, before record.Claim) record.Claim {
 	switch {
 	case !r.Level.SecondClaim:
@@ -28,8 +29,8 @@ func (r *Rules) mergeClaims(owner, loser *record.Entry, before record.Claim) rec
 	return claims
 }
 
-// claimsExcept returns the claims without those of the servers that have reported a and b. a owns the lease. The result is valid until the
-// next call.
+// claimsExcept returns the unexpired claims, without those of the servers that sent the two entries. The first entry must be that of the lease's
+// owner. The result is valid until the next call.
 func (r *Rules) claimsExcept(claims *record.Claim, a, b *record.Entry) record.Claim {
 	left := record.Claim{Further: r.further[:0]}
 	for x := range claims.All {
@@ -40,8 +41,8 @@ func (r *Rules) claimsExcept(claims *record.Claim, a, b *record.Entry) record.Cl
 	return left
 }
 
-// noteLoser updates the claims to the active lease stored, after the report e has lost against it. If e is the same lease, its server gets a
-// claim. If e is an end or another lease, its server loses its claim.
+// noteLoser updates the claims to a stored active lease, after the report e has lost against it. If e reports the same lease, its server gets a
+// claim. If e reports an end or another lease, its server loses its claim.
 func (r *Rules) noteLoser(stored *table.Stored, e *record.Entry, sameLease bool) {
 	if sameLease && stored.Entry.Reprieve() == record.Presumed { // a server has it
 		r.table.Edit(stored.Key(), (*record.Entry).EndReprieve)
@@ -60,8 +61,8 @@ func (r *Rules) noteLoser(stored *table.Stored, e *record.Entry, sameLease bool)
 	}
 }
 
-// withdrawClaim removes the claim of a server that has deleted the active lease old. deletion is that server's report. If no other server has
-// the lease, it changes nothing and returns false: the lease must end.
+// withdrawClaim removes a server's claim to an active lease, because that server has deleted its copy. old is the stored lease, and deletion is the
+// server's report. It returns true if the lease stays, because another server has it or may have it. Otherwise it changes nothing.
 func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, deletion *record.Entry) (stays bool) {
 	deleter := r.sources.RunningAgent(deletion.Source, deletion.Generation)
 	if deleter == nil {
@@ -89,8 +90,8 @@ func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, del
 	return true
 }
 
-// findHeir returns the claim of a server that has the lease e, or may have it, after the deleter's server has deleted it. isPresumed says
-// that the next look at that server decides.
+// findHeir returns the claim of the server that takes over the lease e, after another server has deleted it. It returns the zero Claim if there is
+// none. isPresumed means that the new owner is only assumed to have the lease: the next look at that server decides.
 func (r *Rules) findHeir(e *record.Entry, deleter *source.Agent) (heir record.Claim, isPresumed bool) {
 	for x := range e.Claims {
 		if r.sources.Claimant(&x, e, deleter) != nil && !r.clientHasLeft(&x, e) {
@@ -111,21 +112,22 @@ func (r *Rules) hasClaim(a *source.Agent, e *record.Entry) bool {
 	return false
 }
 
-// clientHasLeft reports whether the client has left the source with the claim x. It has if it renewed the lease e elsewhere after the last
-// look at that source.
+// clientHasLeft reports whether the client has moved from the source of the claim x to the source that owns the lease e. That is assumed if the
+// client renewed e after the last look at x's source, and x is from a different transaction.
 func (r *Rules) clientHasLeft(x *record.Claim, e *record.Entry) bool {
 	otherTransaction := max(x.Expiry()-e.Expiry(), e.Expiry()-x.Expiry()) > record.ExpiryRounding
 	return r.Level.ClaimsPerServer && x.Source != e.Source && e.LastTransaction > r.sources.At(x.Source).ProvenUntil() && otherTransaction
 }
 
-// awaitsLook reports whether the agent that is presumed to have the lease e has not looked at its server since.
+// awaitsLook reports whether the presumed lease e (see record.Presumed) must still wait for its agent to look at the server. Without a grace time,
+// no lease waits.
 func (r *Rules) awaitsLook(e *record.Entry) bool {
 	a := r.sources.RunningAgent(e.Source, e.Generation)
 	return a != nil && a.Complete < e.Until && r.sources.Grace > 0
 }
 
-// keepPresumed sets when a presumed lease is checked again: an agent that has only lost its connection makes no resync. Near its expiry the
-// lease becomes an ordinary one, so that the patrol can extend it.
+// keepPresumed keeps a presumed lease, and sets when a tick checks it again. Waiting for a resync would not be enough, because an agent makes none
+// after it has only lost its connection. Near its expiry the lease stops being presumed, so that the patrol can extend it.
 func (r *Rules) keepPresumed(key record.EntryKey, old *record.Entry) {
 	away := r.Clock - r.sources.RunningAgent(old.Source, old.Generation).Complete
 	r.table.Edit(key, func(e *record.Entry) {
@@ -136,8 +138,8 @@ func (r *Rules) keepPresumed(key record.EntryKey, old *record.Entry) {
 	})
 }
 
-// outlivesEnd reports whether the reported lease e takes effect although a newer end is stored. It does if another server has only deleted
-// its own copy.
+// outlivesEnd reports whether the reported lease e takes effect although a newer end is stored. It does if the end only means that another server
+// has deleted its own copy. An IPv4 lease also takes effect if there is little room left for contests.
 func (r *Rules) outlivesEnd(stored *table.Stored, duid []byte, e *record.Entry) bool {
 	end, a := &stored.Entry, r.sources.RunningAgent(e.Source, e.Generation)
 	switch {
@@ -153,7 +155,7 @@ func (r *Rules) outlivesEnd(stored *table.Stored, duid []byte, e *record.Entry) 
 	return r.sources.IsEndOfOtherServer(end, a)
 }
 
-// changeOwner makes the server with the claim x the owner of the lease old.
+// changeOwner transfers a stored lease to the server that has the claim x. The last argument is the new value of Entry.Replaced.
 func (r *Rules) changeOwner(by *source.Reporter, key record.EntryKey, old record.Entry, x *record.Claim, replaced bool) {
 	e := old
 	e.Source, e.Generation, e.LinkName, e.Replaced = x.Source, x.Generation, x.LinkName, replaced

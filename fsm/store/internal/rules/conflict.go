@@ -40,7 +40,7 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 	return changed
 }
 
-// takesEffect reports whether the reported lease e replaces the entry stored. It changes nothing.
+// takesEffect reports whether the reported lease e replaces the stored entry of its address. It changes nothing.
 func (r *Rules) takesEffect(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) bool {
 	repeated := bytes.Equal(stored.DUID, duid) && sameTransaction(&stored.Entry, e)
 	if repeated && r.stillRuns(&stored.Entry, e) {
@@ -70,7 +70,8 @@ func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *
 	return ignored
 }
 
-// ignoreLoser handles a reported lease that has lost against an end, or against another lease. Its client may use it all the same.
+// ignoreLoser handles a reported lease that has lost against an end or another lease. The lease is not stored. But its client may still use it, so
+// it may be recorded as a dispute and as a contest.
 func (r *Rules) ignoreLoser(duid []byte, e *record.Entry, stored *table.Stored) {
 	r.noteDispute(duid, e, stored.DUID, &stored.Entry)
 	r.sources.KeepClaimsAsContests(duid, e, nil)
@@ -103,7 +104,7 @@ func (r *Rules) noteOverruled(by *source.Reporter, stored *table.Stored, duid []
 	}
 }
 
-// leaseWins reports whether the reported lease e is newer than the entry old. repeated says that both are of one transaction.
+// leaseWins reports whether the reported lease e wins against the stored entry. Pass repeated as true if both come from the same transaction.
 func (r *Rules) leaseWins(by *source.Reporter, old, e *record.Entry, repeated bool) bool {
 	if !repeated && r.returnsAtOnce(by, old, e) {
 		return true
@@ -115,7 +116,7 @@ func (r *Rules) leaseWins(by *source.Reporter, old, e *record.Entry, repeated bo
 	return r.reportWins(binding.News{Event: binding.Upsert}, by, old, at, repeated)
 }
 
-// isCopyOf reports whether e is the active lease old, as another source has it.
+// isCopyOf reports whether e is another source's copy of a stored active lease: it has the same lifetimes and relays, and nearly the same time.
 func isCopyOf(e, old *record.Entry) bool {
 	if old.Source == e.Source || old.Ended() {
 		return false
@@ -123,7 +124,8 @@ func isCopyOf(e, old *record.Entry) bool {
 	return sameLifetimes(old, e) && isNear(e.LastTransaction, old.LastTransaction, record.ClockSlack) && bytes.Equal(old.Chain, e.Chain)
 }
 
-// reportWins reports whether a lease or an end with the time "at" replaces the entry old. binding.News.Wins has the table.
+// reportWins reports whether a reported lease or end replaces the stored entry. The argument "at" is the time in the report. This function collects
+// the facts, and binding.News.Wins decides.
 func (r *Rules) reportWins(n binding.News, by *source.Reporter, old *record.Entry, at binding.Time, repeated bool) bool {
 	stored := old.LastEvent()
 	if r.Level.ExpiryIsNoTransaction && old.Inferred && old.State == binding.Expired {
@@ -146,11 +148,12 @@ func (r *Rules) reportWins(n binding.News, by *source.Reporter, old *record.Entr
 	return n.Wins()
 }
 
-// returnsAtOnce reports whether the lease e may have been granted right after the reported end old. Servers write whole seconds, so the
-// lease may seem older than the end. Within a session the order of reports decides; this rule is for an agent that restarted in between.
+// returnsAtOnce reports whether the lease e may have been granted right after the stored end, which the same source has reported. Servers write
+// whole seconds, so the lease may seem older than the end. Within one session, the order of the reports decides. This rule is needed if the agent
+// restarted between the two reports.
 //
-// With Proofs it is also for the other server of a pair, whose agent may be the only one that reports the lease. If that report is only late,
-// the same agent reports the end, too.
+// With Level.Proofs, the rule also applies to the other server of a pair, because its agent may be the only one that reports the new lease. If that
+// report is in fact a late copy of the ended lease, the same agent will also report the end.
 func (r *Rules) returnsAtOnce(by *source.Reporter, old, e *record.Entry) bool {
 	endedBySource := old.Ended() && !old.Inferred && old.Source == e.Source
 	if !r.Level.KeepsRelays || !endedBySource {
@@ -160,8 +163,8 @@ func (r *Rules) returnsAtOnce(by *source.Reporter, old, e *record.Entry) bool {
 	return !older && (r.Level.Proofs || !by.IsEndOfOtherAgent(old))
 }
 
-// stillRuns reports whether old is stored as expired, while the same source's report e says that it is still valid. It is false if old
-// was ended early. Both must be of the same transaction.
+// stillRuns reports whether a lease is stored as expired, although the report e from the same source says that it is still valid. It returns false
+// if the lease was ended before its expiry. Both entries must come from the same transaction.
 func (r *Rules) stillRuns(old, e *record.Entry) bool {
 	return old.Source == e.Source && old.State == binding.Expired && old.Until == 0 && e.Expiry() > r.Clock
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/leaseevent"
 )
 
-// disputes is the table of reports that lost against other sources. It affects no decision, is not part of a snapshot, and starts empty.
+// disputes is the table of reports that lost against those of other servers. It affects no decision, is not part of a snapshot, and starts empty.
 // Only the writer changes it, with the mutex held. The writer may read rows without the mutex.
 type disputes struct {
 	mu      sync.Mutex
@@ -78,7 +78,7 @@ func (c *side) disagrees(won *side) (kind binding.ConflictKind, ok bool) {
 	return 0, false
 }
 
-// settleConflicts removes the conflict of e's agent for e's address, because the agent has sent a newer report.
+// settleConflicts removes the contest and the dispute that e's agent has for e's address. The newer report e makes them out of date.
 func (r *Rules) settleConflicts(e *record.Entry) {
 	r.sources.SettleContest(e)
 	r.removeDispute(e)
@@ -157,7 +157,9 @@ func compareDisputes(x, y disputeKey) int {
 		cmp.Compare(x.source, y.source), cmp.Compare(x.agent, y.agent))
 }
 
-// noteDispute records a conflict: lost is the lease that was ignored or replaced, and won is the entry that stays.
+// noteDispute records a dispute if two servers disagree about an address, and otherwise removes the losing server's earlier dispute. The argument
+// "lost" is the lease that was ignored or replaced, and "won" is the entry that stays. If two clients have one IPv4 address, it also records a
+// contest, which is replicated and affects answers.
 func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte, won *record.Entry) {
 	x, y := sideOf(lostDUID, lost), sideOf(wonDUID, won)
 	kind, differ := x.disagrees(&y)

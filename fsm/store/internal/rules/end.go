@@ -35,7 +35,7 @@ const (
 	endIsTransaction                      // the lease ends at the reported time
 )
 
-// judgeReportedEnd decides what the reported end c does to the active lease stored.
+// judgeReportedEnd decides what the reported end c does to the stored active lease.
 func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, stored *table.Stored) reportedEnd {
 	b, old := &c.Binding, &stored.Entry
 	namesClient, ownLease := len(b.DUID) > 0, old.Source == by.Number
@@ -93,12 +93,12 @@ func (r *Rules) endReassigned(by *source.Reporter, stored *table.Stored) {
 	r.storeInferredEnd(by, stored.Place, stored.DUID, &stored.Entry, binding.Reassigned)
 }
 
-// endMoved leaves an end where a lease has been, so that the relays there learn of the move. The caller stores the lease again.
+// endMoved stores an end for the lease's former link or relays, so that those relays learn of the move. The caller stores the lease again.
 func (r *Rules) endMoved(place uint64, duid []byte, old *record.Entry) {
 	r.storeInferredEnd(nil, place, duid, old, binding.Moved)
 }
 
-// dueLease is what becomes of a lease whose time has come.
+// dueLease is the decision about a lease that is due: it has run out, or it is presumed and must be checked again.
 type dueLease uint8
 
 const (
@@ -109,7 +109,7 @@ const (
 	dueSuperseded
 )
 
-// judgeDue decides about an active lease that has run out, or is presumed.
+// judgeDue decides whether a lease that is due ends or stays, and why. It changes nothing.
 func (r *Rules) judgeDue(place uint64, duid []byte, e *record.Entry) dueLease {
 	switch {
 	case e.Reprieve() == record.Presumed && r.awaitsLook(e):
@@ -124,7 +124,7 @@ func (r *Rules) judgeDue(place uint64, duid []byte, e *record.Entry) dueLease {
 	return dueOverdue
 }
 
-// endIfDue ends a lease whose time has come, or keeps it for a while longer. It reports whether the lease has ended.
+// endIfDue ends a lease that is due, or sets when it is checked again, as judgeDue decides. It returns true if it has ended the lease.
 func (r *Rules) endIfDue(key record.EntryKey) bool {
 	old, found := r.table.Get(key)
 	if !found || old.Ended() {
@@ -145,7 +145,8 @@ func (r *Rules) endIfDue(key record.EntryKey) bool {
 	return false
 }
 
-// endExpired ends a lease that has run out and is not overdue. Another server may still have a longer version.
+// endExpired ends a lease that has run out and is not overdue. If another server has the same IPv4 lease with a later expiry, its claim becomes a
+// contest.
 func (r *Rules) endExpired(key record.EntryKey) bool {
 	old, ended := r.endAt(nil, key, binding.Expired)
 	if ended {
@@ -154,7 +155,7 @@ func (r *Rules) endExpired(key record.EntryKey) bool {
 	return ended
 }
 
-// endSuperseded ends an IPv6 lease that would be overdue, because a newer lease shows that it is not in use.
+// endSuperseded ends an IPv6 lease that has run out, instead of keeping it as overdue. A newer lease shows that it is no longer in use.
 func (r *Rules) endSuperseded(key record.EntryKey) bool {
 	_, ended := r.endAt(nil, key, binding.Expired)
 	return ended
@@ -178,7 +179,8 @@ func (r *Rules) endSweptEarly(key record.EntryKey, old *record.Entry) {
 	r.storeInferredEnd(nil, key.Place, key.DUID, old, binding.Swept)
 }
 
-// endReplaced ends a missing lease whose client has got another, or that a partner has deleted. It stays if a second server still has it.
+// endReplaced ends a missing lease after its client has got another lease, or after a partner server has deleted it. The lease stays if another
+// server still has it.
 func (r *Rules) endReplaced(by *source.Reporter, key record.EntryKey) {
 	if old, found := r.table.Get(key); found && !r.withdrawClaim(by, key, &old, &old) {
 		r.endAt(by, key, binding.Expired)
@@ -196,7 +198,8 @@ func (r *Rules) endAt(by *source.Reporter, key record.EntryKey, reason binding.S
 	return old, true
 }
 
-// storeInferredEnd stores an end that was no transaction of the client. old must be a copy of the lease.
+// storeInferredEnd stores an end that the client did not cause by a message, such as an expiry. The entry passed as old must be a copy of the lease,
+// and must not point into the table.
 func (r *Rules) storeInferredEnd(by *source.Reporter, place uint64, duid []byte, old *record.Entry, reason binding.State) {
 	end := *old
 	end.State = reason
@@ -225,7 +228,7 @@ func (r *Rules) storeReportedEnd(by *source.Reporter, stored *table.Stored, c *b
 	}
 }
 
-// storeEnd puts an end in the place of the lease old. The end stays for subscribers, and so that a late report cannot bring the lease back.
+// storeEnd replaces an active lease by its end. The end is kept so that subscribers can read it, and a late report cannot bring the lease back.
 func (r *Rules) storeEnd(by *source.Reporter, place uint64, duid []byte, old, end *record.Entry) {
 	r.emitEnd(by, place, duid, old, end.State)
 	end.Change = r.table.NextChange(place, r.Clock)

@@ -14,7 +14,7 @@ import (
 // The store keeps only the newest version of a lease, so it cannot say later when one began. It reports that as it happens. Nothing in this
 // file changes the state.
 
-// emit reports an event of the lease e, on a link that may be 0.
+// emit adds an event about the lease e to the log of events, if there is one. The link is 0 for an event that names no link.
 func (r *Rules) emit(kind leaseevent.Kind, reason string, link binding.LinkID, duid []byte, e *record.Entry) {
 	r.emitWithTimes(kind, reason, link, duid, e, 0, 0)
 }
@@ -29,7 +29,7 @@ func (r *Rules) emitWithTimes(kind leaseevent.Kind, reason string, link binding.
 	r.Events.Add(&event)
 }
 
-// beginEvent returns the begin of a lease, without a position. It shares memory with the entry.
+// beginEvent returns the Begin event of a lease, with Clock and Index not set. The event shares memory with the entry.
 func beginEvent(e *record.Entry, duid []byte, source string, link netip.Prefix) leaseevent.Event {
 	a := e.Address()
 	return leaseevent.Event{Kind: leaseevent.Begin, Source: source, Prefix: a.Prefix(), Delegated: e.Kind == binding.PD, Link: link,
@@ -44,7 +44,7 @@ func (r *Rules) emitBegin(place uint64, duid []byte, e *record.Entry) {
 	}
 }
 
-// emitUnseen reports that the client of the lease e may have been without it between two times.
+// emitUnseen emits an Unseen event: between the two times, the cluster cannot prove that the client had the lease e.
 func (r *Rules) emitUnseen(reason string, duid []byte, e *record.Entry, from, until binding.Time) {
 	if until == record.Never {
 		until = 0
@@ -54,7 +54,8 @@ func (r *Rules) emitUnseen(reason string, duid []byte, e *record.Entry, from, un
 	}
 }
 
-// emitMissing reports a lease that a sweep keeps although its server lacks it. That is safe for a route, but may name the wrong customer.
+// emitMissing emits a Doubt event for a lease that the sweep keeps although its server lacks it. Keeping the lease does no harm to routing. But a
+// reader of events could attribute the address to the wrong customer.
 func (r *Rules) emitMissing(src *source.Source, rec record.Record, e record.Packed) {
 	if r.Events == nil || !src.Lacks(e.Generation()) || !r.Level.Coverage && src.HasLost(r.Clock) { // below level 11 a loss puts the whole source in doubt
 		return
@@ -71,8 +72,8 @@ func (r *Rules) emitSettled(duid []byte, e *record.Entry) {
 	}
 }
 
-// emitDeleted reports that one server has deleted the lease e, which stays because of the claim heir. If only a resync lacks the lease,
-// that is no reason for doubt as long as the heir's agent sees it.
+// emitDeleted emits an Unseen event for a lease that one server has deleted, and that stays because another server has a claim (heir). A sweep
+// passes nil for "by". In that case there is no event if the other server's agent has looked recently.
 func (r *Rules) emitDeleted(by *source.Reporter, duid []byte, e *record.Entry, heir *record.Claim) {
 	if a := r.sources.RunningAgent(heir.Source, heir.Generation); by != nil || a == nil || a.SeenUntil() < r.Clock-leaseevent.Exactness {
 		r.emitUnseen(leaseevent.Deleted, duid, e, cmp.Or(r.sources.EndUnseenSince(by, e, binding.Deleted), r.Clock), e.Expiry())
@@ -90,12 +91,14 @@ func (r *Rules) emitEnd(by *source.Reporter, place uint64, duid []byte, e *recor
 	}
 }
 
-// overdueTime returns from when, and for how many seconds, an overdue lease is in doubt: until a tick has looked at it again.
+// overdueTime returns the start and the length, in seconds, of the doubt about an overdue lease. The doubt lasts from the lease's expiry until a
+// tick checks the lease again.
 func overdueTime(e *record.Entry, now binding.Time) (binding.Time, uint32) {
 	return e.Expiry(), uint32((now + recheckAfter + source.MarkAfter - e.Expiry()) / 1000)
 }
 
-// yieldDoubts yields the doubts about an active lease, whose begin is e. It returns false if yield does.
+// yieldDoubts yields the Doubt and Unseen events of an active lease. It builds them from e, the lease's Begin event. It returns false if yield
+// returns false.
 func yieldDoubts(v *source.View, src *source.Source, lease *record.Entry, e leaseevent.Event, yield func(leaseevent.Event) bool) bool {
 	doubt := func(kind leaseevent.Kind, reason string) bool {
 		e.Kind, e.Reason = kind, reason
@@ -118,7 +121,7 @@ func yieldDoubts(v *source.View, src *source.Source, lease *record.Entry, e leas
 	return true
 }
 
-// emitChange reports that the lease old becomes e, for the same client.
+// emitChange emits the events for a lease that is renewed or moved, and keeps its client. old is the stored version, and e is the new one.
 func (r *Rules) emitChange(by *source.Reporter, place uint64, duid []byte, old, e *record.Entry) {
 	if r.Events == nil {
 		return

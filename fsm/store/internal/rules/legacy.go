@@ -47,7 +47,8 @@ func (r *Rules) ApplyOldResyncEnd(name string) {
 	src.Sweeping, src.Swept = true, record.EntryKey{}
 }
 
-// mergeAtOnce frees generation numbers below format level 7: when none is left, in one walk over all leases.
+// mergeAtOnce merges old generations if the source has too few free generation numbers. It walks over all leases in one step, and is used only below
+// format level 7.
 func (r *Rules) mergeAtOnce(src *source.Source) {
 	if src.SpareGenerations() < 0 {
 		old, into := src.MergeOldResyncs()
@@ -55,8 +56,8 @@ func (r *Rules) mergeAtOnce(src *source.Source) {
 	}
 }
 
-// chooseOneClaim is mergeClaims below format level 11, where a lease has room for only one other claim. Another source is preferred to another
-// agent, because it survives the removal of the owner's whole source.
+// chooseOneClaim does the work of mergeClaims below format level 11, where a lease has room for only one other claim. It prefers a claim of another
+// source to a claim within the owner's source. The first kind still keeps the lease if the owner's whole source is removed.
 func (r *Rules) chooseOneClaim(owner, loser *record.Entry, before record.Claim) record.Claim {
 	if !r.sources.IsOtherServer(&before, owner) {
 		before = record.Claim{}

@@ -84,8 +84,8 @@ func (r *Rules) moveToItsLink(key record.EntryKey) {
 	}
 }
 
-// moveTo moves a lease to the link home. old is a copy of the lease. A lease that the sweep is about to end needs care: the sweep may have
-// passed the new link already.
+// moveTo moves a lease to the given link. old is a copy of the lease. If the running sweep is about to end the lease, a move could hide it: the
+// sweep may have passed the new link already. The format level decides how this is prevented.
 func (r *Rules) moveTo(home binding.LinkID, key record.EntryKey, old *record.Entry) {
 	if home == record.LinkOf(key.Place) {
 		return

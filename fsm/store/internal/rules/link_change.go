@@ -32,7 +32,7 @@ func (r *Rules) removeLink(by *source.Reporter, label string) outcome {
 	return min(r.applyLinkChange(r.Links.RemoveFor(by.Name, by.LinkAgent(), label)), r.applyLinkChange(r.Links.Remove(by.Name, label)))
 }
 
-// applyLinkChange asks for a review if a change of the link table may concern leases.
+// applyLinkChange schedules a review if a change of the link table may move leases. Below format level 7 it moves them at once.
 func (r *Rules) applyLinkChange(effect link.Effect) outcome {
 	if effect.None() {
 		return unchanged
@@ -47,14 +47,15 @@ func (r *Rules) applyLinkChange(effect link.Effect) outcome {
 	return changed
 }
 
-// noteReselection records the time if a link-address now selects other links. Subscribers by link cannot catch up past that.
+// noteReselection sets r.Reselected to the current time if a link-address now selects other links. A subscriber that queries by link cannot catch up
+// from an earlier time.
 func (r *Rules) noteReselection() {
 	if r.Links.TakeReselection() && r.Level.Proofs {
 		r.Reselected = r.Clock
 	}
 }
 
-// reviewAtOnce does a part of the review at the end of a log entry that has changed links. In a small store that is all of it.
+// reviewAtOnce runs one step of the review if the current log entry has changed links. In a small store, one step completes the review.
 func (r *Rules) reviewAtOnce() {
 	if r.relinked {
 		r.relinked = false
@@ -105,7 +106,7 @@ func (r *Rules) isMisplaced(place uint64, rec record.Record, p record.Packed) bo
 	return true
 }
 
-// removeLinksAtOnce does a part of the removal, if the current log entry has retired links. For most sources that is all of it.
+// removeLinksAtOnce begins to remove the links that the current log entry has retired. For most sources it removes them all; ticks remove the rest.
 func (r *Rules) removeLinksAtOnce() {
 	if !r.sources.TakeRetired() {
 		return

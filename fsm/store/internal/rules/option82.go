@@ -34,7 +34,8 @@ func (r *Rules) keepOption82(duid []byte, e, old *record.Entry) {
 	}
 }
 
-// supplyOption82 copies option 82 to the active lease k from e, a losing report of the same lease, if k has no option 82 or an older one.
+// supplyOption82 copies option 82 from the report e to the stored lease k, if k has none or an older one. e reports the same lease, but has lost
+// against k, so its other fields are not used.
 func (r *Rules) supplyOption82(by *source.Reporter, k *table.Stored, e *record.Entry) outcome {
 	at := k.Key()
 	old, ok := r.table.Get(at) // its claims may have changed

@@ -13,8 +13,8 @@ import (
 // is overdue, for at most the grace time. Readers see that from Entry.GraceUntil at once. A tick also marks the entry, for two reasons: it
 // must not be found due again and again, and subscribers need a change, because their copy of the lease runs out.
 
-// recheckAfter is how often, in milliseconds, a tick checks a lease that is overdue although its source is complete. Such a lease was left out
-// by its agent, was lost by its server, or waits for another source with a claim.
+// recheckAfter is the time, in milliseconds, between two checks of a lease that is overdue although its source is complete. That happens if its
+// agent could not send it, if its server has lost it, or if another source with a claim is not complete yet.
 const recheckAfter = 30_000
 
 // isOverdue reports whether a lease that has run out must be kept.
@@ -60,7 +60,8 @@ func (r *Rules) keepOverdue(key record.EntryKey, old record.Entry) {
 	r.replaceVersion(key.Place, key.DUID, old, &e)
 }
 
-// reviewOverdue goes on walking over a source's overdue leases, or begins if some can end now. It returns how much of limit it used.
+// reviewOverdue continues the walk over a source's overdue leases, and ends those that need not be kept any more. It begins a new walk when the
+// source is complete up to their oldest expiry. It returns how much of the limit it has used.
 func (r *Rules) reviewOverdue(src *source.Source, limit int, c *Counts) int {
 	o := &src.Proof.Overdue
 	switch {

@@ -16,15 +16,17 @@ import (
 //   - It finds an overdue lease that a newer lease contradicts. Overdue is a guess, and gives way to knowledge.
 
 const (
-	// extendAhead is how many milliseconds before its expiry a lease is extended; at most a third of its lifetime, because clients renew after half.
+	// extendAhead is how many milliseconds before its expiry a lease may be extended. extendFrom limits this to a third of the lifetime, because
+	// clients normally renew when half of it has passed.
 	extendAhead = 300_000
-	// patrolRate is how many entries the patrol reads in a millisecond of cluster time, on average. With ten million, a round takes half of extendAhead.
+	// patrolRate is the average number of entries that the patrol reads in a millisecond of cluster time. With ten million entries, a round takes
+	// about half of extendAhead.
 	patrolRate = 64
 	// lookupCost is the work of one lookup in an index, counted in entries read.
 	lookupCost = 4
 )
 
-// extendFrom returns from when on the patrol may extend a lease with this expiry and valid lifetime.
+// extendFrom returns the earliest time at which the patrol may extend a lease with this expiry and valid lifetime.
 func extendFrom(expiry binding.Time, valid uint32) binding.Time {
 	return expiry - min(extendAhead, binding.Time(valid)*1000/3)
 }
@@ -81,7 +83,7 @@ type patrolFindings struct {
 
 type overLease struct {
 	key        record.EntryKey
-	superseded bool // otherwise its source has become complete
+	superseded bool // true: a newer lease contradicts it; false: isOverdue no longer holds
 }
 
 // inspectLease checks the active IPv6 lease p, and adds to found the leases that must end or change their extension.
@@ -113,7 +115,8 @@ func (r *Rules) inspectLease(found *patrolFindings, place uint64, rec record.Rec
 	}
 }
 
-// toggleExtension extends a lease, or takes that back. Subscribers learn only the first: they get the lease's end when it runs out.
+// toggleExtension extends a lease, or removes its extension if it has one. Subscribers are told of an extension, but not of its removal: they get
+// the lease's end when it runs out.
 func (r *Rules) toggleExtension(key record.EntryKey) {
 	switch old, found := r.table.Get(key); {
 	case !found:
@@ -126,8 +129,8 @@ func (r *Rules) toggleExtension(key record.EntryKey) {
 	}
 }
 
-// isSuperseded reports whether a newer lease shows that the IPv6 lease e, which has run out, is no longer in use: a prefix of another client
-// around it, or a lease of the same identity association.
+// isSuperseded reports whether a newer lease shows that the IPv6 lease e is no longer in use. e must have run out. The newer lease is either another
+// client's prefix that contains e, or a lease of the same client and identity association.
 func (r *Rules) isSuperseded(place uint64, duid []byte, e *record.Entry) (superseded bool) {
 	if !r.Level.Patrol || e.IPv4() {
 		return false

@@ -30,8 +30,8 @@ func (r *Rules) keepsRelays(duid []byte, e *record.Entry, newLink binding.LinkID
 	return (newLink == oldLink || namedAlike || linkIsUnknown) && !r.hasMoved(duid, e, old.Chain)
 }
 
-// hasMoved reports whether the client got another lease in the same transaction as e, through other relays than chain. Answers then use
-// those relays for e, as for every lease without relay data.
+// hasMoved reports whether the client is now behind other relays than the given chain. The evidence is another lease from the same transaction as e,
+// with a different chain. Answers then use that lease's relays for e, as for every lease without relay data.
 func (r *Rules) hasMoved(duid []byte, e *record.Entry, chain []byte) (moved bool) {
 	r.table.EachRecord(duid, binding.NA, func(_ uint64, rec record.Record) bool {
 		for x := range rec.All {

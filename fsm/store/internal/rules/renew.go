@@ -50,13 +50,13 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	return changed
 }
 
-// hasSameTimes reports whether the report e only repeats the times of the lease old, so that relays need not hear of it.
+// hasSameTimes reports whether the report e only repeats the times of the stored lease. Relays need not be told of such a report.
 func (r *Rules) hasSameTimes(old, e *record.Entry) bool {
 	runsLonger := r.Level.ResyncsPerSession && e.LastTransaction > old.LastTransaction+record.ClockSlack // cluster time was behind at the first report, and has jumped since
 	return old.Stamp == e.Stamp && sameLifetimes(old, e) && !runsLonger && old.Reprieve() != record.Presumed
 }
 
-// noteSentAgain records that the reporter of e has the unchanged lease old.
+// noteSentAgain records that the report e has repeated the stored lease unchanged. The lease gets the generation and the claims of e.
 func (r *Rules) noteSentAgain(h *table.Handle, duid []byte, old, e *record.Entry) {
 	if old.Generation == e.Generation && !old.Replaced {
 		return
@@ -68,8 +68,9 @@ func (r *Rules) noteSentAgain(h *table.Handle, duid []byte, old, e *record.Entry
 	r.table.ReplaceClaims(h, duid, old, e.OtherClaims)
 }
 
-// noteOlderVersion records that a resync lists an older version e of the lease old: the client has talked to another server since. So the
-// lease is not missing. But this server lacks the current version, so its later resyncs must not end the lease either.
+// noteOlderVersion handles a resync that lists an older version e of a stored lease, because the client has since renewed at another server. The
+// lease must not count as missing. Later resyncs of this server must not end it either, because the server lacks the current version. So the lease
+// moves to the generation that several agents share, unless the other server's claim already protects it.
 func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, old, e *record.Entry) {
 	if by.Resync == nil || by.Resync.All { // it was reported since a complete list began, so that does not end it
 		return
@@ -100,7 +101,7 @@ func (r *Rules) changeIA(by *source.Reporter, stored *table.Stored, e *record.En
 	r.movePrefixesWithAddress(stored.DUID, e)
 }
 
-// replaceVersion stores e in the place of old, an earlier version of the same lease. If e came through other relays, the former ones get an end.
+// replaceVersion replaces the stored version of a lease by e. If e came through other relays, it also stores an end for the former relays.
 func (r *Rules) replaceVersion(place uint64, duid []byte, old record.Entry, e *record.Entry) {
 	r.Links.Acquire(record.LinkOf(place))
 	if o := old.Order(); bytes.Equal(old.Chain, e.Chain) {

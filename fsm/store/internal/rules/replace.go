@@ -6,11 +6,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
-// replaceMissing is called when a client gets the new lease e. It finds the client's older leases that the server lacks, and may have lost.
-// These end like expired leases: the same transaction may also have renewed them, and a late report of that must still win.
+// replaceMissing ends a client's missing leases when it gets the new lease e for the same identity association. They get the state Expired, so that
+// a late report can bring them back: the transaction that granted e may also have renewed them.
 //
-// Only the end of a resync shows which leases the server lacks. Until then, older leases are only marked as replaced. A new report of such a
-// lease clears the mark. The sweep ends those that are still marked, and are missing.
+// Only the end of a resync shows which leases are missing. Until then, older leases are only marked as replaced. A new report of such a lease clears
+// the mark. The sweep ends those that are still marked, and are missing.
 func (r *Rules) replaceMissing(by *source.Reporter, home binding.LinkID, duid []byte, e *record.Entry) {
 	if !r.Level.ResyncsPerSession || e.IAID == 0 { // a feeder that knows no IAIDs sends 0, so e may be of another identity association
 		return
@@ -44,7 +44,8 @@ func isLeaseOfIA(x record.Packed, e *record.Entry) bool {
 	return x.State() == binding.Active && x.Kind() == e.Kind && x.IAID() == e.IAID
 }
 
-// isSuccessor reports whether the same source has given the lease e after the lease old, to the same identity association.
+// isSuccessor reports whether e follows an older lease: the same source granted it later, to the same identity association. The two must be in
+// different generations.
 func isSuccessor(e *record.Entry, old record.Packed) bool {
 	if !isLeaseOfIA(old, e) || old.Source() != e.Source || old.Generation() == e.Generation {
 		return false
@@ -52,9 +53,11 @@ func isSuccessor(e *record.Entry, old record.Packed) bool {
 	return old.LastTransaction() <= e.LastTransaction-record.HalfSecond && (old.Stamp() != e.Stamp || e.Stamp == 0)
 }
 
-// mayBeOtherDevice reports whether the new lease e, on the link home, may belong to another device than an old lease with the same DUID. chain and
-// link are those of the old lease. This is possible if the leases have different link-addresses or, without link-addresses, different
-// links. A link that was made up for a delegated prefix does not show where its client is.
+// mayBeOtherDevice reports whether two leases with the same DUID may belong to different devices. The arguments e and home are one lease and its
+// link; chain and link describe the other lease.
+//
+// If both leases have a link-address, it returns true if these differ. Otherwise it returns true if the links differ. For delegated prefixes, both
+// links must also be configured: a link that was derived from the prefix does not show where the client is.
 func (r *Rules) mayBeOtherDevice(e *record.Entry, home binding.LinkID, chain binding.Chain, link binding.LinkID) bool {
 	was, wasRelayed := chain.LinkAddress()
 	if is, isRelayed := binding.Chain(e.Chain).LinkAddress(); wasRelayed && isRelayed {
@@ -63,8 +66,8 @@ func (r *Rules) mayBeOtherDevice(e *record.Entry, home binding.LinkID, chain bin
 	return home != link && (!e.Delegated() || r.Links.Configured(home) && r.Links.Configured(link))
 }
 
-// outlasts reports whether the new lease e runs out later than old. If not, it may be from a restored backup although it seems to be newer:
-// dnsmasq's file has only the expiry of a lease, and its agent has to guess when it was given.
+// outlasts reports whether the new lease e runs out later than the old lease. If it does not, e may come from a restored backup and only seem to be
+// newer. The reason is that dnsmasq stores only the expiry of a lease, so its agent must guess when the lease was granted.
 func outlasts(e *record.Entry, old record.Packed) bool {
 	return e.Expiry()-record.HalfSecond > old.Expiry()
 }

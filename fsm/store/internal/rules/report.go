@@ -59,7 +59,8 @@ func (r *Rules) applyChange(by *source.Reporter, c *binding.Change, hint table.H
 	return ignored
 }
 
-// applyLease applies a report that a client has a lease. It is a new address, a renewal, or in conflict with what is stored for the address.
+// applyLease applies a report that a client has a lease. There are three cases: the address is new, the client renews it, or the report conflicts
+// with the stored entry of the address.
 func (r *Rules) applyLease(by *source.Reporter, b *binding.Binding, hint table.Hint) outcome {
 	a := record.AddressOf(b.Key())
 	e := record.Entry{
@@ -136,8 +137,8 @@ func (r *Rules) beginLease(by *source.Reporter, place uint64, duid []byte, e *re
 	r.replaceMissing(by, record.LinkOf(place), duid, e)
 }
 
-// inferStamp gives a stamp to a lease that was reported without one, so that a renewal can be told from a repeated report. If the report seems
-// to be of the stored transaction, it gets the stored stamp.
+// inferStamp sets e.Stamp, which identifies the transaction, if the report has none. If e's time is close to the stored time, e gets the stored
+// stamp; otherwise it gets a new one. The stamp is needed to distinguish a renewal from a repeated report.
 func (r *Rules) inferStamp(e *record.Entry, storedTime binding.Time, storedStamp uint32) {
 	switch {
 	case e.Stamp != 0 || !r.Level.ResyncsPerSession:

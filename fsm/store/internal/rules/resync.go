@@ -55,8 +55,8 @@ func (r *Rules) ApplyForget(name string, what source.Forget) {
 	}
 }
 
-// freeGenerations reports whether the source has generation numbers for another resync, plus a reserve of spare numbers. It frees some if few
-// are left.
+// freeGenerations frees generation numbers of the source if few are left. It reports whether there are enough for another resync, plus the given
+// reserve.
 func (r *Rules) freeGenerations(src *source.Source, spare int) bool {
 	src.DropEmptyResyncs()
 	if !r.Level.BoundedWork {

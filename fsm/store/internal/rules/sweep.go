@@ -51,7 +51,7 @@ func (r *Rules) sweep(src *source.Source, limit int, c *Counts) int {
 	return max(len(swept)+len(replaced)+len(relabelled), looked/sweepShare)
 }
 
-// passOn hands a lease that the sweep would end to another server that has it, and reports whether it did so.
+// passOn transfers a lease to another server that also has it, so that the sweep need not end it. It returns true if the lease stays.
 func (r *Rules) passOn(src *source.Source, key record.EntryKey) bool {
 	old, found := r.table.Get(key)
 	if !found {

@@ -42,7 +42,7 @@ func (r *Rules) Tick(limit int) (c Counts, more bool) {
 	return c, r.hasWork(horizon)
 }
 
-// settleDue handles an entry whose time has come: a lease, or an end that is old enough to be pruned.
+// settleDue handles an entry that is due. It prunes an end, and passes an active lease to endIfDue.
 func (r *Rules) settleDue(key record.EntryKey, c *Counts) {
 	if key.IsEnd() {
 		if r.table.Prune(key) {
@@ -65,8 +65,8 @@ func (r *Rules) hasWork(horizon binding.Time) bool {
 	return due
 }
 
-// horizon returns the time up to which a tick handles leases that have run out. It stays a moment behind the clock, until working agents have
-// looked: otherwise each lease would be marked as overdue just before it ends.
+// horizon returns the time up to which a tick handles entries that are due. It is at most source.MarkAfter behind the clock, which gives working
+// agents time for their next look. Without this delay, each lease would be marked as overdue just before it ends.
 func (r *Rules) horizon() binding.Time {
 	t := r.Clock
 	for _, src := range r.sources.All {

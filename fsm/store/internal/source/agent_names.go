@@ -56,7 +56,8 @@ func (s *Set) renameAgent(src *Source, old Agent, name string) {
 	s.contests.removeIf(func(x contest) bool { return x.source == src.Number && x.agent == old.Agent })
 }
 
-// mayReplace notes that a new agent may be the agent old under another name, for example in a new container.
+// mayReplace sets the renamed flag of the agent named old, if the other agent is new and has given no proof yet. The two may be one agent whose name
+// has changed, for example in a new container.
 func (c *completeness) mayReplace(agent, old string) {
 	a, b := c.agent(agent), c.agent(old)
 	isNew := a != nil && a.Complete == 0
@@ -65,8 +66,9 @@ func (c *completeness) mayReplace(agent, old string) {
 	}
 }
 
-// replaceAgents stops waiting for the old names of the agent that made the look r. In a pair, the leader says which name is old. For a server
-// that works alone, every name with the flag renamed is old. A name with other subnets or pools is another server, and stays.
+// replaceAgents forgets the former names of the agent that made the look r, so that the source no longer waits for them. Only a name with the
+// renamed flag can be a former name. If the server works alone, every such name is one. In a pair, the leader chooses it (r.Replaces). A name with
+// other subnets or pools belongs to another server, and stays.
 func (s *Set) replaceAgents(src *Source, r *proof.Record) {
 	alone := func(p proof.Partner) bool { return p == proof.None || p == proof.Assumed }
 	for _, old := range src.Proof.agents {
@@ -85,7 +87,8 @@ func (s *Set) replaceAgents(src *Source, r *proof.Record) {
 	}
 }
 
-// markMissing marks the leases that only the old name of an agent has sent as missing. Those that the agent has deleted under its new name end.
+// markMissing marks as missing the leases that were last sent under an agent's former name, and begins a sweep. The sweep ends such a lease if the
+// agent has reported its deletion under the new name.
 func (src *Source) markMissing(agent string) {
 	src.resyncs = slices.Clone(src.resyncs)
 	for i := range src.resyncs {

@@ -131,13 +131,15 @@ func (s *Set) KeepClaimsAsContests(duid []byte, e, by *record.Entry) {
 	}
 }
 
-// untracked says that the store does not have all claims of a server. Its looks prove no negative answer meanwhile.
+// untracked records that the store lacks some claims of a server, after dropClaims or after maintenance. While it lacks them, looks at that server
+// cannot prove "no lease".
 type untracked struct {
-	since binding.Time // a resync that begins at this time or later brings them back
+	since binding.Time // a resync that begins at this time or later restores the claims
 	until binding.Time // when the last of them expires
 }
 
-// dropClaims makes room for the contest x. It stops tracking the claims of the server with the most contests, so that only that one is in doubt.
+// dropClaims makes room for x in the full list of contests. It removes all contests of the server that has the most, and marks that server as
+// untracked. So only one server is in doubt. If x belongs to that server, x is dropped too; otherwise it is added.
 func (s *Set) dropClaims(x contest) {
 	type server struct {
 		source uint16
@@ -170,7 +172,8 @@ func (s *Set) dropClaims(x contest) {
 	a.needsResync = a.needsResync || conflicts < counts[most]/4 // a resync brings conflicts of two clients back, and the list would be full again
 }
 
-// settleClaims removes the contests that the resync st, which has just ended, did not repeat.
+// settleClaims is called at the end of the resync st. It removes the contests of st's agent that the resync did not repeat. If the agent was
+// untracked before the resync began, it is now tracked again.
 func (s *Set) settleClaims(src *Source, st *resync) {
 	a := s.RunningAgent(src.Number, st.gen)
 	if a == nil {

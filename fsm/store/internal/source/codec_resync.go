@@ -77,7 +77,8 @@ func (s *Set) AppendResyncs(b []byte) []byte {
 	return b
 }
 
-// appendSweepRules appends the proofs or sweep rules of a source to a snapshot. It omits generations whose value is zero.
+// appendSweepRules appends one sweepRule for each generation to a snapshot, and omits zero values. It also writes resync.repeated, which has the
+// same format.
 func appendSweepRules(b []byte, of func(gen int) sweepRule) []byte {
 	at, n := len(b), uint16(0)
 	b = append(b, 0, 0)

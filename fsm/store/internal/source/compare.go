@@ -55,7 +55,8 @@ func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
 	x.until = max(x.until, at)
 }
 
-// compareAgain begins a comparison. It also restarts those whose sweep has not ended, because a new sweep begins now.
+// compareAgain adds c to the running comparisons, in place of an earlier one of the same agent. It resets the counts of the others, because the
+// sweep starts again and would count leases twice.
 func (src *Source) compareAgain(c comparison) {
 	again := []*comparison{&c}
 	for _, old := range src.comparing {

@@ -13,7 +13,7 @@ import (
 // later, and everything that these looks found is applied. This file keeps that time. Package rules uses it to end leases, and judge.go decides
 // about negative answers.
 
-// The kinds of feeder, by the lowest 16 bits of their epochs. They repeat proto/ingest/v1, which this package must not import.
+// The lowest 16 bits of an epoch show the kind of feeder. The values are copied from proto/ingest/v1, which this package must not import.
 func isAgentEpoch(epoch uint64) bool { return uint16(epoch) == 0xfffe }
 
 func isCommandEpoch(epoch uint64) bool { return uint16(epoch) == 0xffff }
@@ -21,12 +21,12 @@ func isCommandEpoch(epoch uint64) bool { return uint16(epoch) == 0xffff }
 // completeness is what the store knows about how complete one source is.
 type completeness struct {
 	agents      []Agent      // sorted by name; replaced, never changed, while a view may have them
-	complete    binding.Time // never goes back
+	complete    binding.Time // the source is complete up to this time, which never decreases
 	resynced    bool         // whether the source has begun a resync since it was last forgotten
 	Pushed      bool         // whether a command has pushed all its leases, and no agent has come since
-	partnerGone bool         // whether the operator has declared that a server which is apart has no partner to wait for
+	partnerGone bool         // whether an operator has said not to wait for a partner server that has no agent
 	goneSince   binding.Time // when the operator declared that; from format level 11 on
-	wentBack    bool         // whether a resync had an older version of a lease, and none has ended since: an agent may begin several
+	wentBack    bool         // whether a resync had an older version of a lease; stays set over aborted resyncs, until one ends
 	lostAt      binding.Time // when the last loss of a DHCPv6 server was found: see KeepsLostUntil
 	suspicion   suspicion
 	Overdue     OverdueLeases
@@ -49,7 +49,7 @@ type Agent struct {
 	hadUpdates  bool // whether its server has ever worked in a pair. A backup server of Kea never does
 }
 
-// informed reports whether the agent's server got the leases of its partners at the last look.
+// informed reports whether, at the last look, the agent's server was receiving its partners' leases or had been told that they are down.
 func (a *Agent) informed() bool { return a.Partner.Covers() || a.Partner == proof.Updated }
 
 // ReadsDataOf reports whether b is the same agent, or reads the same database. b may be nil.
@@ -57,14 +57,16 @@ func (a *Agent) ReadsDataOf(b *Agent) bool {
 	return a == b || b != nil && a.Database != 0 && a.Database == b.Database
 }
 
-// coveredBy reports whether another agent's look also counts for a's server. p and database are from that look.
+// coveredBy reports whether another agent's look also counts for the server of this agent. The arguments are the partner state and the database that
+// the other agent reported in its look.
 func (a *Agent) coveredBy(p proof.Partner, database uint64) bool {
 	unnamed := database == 0 || a.Database == 0 && a.Partner.Covers() // agents of 0.4.0 and older do not say, and are believed
 	return a.coverable() && p.Covers() && (unnamed || database == a.Database)
 }
 
-// coverable reports whether a partner's proof may count for a's server. It may not if the server works alone, or was cut off from its partner
-// at a's last look. After such a cut, late updates can overwrite newer leases, and only the server's own file shows that.
+// coverable reports whether a partner's proof may count for this agent's server. It returns false if, at the agent's last look, the server worked
+// alone or had no connection to its partner. When the connection returns, late updates can overwrite newer leases. Only the server's own lease file
+// shows that.
 func (a *Agent) coverable() bool { return a.informed() || a.Complete == 0 }
 
 func (c *completeness) agent(name string) *Agent {
@@ -108,7 +110,8 @@ func (c *completeness) lacksPartner(p proof.Partner) bool {
 	return p == proof.Apart && n == 1 && !c.partnerGone
 }
 
-// provenFor returns up to which time the leases of a's server are complete: by its own proof, or by that of a partner that has them.
+// provenFor returns the time up to which the cluster has all leases of the agent's server. It uses the agent's own proof, or a newer one that also
+// counts for this server (see coveredBy). It returns 0 if the server is cut off from a partner that has no agent.
 func (c *completeness) provenFor(a *Agent) binding.Time {
 	if c.lacksPartner(a.Partner) {
 		return 0
@@ -122,7 +125,8 @@ func (c *completeness) provenFor(a *Agent) binding.Time {
 	return t
 }
 
-// awaited reports whether the source needs a's looks to be complete. Other kinds of feeder count only if the source has no agent.
+// awaited reports whether the source must wait for this feeder's looks before it is complete. It never waits for a server in maintenance. It waits
+// for a feeder that does not run as an agent only if no agent is expected.
 func (c *completeness) awaited(a *Agent) bool { return !a.InMaintenance() && (a.Runs || !c.expected()) }
 
 // advance makes the source complete up to the oldest proof of its agents. That time never goes back.
@@ -141,7 +145,7 @@ func (src *Source) advance() {
 	}
 }
 
-// expect records the feeder that begins a resync.
+// expect records that a resync has begun, and adds its feeder to the source's agents. A command is not added, because it will send no looks.
 func (c *completeness) expect(st *ResyncBegin) {
 	c.resynced = true
 	if !st.Once && !isCommandEpoch(st.Epoch) {

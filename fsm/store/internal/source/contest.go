@@ -22,7 +22,7 @@ const MaxContests = 4096
 type contest struct {
 	address [4]byte
 	source  uint16
-	agent   string       // whose newer report settles it; empty: that of any agent of the source
+	agent   string       // a newer report from this agent removes the contest; empty means any agent of the source
 	until   binding.Time // the lease's expiry
 	noted   binding.Time // when the source last sent it
 	duid    []byte
@@ -136,7 +136,8 @@ func (c *contests) count(source uint16, now binding.Time) (n int) {
 	return n
 }
 
-// staleAddresses returns the addresses of ended leases that a's server still has. It omits ends that may still be on their way to that server.
+// staleAddresses returns the addresses of leases that have ended in the cluster, but that the agent's server still has. It omits addresses that are
+// leased again, and ends so recent that the server may not have heard of them yet.
 func (v *View) staleAddresses(src *Source, a *Agent, isLeased func(netip.Addr) bool) (stale []netip.Addr) {
 	for _, x := range v.contests.list {
 		isOwn := x.source == src.Number && x.agent == a.Agent
@@ -150,8 +151,8 @@ func (v *View) staleAddresses(src *Source, a *Agent, isLeased func(netip.Addr) b
 	return stale
 }
 
-// contestCounts returns a function that reports whether a contest forbids a negative answer. It does not if it has run out, or if it is the
-// stale lease of a server that an operator has declared down at its partner.
+// contestCounts returns a function that reports whether a contest forbids the answer "no lease". Every contest does, with two exceptions. One is a
+// contest that has run out. The other is a stale contest, if an operator has told another server of the source that its partners are down.
 func (v *View) contestCounts(s *proof.Set, now binding.Time) func(*contest) bool {
 	return func(x *contest) bool {
 		declaresDown := func(l proof.Look) bool { return l.Partner == proof.Down && l.Agent != x.agent }
@@ -159,7 +160,7 @@ func (v *View) contestCounts(s *proof.Set, now binding.Time) func(*contest) bool
 	}
 }
 
-// ofAddress returns the source that has a contested lease of the address, or 0.
+// ofAddress returns the source of the first contest for the address, or 0. It skips a contest if the function counts returns false for it.
 func (c *contests) ofAddress(a netip.Addr, counts func(*contest) bool) uint16 {
 	for i, _ := c.find(a.As4(), 0); i < len(c.list) && c.list[i].address == a.As4(); i++ {
 		if counts(&c.list[i]) {
@@ -169,7 +170,7 @@ func (c *contests) ofAddress(a netip.Addr, counts func(*contest) bool) uint16 {
 	return 0
 }
 
-// matching returns a source that has a contested lease for which matches is true, or 0.
+// matching returns the source of the first contest for which both functions return true, or 0.
 func (c *contests) matching(matches func(duid []byte, e *binding.Entry) bool, counts func(*contest) bool) uint16 {
 	if len(c.list) == 0 {
 		return 0

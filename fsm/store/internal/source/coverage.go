@@ -15,7 +15,8 @@ import (
 // client had a lease is proven as soon as one server is seen to have it with the same transaction, however long nobody looked before. So
 // events name the time in which a whole source was unseen, and each lease that has changed in such a time. No answer to a relay depends on this.
 
-// coverage is how far a source has been seen. It is in snapshots, so that all nodes report the same events. From format level 11 on.
+// coverage records up to when agents have seen the leases of a source. Snapshots include it, so that all nodes emit the same events. It is used from
+// format level 11 on.
 type coverage struct {
 	leaseevent.Coverage
 	Seen binding.Time // up to when each lease was seen at a server, unless an event has said otherwise; 0: never
@@ -74,8 +75,8 @@ func (s *Set) emit(e leaseevent.Event) {
 	}
 }
 
-// emitInterruption emits an event that leases may have come and gone unseen before the resync st. It emits none if an agent has followed the
-// same data without a break.
+// emitInterruption warns readers of events that leases may have begun and ended unnoticed before the resync st. It emits nothing if the source has
+// never been complete, or if an agent has read the same data without a break.
 func (s *Set) emitInterruption(src *Source, st *ResyncBegin) {
 	if last := src.newestResync(st.Epoch); src.Proof.complete > 0 && (last == nil || last.Memory != st.Memory) && !s.isFollowed(src, st) {
 		e := s.proofEvent(src)
@@ -85,7 +86,8 @@ func (s *Set) emitInterruption(src *Source, st *ResyncBegin) {
 	}
 }
 
-// isFollowed reports whether another agent reads the same data as the resync st, follows the log of that data, and is at most MarkAfter behind.
+// isFollowed reports whether another agent is up to date with the database that the resync st lists. That agent must read the database's log of
+// changes, and its last look must be at most MarkAfter old.
 func (s *Set) isFollowed(src *Source, st *ResyncBegin) bool {
 	return st.Memory != 0 && slices.ContainsFunc(src.resyncs, func(x resync) bool {
 		a := src.Proof.agent(x.Agent)
@@ -111,7 +113,8 @@ func (s *Set) proofEvent(src *Source) leaseevent.Event {
 	return e
 }
 
-// isWitness reports whether the history needs the looks of an agent. Of the agents that follow the log of one database, the newest is enough.
+// isWitness reports whether the events of the source depend on this agent's looks. That is so for every awaited agent, unless another one reads the
+// log of the same database and has a newer look.
 func (c *completeness) isWitness(a *Agent) bool {
 	isAhead := func(b Agent) bool { return a.ReadsDataOf(&b) && !b.Polls && b.Complete > a.Complete && c.awaited(&b) }
 	return c.awaited(a) && !slices.ContainsFunc(c.agents, isAhead)
@@ -121,8 +124,9 @@ func (a *Agent) leavesOutAll() bool {
 	return slices.ContainsFunc(a.LeftOut, func(p netip.Prefix) bool { return p.Bits() == 0 })
 }
 
-// witnessed returns up to when events show all leases of the source. If that time is 0 or old, why gives the reason. It is stricter than
-// completeness.complete: no agent proves for its partner, and all ends must be applied. A pushed list holds until the next one.
+// witnessed returns the time up to which events show all leases of the source. The second result explains a time that is 0 or old. The rule is
+// stricter than for completeness.complete: an agent's proof does not count for its partner, and no lease may be waiting to be ended. A list that a
+// command has pushed counts as current until the next list.
 func (src *Source) witnessed(now binding.Time) (at binding.Time, why string) {
 	c := &src.Proof
 	at = c.complete
@@ -250,7 +254,7 @@ func (s *Set) EndUnseenSince(by *Reporter, e *record.Entry, reason binding.State
 	return s.earlierUnseen(since, heard)
 }
 
-// hasOtherWitness reports whether another agent than a has reported the newest transaction of the lease e.
+// hasOtherWitness reports whether the newest transaction of the lease e was reported by some agent other than the given one.
 func (s *Set) hasOtherWitness(e *record.Entry, a *Agent) bool {
 	for x := range e.Claims {
 		if other := s.RunningAgent(x.Source, x.Generation); other != nil && other != a && x.Expiry() >= e.Expiry()-record.ExpiryRounding {
@@ -279,7 +283,8 @@ func (s *Set) earlierUnseen(since, t binding.Time) binding.Time {
 	return since
 }
 
-// heardUntil returns up to when the changes at the server of the agent a are known: from that agent, or from a partner that gets them.
+// heardUntil returns the time up to which the cluster knows the changes at the agent's server. It learns them from that agent, or from the agent of
+// a partner server that receives them.
 func (c *completeness) heardUntil(a *Agent) binding.Time {
 	t := max(a.Complete, a.Returned)
 	for i := range c.agents {

@@ -56,8 +56,8 @@ func (f Forget) selects(of *resync) bool {
 	return (!f.Missing || of.lost) && (f.Agent == "" || of.Agent == f.Agent)
 }
 
-// forgetProofs applies an operator's Forget to the completeness of a source. Forget.Missing can also declare that a partner is gone, but only
-// if the source had lost no leases (hadLost is false).
+// forgetProofs updates the agents, proofs and contests of a source after an operator's Forget. hadLost says whether the source was in doubt after a
+// loss, or the request has selected leases. If it is false, Forget.Missing declares that a partner without an agent is gone.
 func (s *Set) forgetProofs(src *Source, what Forget, hadLost bool) {
 	c := &src.Proof
 	wholeSource := what.Agent == "" || len(c.agents) == 1 && c.agent(what.Agent) != nil
@@ -85,7 +85,8 @@ func (s *Set) forgetProofs(src *Source, what Forget, hadLost bool) {
 	src.advance()
 }
 
-// forgetAgent stops waiting for an agent, and retires its IPv4 links. keep means that its server's leases are still in use.
+// forgetAgent stops waiting for an agent, retires its IPv4 links, and removes its contests. If keep is true, clients still use the leases of its
+// server, so only the stale contests are removed.
 func (s *Set) forgetAgent(src *Source, name string, keep bool) {
 	src.Proof.remove(name)
 	if name != "" {
@@ -96,7 +97,8 @@ func (s *Set) forgetAgent(src *Source, name string, keep bool) {
 	}
 }
 
-// retireSource stops counting all servers of a source. Its leases stay until they run out, and so do its IPv6 links: relays ask by them.
+// retireSource stops waiting for the servers of a source, and retires its IPv4 links. Its leases stay until they run out. Its IPv6 links stay too,
+// because relays query leases by link.
 func (s *Set) retireSource(src *Source) {
 	src.Proof, src.Resyncing = completeness{Overdue: src.Proof.Overdue}, false
 	src.Trust.Vouched, src.Trust.LostUntil = 0, 0

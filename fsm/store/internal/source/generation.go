@@ -90,11 +90,11 @@ func (src *Source) DropEmptyResyncs() {
 	}
 }
 
-// severalAgents is the agent name for bindings of which several agents have sent different versions. Such a binding does not end just
-// because one agent's resync omits it.
+// severalAgents is a placeholder for an agent's name. It is used when several agents have sent different versions of a binding, and for merged
+// generations. Such a binding does not end just because one agent's resync omits it.
 const severalAgents = "\x00"
 
-// sharedGeneration returns the generation for bindings of which several agents have sent different versions.
+// sharedGeneration returns the generation that belongs to severalAgents, and creates it if there is none.
 func (src *Source) sharedGeneration() uint8 {
 	for i := len(src.resyncs) - 1; i >= 0; i-- {
 		if src.resyncs[i].Agent == severalAgents {

@@ -17,8 +17,8 @@ func (src *Source) mayHaveMore() bool {
 	return src.Proof.resynced || len(src.Proof.agents) > 0 || src.Family == binding.IPv4 && !src.linkless
 }
 
-// provable reports whether looks can prove anything about the source. They cannot before its first resync, if its server may have lost leases,
-// or after an import by a command, when nobody looks.
+// provable reports whether looks can prove that the cluster has all leases of the source. It returns false in three cases: no resync has ended yet;
+// the server may have lost leases; or the source has neither an agent nor a complete list that a command has pushed.
 func (src *Source) provable(now binding.Time) bool {
 	mayHaveLost := now < src.Trust.LostUntil || now < src.Proof.suspicion.until
 	return src.LastResync > 0 && !mayHaveLost && (src.Proof.Pushed || len(src.Proof.agents) > 0)
@@ -26,8 +26,8 @@ func (src *Source) provable(now binding.Time) bool {
 
 func (src *Source) doubt() proof.Doubt { return proof.Doubt{Source: src.Name, Is: true} }
 
-// proven reports whether the looks prove that the cluster has every lease of a's server for the key k. Another agent's look can count only if
-// covers returns true for it, which means that its server has the same pools.
+// proven reports whether the looks prove that the cluster has every lease for the key k from the agent's server. Another agent's look can count too,
+// if its server has the same pools. The function covers checks the pools.
 func (src *Source) proven(looks []proof.Look, a *Agent, k proof.Key, now binding.Time, covers func(other *Agent) bool) bool {
 	if a.untracked.until > now || src.Proof.partnerReturns(looks) {
 		return false
@@ -66,7 +66,8 @@ func (v *View) provenByAll(s *proof.Set, src *Source, k proof.Key, now binding.T
 	return true
 }
 
-// appendServers appends the servers that may lease an address: those that have it in a pool or, if there are none, in a subnet.
+// appendServers appends the servers that have the address in a pool, and returns true. If there are none, it appends those that have it in a subnet,
+// and returns false. dst must be empty.
 func (v *View) appendServers(dst []link.Server, a netip.Addr) (servers []link.Server, pooled bool) {
 	for id := range v.Links.Containing(a) {
 		for _, server := range v.Links.Servers(id) {

@@ -51,9 +51,12 @@ func (s *Set) judgeTrust(src *Source, st *resync, end ResyncEnd) {
 	}
 }
 
-// mayHaveLost reports whether a server may have lost its leases while its agent was not running. Then neither the server nor the cluster
-// knows the leases given out in that time. This is assumed if st, the first resync of a new session, shows no link to the time before: not
-// the same Memory, no repeated lease, and no older data. If the age of the data is unknown, leases must also be missing.
+// mayHaveLost reports whether a server may have lost its leases while its agent was not running. Then neither the server nor the cluster knows the
+// leases of that time.
+//
+// It returns false if the resync st lists the whole source, or shows that the old data has survived. Any of these shows that: the same session or
+// Memory as before, a repeated lease, or data that is older than the last vouch. If the age of the data is unknown, it returns true only if leases
+// are missing.
 func (s *Set) mayHaveLost(src *Source, st *resync, end ResyncEnd) bool {
 	if st.All || src.Trust.recalled {
 		return false

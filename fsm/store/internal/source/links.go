@@ -43,7 +43,8 @@ func (src *Source) NoteLinksOf(agent string) {
 	}
 }
 
-// sweptBy returns which agents' links a resync replaces: those of its own agent, and those that no known agent has defined.
+// sweptBy returns a function that reports whether the resync st replaces the links of an agent. A resync replaces the links of its own agent, and
+// links that belong to no known agent. A complete list (All) replaces all links.
 func (src *Source) sweptBy(st *ResyncBegin) func(agent string) bool {
 	return func(agent string) bool {
 		unknown := agent == "" || src.Proof.agent(agent) == nil

@@ -20,7 +20,7 @@ type suspicion struct {
 	until binding.Time // the value for trust.LostUntil if there is evidence; 0: no suspicion
 	kept  newestKept   // the newest lease that the resync repeated unchanged
 	after binding.Time // only the leases of resyncs that began after this time are evidence: earlier losses were judged before
-	began binding.Time // and not those of resyncs that began later than this
+	began binding.Time // the leases of resyncs that began after this time are not evidence
 	older bool         // whether a missing lease came back in an older version: see noteFound
 }
 
@@ -36,7 +36,8 @@ func (k *newestKept) add(stamp uint32) {
 	}
 }
 
-// noteFound records that the source has repeated the missing lease old as e, while the source is in doubt. The server may have its data back.
+// noteFound records that a missing lease was reported again while its source is in doubt after a loss. old is the stored lease, and e is the report.
+// The server's data may have been restored; reviewLoss checks that later.
 func (src *Source) noteFound(old, e *record.Entry) {
 	x := &src.Proof.suspicion
 	inDoubt := src.Trust.LostUntil != 0 && len(src.Proof.agents) > 0 && x.until == 0
@@ -50,8 +51,9 @@ func (src *Source) noteFound(old, e *record.Entry) {
 	}
 }
 
-// reviewLoss turns the doubt back into a suspicion if missing leases were found. The sweep then decides whether the data is as new as the
-// cluster's was. What the server gave after the loss does not count: the cluster has got that.
+// reviewLoss begins a new check of a loss, if missing leases have come back unchanged and none in an older version. It replaces Trust.LostUntil by a
+// suspicion, and begins a sweep. The sweep decides whether the restored data is as new as the cluster's data was. It ignores leases that were
+// granted after the loss, because the cluster has received those.
 func (src *Source) reviewLoss() {
 	if x := &src.Proof.suspicion; x.until == 0 && x.kept.any && !x.older {
 		x.until, src.Trust.LostUntil = src.Trust.LostUntil, 0
@@ -59,7 +61,8 @@ func (src *Source) reviewLoss() {
 	}
 }
 
-// judgedUpTo returns up to when the losses of an agent's server are already judged: the begin of its newest resync with missing leases.
+// judgedUpTo returns the time up to which an agent's resyncs have already been checked for a loss of data. This is when its newest resync with
+// missing leases began. If a sweep is still checking a suspicion, the result is suspicion.after.
 func (src *Source) judgedUpTo(agent string) (t binding.Time) {
 	if x := &src.Proof.suspicion; x.until != 0 { // the sweep has not judged them yet
 		return x.after
@@ -72,8 +75,8 @@ func (src *Source) judgedUpTo(agent string) (t binding.Time) {
 	return t
 }
 
-// judgeLoss decides at the end of the resync st whether the server may have lost leases that the cluster never had. Losses up to the time
-// judged are already dealt with. Call judgedUpTo to get that time, then setSweepRules, then judgeLoss.
+// judgeLoss decides at the end of the resync st whether the server may have lost leases that the cluster never had. The last argument is the result
+// of judgedUpTo, and keeps an old loss from counting twice. Call judgedUpTo first, then setSweepRules, then judgeLoss.
 func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.Time) {
 	t, since := &src.Trust, max(cmp.Or(src.Proof.complete, src.Trust.Vouched), src.LastResync)
 	until := s.Clock.Add(time.Duration(t.longest) * time.Second)
@@ -110,13 +113,13 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 // earlierLeases is what a resync shows about the leases that its agent had sent before.
 type earlierLeases struct {
 	anyBefore bool // whether the source had any leases from a resync
-	missing   bool // whether some are missing that were not judged before
-	repeated  bool // whether it has repeated some
+	missing   bool // whether leases are missing that no earlier check has counted
+	repeated  bool // whether the resync has repeated any earlier lease
 	kept      newestKept
 }
 
-// compareWithEarlier compares the resync st with the earlier ones of its agent. Missing leases count only if their resync began after the time
-// judged.
+// compareWithEarlier compares the resync st with the earlier resyncs of its agent. The last argument is the result of judgedUpTo. A missing lease
+// counts only if its resync began after that time.
 func (src *Source) compareWithEarlier(st *resync, judged binding.Time) (found earlierLeases) {
 	for _, x := range src.resyncs {
 		seen, left := st.repeated[x.gen], src.LeasesByGeneration[x.gen]
@@ -133,9 +136,11 @@ func (src *Source) compareWithEarlier(st *resync, judged binding.Time) (found ea
 	return found
 }
 
-// wasWatched reports whether the cluster has received every lease that the server of the resync st granted. That is so if its agent or a
-// partner's agent has read the same data all the time, or if the server was in maintenance. An agent that only kept running may have been
-// frozen, or between two lists. It counts only if it sends no Memory, because then a loss cannot be told from releases.
+// wasWatched reports whether the cluster has received every lease that the server of the resync st granted. That is so if its agent has read the
+// same data all the time, if a partner's agent kept looking, or if the server was in maintenance.
+//
+// An unbroken session is normally not enough: the agent may have been frozen, or waiting for its next poll. It is enough only if the agent sends no
+// Memory, because then lost leases look the same as released ones.
 func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 	for _, a := range src.Proof.agents {
 		partner := !a.InMaintenance() && (a.informed() || s.Level.ClaimsPerServer && a.Partner == proof.Apart) // a server that restarts is apart until it has synchronized
@@ -162,8 +167,9 @@ func (s *Set) NoteKept(src *Source, e record.Packed) {
 	}
 }
 
-// wasWiped reports whether the resync st of a database lacks nearly all leases that were sent with its Memory. An agent keeps the Memory of a
-// database when it restarts, and cannot see whether single leases were deleted meanwhile, or the whole table. Clients still use those of a wipe.
+// wasWiped reports whether a lease database seems to have been emptied: the resync st lacks nearly all leases that were sent with the same Memory.
+// Clients still use such leases, so they must not end. The Memory does not show this case: an agent keeps it over a restart, and cannot see whether
+// single leases or the whole table were deleted meanwhile.
 func (src *Source) wasWiped(st *resync) bool {
 	if st.Memory == 0 || st.All || !slices.ContainsFunc(src.Proof.agents, func(a Agent) bool { return a.Database != 0 }) {
 		return false
@@ -181,8 +187,8 @@ func (src *Source) wasWiped(st *resync) bool {
 	return proof.IsWipe(most, listed)
 }
 
-// separateMemory gives a different Memory to every closed resync that has the Memory of st. If st has not listed a lease of theirs, that
-// lease then counts as missing, instead of ending.
+// separateMemory changes the Memory of every closed resync that has the same Memory as st. As a result, the sweep does not end the leases that st
+// has omitted. They count as missing instead.
 func (src *Source) separateMemory(st *resync) {
 	for i := range src.resyncs {
 		if x := &src.resyncs[i]; !x.Open && x.Memory == st.Memory {

@@ -33,7 +33,7 @@ func (s *Set) BeginMaintenance(src *Source, name string) {
 	src.advance()
 }
 
-// declarePartnerGone records an operator's word that a partner without an agent does not count.
+// declarePartnerGone records an operator's decision that the source need not wait for a partner server that has no agent.
 func (s *Set) declarePartnerGone(c *completeness) {
 	c.partnerGone = true
 	if s.Level.ClaimsPerServer {
@@ -60,9 +60,10 @@ func (c *completeness) regainsContact(agent string, p proof.Partner) bool {
 	return p == proof.Updated && a != nil && a.Partner != proof.Updated
 }
 
-// wasHeard reports whether the server resting has had contact with its partners since its maintenance began. This finds its return even if
-// nobody saw it stop. r is the newest look at another server. All other servers must have had contact too, because with a hub and several
-// branches, r may be about another branch.
+// wasHeard reports whether a server in maintenance has had contact with its partners since the maintenance began. The first argument is that
+// server's agent, and r is the newest look at another server. This detects the server's return even if nobody saw it stop.
+//
+// All other paired servers must report contact too. One server may have several partners, so the contact in r may have been with a different one.
 func (c *completeness) wasHeard(resting *Agent, r *proof.Record) bool {
 	lacksContact := func(a Agent) bool {
 		return a.Agent != r.Agent && c.awaited(&a) && a.hadUpdates && a.Contact <= resting.maintenance
@@ -71,8 +72,9 @@ func (c *completeness) wasHeard(resting *Agent, r *proof.Record) bool {
 	return isPartner && r.Contact > resting.maintenance && !slices.ContainsFunc(c.agents, lacksContact)
 }
 
-// notePartnerDown lets the looks of a server count for its partners, if an operator has just told it that they are down. The agent of such a
-// partner may have seen its server stop, and reported it as apart. If it reports that again, its server may be back, and counts again.
+// notePartnerDown acts when the look r is the first to show that an operator has declared a server's partners down. It changes the agents with the
+// state Apart to Updated, so that this server's looks count for them (see coverable). They may have reported Apart only because their own server
+// stopped. If one reports Apart again, its server may be back, and its own looks are needed again.
 func (c *completeness) notePartnerDown(r *proof.Record) {
 	if own := c.agent(r.Agent); r.Partner != proof.Down || own != nil && own.Partner == proof.Down {
 		return
@@ -84,8 +86,8 @@ func (c *completeness) notePartnerDown(r *proof.Record) {
 	}
 }
 
-// noteContact ends the maintenance of servers if the record shows that they are back, although their agents may still be away. It reports
-// whether the operator's word that a partner is gone no longer holds.
+// noteContact ends the maintenance of each server that the look r shows to be running again, even if its agent is still absent. It returns true if
+// the caller must clear completeness.partnerGone, because the partner is back or has an agent.
 func (s *Set) noteContact(src *Source, r *proof.Record) bool {
 	c := &src.Proof
 	regains := c.regainsContact(r.Agent, r.Partner)
@@ -97,7 +99,7 @@ func (s *Set) noteContact(src *Source, r *proof.Record) bool {
 	return regains || r.Contact > c.goneSince || len(c.agents) > 1 || r.Partner == proof.Shared
 }
 
-// partnerReturns reports whether the looks show that a server is back from maintenance, and the log does not have that yet.
+// partnerReturns reports whether the looks show that a server is back, while the replicated state still has it in maintenance.
 func (c *completeness) partnerReturns(looks []proof.Look) bool {
 	return slices.ContainsFunc(c.agents, func(a Agent) bool { return a.InMaintenance() }) &&
 		slices.ContainsFunc(looks, func(l proof.Look) bool { return c.regainsContact(l.Agent, l.Partner) })

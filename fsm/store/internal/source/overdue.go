@@ -68,8 +68,9 @@ func (s *Set) MayHaveRenewed(src *Source, e *record.Entry, t binding.Time) bool 
 	return src.ProvenUntil() < t && !s.provenByPartner(src, e, t) || src.LeavesOut(a.Prefix())
 }
 
-// provenByPartner reports whether a server had its partners' updates up to the time t, and has the IPv6 lease e. A server
-// that does not have the lease may not have its subnet either, like another branch of the same hub.
+// provenByPartner reports whether one server of the source proves that its partners have not renewed the IPv6 lease e before the time t. That server
+// must have received their updates up to t. It must also have had the lease itself: otherwise it may not serve that subnet, and would get no updates
+// for it.
 func (s *Set) provenByPartner(src *Source, e *record.Entry, t binding.Time) bool {
 	c := &src.Proof
 	if e.IPv4() || slices.ContainsFunc(c.agents, func(a Agent) bool { return c.awaited(&a) && a.Complete < t && !a.coverable() }) {
@@ -85,8 +86,8 @@ func (s *Set) provenByPartner(src *Source, e *record.Entry, t binding.Time) bool
 	return e.Replaced && len(c.agents) == 2 && slices.ContainsFunc(c.agents, func(a Agent) bool { return proves(a) && !a.Polls })
 }
 
-// noteCut marks the absent agents of an IPv6 pair as apart, unless the record shows that the pair has gone on working. After a cut line, a Kea
-// may never get the renewals of that time.
+// noteCut sets the partner state of an IPv6 source's absent agents to Apart, unless the look r shows that the pair has worked without a break. A Kea
+// server may never receive the renewals that its partner granted while their connection was down.
 func (s *Set) noteCut(src *Source, r *proof.Record) {
 	c := &src.Proof
 	own := c.agent(r.Agent)

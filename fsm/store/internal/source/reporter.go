@@ -32,7 +32,7 @@ func (s *Set) ReporterOf(src *Source, epoch uint64) Reporter {
 	return by
 }
 
-// sessionOf identifies a session in 32 bits, short enough for each end to keep.
+// sessionOf shortens the epoch of a session to 32 bits, so that an ended entry has room for it (see record.Entry.Ender).
 func sessionOf(epoch uint64) uint32 { return uint32(epoch ^ epoch>>32) }
 
 // listedByAgents reports whether agents have made resyncs of the source. Complete lists (All) of an operator or a script do not count.
@@ -152,15 +152,15 @@ func (by *Reporter) IsEndOfOtherAgent(end *record.Entry) bool {
 	})
 }
 
-// The ender of an end, if no single server reported the lease last.
+// Special values of record.Entry.Ender, for a lease that cannot be attributed to one server. The ids of real servers begin at firstServer.
 const (
 	unknownServer uint32 = iota
 	anyServer            // the lease was in a complete list of the whole source
 	firstServer
 )
 
-// server identifies the server of a resync in 32 bits, short enough for each end to keep. Resyncs with the same Memory have the same
-// server. A resync without a Memory counts as a server of its own.
+// server returns a 32-bit id for the server of a resync, which ended entries store (see record.Entry.Ender). Resyncs with the same Memory get the
+// same id. Without a Memory, each session counts as a separate server.
 func (x *resync) server() uint32 {
 	n := cmp.Or(x.Memory, x.Epoch)
 	return max(uint32(n^n>>32), firstServer)

@@ -70,8 +70,8 @@ func (src *Source) newestResync(epoch uint64) *resync {
 	return nil
 }
 
-// beganAfter reports whether the resync began after the entry old was reported. For an active lease the generation decides, because its last
-// change may only have been a move to another link.
+// beganAfter reports whether the resync began after the given entry was reported. For an active lease it uses the generation instead of the time of
+// the last change. That change may have been a move to another link, which is not a report.
 func (x *resync) beganAfter(old *record.Entry) bool {
 	if old.Ended() {
 		return record.ChangeTime(old.Change) <= x.began
@@ -79,14 +79,14 @@ func (x *resync) beganAfter(old *record.Entry) bool {
 	return x.repeated == nil || x.repeated[old.Generation].existedBefore
 }
 
-// mayHaveBegunBefore reports whether the resync may have begun before the lease old was granted. It compares times with some slack: servers
-// write whole seconds, and on a busy machine the begin arrives late.
+// mayHaveBegunBefore reports whether the resync may have begun before the given lease was granted. It allows an error of record.AgeSlack: servers
+// write whole seconds, and on a busy machine the message that begins a resync arrives late.
 func (x *resync) mayHaveBegunBefore(old *record.Entry) bool {
 	return old.Change > x.lastChange && old.LastTransaction >= x.began-record.AgeSlack
 }
 
-// renewGenerations gives a new generation to all sessions except those in done. This distinguishes their future reports from their earlier ones,
-// also for bindings that the new resync repeats meanwhile.
+// renewGenerations gives each session a new generation, unless its current one is empty. It skips the epochs that are set in the map, and adds the
+// others to it. A sweep can then tell which leases were reported before this call, and which after it.
 func (src *Source) renewGenerations(done map[uint64]bool) {
 	if src.LeasesByGeneration[src.DefaultGeneration] > 0 {
 		src.DefaultGeneration = src.takeGeneration()
@@ -121,8 +121,8 @@ func (src *Source) hasOpenResync() bool {
 	})
 }
 
-// isSendingLinks reports whether another resync, which began at the time since or later, is still sending the source's links. If so, old
-// links are removed at the end of that resync, because its begin reset the record of which links were sent.
+// isSendingLinks reports whether an open resync includes links, and began at the given time or later. If so, old links must not be retired until
+// that resync ends: when it began, the store forgot which links had been sent.
 func (src *Source) isSendingLinks(since binding.Time) bool {
 	return slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.Open && x.Links && x.began >= since })
 }

@@ -12,7 +12,7 @@ type sweepRule struct {
 	all    bool    // all bindings end
 	forget bool    // they end at an operator's request
 	merge  bool    // bindings that stay move to the generation of several agents: see MakeRoom
-	proof  repeats // without all: the bindings that this proof covers end
+	proof  repeats // if all is false, a binding ends only if proof.covers returns true
 	now    uint32  // the server's clock at the end of the resync, as in a stamp; 0 if unknown
 }
 

@@ -74,15 +74,15 @@ func (v *View) Completeness(name string, isLeased func(netip.Addr) bool) (status
 	return status, true
 }
 
-// covered reports whether another agent of the source has a newer proof that also counts for all pools of a.
+// covered reports whether the source need not wait for the given agent, because another agent has a newer proof that counts for all its pools.
 func (v *View) covered(src *Source, a *Agent) bool {
 	return slices.ContainsFunc(src.Proof.agents, func(other Agent) bool {
 		return a.coveredBy(other.Partner, other.Database) && other.Complete > a.Complete && v.hasPoolsOf(src, &other, a)
 	})
 }
 
-// hasPoolsOf reports whether b's server has all pools and subnets of a's server. It does not trust the links while retired ones are being
-// removed.
+// hasPoolsOf reports whether the first agent's server has all pools and subnets of the second agent's server. That is assumed if the first agent has
+// defined no links. Otherwise it returns false while retired links are being removed, because the links are out of date then.
 func (v *View) hasPoolsOf(src *Source, b, a *Agent) bool {
 	return !b.linked || !src.retiring && v.Links.AgentWithin(src.Name, a.Agent, b.Agent)
 }

@@ -138,7 +138,8 @@ func (c *census) leave(places *btree.Tree, p spot) {
 	}
 }
 
-// note counts that a spot has come or gone, if that can change which links a link-address selects.
+// note increments c.changes when a spot is added or removed. It does so only for the link-address of active leases, because other spots do not
+// affect which links a link-address selects.
 func (c *census) note(s *spot) {
 	if s.relayed && !s.ended {
 		c.changes++

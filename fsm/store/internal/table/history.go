@@ -12,7 +12,8 @@ type marks struct {
 	lost  uint64 // number of the newest change that was dropped
 }
 
-// keepMarks is the largest capacity at which the list is reused. A changed link may move millions of bindings in one log entry.
+// keepMarks is the largest capacity at which the slice marks.made is reused. A larger slice is freed: one changed link can move millions of
+// bindings, and that much memory should not stay allocated.
 const keepMarks = 1 << 17
 
 // CollectMarks makes the table record each change as a binding.Mark, for TakeMarks.

@@ -60,8 +60,8 @@ func (t *Table) AddLinksIn(links map[binding.LinkID]struct{}, within netip.Prefi
 	})
 }
 
-// eachSpot calls f with the spots whose upper 64 bits are at least those of from, until f returns false. The spots are sorted by these
-// bits, unrelayed spots first.
+// eachSpot calls f for each spot, until f returns false. Spots are sorted by the upper 64 bits of their address, and then unrelayed before relayed.
+// The walk starts at the upper 64 bits of the given address.
 func eachSpot(root *btree.Inner, height int, from netip.Addr, f func(*spot, netip.Addr) bool) {
 	first := from.As16()
 	var p btree.Path

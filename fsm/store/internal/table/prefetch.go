@@ -25,7 +25,7 @@ type prefetched struct {
 type Hint struct {
 	place   uint64 // the client's place, valid while the link table is unchanged; 0 if it is not known yet
 	way     int    // index in prefetched.Ways of the path to that place
-	unknown int    // if no record had its address: the number of that address in prefetched.index, from 1; else 0
+	unknown int    // for an address that was not found: its position in prefetched.index, from 1; otherwise 0
 }
 
 // Prefetch prefetches the tree paths for several changes at once, level by level. Most changes are renewals. The client's record, which is

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// part is a piece of the snapshot's records on its way into the store. Several are prepared in parallel, and then taken in order.
+// part is a run of consecutive records from a snapshot. Several parts are turned into pages in parallel, and then added to the table in order.
 type part struct {
 	octets  []byte // complete records, each preceded by its size and place
 	err     error  // the error that occurred after these records
@@ -34,7 +34,7 @@ const (
 	nextPart  = 1 << 20
 )
 
-// read divides the snapshot's records into parts, until give returns false.
+// read reads the snapshot's records, and passes them to the callback in parts. It stops at the end, on an error, or if the callback returns false.
 func (x *loader) read(give func(*part) bool) {
 	var rest []byte
 	records := uint64(0)
@@ -76,7 +76,7 @@ func (x *loader) room(size int) []byte {
 	return b
 }
 
-// wholeRecords returns how many octets and records of a snapshot are complete, and whether the end of all records follows them.
+// wholeRecords returns the total size and the number of the complete records at the start of b. It also reports whether the end marker follows them.
 func wholeRecords(b []byte) (octets int, records uint64, ended bool) {
 	for octets+2 <= len(b) {
 		size := int(binary.LittleEndian.Uint16(b[octets:]))
@@ -95,7 +95,7 @@ func wholeRecords(b []byte) (octets int, records uint64, ended bool) {
 // partBuilder makes pages from parts of a snapshot. Several work for one store in parallel.
 type partBuilder struct {
 	links   *link.Links
-	counted *Table      // has the snapshot's sources but no trees; its counts are added to the store at the end
+	counted *Table      // holds only counts and no entries; they are added to the real table at the end
 	pages   *btree.Tree // only makes pages; it has no nodes
 	items   []btree.Item
 	size    int

@@ -24,7 +24,7 @@ type Table struct {
 	crowd   int     // number of entries from which an address is cached in crowded
 	crowded holders // by hash of the address
 
-	links  *link.Table // each client holds its link there
+	links  *link.Table // each client holds a reference to its link in this table
 	counts *record.Ledger
 	census census
 	Sums   sums
@@ -63,7 +63,7 @@ func (t *Table) Reclaim(now binding.Time) {
 // EndBatch inserts postponed pairs into the indexes, if there are so many that the next view would wait for them.
 func (t *Table) EndBatch() { t.flushIndexes(btree.LeftWaiting) }
 
-// flushIndexes inserts the postponed pairs into each index. It skips an index if their number does not exceed the limit most.
+// flushIndexes inserts the postponed pairs into each index that has more than the given number of them.
 func (t *Table) flushIndexes(most int) {
 	for _, index := range []*btree.Index{t.duids, t.relays, t.remotes} {
 		if len(index.Waiting) > most {

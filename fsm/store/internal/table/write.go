@@ -50,7 +50,7 @@ func (t *Table) locate(p *btree.Path, place uint64, duid []byte, o *record.Order
 	return p.Locate(t.clients.Root, t.clients.Height, place, duid, o)
 }
 
-// hasClient reports whether the client has any record. p is the position of a failed search for one.
+// hasClient reports whether the client has any record at the place. p must be where locate stopped without finding one.
 func (t *Table) hasClient(p *btree.Path, place uint64, duid []byte) bool {
 	if p.Page != nil && p.Slot > 0 && p.Slot < p.Page.Count() {
 		return false // the records before and after p belong to other clients
