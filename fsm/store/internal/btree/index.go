@@ -148,8 +148,8 @@ func (t *Index) SeekKeyHash(p *IndexPath, keyHash uint32) bool {
 	return q.Settle() && q.Pair().KeyHash == keyHash
 }
 
-// leadsTo reports whether p is also the path to k: no later child has a lower bound less than k. p must come from a search for a smaller
-// pair, with no pair between p and k.
+// leadsTo reports whether a search for k would reach the same leaf as p. p must come from a search for a pair less than k, and the index must
+// hold no pair between that one and k.
 func (p *IndexPath) leadsTo(k Pair) bool {
 	for d := range p.depth {
 		if n, i := p.nodes[d], p.at[d]+1; i < n.n && n.keys[i].Less(k) {

@@ -242,7 +242,7 @@ func (t *Tree) insertChild(p *Path, d int, c Child) {
 	t.Height++
 }
 
-// widen makes the bounds above depth d include those of the new child c.
+// widen updates the earliest due time and the newest change in the nodes of p above depth d, to include the new child c.
 func (t *Tree) widen(p *Path, d int, c Child) {
 	for d--; d >= 0; d-- {
 		n, i := p.Nodes[d], p.At[d]

@@ -157,9 +157,9 @@ func compareDisputes(x, y disputeKey) int {
 		cmp.Compare(x.source, y.source), cmp.Compare(x.agent, y.agent))
 }
 
-// noteDispute records a dispute if two servers disagree about an address, and otherwise removes the losing server's earlier dispute. The argument
-// "lost" is the lease that was ignored or replaced, and "won" is the entry that stays. If two clients have one IPv4 address, it also records a
-// contest, which is replicated and affects answers.
+// noteDispute compares a lease that was ignored or replaced (lost) with the entry that stays (won). If two servers disagree, it records a
+// dispute for operators; otherwise it removes an earlier one. If they give one IPv4 address to two clients, it also records a contest, which
+// is replicated and changes answers.
 func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte, won *record.Entry) {
 	x, y := sideOf(lostDUID, lost), sideOf(wonDUID, won)
 	kind, differ := x.disagrees(&y)

@@ -85,8 +85,8 @@ func (s *Set) forgetProofs(src *Source, what Forget, hadLost bool) {
 	src.advance()
 }
 
-// forgetAgent stops waiting for an agent, retires its IPv4 links, and removes its contests. If keep is true, clients still use the leases of its
-// server, so only the stale contests are removed.
+// forgetAgent stops waiting for an agent, retires its IPv4 links, and removes its stale contests. It also removes its other contests, unless
+// keep is true. keep means that clients still use the leases of its server.
 func (s *Set) forgetAgent(src *Source, name string, keep bool) {
 	src.Proof.remove(name)
 	if name != "" {

@@ -138,7 +138,7 @@ type waiting struct {
 	leavesOut bool         // whether an agent has left out any lease
 }
 
-// waitingSources returns the value of View.waiting: one element for each source, or nil if no lease can be overdue.
+// waitingSources returns, for each source, what readers need to compute Entry.GraceUntil. It returns nil if no lease can be overdue.
 func (s *Set) waitingSources() []waiting {
 	if !slices.ContainsFunc(s.All, func(src *Source) bool { return src.GraceTime(s.Grace) > 0 && src.ProvenUntil() != record.Never }) {
 		return nil

@@ -20,12 +20,9 @@ type ResyncBegin struct {
 	Host   string // name of the agent's host, if Agent is the name of its server; from format level 11 on
 }
 
-// resync stands for one list of leases, and for its session's later reports. Each binding has a generation, which identifies the
-// resync that reported it last. Generations without a resync belong to sessions that have made no resync, or are older than format
-// level 6.
-//
-// A binding that a resync omits has ended only if the server had it and has lost no leases since (see setSweepRules). So the store remembers which
-// resync reported each binding last.
+// resync stands for one list of a server's leases, and for the later reports of the same session. A lease that a list omits has ended only if
+// the server once had it, and has lost no leases since (see setSweepRules). To decide that, each lease has a generation, which names the
+// resync that reported it last. A generation has no resync if its session made none, or if it is older than format level 6.
 type resync struct {
 	ResyncBegin
 	gen        uint8

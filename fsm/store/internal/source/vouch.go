@@ -47,7 +47,8 @@ func (s *Set) Vouch(numbers []uint16) {
 	}
 }
 
-// trustIndex is the trust in a view's IPv4 sources, in the form that answers need. It is built on first use.
+// trustIndex finds the sources of a view by name. It also lists the IPv4 sources without links, to which any address may belong. It is built
+// at its first use.
 type trustIndex struct {
 	once         sync.Once
 	byName       map[string]*Source // of both families
