@@ -82,7 +82,7 @@ type Description struct {
 	Ready           bool
 	Reasons         []string // why the node is not ready: see Node.Reasons
 	Version         string
-	StateHash       string // hash of the whole state, in hexadecimal; empty unless requested
+	StateHash       string // hash of the active leases and the links, in hexadecimal; empty unless requested
 	BootstrapExpect int
 	RaftAddress     string
 	GRPCAddress     string

@@ -54,7 +54,8 @@ func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceStat
 const noList = "it has not sent a full list of its leases yet"
 
 func mayHaveLost(x *fsm.SourceState) string {
-	return fmt.Sprintf("its server may have lost leases that no agent had read; these can last until %s. If it has lost none, run: %s",
+	return fmt.Sprintf("its server may have lost leases that no agent had read; these can last until %s. "+
+		"Restore its data, or wait. Only if it has lost none, end the doubt and all missing leases with: %s",
 		instant(x.LostUntil), forgetMissing(x.Name))
 }
 
@@ -83,9 +84,11 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 	case now < x.LostUntil:
 		return mayHaveLost(x), 0
 	case !status.Pushed && len(status.Agents) == 0:
-		return "its leases were imported once, and no agent looks at its server: start one, or run: " + shell.Command("leasehold sources forget %s --all", x.Name), 0
+		return "its leases were imported once, and no agent looks at its server: start one. " +
+			"Only if that server is gone for good, let its leases run out with: " + shell.Command("leasehold sources retire %s", x.Name), 0
 	case status.Alone:
-		return fmt.Sprintf("the server of agent %s may lack the leases of its partner, which has no agent: start one there. If the partner is down, run: %s",
+		return fmt.Sprintf("the server of agent %s may lack the leases of its partner, which has no agent: start one there. "+
+			"Only if the partner is down, stop waiting for its leases, and let overdue ones end, with: %s",
 			status.Agents[0].Agent, shell.Command("leasehold sources maintenance %s --partner", x.Name)), 0
 	}
 	for _, a := range status.Agents {
@@ -110,7 +113,7 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 	}
 	if status.Overdue > 0 && status.LostAt > 0 {
 		return cmp.Or(partlyIncomplete(status), fmt.Sprintf("its server had lost data at %s, and clients may have renewed the missing leases before; "+
-			"these stay for one lifetime. If they have really ended, run: %s", instant(status.LostAt), forgetMissing(x.Name))), 0
+			"these stay for one lifetime. Wait for that. Only if no client uses them, end them at once with: %s", instant(status.LostAt), forgetMissing(x.Name))), 0
 	}
 	return partlyIncomplete(status), 0
 }
@@ -135,7 +138,8 @@ func partlyIncomplete(status *proof.Status) string {
 	return ""
 }
 
-// staleLeases returns which ended leases a server still has, or "".
+// staleLeases returns which leases a server has although they have ended in the cluster, or "". The cluster cannot tell whether a client ever
+// had them: after a full disk, Kea writes leases that it has refused.
 func staleLeases(agents []proof.Agent) string {
 	var texts []string
 	for i, a := range agents {
@@ -146,7 +150,7 @@ func staleLeases(agents []proof.Agent) string {
 		if len(agents) > 1 {
 			where = " at " + listAgents(slices.Delete(slices.Clone(agents), i, i+1))
 		}
-		texts = append(texts, fmt.Sprintf("%s still has %s that ended%s: %s", a.Agent, binding.FormatCount(len(a.Stale), "lease", "leases"), where, listFirst(a.Stale, 10)))
+		texts = append(texts, fmt.Sprintf("%s still has %s that ended%s, or that it stored but refused to give: %s", a.Agent, binding.FormatCount(len(a.Stale), "lease", "leases"), where, listFirst(a.Stale, 10)))
 	}
 	return strings.Join(texts, "; ")
 }

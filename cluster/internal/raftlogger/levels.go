@@ -72,7 +72,7 @@ func (s *sink) replaces(msg string, args []any) bool {
 		if err := argument[error](args); err != nil { // perhaps it runs, and refuses
 			log = log.With("error", err)
 		}
-		log.Warn(name + " does not answer the leader: start it, or repair the network between them. If it is gone for good, run: " + shell.Command("leasehold remove %s", name))
+		log.Warn(name + " does not answer the leader: start it, or repair the network between them. Only if it is gone for good, take it out of the cluster forever with: " + shell.Command("leasehold remove %s", name))
 	}
 	return true
 }

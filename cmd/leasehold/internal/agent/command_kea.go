@@ -69,7 +69,7 @@ func feedKeaCommand() *cobra.Command {
 	fl.BoolVar(&k.Push.Early, "push-early", false, "answer Kea before the cluster has a change: faster, but only for wait-backup-ack false")
 	fl.StringVar(&k.Config, "kea-config", "", "Kea's configuration file, whose subnets and shared networks become links")
 	fl.BoolVar(&k.IPv4, "ipv4", false, "it is the DHCPv4 server; needed only without a file, if --control is missing or a control agent for both servers")
-	fl.BoolVar(&j.Once, "once", false, "read the lease files once, then end")
+	fl.BoolVar(&j.Once, "once", false, "read the lease files once, then end; leases of the source that they lack are removed")
 	fl.BoolVar(&j.Shift, "shift-times", false, "with --once: replay an old file as if its newest transaction were now")
 	fl.DurationVar(&j.GiveUp, "give-up", time.Minute, "with --once: end with an error when no node has accepted anything for this long; 0 tries forever")
 	fl.BoolVarP(&j.Quiet, "quiet", "q", false, "with --once: show no progress, and print only warnings and errors")

@@ -107,7 +107,8 @@ func notFounded(o *adminv1.Overview) []*Finding {
 		case n.GetState() != "starting" && hasReason(n, notready.NoLeader):
 			causes = append(causes, fmt.Sprintf("%[1]s is in a cluster that has no leader yet. If this lasts for more than a minute, it has the data of an earlier cluster: "+
 				"start the other nodes of that earlier cluster. If nobody needs that cluster, empty the data directory of %[1]s (docs/recovery.md), and set its "+
-				"cluster.bootstrap_expect to that of the new nodes: they have no cluster yet that it could join.", n.GetName()))
+				"cluster.bootstrap_expect to that of the new nodes: they have no cluster yet that it could join. "+
+				"The node then loses the leases and the policy of the earlier cluster.", n.GetName()))
 		}
 		if n.GetVoter() {
 			founders++

@@ -15,14 +15,16 @@ func pairRules() []Rule {
 		Cure:   "Run an agent at each server of the pair, with the same source name.",
 	}, {
 		ID: "leases-stale", About: Source, Severity: Note, Find: leasesStale,
-		Means:  "A DHCPv4 server still has leases that have ended at another server, as after releases while it was down.",
+		Means: "A DHCPv4 server has leases that the cluster does not count as in use. They may have ended at another server, as after releases while it was down. " +
+			"Or Kea refused them while its disk was full, and wrote them later.",
 		Effect: "Queries for these addresses and their clients get no answer. Bulk answers leave them out.",
-		Cure:   "Wait until these leases run out, or delete them at that server (Kea: lease4-del).",
+		Cure:   "Wait until these leases run out. Only if no client uses them, delete them at that server (Kea: lease4-del): that frees their addresses.",
 	}, {
 		ID: "server-in-maintenance", About: Source, Severity: Note, Find: serverInMaintenance,
 		Means:  "An operator has said that a DHCP server is down, with `leasehold sources maintenance`.",
 		Effect: "The cluster does not wait for its agent. If the server gives leases nevertheless, relays may miss them.",
-		Cure:   "When the server returns, start its agent first. If it is gone for good, run `leasehold sources retire SOURCE SERVER`.",
+		Cure: "When the server returns, start its agent first. If it is gone for good, run `leasehold sources retire SOURCE SERVER`. " +
+			"Its leases stay until they run out; only overdue ones end at once.",
 	}}
 }
 

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -26,6 +27,23 @@ func TestEveryRuleIsComplete(t *testing.T) {
 	}
 	if found := Find(&adminv1.Overview{}); len(found) > 0 {
 		t.Errorf("without facts: %v", found)
+	}
+}
+
+// TestNoCureHarmsACustomer: people type the first command that they read. So one that ends leases follows harmless advice, and says what it ends.
+func TestNoCureHarmsACustomer(t *testing.T) {
+	endsLeases := regexp.MustCompile(`sources (forget|retire|maintenance)|--resync|lease[46]-(del|wipe)`)
+	saysSo := regexp.MustCompile(`\b(ends?|frees)\b`)
+	for _, r := range Rules() {
+		if r.ID == "pools-overlap" && (!strings.Contains(r.Cure, "leasehold sources retire SOURCE") || strings.Contains(r.Cure, "forget")) {
+			t.Errorf("%s must keep the leases of a replaced server: %s", r.ID, r.Cure)
+		}
+		if endsLeases.MatchString(strings.Join(r.Commands, "\n")) {
+			t.Errorf("%s offers to end leases without a condition: %q", r.ID, r.Commands)
+		}
+		if at := endsLeases.FindStringIndex(r.Cure); at != nil && (!strings.Contains(r.Cure[:at[0]], ". ") || !saysSo.MatchString(r.Cure[at[1]:])) {
+			t.Errorf("%s must give harmless advice first, and say what its command ends: %s", r.ID, r.Cure)
+		}
 	}
 }
 

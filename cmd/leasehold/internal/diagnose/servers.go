@@ -33,7 +33,8 @@ func serverRules() []Rule {
 		Find:   findServerProblems(ingestv1.ProblemSubnetGone, "", "The DHCP server of %s no longer has the subnet %s"),
 		Means:  "Kea has leases in force of a subnet that is not in its configuration, and no other subnet has their link.",
 		Effect: "New customers on this link get no lease, and the others go offline when theirs end.",
-		Cure:   "Put the subnet back, with the same id, and reload Kea. If it is gone on purpose, delete its leases at each server, or wait until they have ended.",
+		Cure: "Put the subnet back, with the same id, and reload Kea. If it is gone on purpose, wait until its leases have run out. " +
+			"If you delete them at each server, they end at once, also for clients that still use them.",
 	}, {
 		ID: PoolExhausted, About: Link, Severity: Warning, Alert: time.Minute, Find: poolExhausted,
 		Means: "Kea has searched a client's pools in vain at two checks within three minutes, although the link's pools together are not full. " +

@@ -32,7 +32,7 @@ func sourceInDoubt(o *adminv1.Overview) (out []*Finding) {
 		}
 		f := &Finding{Subject: s.GetName(), Title: "Nodes cannot say which addresses of " + s.GetName() + " are free", Evidence: s.GetDoubt()}
 		if s.GetLastResyncMs() == 0 && !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) { // an operator has pushed single leases
-			f.Severity, f.Cure = Note, "If the source has subnets, send all its leases once with `leasehold feed push --resync`."
+			f.Severity, f.Cure = Note, "If the source has subnets, send all its leases once with `leasehold feed push --resync`. That ends each lease that is not in the input."
 		}
 		out = append(out, f)
 	}
@@ -132,9 +132,11 @@ func sourceRules() []Rule {
 		Cure:   "Change the setting that the agent names, and reload the server.",
 	}, {
 		ID: "pools-overlap", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: poolsOverlap,
-		Means:    "Two sources have the same IPv4 addresses in their pools. A cluster has one address space.",
-		Effect:   "If both give one address to different clients, queries get the newer lease, or no answer.",
-		Cure:     "If the servers are a pair, give their agents one source name. If one name is old, run `leasehold sources forget SOURCE --all`. Two networks need two clusters.",
+		Means:  "Two sources have the same IPv4 addresses in their pools. A cluster has one address space.",
+		Effect: "If both give one address to different clients, queries get the newer lease, or no answer.",
+		Cure: "If the servers are a pair, give their agents one source name. " +
+			"If one source was replaced or renamed, stop its agents, and run `leasehold sources retire SOURCE` with the old name. " +
+			"A replaced DHCP server must be stopped first. Its leases stay until they run out; only overdue ones end at once. Two networks need two clusters.",
 		Commands: []string{"leasehold links"},
 	}, {
 		ID: "source-slow", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The agent of %s answers too slowly", ingest.SlowLooks),
@@ -165,7 +167,8 @@ func sourceRules() []Rule {
 		ID: SourceLostLeases, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The DHCP server of %s may have lost leases", ingest.LostLeases),
 		Means:  "A DHCP server no longer lists leases that it had, and did not report their end.",
 		Effect: "The cluster keeps them, so relays are served. But the server may give the same prefixes to other clients.",
-		Cure: "If the server has lost its leases, restore them. If they have really ended, run `leasehold sources forget SOURCE --missing`. " +
+		Cure: "If the server has lost its leases, restore them, or wait until they run out. " +
+			"Only if no client uses them, run `leasehold sources forget SOURCE --missing`: it ends all missing leases at once. " +
 			"An agent that asks Kea for its leases also counts those as missing that were deleted from an SQL database; with --database it sees the difference.",
 	}, {
 		ID: SourcesDisagree, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourcesDisagree,
@@ -227,7 +230,7 @@ func findAgentProblems(title string, codes ...string) func(*adminv1.Overview) []
 			}
 			if p.GetCode() == ingestv1.ProblemUnreadable {
 				if f.Effect = effectOf(s); len(s.GetAgents()) > 1 {
-					f.Evidence += ". Only if its DHCP server is down, let its overdue leases end with: " + shell.Command("leasehold sources maintenance %s %s", s.GetName(), a.GetInstance())
+					f.Evidence += ". Repair that first. Only if its DHCP server is down, let its overdue leases end with: " + shell.Command("leasehold sources maintenance %s %s", s.GetName(), a.GetInstance())
 				}
 			}
 			return f
@@ -241,7 +244,7 @@ func sourceUnfed(o *adminv1.Overview) (out []*Finding) {
 		if i >= 0 && !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) {
 			a := s.GetAgents()[i]
 			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent feeds " + s.GetName(), Effect: effectOf(s),
-				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %s. Only if all its DHCP servers are gone for good, end its overdue leases with: %s",
+				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %s. Start its agent. Only if all its DHCP servers are gone for good, end its overdue leases with: %s",
 					a.GetInstance(), Span(milliseconds(a.GetReportAgeMs())), formatLeases(s.GetBindings()), shell.Command("leasehold sources retire %s", s.GetName()))})
 		}
 	}

@@ -75,7 +75,9 @@ func RemoveCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a member, by name or id, from the cluster forever",
-		Args:  cobra.ExactArgs(1),
+		Long: "Remove a member, by name or id, from the cluster forever. The quorum shrinks; no lease ends. The node can join again only\n" +
+			"with an empty data directory. If it is down only for a while, start it instead.",
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return call.Do(cmd.Context(), func(ctx context.Context, admin adminv1.AdminClient) error {
 				if _, err := admin.Remove(ctx, &adminv1.RemoveRequest{Id: args[0]}); err != nil {

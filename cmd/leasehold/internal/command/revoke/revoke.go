@@ -106,7 +106,7 @@ func (r *revoker) run(cmd *cobra.Command, t *adminv1.RevocationTarget) error {
 		return err
 	}
 	if shutOut != "" {
-		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: this shuts out %s: stop it. Then install a new certificate there, or use `leasehold remove`\n", shutOut)
+		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: this shuts out %s: stop it. Then install a new certificate there, or take it out of the cluster forever with `leasehold remove`\n", shutOut)
 	}
 	if open := nodeNames(plan, (*adminv1.AffectedNode).GetClearText); open != "" && e.Role != revocation.Relay {
 		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: cluster.tls.mode is not required on %s: the cluster's own ports there need no certificate\n", open)

@@ -61,7 +61,7 @@ func forgetCommand() *cobra.Command {
 				}
 				text := fmt.Sprintf("%s of %s ended", binding.FormatCount(r.GetEnded(), "lease", "leases"), args[0])
 				if keep {
-					text = fmt.Sprintf("%s no longer waits for agent %s; no lease has ended", args[0], agent)
+					text = fmt.Sprintf("%s no longer waits for agent %s; its leases stay until they run out, and overdue ones end now", args[0], agent)
 				}
 				if r.GetPassed() > 0 {
 					text += fmt.Sprintf("; %d passed to other sources or agents that also have them", r.GetPassed())
@@ -75,7 +75,7 @@ func forgetCommand() *cobra.Command {
 	c.Flags().BoolVar(&missing, "missing", false, "the leases that a DHCP server had and no longer lists")
 	c.Flags().StringVar(&agent, "agent", "", "the leases that this agent was the last to send")
 	c.Flags().BoolVar(&all, "all", false, "all leases and links of the source")
-	c.Flags().BoolVar(&keep, "keep-leases", false, "with --agent: end no lease; the same as leasehold sources retire")
+	c.Flags().BoolVar(&keep, "keep-leases", false, "with --agent: end only overdue leases; the same as leasehold sources retire")
 	return c
 }
 

@@ -27,7 +27,7 @@ func graceCommand() *cobra.Command {
 		Long: "While the agent of a source is away, the cluster does not learn which leases were renewed. A lease that runs out meanwhile is\n" +
 			"overdue: DHCPv6 answers have it as if it had just been renewed, so routers keep its route. The grace time says for how long.\n\n" +
 			"DURATION is a time such as 72h or 30m. The default is 24h. With 0, leases end by the clock. The time holds for the whole cluster,\n" +
-			"and also for leases that are overdue already.",
+			"and also for leases that are overdue already: a shorter time may end them at once, although clients may still use them.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var set *adminv1.SetGraceRequest

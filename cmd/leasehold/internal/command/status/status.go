@@ -57,7 +57,7 @@ func Command() *cobra.Command {
 	}
 	call.Flags(c)
 	call.Flag.Agent = true // an agent's certificate may read the status
-	c.Flags().BoolVar(&hash, "state-hash", false, "compute a hash of each node's whole state; equal states have equal hashes")
+	c.Flags().BoolVar(&hash, "state-hash", false, "compute a hash of each node's active leases and links; it leaves out the rest, such as conflicts, maintenance and which other servers have a lease")
 	return c
 }
 
