@@ -20,7 +20,7 @@ type Result struct {
 	Superseded   bool   // the entry is the end of a resync, but that resync never began or a newer one replaced it; nothing is swept
 	Void         bool   // set with Superseded if the format level rose to StatementLevel during the resync; the feeder must repeat the resync
 	More         bool   // the entry is a tick that reached its work limit, so another tick is needed
-	Err          error  // why the entry was refused; wraps ErrTooManySources, ErrSettled or ErrOutdated
+	Err          error  // why the entry was refused; wraps ErrTooManySources, ErrTooManyAgents, ErrSettled or ErrOutdated
 }
 
 // Apply applies one entry of the log. It returns a Result.
@@ -150,7 +150,7 @@ func (f *FSM) applyChanges(e opened, r *Result) error {
 func (f *FSM) admit(session wireSession, r *Result) *source {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	v := f.sources.admit(session)
+	v := f.sources.admit(session, f.makeRoomForEpoch)
 	r.Duplicate, r.Expected, r.UnknownEpoch, r.Err = v.duplicate, v.expected, v.unknown, v.err
 	if v.source != nil {
 		v.source.last = r.Clock
@@ -179,6 +179,12 @@ func (f *FSM) applyResync(e opened, r *Result) error {
 		return err
 	}
 	s := f.store.Load()
+	if e.kind == TypeResyncBegin {
+		if r.Err = f.CheckRoom(string(session.source), st); r.Err != nil {
+			s.Advance(r.Index, r.Clock)
+			return nil
+		}
+	}
 	src := f.admit(session, r)
 	switch {
 	case src == nil:

@@ -142,7 +142,7 @@ type restored struct {
 }
 
 // maxSmallSection is how large settings, sessions and the rolling hash may be in a snapshot.
-const maxSmallSection = 1 << 20
+const maxSmallSection = 2 << 20
 
 func readSnapshot(from io.Reader) (restored, error) {
 	b, h, err := newBlockReader(from)

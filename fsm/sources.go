@@ -8,16 +8,48 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 )
 
 // Limits on the sources and epochs that the state machine remembers.
 const (
 	MaxSources = 1024 // maximum number of sources in a cluster
-	MaxEpochs  = 8    // maximum number of epochs remembered for each source; beyond that, a new epoch replaces the least recently used one
+	MaxEpochs  = 8    // epochs that are remembered for each source; from format level 12 on, two more for each agent that it may have
+
+	maxEpochsOfManyServers = MaxEpochs + 2*store.MaxAgents // all agents may restart at once
 )
 
 // ErrTooManySources is returned for a batch from a new source if the cluster already has MaxSources sources.
 var ErrTooManySources = errors.New("too many sources")
+
+// ErrTooManyAgents is returned for the resync of a new agent if its source already has store.MaxAgents agents that count.
+var ErrTooManyAgents = errors.New("too many agents")
+
+// CheckRoom returns an error that wraps ErrTooManyAgents if the source cannot take the agent that would begin this resync. It may be called from
+// any goroutine.
+func (f *FSM) CheckRoom(source string, st store.Statement) error {
+	if f.store.Load().HasRoomFor(source, st) {
+		return nil
+	}
+	return fmt.Errorf("%w: source %q has %d, which is the limit, so the cluster gets no leases from %q. Use another source name for this server "+
+		"and its partner. Only if another of its servers is gone for good, retire that one", ErrTooManyAgents, source, store.MaxAgents, st.Agent)
+}
+
+// Deletions returns store.Store.Deletions of the current state.
+func (f *FSM) Deletions(source string) map[string]int { return f.store.Load().Deletions(source) }
+
+// makeRoomForEpoch forgets the epoch that has been quiet longest, if the source has no room for another. The current epoch of an agent stays,
+// because that agent would begin a new one, and displace the next.
+func (f *FSM) makeRoomForEpoch(src *source) {
+	limit := MaxEpochs
+	if f.switches().ManyServers {
+		limit = maxEpochsOfManyServers
+	}
+	if len(src.epochs) >= limit {
+		i := slices.IndexFunc(src.epochs, func(e epoch) bool { return !f.store.Load().IsCurrentEpoch(src.name, e.epoch) })
+		src.epochs = slices.Delete(src.epochs, i, i+1)
+	}
+}
 
 // source holds the state of a source's sessions.
 type source struct {
@@ -54,7 +86,7 @@ type verdict struct {
 }
 
 // admit decides whether a feeder's batch in the log is the next of its session, and notes that it is applied if so.
-func (s sources) admit(w wireSession) verdict {
+func (s sources) admit(w wireSession, makeRoom func(*source)) verdict {
 	src := s[string(w.source)]
 	at := -1
 	if src != nil {
@@ -69,9 +101,8 @@ func (s sources) admit(w wireSession) verdict {
 		case src == nil:
 			src = &source{name: string(w.source)}
 			s[src.name] = src
-		case len(src.epochs) >= MaxEpochs:
-			src.epochs = slices.Delete(src.epochs, 0, 1)
 		}
+		makeRoom(src)
 		src.epochs = append(src.epochs, epoch{w.epoch, 1})
 		return verdict{source: src}
 	}
@@ -122,7 +153,7 @@ func parseSources(b []byte) (sources, error) {
 	before := ""
 	for range c.count(MaxSources, "number of sources") {
 		src := &source{name: string(c.octets(MaxSource, "source name")), resync: c.uint64("resync"), last: binding.Time(c.uint64("time of the newest batch"))}
-		for range c.count(MaxEpochs, "number of epochs") {
+		for range c.count(maxEpochsOfManyServers, "number of epochs") {
 			src.epochs = append(src.epochs, epoch{c.uint64("epoch"), c.uvarint("sequence")})
 		}
 		if src.name <= before {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/leasehold/leasehold/fsm/store"
 )
 
 func TestSessions(t *testing.T) {
@@ -118,5 +120,29 @@ func TestSourceStates(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, f.Sources()); diff != "" {
 		t.Errorf("sources (-want +got):\n%s", diff)
+	}
+}
+
+func TestAFullSourceForgetsNoAgent(t *testing.T) {
+	b, f := newLog(t), newFSM(t)
+	apply(t, f, b.add(AppendLevel(nil, MaxLevel), nil))
+	run := func(n uint64) Session { return Session{Source: "kea", Epoch: n<<16 | 0xfffe, Sequence: 1} }
+	for n := range uint64(store.MaxAgents + 1) {
+		r := apply(t, f, b.add(AppendStatementBegin(nil, run(n), store.Statement{Agent: fmt.Sprint("server", n)})))
+		if errors.Is(r.Err, ErrTooManyAgents) != (n == store.MaxAgents) {
+			t.Fatalf("agent %d: %v", n+1, r.Err)
+		}
+	}
+	for epoch := range uint64(2 * maxEpochsOfManyServers) {
+		apply(t, f, b.changes(Session{Source: "kea", Epoch: epoch + 1, Sequence: 1}, upsert(1)))
+	}
+	for n := range uint64(store.MaxAgents + 1) {
+		if _, known := f.Session("kea", run(n).Epoch); known != (n < store.MaxAgents) {
+			t.Errorf("the epoch of agent %d is known: %v", n+1, known)
+		}
+	}
+	restored, err := parseSources(f.sources.append(nil))
+	if err != nil || len(restored["kea"].epochs) != maxEpochsOfManyServers {
+		t.Errorf("restored %v, %v", restored["kea"], err)
 	}
 }

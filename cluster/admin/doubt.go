@@ -41,7 +41,7 @@ func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceStat
 			if p.Incomplete, since = incomplete(&x, &status, p, now); since != 0 {
 				p.OverdueElsewhere = status.OverdueElsewhere
 			}
-			p.Unwatched, p.Stale = unwatched(status.Agents), staleLeases(status.Agents)
+			p.Unwatched, p.Stale, p.Deleted = unwatched(status.Agents), staleLeases(status.Agents), s.deletedLeases(x.Name, status.Agents)
 		} else if p.Ipv4 {
 			p.Incomplete, since = unvouched(&x, now)
 		}
@@ -151,6 +151,21 @@ func staleLeases(agents []proof.Agent) string {
 			where = " at " + listAgents(slices.Delete(slices.Clone(agents), i, i+1))
 		}
 		texts = append(texts, fmt.Sprintf("%s still has %s that ended%s, or that it stored but refused to give: %s", a.Agent, binding.FormatCount(len(a.Stale), "lease", "leases"), where, listFirst(a.Stale, 10)))
+	}
+	return strings.Join(texts, "; ")
+}
+
+// deletedLeases returns which servers have deleted leases that a partner still has, or "".
+func (s *Service) deletedLeases(source string, agents []proof.Agent) string {
+	if s.optional.deletionCounter == nil || len(agents) < 2 {
+		return ""
+	}
+	counts := s.optional.deletionCounter.Deletions(source)
+	var texts []string
+	for _, a := range agents {
+		if n := counts[a.Agent]; n > 0 {
+			texts = append(texts, fmt.Sprintf("%s has deleted at least %s that its partner still has", a.Agent, binding.FormatCount(n, "lease", "leases")))
+		}
 	}
 	return strings.Join(texts, "; ")
 }

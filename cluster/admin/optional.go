@@ -24,31 +24,36 @@ type (
 	passCounter   interface {
 		Passed(source string) store.Passed
 	}
+	deletionCounter interface {
+		Deletions(source string) map[string]int
+	}
 	restarter interface{ RequestResync(sources ...string) }
 	forgetter interface{ Forgot(source, instance string) }
 )
 
 var (
-	_ proposer      = (*cluster.Node)(nil)
-	_ founder       = (*cluster.Node)(nil)
-	_ clusterLister = (*cluster.Node)(nil)
-	_ newsAwaiter   = (*cluster.Node)(nil)
-	_ leveler       = (*fsm.FSM)(nil)
-	_ passCounter   = (*fsm.FSM)(nil)
-	_ restarter     = (*ingest.Service)(nil)
-	_ forgetter     = (*ingest.Service)(nil)
+	_ proposer        = (*cluster.Node)(nil)
+	_ founder         = (*cluster.Node)(nil)
+	_ clusterLister   = (*cluster.Node)(nil)
+	_ newsAwaiter     = (*cluster.Node)(nil)
+	_ leveler         = (*fsm.FSM)(nil)
+	_ passCounter     = (*fsm.FSM)(nil)
+	_ deletionCounter = (*fsm.FSM)(nil)
+	_ restarter       = (*ingest.Service)(nil)
+	_ forgetter       = (*ingest.Service)(nil)
 )
 
 // optional has the optional methods of the service's Node, Sources and Reports. A field is nil if the implementation lacks the method.
 type optional struct {
-	proposer      proposer
-	founder       founder
-	clusterLister clusterLister
-	newsAwaiter   newsAwaiter
-	leveler       leveler
-	passCounter   passCounter
-	restarter     restarter
-	forgetter     forgetter
+	proposer        proposer
+	founder         founder
+	clusterLister   clusterLister
+	newsAwaiter     newsAwaiter
+	leveler         leveler
+	passCounter     passCounter
+	deletionCounter deletionCounter
+	restarter       restarter
+	forgetter       forgetter
 }
 
 func findOptional(node Node, sources Sources, reports Reports) (o optional) {
@@ -57,6 +62,7 @@ func findOptional(node Node, sources Sources, reports Reports) (o optional) {
 	o.clusterLister, _ = node.(clusterLister)
 	o.newsAwaiter, _ = node.(newsAwaiter)
 	o.leveler, _ = sources.(leveler)
+	o.deletionCounter, _ = sources.(deletionCounter)
 	o.passCounter, _ = sources.(passCounter)
 	o.restarter, _ = reports.(restarter)
 	o.forgetter, _ = reports.(forgetter)

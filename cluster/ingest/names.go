@@ -3,7 +3,11 @@ package ingest
 import (
 	"slices"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/proof"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -47,9 +51,30 @@ func (l *localSession) nameIsTaken(known []proof.Agent) bool {
 // awaitsName reports whether the agent needs a new epoch to get the name of its server.
 func (l *localSession) awaitsName() bool { return l.server.name != "" && l.server.host == "" }
 
-// replacedAgent returns the name of a host whose agent is absent, although all servers of the source's pairs have an agent; "" if there is none.
-// Such a name remains when a pod is upgraded. known are the agents in the store, and sessions those that are connected.
-func replacedAgent(known []proof.Agent, sessions []*localSession) string {
+// follows reports whether this session may be the absent agent a under a new name: it has the same host, and began after a's last proof.
+func (l *localSession) follows(a proof.Agent) bool {
+	return l.service.level() >= fsm.AwaitLevel && l.server.host == a.Host && l.since >= a.Complete
+}
+
+// checkRoom refuses an agent that its source has no room for, and shows that to operators. The state machine would refuse it too, but only
+// after its batches are in the log.
+func (l *localSession) checkRoom() error {
+	checker := l.service.optional.roomChecker
+	if checker == nil || l.hello == "" || !ingestv1.OfAgent(l.session.Epoch) {
+		return nil
+	}
+	err := checker.CheckRoom(l.session.Source, store.Statement{Epoch: l.session.Epoch, Agent: l.hello, Host: l.server.host})
+	if err == nil {
+		return nil
+	}
+	l.service.reports.refuse(l, err.Error())
+	return status.Error(codes.ResourceExhausted, err.Error())
+}
+
+// replacedAgent returns the name of an agent that is absent, although all servers of the source's pairs have an agent; "" if there is none.
+// The name of a host remains when a pod is upgraded. The name of a server remains when that server is renamed: it is returned only if wasRenamed
+// is true for it. known are the agents in the store, and sessions those that are connected.
+func replacedAgent(known []proof.Agent, sessions []*localSession, wasRenamed func(proof.Agent) bool) string {
 	servers, present := 0, 0
 	var absent []proof.Agent
 	for _, a := range known {
@@ -61,7 +86,7 @@ func replacedAgent(known []proof.Agent, sessions []*localSession) string {
 		}
 	}
 	for _, a := range absent {
-		if a.Host == "" && a.MayBeRenamed && servers > 1 && present >= servers {
+		if (a.Host == "" || wasRenamed(a)) && a.MayBeRenamed && servers > 1 && present >= servers {
 			return a.Agent
 		}
 	}

@@ -10,10 +10,13 @@ import (
 // Node and Sessions are released, so they cannot get more methods. The service finds the following methods by type assertion instead. Each has
 // its own interface, because another implementation may have only some of them.
 type (
-	viewer       interface{ View() *store.View }
-	clock        interface{ Clock() binding.Time }
-	leveler      interface{ Level() uint32 }
-	poolTaker    interface{ TakesPools() bool }
+	viewer      interface{ View() *store.View }
+	clock       interface{ Clock() binding.Time }
+	leveler     interface{ Level() uint32 }
+	poolTaker   interface{ TakesPools() bool }
+	roomChecker interface {
+		CheckRoom(source string, st store.Statement) error
+	}
 	familyFinder interface {
 		Family(source string) binding.Family
 	}
@@ -29,6 +32,7 @@ var (
 	_ leveler      = (*fsm.FSM)(nil)
 	_ poolTaker    = (*fsm.FSM)(nil)
 	_ familyFinder = (*fsm.FSM)(nil)
+	_ roomChecker  = (*fsm.FSM)(nil)
 	_ comparer     = (*fsm.FSM)(nil)
 
 	_ nodeClock    = (*cluster.Node)(nil)
@@ -44,6 +48,7 @@ type optional struct {
 	poolTaker    poolTaker
 	familyFinder familyFinder
 	comparer     comparer
+	roomChecker  roomChecker
 	nodeClock    nodeClock
 	newsAwaiter  newsAwaiter
 	agentAwaiter agentAwaiter
@@ -56,6 +61,7 @@ func findOptional(node Node, sessions Sessions) (o optional) {
 	o.poolTaker, _ = sessions.(poolTaker)
 	o.familyFinder, _ = sessions.(familyFinder)
 	o.comparer, _ = sessions.(comparer)
+	o.roomChecker, _ = sessions.(roomChecker)
 	o.nodeClock, _ = node.(nodeClock)
 	o.newsAwaiter, _ = node.(newsAwaiter)
 	o.agentAwaiter, _ = node.(agentAwaiter)

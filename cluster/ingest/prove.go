@@ -190,11 +190,16 @@ func (s *Service) requestResyncs(sessions []*localSession) {
 	}
 	v := s.optional.viewer.View()
 	defer v.Release()
+	asked := map[string]bool{} // one agent of a source at a time: many resyncs of one database at once would use up its generations
 	for _, l := range sessions {
+		if l.again.Load() || asked[l.session.Source] {
+			continue
+		}
 		status, _ := v.Completeness(l.session.Source)
 		needed := slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.NeedsResync && a.Agent == l.agent() })
 		if l.awaitsName() || needed && v.HasBegun(l.session.Source, l.session.Epoch) {
 			l.again.Store(true)
+			asked[l.session.Source] = true
 		}
 	}
 }
@@ -224,7 +229,7 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 		r.Runs = ingestv1.OfAgent(l.session.Epoch)
 		if s.level() >= fsm.PairLevel {
 			status, _ := v.Completeness(l.session.Source)
-			r.Replaces = replacedAgent(status.Agents, connected[l.session.Source])
+			r.Replaces = replacedAgent(status.Agents, connected[l.session.Source], l.follows)
 		} else if r.Database, r.Contact = 0, 0; r.Partner == proof.Updated || r.Partner == proof.Down {
 			r.Partner = proof.Shared
 		}

@@ -95,6 +95,15 @@ func (r *reports) take(s *localSession, in *ingestv1.Report) {
 	r.look(key, k)
 }
 
+// NoRoom is the code of the problem of an agent that was refused, because its source has store.MaxAgents agents.
+const NoRoom = "no-room"
+
+// refuse stores a report for an agent that gets no session, so that operators see why.
+func (r *reports) refuse(s *localSession, why string) {
+	r.take(s, &ingestv1.Report{Instance: s.hello, Trouble: why, Problems: []*ingestv1.Problem{{Code: NoRoom, Text: why}}})
+	r.end(s)
+}
+
 // problemsOf returns what is kept of the problems in a report. An older agent sends only its trouble.
 func problemsOf(r *ingestv1.Report) (out []*ingestv1.Problem) {
 	for _, p := range r.GetProblems()[:min(len(r.GetProblems()), ingestv1.MaxProblems)] {

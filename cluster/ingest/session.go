@@ -83,6 +83,9 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 	}
 	l := newLocalSession(s, stream, session, hello.GetInstance())
 	l.chooseName(hello)
+	if err := l.checkRoom(); err != nil {
+		return err
+	}
 	if err := l.greet(hello.GetFamily()); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -112,8 +113,9 @@ func TestGapIsSentAgain(t *testing.T) {
 }
 
 func TestForgottenEpochIsRefused(t *testing.T) {
+	const epochs = fsm.MaxEpochs + 2*store.MaxAgents + 1
 	n, _, addr := lonely(t)
-	for epoch := uint64(1); epoch <= fsm.MaxEpochs+1; epoch++ {
+	for epoch := uint64(1); epoch <= epochs; epoch++ {
 		f := call(t, addr, "kea", epoch)
 		f.welcome()
 		f.changes(1, leases(int(epoch), 1)...)
@@ -128,8 +130,8 @@ func TestForgottenEpochIsRefused(t *testing.T) {
 	if err := f.failed(); status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("session ended with %v, want FailedPrecondition", err)
 	}
-	if n.bindings() != fsm.MaxEpochs+1 {
-		t.Errorf("%d bindings, want %d", n.bindings(), fsm.MaxEpochs+1)
+	if n.bindings() != epochs {
+		t.Errorf("%d bindings, want %d", n.bindings(), epochs)
 	}
 }
 

@@ -80,7 +80,7 @@ func troubles(source, instance string, agents []Report, comparisons []store.Comp
 				until = "the last at " + time.UnixMilli(int64(c.Until)).UTC().Format(time.RFC3339)
 			}
 			out = append(out, trouble{LostLeases, fmt.Sprintf("this server no longer lists %s, and may have lost its data: the cluster keeps missing leases until they expire (%s). "+
-				"If they have really ended, run: %s", binding.FormatCount(c.Missing, "lease", "leases"), until, shell.Command("leasehold sources forget %s --missing", source))})
+				"Restore its data, or wait. Only if no client uses them, end them at once with: %s", binding.FormatCount(c.Missing, "lease", "leases"), until, shell.Command("leasehold sources forget %s --missing", source))})
 		}
 		for _, other := range c.Others {
 			if theirs := connected(other.Agent); theirs != nil && (unpaired(mine) || unpaired(theirs)) {
@@ -174,7 +174,7 @@ func (k *storedReport) shown() Report {
 	parts := make([]string, 0, 1+len(k.troubles))
 	switch {
 	case said == "":
-	case k.Connected:
+	case k.Connected, slices.ContainsFunc(k.Report.Report.GetProblems(), func(p *ingestv1.Problem) bool { return p.GetCode() == NoRoom }):
 		parts = append(parts, said)
 	default: // the problem may be over, but a disconnected agent cannot report that
 		parts = append(parts, fmt.Sprintf("the agent is gone since %s; it last reported: %s", instant(k.ended), said))

@@ -218,6 +218,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: One server of a pair runs, and the cluster waits for no agent there: it has never had one, or was declared to be down."
           description: "A new DHCPv4 lease of that server may be called free for some seconds. A lease that the other server deletes ends, although it may be in use. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#partner-unwatched."
+      - alert: LeaseholdAgentRefused
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"agent-refused\"})"
+        for: 60s
+        annotations:
+          summary: "{{ $labels.subject }}: A source has 32 agents, which is the limit, and the cluster refuses another."
+          description: "Relays miss the leases that only this agent's server has. Its DHCPv4 leases may be called free. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#agent-refused."
       - alert: LeaseholdLeasesNoRelayData
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-no-relay-data\"})"
         for: 3600s

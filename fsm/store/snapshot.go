@@ -172,8 +172,8 @@ func (s *snapshotWriter) record(place uint64, r record.Record) {
 }
 
 // Hash returns a hash of the active bindings with their links and owning sources, and of the link definitions. The hash does not depend on
-// the order of reports, on the numeric ids of links and sources, or on ended bindings. Two states with the same hash give the same answers,
-// possibly in another order. Hash reads every record.
+// the order of reports, on the numeric ids of links and sources, or on ended bindings. It leaves out claims, contests and the state of
+// agents, on which negative answers depend. Hash reads every record.
 func (v *View) Hash() [32]byte {
 	var sum [4]uint64
 	var buf []byte

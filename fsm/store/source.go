@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/internal/proof"
 )
@@ -103,6 +104,37 @@ func (s *Store) Comparisons(source string) []Comparison {
 	}
 	return slices.SortedFunc(maps.Values(src.Comparisons), func(a, b Comparison) int { return cmp.Compare(a.Agent, b.Agent) })
 }
+
+// Deletions returns, for each agent of the source, how many leases its server has deleted although another server still has them. The counts
+// are for operators: they begin when the store is made, and stop at 4,096. It may be called from any goroutine.
+func (s *Store) Deletions(source string) map[string]int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if src := s.sources.ByName[source]; src != nil {
+		return s.rules.CountDeletions(src)
+	}
+	return nil
+}
+
+// HasRoomFor reports whether the source can take the agent that would begin this resync. It may be called from any goroutine.
+func (s *Store) HasRoomFor(source string, st Statement) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	src := s.sources.ByName[source]
+	return src == nil || s.sources.HasRoomFor(src, &st)
+}
+
+// IsCurrentEpoch reports whether the session with this epoch has made the newest resync of an agent that the source counts. Below format level
+// 12 it is false. It may be called from any goroutine.
+func (s *Store) IsCurrentEpoch(source string, epoch uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	src := s.sources.ByName[source]
+	return src != nil && s.sources.IsCurrentEpoch(src, epoch)
+}
+
+// MaxAgents is the maximum number of agents of one source, from format level 12 on.
+const MaxAgents = record.MaxAgents
 
 // BeginStatement begins a resync of the source with the given name ("statement" is the released name for a resync). It cancels an unfinished
 // resync of the same session. Resyncs of other sessions continue.

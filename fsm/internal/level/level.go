@@ -50,7 +50,9 @@ type Switches struct {
 	Coverage        bool // events say when a source or a lease was unseen
 	EventsOnDemand  bool // events are kept only from their first reader on
 
-	AwaitsSources bool // after an outage, single sources are awaited
+	AwaitsSources  bool // after an outage, single sources are awaited
+	ManyServers    bool // a source has room for 32 servers, and none that counts is forgotten for another
+	SignsPerServer bool // a lost or regained contact, and a new name, say something only about the server that they concern
 }
 
 // TurnOn turns on the switches that came with exactly this level.
@@ -77,7 +79,7 @@ func (s *Switches) TurnOn(level uint32) {
 	case Pairs: // 11
 		s.ClaimsPerServer, s.Patrol, s.Coverage, s.EventsOnDemand = true, true, true, true
 	case Outages: // 12
-		s.AwaitsSources = true
+		s.AwaitsSources, s.ManyServers, s.SignsPerServer = true, true, true
 	}
 }
 

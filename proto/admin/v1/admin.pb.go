@@ -2085,6 +2085,7 @@ type Source struct {
 	OverdueElsewhere uint64         `protobuf:"varint,18,opt,name=overdue_elsewhere,json=overdueElsewhere,proto3" json:"overdue_elsewhere,omitempty"` // overdue leases of other sources that wait for this source, because it has them too
 	Unwatched        string         `protobuf:"bytes,19,opt,name=unwatched,proto3" json:"unwatched,omitempty"`                                        // which server of a pair may give leases that nothing waits for, as text for operators; may be empty
 	Stale            string         `protobuf:"bytes,20,opt,name=stale,proto3" json:"stale,omitempty"`                                                // IPv4 only: which ended leases a server still has, as text for operators; may be empty
+	Deleted          string         `protobuf:"bytes,21,opt,name=deleted,proto3" json:"deleted,omitempty"`                                            // which server has deleted leases that its partner still has, as text for operators; may be empty
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2255,6 +2256,13 @@ func (x *Source) GetUnwatched() string {
 func (x *Source) GetStale() string {
 	if x != nil {
 		return x.Stale
+	}
+	return ""
+}
+
+func (x *Source) GetDeleted() string {
+	if x != nil {
+		return x.Deleted
 	}
 	return ""
 }
@@ -3181,7 +3189,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"leading_ms\x18\x03 \x01(\x04R\tleadingMs\x12\x1e\n" +
 	"\bgrace_ms\x18\x04 \x01(\x04H\x00R\agraceMs\x88\x01\x01B\v\n" +
-	"\t_grace_ms\"\x99\x05\n" +
+	"\t_grace_ms\"\xb3\x05\n" +
 	"\x06Source\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bbindings\x18\x02 \x01(\x04R\bbindings\x12\x14\n" +
@@ -3207,7 +3215,8 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\boverlaps\x18\x11 \x03(\v2\x1f.leasehold.admin.v1.PoolOverlapR\boverlaps\x12+\n" +
 	"\x11overdue_elsewhere\x18\x12 \x01(\x04R\x10overdueElsewhere\x12\x1c\n" +
 	"\tunwatched\x18\x13 \x01(\tR\tunwatched\x12\x14\n" +
-	"\x05stale\x18\x14 \x01(\tR\x05stale\"9\n" +
+	"\x05stale\x18\x14 \x01(\tR\x05stale\x12\x18\n" +
+	"\adeleted\x18\x15 \x01(\tR\adeleted\"9\n" +
 	"\vPoolOverlap\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xb5\x06\n" +

@@ -1,9 +1,11 @@
 package diagnose
 
 import (
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/ingest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -20,6 +22,16 @@ func pairRules() []Rule {
 		Effect: "Queries for these addresses and their clients get no answer. Bulk answers leave them out.",
 		Cure:   "Wait until these leases run out. Only if no client uses them, delete them at that server (Kea: lease4-del): that frees their addresses.",
 	}, {
+		ID: "leases-deleted", About: Source, Severity: Note, Find: leasesDeleted,
+		Means:  "One server of a pair has deleted leases that its partner still has, as after a wipe, or after releases while the partner was down.",
+		Effect: "These leases are still answered. If the partner loses its data too, they end at once.",
+		Cure:   "If clients still use them, copy them from the partner: restart the server that has deleted them. Otherwise wait until they run out.",
+	}, {
+		ID: "agent-refused", About: Source, Severity: Critical, Alert: time.Minute, Find: agentRefused,
+		Means:  "A source has 32 agents, which is the limit, and the cluster refuses another.",
+		Effect: "Relays miss the leases that only this agent's server has. Its DHCPv4 leases may be called free.",
+		Cure:   "Use another source name for this server and its partner.",
+	}, {
 		ID: "server-in-maintenance", About: Source, Severity: Note, Find: serverInMaintenance,
 		Means:  "An operator has said that a DHCP server is down, with `leasehold sources maintenance`.",
 		Effect: "The cluster does not wait for its agent. If the server gives leases nevertheless, relays may miss them.",
@@ -32,6 +44,27 @@ func partnerUnwatched(o *adminv1.Overview) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
 		if s.GetUnwatched() != "" {
 			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent looks at one server of the pair " + s.GetName(), Evidence: s.GetUnwatched()})
+		}
+	}
+	return out
+}
+
+func leasesDeleted(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		if s.GetDeleted() != "" {
+			out = append(out, &Finding{Subject: s.GetName(), Title: "A server of " + s.GetName() + " lacks leases of its partner", Evidence: s.GetDeleted()})
+		}
+	}
+	return out
+}
+
+func agentRefused(o *adminv1.Overview) (out []*Finding) {
+	for _, s := range o.GetSources().GetSources() {
+		for _, a := range s.GetAgents() {
+			if i := slices.IndexFunc(a.GetProblems(), func(p *adminv1.Problem) bool { return p.GetCode() == ingest.NoRoom }); i >= 0 {
+				out = append(out, &Finding{Subject: s.GetName(), Title: "The cluster refuses an agent of " + s.GetName(), Evidence: a.GetProblems()[i].GetText()})
+				break
+			}
 		}
 	}
 	return out

@@ -19,8 +19,8 @@ type Claim struct {
 	Further []byte // the further claims, as they are encoded; from format level 11 on
 }
 
-// MaxAgents is how many agents of one source the store knows. One more replaces the agent with the oldest proof.
-const MaxAgents = 16
+// MaxAgents is how many agents of one source the store knows at the newest format level.
+const MaxAgents = 32
 
 // The encoding of a claim, behind the address of an entry that has the bit packedClaims:
 //
@@ -98,10 +98,13 @@ func (x *Claim) Add(y Claim, owner uint16) {
 		*x, y = y, *x
 	}
 	x.Further = further
-	if y.Source != 0 && len(further) < MaxAgents*FurtherOctets {
+	if y.Source != 0 {
 		x.Further = binary.LittleEndian.AppendUint32(append(binary.LittleEndian.AppendUint16(further, y.Source), y.Generation), y.expires)
 	}
 }
+
+// Limit drops the newest further claims, so that at most n remain.
+func (x *Claim) Limit(n int) { x.Further = x.Further[:min(len(x.Further), n*FurtherOctets)] }
 
 // Clone returns a copy that does not point into a record.
 func (x Claim) Clone() Claim {

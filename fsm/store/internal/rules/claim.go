@@ -25,6 +25,7 @@ func (r *Rules) mergeClaims(owner, loser *record.Entry, before record.Claim) rec
 	claims := r.claimsExcept(&before, owner, loser)
 	if x := loser.OwnerClaim(); r.sources.IsOtherServer(&x, owner) {
 		claims.Add(x, owner.Source)
+		claims.Limit(r.sources.MaxAgents())
 	}
 	return claims
 }
@@ -74,6 +75,7 @@ func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, del
 		owner := r.sources.RunningAgent(old.Source, old.Generation)
 		return owner != nil && owner.InMaintenance() && !r.hasClaim(deleter, old)
 	case old.Source: // no change for relays: the client uses the lifetime of its newest transaction
+		r.noteDeletion(old, deleter)
 		r.table.Edit(key, func(e *record.Entry) {
 			e.Generation, e.Replaced = heir.Generation, true
 			e.OtherClaims = r.claimsExcept(&old.OtherClaims, e, deletion)

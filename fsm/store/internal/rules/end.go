@@ -237,5 +237,6 @@ func (r *Rules) storeEnd(by *source.Reporter, place uint64, duid []byte, old, en
 		end.Until = record.ClampTime(min(old.Expiry(), r.Clock+record.KeepEarlyEndFor))
 	}
 	end.KeptForRelays = !end.Moved() && len(end.Chain) > 0 && r.Level.KeepsRelays
+	delete(r.deletions, old.Address())
 	r.table.ReplaceByEnd(place, duid, old, end)
 }

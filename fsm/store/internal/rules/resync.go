@@ -58,7 +58,7 @@ func (r *Rules) ApplyForget(name string, what source.Forget) {
 // freeGenerations frees generation numbers of the source if few are left. It reports whether there are enough for another resync, plus the given
 // reserve.
 func (r *Rules) freeGenerations(src *source.Source, spare int) bool {
-	src.DropEmptyResyncs()
+	r.sources.DropEmptyResyncs(src)
 	if !r.Level.BoundedWork {
 		r.mergeAtOnce(src)
 		return true

@@ -13,10 +13,11 @@ type Rules struct {
 	table   *table.Table
 	sources *source.Set
 
-	Patrol     source.Patrol // how far the patrol has come
-	Disputes   disputes      // for operators; no rule reads them
-	Reselected binding.Time  // when a changed link last made a link-address select other links
-	relinked   bool          // whether the current log entry has changed links: see reviewAtOnce
+	Patrol     source.Patrol               // how far the patrol has come
+	Disputes   disputes                    // for operators; no rule reads them
+	deletions  map[record.Address]deletion // likewise
+	Reselected binding.Time                // when a changed link last made a link-address select other links
+	relinked   bool                        // whether the current log entry has changed links: see reviewAtOnce
 
 	options []byte                                        // buffer for the options of an IPv4 lease that keeps its option 82
 	further [record.MaxAgents * record.FurtherOctets]byte // buffer for the claims to one lease
@@ -24,7 +25,8 @@ type Rules struct {
 
 // New returns the rules for a table of leases, and the sources that feed it.
 func New(leases *table.Table, sources *source.Set) *Rules {
-	return &Rules{Context: sources.Context, table: leases, sources: sources, Disputes: disputes{limit: maxDisputes}}
+	return &Rules{Context: sources.Context, table: leases, sources: sources, Disputes: disputes{limit: maxDisputes},
+		deletions: map[record.Address]deletion{}}
 }
 
 // Counts holds the results of one write to the store.

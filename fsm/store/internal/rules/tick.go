@@ -39,6 +39,7 @@ func (r *Rules) Tick(limit int) (c Counts, more bool) {
 	r.removeLinks(min(limit*reviewShare, source.RetireLimit))
 	r.relinked = false
 	r.Review(left)
+	r.pruneDeletions()
 	return c, r.hasWork(horizon)
 }
 

@@ -12,11 +12,7 @@ import (
 // greetAgent records the agent that begins a resync, and finds out whether it had another name before. host is ResyncBegin.Host.
 func (s *Set) greetAgent(src *Source, name, host string) {
 	c := &src.Proof
-	former := slices.DeleteFunc(slices.Clone(c.agents), func(a Agent) bool {
-		gainsName := host != "" && a.host == "" && a.Agent == host
-		losesName := host == "" && a.host != "" && a.host == name
-		return a.Agent == name || !gainsName && !losesName
-	})
+	former := c.formerNames(name, host)
 	if known := c.agent(name); host != "" && (known == nil || known.host == "") {
 		newHost := known == nil && (len(former) != 1 || former[0].Complete == 0)
 		for _, old := range c.agents { // a host without leases may be long gone: up to format level 10 its partner's proof hid that
@@ -28,9 +24,28 @@ func (s *Set) greetAgent(src *Source, name, host string) {
 	if len(former) == 1 {
 		s.renameAgent(src, former[0], name)
 	}
+	if s.Level.SignsPerServer && host != "" && c.agent(name) == nil { // the server may have got another name: see replaceAgents
+		for _, old := range c.agents {
+			if old.host == host {
+				c.edit(old.Agent).renamed = true
+			}
+		}
+	}
 	s.EndMaintenance(src, name)
+	if !s.makeRoomForAgent(src, name) {
+		return
+	}
 	a := c.edit(name)
 	a.host, a.needsResync, a.renamed = host, false, false
+}
+
+// formerNames returns the known agents that this agent may have been, before it changed between the names of its host and of its server.
+func (c *completeness) formerNames(name, host string) []Agent {
+	return slices.DeleteFunc(slices.Clone(c.agents), func(a Agent) bool {
+		gainsName := host != "" && a.host == "" && a.Agent == host
+		losesName := host == "" && a.host != "" && a.host == name
+		return a.Agent == name || !gainsName && !losesName
+	})
 }
 
 func (src *Source) hasLeasesOf(agent string) bool {
@@ -56,12 +71,15 @@ func (s *Set) renameAgent(src *Source, old Agent, name string) {
 	s.contests.removeIf(func(x contest) bool { return x.source == src.Number && x.agent == old.Agent })
 }
 
-// mayReplace sets the renamed flag of the agent named old, if the other agent is new and has given no proof yet. The two may be one agent whose name
-// has changed, for example in a new container.
-func (c *completeness) mayReplace(agent, old string) {
+// mayReplace notes that a new agent may be a known one (old) under another name, for example in a new container. With comparesHosts, a named
+// server of a pair is left out, because greetAgent finds its new name by its host.
+func (c *completeness) mayReplace(agent, old string, comparesHosts bool) {
 	a, b := c.agent(agent), c.agent(old)
 	isNew := a != nil && a.Complete == 0
-	if isNew && b != nil && a != b && !b.renamed {
+	if !isNew || b == nil || a == b || b.renamed {
+		return
+	}
+	if namedInPair := b.host != "" && b.Partner != proof.None; !comparesHosts || !namedInPair {
 		c.edit(old).renamed = true
 	}
 }

@@ -76,6 +76,8 @@ func (s *Set) PresumePartner(e *record.Entry, deleter *Agent) (x record.Claim, l
 	if e.IPv4() || src.Proof.agent(deleter.Agent) != deleter || deleter.Partner == proof.None {
 		return x, false
 	}
+	// A server that has lost its partner sends it no leases. Each would stay until the partner returns.
+	isCutOff := s.Level.SignsPerServer && deleter.hadUpdates && (deleter.Partner == proof.Apart || deleter.Partner == proof.Down)
 	oldest := record.Never
 	for i := range src.resyncs {
 		y := e.OwnerClaim()
@@ -85,6 +87,9 @@ func (s *Set) PresumePartner(e *record.Entry, deleter *Agent) (x record.Claim, l
 			continue
 		}
 		away := a.Complete < s.Clock-MarkAfter
+		if isCutOff && (away || len(src.Proof.agents) == 2) { // a hub may still have contact with its other branches
+			continue
+		}
 		// If the partner has deleted the lease before, that was a release, unless it has synchronized while its agent was away.
 		mayHaveIt := !e.Replaced || away && !a.Polls && len(src.Proof.agents) == 2
 		if mayHaveIt && a.Complete <= oldest { // of several partners, the one that is longest unheard

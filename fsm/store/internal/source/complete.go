@@ -76,14 +76,14 @@ func (c *completeness) agent(name string) *Agent {
 	return nil
 }
 
-// edit returns the agent with this name, ready to be changed. It adds the agent if it is new.
+// Agent returns the known agent with this name, or nil.
+func (src *Source) Agent(name string) *Agent { return src.Proof.agent(name) }
+
+// edit returns the agent with this name, ready to be changed. It adds the agent if it is new: call makeRoomForAgent first.
 func (c *completeness) edit(name string) *Agent {
 	c.agents = slices.Clone(c.agents)
 	if a := c.agent(name); a != nil {
 		return a
-	}
-	if len(c.agents) == record.MaxAgents {
-		c.remove(slices.MinFunc(c.agents, func(x, y Agent) int { return cmp.Compare(x.Complete, y.Complete) }).Agent)
 	}
 	c.agents = append(c.agents, Agent{Record: proof.Record{Agent: name}})
 	slices.SortFunc(c.agents, func(x, y Agent) int { return cmp.Compare(x.Agent, y.Agent) })
@@ -145,10 +145,12 @@ func (src *Source) advance() {
 	}
 }
 
-// expect records that a resync has begun, and adds its feeder to the source's agents. A command is not added, because it will send no looks.
-func (c *completeness) expect(st *ResyncBegin) {
+// expect records that a resync has begun, and adds its feeder to the source's agents. A feeder that runs only once is not added, because it
+// sends no looks.
+func (s *Set) expect(src *Source, st *ResyncBegin) {
+	c := &src.Proof
 	c.resynced = true
-	if !st.Once && !isCommandEpoch(st.Epoch) {
+	if !st.isOfCommand() && s.makeRoomForAgent(src, st.Agent) {
 		c.Pushed, c.edit(st.Agent).Runs = false, isAgentEpoch(st.Epoch)
 	}
 }
@@ -163,6 +165,9 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 		c.notePartnerDown(&r)
 	}
 	returns := s.Level.ClaimsPerServer && c.agent(r.Agent) == nil && r.Runs && src.hasResyncOf(r.Agent) // it was taken for replaced, so its claims are gone
+	if !s.makeRoomForAgent(src, r.Agent) {
+		return
+	}
 	a := c.edit(r.Agent)
 	a.needsResync, r.Replaces, r.Contact = a.needsResync || returns, "", min(r.Contact, s.Clock)
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.Clock))

@@ -18,7 +18,13 @@ func (s *Set) MakeRoom(src *Source, spare int) bool {
 	if src.SpareGenerations() >= mergeRoom {
 		return true
 	}
-	src.resyncs = slices.Clone(src.resyncs[len(src.resyncs)-min(len(src.resyncs), maxMerged):])
+	var kept []resync
+	for i := range src.resyncs {
+		if st := &src.resyncs[i]; i >= len(src.resyncs)-maxMerged || s.isCurrentResync(src, st) {
+			kept = append(kept, *st)
+		}
+	}
+	src.resyncs = kept
 	src.EnsureSweepRules()
 	for gen, n := range src.LeasesByGeneration {
 		src.sweepRules[gen].merge = n > 0 && uint8(gen) != src.DefaultGeneration && src.resyncOf(uint8(gen)) == nil
@@ -76,12 +82,12 @@ func (src *Source) resetGeneration(gen uint8) {
 
 // DropEmptyResyncs forgets resyncs that have no bindings left. It keeps the newest resync of each session, up to maxEmptyResyncs of them. A session whose
 // resync is forgotten counts as having made none.
-func (src *Source) DropEmptyResyncs() {
+func (s *Set) DropEmptyResyncs(src *Source) {
 	src.resyncs = slices.Clone(src.resyncs) // views share the old slice
 	empty := 0
 	for i := len(src.resyncs) - 1; i >= 0; i-- {
 		st := &src.resyncs[i]
-		if st.Open || src.LeasesByGeneration[st.gen] > 0 {
+		if st.Open || src.LeasesByGeneration[st.gen] > 0 || s.isCurrentResync(src, st) {
 			continue
 		}
 		if empty++; empty > maxEmptyResyncs || st != src.newestResync(st.Epoch) {

@@ -89,7 +89,7 @@ func (s *Set) BeginProofs() {
 				c.agents, c.resynced, c.Pushed = nil, true, st.All
 			case !isCommandEpoch(st.Epoch):
 				c.agents = nil
-				c.expect(&st.ResyncBegin)
+				s.expect(src, &st.ResyncBegin)
 			}
 		}
 	}

@@ -60,6 +60,16 @@ func (c *completeness) regainsContact(agent string, p proof.Partner) bool {
 	return p == proof.Updated && a != nil && a.Partner != proof.Updated
 }
 
+// mayBeContactOf reports whether a regained contact is a sign of life of a's server. reporter is the agent that has seen the contact. It is such
+// a sign if no other server can be the partner, or if both servers work in a pair with the same pools.
+func (s *Set) mayBeContactOf(src *Source, a *Agent, reporter string) bool {
+	isOtherPartner := func(b Agent) bool { return b.hadUpdates && b.Agent != a.Agent && b.Agent != reporter }
+	if !s.Level.SignsPerServer || a.Agent == reporter || !slices.ContainsFunc(src.Proof.agents, isOtherPartner) {
+		return true
+	}
+	return a.hadUpdates && a.linked && !s.Links.AgentsApart(src.Name, a.Agent, reporter, RetireLimit)
+}
+
 // wasHeard reports whether a server in maintenance has had contact with its partners since the maintenance began. The first argument is that
 // server's agent, and r is the newest look at another server. This detects the server's return even if nobody saw it stop.
 //
@@ -92,7 +102,7 @@ func (s *Set) noteContact(src *Source, r *proof.Record) bool {
 	c := &src.Proof
 	regains := c.regainsContact(r.Agent, r.Partner)
 	for _, a := range c.agents {
-		if regains || a.InMaintenance() && c.wasHeard(&a, r) {
+		if a.InMaintenance() && (regains && s.mayBeContactOf(src, &a, r.Agent) || c.wasHeard(&a, r)) {
 			s.EndMaintenance(src, a.Agent)
 		}
 	}

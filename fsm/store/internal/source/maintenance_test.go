@@ -168,3 +168,28 @@ func TestAPrefixThatOnlyAServerInMaintenanceHasIsNotLost(t *testing.T) {
 	s.State6("x", storetest.Run("b", 3), early, late)
 	s.WantLeases(t, "b is back with both", 2)
 }
+
+func TestOnlyASignOfItsOwnEndsAMaintenance(t *testing.T) {
+	for name, c := range map[string]struct {
+		pool    binding.Change
+		partner proof.Partner
+		down    string
+		ends    bool
+	}{
+		"backup":                  {storetest.PairPool(), proof.Apart, "c", false},
+		"standby beside a backup": {storetest.PairPool(), proof.Apart, "b", true},
+		"another branch":          {storetest.Subnet4("m", "10.0.0.0/16", "10.0.0.0/17"), proof.Updated, "c", false},
+		"hub":                     {storetest.Subnet4("m", "10.0.0.0/16", "10.0.0.0/17"), proof.Updated, "b", true},
+	} {
+		s, _, _ := storetest.NewPair(storetest.PairPool())
+		s.SetLevel(level.Outages)
+		s.State("x", storetest.Run("c", 3), c.pool)
+		s.Looked("x", "c", c.partner)
+		s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Agent: c.down, Maintenance: true})
+		s.Looked("x", "a", proof.Apart)
+		s.LookAfter(1000, "a")
+		if ends := s.Status("x").Agents[c.down[0]-'a'].Maintenance == 0; ends != c.ends {
+			t.Errorf("%s: its maintenance ends: %v", name, ends)
+		}
+	}
+}

@@ -11,15 +11,16 @@ import (
 // Reporter is the session whose changes are being applied.
 type Reporter struct {
 	*Source
-	Resync       *resync // the session's newest resync; nil if it has made none
-	Generation   uint8   // the generation that its reports get
-	Session      uint32  // the session in 32 bits, for ends to store
-	awaitsResync bool    // whether it has made no resync yet, although the source's agents make them
+	Resync        *resync // the session's newest resync; nil if it has made none
+	Generation    uint8   // the generation that its reports get
+	Session       uint32  // the session in 32 bits, for ends to store
+	awaitsResync  bool    // whether it has made no resync yet, although the source's agents make them
+	comparesHosts bool    // see mayReplace
 }
 
 // ReporterOf returns the session of a source with this epoch.
 func (s *Set) ReporterOf(src *Source, epoch uint64) Reporter {
-	by := Reporter{Source: src, Generation: src.DefaultGeneration, Session: sessionOf(epoch)}
+	by := Reporter{Source: src, Generation: src.DefaultGeneration, Session: sessionOf(epoch), comparesHosts: s.Level.SignsPerServer}
 	if !s.Level.ResyncsPerSession {
 		return by
 	}
@@ -96,7 +97,7 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 	}
 	if len(by.Proof.agents) > 1 {
 		if of := by.resyncOf(old.Generation); of != nil {
-			by.Proof.mayReplace(by.Resync.Agent, of.Agent)
+			by.Proof.mayReplace(by.Resync.Agent, of.Agent, by.comparesHosts)
 		}
 	}
 	p := &by.Resync.repeated[old.Generation]

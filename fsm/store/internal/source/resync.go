@@ -20,6 +20,13 @@ type ResyncBegin struct {
 	Host   string // name of the agent's host, if Agent is the name of its server; from format level 11 on
 }
 
+func (b *ResyncBegin) isOfCommand() bool { return b.Once || isCommandEpoch(b.Epoch) }
+
+// mayEndLeasesOf reports whether the resync b may end the leases of the earlier resync x, or find them missing: see setSweepRules.
+func (b *ResyncBegin) mayEndLeasesOf(x *resync) bool {
+	return b.All || !x.isOfOtherAgent(b.Agent) || b.Memory != 0 && b.Memory == x.Memory
+}
+
 // resync stands for one list of a server's leases, and for the later reports of the same session. A lease that a list omits has ended only if
 // the server once had it, and has lost no leases since (see setSweepRules). To decide that, each lease has a generation, which names the
 // resync that reported it last. A generation has no resync if its session made none, or if it is older than format level 6.
@@ -157,10 +164,10 @@ func (s *Set) NoteFeeder(src *Source, begin *ResyncBegin) {
 	if s.Level.ClaimsPerServer && isAgentEpoch(begin.Epoch) {
 		s.greetAgent(src, begin.Agent, begin.Host)
 	}
-	src.Proof.expect(begin)
+	s.expect(src, begin)
 	for _, old := range src.Proof.agents {
 		if !src.hasLeasesOf(old.Agent) {
-			src.Proof.mayReplace(begin.Agent, old.Agent)
+			src.Proof.mayReplace(begin.Agent, old.Agent, s.Level.SignsPerServer)
 		}
 	}
 }
@@ -182,7 +189,14 @@ func (s *Set) OpenResync(src *Source, begin ResyncBegin, lastChange uint64) {
 	for gen, n := range src.LeasesByGeneration {
 		seen[gen].existedBefore = n > 0
 	}
-	src.renewGenerations(map[uint64]bool{begin.Epoch: true})
+	untouched := map[uint64]bool{}
+	if s.Level.ManyServers { // if each resync renewed all sessions, n servers would need n*n/2 generations
+		for i := range src.resyncs { // the newest resync of a session decides
+			untouched[src.resyncs[i].Epoch] = !begin.mayEndLeasesOf(&src.resyncs[i])
+		}
+	}
+	untouched[begin.Epoch] = true
+	src.renewGenerations(untouched)
 	src.resyncs = append(src.resyncs, resync{ResyncBegin: begin, gen: src.takeGeneration(), began: s.Clock, lastChange: lastChange, Open: true, repeated: seen})
 	src.Resyncing = true
 	if begin.Links {

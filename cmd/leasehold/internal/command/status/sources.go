@@ -80,6 +80,9 @@ func printWarnings(w io.Writer, r *adminv1.SourcesResponse) {
 		if s.GetStale() != "" {
 			terminal.Fprintf(w, "\nSome addresses of %s get no answer: %s\n", s.GetName(), s.GetStale())
 		}
+		if s.GetDeleted() != "" {
+			terminal.Fprintf(w, "\nThe servers of %s differ: %s\n", s.GetName(), s.GetDeleted())
+		}
 		if s.GetUnwatched() != "" {
 			terminal.Fprintf(w, "\nWarning for %s: %s\n", s.GetName(), s.GetUnwatched())
 		}
@@ -104,6 +107,7 @@ type sourceObject struct {
 	OverdueElsewhere uint64 `json:"overdue_elsewhere,omitempty"`
 	Unwatched        string `json:"unwatched,omitempty"`
 	Stale            string `json:"stale,omitempty"`
+	Deleted          string `json:"deleted,omitempty"`
 
 	Agents []agentObject `json:"agents"`
 }
@@ -120,6 +124,7 @@ func sourcesJSON(r *adminv1.SourcesResponse) sourcesObject {
 		out = append(out, sourceObject{Name: s.GetName(), Bindings: s.GetBindings(), Epoch: fmt.Sprintf("%016x", s.GetEpoch()),
 			Sequence: s.GetSequence(), LastBatchMS: s.GetLastBatchMs(), LastResyncMS: s.GetLastResyncMs(), Resyncing: s.GetResyncing(),
 			IPv4: s.GetIpv4(), Doubt: s.GetDoubt(), Agents: agentsJSON(s), OverdueElsewhere: s.GetOverdueElsewhere(), Unwatched: s.GetUnwatched(), Stale: s.GetStale(),
+			Deleted:    s.GetDeleted(),
 			CompleteMS: s.GetCompleteMs(), Incomplete: s.GetIncomplete(), Overdue: s.GetOverdue(), OverdueUntilMS: s.GetOverdueUntilMs()})
 	}
 	return sourcesObject{Sources: out, AgentsMissing: r.GetAgentsMissing(), LeadingMS: r.GetLeadingMs()}

@@ -1,0 +1,49 @@
+package rules_test
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+func TestDeletionsAtOneServerAreCounted(t *testing.T) {
+	at := storetest.NewProving().Now - 1000
+	wiped, released := storetest.Grant6(1, at), storetest.Grant6(2, at)
+	s, a, b := storetest.NewPair(wiped, released)
+	want := func(when string, want map[string]int) {
+		t.Helper()
+		if got := s.Deletions("x"); !maps.Equal(got, want) {
+			t.Errorf("%s: %v, want %v", when, got, want)
+		}
+	}
+	s.Send("x", b.Epoch, s.EndOf(wiped, binding.Deleted), s.EndOf(released, binding.Deleted))
+	s.LookAfter(10_000, "b")
+	want("the partner has not looked", nil)
+	s.Send("x", a.Epoch, s.EndOf(released, binding.Deleted))
+	s.LookAfter(0, "a")
+	want("the partner keeps one", map[string]int{"b": 1})
+	s.Send("x", b.Epoch, wiped)
+	want("both have it again", nil)
+}
+
+func TestAServerWithoutContactEndsItsOwnLeases(t *testing.T) {
+	for l, want := range map[uint32]uint64{level.Pairs: 2, level.Outages: 1} {
+		shared := storetest.Grant6(1, storetest.NewProving().Now-1000)
+		s, a, _ := storetest.NewPair(shared)
+		s.SetLevel(l)
+		s.LookAlone(4, proof.Apart, "a")
+		own := storetest.Grant6(2, s.Now)
+		s.Send("x", a.Epoch, own)
+		s.Send("x", a.Epoch, s.EndOf(own, binding.Deleted), s.EndOf(shared, binding.Deleted))
+		s.LookAlone(4, proof.Apart, "a")
+		s.WantLeases(t, fmt.Sprint("level ", l), want)
+		if _, ok := s.Active(1); !ok {
+			t.Errorf("level %d: the lease that the partner has reported has ended", l)
+		}
+	}
+}

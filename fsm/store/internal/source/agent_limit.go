@@ -1,0 +1,81 @@
+package source
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// A source has room for a fixed number of agents. Nothing waits for an agent that is forgotten, so the leases of its server would be called
+// free. Therefore a full source refuses a new agent, unless a known one does not count.
+
+// MaxAgents returns how many agents a source has room for at the active format level.
+func (s *Set) MaxAgents() int {
+	if s.Level.ManyServers {
+		return record.MaxAgents
+	}
+	return 16
+}
+
+// HasRoomFor reports whether the source can take the feeder that begins a resync. Below format level 12 it always can.
+func (s *Set) HasRoomFor(src *Source, begin *ResyncBegin) bool {
+	changesName := isAgentEpoch(begin.Epoch) && len(src.Proof.formerNames(begin.Agent, begin.Host)) == 1
+	return begin.isOfCommand() || changesName || !s.needsRoom(src, begin.Agent) || len(s.spareAgents(src)) > 0
+}
+
+func (s *Set) needsRoom(src *Source, name string) bool {
+	return len(src.Proof.agents) >= s.MaxAgents() && src.Proof.agent(name) == nil
+}
+
+// makeRoomForAgent forgets the spare agent with the oldest proof, if the name is new and the source is full. It reports whether there is room.
+func (s *Set) makeRoomForAgent(src *Source, name string) bool {
+	if !s.needsRoom(src, name) {
+		return true
+	}
+	spare := s.spareAgents(src)
+	if len(spare) == 0 {
+		return false
+	}
+	src.Proof.remove(slices.MinFunc(spare, func(x, y Agent) int { return cmp.Compare(x.Complete, y.Complete) }).Agent)
+	return true
+}
+
+// spareAgents returns the agents that may be forgotten for a new one. These are programs that no answer waits for, and absent agents whose
+// database another agent reads. Both may get a new name with each container. Below format level 12, all agents are spare.
+func (s *Set) spareAgents(src *Source) (spare []Agent) {
+	c := &src.Proof
+	for _, a := range c.agents {
+		readsItsData := func(b Agent) bool {
+			return b.Complete > a.Complete+MarkAfter && b.Partner != proof.Down && a.coveredBy(b.Partner, b.Database)
+		}
+		counts := a.Runs || src.Family == binding.IPv4 && (a.linked || c.awaited(&a))
+		if !s.Level.ManyServers || !counts || a.Complete > 0 && slices.ContainsFunc(c.agents, readsItsData) {
+			spare = append(spare, a)
+		}
+	}
+	return spare
+}
+
+// IsCurrentEpoch reports whether the session with this epoch has made the newest resync of a known agent. Below format level 12 it is false.
+func (s *Set) IsCurrentEpoch(src *Source, epoch uint64) bool {
+	st := src.newestResync(epoch)
+	return st != nil && s.isCurrentResync(src, st)
+}
+
+// isCurrentResync reports whether st is the newest resync of a known agent. Only that resync tells who sends the agent's leases, so no limit
+// drops it. Below format level 12 it is false.
+func (s *Set) isCurrentResync(src *Source, st *resync) bool {
+	if !s.Level.ManyServers || src.Proof.agent(st.Agent) == nil {
+		return false
+	}
+	newest := st
+	for i := range src.resyncs { // renewGenerations also moves the resyncs of ended sessions to the end
+		if x := &src.resyncs[i]; x.Agent == st.Agent && x.began >= newest.began && !x.isOfCommand() {
+			newest = x
+		}
+	}
+	return newest == st && !st.isOfCommand()
+}
