@@ -31,8 +31,8 @@ func (f *FSM) CheckRoom(source string, st store.Statement) error {
 	if f.store.Load().HasRoomFor(source, st) {
 		return nil
 	}
-	return fmt.Errorf("%w: source %q has %d, which is the limit, so the cluster gets no leases from %q. Use another source name for this server "+
-		"and its partner. Only if another of its servers is gone for good, retire that one", ErrTooManyAgents, source, store.MaxAgents, st.Agent)
+	return fmt.Errorf("%w: source %q has %d, which is the limit, so the cluster gets no leases from %q. Use another source name for a new server "+
+		"and its partner. If the server was only renamed, retire its old name", ErrTooManyAgents, source, store.MaxAgents, st.Agent)
 }
 
 // Deletions returns store.Store.Deletions of the current state.

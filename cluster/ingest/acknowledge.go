@@ -101,6 +101,7 @@ func (l *localSession) recordResult(ctx context.Context, f pendingBatch) error {
 	l.progress.applied(f.sequence, f.recent)
 	var swept uint64
 	if f.sweep {
+		l.ignored.Store(result.Superseded)
 		if swept, err = l.sweep(ctx, f); err != nil {
 			return err
 		}

@@ -190,16 +190,17 @@ func (s *Service) requestResyncs(sessions []*localSession) {
 	}
 	v := s.optional.viewer.View()
 	defer v.Release()
-	asked := map[string]bool{} // one agent of a source at a time: many resyncs of one database at once would use up its generations
 	for _, l := range sessions {
-		if l.again.Load() || asked[l.session.Source] {
-			continue
-		}
 		status, _ := v.Completeness(l.session.Source)
 		needed := slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.NeedsResync && a.Agent == l.agent() })
-		if l.awaitsName() || needed && v.HasBegun(l.session.Source, l.session.Epoch) {
+		needed = needed && (v.HasBegun(l.session.Source, l.session.Epoch) || l.ignored.Load())
+		// The agents of one database take turns. Many of their resyncs at once use up the generations, and then all need another.
+		resyncsNow := func(other *localSession) bool {
+			return other.session.Source == l.session.Source && mayShareDatabase(l, other) &&
+				(other.again.Load() || v.Stating(other.session.Source, other.session.Epoch, time.Minute))
+		}
+		if l.awaitsName() || needed && !slices.ContainsFunc(sessions, resyncsNow) {
 			l.again.Store(true)
-			asked[l.session.Source] = true
 		}
 	}
 }

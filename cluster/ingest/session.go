@@ -47,7 +47,8 @@ type localSession struct {
 	since     binding.Time  // cluster time when the session began, at least 1
 	ended     chan struct{} // closed when the session has ended
 
-	again atomic.Bool // whether the feeder must send a resync
+	again   atomic.Bool // whether the feeder must send a resync
+	ignored atomic.Bool // whether the store has ignored a resync of this session, because too many were open
 
 	ack     *ingestv1.Ack // the next acknowledgement to send; nil if there is none
 	rewound bool          // whether the feeder was asked to rewind and has not yet

@@ -32,14 +32,19 @@ func TestDeletionsAtOneServerAreCounted(t *testing.T) {
 }
 
 func TestAServerWithoutContactEndsItsOwnLeases(t *testing.T) {
-	for l, want := range map[uint32]uint64{level.Pairs: 2, level.Outages: 1} {
+	for l, want := range map[uint32]uint64{level.Pairs: 3, level.Outages: 2} {
 		shared := storetest.Grant6(1, storetest.NewProving().Now-1000)
 		s, a, _ := storetest.NewPair(shared)
 		s.SetLevel(l)
+		early := storetest.Grant6(3, s.Now) // the partner gets it, but its agent has stopped
+		s.Send("x", a.Epoch, early)
+		s.LookAfter(1000, "a")
 		s.LookAlone(4, proof.Apart, "a")
+		s.Restart(t)
+		s.SetLevel(l)
 		own := storetest.Grant6(2, s.Now)
 		s.Send("x", a.Epoch, own)
-		s.Send("x", a.Epoch, s.EndOf(own, binding.Deleted), s.EndOf(shared, binding.Deleted))
+		s.Send("x", a.Epoch, s.EndOf(own, binding.Deleted), s.EndOf(early, binding.Deleted), s.EndOf(shared, binding.Deleted))
 		s.LookAlone(4, proof.Apart, "a")
 		s.WantLeases(t, fmt.Sprint("level ", l), want)
 		if _, ok := s.Active(1); !ok {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
-	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // A source has room for a fixed number of agents. Nothing waits for an agent that is forgotten, so the leases of its server would be called
@@ -49,7 +48,7 @@ func (s *Set) spareAgents(src *Source) (spare []Agent) {
 	c := &src.Proof
 	for _, a := range c.agents {
 		readsItsData := func(b Agent) bool {
-			return b.Complete > a.Complete+MarkAfter && b.Partner != proof.Down && a.coveredBy(b.Partner, b.Database)
+			return b.Complete > a.Complete+MarkAfter && a.ReadsDataOf(&b) && a.coveredBy(b.Partner, b.Database)
 		}
 		counts := a.Runs || src.Family == binding.IPv4 && (a.linked || c.awaited(&a))
 		if !s.Level.ManyServers || !counts || a.Complete > 0 && slices.ContainsFunc(c.agents, readsItsData) {

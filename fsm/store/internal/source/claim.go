@@ -87,7 +87,7 @@ func (s *Set) PresumePartner(e *record.Entry, deleter *Agent) (x record.Claim, l
 			continue
 		}
 		away := a.Complete < s.Clock-MarkAfter
-		if isCutOff && (away || len(src.Proof.agents) == 2) { // a hub may still have contact with its other branches
+		if away && isCutOff && e.LastTransaction > deleter.contactLost {
 			continue
 		}
 		// If the partner has deleted the lease before, that was a release, unless it has synchronized while its agent was away.

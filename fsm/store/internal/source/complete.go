@@ -47,6 +47,8 @@ type Agent struct {
 	untracked   untracked
 	needsResync bool
 	hadUpdates  bool // whether its server has ever worked in a pair. A backup server of Kea never does
+
+	contactLost binding.Time // its newest look before its server last lost contact with a partner; from format level 12 on
 }
 
 // informed reports whether, at the last look, the agent's server was receiving its partners' leases or had been told that they are down.
@@ -165,12 +167,16 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 		c.notePartnerDown(&r)
 	}
 	returns := s.Level.ClaimsPerServer && c.agent(r.Agent) == nil && r.Runs && src.hasResyncOf(r.Agent) // it was taken for replaced, so its claims are gone
-	if !s.makeRoomForAgent(src, r.Agent) {
+	if s.Level.ManyServers && s.needsRoom(src, r.Agent) {                                               // if a look made room, running agents could displace each other for ever
 		return
 	}
+	s.makeRoomForAgent(src, r.Agent)
 	a := c.edit(r.Agent)
 	a.needsResync, r.Replaces, r.Contact = a.needsResync || returns, "", min(r.Contact, s.Clock)
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.Clock))
+	if s.Level.SignsPerServer && a.Partner == proof.Updated && r.Partner != proof.Updated {
+		a.contactLost = a.Complete
+	}
 	a.hadUpdates = a.hadUpdates || r.Partner == proof.Updated
 	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
 	c.Pushed, c.partnerGone = false, c.partnerGone && !partnerIsBack

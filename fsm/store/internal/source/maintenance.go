@@ -61,13 +61,18 @@ func (c *completeness) regainsContact(agent string, p proof.Partner) bool {
 }
 
 // mayBeContactOf reports whether a regained contact is a sign of life of a's server. reporter is the agent that has seen the contact. It is such
-// a sign if no other server can be the partner, or if both servers work in a pair with the same pools.
+// a sign if no other server can be the partner. For a server of a pair, it is also one if both have the same IPv4 pools, or if no running server
+// lacks a partner any more.
 func (s *Set) mayBeContactOf(src *Source, a *Agent, reporter string) bool {
 	isOtherPartner := func(b Agent) bool { return b.hadUpdates && b.Agent != a.Agent && b.Agent != reporter }
 	if !s.Level.SignsPerServer || a.Agent == reporter || !slices.ContainsFunc(src.Proof.agents, isOtherPartner) {
 		return true
 	}
-	return a.hadUpdates && a.linked && !s.Links.AgentsApart(src.Name, a.Agent, reporter, RetireLimit)
+	lacksPartner := func(b Agent) bool {
+		return isOtherPartner(b) && !b.InMaintenance() && b.Partner != proof.Updated && b.Complete >= s.Clock-MarkAfter
+	}
+	sharesPools := a.linked && !s.Links.AgentsApart(src.Name, a.Agent, reporter, RetireLimit)
+	return a.hadUpdates && (sharesPools || !slices.ContainsFunc(src.Proof.agents, lacksPartner))
 }
 
 // wasHeard reports whether a server in maintenance has had contact with its partners since the maintenance began. The first argument is that

@@ -187,6 +187,7 @@ func TestOnlyASignOfItsOwnEndsAMaintenance(t *testing.T) {
 		s.Looked("x", "c", c.partner)
 		s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Agent: c.down, Maintenance: true})
 		s.Looked("x", "a", proof.Apart)
+		s.Looked("x", "b", proof.Apart)
 		s.LookAfter(1000, "a")
 		if ends := s.Status("x").Agents[c.down[0]-'a'].Maintenance == 0; ends != c.ends {
 			t.Errorf("%s: its maintenance ends: %v", name, ends)
