@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 
 // candidate is one host of the URL.
 type candidate struct {
+	name   string      // as in the URL
 	conn   sqllog.Conn // may be nil if err is set
 	server sqllog.Server
 	err    error
@@ -44,6 +46,22 @@ func (s *session) watchHosts(ctx context.Context, own sqllog.Server) error {
 	return context.Cause(ctx)
 }
 
+// compareAddress compares the server in Kea's configuration, as describeKea has read it, with that of the session.
+func (s *session) compareAddress() {
+	d, read := s.watcher.Links.Database, s.login.Hosts
+	if !d.SQL() { // not known
+		return
+	}
+	if d.CompareHosts(read) == "" && !s.host.server.Cluster { // the other hosts of the URL may have other data
+		read = s.host.name
+	}
+	var difference string
+	if d.CompareHosts(read) != "" {
+		difference = fmt.Sprintf("Kea's configuration has its database at %s, but the agent reads %s", d.Address(), cmp.Or(read, s.host.server.Address))
+	}
+	s.past.doubts.noteAddress(d.Address(), difference)
+}
+
 // connect opens the database for the lease table of a family. It tries all hosts at once.
 func connect(ctx context.Context, l sqllog.Login, family scan.Family) (candidate, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
@@ -57,7 +75,7 @@ func connect(ctx context.Context, l sqllog.Login, family scan.Family) (candidate
 	var group sync.WaitGroup
 	for i := range all {
 		c, one := &all[i], l
-		one.Hosts = hosts[i]
+		c.name, one.Hosts = hosts[i], hosts[i]
 		group.Go(func() {
 			if c.conn, c.err = open(ctx, one, table); c.err == nil {
 				c.server, c.err = c.conn.Describe(ctx)

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ var (
 	wrongTimes  = problem.Problem{About: "the times in Kea's database", Code: problem.Fault, MissesLeases: true}
 	wrongServer = problem.Problem{About: "the server of Kea's database", Code: problem.Fault, MissesLeases: true}
 	brokenLog   = problem.Problem{About: "the log of Kea's database", Code: problem.Fault}
+	keaMoved    = problem.Problem{About: "the address of Kea's database", Code: problem.Notice}
 	failedOver  = problem.Problem{About: "the last failover of Kea's database", Code: problem.Notice}
 )
 
@@ -44,8 +46,9 @@ type written struct {
 // doubts has the reasons why a log that is read to its end may still prove nothing, and the events that the operator should know. It is safe for
 // concurrent use.
 type doubts struct {
-	mu   sync.Mutex
-	zone zone
+	mu      sync.Mutex
+	zone    zone
+	address keaAddress
 
 	elsewhere string    // the text of wrongServer
 	foreign   time.Time // when the log last had a lease of another server
@@ -55,6 +58,25 @@ type doubts struct {
 	counted   bool      // whether granted is known, and no lease was committed since
 
 	broken, failover event
+}
+
+// keaAddress is where Kea's configuration has the database. Another address than the agent's may be a proxy, or another server.
+type keaAddress struct {
+	first      string // at the agent's start
+	moved      bool   // it is another now
+	difference string // names both addresses; empty if they are the same
+	unproven   bool   // they differ, and the log has had no lease since
+}
+
+func (a keaAddress) explain() (p problem.Problem) {
+	const cure = "if Kea has moved, let the URL name its new server"
+	switch {
+	case a.unproven:
+		return wrongServer.With(a.difference + ", so nothing is proven until Kea's next lease arrives there: " + cure)
+	case a.moved && a.difference != "": // the lease may be of another Kea, or from before Kea has loaded its new file
+		return keaMoved.With(a.difference + ": " + cure + ", or leases in use may count as free. If both lead to the same server, restart the agent")
+	}
+	return p
 }
 
 // event is a problem that is shown for some time.
@@ -74,14 +96,14 @@ func (e event) textAt(now time.Time) string {
 func (d *doubts) any(now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.elsewhere != "" || d.zone.explain(now, 0) != ""
+	return d.elsewhere != "" || d.address.unproven || d.zone.explain(now, 0) != ""
 }
 
 // aboutServer reports whether Kea may write to another server.
 func (d *doubts) aboutServer() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.elsewhere != ""
+	return d.elsewhere != "" || d.address.unproven
 }
 
 // aboutTimes reports whether leases may only seem to have expired.
@@ -94,8 +116,8 @@ func (d *doubts) aboutTimes(now time.Time) bool {
 func (d *doubts) listProblems(now time.Time) (l problem.List) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return l.Add(wrongTimes.With(d.zone.explain(now, keastate.IdlePoll)), wrongServer.With(d.elsewhere), brokenLog.With(d.broken.textAt(now)),
-		failedOver.With(d.failover.textAt(now)))
+	return l.Add(wrongTimes.With(d.zone.explain(now, keastate.IdlePoll)), wrongServer.With(d.elsewhere), d.address.explain(),
+		brokenLog.With(d.broken.textAt(now)), failedOver.With(d.failover.textAt(now)))
 }
 
 // noteServer takes the server of a new session. isNew means that the last session had another one. mayBeBehind means that Kea may write to
@@ -112,6 +134,17 @@ func (d *doubts) noteServer(isNew, mayBeBehind bool) {
 	}
 }
 
+// noteAddress takes the address in Kea's configuration, and keaAddress.difference.
+func (d *doubts) noteAddress(address, difference string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	a := &d.address
+	a.first = cmp.Or(a.first, address)
+	if a.moved = address != a.first; difference != a.difference {
+		a.difference, a.unproven = difference, difference != ""
+	}
+}
+
 func (d *doubts) noteList(t listedTimes, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -122,6 +155,7 @@ func (d *doubts) noteList(t listedTimes, now time.Time) {
 func (d *doubts) noteWritten(w written, committed time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.address.unproven = d.address.unproven && (w.byHand || w.foreign)
 	if d.zone.noteWritten(w, committed); w.foreign {
 		d.elsewhere, d.foreign = serverIsReplica, time.Now()
 	} else if time.Since(d.foreign) > lastingFor {

@@ -23,6 +23,7 @@ func (s *session) beginFirstResync(ctx context.Context) (sqllog.Snapshot, error)
 	if err != nil {
 		return nil, err
 	}
+	s.compareAddress()
 	snapshot, err := s.openSnapshot(ctx)
 	if err != nil {
 		return nil, err
@@ -98,6 +99,7 @@ func (s *session) listAgain(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		s.compareAddress()
 		server, err := s.describeServer(ctx)
 		if err != nil {
 			return s.explainEnd(ctx, err)

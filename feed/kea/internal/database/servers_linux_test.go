@@ -2,10 +2,12 @@ package database_test
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/waittest"
@@ -17,6 +19,8 @@ var sqlServerCases = []sqlCase{
 	{name: "a failover after a crash", run: sqlFailover},
 	{name: "a backup takes the server's place", run: sqlRestore},
 	{name: "a replica that takes writes", run: sqlWritableReplica, programs: onBinlog},
+	{name: "Kea names another server", run: sqlKeaMoves},
+	{name: "Kea names another server of the URL", run: sqlKeaMovesInURL},
 	{name: "any standby is synchronous", run: sqlSynchronousStandby, programs: onPostgres},
 }
 
@@ -189,4 +193,62 @@ func sqlSynchronousStandby(l *sqlLab) {
 	a.mustProve(leases...)
 	standby.db.Stop()
 	a.mustProve(leases...) // the agent's own commits wait for no standby
+}
+
+// configureKea writes a configuration of Kea whose database is at the address.
+func (l *sqlLab) configureKea(path string, at netip.AddrPort) {
+	l.t.Helper()
+	const form = `{"Dhcp6": {"store-extended-info": true, "lease-database": {"type": %q, "name": "kea", "host": "%v", "port": %d}}}`
+	errtest.Must(l.t, os.WriteFile(path+".new", fmt.Appendf(nil, form, l.pick("postgresql", "mysql", "mysql"), at.Addr(), at.Port()), 0o600))
+	errtest.Must(l.t, os.Rename(path+".new", path))
+}
+
+// configWithKea is like config, with the configuration of a Kea that uses the lab's server.
+func (l *sqlLab) configWithKea(more ...*leasetest.Database) kea.ServerConfig {
+	config := l.config(more...)
+	config.Config = filepath.Join(l.t.TempDir(), "kea.conf")
+	l.configureKea(config.Config, l.db.Address)
+	return config
+}
+
+// sqlKeaMoves: only a lease in the log tells a proxy from another server.
+func sqlKeaMoves(l *sqlLab) {
+	l = l.startServer()
+	config, other, r := l.configWithKea(), netip.MustParseAddrPort("192.0.2.9:7"), l.lease(1)
+	both := fmt.Sprintf("at %v, but the agent reads %v", other, l.db.Address)
+	running := l.launch(config, newSQLSink())
+	running.mustProve()
+	l.configureKea(config.Config, other)
+	running.look()
+	running.mustRefuse(both)
+	started := l.launch(config, newSQLSink())
+	started.awaitResyncs(1)
+	started.mustRefuse(both)
+
+	l.sql(l.insert(r))
+	running.mustProve(r)
+	started.mustProve(r)
+	if a, b := running.Condition().Notice, started.Condition().Notice; !strings.Contains(a, both) || strings.Contains(b, both) {
+		l.t.Errorf("notices %q and %q; want one only from the agent that has seen the change", a, b)
+	}
+	l.configureKea(config.Config, other) // the same address needs no second lease
+	started.look()
+	started.awaitResyncs(2)
+	started.mustProve(r)
+}
+
+func sqlKeaMovesInURL(l *sqlLab) {
+	primary, replica := l.startPair()
+	config := primary.configWithKea(replica.db)
+	a := l.launch(config, newSQLSink())
+	a.mustProve()
+	replica.promote()
+	l.configureKea(config.Config, replica.db.Address)
+	a.look()
+	a.mustRefuse("but the agent reads " + primary.db.Address.String())
+	primary.db.Stop()
+	r := l.lease(1)
+	replica.awaitReaders(1)
+	replica.sql(l.insert(r))
+	a.mustProve(r)
 }

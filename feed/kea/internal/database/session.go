@@ -28,6 +28,7 @@ type session struct {
 	patient bool // the last session has ended by a timeout: see openSnapshot
 	send    input.Send
 	login   sqllog.Login
+	host    candidate
 	conn    sqllog.Conn
 
 	noLeaseCommands bool // Kea lacks the hook lease_cmds; only CatchUp uses it
@@ -57,7 +58,7 @@ func (s *session) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	s.conn = host.conn
+	s.host, s.conn = host, host.conn
 	defer s.conn.Close()
 	if err := s.past.checkReturn(host.server, s.login.Kind); err != nil {
 		return err

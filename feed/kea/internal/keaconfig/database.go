@@ -99,7 +99,7 @@ func (d Database) CheckSQL(kind, name string) error {
 
 // CompareHosts returns a warning if Kea's SQL database is at none of the hosts, which are separated by commas and may have ports; else "".
 func (d Database) CompareHosts(hosts string) string {
-	own := net.JoinHostPort(cmp.Or(d.host, "localhost"), strconv.FormatUint(cmp.Or(d.port, d.defaultPort()), 10))
+	own := d.Address()
 	for address := range strings.SplitSeq(hosts, ",") {
 		host, port, err := net.SplitHostPort(address)
 		if err != nil {
@@ -110,6 +110,11 @@ func (d Database) CompareHosts(hosts string) string {
 		}
 	}
 	return fmt.Sprintf("Kea's configuration has its database at %s, but the URL has %s. That is right only if both lead to the same data", own, hosts)
+}
+
+// Address returns the host and the port of Kea's SQL database.
+func (d Database) Address() string {
+return net.JoinHostPort(cmp.Or(d.host, "localhost"), strconv.FormatUint(cmp.Or(d.port, d.defaultPort()), 10))
 }
 
 func (d Database) defaultPort() uint64 {
