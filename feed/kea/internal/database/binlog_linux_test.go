@@ -11,6 +11,7 @@ var sqlBinlogCases = []sqlCase{
 	{name: "statements of other databases", run: sqlOtherStatements, programs: onBinlog},
 	{name: "compressed events", run: sqlCompressed, programs: onBinlog},
 	{name: "the log rotates", run: sqlRotation, programs: onBinlog},
+	{name: "the log is reset", run: sqlReset, programs: onBinlog},
 	{name: "a transaction is open at the start", run: sqlOpenTransaction, programs: onBinlog},
 	{name: "a filter hides the database", run: sqlFilters, programs: onBinlog},
 }
@@ -92,6 +93,20 @@ func sqlRotation(l *sqlLab) {
 		a.mustProve(leases...)
 	}
 	a.mustKeepSession()
+}
+
+// sqlReset: the new file has the name of the old one, so the server reports no error.
+func sqlReset(l *sqlLab) {
+	l = l.startServer()
+	reset, leases := l.pick("", "RESET MASTER", "RESET BINARY LOGS AND GTIDS"), l.leases(1, 200)
+	l.sql(reset)
+	a := l.start(leases[:50]...)
+	l.sql(reset, l.insert(leases[50]))
+	a.mustProve(leases[:51]...)
+	l.sql(reset, l.insert(leases[51:]...)) // at the next look, the new log is longer than the old one
+	if a.mustProve(leases...); a.sink.Seen().Begun.Lost {
+		l.t.Error("the resync reports a loss")
+	}
 }
 
 func sqlFilters(l *sqlLab) {

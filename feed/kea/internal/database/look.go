@@ -17,6 +17,9 @@ const (
 	lastWords     = 2 * time.Second  // how long the log may take to end, after the server has closed the other connection
 )
 
+// errLogWentBack is no sqllog.DoubtError: the table has lost nothing by it.
+var errLogWentBack = errors.New("the server's log is shorter than what the agent has read, as after RESET MASTER")
+
 // answerLooks answers s.looks, until ctx ends or the log cannot be trusted. A look asks the server for the end of its log, and waits until the log is
 // read up to there.
 func (s *session) answerLooks(ctx context.Context) error {
@@ -45,7 +48,7 @@ func (s *session) answerLooks(ctx context.Context) error {
 
 // explainEnd returns the error of a look. If only the connection has failed, it first lets the log end by itself, which shows whether it was whole.
 func (s *session) explainEnd(ctx context.Context, err error) error {
-	if !errors.As(err, new(*sqllog.DoubtError)) && !errors.As(err, new(sqllog.SetupError)) && !errors.Is(err, errClusterStalls) {
+	if !errors.As(err, new(*sqllog.DoubtError)) && !errors.As(err, new(sqllog.SetupError)) && !errors.Is(err, errClusterStalls) && !errors.Is(err, errLogWentBack) {
 		s.current.Store(nil)
 		_ = retry.PauseFor(ctx, lastWords) // the error of the log then comes first
 	}
@@ -55,12 +58,15 @@ func (s *session) explainEnd(ctx context.Context, err error) error {
 // look makes one look, and sends the ends that were waiting for it. next is the time until the next look is due.
 func (s *session) look(ctx context.Context) (next time.Duration, caughtUp bool, err error) {
 	s.compareClocks(ctx)
-	began := time.Now()
+	began, read := time.Now(), s.reached()
 	asking, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	end, err := s.conn.FindEnd(asking)
 	if err != nil && !errors.Is(err, sqllog.ErrStopped) {
 		return 0, false, err
+	}
+	if end < read { // the server would wait at the old position, and send nothing
+		return 0, false, errLogWentBack
 	}
 	if !s.awaitPosition(ctx, end) {
 		return 0, false, nil

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Position is a place in the log of one server. It grows with each commit.
+// Position is a place in the log of one server. It grows with each commit, unless an operator resets the log.
 type Position uint64
 
 // Table names the table that is read, and the columns that are needed. The first column is the primary key.
