@@ -40,11 +40,52 @@ type listed struct {
 	times      listedTimes
 }
 
-func (t *table) beginList() { t.changed, t.listed = map[[16]byte]bool{}, listed{} }
+// firstList counts the running leases that each transaction deletes during a session's first list. Only the whole list shows whether that was a
+// wipe, so their ends wait for it.
+type firstList struct {
+	open     *int                // the count of the open transaction
+	unlisted map[netip.Addr]*int // the rows that were deleted before they were listed, each with the count of its transaction
+	most     int                 // the highest count
+	running  int                 // in the snapshot
+}
 
-func (t *table) endList() listed {
-	t.changed = nil
-	return t.listed
+func (f *firstList) noteDeleted(a netip.Addr, known, runs bool) {
+	if f.open == nil {
+		f.open = new(int)
+	}
+	if runs {
+		f.count(f.open)
+	} else if !known && f.unlisted[a] == nil {
+		f.unlisted[a] = f.open
+	}
+}
+
+func (f *firstList) noteRunning(a netip.Addr) {
+	if f.running++; f.unlisted[a] != nil {
+		f.count(f.unlisted[a])
+	}
+}
+
+func (f *firstList) count(n *int) {
+	*n++
+	f.most = max(f.most, *n)
+}
+
+func (t *table) beginList() {
+	if t.changed, t.listed = map[[16]byte]bool{}, (listed{}); !t.whole {
+		t.first = &firstList{unlisted: map[netip.Addr]*int{}}
+	}
+}
+
+// endList returns a *sqllog.DoubtError if the table was wiped during the first list. Otherwise the next commit has the ends that have waited.
+func (t *table) endList() error {
+	if f := t.first; f != nil {
+		if err := t.checkWipe(f.most, f.running-f.most); err != nil {
+			return err // first stays, so no commit sends the ends
+		}
+	}
+	t.changed, t.first, t.whole = nil, nil, true
+	return nil
 }
 
 // applyList empties a batch of a snapshot that was taken at the time asked, and returns the rows to send.
@@ -55,6 +96,9 @@ func (t *table) applyList(b *listBatch, asked time.Time) []record.Row {
 		if at := r.Transaction(); at > 0 && (t.listed.oldest == 0 || at < t.listed.oldest) {
 			t.listed.oldest = at
 		}
+		if t.first != nil && r.Leased() && leaseOf(r).runsAt(asked) {
+			t.first.noteRunning(r.Prefix.Addr())
+		}
 		deleted, changed := t.changed[r.Prefix.Addr().As16()]
 		switch {
 		case changed && !deleted:
@@ -63,6 +107,10 @@ func (t *table) applyList(b *listBatch, asked time.Time) []record.Row {
 			}
 			continue
 		case deleted && r.Leased() && !leaseOf(r).runsAt(asked):
+			continue
+		case deleted && r.Leased() && t.first != nil:
+			t.endOtherLength(r.Prefix.Addr(), r.Prefix.Bits())
+			t.deleted[r.Prefix.Addr()] = leaseOf(r)
 			continue
 		case deleted && r.Leased():
 			r = leaseOf(r).end(r.Prefix.Addr())

@@ -73,7 +73,7 @@ func (s *session) look(ctx context.Context) (next time.Duration, caughtUp bool, 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.listed { // an end of the last session must wait: the list may have the next lease of its address
+	if !s.table.whole { // an end of the last session must wait: the list may have the next lease of its address
 		return lookEvery, true, err
 	}
 	if held := &s.past.held; held.untilDue(began) <= 0 {

@@ -159,14 +159,19 @@ func (s *session) list(ctx context.Context, snapshot sqllog.Snapshot) error {
 
 // endResync sends the End of a resync whose snapshot was listed, as soon as nothing speaks against it.
 func (s *session) endResync(ctx context.Context) error {
-	found, lastDue := s.endList()
+	found, lastDue, err := s.endList(ctx)
+	if err != nil {
+		return err
+	}
 	if found.unreadable != 0 && found.unreadable != s.past.unreadable {
 		// The resync lacks the leases of these rows, so its End would end them. They stay if the resync has another memory than the last.
 		s.past.unreadable = found.unreadable
 		if err := s.listAgain(ctx); err != nil {
 			return err
 		}
-		found, lastDue = s.endList()
+		if found, lastDue, err = s.endList(ctx); err != nil {
+			return err
+		}
 	}
 	s.past.unreadable = found.unreadable
 	s.past.doubts.noteList(found.times, time.Now())
@@ -183,7 +188,7 @@ func (s *session) endResync(ctx context.Context) error {
 			break
 		}
 	}
-	err := s.pass(ctx, input.End{Oldest: found.oldest})
+	err = s.pass(ctx, input.End{Oldest: found.oldest})
 	if err == nil && s.past.lost {
 		err = awaitCluster(ctx, s.send)
 		s.past.lost = err != nil
@@ -192,9 +197,12 @@ func (s *session) endResync(ctx context.Context) error {
 }
 
 // endList returns what the list has found, and when the last of the ends is due that are held now.
-func (s *session) endList() (listed, time.Time) {
+func (s *session) endList(ctx context.Context) (listed, time.Time, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.listed = true
-	return s.table.endList(), s.past.held.last
+	err := s.table.endList()
+	if err == nil && s.table.written.rows == 0 { // no transaction is open
+		err = s.commit(ctx)
+	}
+	return s.table.listed, s.past.held.last, err
 }

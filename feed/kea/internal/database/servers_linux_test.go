@@ -21,6 +21,7 @@ var sqlServerCases = []sqlCase{
 	{name: "a replica that takes writes", run: sqlWritableReplica, programs: onBinlog},
 	{name: "Kea names another server", run: sqlKeaMoves},
 	{name: "Kea names another server of the URL", run: sqlKeaMovesInURL},
+	{name: "a wipe during the first list", run: sqlEarlyWipe, programs: onMariaDB},
 	{name: "any standby is synchronous", run: sqlSynchronousStandby, programs: onPostgres},
 }
 
@@ -251,4 +252,16 @@ func sqlKeaMovesInURL(l *sqlLab) {
 	replica.awaitReaders(1)
 	replica.sql(l.insert(r))
 	a.mustProve(r)
+}
+
+// sqlEarlyWipe: the ALTER begins a new session, whose list waits for the lock while its log goes on.
+func sqlEarlyWipe(l *sqlLab) {
+	l = l.startServer()
+	leases := l.leases(1, 100)
+	a, c := l.start(leases...), l.connect()
+	c.sql("LOCK TABLES LEASES WRITE", "ALTER TABLE LEASES DISABLE KEYS")
+	l.await("SELECT count(*) FROM information_schema.processlist WHERE info LIKE 'SELECT address%'", "1")
+	c.sql("DELETE FROM LEASES", "DO SLEEP(0.1)", "UNLOCK TABLES")
+	a.awaitResyncs(2)
+	a.mustProve(leases...)
 }

@@ -38,9 +38,8 @@ type session struct {
 	moved       input.Signal  // raised when position grows
 	firstResync time.Duration // how long it took; 0 until it has begun
 
-	mu     sync.Mutex // also held while the table's rows are sent, which keeps them in order
-	table  *table
-	listed bool // the first snapshot was listed
+	mu    sync.Mutex // also held while the table's rows are sent, which keeps them in order
+	table *table
 }
 
 // run reads the database until ctx ends, or until the log cannot be trusted.
@@ -107,6 +106,16 @@ func (s *session) passChanges(ctx context.Context) error {
 	return s.pass(ctx, gap)
 }
 
+// commit ends the table's transaction, and passes on its rows. The caller holds mu.
+func (s *session) commit(ctx context.Context) error {
+	for s.table.commitSome() {
+		if err := s.passChanges(ctx); err != nil {
+			return err
+		}
+	}
+	return s.passChanges(ctx)
+}
+
 // follower is the sqllog.Handler of a session.
 type follower struct {
 	*session
@@ -125,12 +134,7 @@ func (f *follower) Change(c *sqllog.Change) error {
 func (f *follower) Commit() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for f.table.commitSome() {
-		if err := f.passChanges(f.ctx); err != nil {
-			return err
-		}
-	}
-	return f.passChanges(f.ctx)
+	return f.commit(f.ctx)
 }
 
 func (f *follower) Reach(p sqllog.Position) {

@@ -47,9 +47,11 @@ type table struct {
 	// While a snapshot is listed:
 	changed map[[16]byte]bool // the rows that the log has changed since the Begin; true: it has deleted the row before that was listed
 	listed  listed
+	first   *firstList // nil except during the first list
+	whole   bool       // the first list has ended
 
 	// The open transaction:
-	deleted map[netip.Addr]lease // running leases
+	deleted map[netip.Addr]lease // running leases; during the first list, also those of earlier transactions
 	time    time.Time
 	written written
 
@@ -151,7 +153,15 @@ func (t *table) deleteRow(key []byte) error {
 	if delete(t.leases, a.As16()); known && l.runsAt(t.time) {
 		t.deleted[a] = l
 	}
-	if proof.IsWipe(len(t.deleted), len(t.leases)) {
+	if t.first != nil {
+		t.first.noteDeleted(a, known, l.runsAt(t.time))
+		return nil
+	}
+	return t.checkWipe(len(t.deleted), len(t.leases))
+}
+
+func (t *table) checkWipe(deleted, left int) error {
+	if proof.IsWipe(deleted, left) {
 		return &sqllog.DoubtError{Reason: fmt.Sprintf("one transaction has deleted all leases of the table %s, or nearly all", t.name)}
 	}
 	return nil
@@ -162,7 +172,10 @@ func (t *table) commitSome() (more bool) {
 	if t.written.lease.address.IsValid() {
 		t.past.doubts.noteWritten(t.written, t.time)
 	}
-	t.written = written{}
+	if t.written = (written{}); t.first != nil {
+		t.first.open = nil
+		return false
+	}
 	for a, l := range t.deleted {
 		if len(t.rows) >= batchRows {
 			return true

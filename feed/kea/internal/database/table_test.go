@@ -189,7 +189,8 @@ func (m randomModel) resync(before int) {
 		listSome()
 		m.transact(listSome)
 	}
-	m.table.endList()
+	errtest.Must(m.t, m.table.endList())
+	m.commit()
 	if m.sendHeldEnds(); m.IntN(2) == 0 { // with a new memory, the cluster keeps what the resync lacks
 		m.steps = append(m.steps, "sweep")
 		maps.DeleteFunc(m.cluster, func(p netip.Prefix, _ uint32) bool { return !m.sent[p] })
@@ -247,6 +248,41 @@ func TestTableTellsAWipeFromDeletions(t *testing.T) {
 			t.Errorf("%+v: got %v, and %d rows before the commit", tc, err, len(m.table.rows))
 		} else if !wipe {
 			m.commit()
+			m.check()
+		}
+	}
+}
+
+func TestTableTellsAWipeDuringTheFirstList(t *testing.T) {
+	for _, tc := range []struct {
+		listed, deleted, restored int // of 100
+		singly, wipe              bool
+	}{
+		{deleted: 100, wipe: true}, {deleted: 91, wipe: true}, {deleted: 90}, {deleted: 100, singly: true},
+		{listed: 2, deleted: 100, wipe: true}, {listed: 10, deleted: 10}, {deleted: 100, restored: 80, wipe: true},
+	} {
+		m := newModel(t)
+		var snapshot []modelRow
+		for n := range 100 {
+			r := modelRow{n: n, bits: 56, age: 600, valid: 3600}
+			snapshot, m.rows[n], m.cluster[r.prefix()] = append(snapshot, r), r, 0
+		}
+		m.table.beginList()
+		m.list(snapshot[:tc.listed])
+		for n := range tc.deleted {
+			if errtest.Must(t, m.delete(n)); tc.singly {
+				m.commit()
+			}
+		}
+		for _, r := range snapshot[:tc.restored] {
+			m.write(r)
+		}
+		m.commit()
+		m.list(snapshot[tc.listed:])
+		err := m.table.endList()
+		if m.commit(); (err != nil) != tc.wipe || tc.wipe && len(m.cluster) != 100 {
+			t.Errorf("%+v: got %v, and %d leases stay", tc, err, len(m.cluster))
+		} else if !tc.wipe {
 			m.check()
 		}
 	}
