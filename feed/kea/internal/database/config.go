@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
-// Config says where Kea's SQL database is, and how the agent logs in. The files are read for each new session, so they may be replaced.
+// Config says where Kea's SQL database is, and how the agent logs in. The files are read for each new connection, so they may be replaced.
 type Config struct {
 	// URL is postgres://USER@HOST[:PORT]/DATABASE, or the same with mysql://, which is also for MariaDB. Of several hosts, separated by commas, the
 	// agent takes the one that takes writes. The URL may have the password, which no error or log repeats.
@@ -52,7 +52,8 @@ func (c Config) Validate() error {
 func (c Config) readLogin(log *slog.Logger) (sqllog.Login, error) {
 	l, err := sqllog.ParseURL(c.URL)
 	if err == nil && c.PasswordFile != "" {
-		l.Password, err = keyfile.ReadPassword(c.PasswordFile)
+		l.ReadPassword = func() (string, error) { return keyfile.ReadPassword(c.PasswordFile) }
+		l, err = l.Renew()
 	}
 	if l.Publication = cmp.Or(c.Publication, "leasehold"); c.CA+c.Certificate+c.ServerName != "" {
 		l.TLS = (&control.TLSFiles{Config: control.ControlConfig{CA: c.CA, Certificate: c.Certificate, Key: c.Key, ServerName: c.ServerName, Logger: log}}).Load

@@ -66,6 +66,10 @@ func (s *session) compareAddress() {
 func connect(ctx context.Context, l sqllog.Login, family scan.Family) (candidate, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
+	l, err := l.Renew()
+	if err != nil {
+		return candidate{}, err
+	}
 	open, table := mysql.Open, sqllog.Table{Name: nameTable(family), Columns: record.NewTableParser(family).Names}
 	if l.Kind == sqllog.PostgreSQL {
 		open = postgres.Open

@@ -35,6 +35,9 @@ const statusTimeout = 2 * time.Second
 // unreadable is the problem of an Input that has no session.
 var unreadable = problem.Problem{About: "Kea's database", Code: problem.Unreachable, MissesLeases: true}
 
+// noSnapshot is the problem from a snapshot that has failed until one is read to its end.
+var noSnapshot = problem.Problem{About: "the snapshot of Kea's database", Code: problem.Fault}
+
 // Input is the input.Journal of Kea's SQL database.
 type Input struct {
 	config  Config
@@ -122,8 +125,7 @@ func (in *Input) Read(ctx context.Context, requests <-chan struct{}, send input.
 
 // noteFailure records why a session has ended, and logs a new reason. It returns sqllog.DoubtError.Recurs.
 func (in *Input) noteFailure(err error) (recurs bool) {
-	lines := slices.Compact(strings.Split(err.Error(), "\n\t")) // PostgreSQL's driver has a line for each attempt, with and without TLS
-	text := "cannot read Kea's database: " + strings.Join(strings.Fields(strings.Join(lines, " ")), " ")
+	text := "cannot read Kea's database: " + oneLine(err)
 	if in.problems.Put(unreadable.With(text)) != text {
 		in.report.WarnLimited("cannot read Kea's database; nothing is proven until a new snapshot is read", "error", err)
 	}
@@ -132,6 +134,11 @@ func (in *Input) noteFailure(err error) (recurs bool) {
 		in.past.doubts.noteRecurring(doubt.Reason, time.Now())
 	}
 	return recurs
+}
+
+func oneLine(err error) string {
+	lines := slices.Compact(strings.Split(err.Error(), "\n\t")) // PostgreSQL's driver has a line for each attempt, with and without TLS
+	return strings.Join(strings.Fields(strings.Join(lines, " ")), " ")
 }
 
 // awaitCluster waits until the cluster has acknowledged all that was sent.

@@ -1,9 +1,11 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/internal/retry"
@@ -92,9 +94,11 @@ func (s *session) makeResyncs(ctx context.Context, first sqllog.Snapshot) error 
 	return err
 }
 
-// listAgain begins a resync, and lists a new snapshot. If it gets no snapshot, the log goes on, and it tries again later.
+// listAgain begins a resync, and lists a new snapshot. If it gets no snapshot, the log goes on, and it tries again later. A request for
+// another resync ends each wait, because queries need Kea's new links.
 func (s *session) listAgain(ctx context.Context) error {
-	for {
+	for s.patient = false; ; {
+		s.resync.Clear()
 		b, loads, err := s.describeKea(ctx, s.login)
 		if err != nil {
 			return err
@@ -111,7 +115,10 @@ func (s *session) listAgain(ctx context.Context) error {
 			return err
 		}
 		sent := s.reached() // all that was sent before the Begin must be in the snapshot
-		snapshot, err := s.openSnapshot(ctx)
+		snapshot, err := s.openUnlessAsked(ctx)
+		if errors.Is(err, errAskedAgain) {
+			continue
+		}
 		if err == nil && snapshot.Position() >= sent {
 			defer snapshot.Close()
 			if err := s.awaitLook(ctx); err != nil { // no older change may follow a row of the snapshot
@@ -125,11 +132,42 @@ func (s *session) listAgain(ctx context.Context) error {
 		}
 		if ctx.Err() == nil {
 			s.kea.Log.Warn("cannot take a snapshot of Kea's database; changes still arrive", "error", err, "wait", snapshotPause)
+			s.noteNoSnapshot(err)
 		}
-		if err := retry.PauseFor(ctx, snapshotPause); err != nil {
-			return err
+		select {
+		case <-time.After(snapshotPause):
+		case <-s.resync:
+		case <-ctx.Done():
+			return context.Cause(ctx)
 		}
 	}
+}
+
+var errAskedAgain = errors.New("another resync is due")
+
+// openUnlessAsked is openSnapshot, but gives up with errAskedAgain when s.resync is raised. The signal stays raised.
+func (s *session) openUnlessAsked(ctx context.Context) (sqllog.Snapshot, error) {
+	var group sync.WaitGroup
+	defer group.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	group.Go(func() {
+		select {
+		case <-s.resync:
+			s.resync.Raise()
+			cancel(errAskedAgain)
+		case <-ctx.Done():
+		}
+	})
+	snapshot, err := s.openSnapshot(ctx)
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
+	return snapshot, nil
+}
+
+func (s *session) noteNoSnapshot(err error) {
+	s.problems.Put(noSnapshot.With("the last snapshot of Kea's database has failed, and the agent tries again: " + oneLine(err)))
 }
 
 // list sends the rows of a snapshot.
@@ -152,8 +190,12 @@ func (s *session) list(ctx context.Context, snapshot sqllog.Snapshot) error {
 	if errors.Is(err, errClusterStalls) {
 		return err
 	} else if err != nil {
+		if ctx.Err() == nil {
+			s.noteNoSnapshot(err)
+		}
 		return s.explainEnd(ctx, fmt.Errorf("read the snapshot: %w", err))
 	}
+	s.problems.Put(noSnapshot.With(""))
 	return flush()
 }
 

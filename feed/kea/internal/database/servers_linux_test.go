@@ -22,6 +22,8 @@ var sqlServerCases = []sqlCase{
 	{name: "Kea names another server", run: sqlKeaMoves},
 	{name: "Kea names another server of the URL", run: sqlKeaMovesInURL},
 	{name: "a wipe during the first list", run: sqlEarlyWipe, programs: onMariaDB},
+	{name: "a later snapshot needs a new password", run: sqlNewPassword},
+	{name: "a later snapshot waits", run: sqlSnapshotWaits, programs: onPostgres},
 	{name: "any standby is synchronous", run: sqlSynchronousStandby, programs: onPostgres},
 }
 
@@ -264,4 +266,38 @@ func sqlEarlyWipe(l *sqlLab) {
 	c.sql("DELETE FROM LEASES", "DO SLEEP(0.1)", "UNLOCK TABLES")
 	a.awaitResyncs(2)
 	a.mustProve(leases...)
+}
+
+func sqlNewPassword(l *sqlLab) {
+	l = l.startServer()
+	config := l.configWithKea()
+	a := l.launch(config, newSQLSink())
+	a.mustProve()
+	l.sql("ALTER USER leasehold " + l.pick("PASSWORD", "IDENTIFIED BY", "IDENTIFIED BY") + " 'second'")
+	l.configureKea(config.Config, l.db.Address)
+	a.mustProve()
+	a.awaitTrouble("the last snapshot")
+	errtest.Must(l.t, os.WriteFile(config.Database.PasswordFile, []byte("second"), 0o600))
+	l.configureKea(config.Config, l.db.Address)
+	a.mustProve()
+	if a.awaitResyncs(2); a.Condition().Trouble != "" {
+		l.t.Errorf("the trouble stays: %s", a.Condition().Trouble)
+	}
+}
+
+// sqlSnapshotWaits: Kea's new links do not wait with it, and the attempts that are given up leave no slot.
+func sqlSnapshotWaits(l *sqlLab) {
+	l = l.startServer()
+	config, c := l.configWithKea(), l.connect()
+	a := l.launch(config, newSQLSink())
+	a.mustProve()
+	c.sql("BEGIN", "CREATE TABLE other (n int)")
+	for range 4 {
+		l.configureKea(config.Config, l.db.Address)
+		a.mustProve()
+		l.awaitReaders(2)
+	}
+	c.sql("COMMIT")
+	a.awaitResyncs(2)
+	l.awaitReaders(1)
 }

@@ -24,8 +24,18 @@ type Login struct {
 	Options        url.Values
 	Publication    string // of PostgreSQL
 
+	// ReadPassword returns the password as its file has it now; nil if there is no file.
+	ReadPassword func() (string, error)
 	// TLS returns the configuration for a host, which checks its certificate. If TLS is nil, Options decide.
 	TLS func(host string) (*tls.Config, error)
+}
+
+// Renew returns the login for a new connection: the password may have changed.
+func (l Login) Renew() (_ Login, err error) {
+	if l.ReadPassword != nil {
+		l.Password, err = l.ReadPassword()
+	}
+	return l, err
 }
 
 // misplacedPassword matches the rest of a URL if a typing error has made the password a part of another value, which messages would repeat.

@@ -68,7 +68,15 @@ func (c *Conn) open(ctx context.Context) (err error) {
 
 // connectAgain opens another connection to the same server process.
 func (c *Conn) connectAgain(ctx context.Context) (*link, error) {
-	k, err := c.endpoint.connect(ctx, c.login)
+	l, err := c.login.Renew()
+	if err != nil {
+		return nil, err
+	}
+	endpoints, err := listEndpoints(l) // with the current certificates
+	if err != nil {
+		return nil, err
+	}
+	k, err := endpoints[0].connect(ctx, l)
 	if err == nil {
 		err = c.checkProcess(ctx, k)
 	}

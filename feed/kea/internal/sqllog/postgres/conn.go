@@ -122,6 +122,14 @@ func (c *Conn) explainRefusal(err error) error {
 // connectAgain opens another connection to the same server process.
 func (c *Conn) connectAgain(ctx context.Context, replication bool) (*pgconn.PgConn, error) {
 	config := c.config.Copy()
+	l, err := c.login.Renew()
+	if err == nil && l.TLS != nil {
+		err = useTLS(config, l)
+	}
+	if err != nil {
+		return nil, err
+	}
+	config.Password = cmp.Or(l.Password, config.Password)
 	if replication {
 		config.RuntimeParams["replication"] = "database"
 	}
