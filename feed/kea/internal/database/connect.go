@@ -36,12 +36,13 @@ func (s *session) watchHosts(ctx context.Context, own sqllog.Server) error {
 			continue
 		}
 		best, err := connect(ctx, s.login, s.past.family)
-		if err != nil {
-			return err
+		if err == nil {
+			if best.conn.Close(); identify(best.server) == identify(own) {
+				continue
+			}
+			err = fmt.Errorf("%s takes writes now", best.server.Address)
 		}
-		if best.conn.Close(); identify(best.server) != identify(own) {
-			return fmt.Errorf("%s takes writes now", best.server.Address)
-		}
+		return cmp.Or(s.awaitLook(ctx), err) // a look shows whether the own server has stopped in good order, so that nothing is lost
 	}
 	return context.Cause(ctx)
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/feed/leasetest"
@@ -24,6 +25,7 @@ var sqlServerCases = []sqlCase{
 	{name: "a wipe during the first list", run: sqlEarlyWipe, programs: onMariaDB},
 	{name: "a later snapshot needs a new password", run: sqlNewPassword},
 	{name: "a later snapshot waits", run: sqlSnapshotWaits, programs: onPostgres},
+	{name: "a server in doubt hands over", run: sqlHandoverInDoubt, programs: onBinlog},
 	{name: "any standby is synchronous", run: sqlSynchronousStandby, programs: onPostgres},
 }
 
@@ -300,4 +302,19 @@ func sqlSnapshotWaits(l *sqlLab) {
 	c.sql("COMMIT")
 	a.awaitResyncs(2)
 	l.awaitReaders(1)
+}
+
+// sqlHandoverInDoubt: the agent finds the better host just after its own has become read-only. That is no crash.
+func sqlHandoverInDoubt(l *sqlLab) {
+	primary, replica := l.startPair()
+	config, c := primary.configWithKea(replica.db), primary.connect()
+	l.configureKea(config.Config, replica.db.Address)
+	replica.sql("SET GLOBAL read_only = 0")
+	a := l.launch(config, newSQLSink())
+	a.awaitResyncs(1)
+	<-time.After(3500 * time.Millisecond) // the hosts are compared after 5 s, which must be within the 2 s that the session takes to end
+	c.sql("SET GLOBAL read_only = 1")
+	if a.awaitResyncs(2); a.sink.Seen().Begun.Lost {
+		l.t.Error("the resync reports a loss")
+	}
 }
