@@ -211,8 +211,8 @@ func (l *sqlLab) configureKea(path string, at netip.AddrPort) {
 // configWithKea is like config, with the configuration of a Kea that uses the lab's server.
 func (l *sqlLab) configWithKea(more ...*leasetest.Database) kea.ServerConfig {
 	config := l.config(more...)
-	config.Config = filepath.Join(l.t.TempDir(), "kea.conf")
-	l.configureKea(config.Config, l.db.Address)
+	config.KeaConfig = filepath.Join(l.t.TempDir(), "kea.conf")
+	l.configureKea(config.KeaConfig, l.db.Address)
 	return config
 }
 
@@ -223,7 +223,7 @@ func sqlKeaMoves(l *sqlLab) {
 	both := fmt.Sprintf("at %v, but the agent reads %v", other, l.db.Address)
 	running := l.launch(config, newSQLSink())
 	running.mustProve()
-	l.configureKea(config.Config, other)
+	l.configureKea(config.KeaConfig, other)
 	running.look()
 	running.mustRefuse(both)
 	started := l.launch(config, newSQLSink())
@@ -236,7 +236,7 @@ func sqlKeaMoves(l *sqlLab) {
 	if a, b := running.Condition().Notice, started.Condition().Notice; !strings.Contains(a, both) || strings.Contains(b, both) {
 		l.t.Errorf("notices %q and %q; want one only from the agent that has seen the change", a, b)
 	}
-	l.configureKea(config.Config, other) // the same address needs no second lease
+	l.configureKea(config.KeaConfig, other) // the same address needs no second lease
 	started.look()
 	started.awaitResyncs(2)
 	started.mustProve(r)
@@ -248,7 +248,7 @@ func sqlKeaMovesInURL(l *sqlLab) {
 	a := l.launch(config, newSQLSink())
 	a.mustProve()
 	replica.promote()
-	l.configureKea(config.Config, replica.db.Address)
+	l.configureKea(config.KeaConfig, replica.db.Address)
 	a.look()
 	a.mustRefuse("but the agent reads " + primary.db.Address.String())
 	primary.db.Stop()
@@ -276,11 +276,11 @@ func sqlNewPassword(l *sqlLab) {
 	a := l.launch(config, newSQLSink())
 	a.mustProve()
 	l.sql("ALTER USER leasehold " + l.pick("PASSWORD", "IDENTIFIED BY", "IDENTIFIED BY") + " 'second'")
-	l.configureKea(config.Config, l.db.Address)
+	l.configureKea(config.KeaConfig, l.db.Address)
 	a.mustProve()
 	a.awaitTrouble("the last snapshot")
 	errtest.Must(l.t, os.WriteFile(config.Database.PasswordFile, []byte("second"), 0o600))
-	l.configureKea(config.Config, l.db.Address)
+	l.configureKea(config.KeaConfig, l.db.Address)
 	a.mustProve()
 	if a.awaitResyncs(2); a.Condition().Trouble != "" {
 		l.t.Errorf("the trouble stays: %s", a.Condition().Trouble)
@@ -295,7 +295,7 @@ func sqlSnapshotWaits(l *sqlLab) {
 	a.mustProve()
 	c.sql("BEGIN", "CREATE TABLE other (n int)")
 	for range 4 {
-		l.configureKea(config.Config, l.db.Address)
+		l.configureKea(config.KeaConfig, l.db.Address)
 		a.mustProve()
 		l.awaitReaders(2)
 	}
@@ -308,7 +308,7 @@ func sqlSnapshotWaits(l *sqlLab) {
 func sqlHandoverInDoubt(l *sqlLab) {
 	primary, replica := l.startPair()
 	config, c := primary.configWithKea(replica.db), primary.connect()
-	l.configureKea(config.Config, replica.db.Address)
+	l.configureKea(config.KeaConfig, replica.db.Address)
 	replica.sql("SET GLOBAL read_only = 0")
 	a := l.launch(config, newSQLSink())
 	a.awaitResyncs(1)
