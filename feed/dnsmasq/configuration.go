@@ -1,6 +1,7 @@
 package dnsmasq
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -57,6 +58,9 @@ func (f *follower) checkConfig() {
 	read, err := readConfig(s.config.Config)
 	s.setProblem(confFile, err)
 	if err != nil {
+		if c.read != nil { // a configuration that cannot be read does not bring dnsmasq back to the source's file
+			read.leases, read.readOnly = cmp.Or(read.leases, c.read.leases), read.readOnly || c.read.readOnly
+		}
 		*c = configuration{read: read, links: s.config.Links, retry: time.Now().Add(configRetry)}
 		return
 	}

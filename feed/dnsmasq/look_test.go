@@ -141,6 +141,12 @@ func TestAnotherLeaseFile(t *testing.T) {
 			if seen.Begun.Family != ingestv1.Family_FAMILY_IPV4 || len(seen.Links) != 1 || !used && len(seen.Steps) != 1 {
 				t.Errorf("%s: the family and the links are not sent once: %+v", line, seen)
 			}
+			errtest.Must(t, os.Remove(l.config.Config))
+			for range 5 {
+				if _, proves := l.look(); proves && !used {
+					t.Errorf("%s: the file proves when the configuration is gone", line)
+				}
+			}
 		})
 	}
 }

@@ -65,14 +65,20 @@ func orphanError(leases, other string) error {
 // configured path may be wrong. The source's file is therefore accepted if it is newer than the configured file. If the configured file does
 // not exist, the source's file must have been written after the source was created.
 func (f *follower) checkOrphan() error {
-	s := f.source
-	other := f.config.read.otherFile(s.config.Leases, cmp.Or(s.familyNow(), f.config.read.onlyFamily()))
+	s, c := f.source, &f.config
+	if c.read != nil { // a configuration that cannot be read does not bring dhcpd back
+		c.other = c.read.otherFile(s.config.Leases, cmp.Or(s.familyNow(), c.read.onlyFamily()))
+		c.namedOwn = c.namedOwn || c.other == ""
+	}
+	other := c.other
 	if other == "" {
 		return nil
 	}
 	since := s.created
 	if info, err := os.Stat(other); err == nil {
 		since = info.ModTime()
+	} else if c.namedOwn && !errors.Is(err, os.ErrNotExist) { // the agent would not see dhcpd begin to write there
+		return orphanError(s.config.Leases, other)
 	}
 	if info, err := os.Stat(s.config.Leases); err == nil && info.Size() > 0 && info.ModTime().After(since) {
 		return nil
@@ -86,6 +92,9 @@ type configuration struct {
 	family ingestv1.Family // the family for which the configuration was read
 	files  *filewatch.Files
 	again  time.Time // when to read the configuration again even if it is unchanged; zero means only after a change
+
+	other    string // the result of otherFile for the last configuration that could be read
+	namedOwn bool   // other was empty at some time
 
 	sent []binding.Link // the links that the cluster has
 }

@@ -214,6 +214,23 @@ func TestAnotherLeaseFile(t *testing.T) {
 	}
 }
 
+func TestLeaseFileMovesOutOfSight(t *testing.T) {
+	config := writeConfig(t, subnet4)
+	f := follow4(t, head, config, at4("12:30:00"))
+	if f.prove(active4(8, "")).Began.IsZero() {
+		t.Fatal("no proof before the move")
+	}
+	errtest.Must(t, os.Chtimes(f.source.config.Leases, time.Time{}, time.Now().Add(time.Second)))
+	appendTo(t, config, fmt.Sprintf("lease-file-name %q;\n", filepath.Join(config, "hidden"))) // not even root can look there
+	if !f.prove("").Began.IsZero() {
+		t.Error("the old file proves although the new one cannot be seen")
+	}
+	errtest.Must(t, os.Remove(config))
+	if !f.prove("").Began.IsZero() {
+		t.Error("the old file proves again when the configuration is gone")
+	}
+}
+
 func TestFixedAddressesLeaveThePools(t *testing.T) {
 	config := writeConfig(t, subnet4)
 	f := follow4(t, head+"host a {\n  dynamic;\n  fixed-address 192.0.2.8;\n}\n", config, at4("12:30:00"))
