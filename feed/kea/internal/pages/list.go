@@ -20,11 +20,12 @@ const maxMessageRows = 500
 
 // Resync makes one resync from Kea's pages, and retries until it is complete. It returns an error when ctx ends or send fails.
 func (w *PageReader) Resync(ctx context.Context, reason string, send input.Send) error {
-	for wait := w.Config.Retry; ; wait = min(2*wait, lastRetry) {
+	for wait, again := w.Config.Retry, false; ; wait, again = min(2*wait, lastRetry), true {
 		w.log.Log(ctx, w.level, "reading Kea's leases", "reason", reason)
 		err := w.tryResync(ctx, send)
 		_, isFault := errors.AsType[*faultError](err)
 		w.putIf(isFault, badList.WithError(err))
+		w.putIf(again && errors.Is(err, errRestart), restartedList.WithError(err))
 		switch {
 		case err == nil:
 			return nil

@@ -2,8 +2,10 @@ package pages_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -12,6 +14,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -77,6 +80,35 @@ func TestPushesThatDoNotCome(t *testing.T) {
 				t.Errorf("%s: check: %v", hooks, err)
 			}
 		}
+	}
+}
+
+// TestListThatStartsAgainAndAgain: Kea restarts during each of three lists.
+func TestListThatStartsAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	k, _ := keatest.NewChangingKea(t, false, "")
+	var restarts atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer := httptest.NewRecorder()
+		k.ServeHTTP(answer, r)
+		io.WriteString(w, strings.Replace(answer.Body.String(), `"pid":1`, fmt.Sprint(`"pid":1`, restarts.Load()), 1))
+	}))
+	defer server.Close()
+	s, err := kea.NewServer(kea.ServerConfig{Control: keatest.NewControl(t, control.ControlConfig{URL: server.URL})})
+	errtest.Must(t, err)
+	reader := keatest.Sender(s).NewRun(t.Context(), keatest.Nowhere{}).Lister.Reader.(*pages.PageReader)
+	reader.Config.Retry = time.Millisecond
+	var troubled []bool
+	errtest.Must(t, reader.Resync(t.Context(), "a test", func(_ context.Context, m input.Message) error {
+		if _, begins := m.(*input.Begin); begins {
+			if troubled = append(troubled, s.Condition().Trouble != ""); len(troubled) <= 3 {
+				restarts.Add(1)
+			}
+		}
+		return nil
+	}))
+	if !slices.Equal(troubled, []bool{false, false, true, true}) || s.Condition().Trouble != "" {
+		t.Errorf("trouble at the begin of each list: %v; afterwards %q", troubled, s.Condition().Trouble)
 	}
 }
 
