@@ -221,7 +221,7 @@ func TestLeaseFileMovesOutOfSight(t *testing.T) {
 		t.Fatal("no proof before the move")
 	}
 	errtest.Must(t, os.Chtimes(f.source.config.Leases, time.Time{}, time.Now().Add(time.Second)))
-	appendTo(t, config, fmt.Sprintf("lease-file-name %q;\n", filepath.Join(config, "hidden"))) // not even root can look there
+	appendTo(t, config, fmt.Sprintf("lease-file-name %q;\n", filepath.Join(f.source.config.Leases, "hidden"))) // not even root can look there
 	if !f.prove("").Began.IsZero() {
 		t.Error("the old file proves although the new one cannot be seen")
 	}

@@ -50,13 +50,15 @@ type Input struct {
 	current  atomic.Pointer[session] // nil until a session has ended its first resync
 	loads    atomic.Uint64           // control.Health.Loads from before the links were read
 	resync   input.Signal
+	newLinks input.Signal // raised with resync if Kea's links may have changed
 }
 
 var _ input.Journal = (*Input)(nil)
 
 // NewInput returns the Input for one run. past is shared by all runs. It starts nothing.
 func NewInput(config Config, kea *keastate.State, report *input.Reporter, roles input.Roles, past *Past) *Input {
-	return &Input{config: config, kea: kea, report: report, past: past, watcher: kea.NewLinkWatcher(roles), resync: input.NewSignal()}
+	return &Input{config: config, kea: kea, report: report, past: past, watcher: kea.NewLinkWatcher(roles), resync: input.NewSignal(),
+		newLinks: input.NewSignal()}
 }
 
 // Problems implements input.Reader.
@@ -167,12 +169,15 @@ func (in *Input) watchKea(ctx context.Context, requests <-chan struct{}) {
 		case <-ctx.Done():
 			return
 		case <-requests:
+			in.resync.Raise()
+			continue
 		case <-in.watcher.Stale:
 		case status := <-polls:
 			if !in.mayHaveNewLinks(ctx, status) {
 				continue
 			}
 		}
+		in.newLinks.Raise()
 		in.resync.Raise()
 	}
 }

@@ -153,7 +153,10 @@ func sqlOtherServer(l *sqlLab) {
 	k.Run("netns", "exec", server.Namespace(), keatest.KeaBinary(l.t, "kea-dhcp6"), "-c", filepath.Join(k.Dir, "kea-dhcp6.conf"))
 	k.Until("answers commands", func() bool { return k.Command("status-get", nil, nil) == nil })
 	a := l.launchFor(k)
-	a.mustProve()
+	a.awaitResyncs(1)
+	r := l.lease(1)
+	l.sql(l.insert(r)) // so Kea's address may be that of a proxy
+	a.mustProve(r)
 	waittest.Until(l.t, "the agent notices it", func() bool {
 		_, _ = generator.TryRun("perfdhcp", "-6", "-A", "1", "-l", generator.Addr.String(), "-r", "10", "-R", "20000", "-p", "1", server.Addr.String()) // it fails for a late reply
 		a.look()

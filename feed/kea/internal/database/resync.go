@@ -94,11 +94,12 @@ func (s *session) makeResyncs(ctx context.Context, first sqllog.Snapshot) error 
 	return err
 }
 
-// listAgain begins a resync, and lists a new snapshot. If it gets no snapshot, the log goes on, and it tries again later. A request for
-// another resync ends each wait, because queries need Kea's new links.
+// listAgain begins a resync, and lists a new snapshot. If it gets no snapshot, the log goes on, and it tries again later. New links of
+// Kea end each wait, because queries need them. A scheduled resync does not, or a slow snapshot would never be taken.
 func (s *session) listAgain(ctx context.Context) error {
 	for s.patient = false; ; {
 		s.resync.Clear()
+		s.newLinks.Clear()
 		b, loads, err := s.describeKea(ctx, s.login)
 		if err != nil {
 			return err
@@ -136,7 +137,7 @@ func (s *session) listAgain(ctx context.Context) error {
 		}
 		select {
 		case <-time.After(snapshotPause):
-		case <-s.resync:
+		case <-s.newLinks:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -145,7 +146,7 @@ func (s *session) listAgain(ctx context.Context) error {
 
 var errAskedAgain = errors.New("another resync is due")
 
-// openUnlessAsked is openSnapshot, but gives up with errAskedAgain when s.resync is raised. The signal stays raised.
+// openUnlessAsked is openSnapshot, but gives up with errAskedAgain when s.newLinks is raised.
 func (s *session) openUnlessAsked(ctx context.Context) (sqllog.Snapshot, error) {
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -153,8 +154,7 @@ func (s *session) openUnlessAsked(ctx context.Context) (sqllog.Snapshot, error) 
 	defer cancel(nil)
 	group.Go(func() {
 		select {
-		case <-s.resync:
-			s.resync.Raise()
+		case <-s.newLinks:
 			cancel(errAskedAgain)
 		case <-ctx.Done():
 		}
