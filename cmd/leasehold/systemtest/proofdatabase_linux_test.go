@@ -67,6 +67,7 @@ func (h *proofHistory) deleteRow(s *proofSite, address netip.Addr) {
 // truncateTable tells the judge of the ends, because no trigger counts them. The judge waits meanwhile.
 func (h *proofHistory) truncateTable(s *proofSite) {
 	h.note("table truncated", s.name)
+	h.judge.noteGap(s.servers...)
 	h.judge.mu.Lock()
 	defer h.judge.mu.Unlock()
 	h.judge.readFilesLocked(s)
@@ -82,6 +83,7 @@ func (h *proofHistory) stopDatabase(s *proofSite, crash bool) {
 		fault, stop = "database crashed", d.Kill
 	}
 	h.note(fault, s.name)
+	h.judge.noteGap(s.servers...)
 	h.judge.setDown(s, true)
 	stop()
 	d.stopped = true

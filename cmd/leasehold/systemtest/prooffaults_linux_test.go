@@ -43,6 +43,7 @@ func (h *proofHistory) mendPair(s *proofSite) {
 
 func (h *proofHistory) stopAgent(v *proofServer) {
 	h.note("agent stopped", v.host.Name)
+	h.judge.noteGap(v)
 	v.agent.Thaw()
 	v.agent.Stop(proofPatience)
 	v.frozen = false
@@ -50,6 +51,7 @@ func (h *proofHistory) stopAgent(v *proofServer) {
 
 func (h *proofHistory) killAgent(v *proofServer) {
 	h.note("agent killed", v.host.Name)
+	h.judge.noteGap(v)
 	v.agent.Kill()
 }
 
@@ -80,6 +82,7 @@ func (h *proofHistory) restartServer(v *proofServer) {
 // loseFile restarts a server without its leases. Its clients go on using them.
 func (h *proofHistory) loseFile(v *proofServer) {
 	h.note("file lost", v.host.Name)
+	h.judge.noteGap(v)
 	v.server.KillGroup()
 	h.judge.removeLeases(v)
 	v.start(h.t)
@@ -180,6 +183,7 @@ func (h *proofHistory) heal() {
 	for _, s := range h.sites {
 		h.awaitContact(s)
 		h.awaitProof(s)
+		h.judge.noteReading(s)
 	}
 }
 

@@ -42,6 +42,7 @@ func TestFixedHistories(t *testing.T) {
 				play()
 				f.heal()
 				f.requireLeases()
+				f.judgeReleases(f.s)
 			}
 			f.killLeader()
 			f.loseFile(f.last) // last, and without healing: dhcpd now waits for a lease time before it works in its pair

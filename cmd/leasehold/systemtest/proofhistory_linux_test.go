@@ -43,6 +43,7 @@ func newProofHistory(l *proofLab) *proofHistory {
 
 // TestRandomHistoryWithRealServers lets clients come, renew and go at every kind of site, while all faults of disturb overlap and leaders are
 // killed. proofJudge sees every answer. Silence is no way to pass: sites without a fault must answer for free addresses.
+// Nor is keeping every lease: see judgeReleases.
 //
 // LEASEHOLD_SOAK says for how long. It goes on after a wrong answer: search its log for WRONG, SILENT and SLOW. A seed repeats the choices, but
 // not the timing of the processes. LEASEHOLD_SITES names the kinds of site, with commas, if it shall not have all; one must be of DHCPv4.
@@ -67,10 +68,7 @@ func TestRandomHistoryWithRealServers(t *testing.T) {
 	}
 	defer h.judgeFigures()
 	for begin, span := time.Now(), clustertest.SoakFor(t, 3*time.Minute); time.Since(begin) < span; {
-		for _, s := range h.sites {
-			h.setCalm(s, true)
-		}
-		historyPause(t.Context(), 4*time.Second) // queries by MAC address get a "no" only in such times
+		h.playCalm()
 		h.playChapter()
 		h.heal()
 		for _, s := range h.sites {
@@ -78,6 +76,7 @@ func TestRandomHistoryWithRealServers(t *testing.T) {
 		}
 		t.Log(stampEvent("all is healed"))
 	}
+	h.playCalm()
 	for _, stop := range stops {
 		stop()
 	}
@@ -95,6 +94,17 @@ func historyPause(ctx context.Context, d time.Duration) bool {
 		return true
 	case <-ctx.Done():
 		return false
+	}
+}
+
+// playCalm lets time pass without a fault. After that, no answer may have a released lease.
+func (h *proofHistory) playCalm() {
+	for _, s := range h.sites {
+		h.setCalm(s, true)
+	}
+	historyPause(h.t.Context(), 4*time.Second) // queries by MAC address get a "no" only in such times
+	for _, s := range h.sites {
+		h.judgeReleases(s)
 	}
 }
 
@@ -300,6 +310,10 @@ func (h *proofHistory) judgeFigures() {
 			s.name, grants, h.judge.countWrong(s), denials, h.answered[s], h.free[s])
 		if free, answered = free+h.free[s], answered+h.answered[s]; grants == 0 {
 			h.t.Errorf("%s gave no lease", s.name)
+		}
+		released := h.judge.countReleases(s)
+		if h.t.Logf("%s: %d released leases judged, %d of them before their expiry", s.name, released.all, released.early); released.early == 0 {
+			h.t.Errorf("%s: no released lease was judged before its expiry", s.name)
 		}
 	}
 	if min(counts[answerActive], counts[answerUnassigned], counts[answerUnknown], free) == 0 {

@@ -19,6 +19,7 @@ type claim struct {
 	client      uint32
 	taken       time.Time // since when the server has a lease of the address, for any client
 	from, until time.Time
+	expires     time.Time // after until, if the server has ended or lost the lease
 }
 
 // addressRecord is what the judge knows of an address or prefix.
@@ -26,7 +27,8 @@ type addressRecord struct {
 	site     *proofSite
 	claims   []*claim // the newest
 	released map[uint32]time.Time
-	answer   answer4 // the last
+	judged   time.Time // the last release that was counted
+	answer   answer4   // the last
 	story    []string
 }
 
@@ -40,11 +42,13 @@ type proofJudge struct {
 	faults    map[*proofSite][]string    // the newest
 	wrong     map[string]int             // by site
 	reported  map[*proofSite]time.Time
+	reads     map[*proofServer]time.Time // since when its agent can see all that it writes
+	releases  map[*proofSite]releaseCount
 }
 
 func newProofJudge(t testing.TB) *proofJudge {
 	return &proofJudge{t: t, addresses: map[netip.Addr]*addressRecord{}, counts: map[*proofServer]time.Time{}, faults: map[*proofSite][]string{},
-		wrong: map[string]int{}, reported: map[*proofSite]time.Time{}}
+		wrong: map[string]int{}, reported: map[*proofSite]time.Time{}, reads: map[*proofServer]time.Time{}, releases: map[*proofSite]releaseCount{}}
 }
 
 func appendNewest[T any](list []T, item T) []T { return append(list[max(0, len(list)-60):], item) }
@@ -143,13 +147,13 @@ func (r *addressRecord) applyRow(v *proofServer, row fileRow) {
 			continue
 		}
 		if c.client == row.client && row.expires.After(now) {
-			c.until = row.expires
+			c.until, c.expires = row.expires, row.expires
 			return
 		}
 		c.until, taken = now, c.taken
 	}
 	if row.expires.After(now) {
-		r.claims = appendNewest(r.claims, &claim{server: v, client: row.client, taken: taken, from: now, until: row.expires})
+		r.claims = appendNewest(r.claims, &claim{server: v, client: row.client, taken: taken, from: now, until: row.expires, expires: row.expires})
 	}
 }
 
@@ -267,13 +271,17 @@ func (j *proofJudge) hasNewerPrefixLocked(r *addressRecord, client uint32, since
 	return false
 }
 
-// reportLocked fails the test. One fault gives many wrong answers, so a site gets one report a minute.
+// reportLocked fails the test for an answer that denies a claim.
 func (j *proofJudge) reportLocked(address netip.Addr, c *claim, what string) {
-	s := c.server.site
+	j.failLocked(c.server.site, address, "%s, but %s has %v for client %08x from %s until %s", what, c.server.host.Name, address, c.client,
+		c.from.Format(eventTime), c.until.Format(eventTime))
+}
+
+// failLocked fails the test. One fault gives many wrong answers, so a site gets one report a minute.
+func (j *proofJudge) failLocked(s *proofSite, address netip.Addr, format string, args ...any) {
 	if j.wrong[s.name]++; time.Since(j.reported[s]) > time.Minute {
 		j.reported[s] = time.Now()
-		j.t.Error(stampEvent("WRONG: %s, but %s has %v for client %08x from %s until %s:\n%s", what, c.server.host.Name, address, c.client,
-			c.from.Format(eventTime), c.until.Format(eventTime), j.tellStoryLocked(s, address)))
+		j.t.Error(stampEvent("WRONG: %s:\n%s", fmt.Sprintf(format, args...), j.tellStoryLocked(s, address)))
 	}
 }
 
