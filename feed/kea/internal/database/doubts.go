@@ -16,6 +16,7 @@ var (
 	wrongServer = problem.Problem{About: "the server of Kea's database", Code: problem.Fault, MissesLeases: true}
 	brokenLog   = problem.Problem{About: "the log of Kea's database", Code: problem.Fault}
 	keaMoved    = problem.Problem{About: "the address of Kea's database", Code: problem.Notice}
+	lateTimes   = problem.Problem{About: "late times in Kea's database", Code: problem.Notice}
 	failedOver  = problem.Problem{About: "the last failover of Kea's database", Code: problem.Notice}
 )
 
@@ -117,7 +118,7 @@ func (d *doubts) listProblems(now time.Time) (l problem.List) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return l.Add(wrongTimes.With(d.zone.explain(now, keastate.IdlePoll)), wrongServer.With(d.elsewhere), d.address.explain(),
-		brokenLog.With(d.broken.textAt(now)), failedOver.With(d.failover.textAt(now)))
+		brokenLog.With(d.broken.textAt(now)), lateTimes.With(d.zone.late.textAt(now)), failedOver.With(d.failover.textAt(now)))
 }
 
 // noteServer takes the server of a new session. isNew means that the last session had another one. mayBeBehind means that Kea may write to

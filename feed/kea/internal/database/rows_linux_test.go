@@ -5,6 +5,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
@@ -16,6 +17,7 @@ import (
 
 // sqlRowCases are about what the rows of a healthy database mean.
 var sqlRowCases = []sqlCase{
+	{name: "times that are too late", run: sqlLateTimes, ipv4: true},
 	{name: "a look has each commit before it", run: sqlBarrier, ipv4: true},
 	{name: "extreme values", run: sqlExtremeValues, ipv4: true},
 	{name: "a DELETE ends the lease", run: sqlDelete, ipv4: true},
@@ -255,6 +257,22 @@ func sqlShiftedRows(l *sqlLab) {
 	a.mustRefuse("off by -5 hours")
 	c.sql(l.insert(leases[1]))
 	a.mustProve(leases...)
+}
+
+// sqlLateTimes: when summer time ends, leases are stored an hour late. The right times after that look older.
+func sqlLateTimes(l *sqlLab) {
+	a, r := l.start(), l.lease(1)
+	late := r
+	late.transaction += 3600
+	l.sql(l.insert(late))
+	waittest.Until(l.t, "the notice", func() bool { return strings.Contains(a.Condition().Notice, "off by +1 hours") })
+	if a.prove(); len(a.sink.Seen().Leases) != 1 {
+		l.t.Error("the late lease is missing")
+	}
+	r.valid++
+	l.sql(l.update(r))
+	a.mustProve(r)
+	a.mustKeepSession()
 }
 
 // sqlShiftedSnapshot: leases that only seem to have expired are missing in a resync, whose End would take them from the cluster.

@@ -26,13 +26,20 @@ const (
 // has confirmed that time. Until then, the rows prove nothing if one of them looks expired.
 type zone struct {
 	confirmed bool
-	shift     int64 // by how many seconds the newest lease was off, if that is the difference of two zones; else 0
-	repeated  struct {
-		shift, count int64
-		until        time.Time // when the lasting doubt ends
-	}
+	shift     int64 // by how many seconds the newest lease was off, if it was too early by the difference of two zones; else 0
+	repeated  repeatedShift
+	// Old leases of other ages show that Kea copies those of its partner. Its next new lease then takes back the shifts since the last.
+	copying    bool
+	beforeCopy repeatedShift
+	late       event // see noteLate
 	listedTimes
 	asked time.Time // when Kea was last asked for the newest lease
+}
+
+// repeatedShift counts equal shifts.
+type repeatedShift struct {
+	shift, count int64
+	until        time.Time // when the lasting doubt ends
 }
 
 // witness is a lease that Kea can be asked for.
@@ -99,9 +106,20 @@ func (z *zone) noteWritten(w written, committed time.Time) {
 	}
 	offset, r := w.lease.transaction-committed.Unix(), &z.repeated
 	z.shift, z.newest = findShift(offset), w.lease
+	if abs(offset) <= zoneSlack {
+		if z.copying {
+			*r = z.beforeCopy
+		}
+		z.copying, z.beforeCopy = false, *r
+	} else if z.shift == 0 {
+		z.copying = true
+	}
 	switch {
 	case abs(offset) < zoneStep/2:
 		z.confirmed = true
+	case z.shift > 0:
+		z.noteLate(z.shift)
+		z.shift = 0
 	case z.shift == 0:
 		r.count = 0
 	case z.shift != r.shift && time.Now().After(r.until):
@@ -113,10 +131,23 @@ func (z *zone) noteWritten(w written, committed time.Time) {
 	}
 }
 
+// noteLate takes a shift into the future, as in the hour that comes twice in autumn. That makes no lease look expired, so the rows still prove.
+func (z *zone) noteLate(shift int64) {
+	z.confirmed = true
+	z.late = event{describeShift(shift, "leases may end late"), time.Now().Add(lastingFor)}
+}
+
+func describeShift(shift int64, result string) string {
+	return fmt.Sprintf("the times of new leases are off by %+.4g hours in Kea's database, so %s: "+
+		"give each Kea and the database server the same time zone, best UTC, which has no summer time", float64(shift)/3600, result)
+}
+
 // noteWitness takes by how many seconds the row of the newest lease differs from Kea's answer. From PostgreSQL, Kea reads the times as the agent
 // does. So its answer cannot clear a shift.
 func (z *zone) noteWitness(offset int64, kind string) {
-	if shift := findShift(offset); shift != 0 {
+	if shift := findShift(offset); shift > 0 {
+		z.noteLate(shift)
+	} else if shift < 0 {
 		z.shift = shift
 	} else if offset == 0 {
 		if z.confirmed = true; kind == sqllog.MySQL {
@@ -133,8 +164,7 @@ func (z *zone) explain(now time.Time, patience time.Duration) string {
 	}
 	switch {
 	case shift != 0:
-		return fmt.Sprintf("the times of new leases are off by %+.4g hours in Kea's database, so nothing is proven: "+
-			"give each Kea and the database server the same time zone, best UTC", float64(shift)/3600)
+		return describeShift(shift, "nothing is proven")
 	case !z.confirmed && z.earliest != 0 && z.earliest <= now.Add(-patience).Unix():
 		return "leases in Kea's database look expired, but Kea may write them in another time zone, so nothing is proven until it gives a lease: " +
 			"with control and the hook lease_cmds, the agent asks Kea at once"
