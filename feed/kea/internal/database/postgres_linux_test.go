@@ -80,6 +80,9 @@ func sqlOpenTransaction(l *sqlLab) {
 	} else {
 		a.mustRefuse(l.pick("is still open", "", "never free of open transactions"))
 	}
+	if l.isPostgres() {
+		a.mustRefuse("process " + l.sql("SELECT pid FROM pg_stat_activity WHERE state = 'idle in transaction' AND backend_xid IS NOT NULL") + " in the database kea")
+	}
 	c.sql("COMMIT")
 	a.mustProve(leases...)
 	a.stop()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -44,7 +45,8 @@ func (c *Conn) OpenSnapshot(ctx context.Context) (_ sqllog.Snapshot, err error) 
 		return nil, sqllog.SetupError{{Problem: "PostgreSQL has no room for another slot: " + refusal.Message,
 			Cure: "raise max_replication_slots and max_wal_senders by two for each source of each agent\n" + restart}}
 	} else if pgconn.Timeout(err) {
-		return nil, fmt.Errorf("create a replication slot: the server waits for a transaction that has written and is still open (see pg_stat_activity): %w", err)
+		return nil, fmt.Errorf("create a replication slot: the server waits for a transaction that has written and is still open (%s): %w",
+			s.nameOldestTransaction(ctx), err)
 	} else if err != nil {
 		return nil, fmt.Errorf("create a replication slot: %w", err)
 	}
@@ -55,6 +57,22 @@ func (c *Conn) OpenSnapshot(ctx context.Context) (_ sqllog.Snapshot, err error) 
 		return nil, fmt.Errorf("take the snapshot of the slot: %w", err)
 	}
 	return s, nil
+}
+
+// oldestTransaction reads only columns that every role may see.
+const oldestTransaction = `SELECT format('process %s in the database %I', pid, datname), age(backend_xid) FROM pg_stat_activity
+	WHERE backend_xid IS NOT NULL AND datname IS NOT NULL
+UNION ALL SELECT format('the prepared transaction %L in the database %I', gid, database), age(transaction) FROM pg_prepared_xacts
+ORDER BY 2 DESC LIMIT 1`
+
+// nameOldestTransaction says what a new slot waits for. ctx may have ended.
+func (s *snapshot) nameOldestTransaction(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	if result := s.rows.ExecParams(ctx, oldestTransaction, nil, nil, nil, nil).Read(); len(result.Rows) == 1 {
+		return "the oldest: " + string(result.Rows[0][0])
+	}
+	return "see pg_stat_activity"
 }
 
 func (s *snapshot) Position() sqllog.Position { return sqllog.Position(s.position) }
