@@ -2,6 +2,7 @@ package kea
 
 import (
 	"context"
+	"strings"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/database"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
@@ -18,10 +19,11 @@ type DatabaseSetupError = sqllog.SetupError
 type DatabaseNeed = sqllog.Need
 
 // CheckDatabase connects to config.Database as a Server would, up to the first event of the log. It uses only that field, KeaConfig, Control and
-// IPv4. The error has a DatabaseSetupError if the operator must prepare the database. warning is set if Kea may use another server.
+// IPv4. The error has a DatabaseSetupError if the operator must prepare the database. warning is set if Kea may use another server, or if
+// the server has a setting or a version that should be changed.
 func CheckDatabase(ctx context.Context, config ServerConfig) (warning string, err error) {
 	kea := newState(config)
 	in := database.NewInput(config.Database, kea, input.NewReporter(kea.Log, kea.Now), input.Roles{Journal: true}, new(database.Past))
-	err = in.Check(ctx)
-	return in.CompareHosts(), err
+	warning, err = in.Check(ctx)
+	return strings.Trim(in.CompareHosts()+"; "+warning, "; "), err
 }

@@ -7,6 +7,7 @@ import (
 var sqlBinlogCases = []sqlCase{
 	{name: "a connection logs statements", run: sqlStatementFormat, programs: onBinlog, ipv4: true},
 	{name: "a connection logs parts of rows", run: sqlMinimalImage, programs: onBinlog},
+	{name: "the table has a hidden column", run: sqlHiddenColumn, programs: onMariaDB},
 	{name: "the server logs statements, or parts of rows", run: sqlWrongFormat, programs: onBinlog},
 	{name: "statements of other databases", run: sqlOtherStatements, programs: onBinlog},
 	{name: "compressed events", run: sqlCompressed, programs: onBinlog},
@@ -23,6 +24,17 @@ func sqlStatementFormat(l *sqlLab) {
 	l.sql("SET SESSION binlog_format = STATEMENT", l.insert(leases[1]))
 	a.mustProve(leases...) // by a new snapshot
 	a.awaitTrouble("binlog_format = ROW")
+	a.awaitTrouble("pt-table-checksum")
+}
+
+// sqlHiddenColumn: MariaDB keeps the hash of a unique text in a column that only the log shows.
+func sqlHiddenColumn(l *sqlLab) {
+	l.sql("ALTER TABLE LEASES ADD note TEXT UNIQUE")
+	l.undo("ALTER TABLE LEASES DROP note")
+	a, r := l.start(), l.lease(1)
+	l.sql(l.insert(r))
+	a.mustProve(r) // by a new snapshot
+	a.awaitTrouble("anew, because the table lease6 was altered, or has hidden columns")
 }
 
 func sqlMinimalImage(l *sqlLab) {

@@ -14,36 +14,36 @@ func (in *Input) CompareHosts() string {
 }
 
 // Check does what a session does up to the first event of the log, and sends nothing. The error has a sqllog.SetupError if the server lacks a setting
-// or a right.
-func (in *Input) Check(ctx context.Context) error {
+// or a right. warning is that of sqllog.Server.
+func (in *Input) Check(ctx context.Context) (warning string, err error) {
 	family, err := in.learnFamily(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
 	s := &session{Input: in}
 	if s.login, err = in.config.readLogin(in.kea.Log); err != nil {
-		return err
+		return "", err
 	}
 	if _, _, err := in.describeKea(ctx, s.login); err != nil {
-		return err
+		return "", err
 	}
 	host, err := connect(ctx, s.login, family)
 	if err != nil {
-		return err
+		return "", err
 	}
-	s.conn = host.conn
+	s.conn, warning = host.conn, host.server.Warning
 	defer s.conn.Close()
 	snapshot, err := s.openSnapshot(ctx)
 	if err != nil {
-		return err
+		return warning, err
 	}
 	defer snapshot.Close()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if err := snapshot.Follow(ctx, firstEvent{cancel}); !errors.Is(context.Cause(ctx), errLogBegins) {
-		return err
+		return warning, err
 	}
-	return nil
+	return warning, nil
 }
 
 var errLogBegins = errors.New("the server sends its log")

@@ -20,6 +20,9 @@ import (
 // sqlSetupCases are about the login, and the settings of a server.
 var sqlSetupCases = []sqlCase{
 	{name: "the check names all that is missing, and its advice works", run: sqlCheck},
+	{name: "the check warns of commits that a crash loses", run: sqlCheckCommits, programs: onPostgres},
+	{name: "the check names the schema", run: sqlCheckSchema, programs: onPostgres},
+	{name: "the check refuses system versioning", run: sqlCheckVersioning, programs: onMariaDB},
 	{name: "the password stays secret", run: sqlPassword},
 	{name: "TLS", run: sqlTLS},
 }
@@ -106,6 +109,43 @@ func checkBinlogSetup(l *sqlLab) {
 	l.followAdvice(l.mustLack("lacks a right"))
 	l.sql("DROP USER leasehold")
 	l.followAdvice(l.mustLack("refuses the login"))
+	l.mustPassCheck()
+}
+
+func sqlCheckCommits(l *sqlLab) {
+	l = l.startServer("synchronous_commit=on")
+	for _, of := range []string{"DATABASE kea", "ROLE kea"} {
+		for _, value := range []string{"off", "on"} {
+			l.sql("ALTER " + of + " SET synchronous_commit = " + value)
+			warning, err := kea.CheckDatabase(l.t.Context(), l.config())
+			if err != nil || strings.Contains(warning, "synchronous_commit") != (value == "off") {
+				l.t.Errorf("%s for %s: the check returns %q, %v", value, of, warning, err)
+			}
+		}
+	}
+}
+
+func sqlCheckSchema(l *sqlLab) {
+	l = l.startServer()
+	l.sql("REVOKE ALL ON SCHEMA public FROM PUBLIC")
+	l.followAdvice(l.mustLack("in the schema public"))
+	l.mustPassCheck()
+
+	const option = "?search_path=dhcp"
+	l.sql("ALTER SCHEMA public RENAME TO dhcp")
+	if cures := strings.Join(l.mustLack("in the schema dhcp"), " "); !strings.Contains(cures, option) {
+		l.t.Errorf("the advice is %q", cures)
+	}
+	config := l.config()
+	config.Database.URL += option
+	_, err := kea.CheckDatabase(l.t.Context(), config)
+	errtest.Must(l.t, err)
+}
+
+func sqlCheckVersioning(l *sqlLab) {
+	l = l.startServer()
+	l.sql("ALTER TABLE lease6 ADD SYSTEM VERSIONING")
+	l.followAdvice(l.mustLack("has system versioning"))
 	l.mustPassCheck()
 }
 

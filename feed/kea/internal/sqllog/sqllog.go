@@ -21,9 +21,10 @@ type Table struct {
 // Values has the columns of one row, in the order of Table.Columns, as record.TableParser takes them. They are valid only during the call.
 type Values = [][]byte
 
-// Server describes a database server. Except for Address, the texts are only compared.
+// Server describes a database server. Except for Address and Warning, the texts are only compared.
 type Server struct {
 	Address string // for messages
+	Warning string // what works, but should be changed
 	History string // changes at a failover: the new server may lack what the old one had committed
 	Process string // changes at a restart, and differs between two copies of a database
 	Data    string // changes when the table may have been emptied or replaced

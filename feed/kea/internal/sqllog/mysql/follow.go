@@ -154,7 +154,7 @@ func (f *follower) checkOther(h *replication.EventHeader) error {
 // passRows passes the changed rows to the handler.
 func (f *follower) passRows(h *replication.EventHeader, e *replication.RowsEvent) error {
 	if int(e.ColumnCount) != len(f.of.first.columns) {
-		return &sqllog.DoubtError{Reason: "the table " + f.of.table.Name + " was altered"}
+		return &sqllog.DoubtError{Reason: "the table " + f.of.table.Name + " was altered, or has hidden columns", Recurs: true}
 	}
 	for _, skipped := range e.SkippedColumns {
 		if len(skipped) > 0 {

@@ -134,12 +134,15 @@ func (c *Conn) readTable(ctx context.Context, s *state) error {
 		s.columns = append(s.columns, column{strings.ToLower(row[0]), strings.Contains(row[1], "binary") || strings.Contains(row[1], "blob")})
 	}
 	needs.CheckColumns(c.table, func(name string) bool { return s.findColumn(name) >= 0 })
-	rows, err := c.link.query(ctx, "SELECT engine, create_time FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '"+c.table.Name+"'")
+	rows, err := c.link.query(ctx, "SELECT engine, create_time, table_type FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '"+c.table.Name+"'")
 	if err != nil {
 		return fmt.Errorf("read the status of the table %s: %w", c.table.Name, err)
 	}
 	if len(rows) > 0 {
 		s.created = rows[0][1]
+		needs.AddIf(rows[0][2] == "SYSTEM VERSIONED", "the table "+c.table.Name+" has system versioning, so the log mixes old rows with the leases",
+			"use --control instead of --database; or run this, which keeps the leases, but deletes their old versions:",
+			"ALTER TABLE "+c.table.Name+" DROP SYSTEM VERSIONING;")
 	}
 	needs.AddIf(len(rows) == 0 || rows[0][0] != "InnoDB", "the table "+c.table.Name+" does not use InnoDB, so it has no snapshots",
 		"ALTER TABLE "+c.table.Name+" ENGINE = InnoDB;")

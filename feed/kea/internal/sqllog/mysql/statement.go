@@ -40,7 +40,8 @@ func (f *follower) handleStatement(schema, statement string) error {
 	case "insert", "update", "delete", "replace", "load", "select", "with", "do": // also another table may have a trigger
 		if inDatabase {
 			return &sqllog.DoubtError{Recurs: true, Reason: "the binary log has a statement (" + strings.ToUpper(verb) + ") instead of its rows: a connection " +
-				"does not use binlog_format = ROW (restart Kea, and all else that writes to its database: a connection keeps the format that it began with)"}
+				"does not use binlog_format = ROW (tools such as pt-table-checksum do that: let them leave out Kea's database. " +
+				"Otherwise restart Kea, and all else that writes to its database: a connection keeps the format that it began with)"}
 		}
 	default:
 		if inDatabase && (slices.Contains(words, table) || slices.Contains(words, "database") || slices.Contains(words, "schema")) {

@@ -55,8 +55,7 @@ func parseLogin(l sqllog.Login) (*pgconn.Config, error) {
 		"application_name": cmp.Or(config.RuntimeParams["application_name"], "leasehold"),
 		"TimeZone":         "UTC", "DateStyle": "ISO", "bytea_output": "hex",
 		"default_transaction_read_only": "on",
-		"row_security":                  "off",   // an error instead of a snapshot that lacks rows
-		"synchronous_commit":            "local", // see FindEnd
+		"row_security":                  "off", // an error instead of a snapshot that lacks rows
 		"statement_timeout":             "0",
 		"wal_sender_timeout":            patience, "idle_in_transaction_session_timeout": patience, "tcp_user_timeout": patience,
 	})
@@ -109,6 +108,10 @@ func Open(ctx context.Context, l sqllog.Login, table sqllog.Table) (sqllog.Conn,
 func (c *Conn) explainRefusal(err error) error {
 	const invalidAuthorization = "28" // the class of the error code
 	refusal, ok := errors.AsType[*pgconn.PgError](err)
+	if ok && strings.Contains(refusal.Message, "unsupported startup parameter") { // PgBouncer has one code for all its errors
+		return sqllog.SetupError{{Problem: "the URL seems to name a pooler, such as PgBouncer: " + refusal.Message,
+			Cure: "write the host and port of PostgreSQL itself into the URL"}}
+	}
 	if !ok || !strings.HasPrefix(refusal.Code, invalidAuthorization) {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,6 +20,9 @@ type state struct {
 	System, Timeline, Started string
 	WALLevel, Standbys        string
 	MayReplicate, MaySelect   bool
+	Version                   int    // the major one
+	Asynchronous              bool   // synchronous_commit is off for the server, the database, or the owner of the table
+	OtherSchema               string // one that has the table, if the role does not find it
 
 	Table             uint32 // its OID
 	File              string // of the table; empty if there is no table. TRUNCATE and a restore change it
@@ -39,6 +43,11 @@ const stateQuery = `SELECT json_build_object(
 	'WALLevel', current_setting('wal_level'), 'Standbys', current_setting('synchronous_standby_names'),
 	'MayReplicate', u.rolreplication OR u.rolsuper OR pg_has_role(to_regrole('rds_replication'), 'MEMBER'),
 	'MaySelect', has_table_privilege(t.oid, 'SELECT'),
+	'Version', current_setting('server_version_num')::int / 10000,
+	'Asynchronous', current_setting('synchronous_commit') = 'off' OR
+		EXISTS (SELECT FROM pg_db_role_setting WHERE setrole = t.relowner AND 'synchronous_commit=off' = ANY (setconfig)),
+	'OtherSchema', CASE WHEN t.oid IS NULL THEN
+		(SELECT min(relnamespace::regnamespace::text) FROM pg_class WHERE relname = $1::text::name AND relkind = 'r' AND relpersistence <> 't') END,
 	'Table', t.oid::bigint, 'File', t.oid || ' ' || t.relfilenode,
 	'Columns', ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND attnum > 0),
 	'Ordinary', t.relkind = 'r' AND t.relpersistence = 'p' AND NOT t.relhassubclass, 'HasKey', t.relreplident IN ('d', 'f'),
@@ -86,6 +95,12 @@ func (c *Conn) findNeeds(s *state) (needs sqllog.SetupError) {
 		"with synchronous_standby_names = '"+s.Standbys+"' the agent would become a synchronous standby, and Kea would wait for it",
 		"name only the real standbys there, each by its application_name")
 	needs.AddIf(!s.MayReplicate, "the role "+user+" may not read the log", "ALTER ROLE "+user+" REPLICATION;")
+	if s.OtherSchema != "" {
+		needs.AddIf(true, "the role "+user+" does not find the table "+table+", which is in the schema "+s.OtherSchema,
+			"GRANT USAGE ON SCHEMA "+s.OtherSchema+" TO "+user+";",
+			"if that is not enough, add ?"+encodeOptions(url.Values{"search_path": {s.OtherSchema}})+" to the URL")
+		return needs
+	}
 	if s.File == "" {
 		needs.AddNoTable(c.table, c.login.Database)
 		return needs
@@ -105,6 +120,19 @@ func (c *Conn) findNeeds(s *state) (needs sqllog.SetupError) {
 	needs.AddIf(!s.PublishesAllKinds, "the publication "+publication+" leaves out some kinds of change",
 		alter+" SET (publish = 'insert, update, delete, truncate');")
 	return needs
+}
+
+// findWarning returns sqllog.Server.Warning.
+func (s *state) findWarning() string {
+	var texts []string
+	if s.Asynchronous {
+		texts = append(texts, "synchronous_commit is off, so a crash of PostgreSQL loses the last leases, and their addresses are called free "+
+			"while clients use them: set it to on")
+	}
+	if s.Version < 14 {
+		texts = append(texts, fmt.Sprintf("with PostgreSQL %d, free IPv4 addresses may get no answer while the database is idle: upgrade to 14 or newer", s.Version))
+	}
+	return strings.Join(texts, "; ")
 }
 
 // namesStandby reports whether a value of synchronous_standby_names includes the application with this name.
@@ -139,11 +167,12 @@ func (c *Conn) checkState(ctx context.Context) (state, error) {
 // Describe implements sqllog.Conn.
 func (c *Conn) Describe(ctx context.Context) (sqllog.Server, error) {
 	s, err := c.checkState(ctx)
-	return sqllog.Server{Address: c.address, History: s.System + " " + s.Timeline, Process: s.Started, Data: s.File}, err
+	return sqllog.Server{Address: c.address, Warning: s.findWarning(), History: s.System + " " + s.Timeline, Process: s.Started, Data: s.File}, err
 }
 
-// emitMessage commits an empty message to the log, and returns its position.
-const emitMessage = "SELECT pg_logical_emit_message(true, 'leasehold', '')"
+// emitMessage commits an empty message to the log, and returns its position. The commit waits for the disk, but for no standby. A setting for the
+// whole connection would hide that of the server from stateQuery.
+const emitMessage = "SELECT pg_logical_emit_message(true, 'leasehold', ''), set_config('synchronous_commit', 'local', true)"
 
 // FindEnd implements sqllog.Conn. The server sends only the part of its log that is on disk. With synchronous_commit = off, a confirmed commit may be
 // after that part for some time. FindEnd then commits an empty message, which writes the log at once, and changes no table.

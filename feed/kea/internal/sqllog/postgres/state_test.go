@@ -1,6 +1,26 @@
 package postgres
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+func TestOldVersionGetsAWarning(t *testing.T) {
+	for version, want := range map[int]bool{12: true, 13: true, 14: false} {
+		if got := (&state{Version: version}).findWarning(); (got != "") != want {
+			t.Errorf("version %d: got %q", version, got)
+		}
+	}
+}
+
+func TestPoolerIsNamed(t *testing.T) {
+	err := new(Conn).explainRefusal(&pgconn.PgError{Code: "08P01", Message: "unsupported startup parameter: bytea_output"})
+	if !strings.Contains(err.Error(), "PgBouncer") {
+		t.Errorf("got %v", err)
+	}
+}
 
 func TestNamesStandby(t *testing.T) {
 	for setting, want := range map[string]bool{
