@@ -263,7 +263,7 @@ func sqlShiftedRows(l *sqlLab) {
 func sqlLateTimes(l *sqlLab) {
 	a, r := l.start(), l.lease(1)
 	late := r
-	late.transaction += 3600
+	late.transaction = time.Now().Unix() + 3600
 	l.sql(l.insert(late))
 	waittest.Until(l.t, "the notice", func() bool { return strings.Contains(a.Condition().Notice, "off by +1 hours") })
 	if a.prove(); len(a.sink.Seen().Leases) != 1 {
