@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/leasehold/leasehold/cluster/ingest"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
@@ -95,7 +96,8 @@ func (s *Service) stopCounting(ctx context.Context, source string, what store.Fo
 func addServers(p *adminv1.Source, known []proof.Agent, now binding.Time) {
 	if slices.ContainsFunc(known, func(a proof.Agent) bool { return a.Host != "" }) {
 		p.Agents = slices.DeleteFunc(p.Agents, func(shown *adminv1.Agent) bool {
-			return !shown.GetConnected() && !slices.ContainsFunc(known, func(a proof.Agent) bool { return a.Agent == shown.GetInstance() })
+			isRefused := slices.ContainsFunc(shown.GetProblems(), func(p *adminv1.Problem) bool { return p.GetCode() == ingest.NoRoom })
+			return !shown.GetConnected() && !isRefused && !slices.ContainsFunc(known, func(a proof.Agent) bool { return a.Agent == shown.GetInstance() })
 		})
 	}
 	for _, a := range known {

@@ -60,7 +60,7 @@ func (s *session) compareAddress() {
 	if d.CompareHosts(read) != "" {
 		difference = fmt.Sprintf("Kea's configuration has its database at %s, but the agent reads %s", d.Address(), cmp.Or(read, s.host.server.Address))
 	}
-	s.past.doubts.noteAddress(d.Address(), difference)
+	s.past.doubts.noteAddress(d.Address(), difference, s.kea.Control == nil)
 }
 
 // connect opens the database for the lease table of a family. It tries all hosts at once.

@@ -65,13 +65,19 @@ type doubts struct {
 type keaAddress struct {
 	first      string // at the agent's start
 	moved      bool   // it is another now
+	onlyFile   bool   // the agent cannot ask Kea, so it does not know when Kea loads a changed file
 	difference string // names both addresses; empty if they are the same
 	unproven   bool   // they differ, and the log has had no lease since
 }
 
+// needsRestart reports whether a lease in the log shows nothing about the new address. Kea goes on writing to the old one until it loads its file.
+func (a keaAddress) needsRestart() bool { return a.moved && a.onlyFile }
+
 func (a keaAddress) explain() (p problem.Problem) {
 	const cure = "if Kea has moved, let the URL name its new server"
 	switch {
+	case a.unproven && a.needsRestart():
+		return wrongServer.With(a.difference + ", so nothing is proven: " + cure + ". If both lead to the same server, restart Kea, and then the agent")
 	case a.unproven:
 		return wrongServer.With(a.difference + ", so nothing is proven until Kea's next lease arrives there: " + cure)
 	case a.moved && a.difference != "": // the lease may be of another Kea, or from before Kea has loaded its new file
@@ -135,12 +141,12 @@ func (d *doubts) noteServer(isNew, mayBeBehind bool) {
 	}
 }
 
-// noteAddress takes the address in Kea's configuration, and keaAddress.difference.
-func (d *doubts) noteAddress(address, difference string) {
+// noteAddress takes the address in Kea's configuration, and the fields difference and onlyFile of keaAddress.
+func (d *doubts) noteAddress(address, difference string, onlyFile bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	a := &d.address
-	a.first = cmp.Or(a.first, address)
+	a.first, a.onlyFile = cmp.Or(a.first, address), onlyFile
 	if a.moved = address != a.first; difference != a.difference {
 		a.difference, a.unproven = difference, difference != ""
 	}
@@ -156,7 +162,7 @@ func (d *doubts) noteList(t listedTimes, now time.Time) {
 func (d *doubts) noteWritten(w written, committed time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.address.unproven = d.address.unproven && (w.byHand || w.foreign)
+	d.address.unproven = d.address.unproven && (w.byHand || w.foreign || d.address.needsRestart())
 	if d.zone.noteWritten(w, committed); w.foreign {
 		d.elsewhere, d.foreign = serverIsReplica, time.Now()
 	} else if time.Since(d.foreign) > lastingFor {

@@ -231,11 +231,9 @@ func sqlKeaMoves(l *sqlLab) {
 	started.mustRefuse(both)
 
 	l.sql(l.insert(r))
-	running.mustProve(r)
 	started.mustProve(r)
-	if a, b := running.Condition().Notice, started.Condition().Notice; !strings.Contains(a, both) || strings.Contains(b, both) {
-		l.t.Errorf("notices %q and %q; want one only from the agent that has seen the change", a, b)
-	}
+	running.look()
+	running.mustRefuse(both)                // Kea may not have loaded its new file yet
 	l.configureKea(config.KeaConfig, other) // the same address needs no second lease
 	started.look()
 	started.awaitResyncs(2)

@@ -114,7 +114,7 @@ func (d Database) CompareHosts(hosts string) string {
 
 // Address returns the host and the port of Kea's SQL database.
 func (d Database) Address() string {
-return net.JoinHostPort(cmp.Or(d.host, "localhost"), strconv.FormatUint(cmp.Or(d.port, d.defaultPort()), 10))
+	return net.JoinHostPort(cmp.Or(d.host, "localhost"), strconv.FormatUint(cmp.Or(d.port, d.defaultPort()), 10))
 }
 
 func (d Database) defaultPort() uint64 {
