@@ -25,7 +25,7 @@ func pairRules() []Rule {
 		ID: "leases-deleted", About: Source, Severity: Note, Find: leasesDeleted,
 		Means:  "One server of a pair has deleted leases that its partner still has, as after a wipe, or after releases while the partner was down.",
 		Effect: "These leases are still answered. If the partner loses its data too, they end at once.",
-		Cure:   "If clients still use them, copy them from the partner: restart the server that has deleted them. Otherwise wait until they run out.",
+		Cure:   "If clients still use them, copy them from the partner: restart the server that has deleted them, or use `ha-sync` at a backup server. Otherwise wait until they run out.",
 	}, {
 		ID: "agent-refused", About: Source, Severity: Critical, Alert: time.Minute, Find: agentRefused,
 		Means:  "A source has 32 agents, which is the limit, and the cluster refuses another.",
