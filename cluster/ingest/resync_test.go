@@ -10,10 +10,13 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/randtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -71,7 +74,11 @@ func callWhenAcknowledged(ctx context.Context, sink feed.Sink, f func() error) e
 
 // others are feeders of the source with epochs of their own, as many as make the cluster forget any other.
 func (c *trio) others(source string) {
-	for epoch := range uint64(8) {
+	// The epoch of an agent's newest resync is never forgotten, so a newer one begins first.
+	if err := c.agent(source, 0, &broken{n: 1, middle: func() error { return errKilled }}).Run(c.t.Context()); !errors.Is(err, errKilled) {
+		c.t.Errorf("begin a newer resync: %v", err)
+	}
+	for epoch := range uint64(fsm.MaxEpochs + 2*store.MaxAgents) {
 		f := call(c.t, c.Leader().GRPCAddress(), source, 1000+epoch)
 		f.welcome()
 		f.changes(1, upsert(lease(0)))
@@ -124,6 +131,7 @@ func TestResyncIsBrokenOff(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			c := newTrio(t, clustertest.SlowElections) // sessions that a test makes by hand do not come again
+			waittest.Until(t, "the format level has a Memory", func() bool { return c.Leader().FSM().Level() == fsm.MaxLevel })
 			source := tc.source(c)
 			source.n = n
 			c.run(c.agent("kea", 0, &broken{n: before, memory: source.memory}))
