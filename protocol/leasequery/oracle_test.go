@@ -76,13 +76,17 @@ func (s *scene) settle(out *outcome, on []binding.LinkID) {
 		}
 		return
 	}
-	best, newest := slices.Index(on, s.holder(s.link)), binding.Time(math.MinInt64)
-	if best < 0 {
-		for i, id := range on {
-			for _, h := range s.bindings {
-				if h.Link == id && h.DUID == s.value && s.visible(&h) && h.LastTransaction > newest {
-					best, newest = i, h.LastTransaction
-				}
+	best, longest, newest := 0, 0, binding.Time(math.MinInt64)
+	for i, id := range on { // the longest prefix that holds the link-address; then the newest transaction
+		length := 0
+		for _, p := range s.links[id-1].Prefixes {
+			if p.Contains(s.link) {
+				length = max(length, p.Bits())
+			}
+		}
+		for _, h := range s.bindings {
+			if h.Link == id && h.DUID == s.value && s.visible(&h) && (length > longest || length == longest && h.LastTransaction > newest) {
+				best, longest, newest = i, length, h.LastTransaction
 			}
 		}
 	}

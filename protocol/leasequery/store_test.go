@@ -53,7 +53,24 @@ func (s *scene) store(t *rapid.T) stored {
 	}
 	out := stored{worldtest.NewStore(), s.now}
 	out.Apply(store.Batch{Index: 1, Clock: s.clock, Source: "kea", Changes: changes})
+	s.copyLinks(out.Store)
 	return out
+}
+
+// copyLinks puts each binding on the link that the store has chosen for it. A drawn link may contradict the binding's address or relay, and
+// then these decide. Package link tests that choice.
+func (s *scene) copyLinks(from *store.Store) {
+	view := from.View()
+	defer view.Release()
+	var c binding.Client
+	for cursor := view.Walk(binding.Query{}); cursor.Next(&c); {
+		for i := range s.bindings {
+			h := &s.bindings[i]
+			if slices.ContainsFunc(c.Entries, func(e binding.Entry) bool { return e.Kind == h.Kind && e.Prefix == h.Prefix }) {
+				h.Link = c.Link
+			}
+		}
+	}
 }
 
 // TestAnswersFromTheRealStore is TestAnswersAreThoseOfALinearScan with the store in place of the slice. Which client of a link comes
