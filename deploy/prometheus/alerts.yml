@@ -72,7 +72,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"renewals-stopped\"})"
         for: 0s
         annotations:
-          summary: "{{ $labels.subject }}: The clients of a link, a relay or a DHCP server used to renew their leases, and have stopped: a fifth of them, and at least 6, are late, or ask again and again. It is critical when the first lease has ended, and lasts until half of them have renewed, or the link is retired."
+          summary: "{{ $labels.subject }}: A fifth of the clients of a link, a relay or a DHCP server, and at least 6, are missing: they are usually there, and now have no timely lease anywhere. It is critical when a tenth of them are offline, and ends when most are back, or the link is retired."
           description: "Each goes offline when its lease ends. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#renewals-stopped."
       - alert: LeaseholdNobodyAllowed
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"nobody-allowed\"})"

@@ -897,13 +897,15 @@ func (x *RelayReport) GetRenewals() *RenewalReport {
 
 // RenewalReport says whether clients renew their leases, by the called node's copy of them. Its times are cluster time.
 type RenewalReport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Clients       uint64                 `protobuf:"varint,1,opt,name=clients,proto3" json:"clients,omitempty"` // clients whose leases must be renewed; one with leases of both families counts twice
-	Watched       uint64                 `protobuf:"varint,2,opt,name=watched,proto3" json:"watched,omitempty"` // those of them at places where clients are known to renew
-	Came          uint64                 `protobuf:"varint,3,opt,name=came,proto3" json:"came,omitempty"`       // transactions of watched clients since the node started
-	Missed        uint64                 `protobuf:"varint,4,opt,name=missed,proto3" json:"missed,omitempty"`   // their renewals that did not come in time
-	Stalls        []*RenewalStall        `protobuf:"bytes,5,rep,name=stalls,proto3" json:"stalls,omitempty"`    // the 20 with most late clients
-	CountedMs     int64                  `protobuf:"varint,6,opt,name=counted_ms,json=countedMs,proto3" json:"counted_ms,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Clients   uint64                 `protobuf:"varint,1,opt,name=clients,proto3" json:"clients,omitempty"` // clients whose leases must be renewed; one with leases of both families counts twice
+	Watched   uint64                 `protobuf:"varint,2,opt,name=watched,proto3" json:"watched,omitempty"` // those of them that are usual at their place, so that their loss is noticed
+	Came      uint64                 `protobuf:"varint,3,opt,name=came,proto3" json:"came,omitempty"`       // transactions of watched clients since the node started
+	Missed    uint64                 `protobuf:"varint,4,opt,name=missed,proto3" json:"missed,omitempty"`   // their renewals that did not come in time
+	Stalls    []*RenewalStall        `protobuf:"bytes,5,rep,name=stalls,proto3" json:"stalls,omitempty"`    // the 20 with most late clients
+	CountedMs int64                  `protobuf:"varint,6,opt,name=counted_ms,json=countedMs,proto3" json:"counted_ms,omitempty"`
+	// Sources of which many leases have run out since an agent last saw a server. Only about, subject, clients and late are set.
+	Unseen        []*RenewalStall `protobuf:"bytes,7,rep,name=unseen,proto3" json:"unseen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -980,7 +982,14 @@ func (x *RenewalReport) GetCountedMs() int64 {
 	return 0
 }
 
-// RenewalStall is a link, a relay or a source whose clients have stopped renewing.
+func (x *RenewalReport) GetUnseen() []*RenewalStall {
+	if x != nil {
+		return x.Unseen
+	}
+	return nil
+}
+
+// RenewalStall is a link, a relay or a source of whose usual clients many are missing.
 type RenewalStall struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	About         string                 `protobuf:"bytes,1,opt,name=about,proto3" json:"about,omitempty"`                              // "link", "relay" or "source"
@@ -988,15 +997,18 @@ type RenewalStall struct {
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`                                // the link's name in its DHCP server's configuration
 	SinceMs       int64                  `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`          // when renewals stopped
 	Clients       uint64                 `protobuf:"varint,5,opt,name=clients,proto3" json:"clients,omitempty"`                         // how many it usually has
-	Late          uint64                 `protobuf:"varint,6,opt,name=late,proto3" json:"late,omitempty"`                               // clients that are late, or whose lease has ended
+	Late          uint64                 `protobuf:"varint,6,opt,name=late,proto3" json:"late,omitempty"`                               // the missing clients: they have no timely lease anywhere
 	Renewed       uint64                 `protobuf:"varint,7,opt,name=renewed,proto3" json:"renewed,omitempty"`                         // clients with a transaction since then
-	OfflineMs     int64                  `protobuf:"varint,8,opt,name=offline_ms,json=offlineMs,proto3" json:"offline_ms,omitempty"`    // when the lease of the first late client ends
+	OfflineMs     int64                  `protobuf:"varint,8,opt,name=offline_ms,json=offlineMs,proto3" json:"offline_ms,omitempty"`    // when the first of them went offline; while fewer than a tenth are offline, when the next goes
 	IntervalMs    int64                  `protobuf:"varint,9,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"` // after which its clients usually renew
 	Sources       []string               `protobuf:"bytes,10,rep,name=sources,proto3" json:"sources,omitempty"`                         // of the late clients
 	Relays        []string               `protobuf:"bytes,11,rep,name=relays,proto3" json:"relays,omitempty"`                           // at most 20
 	Links         []string               `protobuf:"bytes,12,rep,name=links,proto3" json:"links,omitempty"`                             // at most 20
 	LinkCount     uint32                 `protobuf:"varint,13,opt,name=link_count,json=linkCount,proto3" json:"link_count,omitempty"`
 	Retrying      bool                   `protobuf:"varint,14,opt,name=retrying,proto3" json:"retrying,omitempty"` // whether the server stores their renewals, but they ask again and again, as they do without a reply
+	Offline       uint64                 `protobuf:"varint,15,opt,name=offline,proto3" json:"offline,omitempty"`   // missing clients whose lease has ended
+	Deleted       uint64                 `protobuf:"varint,16,opt,name=deleted,proto3" json:"deleted,omitempty"`   // those of them whose lease was released or deleted
+	Timely        uint64                 `protobuf:"varint,17,opt,name=timely,proto3" json:"timely,omitempty"`     // clients that have a timely lease
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1127,6 +1139,27 @@ func (x *RenewalStall) GetRetrying() bool {
 		return x.Retrying
 	}
 	return false
+}
+
+func (x *RenewalStall) GetOffline() uint64 {
+	if x != nil {
+		return x.Offline
+	}
+	return 0
+}
+
+func (x *RenewalStall) GetDeleted() uint64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
+func (x *RenewalStall) GetTimely() uint64 {
+	if x != nil {
+		return x.Timely
+	}
+	return 0
 }
 
 // RenewalHistory counts the renewals of up to six hours, in bars of equal width. The oldest comes first.
@@ -2394,7 +2427,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\aanswers\x18\r \x03(\v2\x19.leasehold.admin.v1.RelayR\aanswers\x12%\n" +
 	"\x0eunasked_leases\x18\x0e \x01(\x04R\runaskedLeases\x12\x14\n" +
 	"\x05quiet\x18\x0f \x01(\rR\x05quiet\x12=\n" +
-	"\brenewals\x18\x10 \x01(\v2!.leasehold.admin.v1.RenewalReportR\brenewals\"\xc8\x01\n" +
+	"\brenewals\x18\x10 \x01(\v2!.leasehold.admin.v1.RenewalReportR\brenewals\"\x82\x02\n" +
 	"\rRenewalReport\x12\x18\n" +
 	"\aclients\x18\x01 \x01(\x04R\aclients\x12\x18\n" +
 	"\awatched\x18\x02 \x01(\x04R\awatched\x12\x12\n" +
@@ -2402,7 +2435,8 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x06missed\x18\x04 \x01(\x04R\x06missed\x128\n" +
 	"\x06stalls\x18\x05 \x03(\v2 .leasehold.admin.v1.RenewalStallR\x06stalls\x12\x1d\n" +
 	"\n" +
-	"counted_ms\x18\x06 \x01(\x03R\tcountedMs\"\xf8\x02\n" +
+	"counted_ms\x18\x06 \x01(\x03R\tcountedMs\x128\n" +
+	"\x06unseen\x18\a \x03(\v2 .leasehold.admin.v1.RenewalStallR\x06unseen\"\xc4\x03\n" +
 	"\fRenewalStall\x12\x14\n" +
 	"\x05about\x18\x01 \x01(\tR\x05about\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
@@ -2421,7 +2455,10 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x05links\x18\f \x03(\tR\x05links\x12\x1d\n" +
 	"\n" +
 	"link_count\x18\r \x01(\rR\tlinkCount\x12\x1a\n" +
-	"\bretrying\x18\x0e \x01(\bR\bretrying\"\xad\x01\n" +
+	"\bretrying\x18\x0e \x01(\bR\bretrying\x12\x18\n" +
+	"\aoffline\x18\x0f \x01(\x04R\aoffline\x12\x18\n" +
+	"\adeleted\x18\x10 \x01(\x04R\adeleted\x12\x16\n" +
+	"\x06timely\x18\x11 \x01(\x04R\x06timely\"\xad\x01\n" +
 	"\x0eRenewalHistory\x12\x19\n" +
 	"\bfirst_ms\x18\x01 \x01(\x03R\afirstMs\x12\x19\n" +
 	"\bwidth_ms\x18\x02 \x01(\x03R\awidthMs\x12\x12\n" +
@@ -2649,36 +2686,37 @@ var file_admin_v1_relays_proto_depIdxs = []int32{
 	17, // 9: leasehold.admin.v1.RelayReport.answers:type_name -> leasehold.admin.v1.Relay
 	13, // 10: leasehold.admin.v1.RelayReport.renewals:type_name -> leasehold.admin.v1.RenewalReport
 	14, // 11: leasehold.admin.v1.RenewalReport.stalls:type_name -> leasehold.admin.v1.RenewalStall
-	23, // 12: leasehold.admin.v1.Relay.links:type_name -> leasehold.admin.v1.LinkCount
-	19, // 13: leasehold.admin.v1.Relay.queries:type_name -> leasehold.admin.v1.RelayQuery
-	20, // 14: leasehold.admin.v1.Relay.problems:type_name -> leasehold.admin.v1.RelayProblem
-	18, // 15: leasehold.admin.v1.Relay.answers:type_name -> leasehold.admin.v1.RelayAnswer
-	15, // 16: leasehold.admin.v1.Relay.renewals:type_name -> leasehold.admin.v1.RenewalHistory
-	19, // 17: leasehold.admin.v1.RelayAnswer.query:type_name -> leasehold.admin.v1.RelayQuery
-	0,  // 18: leasehold.admin.v1.RelayQuery.kind:type_name -> leasehold.admin.v1.RelayQuery.Kind
-	1,  // 19: leasehold.admin.v1.RelayQuery.end:type_name -> leasehold.admin.v1.RelayQuery.End
-	2,  // 20: leasehold.admin.v1.RelayProblem.kind:type_name -> leasehold.admin.v1.RelayProblem.Kind
-	19, // 21: leasehold.admin.v1.RelayProblem.query:type_name -> leasehold.admin.v1.RelayQuery
-	22, // 22: leasehold.admin.v1.LeaseCounts.relay_ids:type_name -> leasehold.admin.v1.RelayIDCount
-	24, // 23: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
-	25, // 24: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
-	21, // 25: leasehold.admin.v1.LeaseCounts.ipv4:type_name -> leasehold.admin.v1.LeaseCounts
-	24, // 26: leasehold.admin.v1.LeaseCounts.link_pools:type_name -> leasehold.admin.v1.PoolCount
-	24, // 27: leasehold.admin.v1.LinkCount.pool_use:type_name -> leasehold.admin.v1.PoolCount
-	15, // 28: leasehold.admin.v1.LinkCount.renewals:type_name -> leasehold.admin.v1.RenewalHistory
-	3,  // 29: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
-	5,  // 30: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
-	7,  // 31: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
-	9,  // 32: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
-	4,  // 33: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
-	6,  // 34: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
-	8,  // 35: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
-	10, // 36: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
-	33, // [33:37] is the sub-list for method output_type
-	29, // [29:33] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	14, // 12: leasehold.admin.v1.RenewalReport.unseen:type_name -> leasehold.admin.v1.RenewalStall
+	23, // 13: leasehold.admin.v1.Relay.links:type_name -> leasehold.admin.v1.LinkCount
+	19, // 14: leasehold.admin.v1.Relay.queries:type_name -> leasehold.admin.v1.RelayQuery
+	20, // 15: leasehold.admin.v1.Relay.problems:type_name -> leasehold.admin.v1.RelayProblem
+	18, // 16: leasehold.admin.v1.Relay.answers:type_name -> leasehold.admin.v1.RelayAnswer
+	15, // 17: leasehold.admin.v1.Relay.renewals:type_name -> leasehold.admin.v1.RenewalHistory
+	19, // 18: leasehold.admin.v1.RelayAnswer.query:type_name -> leasehold.admin.v1.RelayQuery
+	0,  // 19: leasehold.admin.v1.RelayQuery.kind:type_name -> leasehold.admin.v1.RelayQuery.Kind
+	1,  // 20: leasehold.admin.v1.RelayQuery.end:type_name -> leasehold.admin.v1.RelayQuery.End
+	2,  // 21: leasehold.admin.v1.RelayProblem.kind:type_name -> leasehold.admin.v1.RelayProblem.Kind
+	19, // 22: leasehold.admin.v1.RelayProblem.query:type_name -> leasehold.admin.v1.RelayQuery
+	22, // 23: leasehold.admin.v1.LeaseCounts.relay_ids:type_name -> leasehold.admin.v1.RelayIDCount
+	24, // 24: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
+	25, // 25: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
+	21, // 26: leasehold.admin.v1.LeaseCounts.ipv4:type_name -> leasehold.admin.v1.LeaseCounts
+	24, // 27: leasehold.admin.v1.LeaseCounts.link_pools:type_name -> leasehold.admin.v1.PoolCount
+	24, // 28: leasehold.admin.v1.LinkCount.pool_use:type_name -> leasehold.admin.v1.PoolCount
+	15, // 29: leasehold.admin.v1.LinkCount.renewals:type_name -> leasehold.admin.v1.RenewalHistory
+	3,  // 30: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
+	5,  // 31: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
+	7,  // 32: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
+	9,  // 33: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
+	4,  // 34: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
+	6,  // 35: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
+	8,  // 36: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
+	10, // 37: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
+	34, // [34:38] is the sub-list for method output_type
+	30, // [30:34] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_relays_proto_init() }

@@ -13,10 +13,10 @@ import (
 func renewalRules() []Rule {
 	return []Rule{{
 		ID: RenewalsStopped, About: Link, Severity: Warning, Find: renewalsStopped, HiddenBy: []string{NoQuorum},
-		Means: "The clients of a link, a relay or a DHCP server used to renew their leases, and have stopped: a fifth of them, and at least 6, are late, or ask again and again. " +
-			"It is critical when the first lease has ended, and lasts until half of them have renewed, or the link is retired.",
+		Means: "A fifth of the clients of a link, a relay or a DHCP server, and at least 6, are missing: they are usually there, and now have no timely lease anywhere. " +
+			"It is critical when a tenth of them are offline, and ends when most are back, or the link is retired.",
 		Effect: "Each goes offline when its lease ends.",
-		Cure:   "Find where their DHCP messages get lost, between the customers and the server. If they have left for good, remove the subnet at the DHCP server.",
+		Cure:   "Find where their DHCP messages get lost, or why the server gives them no lease. If all customers of a link have left for good, remove its subnet at the DHCP server.",
 	}}
 }
 
@@ -33,7 +33,7 @@ func renewalsStopped(o *adminv1.Overview) (out []*Finding) {
 }
 
 func explainStall(s *adminv1.RenewalStall, now int64) *Finding {
-	f := &Finding{About: s.GetAbout(), Subject: s.GetSubject(), Customers: s.GetClients()}
+	f := &Finding{About: s.GetAbout(), Subject: s.GetSubject(), Customers: s.GetLate()}
 	where := "on the link " + s.GetSubject()
 	switch {
 	case s.GetAbout() == Source:
@@ -48,29 +48,70 @@ func explainStall(s *adminv1.RenewalStall, now int64) *Finding {
 		where = "on the link " + s.GetName() + " (" + s.GetSubject() + ")"
 		fallthrough
 	default:
-		f.Cure = "Look at the link's line, at its interface and filters on the relay, and at its subnet on the DHCP server. If its customers have left for good, remove that subnet."
+		f.Cure = "Look at the link's line, at its interface and filters on the relay, and at its subnet on the DHCP server."
+		if s.GetTimely() == 0 && s.GetOffline() == s.GetLate() && s.GetRenewed() == 0 {
+			f.Cure += " Nobody renews there now. Only if all have left for good, remove that subnet."
+		}
 	}
 	since := formatTimeNear(s.GetSinceMs(), now)
+	who := fmt.Sprintf("%s of %s customers %s", formatThousands(s.GetLate()), formatThousands(s.GetClients()), where)
 	if f.Title = fmt.Sprintf("Since %s no customer %s has renewed", since, where); s.GetRenewed() > 0 {
-		f.Title = fmt.Sprintf("Since %s only %s of %s customers %s have renewed", since, formatThousands(s.GetRenewed()), formatThousands(max(s.GetClients(), s.GetRenewed())), where)
+		f.Title = fmt.Sprintf("Since %s, %s have not renewed", since, who)
 	}
-	if s.GetRetrying() {
-		f.Title = fmt.Sprintf("Since %s the customers %s ask again and again, as if no reply reached them", since, where)
+	switch {
+	case 2*s.GetDeleted() > s.GetLate():
+		f.Title = fmt.Sprintf("Since %s, %s have lost their leases", since, who)
+		f.Effect = "Their leases were released or deleted, and they have got no others."
+		f.Cure = "Look in the DHCP server's log whether it refuses them, and at their subnet's pools. If their relay has released the leases, look at its line to them."
+	case s.GetRetrying():
+		f.Title = fmt.Sprintf("Since %s, %s ask again and again, as if no reply reached them", since, who)
 		f.Cure = "Their messages reach the DHCP server. Look at the way back: the server's route to the relay, and filters on that way and on the relay."
 	}
-	goes := "goes"
-	if s.GetOfflineMs() <= now {
-		f.Severity, goes = Critical, "went"
+	if f.Size = describeMissing(s, now); s.GetOfflineMs() <= now {
+		f.Severity = Critical
 	}
-	f.Size = fmt.Sprintf("%s are late; the first %s offline at %s.", formatThousands(s.GetLate()), goes, formatTimeNear(s.GetOfflineMs(), now))
-	f.Evidence = fmt.Sprintf("they usually renew after %s, at %s", Span(milliseconds(s.GetIntervalMs())), formatNames(s.GetSources(), len(s.GetSources())))
+	f.Evidence = "they usually renew at " + formatNames(s.GetSources(), len(s.GetSources()))
+	if s.GetIntervalMs() > 0 {
+		f.Evidence += " after " + Span(milliseconds(s.GetIntervalMs()))
+	}
 	if s.GetAbout() != Relay && len(s.GetRelays()) > 0 {
 		f.Evidence += ", through " + formatNames(s.GetRelays(), len(s.GetRelays()))
 	}
 	if s.GetAbout() != Link {
-		f.Evidence += "; the late ones are on " + formatNames(s.GetLinks(), int(s.GetLinkCount()))
+		f.Evidence += "; the missing ones are on " + formatNames(s.GetLinks(), int(s.GetLinkCount()))
 	}
 	return f
+}
+
+// describeMissing says how many customers of a stall are missing, and when they go offline.
+func describeMissing(s *adminv1.RenewalStall, now int64) string {
+	size, when := formatThousands(s.GetLate())+" are late", "the first goes"
+	switch {
+	case s.GetOffline() == s.GetLate():
+		size = formatThousands(s.GetLate()) + " are offline"
+	case s.GetOffline() > 0:
+		size, when = size+", "+formatThousands(s.GetOffline())+" of them offline", "the next goes"
+	}
+	if s.GetOfflineMs() <= now {
+		when = "the first went"
+	}
+	return fmt.Sprintf("%s; %s offline at %s.", size, when, formatTimeNear(s.GetOfflineMs(), now))
+}
+
+// raiseUnseen makes the finding that says why a source is not seen critical, once many of its leases have run out. Nothing shows then that
+// their customers are online.
+func raiseUnseen(o *adminv1.Overview, findings []*Finding) {
+	for _, s := range o.GetRelays().GetRenewals().GetUnseen() {
+		for _, id := range []string{ServerNoSocket, ServerDiskFull, SourceUnreadable, SourceUnfed, LeasesOverdue, SourceInDoubt} {
+			if i := slices.IndexFunc(findings, func(f *Finding) bool { return f.GetId() == id && f.GetSubject() == s.GetSubject() }); i >= 0 {
+				f := findings[i]
+				f.Severity, f.Customers = Critical, s.GetLate()
+				f.Size = fmt.Sprintf("The leases of %s of %s customers have run out. They are offline, unless the DHCP server still works.",
+					formatThousands(s.GetLate()), formatThousands(s.GetClients()))
+				break
+			}
+		}
+	}
 }
 
 // formatTimeNear formats a time for people. It leaves the date out if that is the date of now.

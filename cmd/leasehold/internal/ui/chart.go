@@ -20,6 +20,7 @@ type chart struct {
 	Points []point `json:"points"`
 
 	Top, Line, Area, Bars, BadBars string   `json:"-"` // the label of the upper edge (Top), and SVG paths (the others)
+	BarsMean, BadBarsMean          string   `json:"-"` // the legend; "" for none
 	Times                          []string `json:"-"`
 	Wide                           bool     `json:"-"` // it takes the whole width of the page
 }

@@ -19,13 +19,13 @@ func renewalCharts(h *adminv1.RenewalHistory) []chart {
 		points = append(points, point{h.GetFirstMs() + int64(i)*h.GetWidthMs() + h.GetWidthMs()/2, float64(n), float64(h.GetMissed()[i])})
 		came, missed = came+n, missed+h.GetMissed()[i]
 	}
-	remark := dim("seen; these clients are not known to renew, so a stop is not noticed")
-	if h.GetWatched() > 0 {
+	remark := dim("seen; too few of these clients are known to stay, so their loss is not noticed")
+	if h.GetWatched() > 0 && h.GetIntervalMs() > 0 {
 		remark = dim("seen, of " + formatNumber(came+missed) + " due; clients renew after " + diagnose.Span(time.Duration(h.GetIntervalMs())*time.Millisecond))
 	}
 	a := timeAxis{end: h.GetFirstMs() + int64(len(points))*h.GetWidthMs(), span: chartBars * time.Duration(h.GetWidthMs()) * time.Millisecond}
 	c := a.chart("Renewals due and seen", formatNumber(came), remark)
-	c.Points, c.Wide = points, true
+	c.Points, c.Wide, c.BarsMean, c.BadBarsMean = points, true, "renewed, or new", "went missing"
 	c.drawBars(a)
 	return []chart{c}
 }

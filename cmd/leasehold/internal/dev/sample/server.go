@@ -8,11 +8,8 @@ import (
 	"github.com/leasehold/leasehold/feed"
 )
 
-const (
-	pace             = 700 * time.Millisecond // time between two transactions of a server
-	leaveOneIn       = 16                     // on average, one in this many clients leaves instead of renewing
-	permanentClients = 4                      // this many clients of each link never leave, because examples ask for them
-)
+// round is the time in which each client takes one turn. It is short, so that the nodes soon know when the clients renew.
+const round = time.Minute
 
 // server simulates a DHCP server, as a feed.Source. It flushes every change at once, so it needs no Look method.
 type server struct {
@@ -20,20 +17,30 @@ type server struct {
 	ipv4    bool
 	relays  []*relay
 	clients []*client // in the order in which they take turns
-	next    int
+	turns   int
 }
 
 // addLink adds the link of a relay, and its clients, to the server.
 func (s *server) addLink(r *relay, clients int) {
 	s.relays = append(s.relays, r)
 	for i := range clients {
-		c := &client{relay: r, number: i}
-		if i%leaveOneIn != leaveOneIn-1 {
-			c.last = time.Now().Add(-rand.N(5 * time.Minute))
-		}
-		s.clients = append(s.clients, c)
+		s.clients = append(s.clients, &client{relay: r, number: i})
 	}
 	rand.Shuffle(len(s.clients), func(i, j int) { s.clients[i], s.clients[j] = s.clients[j], s.clients[i] })
+	for i, c := range s.clients {
+		c.takeTurn(0, time.Now().Add(time.Duration(i+1)*s.pace()-round))
+	}
+}
+
+// pace returns the time between two turns.
+func (s *server) pace() time.Duration { return round / time.Duration(len(s.clients)) }
+
+// takeTurn renews or releases the client's lease. Each fourth client is away in each fourth round: too few for a finding. The first four of a
+// link never leave, because examples ask for them.
+func (c *client) takeTurn(rounds int, now time.Time) {
+	if c.last = now; c.number >= 4 && (c.number+4*rounds)%16 == 15 {
+		c.last = time.Time{}
+	}
 }
 
 // Run sends a resync of all leases. Then one client after the other renews, leaves or comes back, until ctx ends.
@@ -41,7 +48,7 @@ func (s *server) Run(ctx context.Context, sink feed.Sink) error {
 	if err := s.sendResync(ctx, sink); err != nil {
 		return err
 	}
-	tick := time.NewTicker(pace)
+	tick := time.NewTicker(s.pace())
 	defer tick.Stop()
 	for {
 		select {
@@ -49,13 +56,9 @@ func (s *server) Run(ctx context.Context, sink feed.Sink) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		c := s.clients[s.next]
-		s.next = (s.next + 1) % len(s.clients)
-		if c.last.IsZero() || c.number < permanentClients || rand.N(leaveOneIn) > 0 {
-			c.last = time.Now()
-		} else {
-			c.last = time.Time{}
-		}
+		c := s.clients[s.turns%len(s.clients)]
+		c.takeTurn(s.turns/len(s.clients)+1, time.Now())
+		s.turns++
 		if err := s.sendClient(ctx, sink, c); err != nil {
 			return err
 		}

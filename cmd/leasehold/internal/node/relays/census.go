@@ -156,14 +156,22 @@ func (w *walker) countClient(c *binding.Client) {
 		if e.State != binding.Active {
 			continue
 		}
-		if g := w.count(c.Link, e); e.Valid != binding.Infinity && (newest == nil || e.LastTransaction > newest.LastTransaction) {
+		if g := w.count(c.Link, e); e.Valid != binding.Infinity && (newest == nil || mattersMore(e, newest)) {
 			newest, group = e, g
 		}
 	}
 	if newest != nil {
 		w.clients++
-		group.Count(renewals.Lease{ID: xxhash.Sum64(c.DUID), Last: newest.LastTransaction, Valid: newest.Valid})
+		group.Count(renewals.Lease{ID: xxhash.Sum64(c.DUID), Last: newest.LastTransaction, Valid: newest.Valid, Delegated: newest.Kind == binding.PD})
 	}
+}
+
+// mattersMore reports whether the lease a says more than b about whether their client is online: see renewals.Lease.
+func mattersMore(a, b *binding.Entry) bool {
+	if (a.Kind == binding.PD) != (b.Kind == binding.PD) {
+		return a.Kind == binding.PD
+	}
+	return a.LastTransaction > b.LastTransaction
 }
 
 // count counts a lease, and returns its group for renewals, or nil.

@@ -28,6 +28,7 @@ type client struct {
 	heard      binding.Time // its last transaction that got a reply
 	valid      uint32       // 0: it has no lease
 	on, off    binding.Time // the time of day in which it is switched on; both 0: always
+	wait       binding.Time // after its last attempt, if that got no reply
 	timer      float64      // its own time to renew, as a part of T1
 }
 
@@ -44,6 +45,10 @@ type simulatedLink struct {
 	deaf    bool    // replies are lost
 	dark    bool    // there is no power
 	retired bool
+
+	rfcTimers bool // clients ask again as the RFCs say; else at each step
+	deletes   bool // the server deletes the leases of those that reaches leaves out, when they renew
+	drops     bool // it stores their renewals, and its replies to them are lost
 }
 
 // network is a simulated network with a tracker, which counts at each step.
@@ -101,13 +106,22 @@ func (n *network) advance() {
 			switch reaches := float64(i*7%20) < l.reaches*20; {
 			case l.dark || !c.isOn(n.now): // it asks as soon as it is on again
 				c.next = n.now + n.within(n.step)
+			case c.next <= n.now && !reaches && l.deletes:
+				c.valid = 0
+			case c.next <= n.now && !reaches && l.rfcTimers:
+				for c.next <= n.now {
+					if l.drops && c.next < c.heard+binding.Time(c.valid)*second {
+						c.last = c.next / second * second
+					}
+					n.scheduleRetry(c, l.Link.Addr().Is4())
+				}
 			case c.next <= n.now && l.deaf:
 				if n.now < c.heard+binding.Time(c.valid)*second { // later it only solicits, which the server does not store
 					c.last = c.next / second * second
 				}
 				c.next = n.now + n.step
 			case c.next <= n.now && reaches:
-				c.last, c.heard, c.valid = c.next/second*second, c.next, l.valid
+				c.last, c.heard, c.valid, c.wait = c.next/second*second, c.next, l.valid, 0
 				c.next += binding.Time(l.t1 * c.timer * float64(l.valid) * 1000)
 			case c.next <= n.now:
 				c.next = n.now + n.within(n.step)
@@ -125,6 +139,36 @@ func (n *network) advance() {
 	}
 	n.tracker.FinishCount(n.now, clients, n)
 }
+
+// scheduleRetry sets when a client asks again (RFC 2131 4.4.5; RFC 8415 15, 18.2.4, 18.2.5).
+func (n *network) scheduleRetry(c *client, ipv4 bool) {
+	life := binding.Time(c.valid) * second
+	until := c.heard + life*4/5
+	if ipv4 {
+		until = c.heard + life*7/8
+	}
+	if c.next >= until {
+		until = c.heard + life
+	}
+	if c.wait = min(max(2*c.wait, 10*second), 10*minute) * (90 + n.within(20)) / 100; ipv4 {
+		c.wait = max((until-c.next)/2, minute)
+	}
+	if c.next < until && c.next+c.wait >= until {
+		c.next, c.wait = until, 0
+	}
+	c.next += c.wait
+}
+
+// move takes the last clients of a link to another, where they get a lease at once. Their old leases stay.
+func (n *network) move(clients int, from, to *simulatedLink) {
+	for _, c := range from.clients[len(from.clients)-clients:] {
+		to.clients = append(to.clients, &client{id: c.id, next: n.now + n.within(n.step), on: c.on, off: c.off, timer: c.timer})
+		c.leave()
+	}
+}
+
+// leave switches a client off for good.
+func (c *client) leave() { c.on, c.off = 1, 2 }
 
 func (n *network) report() *adminv1.RenewalReport {
 	return n.tracker.Report(func(p Place) string { return n.byLink[p.Link].relay })

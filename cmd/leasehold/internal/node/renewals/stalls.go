@@ -6,14 +6,30 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
-	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 const (
-	minMissed = 6  // fewer clients than this may stop together by chance
-	maxListed = 20 // of the stalls of a report, and of the names in one
+	minMissing = 6  // fewer clients than this may leave together by chance
+	maxListed  = 20 // of the stalls of a report, and of the names in one
 )
+
+// isMany reports whether a part is enough for a finding.
+func isMany(part, all uint64) bool { return 5*part >= all }
+
+// isFew reports whether a part is so small that each of its clients may have a reason of its own.
+func isFew(part, all uint64) bool { return part == 0 || 10*part < all }
+
+// isHit reports whether more than a few clients are missing.
+func (t *tally) isHit() bool { return !isFew(t.Missing, t.Clients) }
+
+// watched returns the number of usual clients, or 0 if they are too few for a finding.
+func (t *tally) watched() uint64 {
+	if isMany(t.Usual, t.Clients) {
+		return t.Usual
+	}
+	return 0
+}
 
 // suspect is a link, a relay or a source, in one address family.
 type suspect struct {
@@ -25,141 +41,137 @@ type suspect struct {
 type member struct {
 	*state
 	suspects [3]suspect
+	named    bool // whether a finding has its missing clients already
 }
 
-// Report returns the places whose clients have stopped renewing. relayOf returns the name of the relay of a place, or "".
-func (t *Tracker) Report(relayOf func(Place) string) *adminv1.RenewalReport {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	out := &adminv1.RenewalReport{Clients: t.clients, Came: t.came, Missed: t.missed, CountedMs: int64(t.now)}
-	var missed uint64
-	for p, g := range t.groups {
-		if g.Watched {
-			g.Relay = cmp.Or(relayOf(p), g.Relay)
-			out.Watched, missed = out.Watched+uint64(g.Usual+0.5), missed+uint64(g.Missed)
+// loss is the sum of a suspect's members, without the missing clients that a finding has already.
+type loss struct {
+	tally
+	hit     []*member // those that miss more than a few clients
+	well    uint64    // clients of the others, where somebody has renewed since the loss
+	stalled bool      // whether a member that is hit is stalled
+}
+
+func sumUp(members []*member) (l loss) {
+	for _, m := range members {
+		l.Clients, l.Timely, l.Newest = l.Clients+m.Clients, l.Timely+m.Timely, max(l.Newest, m.Newest)
+		if m.isHit() && !m.named {
+			l.addMissing(&m.tally)
+			l.hit, l.stalled = append(l.hit, m), l.stalled || m.Stalled
 		}
 	}
-	if out.Watched = min(out.Watched, out.Clients); missed < minMissed {
-		return out
+	slices.SortFunc(l.hit, func(a, b *member) int { return cmp.Compare(a.Due, b.Due) })
+	for i, n := 0, uint64(0); 2*n < l.Missing; i++ {
+		l.Due, n = l.hit[i].Due, n+l.hit[i].Missing
+	}
+	for _, m := range l.hit {
+		if m.Due >= l.Due-m.Interval {
+			l.FirstDue, l.FirstOffline = earlier(l.FirstDue, m.FirstDue), earlier(l.FirstOffline, m.FirstOffline)
+		}
+	}
+	for _, m := range members {
+		switch {
+		case m.Newest < l.Due-minSlack:
+		case m.isHit():
+			l.Renewed += m.Renewed
+		default:
+			l.well, l.Renewed = l.well+m.Clients, l.Renewed+m.Timely
+		}
+	}
+	return l
+}
+
+// isLarge reports whether enough clients are missing for a finding to begin.
+func (l *loss) isLarge() bool { return l.Missing >= minMissing && isMany(l.Missing, l.Clients) }
+
+// isProven reports whether there is no reason to wait. Where others renew, the late clients may yet rebind to another server. Those whose
+// leases were released may be restarting.
+func (l *loss) isProven() bool {
+	return !isFew(l.Certain, l.Missing) || isFew(l.Renewed+l.Deleted, l.Missing)
+}
+
+// lasts reports whether a finding that has begun goes on.
+func (l *loss) lasts() bool { return l.stalled && l.Missing >= minMissing && l.isHit() }
+
+// listMembers returns the members of each suspect. If too few clients are missing for a finding, it returns none, and ends all stalls.
+func listMembers(groups map[Place]*Group) map[suspect][]*member {
+	var missing uint64
+	for _, g := range groups {
+		if g.isHit() {
+			missing += g.Missing
+		}
 	}
 	members := map[suspect][]*member{}
-	for p, g := range t.groups {
-		ipv4 := p.Link.Addr().Is4()
-		if !g.Watched {
-			g.Relay = cmp.Or(relayOf(p), g.Relay)
+	for p, g := range groups {
+		if missing < minMissing {
+			g.Stalled = false
+			continue
 		}
-		m := &member{&g.state, [...]suspect{{diagnose.Source, p.Source, ipv4}, {diagnose.Relay, g.Relay, ipv4}, {diagnose.Link, p.Link.String(), ipv4}}}
+		ipv4 := p.Link.Addr().Is4()
+		m := &member{state: &g.state, suspects: [...]suspect{{diagnose.Source, p.Source, ipv4}, {diagnose.Relay, g.Relay, ipv4}, {diagnose.Link, p.Link.String(), ipv4}}}
 		for _, s := range m.suspects {
 			if s.name != "" {
 				members[s] = append(members[s], m)
 			}
 		}
 	}
-	out.Stalls = explainStalls(members)
-	out.Stalls = out.Stalls[:min(len(out.Stalls), maxListed)]
-	return out
+	return members
 }
 
-// explainStalls names each stall once, by the smallest thing that has nearly all of its missing renewals. Those with most late clients come first.
-func explainStalls(members map[suspect][]*member) (out []*adminv1.RenewalStall) {
-	stalled := map[suspect][]*member{}
+// findStalls sets Stalled of all groups, and names each loss once. Those with most missing clients come first.
+func findStalls(groups map[Place]*Group) []*adminv1.RenewalStall {
+	members, whole := listMembers(groups), map[suspect]bool{}
 	for s, all := range members {
-		if late := findStalled(all); late != nil {
-			stalled[s] = late
+		l := sumUp(all)
+		for _, m := range l.hit {
+			m.Stalled = m.Stalled || l.isLarge() && l.isProven()
 		}
+		whole[s] = l.Missing >= minMissing && isFew(l.well, l.Clients)
 	}
-	explained, byName := map[*member]bool{}, map[suspect]*adminv1.RenewalStall{}
-	for level, about := range [...]string{diagnose.Source, diagnose.Relay, diagnose.Link} {
-		for s, late := range stalled {
+	byName := map[suspect]*adminv1.RenewalStall{}
+	name := func(about string, fits func(suspect, *loss) bool) {
+		for s, all := range members {
 			if s.about != about {
 				continue
 			}
-			inBothFamilies := about == diagnose.Relay && stalled[suspect{about, s.name, !s.ipv4}] != nil
-			rest := slices.DeleteFunc(slices.Clone(late), func(m *member) bool { return explained[m] })
-			if 2*sumMissed(rest) < sumMissed(late) || !inBothFamilies && isWithinSmaller(rest, level, stalled) {
-				continue
+			if l := sumUp(all); l.lasts() && fits(s, &l) {
+				for _, m := range l.hit {
+					m.named = true
+				}
+				s.ipv4 = false
+				byName[s] = describeStall(s, &l, byName[s])
 			}
-			for _, m := range members[s] {
-				explained[m] = true
-			}
-			name := suspect{about: about, name: s.name}
-			byName[name] = describeStall(name, rest, byName[name])
 		}
 	}
-	return slices.SortedFunc(maps.Values(byName), func(a, b *adminv1.RenewalStall) int {
+	// First a source or a relay of which no part is well. Then the rest, by the smallest thing that has enough of it.
+	name(diagnose.Source, func(s suspect, l *loss) bool { return whole[s] && !l.isWithinOne(1) })
+	name(diagnose.Relay, func(s suspect, l *loss) bool {
+		return whole[s] && (whole[suspect{s.about, s.name, !s.ipv4}] || !l.isWithinOne(2))
+	})
+	for _, about := range [...]string{diagnose.Link, diagnose.Relay, diagnose.Source} {
+		name(about, func(suspect, *loss) bool { return true })
+	}
+	for _, all := range members {
+		for _, m := range all {
+			m.Stalled = m.named
+		}
+	}
+	return sortStalls(byName)
+}
+
+func sortStalls[K comparable](stalls map[K]*adminv1.RenewalStall) []*adminv1.RenewalStall {
+	out := slices.SortedFunc(maps.Values(stalls), func(a, b *adminv1.RenewalStall) int {
 		return cmp.Or(cmp.Compare(b.GetLate(), a.GetLate()), cmp.Compare(a.GetSubject(), b.GetSubject()))
 	})
+	return out[:min(len(out), maxListed)]
 }
 
-// findStalled returns the members that miss renewals, if all have stopped together; else nil. A tenth of the clients may go on.
-func findStalled(all []*member) []*member {
-	if sumMissed(all) < minMissed {
-		return nil
-	}
-	var late []*member
-	var usual float64
-	var fresh uint64
-	quiet := quantile(all, 0.9, func(m *member) (binding.Time, float64) { return m.Since, m.Usual })
-	for _, m := range all {
-		if !m.Watched {
-			continue
-		}
-		if usual += m.Usual; m.Since > quiet {
-			continue
-		}
-		if _, slack := m.lateAfter(m.Valid); m.Since > quiet-slack {
-			fresh += uint64(m.Fresh)
-		}
-		if m.Missed > 0 {
-			late = append(late, m)
-		}
-	}
-	// Clients that renew together are all quiet for most of the time, so only a good part of them is proof.
-	missed := sumMissed(late)
-	if missed < minMissed || float64(5*missed) < usual || missed <= 2*fresh {
-		return nil
-	}
-	if began := quantile(late, 0.5, func(m *member) (binding.Time, float64) { return m.FirstMissed, float64(m.Missed) }); len(all) > 1 && began < quiet {
-		return nil // others have renewed since
-	}
-	return late
-}
-
-func sumMissed(members []*member) (n uint64) {
-	for _, m := range members {
-		if m.Watched {
-			n += uint64(m.Missed)
-		}
-	}
-	return n
-}
-
-// quantile returns the time up to which members with a share of the whole weight lie. There must be a member.
-func quantile(members []*member, share float64, of func(*member) (t binding.Time, weight float64)) (t binding.Time) {
-	var left float64
-	for _, m := range members {
-		_, weight := of(m)
-		left += share * weight
-	}
-	slices.SortFunc(members, func(a, b *member) int {
-		x, _ := of(a)
-		y, _ := of(b)
-		return cmp.Compare(x, y)
-	})
-	for i := 0; i < len(members) && (i == 0 || left > 0); i++ {
-		var weight float64
-		t, weight = of(members[i])
-		left -= weight
-	}
-	return t
-}
-
-// isWithinSmaller reports whether one stalled suspect below a level has nine tenths of the renewals that the members miss.
-func isWithinSmaller(members []*member, level int, stalled map[suspect][]*member) bool {
-	missed, all := map[suspect]uint64{}, sumMissed(members)
-	for _, m := range members {
-		for _, s := range m.suspects[level+1:] {
-			if missed[s] += uint64(m.Missed); stalled[s] != nil && 10*missed[s] >= 9*all {
+// isWithinOne reports whether one smaller suspect has all but a few of the missing clients. from is the first index in member.suspects to try.
+func (l *loss) isWithinOne(from int) bool {
+	missing := map[suspect]uint64{}
+	for _, m := range l.hit {
+		for _, s := range m.suspects[from:] {
+			if missing[s] += m.Missing; s.name != "" && isFew(l.Missing-missing[s], l.Missing) {
 				return true
 			}
 		}
@@ -168,32 +180,46 @@ func isWithinSmaller(members []*member, level int, stalled map[suspect][]*member
 }
 
 // describeStall returns the stall of a suspect. other is its stall in the other family, or nil; most customers are then in both.
-func describeStall(s suspect, late []*member, other *adminv1.RenewalStall) *adminv1.RenewalStall {
-	out := &adminv1.RenewalStall{About: s.about, Subject: s.name, SinceMs: other.GetSinceMs(), OfflineMs: other.GetOfflineMs(),
-		Sources: other.GetSources(), Relays: other.GetRelays(), Links: other.GetLinks()}
-	var usual float64
-	for _, m := range late {
-		since := m.Since
-		if _, slack := m.lateAfter(m.Valid); m.Partial || m.Retrying {
-			since = m.FirstMissed - slack
-		}
-		out.Retrying = out.Retrying || m.Retrying
-		out.SinceMs, out.OfflineMs = max(out.SinceMs, int64(since)), min(cmp.Or(out.OfflineMs, int64(never)), int64(cmp.Or(m.Offline, m.Checked)))
-		out.Late, out.Renewed, usual = out.Late+uint64(m.Late), out.Renewed+uint64(m.Renewed), usual+m.Usual
-		out.IntervalMs = max(out.IntervalMs, int64(m.Interval))
-		for i, names := range [...]*[]string{&out.Sources, &out.Relays, &out.Links} {
-			if name := m.suspects[i].name; name != "" {
-				*names = append(*names, name)
+func describeStall(s suspect, l *loss, other *adminv1.RenewalStall) *adminv1.RenewalStall {
+	retrying, since, offline := isMany(l.Retrying, l.Missing), l.FirstDue, l.FirstOffline
+	if l.Renewed == 0 && !retrying {
+		since = l.Newest
+	}
+	if isFew(l.Offline, l.Missing) {
+		offline = l.NextOffline
+	}
+	out := &adminv1.RenewalStall{
+		About: s.about, Subject: s.name, Retrying: retrying || other.GetRetrying(), IntervalMs: other.GetIntervalMs(),
+		SinceMs: max(int64(since), other.GetSinceMs()), OfflineMs: min(int64(offline), cmp.Or(other.GetOfflineMs(), int64(never))),
+		Clients: max(l.Clients, other.GetClients()), Timely: max(l.Timely, other.GetTimely()), Renewed: max(l.Renewed, other.GetRenewed()),
+		Late: max(l.Missing, other.GetLate()), Offline: max(l.Offline, other.GetOffline()), Deleted: max(l.Deleted, other.GetDeleted()),
+		Sources: other.GetSources(), Relays: other.GetRelays(), Links: other.GetLinks(),
+	}
+	for i, names := range [...]*[]string{&out.Sources, &out.Relays, &out.Links} {
+		for _, m := range l.hit {
+			if out.IntervalMs = max(out.IntervalMs, int64(m.Interval)); m.suspects[i].name != "" {
+				*names = append(*names, m.suspects[i].name)
 			}
 		}
-	}
-	out.Late, out.Renewed = max(out.Late, other.GetLate()), max(out.Renewed, other.GetRenewed())
-	out.Clients = max(uint64(usual+0.5), out.Late, other.GetClients())
-	for _, names := range [...]*[]string{&out.Sources, &out.Relays, &out.Links} {
 		slices.Sort(*names)
 		*names = slices.Compact(*names)
 	}
 	out.LinkCount = uint32(len(out.Links)) + other.GetLinkCount() - uint32(len(other.GetLinks()))
 	out.Links, out.Relays = out.Links[:min(len(out.Links), maxListed)], out.Relays[:min(len(out.Relays), maxListed)]
 	return out
+}
+
+// findUnseen returns the sources that no agent has seen for so long that many of their leases have run out. Only the agent may be at fault.
+func findUnseen(groups map[Place]*Group) []*adminv1.RenewalStall {
+	bySource := map[string]*adminv1.RenewalStall{}
+	for p, g := range groups {
+		s := bySource[p.Source]
+		if s == nil {
+			s = &adminv1.RenewalStall{About: diagnose.Source, Subject: p.Source}
+			bySource[p.Source] = s
+		}
+		s.Clients, s.Late = s.Clients+g.unseen.clients, s.Late+g.unseen.runOut
+	}
+	maps.DeleteFunc(bySource, func(_ string, s *adminv1.RenewalStall) bool { return s.Late < minMissing || !isMany(s.Late, s.Clients) })
+	return sortStalls(bySource)
 }

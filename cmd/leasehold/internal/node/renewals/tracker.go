@@ -1,11 +1,7 @@
 package renewals
 
 import (
-	"bufio"
-	"encoding/json"
-	"fmt"
-	"io"
-	"net/netip"
+	"cmp"
 	"sync"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -50,7 +46,7 @@ func (t *Tracker) GroupAt(p Place, s Sources) *Group {
 		t.add(g)
 	}
 	if g.horizon == 0 {
-		if g.horizon, g.tally = complete-settleTime, newTally(); s.LacksServer(p.Source) {
+		if g.horizon, g.nextLate = complete-settleTime, never; s.LacksServer(p.Source) {
 			t.mu.Lock()
 			g.noteLackingServer()
 			t.mu.Unlock()
@@ -74,54 +70,56 @@ func (t *Tracker) FinishCount(now binding.Time, clients uint64, s Sources) (next
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.now, t.clients, next = now, clients, never
-	index, makeRoom := t.timeline.advance(now)
-	unbound := map[string]bool{} // by source, so that the places of one fault stall together
 	for p, g := range t.groups {
-		if g.horizon != 0 && g.failsToRebind() {
-			unbound[p.Source] = true
+		if g.horizon == 0 {
+			g.horizon, g.nextLate = s.CompleteUntil(p.Source)-settleTime, never
+		}
+		if sourceRetired, clockWentBack := g.horizon < 0, g.Checked > now; sourceRetired || clockWentBack {
+			delete(t.groups, p)
+		} else {
+			g.reviewClients(now)
 		}
 	}
+	findMoves(t.groups)
+	forgetReturned(t.groups)
+	index, makeRoom := t.timeline.advance(now)
 	for p, g := range t.groups {
-		empty, defined := g.horizon == 0, s.Defines(p)
-		if empty {
-			g.horizon, g.tally = s.CompleteUntil(p.Source)-settleTime, newTally()
-		}
-		retired := g.horizon < 0 || g.Defined && !defined && (empty || g.isStalled())
-		unused := empty && !(g.Watched && g.isStalled() && defined) && g.horizon-g.Since > maxStall
-		if clockWentBack := g.Checked > now; retired || unused || clockWentBack {
+		defined := s.Defines(p)
+		if retired := g.Defined && !defined && (g.leases == 0 || g.isHit()); retired || len(g.clients) == 0 && g.remembered == 0 {
 			delete(t.groups, p)
 			continue
 		}
-		if g.finishCount(defined, unbound[p.Source]); makeRoom != nil {
+		if g.Defined = defined; g.isSeen() {
+			g.finishCount(now)
+		}
+		if makeRoom != nil {
 			makeRoom(&g.history)
 		}
-		g.history[index].add(g.tally.came, g.tally.missed)
-		if g.horizon = 0; g.Watched {
-			t.came, t.missed, next = t.came+uint64(g.tally.came), t.missed+uint64(g.tally.missed), min(next, g.tally.nextLate)
+		if g.history[index].add(g.came, g.missed); g.watched() > 0 {
+			t.came, t.missed = t.came+uint64(g.came), t.missed+uint64(g.missed)
 		}
+		if next = min(next, g.nextLate); g.Missing > 0 {
+			next = now
+		}
+		g.count = count{}
 	}
-	t.dropReplaced()
+	findStalls(t.groups)
 	return next
 }
 
-// dropReplaced forgets the stalled groups whose clients have come back at a new place on their link, as behind a relay that was replaced.
-func (t *Tracker) dropReplaced() {
-	stalled := map[netip.Prefix][]*Group{}
+// Report returns the places that have lost customers. relayOf returns the name of the relay of a place, or "".
+func (t *Tracker) Report(relayOf func(Place) string) *adminv1.RenewalReport {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	out := &adminv1.RenewalReport{Clients: t.clients, Came: t.came, Missed: t.missed, CountedMs: int64(t.now)}
 	for p, g := range t.groups {
-		if g.Watched && g.isStalled() {
-			stalled[p.Link] = append(stalled[p.Link], g)
+		if g.Clients > 0 {
+			g.Relay = cmp.Or(relayOf(p), g.Relay)
 		}
+		out.Watched = min(out.Watched+g.watched(), out.Clients)
 	}
-	back := map[*Group]float64{}
-	for p, heir := range t.groups {
-		for _, g := range stalled[p.Link] {
-			if heir.Since > g.FirstMissed && (heir.Began > g.Since || t.now-g.Since > maxStall) {
-				if back[g] += heir.Usual; 2*back[g] >= g.Usual {
-					delete(t.groups, g.Place)
-				}
-			}
-		}
-	}
+	out.Stalls, out.Unseen = findStalls(t.groups), findUnseen(t.groups)
+	return out
 }
 
 // History returns the renewals of the last hours at the places that match.
@@ -140,8 +138,8 @@ func (t *Tracker) History(matches func(Place) bool) *adminv1.RenewalHistory {
 		for i, b := range g.history[:n] {
 			out.Came[i], out.Missed[i] = out.Came[i]+uint64(b.came), out.Missed[i]+uint64(b.missed)
 		}
-		if g.Watched {
-			out.Watched, out.IntervalMs = out.Watched+uint64(g.Usual+0.5), max(out.IntervalMs, int64(g.Interval))
+		if g.watched() > 0 {
+			out.Watched, out.IntervalMs = out.Watched+g.Usual, max(out.IntervalMs, int64(g.Interval))
 		}
 	}
 	return out
@@ -152,40 +150,4 @@ func (t *Tracker) IsEmpty() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.now == 0
-}
-
-// Save writes what the tracker has learned, so that a stall outlasts a restart. It has no data of single clients.
-func (t *Tracker) Save(w io.Writer) error {
-	t.mu.Lock()
-	states := make([]state, 0, len(t.groups))
-	for _, g := range t.groups {
-		if g.Interval > 0 {
-			states = append(states, g.state)
-		}
-	}
-	t.mu.Unlock()
-	buffered := bufio.NewWriter(w)
-	encoder := json.NewEncoder(buffered)
-	for i := range states {
-		if err := encoder.Encode(&states[i]); err != nil {
-			return err
-		}
-	}
-	return buffered.Flush()
-}
-
-// Load reads what Save has written, before the first count. After an error the tracker has the groups that came before it.
-func (t *Tracker) Load(r io.Reader) error {
-	for decoder := json.NewDecoder(r); len(t.groups) < maxGroups; {
-		g := new(Group)
-		if err := decoder.Decode(&g.state); err == io.EOF {
-			break
-		} else if err != nil {
-			return fmt.Errorf("read line %d: %w", len(t.groups)+1, err)
-		}
-		if g.Valid > 0 {
-			t.add(g)
-		}
-	}
-	return nil
 }

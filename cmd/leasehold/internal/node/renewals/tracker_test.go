@@ -3,7 +3,6 @@ package renewals
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -48,16 +47,22 @@ func TestSilentForAWeek(t *testing.T) {
 		}
 	}
 	n.staySilent("at first", 2*day)
-	if r := n.report(); r.GetWatched() < 900 {
+	if r := n.report(); r.GetWatched() < 3*160+330 { // the homes that stay on
 		t.Fatalf("silence proves nothing: only %d of %d clients are watched", r.GetWatched(), r.GetClients())
 	}
 	cutPower()
 	n.staySilent("after a power cut", 20*minute)
 	cutPower()
 	for _, c := range together[0].clients[:20] { // they do not survive it
-		c.on, c.off = 1, 2
+		c.leave()
 	}
-	n.staySilent("after two power cuts", day)
+	n.move(100, homes[1], n.addLink("kea", "bng-4", 0, 4*hour))
+	n.move(100, homes[2], homes[0])
+	n.staySilent("after two power cuts, and moves", day/2)
+	for _, c := range homes[0].clients[:100] { // a power cut in a third of the link
+		c.next = n.now + 20*minute
+	}
+	n.staySilent("after a longer power cut", day/2)
 	homes[0].valid, homes[2].valid, together[1].valid = uint32(day/second), uint32(hour/second), uint32(12*hour/second)
 	n.staySilent("with other lease times", 2*day)
 	n.restart()
@@ -359,13 +364,5 @@ func TestHistoryKeepsItsSumsWhileItsBarsWiden(t *testing.T) {
 	}
 	if h := n.tracker.History(func(Place) bool { return true }); sum(h.GetMissed()) != 10 {
 		t.Errorf("after the stall: %v, want 10 missed renewals", h)
-	}
-}
-
-func TestDamagedFileCostsItsRest(t *testing.T) {
-	tracker := new(Tracker)
-	err := tracker.Load(strings.NewReader(`{"link": "192.0.2.0/24", "source": "kea", "interval": 1000, "valid": 2}` + "\n" + `{"link": "19`))
-	if err == nil || !strings.Contains(err.Error(), "line 2") || len(tracker.groups) != 1 {
-		t.Errorf("%v, and %d groups", err, len(tracker.groups))
 	}
 }
