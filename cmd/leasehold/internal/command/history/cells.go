@@ -16,15 +16,17 @@ type value struct {
 	text          string
 }
 
+func (v value) covers(column int) bool { return v.column <= column && column < v.column+v.width }
+
 func parseAddressCell(cell string) (p netip.Prefix, ok bool) {
-	if !strings.ContainsAny(cell, ".:") {
+	if !strings.ContainsAny(cell, ".:") || strings.Contains(cell, "%") { // any text after % would pass as the name of an interface
 		return p, false
 	}
 	p, err := archive.ParseAddress(cell)
 	return p, err == nil
 }
 
-// findAddresses returns the cells that are addresses. Networks count only if there is no address: lists add them as information.
+// findAddresses returns the cells that are an address and nothing else. Networks count only if there is no address: lists add them as information.
 func findAddresses(cells []string) []value {
 	var addresses, networks []value
 	for i, cell := range cells {
@@ -41,12 +43,17 @@ func findAddresses(cells []string) []value {
 }
 
 var (
-	timeOfDay   = regexp.MustCompile(`\d:\d\d`)
+	timeOfDay = regexp.MustCompile(`\d:\d\d`)
+	clock     = regexp.MustCompile(`(?:^|[ T]|\d{4}:)\d\d?:\d\d:\d\d(?:$|[^:\d]|: )`)
+	// aroundTime matches what logs attach to a time, as in t=TIME, <W>TIME, [TIME][main] and TIME:.
+	aroundTime = regexp.MustCompile(`^(?:\w+=|<\w+>)|\]\S+$|[:.]$`)
+	// afterUTC matches the beginning of an offset that has a space before it, as in UTC +2.
+	afterUTC    = regexp.MustCompile(`^[(\[]?(?:UTC|GMT) \(?(?:[+−–] ?\d|-\d|- \d\d?\b(?:$|[^.]))`)
 	dateAndTime = regexp.MustCompile(`^[\d./-]+[ T]\d\d?:\d\d`)
 	// timeSuffix matches a cell that goes on with the time before it: a fraction, AM or PM, or a zone. To miss one would change the time.
-	timeSuffix = regexp.MustCompile(`^[(\[]?(?:[AaPp][Mm]|Z|UTC?|GMT|[A-Z]{2,4}T|MSK|WIB|(?:\d*Z)|(?:UTC|GMT)?\d*[+-]\d\d:?\d\d|(?:UTC|GMT)[+-]\d\d?|[+-]\d\d)[)\]]?$`)
-	fraction   = regexp.MustCompile(`(:\d\d) (\d+[Z+-])`) // its comma was taken for a separator
-	httpMethod = regexp.MustCompile(`^(?:GET|PUT|POST)$`)
+	timeSuffix = regexp.MustCompile(`^[(\[]?(?:[AaPp][Mm]|Z|UTC?|GMT|[A-Z]{2,4}T|MSK|WIB|(?:\d*Z)|(?:UTC|GMT)?\d*[+-]\d\d:?\d\d|(?:UTC|GMT)[+-]\d\d?(?::\d\d)?|[+-]\d\d)[)\]]?$`)
+	fraction   = regexp.MustCompile(`(:\d\d) (\d+[Z+-])`)                                             // its comma was taken for a separator
+	logWord    = regexp.MustCompile(`^\[?(?:GET|PUT|POST|ALERT|CRIT|AUDIT|INPUT|OUT|START|HOST)\]?$`) // it looks like a zone
 	year       = regexp.MustCompile(`^\d{4}$`)
 )
 
@@ -55,15 +62,22 @@ var (
 func findTimes(cells, heading []string) []value {
 	const mostBefore = 4 // Wed, 25 Nov 2026
 	var times, numbers []value
+	whole := cells
+	cells = make([]string, len(whole))
+	for i, cell := range whole {
+		cells[i] = aroundTime.ReplaceAllString(cell, "")
+	}
+	afterClock := false // a log's own time may lack the year, and a number in its message must not take its place
 	for i, cell := range cells {
-		if archive.IsSeconds(cell) {
+		if archive.IsSeconds(whole[i]) && !afterClock {
 			numbers = append(numbers, value{i, 1, cell})
 		}
 		if !timeOfDay.MatchString(cell) {
 			continue
 		}
+		afterClock = afterClock || heading == nil && clock.MatchString(cell)
 		end := i + 1
-		for end < len(cells) && (timeSuffix.MatchString(cells[end]) && !httpMethod.MatchString(cells[end]) || end < len(heading) && isZoneName(heading[end])) {
+		for end < len(cells) && (continuesTime(cells, end) || end < len(heading) && isZoneName(heading[end])) {
 			end++
 		}
 		if v, ok := joinTime(cells, max(0, i-mostBefore), i, end); ok {
@@ -76,6 +90,11 @@ func findTimes(cells, heading []string) []value {
 		return numbers
 	}
 	return times
+}
+
+// continuesTime reports whether cell i belongs to the time before it.
+func continuesTime(cells []string, i int) bool {
+	return timeSuffix.MatchString(cells[i]) && !logWord.MatchString(cells[i]) || afterUTC.MatchString(strings.Join(cells[i-1:min(i+2, len(cells))], " "))
 }
 
 // joinTime returns the fewest cells that are a time. They begin between first and last, and end before end, or with a year after it.

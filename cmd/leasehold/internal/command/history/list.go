@@ -14,6 +14,7 @@ type list struct {
 	separator rune     // 0: the lines are words
 	heading   []string // nil: there is none
 	lines     []line   // without the titles, the heading and the comments
+	notes     []line   // the titles and the comments
 }
 
 // line is a row of a list.
@@ -53,13 +54,7 @@ func readList(text string) *list {
 	const sample = 200
 	l, texts, best := new(list), strings.Split(text, "\n"), 0
 	for _, separator := range []rune{'\t', ';', '|', ','} {
-		score := 0
-		for _, x := range splitLines(texts[:min(len(texts), sample)], separator) {
-			if len(findAddresses(x.cells)) > 0 && len(x.cells) > 1 {
-				score += 1 + min(1, len(findTimes(x.cells, nil)))
-			}
-		}
-		if score > best {
+		if score := scoreSeparator(splitLines(texts[:min(len(texts), sample)], separator)); score > best {
 			l.separator, best = separator, score
 		}
 	}
@@ -68,17 +63,44 @@ func readList(text string) *list {
 	return l
 }
 
+// scoreSeparator says how much lines look like a table. It is 0 for a log in which a few lines have an address between commas.
+func scoreSeparator(lines []line) (score int) {
+	headings, rows, others := map[int]bool{}, 0, 0 // headings are by their number of cells
+	for _, x := range lines {
+		switch {
+		case x.asHeading() != nil:
+			headings[len(x.cells)] = true
+		case len(findAddresses(x.cells)) > 0 && len(x.cells) > 1:
+			score, rows = score+1+min(1, len(findTimes(x.cells, nil))), rows+1
+		case x.isComment() || scanAddresses(x.text) == nil:
+		case headings[len(x.cells)] && findTimes(x.cells, nil) != nil:
+			score, rows = score+1, rows+1
+		case rows > 0 || clock.MatchString(x.text): // else it is a title
+			others++
+		}
+	}
+	if others > 3*rows && len(headings) == 0 {
+		return 0
+	}
+	return score
+}
+
 // takeHeading finds the heading, and removes it, the titles above it and all comments.
 func (l *list) takeHeading() {
 	first := slices.IndexFunc(l.lines, func(x line) bool {
 		return !x.isComment() && len(findAddresses(x.cells)) > 0 && len(findTimes(x.cells, nil)) > 0
 	})
 	if first < 0 {
+		first = slices.IndexFunc(l.lines, func(x line) bool {
+			return !x.isComment() && scanAddresses(x.text) != nil && findTimes(x.cells, nil) != nil
+		})
+	}
+	if first < 0 {
 		first = slices.IndexFunc(l.lines, func(x line) bool { return !x.isComment() && hasValues.MatchString(x.text) })
 	}
 	for i := first - 1; i >= 0 && l.separator != 0; i-- {
 		if names := l.lines[i].asHeading(); len(names) >= countFilled(l.lines[first].cells) && names != nil {
-			l.heading, l.lines = names, l.lines[i+1:]
+			l.notes, l.heading, l.lines = l.lines[:i:i], names, l.lines[i+1:]
 			break
 		}
 	}
@@ -91,7 +113,8 @@ func (l *list) takeHeading() {
 			other = 0
 		case l.heading != nil && slices.ContainsFunc(names, isAddressName):
 			other = x.number
-		case x.isComment(), len(l.lines) == 0 && !hasValues.MatchString(x.text):
+		case x.isComment(), len(l.lines) == 0 && !hasValues.MatchString(x.text) && scanAddresses(x.text) == nil:
+			l.notes = append(l.notes, x)
 		default:
 			x.otherHeading = other
 			l.lines = append(l.lines, x)

@@ -67,7 +67,8 @@ func answerPairs(cmd *cobra.Command, file *archive.File, f pairFlags, zone *time
 		if err != nil {
 			bad++
 			o.Verdict, o.Holders, o.Error = refused, []archive.Holder{}, err.Error()
-			if repeats := errors.Is(err, last) || errors.Is(err, archive.ErrNoZone) && errors.Is(last, archive.ErrNoZone); !repeats { // one flag cures all
+			both := func(kind error) bool { return errors.Is(err, kind) && errors.Is(last, kind) }
+			if repeats := errors.Is(err, last) || both(archive.ErrNoZone) || both(errOtherZone); !repeats { // one flag cures all
 				terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: %s: line %d: %v\n", f.path, x.number, err)
 			}
 			last = err

@@ -49,7 +49,7 @@ func TestPairsFromATable(t *testing.T) {
 		"titles":           "Report for 192.0.2.0/24\nMade,2026-11-26 00:00:00\n\n#category|address|timestamp\n# a comment\nbot|192.0.2.1|" + at,
 		"three columns":    "Date\tTime\tZone\tSourceIP\n2026-11-25\t14:03:07\t+01\t192.0.2.1",
 		"lines in a cell":  "ip,note,time\n192.0.2.1,\"one\ntwo\"," + at,
-		"a web server":     `192.0.2.1 - - [25/Nov/2026:14:03:07 +0100] "GET /a,b HTTP/1.1" 404 0 "http://203.0.113.9/" "Mozilla/5.0 (X11; Linux)"`,
+		"a web server":     `192.0.2.1 - - [25/Nov/2026:14:03:07 +0100] "GET /a,b HTTP/1.1" 404 0 "http://example.org/" "Mozilla/5.0 (X11; Linux) Chrome/140.0.0.0"`,
 		"afternoon":        "2026-11-25 1:03:07 PM 192.0.2.1 TCP",
 		"no heading":       "64496,192.0.2.1," + at + ",tcp",
 	} {
