@@ -169,6 +169,9 @@ func atADesk(t *testing.T, r *revoking, v *visitor) {
 	errtest.Must(t, err)
 	v.refused("without the token", http.MethodGet, "http://"+address.Host+"/", http.StatusForbidden)
 	v.get("search?q=evil&at=1700000000", http.StatusNotFound, "has no archive")
+	for _, want := range []string{`href="../page.css"`, `href=".././links"`, `action="../search"`} {
+		v.get("relays/x", http.StatusNotFound, want)
+	}
 	page := v.get("search?q=evil", http.StatusOK, uiLease)
 	if strings.Contains(page, "<img src=x") || !strings.Contains(page, "evil&lt;img") || strings.Contains(page, "\u202e") {
 		t.Errorf("the client's names are not text:\n%s", page)

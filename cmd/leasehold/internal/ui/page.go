@@ -174,6 +174,7 @@ type frame struct {
 	Self                                string // the address at which the page is fetched again
 	At                                  string // the time beside the search
 	Archive                             bool   // whether the search form has a field for a time
+	Root                                string // goes before each relative link
 	Tabs                                []tab
 }
 
@@ -186,10 +187,10 @@ func (s *Server) setFrame(r *request, p *page) {
 	o := r.view.overview
 	p.Time = r.view.at.UTC().Truncate(time.Second)
 	p.Frame = frame{Cluster: terminal.Text(o.GetClusterName()), Query: r.query.Get("q"), Clock: p.Time.Format("15:04:05 MST"), JSON: r.href("format", "json"),
-		Self: r.href("page", r.query.Get("page")), At: r.at(), Archive: s.cfg.History != ""}
+		Self: r.href("page", r.query.Get("page")), Root: r.root(), At: r.at(), Archive: s.cfg.History != ""}
 	for _, t := range [][]string{{"Overview", ""}, {"Relays", "relays", diagnose.Relay}, {"Links", "links", diagnose.Pool}, {"Sources", "sources", diagnose.Source},
 		{"Nodes", "nodes", diagnose.Node, diagnose.Cluster}} {
-		shown := tab{Title: t[0], Href: "./" + t[1], Current: r.path == t[1] || r.path+"s" == t[1]}
+		shown := tab{Title: t[0], Href: r.root() + "./" + t[1], Current: r.path == t[1] || r.path+"s" == t[1]}
 		if i := slices.IndexFunc(o.GetFindings(), problemsAbout(t[2:]...)); i >= 0 && t[1] != "" {
 			shown.State = o.GetFindings()[i].GetSeverity()
 		}

@@ -111,6 +111,9 @@ func (r *request) format() string { return r.query.Get("format") }
 // at returns the time that the user has typed into the search form. An empty result means the present time.
 func (r *request) at() string { return typed.Trim(r.query.Get("at")) }
 
+// root returns the way up to the overview, from a missing page such as relays/x. Links are relative, because a proxy may add a prefix.
+func (r *request) root() string { return strings.Repeat("../", strings.Count(r.path, "/")) }
+
 // href returns the URL of this page with some query parameters changed. pairs has names and values in turn. An empty value removes the parameter.
 func (r *request) href(pairs ...string) string {
 	query := url.Values{}
@@ -124,7 +127,7 @@ func (r *request) href(pairs ...string) string {
 			query.Del(pairs[i])
 		}
 	}
-	return strings.TrimSuffix("./"+r.path+"?"+query.Encode(), "?")
+	return strings.TrimSuffix(r.root()+"./"+r.path+"?"+query.Encode(), "?")
 }
 
 // ServeHTTP implements http.Handler.
