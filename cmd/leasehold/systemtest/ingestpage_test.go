@@ -83,6 +83,12 @@ func TestIngestPageWorks(t *testing.T) {
 	if links := clitest.JSONLines(t, c.Nodes[2], "links"); !strings.Contains(strings.Join(links, "\n"), "ipam/vlan7") {
 		t.Errorf("links: %q", links)
 	}
+	if named := clitest.JSONLines(t, c.Nodes[2], "leases", "--link", "ipam/vlan7"); len(named) == 0 || !strings.Contains(named[0], "2001:db8:1000::1") {
+		t.Errorf("by the link's name: %q", named)
+	}
+	if status, _, said := clitest.Run(t, "leases", "--link", "vlan8", "--cluster", c.Nodes[2].GRPC); status != 1 || !strings.Contains(said, "leasehold links") {
+		t.Errorf("by an unknown name: status %d, %s", status, said)
+	}
 }
 
 // TestFeederExample wants what docs/ingest.md shows of deploy/examples/feeder to be as it is there, and runs it.

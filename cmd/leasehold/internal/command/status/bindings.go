@@ -60,7 +60,8 @@ func BindingsCommand() *cobra.Command {
 			"lifetime, when the client last spoke to its DHCP server, the source that sent it, and its relay and port. Up to 100,000\n" +
 			"are sorted by address; more come in the order in which the node keeps them. To search, use `leasehold find`.\n\n" +
 			"With --conflicts list where sources disagree, and which of them won.",
-		SuggestFor: []string{"get", "leases", "list"},
+		Aliases:    []string{"leases"},
+		SuggestFor: []string{"get", "list"},
 		Args:       noBindingArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var requests []*adminv1.ListBindingsRequest
@@ -75,24 +76,12 @@ func BindingsCommand() *cobra.Command {
 			if f.conflicts {
 				return f.listConflicts(cmd, &call)
 			}
-			if strings.Contains(f.link, ":") {
+			if strings.Contains(f.link, ":") && f.linkName() == "" {
 				query.TellOneLink(cmd, f.link)
 			}
 			p.json = call.JSON
 			return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
-				admin := adminv1.NewAdminClient(conn)
-				p.begin(ctx, conn, cmd.OutOrStdout())
-				listed, err := listBindings(ctx, admin, requests[0], &p)
-				if err == nil && listed == 0 && len(requests) > 1 {
-					listed, err = listBindings(ctx, admin, requests[1], &p)
-				}
-				if err == nil && listed == 0 {
-					if strings.Contains(f.address, "/") {
-						terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), shell.Word(f.address))
-					}
-					warnOfUnknownSource(ctx, admin, f.source, cmd.ErrOrStderr())
-				}
-				return err
+				return f.list(ctx, cmd, conn, requests, &p)
 			})
 		},
 	}
@@ -106,7 +95,7 @@ func BindingsCommand() *cobra.Command {
 	c.Flags().BoolVarP(&f.ipv6, "ipv6", "6", false, "only IPv6 leases")
 	c.Flags().StringVar(&f.relayID, "relay-id", "", "only bindings that came through this relay: its relay-id, in hex or as text:ID")
 	c.Flags().StringVar(&f.remoteID, "remote-id", "", "only bindings with this remote-id, ENTERPRISE:HEX; with -4, hex or else text")
-	c.Flags().StringVar(&f.link, "link", "", "only bindings on the link of this address or prefix")
+	c.Flags().StringVar(&f.link, "link", "", "only bindings on the link of this address or prefix, or on the links of this name")
 	c.Flags().StringVar(&f.source, "source", "", "only bindings of this source")
 	c.Flags().BoolVar(&f.consistent, "consistent", true, "first wait until the node has everything that was acknowledged")
 	c.Flags().BoolVar(&f.conflicts, "conflicts", false, "only bindings on which sources disagree, with the entries that lost")
@@ -119,9 +108,31 @@ func BindingsCommand() *cobra.Command {
 	return c
 }
 
+// list prints the answer to the first request that finds something.
+func (f *bindingFilter) list(ctx context.Context, cmd *cobra.Command, conn grpc.ClientConnInterface, requests []*adminv1.ListBindingsRequest, p *bindingPrinter) (err error) {
+	var links []string
+	if name := f.linkName(); name != "" {
+		if links, err = findNamedLinks(ctx, conn, name); err != nil {
+			return err
+		}
+	}
+	admin := adminv1.NewAdminClient(conn)
+	p.begin(ctx, conn, cmd.OutOrStdout())
+	for _, req := range requests {
+		if listed, err := listBindings(ctx, admin, req, links, p); err != nil || listed > 0 {
+			return err
+		}
+	}
+	if strings.Contains(f.address, "/") {
+		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: no binding has the first address of %s. For all on that link: %s --link %s\n", f.address, cmd.CommandPath(), shell.Word(f.address))
+	}
+	warnOfUnknownSource(ctx, admin, f.source, cmd.ErrOrStderr())
+	return nil
+}
+
 func (f *bindingFilter) request() (*adminv1.ListBindingsRequest, error) {
 	req := &adminv1.ListBindingsRequest{Source: f.source, Consistent: f.consistent}
-	if f.link != "" {
+	if f.link != "" && f.linkName() == "" {
 		a, err := parseAddressOrPrefix(f.link)
 		if err != nil {
 			return nil, fmt.Errorf("--link: %w", err)
@@ -186,14 +197,11 @@ func (f bindingFilter) interpretations() (all []bindingFilter) {
 const maxSorted = 100_000
 
 // listBindings prints the bindings that a node returns, and returns their number.
-func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.ListBindingsRequest, p *bindingPrinter) (listed int, err error) {
-	stream, err := admin.ListBindings(ctx, req)
-	if err != nil {
-		return 0, err
-	}
+func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.ListBindingsRequest, links []string, p *bindingPrinter) (listed int, err error) {
+	receive := openBindings(ctx, admin, req, links)
 	var held []*adminv1.Binding
 	for {
-		r, err := stream.Recv()
+		r, err := receive()
 		switch ended := errors.Is(err, io.EOF); {
 		case ended && listed <= maxSorted:
 			slices.SortStableFunc(held, func(a, b *adminv1.Binding) int { return prefixOf(a).Compare(prefixOf(b)) })
