@@ -23,12 +23,13 @@ func Command() *cobra.Command {
 	var file string
 	var sets []string
 	c := &cobra.Command{
-		Use:   "feed --config FILE",
-		Short: "Run the agent, which sends the leases of DHCP servers to a cluster",
+		Use:     "feed --config FILE",
+		Aliases: []string{"agent"},
+		Short:   "Run the agent, which sends the leases of DHCP servers to a cluster",
 		Long: "Feed a cluster with the leases of DHCP servers. This agent runs beside the servers or on another machine, and connects to\n" +
 			"any node. Its configuration file names the servers; `leasehold config reference --feed` prints every key. For a single\n" +
 			"server use the command of its kind, without a file.\n\n" +
-			"SIGTERM or an interrupt ends the agent. No lease is lost: at its next start it compares all leases. With --config, SIGHUP\n" +
+			"SIGTERM or an interrupt ends the agent. No lease is lost: at its next start it compares all leases. SIGHUP\n" +
 			"makes it compare them at once.",
 		Example:     "  leasehold feed --config /etc/leasehold/feed.yaml",
 		Args:        noArguments("the commands are kea, isc-dhcp, dnsmasq, upstream and push, and a configuration file goes after --config"),
@@ -41,10 +42,7 @@ func Command() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			hangup := make(chan os.Signal, 1)
-			signal.Notify(hangup, syscall.SIGHUP)
-			defer signal.Stop(hangup)
-			return runFeeder(cmd, cfg, file, nil, warnings, hangup)
+			return runFeeder(cmd, cfg, file, nil, warnings)
 		},
 	}
 	c.Flags().StringVar(&file, "config", "", "the agent's configuration file")
@@ -54,8 +52,11 @@ func Command() *cobra.Command {
 }
 
 // runFeeder runs the agents of a configuration until the command's context ends. nodes is the flag that named the cluster's nodes, or nil
-// if a file named them. A signal on hangup starts a resync of every source. hangup may be nil.
-func runFeeder(cmd *cobra.Command, cfg config.Feeder, from string, nodes *cli.NodesFlag, warnings []config.Problem, hangup <-chan os.Signal) error {
+// if a file named them. SIGHUP starts a resync of every source.
+func runFeeder(cmd *cobra.Command, cfg config.Feeder, from string, nodes *cli.NodesFlag, warnings []config.Problem) error {
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP)
+	defer signal.Stop(hangup)
 	log := daemon.NewLogger(cmd.ErrOrStderr(), cfg.Log, new(slog.LevelVar))
 	defer daemon.FlushLog(log)
 	for _, w := range warnings {
@@ -86,6 +87,7 @@ type feederFlags struct {
 // addFlags adds the flags that all commands below `leasehold feed` share. defaultResync describes the default interval between resyncs, for
 // the help. If it is empty, the command gets no --resync.
 func (f *feederFlags) addFlags(c *cobra.Command, defaultResync string) {
+	c.Annotations = map[string]string{daemon.Reloads: "SIGHUP"} // with --once nothing catches the signal, so it ends the command
 	fl := c.Flags()
 	fl.StringVar(&f.source, "source", "", "a name of your choice for the DHCP server, or for the pair that shares its leases")
 	f.flag = cli.AddNodesFlag(c, &f.cluster, "")
@@ -122,7 +124,7 @@ func (f *feederFlags) run(cmd *cobra.Command, s config.Source) error {
 	if err := checkFlagsNeed(cmd, "once", "give-up", "quiet"); err != nil {
 		return err
 	}
-	return runFeeder(cmd, cfg, "command line", f.flag, warnings, nil)
+	return runFeeder(cmd, cfg, "command line", f.flag, warnings)
 }
 
 // noArguments returns a cobra check that refuses all positional arguments. The error includes the text instead, which tells the user what to type.
