@@ -31,15 +31,15 @@ func builtVersion() string {
 func main() {
 	root := newRoot(builtVersion())
 	allowSwitchesFirst(root)
-	if len(os.Args) > 1 && len(os.Args[1]) <= 3 {
-		root.SuggestionsMinimumDistance = 1 // with the default of two changes, any short word would match
-	}
 	stopSignals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) && !daemon.Reloading(root, os.Args[1:]) { // nohup ignores SIGHUP
 		stopSignals = append(stopSignals, syscall.SIGHUP) // the terminal is gone: stop in order, and leave no node behind
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), stopSignals...)
-	err := root.ExecuteContext(ctx)
+	err := checkCommand(root, os.Args[1:])
+	if err == nil {
+		err = root.ExecuteContext(ctx)
+	}
 	stop()
 	var status cli.ExitStatus
 	switch {

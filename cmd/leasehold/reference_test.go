@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/internal/test/errtest"
@@ -60,6 +61,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 
 // commandsPage has the help of every command. Help is laid out for a terminal, so it stays preformatted.
 func commandsPage(t *testing.T) string {
+	t.Setenv(cli.NodeFileVariable, "") // the tests set it, and the help would show that as the default
 	root := newRoot("reference")
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd("reference")

@@ -20,10 +20,11 @@ func newRoot(version string) *cobra.Command {
 		Long: "Leasehold keeps the leases of your DHCPv6 and DHCPv4 servers in a replicated cluster, and answers the leasequeries of\n" +
 			"relays from any node that is alive: RFC 5007, 5460 and 7653 for DHCPv6, and RFC 4388, 6148 and 6926 for DHCPv4.\n\n" +
 			"The manual begins at docs/README.md. The package has it in /usr/share/doc/leasehold.",
-		SilenceUsage:      true,
-		SilenceErrors:     true,
-		Version:           version,
-		PersistentPreRunE: cli.FindNodes,
+		SilenceUsage:       true,
+		SilenceErrors:      true,
+		DisableSuggestions: true, // checkCommand makes them
+		Version:            version,
+		PersistentPreRunE:  cli.FindNodes,
 	}
 	root.SetVersionTemplate("leasehold {{.Version}}\n")
 	addCommandGroups(root, version)

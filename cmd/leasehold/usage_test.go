@@ -159,9 +159,6 @@ func TestHelpListsCommandsInGroups(t *testing.T) {
 		!strings.Contains(help, "\nBut query and watch ask as relays do: the node of this machine, or the servers that --server names.") {
 		t.Errorf("%v: %s", err, help)
 	}
-	if _, _, err = inProcess(t, "backup"); err == nil || !strings.Contains(err.Error(), "snapshot") {
-		t.Errorf("backup does not lead to snapshot: %v", err)
-	}
 	if help, _, err = inProcess(t, "status", "--help"); err != nil || strings.Contains(help, cli.WhichNodes) || !strings.Contains(help, "leasehold help connecting") {
 		t.Errorf("%v: %s", err, help)
 	}

@@ -120,9 +120,10 @@ func TransferCommand() *cobra.Command {
 func MembersCommand() *cobra.Command {
 	var call cli.AdminCall
 	c := &cobra.Command{
-		Use:   "members",
-		Short: "List which nodes belong to the cluster: ids, addresses, votes",
-		Args:  cobra.NoArgs,
+		Use:     "members",
+		Aliases: []string{"nodes"},
+		Short:   "List which nodes belong to the cluster: ids, addresses, votes",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return call.Do(cmd.Context(), func(ctx context.Context, admin adminv1.AdminClient) error {
 				r, err := admin.Members(ctx, &adminv1.MembersRequest{})

@@ -28,7 +28,8 @@ func SnapshotCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:        "snapshot",
 		Short:      "Make a backup of the whole state, or restore a cluster from one",
-		SuggestFor: []string{"backup", "restore"},
+		Aliases:    []string{"backup"},
+		SuggestFor: []string{"restore"},
 	}
 	c.AddCommand(snapshotSaveCommand(), snapshotBackupCommand(), snapshotInspectCommand(), snapshotRestoreCommand())
 	return c

@@ -54,7 +54,7 @@ func QueryCommand() *cobra.Command {
 	var f QueryFlags
 	c := &cobra.Command{
 		Use:     "query [address|client-id|relay-id|link-address|remote-id|mac] VALUE",
-		Aliases: []string{"lease"}, // else cobra proposes "leave", one letter away, which removes a node for good
+		Aliases: []string{"lease"},
 		Short:   "Send a leasequery or bulk leasequery, as a relay does (RFC 5007, 5460; IPv4: 4388, 6926)",
 		Long: "Ask for leases by bulk leasequery over TCP. The servers are tried in turn: when a connection fails, ends before\n" +
 			"LEASEQUERY-DONE or brings QueryTerminated, the next server is asked, from the start. When a server is silent for\n" +
