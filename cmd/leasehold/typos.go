@@ -17,14 +17,13 @@ func removes(c *cobra.Command) bool {
 // checkCommand returns an error if the arguments have an unknown word where only a command can stand. Below the root, cobra would print the help
 // and report success, also for `leasehold backup FILE`.
 func checkCommand(root *cobra.Command, args []string) error {
-	root.InitDefaultHelpCmd()
-	root.InitDefaultCompletionCmd(args...)
 	c, rest, _ := root.Find(args) // Execute reports what is not found here
 	if c.Runnable() || !c.HasSubCommands() || len(rest) == 0 {
 		return nil
 	}
 	word := rest[0]
-	if word == "" || word == "help" || strings.HasPrefix(word, "-") || strings.HasPrefix(word, cobra.ShellCompRequestCmd) {
+	addedLater := word == "help" || word == "completion" || strings.HasPrefix(word, cobra.ShellCompRequestCmd) // by cobra
+	if word == "" || strings.HasPrefix(word, "-") || addedLater {
 		return nil
 	}
 	advice := "more:  " + c.CommandPath() + " --help"
