@@ -80,6 +80,10 @@ func (d *dhcpd) relayed(c net.PacketConn, n int, ldra bool) *leasetest.Client {
 		&dhcpv6.OptionGeneric{OptionCode: dhcpv6.OptionRelayID, OptionData: []byte("\x00\x02\x00\x00\x7e\xd9bng-1")},
 		&dhcpv6.OptRemoteID{EnterpriseNumber: 32473, RemoteID: fmt.Appendf(nil, "port \"%d\\\x00\xff", n)},
 		&dhcpv6.OptionGeneric{OptionCode: 38, OptionData: fmt.Appendf(nil, "subscriber-%d", n)},
+		&dhcpv6.OptVendorOpts{EnterpriseNumber: 4491, VendorOpts: dhcpv6.Options{ // a CMTS names the cable modem
+			&dhcpv6.OptionGeneric{OptionCode: 1026, OptionData: []byte{2, 0, 0x5e, 0, byte(n), 0}},
+		}},
+		dhcpv6.OptClientLinkLayerAddress(1, net.HardwareAddr{2, 0, 0x5e, 0, 0x53, byte(n)}),
 	}}}
 	if ldra {
 		relays[0].Options = relays[0].Options[:1]

@@ -155,12 +155,36 @@ func TestBadRecords(t *testing.T) {
 
 func TestRelayDataThatCannotBeUsedCostsOnlyItself(t *testing.T) {
 	for _, set := range []string{`leasehold-link-address = "short"`, `leasehold-hop-count = "\377"`, `leasehold-remote-id-1 = "abc"`, `leasehold-relay-id-2 = %5`,
+		`leasehold-relays = "0"`, `leasehold-relays = "33"`, `leasehold-relays = "x"`,
 		`leasehold-interface-id-4 = "` + strings.Repeat("x", binding.MaxChain) + `"`, // a longer chain than the cluster takes
 	} {
 		text := strings.Replace(na('a', "a", "active", 1), "    max", "    set "+set+";\n    max", 1)
 		leases, problems := readAll(true, text)
 		if len(leases) != 1 || len(problems) != 1 || len(leases[0].relays) != 0 {
 			t.Errorf("%s: %+v, problems %v", set, leases, problems)
+		}
+	}
+}
+
+func TestNumberOfRelays(t *testing.T) {
+	for name, tc := range map[string]struct{ set, hops string }{
+		"one relay that begins at 1":  {`relays = "1", hop-count = "\001"`, "[1]"},
+		"two relays that begin at 1":  {`relays = "2", hop-count = "\002"`, "[2 1]"},
+		"a relay that does not count": {`relays = "2", hop-count = "\000"`, "[0 0]"},
+		"an earlier release's block":  {`hop-count = "\001", interface-id-1 = "a"`, "[1 0]"},
+		"options alone":               {`interface-id-3 = "a"`, "[2 1 0]"},
+	} {
+		set := "set leasehold-" + strings.ReplaceAll(tc.set, ", ", "; set leasehold-")
+		leases, problems := readAll(true, strings.Replace(na('a', "a", "active", 1), "    max", "    "+set+";\n    max", 1))
+		if len(leases) != 1 || len(problems) > 0 {
+			t.Fatalf("%s: %+v, problems %v", name, leases, problems)
+		}
+		var hops []uint8
+		for _, r := range leases[0].relays {
+			hops = append(hops, r.hop)
+		}
+		if fmt.Sprint(hops) != tc.hops {
+			t.Errorf("%s: hop-counts %v, want %s", name, hops, tc.hops)
 		}
 	}
 }

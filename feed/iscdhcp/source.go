@@ -126,7 +126,7 @@ func New(config Config) (*Source, error) {
 		config.Variables = DefaultVariables()
 	}
 	for _, v := range config.Variables {
-		if v.Name == "" || v.Holds > RelayID || v.Holds > HopCount && (v.Relay < 1 || v.Relay > MaxRelays) || v.Holds <= HopCount && v.Relay != 0 {
+		if !v.isValid() {
 			return nil, fmt.Errorf("%w: variable %+v: it has no name, or a wrong Holds or Relay", ErrConfig, v)
 		}
 	}

@@ -3,6 +3,7 @@ package iscdhcp
 import (
 	"fmt"
 	"net/netip"
+	"strconv"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -11,15 +12,18 @@ import (
 // Holds is the kind of relay data that a Variable stores.
 type Holds uint8
 
-// The kinds of relay data. The first three are fields of the outermost relay's message; the others are options that a relay has added.
+// The kinds of relay data. The first three are fields of the outermost relay's message.
 const (
-	LinkAddress  Holds = iota // the link-address: 16 octets
-	PeerAddress               // the peer-address: 16 octets
-	HopCount                  // the hop count: 1 octet
-	InterfaceID               // the value of the Interface-Id option
-	SubscriberID              // the value of the Subscriber-Id option
-	RemoteID                  // the value of the Remote-Id option, beginning with the enterprise number
-	RelayID                   // the value of the Relay-Id option
+	LinkAddress            Holds = iota // the link-address: 16 octets
+	PeerAddress                         // the peer-address: 16 octets
+	HopCount                            // the hop count: 1 octet
+	InterfaceID                         // the value of the Interface-Id option
+	SubscriberID                        // the value of the Subscriber-Id option
+	RemoteID                            // the value of the Remote-Id option, beginning with the enterprise number
+	RelayID                             // the value of the Relay-Id option
+	VendorOptions                       // the value of the Vendor-specific Information option, in which a CMTS names the cable modem
+	ClientLinkLayerAddress              // the value of the Client Link-Layer Address option (RFC 6939)
+	RelayCount                          // the number of relays, in decimal digits
 )
 
 // MaxRelays is the highest value of Variable.Relay.
@@ -33,6 +37,14 @@ type Variable struct {
 	Hex   bool   // the value is text from binary-to-ascii(16, 8, ":", …), not raw octets
 }
 
+// isValid reports whether v has a name, and the number of a relay exactly if it holds an option.
+func (v Variable) isValid() bool {
+	if v.Holds <= HopCount || v.Holds == RelayCount {
+		return v.Name != "" && v.Relay == 0
+	}
+	return v.Name != "" && v.Holds < RelayCount && v.Relay >= 1 && v.Relay <= MaxRelays
+}
+
 // recipeRelays is the number of relays for which deploy/examples/iscdhcp sets variables.
 const recipeRelays = 4
 
@@ -42,12 +54,12 @@ func DefaultVariables() []Variable {
 		{Name: "leasehold-link-address", Holds: LinkAddress},
 		{Name: "leasehold-peer-address", Holds: PeerAddress},
 		{Name: "leasehold-hop-count", Holds: HopCount},
+		{Name: "leasehold-relays", Holds: RelayCount},
 	}
 	for i := 1; i <= recipeRelays; i++ {
-		v = append(v, Variable{Name: fmt.Sprintf("leasehold-interface-id-%d", i), Holds: InterfaceID, Relay: i},
-			Variable{Name: fmt.Sprintf("leasehold-subscriber-id-%d", i), Holds: SubscriberID, Relay: i},
-			Variable{Name: fmt.Sprintf("leasehold-remote-id-%d", i), Holds: RemoteID, Relay: i},
-			Variable{Name: fmt.Sprintf("leasehold-relay-id-%d", i), Holds: RelayID, Relay: i})
+		for _, o := range optionCodes {
+			v = append(v, Variable{Name: fmt.Sprintf("leasehold-%s-%d", o.name, i), Holds: o.holds, Relay: i})
+		}
 	}
 	return v
 }
@@ -58,14 +70,22 @@ const (
 	levelHeader = 1 + 16 + 16 + 2
 )
 
+// optionVendorOpts is OPTION_VENDOR_OPTS (RFC 8415 21.17).
+const optionVendorOpts dhcpv6.OptionCode = 17
+
 // optionCodes lists the relay options in the order in which they are sent: by ascending code.
 var optionCodes = []struct {
 	holds Holds
+	name  string // as dhcpd calls the option
 	code  dhcpv6.OptionCode
 	least int // minimum length of a valid value, in octets
 }{
-	{InterfaceID, dhcpv6.OptionInterfaceID, 0}, {RemoteID, dhcpv6.OptionRemoteID, 4}, {SubscriberID, dhcpv6.OptionSubscriberID, 0},
-	{RelayID, dhcpv6.OptionRelayID, 1},
+	{VendorOptions, "vendor-opts", optionVendorOpts, 0},
+	{InterfaceID, "interface-id", dhcpv6.OptionInterfaceID, 0},
+	{RemoteID, "remote-id", dhcpv6.OptionRemoteID, 4},
+	{SubscriberID, "subscriber-id", dhcpv6.OptionSubscriberID, 0},
+	{RelayID, "relay-id", dhcpv6.OptionRelayID, 1},
+	{ClientLinkLayerAddress, "client-linklayer-addr", dhcpv6.OptionClientLinkLayer, 0},
 }
 
 // ddnsName is the variable in which dhcpd stores the name that it has registered in DNS for a client.
@@ -124,7 +144,7 @@ func (s *scope) fail(e *lineError) {
 // relays returns the relays that the variables describe, outermost first. If a value is unusable, it returns no relays and an error. The rest
 // of the lease is still used.
 func (s *scope) relays(t token) ([]relay, *lineError) {
-	n := s.count(t)
+	n, hops := s.count(t)
 	if n == 0 || s.bad != nil {
 		return nil, s.bad
 	}
@@ -132,7 +152,7 @@ func (s *scope) relays(t token) ([]relay, *lineError) {
 	size := chainHeader
 	for i := range out {
 		number := n - i // as v6relay counts them
-		out[i] = relay{hop: uint8(number - 1), link: netip.IPv6Unspecified(), peer: netip.IPv6Unspecified()}
+		out[i] = relay{hop: uint8(max(hops-i, 0)), link: netip.IPv6Unspecified(), peer: netip.IPv6Unspecified()}
 		for _, o := range optionCodes {
 			value, ok := s.values[variableTarget{o.holds, number}]
 			if !ok {
@@ -158,26 +178,35 @@ func (s *scope) relays(t token) ([]relay, *lineError) {
 	return out, nil
 }
 
-// count returns the number of relays. That is the outermost hop-count plus one, because each relay increments the hop-count (RFC 8415 19.1).
-// The result is never lower than the highest relay number that has a variable.
-func (s *scope) count(t token) int {
-	n := 0
+// count returns the number of relays, and the hop-count of the outermost one. The number is never lower than the highest relay that has a
+// variable.
+//
+// The hop-count should be the number minus one (RFC 8415 19.1), but some cable relays begin at 1. So it gives the number only if dhcpd has
+// stored no RelayCount, as with the block of earlier releases.
+func (s *scope) count(t token) (relays, hops int) {
 	for h := range s.values {
-		switch h.holds {
-		case HopCount:
-			v := s.values[h]
-			if len(v) != 1 || v[0] >= MaxRelays {
-				s.fail(newLineError(t, ErrRelays, fmt.Sprintf("hop-count %x", v)))
-				continue
-			}
-			n = max(n, int(v[0])+1)
-		case LinkAddress, PeerAddress:
-			n = max(n, 1)
-		default:
-			n = max(n, min(h.relay, MaxRelays))
-		}
+		relays = max(relays, 1, min(h.relay, MaxRelays))
 	}
-	return n
+	digits, counted := s.values[variableTarget{RelayCount, 0}]
+	if counted {
+		n, err := strconv.Atoi(string(digits))
+		if err != nil || n < 1 || n > MaxRelays {
+			s.fail(newLineError(t, ErrRelays, fmt.Sprintf("%.16q as the number of relays", digits)))
+			return 0, 0
+		}
+		relays = max(relays, n)
+	}
+	hop, known := s.values[variableTarget{HopCount, 0}]
+	switch {
+	case !known:
+		return relays, relays - 1
+	case len(hop) != 1 || !counted && hop[0] >= MaxRelays:
+		s.fail(newLineError(t, ErrRelays, fmt.Sprintf("hop-count %x", hop)))
+		return 0, 0
+	case !counted:
+		relays = max(relays, int(hop[0])+1)
+	}
+	return relays, int(hop[0])
 }
 
 // address returns the link-address or peer-address of the outermost relay, or :: if it is unknown.
