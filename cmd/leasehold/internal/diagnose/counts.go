@@ -16,14 +16,15 @@ import (
 const minWithoutRelayData = 10
 
 // StoreRelayData says how leases get relay data.
-const StoreRelayData = `Let the DHCP server store relay data; in Kea: "store-extended-info": true. Each lease gets it when its client renews.`
+const StoreRelayData = `For leases from feed push, add the member "relays" to each line (docs/ingest.md). A DHCP server must store relay data: ` +
+	`Kea with "store-extended-info": true, ISC dhcpd with the block "on commit". Each of its leases gets the data when its client renews.`
 
 func countRules() []Rule {
 	return []Rule{{
 		ID: LeasesNoRelayData, About: Cluster, Severity: Warning, Alert: time.Hour, Find: leasesWithoutRelayData,
 		Means:  "Ten or more leases on links with a relay have no relay data. Fewer, and those on other links, are a note: their clients may need no relay.",
 		Effect: "Queries by relay-id and remote-id do not find these leases: after a restart of their relay, these customers have no route.",
-		Cure:   StoreRelayData + " Until then, a query by link-address finds all.",
+		Cure:   StoreRelayData + " Until then, a query by link-address finds those that lie in a subnet or pool of that link.",
 	}, {
 		ID: LeasesFalling, About: Source, Severity: Warning, Find: leasesFalling,
 		Means:  "A source or a relay-id has lost a fifth of its leases, and at least 100, in ten minutes. It is critical if nothing feeds the source, or its server cannot be read.",

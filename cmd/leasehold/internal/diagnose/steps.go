@@ -86,7 +86,7 @@ func stepFailedByFinding(r *adminv1.Relay, findings []*Finding, ids ...string) (
 	for _, f := range findings {
 		aboutAllRelays := f.GetAbout() == Cluster || f.GetAbout() == Node && f.GetSeverity() == Critical
 		aboutThisRelay := f.GetAbout() == Relay && f.GetSubject() == r.GetName()
-		aboutItsSource := f.GetAbout() == Source && (len(r.GetSources()) == 0 || slices.Contains(r.GetSources(), f.GetSubject()))
+		aboutItsSource := f.GetAbout() == Source && slices.Contains(r.GetSources(), f.GetSubject())
 		concerns := aboutAllRelays || aboutThisRelay || aboutItsSource
 		if f.GetId() == SourceInDoubt {
 			concerns = concerns && f.GetSeverity() != Note && slices.ContainsFunc(r.GetQueries(), (*adminv1.RelayQuery).GetIpv4)
@@ -154,9 +154,9 @@ func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 	case counts == nil:
 		return Step{State: Unknown, Evidence: "the node has not counted its leases yet"}
 	case all == 0:
-		return Step{State: Failed, Evidence: none, Cure: "Start an agent beside the DHCP server.", Commands: []string{"leasehold sources"}}
+		return Step{State: Failed, Evidence: none + sourceHint(findings), Cure: "Start an agent beside the DHCP server.", Commands: []string{"leasehold sources"}}
 	case r.GetLeases() == 0:
-		return Step{State: Unknown, Evidence: "the cluster has " + formatLeases(all) + ", but nothing shows which are this relay's"}
+		return Step{State: Unknown, Evidence: "the cluster has " + formatLeases(all) + ", but nothing shows which are this relay's" + sourceHint(findings)}
 	}
 	text := fmt.Sprintf("%s, by its %s", formatLeases(r.GetLeases()), r.GetMatchedBy())
 	if r.GetLeasesIpv4() > 0 {
@@ -166,6 +166,15 @@ func leasesStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 		text += ", from " + formatNames(r.GetSources(), len(r.GetSources()))
 	}
 	return Step{State: Passed, Evidence: text}
+}
+
+// sourceHint returns a line for a relay without known leases, if a source is in trouble. Nothing shows that it is this relay's source, so
+// the line blames none.
+func sourceHint(findings []*Finding) string {
+	if !slices.ContainsFunc(findings, func(f *Finding) bool { return f.GetAbout() == Source && ConcernsRelays(f) }) {
+		return ""
+	}
+	return "\nleasehold doctor names a source in trouble; it is unknown whether that one serves this relay"
 }
 
 func relayDataStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
