@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -80,8 +81,47 @@ func TestIngestPageWorks(t *testing.T) {
 	if status, text, _ := clitest.Run(t, "query", "remote-id", "32473:6f6c74", "--server", c.Nodes[2].LeasequeryTCP); status != 0 || !strings.Contains(text, "2001:db8:1000::1") {
 		t.Errorf("by remote-id: status %d, %s", status, text)
 	}
+	routerFinds(t, c.Nodes[2], "2001:db8:1000::ff", "2001:db8:1000::1", "2001:db8:8000::/56")
 	if links := clitest.JSONLines(t, c.Nodes[2], "links"); !strings.Contains(strings.Join(links, "\n"), "ipam/vlan7") {
 		t.Errorf("links: %q", links)
+	}
+}
+
+// manualRelayID is the relay-id of the router in the manual's examples.
+const manualRelayID = "0003000102005e005309"
+
+// routerFinds asks as a router does after its restart: by its relay-id, and by its link-address. Both answers must have the leases.
+func routerFinds(t *testing.T, n *localcluster.Node, link string, leases ...string) {
+	t.Helper()
+	for by, value := range map[string]string{"relay-id": manualRelayID, "link-address": link} {
+		_, out, said := clitest.Run(t, "query", by, value, "--server", n.LeasequeryTCP)
+		for _, lease := range leases {
+			if !slices.Contains(strings.Fields(out), lease) {
+				t.Errorf("the answer by %s %s lacks %s:\n%s%s", by, value, lease, out, said)
+			}
+		}
+	}
+}
+
+// TestRouterFindsPushedExamples: a router gets the leases that the manual says to push, also from a copy in another cluster.
+func TestRouterFindsPushedExamples(t *testing.T) {
+	t.Parallel()
+	first, second := startCluster(t, 1).Nodes[0], startCluster(t, 1).Nodes[0]
+	own := strings.NewReplacer("leasehold ", clitest.Binary(t)+" ", ",192.0.2.2:5470", "", "192.0.2.1:5470", first.GRPC, "192.0.2.2:5470", second.GRPC)
+	run := func(script string) {
+		t.Helper()
+		if out, err := exec.CommandContext(clitest.Deadline(t, time.Minute), "sh", "-ec", own.Replace(script)).CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s\n%s", err, script, out)
+		}
+	}
+	ipv4, _, _ := strings.Cut(clitest.CodeBlocks(t, "details/ingest-api.md", "json")[0], `{"change":"end"`)
+	run("echo '" + ipv4 + "' | leasehold feed push --source ipv4 --resync --cluster 192.0.2.1:5470")
+	printsInTime(t, 0, "198.51.100.10", "bindings", "--ipv4", "--relay-id", manualRelayID, "--cluster", first.GRPC)
+	for _, page := range []string{"isc-dhcpd.md", "ingest.md", "details/recipes.md"} {
+		run(clitest.CodeBlocks(t, page, "sh")[0])
+	}
+	for _, n := range []*localcluster.Node{first, second} {
+		routerFinds(t, n, "2001:db8:1000::ff", "2001:db8:100::/56", "2001:db8:1000::1", "2001:db8:8000::/56")
 	}
 }
 
@@ -104,6 +144,7 @@ func TestFeederExample(t *testing.T) {
 	if got := clitest.JSONLines(t, c.Nodes[0], "bindings", "--source", "example"); len(got) != 1 || !strings.Contains(got[0], `"address":"2001:db8:1000::1"`) {
 		t.Errorf("bindings: %q", got)
 	}
+	routerFinds(t, c.Nodes[0], "2001:db8:1000::ff", "2001:db8:1000::1")
 }
 
 // TestCoredhcpExample builds, vets and tests deploy/examples/coredhcp, a module of its own, and lets its coredhcp feed a cluster. It is

@@ -48,7 +48,7 @@ func TestIngestRecipes(t *testing.T) {
 		t.Skip("needs python3")
 	}
 	scripts, commands := clitest.CodeBlocks(t, "details/recipes.md", "python"), clitest.CodeBlocks(t, "details/recipes.md", "bash")
-	if len(scripts) != 2 || len(commands) != 2 {
+	if len(scripts) != 3 || len(commands) != 2 {
 		t.Fatalf("%d scripts, %d commands", len(scripts), len(commands))
 	}
 	dir, c := t.TempDir(), startCluster(t, 1)
@@ -64,8 +64,9 @@ func TestIngestRecipes(t *testing.T) {
 		return string(out), err
 	}
 	expires := time.Now().Add(time.Hour).Unix()
-	write("windows.py", scripts[0])
-	write("routeros.py", scripts[1])
+	write("routers.py", scripts[0])
+	write("windows.py", scripts[1])
+	write("routeros.py", scripts[2])
 	write("leases.csv", "\ufeff"+fmt.Sprintf(windowsLeases, expires))
 	write("router", routerOSBindings)
 	write("ssh", "#!/bin/sh\ncat router\n") // in the place of the router
@@ -88,6 +89,8 @@ func TestIngestRecipes(t *testing.T) {
 			t.Errorf("%s: %q, want %q", source, clitest.JSONLines(t, c.Nodes[0], "bindings", "--source", source), want[source])
 		}
 	}
+	routerFinds(t, c.Nodes[0], "2001:db8:1020::1", "2001:db8:1020::10")
+	routerFinds(t, c.Nodes[0], "2001:db8:7501::1", "2001:db8:7501::5", "2001:db8:7501:ff00::/62", "2001:db8:7501:ff04::/62")
 	exported, _ := run("python3 windows.py")
 	plain := strings.ReplaceAll(fmt.Sprintf(windowsLeases, expires), `"`, "")
 	unicodeText, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(plain, ",", "\t"))

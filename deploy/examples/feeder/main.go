@@ -61,7 +61,10 @@ func lease(now time.Time) *ingestv1.Lease {
 		Relays: []*ingestv1.RelayLevel{{ // the relay nearest the server first
 			LinkAddress: netip.MustParseAddr("2001:db8:1000::ff").AsSlice(),
 			PeerAddress: netip.MustParseAddr("fe80::1").AsSlice(),
-			Options:     []byte{0, 18, 0, 4, 'e', 't', 'h', '7'}, // code, length, value: OPTION_INTERFACE_ID
+			Options: []byte{ // code, length, value
+				0, 18, 0, 4, 'e', 't', 'h', '7', // OPTION_INTERFACE_ID: the client's port
+				0, 53, 0, 10, 0, 3, 0, 1, 2, 0, 0x5e, 0, 0x53, 9, // OPTION_RELAY_ID, by which a router asks for its leases
+			},
 		}},
 	}
 }
