@@ -134,7 +134,7 @@ func (e *Engine) addressed(m dhcpv6.Message) error {
 	case len(v) > maxDUID:
 		return &DiscardError{Reason: DiscardLongClientID}
 	case e.foreign(m):
-		return &DiscardError{Reason: DiscardForeignServerID}
+		return &DiscardError{Reason: DiscardForeignServerID, Err: errOtherServer}
 	}
 	return nil
 }

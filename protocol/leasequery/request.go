@@ -55,6 +55,9 @@ type Request struct {
 // ErrDiscard means that a received message is discarded and gets no answer at all. Errors that report this wrap ErrDiscard.
 var ErrDiscard = errors.New("message discarded")
 
+// errOtherServer explains DiscardForeignServerID to operators, who see it in the log of queries.
+var errOtherServer = errors.New("the query has the DUID of another server, such as the DHCP server; see docs/acceptance.md")
+
 // Reasons for discarding a message, used in DiscardError.Reason (RFC 5007 4.2.2, 4.4.1; RFC 8415 16).
 const (
 	DiscardNoClientID      = "no-client-id"

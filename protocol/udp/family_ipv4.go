@@ -14,8 +14,10 @@ import (
 	"github.com/leasehold/leasehold/protocol/udp/datagram"
 )
 
-// draftAdvice is for the operator of a requestor that sends message type 13, as ARRIS C4 and Motorola BSR do by default.
-const draftAdvice = "it uses a draft of DHCPv4 leasequery; on an ARRIS CMTS set: cable source-verify leasequery version rfc-4388"
+// draftAdvice is for the operator of a requestor that sends message type 13, as ARRIS C4 and Motorola BSR do by default. Cisco's line
+// was not checked against a device (docs/vendors.md).
+const draftAdvice = "it uses a draft of DHCPv4 leasequery; on an ARRIS CMTS set: cable source-verify leasequery version rfc-4388; " +
+	"on Cisco IOS try: ip dhcp compatibility lease-query client standard"
 
 // ipv4 is the family of RFC 4388.
 type ipv4 struct {

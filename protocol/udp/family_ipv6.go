@@ -95,7 +95,7 @@ func (a *ipv6) answer(q *query) {
 	switch {
 	case err != nil:
 		a.octets = a.octets[:begin]
-		a.discard(err)
+		a.discard(q, err)
 		return
 	case len(a.octets)-begin > maxDatagram:
 		a.octets = a.octets[:begin]
@@ -175,11 +175,18 @@ func (a *ipv6) recordAnswer(q *query, m dhcpv6.Message) {
 	o.Reason, o.Leases, o.RelayData, o.Last = r.Text, r.Bindings, r.RelayData, q.arrived
 }
 
-// discard counts a query over UDP that gets no answer because package leasequery refused it.
-func (a *ipv6) discard(err error) {
+// discard counts a query over UDP that gets no answer because package leasequery refused it, and records it if the requestor
+// is the cause.
+func (a *ipv6) discard(q *query, err error) {
 	reason := "leasequery"
 	if d, ok := errors.AsType[*leasequery.DiscardError](err); ok {
 		reason = d.Reason
 	}
 	a.server.metrics.discard(reason, 1)
+	forAnother := reason == leasequery.DiscardForeignServerID && q.local.IsMulticast() // that server has got it, too
+	if a.record.log == nil || reason == leasequery.DiscardNotFresh || forAnother {
+		return
+	}
+	o := a.record.next(q.from.Addr, false, querylog.IsTrial(q.message()), 0, querylog.Refused, dhcpv6.StatusSuccess)
+	o.Reason, o.Leases, o.RelayData, o.Last = err.Error(), 0, false, q.arrived
 }

@@ -44,6 +44,10 @@ func (w *worker) recordDropped(q *query, reason string, now time.Time) {
 		text = wording.UnknownRequestor
 	case discardRelayed:
 		text = "its stanza does not allow relayed queries"
+	case discardFraming:
+		text = "its message has malformed options"
+	case discardHops:
+		text = "the query came through more relays than udp.max_hops allows"
 	case discardDraft:
 		text = draftAdvice
 	case discardNoGiaddr:
