@@ -54,7 +54,7 @@ type poolCount struct {
 type census struct {
 	change, linksChanged uint64 // the change numbers of the view that was counted; they show whether the census is still current
 	at                   time.Time
-	took                 time.Duration
+	took                 time.Duration // without its rests
 	table                *link.Links
 
 	leases, withoutRelayID uint64
@@ -102,7 +102,7 @@ func takeCensus(ctx context.Context, view *store.View, tracker *renewals.Tracker
 	c.staleAt = tracker.FinishCount(view.Clock(), r.clients, r)
 	c.countSharedNetworks()
 	c.findFullest()
-	c.took = time.Since(c.at)
+	c.took = time.Since(c.at) - r.rested
 	return c
 }
 
@@ -130,8 +130,10 @@ func countFamily(ctx context.Context, r *renewalCount, family binding.Family) *c
 	w := walker{census: c, renewalCount: r, known: map[string]int{}}
 	var client binding.Client
 	for n, cursor := 0, view.Walk(binding.Query{Family: family}); cursor.Next(&client); n++ {
-		if n%4096 == 0 && ctx.Err() != nil {
-			return nil
+		if n%clientsAtOnce == clientsAtOnce-1 {
+			if r.GiveWay(); ctx.Err() != nil {
+				return nil
+			}
 		}
 		w.countClient(&client)
 	}
@@ -144,7 +146,6 @@ func countFamily(ctx context.Context, r *renewalCount, family binding.Family) *c
 		}
 	}
 	slices.SortFunc(c.byAddress, func(a, b pathAddress) int { return a.address.Compare(b.address) })
-	c.took = time.Since(c.at)
 	return c
 }
 

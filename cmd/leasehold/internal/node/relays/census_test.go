@@ -43,7 +43,7 @@ func BenchmarkRenewalCensus(b *testing.B) {
 			view := s.View()
 			defer view.Release()
 			r := newRenewalCount(view, tracker)
-			if follows {
+			if r.hurries = true; follows {
 				r.complete["kea"] = now
 			}
 			countFamily(b.Context(), r, binding.IPv6)

@@ -29,6 +29,7 @@ const (
 
 // renewalCount shows the leases of one census to a tracker of renewals.
 type renewalCount struct {
+	pacer
 	view     *store.View
 	tracker  *renewals.Tracker
 	clients  uint64
@@ -38,9 +39,10 @@ type renewalCount struct {
 }
 
 func newRenewalCount(view *store.View, tracker *renewals.Tracker) *renewalCount {
-	r := &renewalCount{view: view, tracker: tracker, complete: map[string]binding.Time{}, lacks: map[string]bool{},
+	r := &renewalCount{pacer: pacer{step: time.Now()}, view: view, tracker: tracker, complete: map[string]binding.Time{}, lacks: map[string]bool{},
 		direct: map[[2]uint32]*renewals.Group{}}
 	for _, s := range view.Sources() {
+		r.hurries = r.hurries || s.Resyncing // a resync changes every lease, and the view keeps the old ones in memory meanwhile
 		if status, _ := view.Completeness(s.Name); len(status.Agents) > 0 {
 			r.complete[s.Name] = max(status.Complete, status.Seen)
 			r.lacks[s.Name] = slices.ContainsFunc(status.Agents, func(a proof.Agent) bool {

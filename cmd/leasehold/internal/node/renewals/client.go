@@ -44,13 +44,13 @@ const (
 type flags uint8
 
 const (
-	present   flags = 1 << iota // the count under way has seen its lease
-	delegated                   // it has had a delegated prefix
-	renewed                     // it has had a second transaction
-	regular                     // it has renewed after the same interval twice in a row
-	newcomer                    // it was at no other place before, and has never been missing
-	doubtful                    // it became usual with far longer leases, which may have hidden that it leaves at night
-	charted                     // the history has counted its present absence
+	present    flags = 1 << iota // the count under way has seen its lease
+	delegated                    // it has had a delegated prefix
+	renewed                      // it has had a second transaction
+	regular                      // it has renewed after the same interval twice in a row
+	newcomer                     // it was at no other place before, and has never been missing
+	doubtful                     // it became usual with far longer leases, which may have hidden that it leaves at night
+	wasMissing                   // an earlier count has found its present absence
 )
 
 // clientState is what a group knows of one client. It is only in memory, and there may be millions.
@@ -132,7 +132,7 @@ func (c *clientState) comeBack() {
 	} else if c.isUsual() && c.since.ms()/day != c.last.ms()/day {
 		c.badDaysLeft--
 	}
-	c.since, c.flags = c.last, c.flags&^(newcomer|charted)
+	c.since, c.flags = c.last, c.flags&^(newcomer|wasMissing)
 }
 
 // endLease notes that the client's lease is gone.

@@ -53,10 +53,19 @@ func (t *Tracker) Load(r io.Reader) error {
 		if line.Watched && g.Interval > 0 {
 			line.convert(g)
 		}
-		g.remembered = g.Usual
+		g.resume()
 		t.add(g)
 	}
 	return nil
+}
+
+// resume prepares a group that was read from the file. Two kinds of missing clients look timely unless their past is known, so that is assumed.
+func (g *Group) resume() {
+	if g.remembered = g.Usual; g.Stalled && isMany(g.Prefixless, g.Missing) {
+		g.assumed.flags = delegated
+	} else if g.Stalled && isMany(g.Retrying, g.Missing) {
+		g.assumed = clientState{flags: regular, interval: toSeconds(g.Interval), pause: toSeconds(g.Interval)}
+	}
 }
 
 // oldCounts is what release 0.5.0 wrote in the place of a tally.
@@ -88,12 +97,17 @@ func (o *oldCounts) convert(g *Group) {
 func (g *Group) addRemembered(missing []*clientState, known uint64, before *tally, now binding.Time) bool {
 	if g.resumed == 0 { // a client that has vanished while the node was down may have moved
 		g.resumed, g.remembered = g.horizon, min(g.remembered, g.Timely+uint64(len(missing))+before.Missing)
+		g.assumed = clientState{}
 	}
-	learned := !g.Stalled && g.horizon-g.resumed > 2*g.forgetAfter()
-	if learned || g.Stalled && g.horizon-before.FirstOffline > g.forgetAfter() {
+	learned := !g.Stalled && g.horizon-g.resumed > 2*g.forgetAfter(true)
+	if learned || g.Stalled && g.horizon-before.FirstOffline > g.forgetAfter(true) {
 		g.remembered = 0
 	}
 	g.Usual, g.Clients = max(g.Usual, g.remembered), max(g.Clients, g.remembered)
+	if g.remembered > 0 && g.Stalled && isMany(before.Retrying, before.Missing) && g.horizon-g.resumed < g.lateAfter(g.Valid) {
+		g.tally = *before // a client that has given up is not late yet
+		return true
+	}
 	if g.remembered <= g.Timely+known {
 		return false
 	}

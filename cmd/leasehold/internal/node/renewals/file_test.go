@@ -50,3 +50,21 @@ func TestRelayThatIsReplacedAfterARestartEndsTheFinding(t *testing.T) {
 	n.skip(20 * minute)
 	n.staySilent("behind the new relay", hour)
 }
+
+func TestLostRepliesOutlastARestart(t *testing.T) {
+	for _, source := range []string{"kea", "kea4"} {
+		n, l := newLink(t, source, 60, day)
+		for l.rfcTimers, l.drops, l.reaches = true, true, 0; n.shareOffline(n.links) < 0.3; {
+			n.advance()
+		}
+		n.restart()
+		for end := n.now + 2*day; n.now < end; {
+			if n.advance(); n.nameStalls() == "[]" {
+				t.Fatalf("%s: no finding, and %.2f are offline", source, n.shareOffline(n.links))
+			}
+		}
+		l.reaches = 1
+		n.skip(20 * minute)
+		n.staySilent("after the cure", day)
+	}
+}

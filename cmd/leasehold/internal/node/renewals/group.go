@@ -28,11 +28,13 @@ type Place struct {
 type Group struct {
 	state
 	history history
-	unseen  struct{ clients, runOut uint64 } // its timely clients, and those of them whose lease has run out since the source was last seen
+	timely  uint64 // clients that were timely when their source was last seen
+	runOut  uint64 // those of them whose lease has run out since
 
 	// Only the goroutine that counts uses the fields below.
 	clients    []clientState // sorted by id
 	remembered uint64        // how many usual clients it had before the node's restart: see addRemembered
+	assumed    clientState   // what is assumed of the clients until its first count: see resume
 	resumed    binding.Time  // its first count since the node started
 	count
 }
@@ -55,9 +57,18 @@ type count struct {
 	horizon      binding.Time // up to when the cluster has the renewals of its source; 0: the count has not met the group yet
 	nextLate     binding.Time
 	leases       int
+	prefixless   uint64
 	came, missed uint32 // since the last count
 	arrived      []clientState
-	missing      []*clientState
+	missing      []*clientState // with those of Group.runOut
+}
+
+// beginCount begins a count. Its pass over the clients also brings them into the processor's cache, where find needs them.
+func (g *Group) beginCount(complete binding.Time) {
+	g.horizon, g.nextLate = complete-settleTime, never
+	for i := range g.clients {
+		g.clients[i].flags &^= present
+	}
 }
 
 // Count adds a client to the count under way. g may be nil.
@@ -69,7 +80,9 @@ func (g *Group) Count(l Lease) {
 	last, valid := toSeconds(l.Last), seconds(l.Valid)
 	c := g.find(uint32(l.ID))
 	if c == nil {
-		g.arrived = append(g.arrived, clientState{id: uint32(l.ID), last: last, valid: valid, since: last, flags: newcomer})
+		first := g.assumed
+		first.id, first.last, first.valid, first.since, first.flags = uint32(l.ID), last, valid, last, first.flags|newcomer
+		g.arrived = append(g.arrived, first)
 		if c = &g.arrived[len(g.arrived)-1]; g.Checked != 0 && l.Last > g.Checked {
 			g.came++
 		}
@@ -77,6 +90,7 @@ func (g *Group) Count(l Lease) {
 	if l.Delegated {
 		c.flags |= delegated
 	} else if c.is(delegated) { // a router that has lost its prefix is offline, although it has an address
+		g.prefixless++
 		return
 	}
 	c.flags |= present
@@ -113,11 +127,11 @@ func (g *Group) usualAfter() binding.Time {
 }
 
 // forgetAfter returns how long a client stays missing after its lease has ended.
-func (g *Group) forgetAfter() binding.Time {
+func (g *Group) forgetAfter(isUsual bool) binding.Time {
 	switch {
-	case !g.Stalled:
+	case !g.Stalled || !isUsual:
 		return max(g.usualAfter(), g.Interval)
-	case g.Timely == 0 && g.Defined:
+	case g.Timely+g.Prefixless == 0 && g.Defined:
 		return never
 	}
 	return maxStall
@@ -147,8 +161,8 @@ func (g *Group) addArrived() {
 // reviewClients ends the leases that the count has not seen, forgets the clients that have left, and lists those that are missing.
 func (g *Group) reviewClients(now binding.Time) {
 	g.addArrived()
-	g.Began, g.unseen.clients, g.unseen.runOut = cmp.Or(g.Began, g.horizon), 0, 0
-	seen, forgetAfter, kept := g.isSeen(), g.forgetAfter(), g.clients[:0]
+	g.Began, g.timely, g.runOut = cmp.Or(g.Began, g.horizon), 0, 0
+	seen, kept := g.isSeen(), g.clients[:0]
 	for i := range g.clients {
 		c := &g.clients[i]
 		if seen && !c.is(present) {
@@ -157,18 +171,15 @@ func (g *Group) reviewClients(now binding.Time) {
 			}
 			if c.status != ended {
 				c.endLease(now)
-			} else if g.horizon-c.ends.ms() > forgetAfter {
+			} else if g.horizon-c.ends.ms() > g.forgetAfter(c.isUsual()) {
 				continue
 			}
 		}
-		c.flags &^= present
-		kept = append(kept, *c)
-		if seen && c.isMissing() {
+		if kept = append(kept, *c); c.status == timely {
+			g.timely++
+		}
+		if seen && c.isMissing() || c.status == timely && c.expiry() <= now {
 			g.missing = append(g.missing, &kept[len(kept)-1])
-		} else if c.status == timely {
-			if g.unseen.clients++; c.expiry() <= now {
-				g.unseen.runOut++
-			}
 		}
 	}
 	g.clients = kept
@@ -176,18 +187,26 @@ func (g *Group) reviewClients(now binding.Time) {
 
 // finishCount draws the conclusions from the count under way, after the moves are known.
 func (g *Group) finishCount(now binding.Time) {
+	for _, c := range g.missing {
+		if c.status == timely {
+			g.runOut++
+		}
+	}
+	if !g.isSeen() {
+		return
+	}
 	if h, known := findHabit(g.clients); known {
 		g.habit = h
 	}
 	before := g.tally
-	g.tally = tally{Newest: before.Newest}
+	g.tally = tally{Newest: before.Newest, Prefixless: g.prefixless}
 	g.countClients()
-	missing := slices.DeleteFunc(g.missing, func(c *clientState) bool { return c.status == moved })
+	missing := slices.DeleteFunc(g.missing, func(c *clientState) bool { return !c.isMissing() })
 	for _, c := range missing {
-		if !c.is(charted) && (c.isUsual() || g.remembered > 0) {
+		if !c.is(wasMissing) && (c.isUsual() || g.remembered > 0) {
 			g.missed++
 		}
-		c.flags |= charted
+		c.flags |= wasMissing
 	}
 	usual := slices.DeleteFunc(slices.Clone(missing), func(c *clientState) bool { return !c.isUsual() })
 	lost := g.dropReplaced(usual)

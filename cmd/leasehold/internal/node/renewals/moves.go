@@ -11,8 +11,8 @@ type placed struct {
 	group *Group
 }
 
-// findMoves marks the missing clients that have a timely or a newer lease in another of the groups.
-func findMoves(groups map[Place]*Group) {
+// findMoves marks the missing clients that have a newer lease in another of the groups.
+func findMoves(groups map[Place]*Group, giveWay func()) {
 	best := map[uint32]placed{}
 	var maybe [1 << 16]bool // by the low bits of an id: spares most clients the look into the map
 	for _, g := range groups {
@@ -24,9 +24,10 @@ func findMoves(groups map[Place]*Group) {
 		return
 	}
 	for _, g := range groups {
+		giveWay()
 		for i := range g.clients {
 			if c := &g.clients[i]; maybe[uint16(c.id)] && c.status != moved {
-				if b, found := best[c.id]; found && b.isMissing() && (c.status == timely || c.last > b.last) {
+				if b, found := best[c.id]; found && c.isNewerThan(b.clientState) {
 					best[c.id] = placed{c, g}
 				}
 			}
@@ -41,28 +42,36 @@ func findMoves(groups map[Place]*Group) {
 	}
 }
 
+// isNewerThan compares the leases of one client at two places. The same lease also counts, if another source or link has taken it over.
+func (c *clientState) isNewerThan(o *clientState) bool {
+	if isSame := (max(c.last, o.last) - min(c.last, o.last)).ms() < minSlack; isSame && c.is(present) != o.is(present) {
+		return c.is(present)
+	}
+	return c.last > o.last
+}
+
 // move takes a client to its new place. If it was usual, it is usual there at once.
 func move(from, to placed) {
 	if hidesMore(from.valid, to.valid) {
 		to.flags |= doubtful
-	} else if !from.is(charted) { // else it has had a break
+	} else if !from.is(wasMissing) {
 		to.since = min(to.since, from.since)
 	}
 	to.badDaysLeft, to.flags = max(to.badDaysLeft, from.badDaysLeft), to.flags&^newcomer|from.flags&(renewed|doubtful)
 	from.status = moved
-	if g := from.group; g.remembered > 0 && g.resumed != 0 {
+	if g := from.group; g.remembered > g.timely && g.resumed != 0 { // else it may have been a guest
 		g.remembered--
 		to.group.remembered++
 	}
 }
 
 // dropReplaced returns the missing clients without one for each newcomer that came after it was last heard. That is how a customer with a new
-// device looks, and also the ordinary coming and going.
+// device looks, and also the ordinary coming and going. During a finding the newcomer must have become usual, or guests would end it.
 func (g *Group) dropReplaced(missing []*clientState) []*clientState {
 	slices.SortFunc(missing, func(a, b *clientState) int { return cmp.Compare(a.last, b.last) })
 	var arrivals []seconds
 	for i := 0; i < len(g.clients) && len(missing) > 0; i++ {
-		if c := &g.clients[i]; c.status == timely && c.is(newcomer) && c.since > missing[0].last {
+		if c := &g.clients[i]; c.status == timely && c.is(newcomer) && (!g.Stalled || c.isUsual()) && c.since > missing[0].last {
 			arrivals = append(arrivals, c.since)
 		}
 	}

@@ -64,3 +64,45 @@ func TestGuestsWithShortLeasesAreNoLoss(t *testing.T) {
 	}
 	n.staySilent("until all have left", 30*minute)
 }
+
+func TestServerThatIsOffKeepsNoMovedClients(t *testing.T) {
+	n, from := newLink(t, "dhcpd", 60, hour)
+	to := n.addLink("kea4", "bng-1", 0, hour)
+	n.away["dhcpd"] = n.now
+	n.move(60, from, to)
+	if n.staySilent("after the move", 2*hour); len(n.report().GetUnseen()) > 0 {
+		t.Error(n.report())
+	}
+	to.reaches = 0
+	n.skip(hour)
+	n.wantMissing("after a cut", to, 60, 60)
+}
+
+func TestGuestsEndNoFinding(t *testing.T) {
+	n, l := newLink(t, "kea", 60, hour)
+	for _, c := range l.clients[:30] {
+		c.leave()
+	}
+	for range 5 {
+		l.clients = l.clients[:60]
+		for range 70 {
+			l.clients = append(l.clients, &client{id: n.random.Uint64(), on: 9 * hour, off: 17 * hour, timer: 1})
+		}
+		for range 24 {
+			if n.skip(hour); n.nameStalls() == "[]" {
+				t.Fatalf("no finding on day %d", (n.now-monday)/day)
+			}
+		}
+	}
+}
+
+func TestRoamingGuestsAreNotRememberedAfterARestart(t *testing.T) {
+	n, from := newLink(t, "kea", 60, hour)
+	n.restart()
+	for range 10 {
+		from.clients = append(from.clients, &client{id: n.random.Uint64(), on: 9 * hour, off: 17 * hour, timer: 1})
+	}
+	n.staySilent("until noon", 10*hour)
+	n.move(10, from, n.addLink("kea", "bng-2", 0, hour))
+	n.staySilent("after they have gone home", 12*hour)
+}

@@ -94,6 +94,8 @@ func (n *network) CompleteUntil(source string) binding.Time {
 
 func (n *network) LacksServer(source string) bool { return n.lacking == source }
 
+func (n *network) GiveWay() {}
+
 func (n *network) Defines(p Place) bool { return !n.byLink[p.Link].retired }
 
 // advance lets one step pass.

@@ -54,7 +54,7 @@ type loss struct {
 
 func sumUp(members []*member) (l loss) {
 	for _, m := range members {
-		l.Clients, l.Timely, l.Newest = l.Clients+m.Clients, l.Timely+m.Timely, max(l.Newest, m.Newest)
+		l.Clients, l.Timely, l.Newest = l.Clients+m.Clients, l.Timely+m.Timely+m.Prefixless, max(l.Newest, m.Newest)
 		if m.isHit() && !m.named {
 			l.addMissing(&m.tally)
 			l.hit, l.stalled = append(l.hit, m), l.stalled || m.Stalled
@@ -144,9 +144,9 @@ func findStalls(groups map[Place]*Group) []*adminv1.RenewalStall {
 		}
 	}
 	// First a source or a relay of which no part is well. Then the rest, by the smallest thing that has enough of it.
-	name(diagnose.Source, func(s suspect, l *loss) bool { return whole[s] && !l.isWithinOne(1) })
+	name(diagnose.Source, func(s suspect, l *loss) bool { return whole[s] && !l.isWithinOne(diagnose.Relay, diagnose.Link) })
 	name(diagnose.Relay, func(s suspect, l *loss) bool {
-		return whole[s] && (whole[suspect{s.about, s.name, !s.ipv4}] || !l.isWithinOne(2))
+		return whole[s] && (whole[suspect{s.about, s.name, !s.ipv4}] || !l.isWithinOne(diagnose.Link))
 	})
 	for _, about := range [...]string{diagnose.Link, diagnose.Relay, diagnose.Source} {
 		name(about, func(suspect, *loss) bool { return true })
@@ -166,12 +166,12 @@ func sortStalls[K comparable](stalls map[K]*adminv1.RenewalStall) []*adminv1.Ren
 	return out[:min(len(out), maxListed)]
 }
 
-// isWithinOne reports whether one smaller suspect has all but a few of the missing clients. from is the first index in member.suspects to try.
-func (l *loss) isWithinOne(from int) bool {
+// isWithinOne reports whether one suspect of these kinds has all but a few of the missing clients.
+func (l *loss) isWithinOne(about ...string) bool {
 	missing := map[suspect]uint64{}
 	for _, m := range l.hit {
-		for _, s := range m.suspects[from:] {
-			if missing[s] += m.Missing; s.name != "" && isFew(l.Missing-missing[s], l.Missing) {
+		for _, s := range m.suspects {
+			if missing[s] += m.Missing; s.name != "" && slices.Contains(about, s.about) && isFew(l.Missing-missing[s], l.Missing) {
 				return true
 			}
 		}
@@ -218,7 +218,7 @@ func findUnseen(groups map[Place]*Group) []*adminv1.RenewalStall {
 			s = &adminv1.RenewalStall{About: diagnose.Source, Subject: p.Source}
 			bySource[p.Source] = s
 		}
-		s.Clients, s.Late = s.Clients+g.unseen.clients, s.Late+g.unseen.runOut
+		s.Clients, s.Late = s.Clients+g.timely, s.Late+g.runOut
 	}
 	maps.DeleteFunc(bySource, func(_ string, s *adminv1.RenewalStall) bool { return s.Late < minMissing || !isMany(s.Late, s.Clients) })
 	return sortStalls(bySource)

@@ -119,13 +119,18 @@ func TestRouterWithoutItsPrefixIsMissing(t *testing.T) {
 	n := newNetwork(t, 10*second)
 	l := n.addLink("kea", "", 0, minute)
 	for i := range 20 {
-		n.now += n.step
+		if n.now += n.step; i == 17 {
+			n.restart()
+		}
 		for id := range uint64(10) {
 			n.tracker.GroupAt(l.Place, n).Count(Lease{ID: id, Last: n.now, Valid: 60, Delegated: i < 10})
 		}
 		n.tracker.FinishCount(n.now, 10, n)
 	}
 	n.wantMissing("with only an address each", l, 10, 10)
+	if s := n.report().GetStalls()[0]; s.GetTimely() == 0 {
+		t.Errorf("the cure would be to remove the subnet: %v", s)
+	}
 }
 
 func TestUnseenSourceIsReportedWhenItsLeasesRunOut(t *testing.T) {

@@ -14,6 +14,8 @@ type tally struct {
 	Timely  uint64       `json:"timely"` // usual or not
 	Newest  binding.Time `json:"newest"` // the last transaction
 
+	Prefixless uint64 `json:"prefixless,omitzero"` // routers that have lost their prefix, and still have an address
+
 	Missing  uint64 `json:"missing,omitzero"`  // usual clients without a timely lease anywhere. The next four are parts of them
 	Certain  uint64 `json:"certain,omitzero"`  // have had the time to rebind or to restart, or get no replies
 	Retrying uint64 `json:"retrying,omitzero"` // get no replies

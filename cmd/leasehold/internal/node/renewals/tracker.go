@@ -22,6 +22,8 @@ type Sources interface {
 	LacksServer(source string) bool
 	// Defines reports whether a source defines the link of a place.
 	Defines(Place) bool
+	// GiveWay is called between the steps of long work. It may pause.
+	GiveWay()
 }
 
 // Tracker follows the renewals of all groups. One goroutine counts: it calls GroupAt and Group.Count for all clients, and then FinishCount. Any
@@ -46,7 +48,7 @@ func (t *Tracker) GroupAt(p Place, s Sources) *Group {
 		t.add(g)
 	}
 	if g.horizon == 0 {
-		if g.horizon, g.nextLate = complete-settleTime, never; s.LacksServer(p.Source) {
+		if g.beginCount(complete); s.LacksServer(p.Source) {
 			t.mu.Lock()
 			g.noteLackingServer()
 			t.mu.Unlock()
@@ -71,8 +73,8 @@ func (t *Tracker) FinishCount(now binding.Time, clients uint64, s Sources) (next
 	defer t.mu.Unlock()
 	t.now, t.clients, next = now, clients, never
 	for p, g := range t.groups {
-		if g.horizon == 0 {
-			g.horizon, g.nextLate = s.CompleteUntil(p.Source)-settleTime, never
+		if s.GiveWay(); g.horizon == 0 {
+			g.beginCount(s.CompleteUntil(p.Source))
 		}
 		if sourceRetired, clockWentBack := g.horizon < 0, g.Checked > now; sourceRetired || clockWentBack {
 			delete(t.groups, p)
@@ -80,19 +82,18 @@ func (t *Tracker) FinishCount(now binding.Time, clients uint64, s Sources) (next
 			g.reviewClients(now)
 		}
 	}
-	findMoves(t.groups)
+	findMoves(t.groups, s.GiveWay)
 	forgetReturned(t.groups)
 	index, makeRoom := t.timeline.advance(now)
 	for p, g := range t.groups {
+		s.GiveWay()
 		defined := s.Defines(p)
 		if retired := g.Defined && !defined && (g.leases == 0 || g.isHit()); retired || len(g.clients) == 0 && g.remembered == 0 {
 			delete(t.groups, p)
 			continue
 		}
-		if g.Defined = defined; g.isSeen() {
-			g.finishCount(now)
-		}
-		if makeRoom != nil {
+		g.Defined = defined
+		if g.finishCount(now); makeRoom != nil {
 			makeRoom(&g.history)
 		}
 		if g.history[index].add(g.came, g.missed); g.watched() > 0 {
