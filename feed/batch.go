@@ -52,7 +52,9 @@ type batch struct {
 	content content
 	body    mem.Buffer // the encoded message Changes, ResyncBegin or ResyncEnd
 	tally   tally
-	taken   time.Time // the reference time of the ages in the body
+	taken   time.Time  // the reference time of the ages in the body
+	mayWait bool       // whether it has only renewals, and is not full
+	altered []leaseKey // see sentLeases
 
 	receipts []chan struct{} // to be closed when this batch and all before it are acknowledged
 }

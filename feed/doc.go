@@ -12,7 +12,9 @@
 //   - Every change that a source sends is either acknowledged by the cluster, or logged and counted as refused. An acknowledged change is on
 //     the disks of a majority of the nodes, and was applied exactly once.
 //   - The buffer for changes has a limited size. When the cluster is slow, the source has to wait.
-//   - No change is delayed: a batch is sent when it is full, or when the source calls Flush because it has no more changes at the moment.
+//   - A batch is sent when it is full, or when the source calls Flush because it has no more changes at the moment. Only renewals that
+//     nobody waits for are held, for up to a second, and sent together. The order of changes stays. If a lease changes again meanwhile,
+//     its new version may replace the held one.
 //
 // Times are sent as ages, relative to the moment when the batch was created. Each transmission of a batch also carries the age of the batch
 // itself. So a wrong clock on the DHCP server's machine, or a long wait for a new leader, does not change the times of a lease.

@@ -9,6 +9,8 @@ import (
 func (a *Agent) runEpoch(ctx context.Context) error {
 	a.server = a.nameServer(ctx)
 	w := newWindow(a.config.MaxPending)
+	w.held.maxChanges, w.held.maxOctets = a.config.BatchChanges, a.config.BatchOctets
+	defer w.hurry() // stops its timer
 	a.totals.add(func(t *Totals) { t.Epochs++; t.Leases, t.Ends, t.Links = 0, 0, 0 })
 	a.leftOut.Clear()
 	a.status.begin(w)
@@ -43,6 +45,7 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 	case sourceCtx.Err() != nil: // delivery has failed, which made the source end
 		return <-delivered
 	case err != nil:
+		a.sendHeld(sourceCtx, w)
 		stop(err)
 		<-delivered
 		return err
@@ -59,6 +62,19 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	return nil
+}
+
+// sendHeld sends the renewals that a failed source has flushed, for at most Config.Linger.
+func (a *Agent) sendHeld(ctx context.Context, w *window) {
+	if !w.holds() {
+		return
+	}
+	w.hurry()
+	select {
+	case <-w.receipt():
+	case <-time.After(a.config.Linger):
+	case <-ctx.Done():
+	}
 }
 
 // runSource runs the source, and then flushes the sink.

@@ -95,15 +95,16 @@ func (s *session) look(ctx context.Context, request *ingestv1.Look) *ingestv1.Lo
 	}
 	refused := a.leftOut.Prefixes(a.now()) // a newer change takes a lease off the list before the cluster has accepted it
 	p := Look(ctx, a.source, request)
+	receipt, holds := s.window.receiptForLook(request)
 	select {
-	case <-s.window.receipt():
+	case <-receipt:
 	case <-ctx.Done():
 		return &ingestv1.Looked{}
 	}
 	if !a.status.hasResynced() { // the source has failed meanwhile
 		return &ingestv1.Looked{}
 	}
-	out := &ingestv1.Looked{Checked: p.Checked, Partner: p.Partner, ByUpdates: p.ByUpdates, PartnerDown: p.PartnerDown, Database: p.Database}
+	out := &ingestv1.Looked{Checked: p.Checked, Partner: p.Partner, ByUpdates: p.ByUpdates, PartnerDown: p.PartnerDown, Database: p.Database, Holds: holds}
 	if !p.Began.IsZero() {
 		out.AgeMs = new(milliseconds(asked.Sub(p.Began) + time.Millisecond - 1)) // rounded up: 0 means that the look began after the request
 	}

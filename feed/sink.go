@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/feed/internal/look"
+	"github.com/leasehold/leasehold/feed/internal/unhurried"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -58,10 +59,11 @@ type (
 )
 
 var (
-	_ resyncSink  = (*sink)(nil)
-	_ dataAgeSink = (*sink)(nil)
-	_ clockSink   = (*sink)(nil)
-	_ failureSink = (*sink)(nil)
+	_ resyncSink     = (*sink)(nil)
+	_ dataAgeSink    = (*sink)(nil)
+	_ clockSink      = (*sink)(nil)
+	_ failureSink    = (*sink)(nil)
+	_ unhurried.Sink = (*sink)(nil)
 )
 
 // sink encodes the changes of a source and groups them into batches.
@@ -86,6 +88,8 @@ type sink struct {
 	taken      time.Time // the reference time of the ages in the current batch
 	tally      tally
 	takenIsSet bool // whether taken is valid for the next change
+	urgent     bool // whether the current batch has more than renewals
+	sent       sentLeases
 
 	resync      Statement // the description of the newest resync
 	oldest      *int64    // time of the server's oldest transaction, from DataSince; nil if unknown
@@ -183,7 +187,8 @@ func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
 	}
 	*s.body = body
 	s.tally.count(c)
-	if s.tally.changes() >= s.config.BatchChanges {
+	full := s.tally.changes() >= s.config.BatchChanges
+	if s.urgent = !s.sent.note(c, taken) || s.urgent || full; full {
 		return s.Flush(ctx)
 	}
 	return nil
@@ -195,8 +200,8 @@ func (s *sink) Flush(ctx context.Context) error {
 	if s.body == nil || len(*s.body) == 0 {
 		return nil
 	}
-	b := &batch{content: changes, body: s.takeBody(), tally: s.tally, taken: s.taken}
-	s.tally = tally{}
+	b := &batch{content: changes, body: s.takeBody(), tally: s.tally, taken: s.taken, mayWait: !s.urgent, altered: s.sent.altered}
+	s.tally, s.urgent, s.sent.altered = tally{}, false, nil
 	s.onChanges(s.taken)
 	if s.onLeaseChanges != nil && !s.resyncing && b.tally.leases+b.tally.ends > 0 {
 		s.onLeaseChanges()
@@ -219,6 +224,15 @@ func (s *sink) takeBody() mem.Buffer {
 
 // Receipt flushes, and returns a channel that is closed when all earlier changes are acknowledged.
 func (s *sink) Receipt(ctx context.Context) (<-chan struct{}, error) {
+	defer s.window.hurry()
+	return s.UnhurriedReceipt(ctx)
+}
+
+// HoldsRenewals implements unhurried.Sink.
+func (s *sink) HoldsRenewals() bool { return s.window.holds() }
+
+// UnhurriedReceipt implements unhurried.Sink.
+func (s *sink) UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error) {
 	if err := s.Flush(ctx); err != nil {
 		return nil, err
 	}

@@ -33,7 +33,8 @@ type Sink interface {
 	// Change sends one change. It encodes c before it returns, so the caller may reuse c and its contents. A change that cannot be sent is logged
 	// and counted as refused; Change returns no error for it.
 	Change(ctx context.Context, c *ingestv1.Change) error
-	// Flush sends the pending changes without waiting for a full batch. A source calls it when it has no more changes at the moment.
+	// Flush sends the pending changes without waiting for a full batch. A source calls it when it has no more changes at the moment. If they
+	// only extend leases that were sent before, they may wait for up to a second, or until the next Receipt.
 	Flush(ctx context.Context) error
 	// Receipt flushes, and returns a channel that is closed when the cluster has acknowledged all earlier changes. These changes then survive the
 	// failure of any minority of the nodes. The channel stays open while the cluster is unreachable. If the agent restarts Run, the channel is

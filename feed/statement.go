@@ -84,6 +84,7 @@ func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 	}
 	s.trustsClock, s.resync = !doubtful && !st.All, st
 	s.resyncing = true
+	s.sent.forget() // the resync may end leases without naming them
 	return s.window.push(ctx, &batch{content: resyncBegin, body: mem.SliceBuffer(st.encode()), taken: s.now()})
 }
 

@@ -14,17 +14,18 @@ var errProtocol = errors.New("answer out of order")
 // window holds the unacknowledged batches of one epoch, in order. The first batch has the sequence number base. The source's goroutine pushes
 // batches. A session sends them, and removes them when they are acknowledged.
 //
-//	acknowledged │ sent in this session │ not sent │
+//	acknowledged │ sent in this session │ not sent │ held (hold.go) │
 //	        base ┘                 next ┘
 type window struct {
 	limit int // the maximum memory size of all pending batches, in octets
 
 	mu             sync.Mutex
 	pending        []*batch
+	held           heldBatches
 	base           uint64 // sequence number of pending[0]
 	next           int    // index in pending of the next batch to send
 	sent           uint64 // the highest sequence number that was sent and still refers to the same batch
-	octets         int    // memory size of all pending batches
+	octets         int    // memory size of all pending and held batches
 	octetsInFlight int    // wire size of pending[:next]
 	maxInFlight    int    // the node's limit for octetsInFlight
 	suspects       int    // number of batches at the start of pending that are sent one at a time, to find the batch that the node refuses
@@ -50,12 +51,11 @@ func (w *window) push(ctx context.Context, b *batch) error {
 	for {
 		w.mu.Lock()
 		if w.octets == 0 || w.octets+b.memorySize() <= w.limit {
-			w.pending = append(w.pending, b)
-			w.octets += b.memorySize()
+			w.add(b)
 			w.mu.Unlock()
-			signal(w.ready)
 			return nil
 		}
+		w.release()
 		w.mu.Unlock()
 		select {
 		case <-w.room:
@@ -69,12 +69,20 @@ func (w *window) push(ctx context.Context, b *batch) error {
 func (w *window) receipt() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if len(w.held.batches) > 0 {
+		return addReceipt(w.held.batches)
+	}
+	return addReceipt(w.pending)
+}
+
+// addReceipt returns a channel that is closed when the last of the batches is acknowledged.
+func addReceipt(batches []*batch) <-chan struct{} {
 	c := make(chan struct{})
-	if len(w.pending) == 0 {
+	if len(batches) == 0 {
 		close(c)
 		return c
 	}
-	last := w.pending[len(w.pending)-1]
+	last := batches[len(batches)-1]
 	last.receipts = append(last.receipts, c)
 	return c
 }
@@ -82,6 +90,7 @@ func (w *window) receipt() <-chan struct{} {
 // close records that no more batches will be pushed.
 func (w *window) close() {
 	w.mu.Lock()
+	w.release()
 	w.closed = true
 	w.mu.Unlock()
 	signal(w.ready)
@@ -205,7 +214,7 @@ func (w *window) waiting() (changes, octets int) {
 	for _, b := range w.pending {
 		changes += b.tally.changes()
 	}
-	return changes, w.octets
+	return changes + w.held.changes, w.octets
 }
 
 // awaitingAnswer reports whether the agent waits for the node: for an acknowledgement or, after the last one, for the end of the stream.

@@ -34,6 +34,7 @@ type looks struct {
 	next   *round       // not sent yet; nil if nobody waits
 	sent   *round       // not answered yet; nil if there is none
 	newest proof.Record // the newest proof, without the source and the agent; Complete is 0 before the first
+	whole  bool         // whether the next look must prove the whole server complete, and not only some keys
 	slow   int          // how many of the last looks in a row took longer than slowLook
 }
 
@@ -49,10 +50,11 @@ type round struct {
 }
 
 // ask returns the round that will answer a request for the keys. It returns nil if the agent has not answered for longer than patience: a
-// frozen agent must delay only the first request.
+// frozen agent must delay only the first request. Without keys, it asks up to when the whole server is complete.
 func (k *looks) ask(keys []proof.Key, patience time.Duration) *round {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.whole = k.whole || len(keys) == 0
 	if k.sent != nil && time.Since(k.sent.sentAt) > patience {
 		return nil
 	}
@@ -90,9 +92,10 @@ func (l *localSession) sendLook() error {
 		return nil
 	}
 	r.sentAt, r.clock = time.Now(), l.service.now()
-	k.next, k.sent = nil, r
+	look := &ingestv1.Look{Keys: keysToWire(r.keys), All: r.all, OnlyKeys: !r.all && !k.whole}
+	k.next, k.sent, k.whole = nil, r, false
 	k.mu.Unlock()
-	return l.stream.Send(&ingestv1.FeedResponse{Response: &ingestv1.FeedResponse_Look{Look: &ingestv1.Look{Keys: keysToWire(r.keys), All: r.all}}})
+	return l.stream.Send(&ingestv1.FeedResponse{Response: &ingestv1.FeedResponse_Look{Look: look}})
 }
 
 // takeLooked records the agent's answer, and gives it to the requests that wait.
@@ -105,7 +108,7 @@ func (l *localSession) takeLooked(in *ingestv1.Looked) error {
 		return status.Error(codes.InvalidArgument, "a Looked must answer a Look")
 	}
 	look := lookFromWire(in, l.ipv4.Load())
-	if age := in.GetAgeMs(); in.AgeMs != nil && age < uint64(r.clock) {
+	if age := in.GetAgeMs(); in.AgeMs != nil && age < uint64(r.clock) && !in.GetHolds() {
 		k.newest = proof.Record{Complete: max(k.newest.Complete, r.clock-binding.Time(age)), Partner: look.Partner, Polls: age > 0, LeftOut: look.LeftOut,
 			Database: look.Database}
 		if heard := max(age, in.GetContactAgeMs()); in.ContactAgeMs != nil && look.Partner == proof.Updated && heard < uint64(r.clock) {

@@ -18,3 +18,13 @@ func TestLookWithoutProofNamesAnotherDatabase(t *testing.T) {
 		}
 	}
 }
+
+// Leases end by the clock only up to the proof, so no lease ends while its renewal is held.
+func TestLookWithHeldRenewalsAnswersOnlyItsQueries(t *testing.T) {
+	r := &round{clock: 5000, done: make(chan struct{})}
+	l := &localSession{looks: looks{sent: r, newest: proof.Record{Complete: 1}}}
+	errtest.Must(t, l.takeLooked(&ingestv1.Looked{AgeMs: new(uint64), Holds: true}))
+	if got := l.looks.proven(); got.Complete != 1 || !lookFromWire(r.looked, true).Fresh {
+		t.Errorf("the proof is %+v, and the queries get %v", got, r.looked)
+	}
+}

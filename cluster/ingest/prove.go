@@ -18,7 +18,7 @@ import (
 
 const (
 	// lookEvery is how often the leader asks all agents for a look. It is a little less than the interval of ticks, because the entry with the
-	// results takes a tick's place.
+	// results takes a tick's place. It is also less than the second for which agents hold renewals, so all send them at the same moment.
 	lookEvery = 950 * time.Millisecond
 	// maxWait is the longest time that the leader waits for an agent's answer on behalf of a query.
 	maxWait = 5 * time.Second
@@ -27,7 +27,8 @@ const (
 var _ proof.Prover = (*Service)(nil)
 
 // AwaitProof makes the leader ask the agents for a look at their servers, and returns their answers. DHCPv4 leasequery calls it before it
-// answers "no lease". The leader waits for a slow agent no longer than wait. AwaitProof works on any node.
+// answers "no lease". The leader waits for a slow agent no longer than wait. The answers prove nothing about other keys. AwaitProof works on
+// any node.
 func (s *Service) AwaitProof(ctx context.Context, keys []proof.Key, wait time.Duration) (*proof.Set, error) {
 	request := &ingestv1.ProveRequest{WaitMs: uint32(wait.Milliseconds()),
 		Look: &ingestv1.Look{Keys: keysToWire(keys), All: slices.ContainsFunc(keys, func(k proof.Key) bool { return k.Kind == proof.Other })}}

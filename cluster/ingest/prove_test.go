@@ -138,3 +138,27 @@ func TestSlowLooksAreShownUntilOneIsInTime(t *testing.T) {
 		}
 	}
 }
+
+// Each query makes the agent find one renewal. A batch is one log entry, and so at most one transaction of each node.
+func TestRenewalsShareTransactionsWhileRelaysAsk(t *testing.T) {
+	t.Parallel()
+	c := newTrio(t, nil)
+	waittest.Until(t, "the format level is raised", func() bool { return c.Leader().FSM().Level() == fsm.MaxLevel })
+	server := &lazyServer{granted: make(chan *ingestv1.Lease4, 1)}
+	a := c.start("kea4", server)
+	waittest.Until(t, "the leases are fed", func() bool { return len(a.Reasons()) == 0 })
+	const renewals = 300
+	before, began := a.Totals(), time.Now()
+	for i := range renewals {
+		server.granted <- lease4(1)
+		c.ask(i%3, 99, maxWait)
+	}
+	if leased, _ := c.ask(0, 1, maxWait); !leased {
+		t.Error("the lease is missing")
+	}
+	waittest.Until(t, "all renewals are acknowledged", func() bool { return a.Totals().Leases == before.Leases+renewals })
+	regularLooks := uint64(time.Since(began)/lookEvery) + 1
+	if batches := a.Totals().Batches - before.Batches; batches > 2+2*regularLooks { // a late look may follow the agent's own timer
+		t.Errorf("%d renewals took %d batches, during %d regular looks", renewals, batches, regularLooks)
+	}
+}

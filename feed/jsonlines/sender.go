@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/unhurried"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -73,7 +74,7 @@ func (p *sender) step(ctx context.Context) error {
 		return p.handleInput(ctx, in)
 	default:
 	}
-	if p.sent > p.flushed && len(p.receipts) == 0 {
+	if holds := unhurried.HoldsRenewals(p.sink); p.sent > p.flushed && (len(p.receipts) == 0 || holds) || holds && p.source.ended {
 		return p.flush(ctx)
 	}
 	if p.source.ended && len(p.source.pending) == 0 {
@@ -241,7 +242,7 @@ func (p *sender) send(ctx context.Context, it *item) error {
 // flush flushes the sink, and stores the receipt.
 func (p *sender) flush(ctx context.Context) error {
 	p.timer.Stop()
-	acknowledged, err := p.sink.Receipt(ctx)
+	acknowledged, err := unhurried.Receipt(ctx, p.sink, p.source.config.Acknowledged != nil || p.source.ended)
 	if err != nil {
 		return err
 	}

@@ -81,7 +81,9 @@ type Look struct {
 	// What the waiting queries ask for. Only a feeder that cannot quickly find all changes of its server needs the keys.
 	Keys *Keys `protobuf:"bytes,1,opt,name=keys,proto3" json:"keys,omitempty"`
 	// Whether a query waits that is not in the keys, such as a bulk query. Only a look at all leases can answer it.
-	All           bool `protobuf:"varint,2,opt,name=all,proto3" json:"all,omitempty"`
+	All bool `protobuf:"varint,2,opt,name=all,proto3" json:"all,omitempty"`
+	// Whether the answer is needed only for the keys. The feeder may then go on holding back renewals of other leases: see Looked.holds.
+	OnlyKeys      bool `protobuf:"varint,3,opt,name=only_keys,json=onlyKeys,proto3" json:"only_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -126,6 +128,13 @@ func (x *Look) GetKeys() *Keys {
 func (x *Look) GetAll() bool {
 	if x != nil {
 		return x.All
+	}
+	return false
+}
+
+func (x *Look) GetOnlyKeys() bool {
+	if x != nil {
+		return x.OnlyKeys
 	}
 	return false
 }
@@ -213,7 +222,9 @@ type Looked struct {
 	// counts for a partner only up to then, because a cut line is noticed late. Absent: it does not count for a partner.
 	ContactAgeMs *uint64 `protobuf:"varint,7,opt,name=contact_age_ms,json=contactAgeMs,proto3,oneof" json:"contact_age_ms,omitempty"`
 	// With PARTNER_SHARED and without by_updates: an operator has told the server that its partners are down. They do not count meanwhile.
-	PartnerDown   bool `protobuf:"varint,8,opt,name=partner_down,json=partnerDown,proto3" json:"partner_down,omitempty"`
+	PartnerDown bool `protobuf:"varint,8,opt,name=partner_down,json=partnerDown,proto3" json:"partner_down,omitempty"`
+	// Allowed with Look.only_keys: the feeder has not sent some renewals that the look has found. None of them has one of the keys.
+	Holds         bool `protobuf:"varint,9,opt,name=holds,proto3" json:"holds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -300,6 +311,13 @@ func (x *Looked) GetContactAgeMs() uint64 {
 func (x *Looked) GetPartnerDown() bool {
 	if x != nil {
 		return x.PartnerDown
+	}
+	return false
+}
+
+func (x *Looked) GetHolds() bool {
+	if x != nil {
+		return x.Holds
 	}
 	return false
 }
@@ -473,15 +491,16 @@ var File_ingest_v1_look_proto protoreflect.FileDescriptor
 
 const file_ingest_v1_look_proto_rawDesc = "" +
 	"\n" +
-	"\x14ingest/v1/look.proto\x12\x13leasehold.ingest.v1\"G\n" +
+	"\x14ingest/v1/look.proto\x12\x13leasehold.ingest.v1\"d\n" +
 	"\x04Look\x12-\n" +
 	"\x04keys\x18\x01 \x01(\v2\x19.leasehold.ingest.v1.KeysR\x04keys\x12\x10\n" +
-	"\x03all\x18\x02 \x01(\bR\x03all\"r\n" +
+	"\x03all\x18\x02 \x01(\bR\x03all\x12\x1b\n" +
+	"\tonly_keys\x18\x03 \x01(\bR\bonlyKeys\"r\n" +
 	"\x04Keys\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\fR\taddresses\x12-\n" +
 	"\x12hardware_addresses\x18\x02 \x03(\fR\x11hardwareAddresses\x12\x1d\n" +
 	"\n" +
-	"client_ids\x18\x03 \x03(\fR\tclientIds\"\xd3\x02\n" +
+	"client_ids\x18\x03 \x03(\fR\tclientIds\"\xe9\x02\n" +
 	"\x06Looked\x12\x1a\n" +
 	"\x06age_ms\x18\x01 \x01(\x04H\x00R\x05ageMs\x88\x01\x01\x123\n" +
 	"\achecked\x18\x02 \x01(\v2\x19.leasehold.ingest.v1.KeysR\achecked\x126\n" +
@@ -491,7 +510,8 @@ const file_ingest_v1_look_proto_rawDesc = "" +
 	"by_updates\x18\x05 \x01(\bR\tbyUpdates\x12\x1a\n" +
 	"\bdatabase\x18\x06 \x01(\x06R\bdatabase\x12)\n" +
 	"\x0econtact_age_ms\x18\a \x01(\x04H\x01R\fcontactAgeMs\x88\x01\x01\x12!\n" +
-	"\fpartner_down\x18\b \x01(\bR\vpartnerDownB\t\n" +
+	"\fpartner_down\x18\b \x01(\bR\vpartnerDown\x12\x14\n" +
+	"\x05holds\x18\t \x01(\bR\x05holdsB\t\n" +
 	"\a_age_msB\x11\n" +
 	"\x0f_contact_age_ms\"V\n" +
 	"\fProveRequest\x12-\n" +

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/retry"
+	"github.com/leasehold/leasehold/feed/internal/unhurried"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/merge"
@@ -145,7 +146,7 @@ func (r *Run) handleNext(ctx context.Context, schedule <-chan time.Time) error {
 	return nil
 }
 
-// flushSoon flushes changes that nobody waits for. It flushes at once, unless the last flush was less than FlushAfter ago; then it starts flushTimer.
+// flushSoon flushes changes that nobody waits for. It flushes at once, unless a flush was sent less than FlushAfter ago; then it starts flushTimer.
 // Each batch costs every node a disk write. If many changes were flushed one by one, these writes would be most of the nodes' work.
 func (r *Run) flushSoon(ctx context.Context) error {
 	if r.flushDue {
@@ -160,10 +161,14 @@ func (r *Run) flushSoon(ctx context.Context) error {
 }
 
 // flush sends the current batch, with a receipt if it has pushes.
-func (r *Run) flush(ctx context.Context) error {
-	r.flushDue, r.lastFlush = false, time.Now()
+func (r *Run) flush(ctx context.Context) (err error) {
 	if n := len(r.pending); n > 0 && r.pending[n-1].receipt == nil {
-		return r.requestReceipt(ctx, n)
+		err = r.requestReceipt(ctx, n)
+	} else {
+		err = r.sink.Flush(ctx)
 	}
-	return r.sink.Flush(ctx)
+	if r.flushDue = false; !unhurried.HoldsRenewals(r.sink) {
+		r.lastFlush = time.Now()
+	}
+	return err
 }
