@@ -78,7 +78,7 @@ func (m *benchRun) startAlone(f *aloneFigures) error {
 	defer cancel()
 	n := m.cluster.Nodes[(m.led.leader+1)%benchNodes] // a leader's memory would be too kind a reference
 	noteMemory := func(field string, to *samples) error {
-		octets, err := readMemory(n, field)
+		octets, err := readMemory(n.PID, field)
 		*to = append(*to, float64(octets)/1e6)
 		return err
 	}

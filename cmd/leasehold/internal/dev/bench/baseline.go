@@ -41,7 +41,7 @@ func expectedNoise(key string) float64 {
 	for _, n := range []struct {
 		prefix string
 		noise  float64
-	}{{"restart", 0.5}, {"alone", 0.5}, {"memory", 0.1}, {"ingest", 0.3}, {"renewals", 0.3}, {"kea-file", 0.3}, {"addresses", 0.3}, {"links", 1}, {"relays", 0.5}, {"crowd", 0.5}, {"rest", 0.5}, {"failover", 1}, {"together", 0.5}, {"subscriptions.sent", usualNoise}, {"subscriptions", 1}, {"latency.p50", 0.4}, {"latency.p99", 1}, {"udp.p50", 0.4}, {"udp.p99", 1}} {
+	}{{"restart", 0.5}, {"alone", 0.5}, {"memory", 0.1}, {"ingest", 0.3}, {"renewals", 0.3}, {"kea-file", 0.3}, {"addresses", 0.3}, {"links", 1}, {"relays", 0.5}, {"crowd", 0.5}, {"rest", 0.5}, {"count", 1}, {"day", 0.5}, {"failover", 1}, {"together", 0.5}, {"subscriptions.sent", usualNoise}, {"subscriptions", 1}, {"latency.p50", 0.4}, {"latency.p99", 1}, {"udp.p50", 0.4}, {"udp.p99", 1}} {
 		if strings.HasPrefix(key, n.prefix) {
 			return n.noise
 		}

@@ -30,7 +30,7 @@ func (c Config) builds() (builds []Config, reference string) {
 // Against need not run.
 func partsCompareBuilds(only []string) bool {
 	return len(only) > 0 && !slices.ContainsFunc(only, func(name string) bool {
-		return !slices.Contains([]string{"crowd", "dual-stack", "failover", "alone", "kea-file", "rest"}, name)
+		return !slices.Contains([]string{"crowd", "dual-stack", "failover", "alone", "kea-file", "rest", "count", "day"}, name)
 	})
 }
 

@@ -72,7 +72,7 @@ Exit status: 3 a figure is worse than the baseline, also when measured again.`,
 	cmd.Flags().IntVar(&b.Bindings, "bindings", 2_000_000, "number of bindings for measuring memory; half as many for ingest, restart and alone")
 	cmd.Flags().IntVar(&b.Relays, "relays", 10, "number of relays that the bindings are spread over")
 	cmd.Flags().StringVar(&b.baseline, "baseline", "", "compare ratios with those in this file, which --out wrote with the same --bindings")
-	cmd.Flags().StringVar(&b.Other, "against", "", "measure ingest, memory, renewals, crowd, dual-stack, failover, alone, kea-file and rest in turns with this other build of leasehold, for example the version in production")
+	cmd.Flags().StringVar(&b.Other, "against", "", "measure ingest, memory, renewals, crowd, dual-stack, failover, alone, kea-file, rest, count and day in turns with this other build of leasehold, for example the version in production")
 	cmd.Flags().StringVar(&b.plot, "plot", "", "draw the figures of --growth and --windows as SVG in this folder")
 	cmd.Flags().StringVar(&b.page, "page", "", "fill the tables of this Markdown page with the figures")
 	cmd.Flags().IntVar(&b.growth, "growth", 0, "also measure how costs grow, up to this many bindings; --windows then applies to the largest number")

@@ -18,7 +18,7 @@ import (
 )
 
 // otherServer is an ISC dhcpd or Kea process with which the benchmark compares DHCPv4 leasequery. The server has the generated leases, and no DHCP
-// client can reach it.
+// client can reach it. The agents of a keaPair run in the same way.
 type otherServer struct {
 	cmd     *exec.Cmd
 	output  bytes.Buffer
@@ -126,21 +126,14 @@ func (m *benchRun) startKea(source *synthetic.Source) (*otherServer, error) {
 		return nil, fmt.Errorf("find a port for Kea: %w", err)
 	}
 	address := free.Addr().(*net.TCPAddr).AddrPort()
-	var subnets []string
-	for r := range m.Relays {
-		s := source.Subnet(r)
-		subnets = append(subnets, fmt.Sprintf(`{"id": %d, "subnet": "%v", "pools": [{"pool": "%v - %v"}]}`, r+1, s.Prefix, s.First, s.Last))
-	}
 	conf := fmt.Sprintf(`{"Dhcp4": {"store-extended-info": true, "lease-database": {"type": "memfile", "name": "leases.csv", "lfc-interval": 0},
 "hooks-libraries": [{"library": "libdhcp_lease_query.so", "parameters": {"requesters": ["127.0.0.1"],
   "advanced": {"bulk-query-enabled": true, "lease-query-ip": "127.0.0.1", "lease-query-tcp-port": %d}}}],
-"loggers": [{"name": "kea-dhcp4", "severity": "ERROR", "output-options": [{"output": "stderr"}]}], "subnet4": [%s]}}`, address.Port(), strings.Join(subnets, ","))
+"loggers": [{"name": "kea-dhcp4", "severity": "ERROR", "output-options": [{"output": "stderr"}]}], "subnet4": [%s]}}`, address.Port(), keaSubnets4(source, m.Relays))
 	var leases strings.Builder
-	leases.WriteString("address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_fwd,fqdn_rev,hostname,state,user_context,pool_id\n")
+	leases.WriteString(keaHeader4 + "\n")
 	for i, expire := 0, time.Now().Unix()+86400; i < source.Clients(); i++ {
-		l := source.Client4(i)
-		fmt.Fprintf(&leases, `%v,%s,%s,86400,%d,%d,0,0,,0,{"ISC": {"relay-agent-info": {"relay-id": "%X"&#x2c "remote-id": "%X"&#x2c "sub-options": "0x%X"}}},0`+"\n",
-			l.Address, binding.FormatDUID(l.HardwareAddress), binding.FormatDUID(l.ClientID), expire, i%m.Relays+1, l.ID(binding.ByRelayID), l.ID(binding.ByRemoteID), l.RelayAgentInfo)
+		writeKeaClient4(&leases, source.Client4(i), i%m.Relays, 86400, expire)
 	}
 	s, err := m.newOtherServer(map[string]string{"kea.json": conf, "leases.csv": leases.String()}, "kea-dhcp4", "-c", "kea.json")
 	if err = errors.Join(err, free.Close()); err == nil {

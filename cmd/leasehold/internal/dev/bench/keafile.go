@@ -5,8 +5,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -60,26 +58,18 @@ func (m *benchRun) feedKeaFile(file string) error {
 	return nil
 }
 
-// writeKeaFile writes the address and the prefix of each client, as Kea 3 does with store-extended-info.
+// writeKeaFile writes a lease file with the first clients of source.
 func writeKeaFile(path string, source *synthetic.Source, clients int) error {
 	file, err := os.Create(path)
 	if err != nil {
 		return err
 	}
 	out, expire := bufio.NewWriter(file), time.Now().Unix()+86400
-	fmt.Fprintln(out, "address,duid,valid_lifetime,expire,subnet_id,pref_lifetime,lease_type,iaid,prefix_len,fqdn_fwd,fqdn_rev,hostname,hwaddr,state,"+
-		"user_context,hwtype,hwaddr_source,pool_id")
+	fmt.Fprintln(out, keaHeader)
 	for i := range clients {
 		c := source.Client(i)
-		relay := source.Relay(c.Relay)
-		options, err := relayOptions(c, relay)
-		if err != nil {
+		if err := writeKeaClient(out, c, source.Relay(c.Relay), 86400, expire); err != nil {
 			return errors.Join(err, file.Close())
-		}
-		context := fmt.Sprintf(`{ "ISC": { "relay-info": [ { "hop": 0&#x2c "link": "%v"&#x2c "options": "0x%X"&#x2c "peer": "%v"&#x2c "relay-id": "%X"&#x2c `+
-			`"remote-id": "%X" } ] } }`, relay.Link, options, c.Peer, relay.ID, c.RemoteID)
-		for i, p := range []netip.Prefix{netip.PrefixFrom(c.Address, 128), c.Prefix} { // Kea's types of lease are 0 and 2
-			fmt.Fprintf(out, "%v,%v,86400,%d,%d,43200,%d,%d,%d,0,0,,,0,%s,1,8,0\n", p.Addr(), net.HardwareAddr(c.DUID), expire, c.Relay+1, 2*i, c.IAID, p.Bits(), context)
 		}
 	}
 	return errors.Join(out.Flush(), file.Close())

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 )
 
 // measureMemory fills the cluster, and records the lowest and the highest memory per binding among the nodes.
@@ -26,7 +24,7 @@ func (m *benchRun) measureMemory() error {
 // residentMemory returns the lowest and the highest resident memory among the nodes, in octets.
 func (m *benchRun) residentMemory() (least, most int64, err error) {
 	for i, n := range m.cluster.Nodes {
-		octets, err := readMemory(n, memoryNow)
+		octets, err := readMemory(n.PID, memoryNow)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -44,16 +42,16 @@ const (
 	memoryPeak = "VmHWM"
 )
 
-// readMemory returns memoryNow or memoryPeak of a node's process, in octets.
-func readMemory(n *localcluster.Node, field string) (int64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID))
+// readMemory returns memoryNow or memoryPeak of a process, in octets.
+func readMemory(pid int, field string) (int64, error) {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
-		return 0, fmt.Errorf("read the memory of %s: %w", n.Name, err)
+		return 0, fmt.Errorf("read the memory of process %d: %w", pid, err)
 	}
 	_, rest, _ := strings.Cut(string(b), field+":")
 	var kib int64
 	if _, err := fmt.Sscan(rest, &kib); err != nil {
-		return 0, fmt.Errorf("read %s of %s: %w", field, n.Name, err)
+		return 0, fmt.Errorf("read %s of process %d: %w", field, pid, err)
 	}
 	return kib << 10, nil
 }

@@ -16,7 +16,7 @@ import (
 var pageTable = regexp.MustCompile(`(?s)(<!-- bench: (\w+) -->\n).*?(<!-- bench end -->)`)
 
 // FillPage writes tables of the benchmark's figures into a Markdown page, each between "<!-- bench: NAME -->" and "<!-- bench end -->". The
-// names are servers, figures, bindings, requestors, relays and sizing. The former name outage gives the measured restart of relays.
+// names are servers, figures, day, bindings, requestors, relays and sizing. The former name outage gives the measured restart of relays.
 func FillPage(file string, rows []Row) error {
 	page, err := os.ReadFile(file)
 	if err != nil {
@@ -46,6 +46,8 @@ func fillTables(page []byte, rows []Row) ([]byte, error) {
 			table = figuresTable(rows, "")
 		case "bindings", "requestors", "relays":
 			table = growthTable(rows, name)
+		case "day":
+			table = dayTable(rows)
 		case "sizing":
 			table = sizingTable(rows)
 		case "outage":
@@ -106,6 +108,8 @@ func pageLines() []pageLine {
 		{"together.bulk-renewals", "bulk answer under 14,000 renewals/s", "without renewals"},
 		{"find.mac", "`leasehold find` by MAC address, which reads all leases", "by address"},
 		{"find.udp.p99", "UDP, p99, while the node searches without a pause", "without searches"},
+		{"count.p99", "UDP at a fifth of the highest rate, p99, while the node counts its leases", "without a count"},
+		{"count.took", "such a count", "the build of `--against`"},
 		{"policy.add", "a relay is added to a policy with 20,000, until all nodes obey", "an empty policy"},
 		{"ui.p50", "the overview of the web UI with 2,000 relays, p50", "its style sheet"},
 		{"ui.tabs", "seven tabs that fetch it once a second, at the busiest node", "what it takes anyway"},
@@ -146,6 +150,22 @@ func figuresTable(rows []Row, prefix string) string {
 			reference = formatNumber(r.Reference) + ": " + l.reference
 		}
 		fmt.Fprintf(&b, "|%s|%s %s|%s|%s|\n", l.what, formatNumber(r.Value), r.Unit, processor, reference)
+	}
+	return b.String()
+}
+
+// dayTable returns a Markdown table of the ordinary day. It names its own size, so its figures may come from another run than the others.
+func dayTable(rows []Row) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "|%s customers|Leasehold|the build of `--against`|\n|---|---|---|\n", formatCount(findRow(rows, "day.customers").Value))
+	for _, r := range rows {
+		if what, ok := strings.CutPrefix(r.Name, dayName); ok && r.Key != "day.customers" {
+			reference := ""
+			if r.Reference != 0 {
+				reference = formatNumber(r.Reference)
+			}
+			fmt.Fprintf(&b, "|%s|%s %s|%s|\n", what, formatNumber(r.Value), r.Unit, reference)
+		}
 	}
 	return b.String()
 }

@@ -12,7 +12,8 @@ type benchPart struct {
 	measure    func(*benchRun) error
 }
 
-// benchParts returns the parts of the benchmark in the order in which they run. The first needs an empty cluster.
+// benchParts returns the parts of the benchmark in the order in which they run. The first needs an empty cluster. The last two
+// kill that cluster, because their own must be alone on the machine.
 func benchParts() []benchPart {
 	return []benchPart{
 		{"ingest", "new bindings into three nodes", (*benchRun).measureIngest},
@@ -38,6 +39,8 @@ func benchParts() []benchPart {
 		{"alone", "a node starts without the others: how soon it answers, and its memory; also ordinary starts", (*benchRun).measureAlone},
 		{"kea-file", "Kea's lease file into three nodes", (*benchRun).measureKeaFile},
 		{"rest", "processor time of nodes that have nothing to do", (*benchRun).measureIdle},
+		{"count", "queries over UDP while the node counts its leases", (*benchRun).measureCount},
+		{"day", "an ordinary day with Kea pairs and their agents: writes of the disk, processor time, memory and delays", (*benchRun).measureDay},
 	}
 }
 

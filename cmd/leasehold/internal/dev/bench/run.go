@@ -33,6 +33,11 @@ const (
 	echoes        = 5000
 )
 
+// scaled returns whole for a million bindings or more, and less for fewer, so that a small run is short.
+func (c Config) scaled(whole time.Duration) time.Duration {
+	return min(whole, whole/1_000_000*time.Duration(c.Bindings))
+}
+
 // benchRun holds a cluster that is measured, and the results so far.
 type benchRun struct {
 	Config
