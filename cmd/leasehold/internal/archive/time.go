@@ -23,7 +23,7 @@ var (
 var (
 	unixSeconds = regexp.MustCompile(`^@?\d{9,10}(\.\d+)?$`)
 	// timeParts splits a time into its date, its time of day, its zone, and the year that the command date prints last.
-	timeParts = regexp.MustCompile(`^(?:(?:MON|TUE|WED|THU|FRI|SAT|SUN),? )?(.*?\d)(?:T|:|,? )(\d\d?:\d\d:\d\d(?:[.,]\d+)?(?: ?[AP]M\b)?) ?(.*?)( \d{4})??$`)
+	timeParts = regexp.MustCompile(`^(?:(?:MON|TUE|WED|THU|FRI|SAT|SUN),? )?(.*?\d)(?:T|:|,? )(\d\d?:\d\d:\d\d(?:[.,]\d+)?(?: ?[AP]M\b)?)(.*?)( \d{4})??$`)
 	// zoneParts splits a zone into an offset, and a name or a comment after it.
 	zoneParts = regexp.MustCompile(`^\(?(?:(?:UTC|GMT|UT) ?\(?)?([+-])(\d\d?)(?::?([0-5]\d))?\)?(?: ?\(?[A-Z][A-Z ./_]*\)?)?$`)
 	utcName   = regexp.MustCompile(`^\(?(?:Z|UTC|GMT|UT)\)?(?: ?\((?:UTC|GMT)\))?$`)
@@ -77,7 +77,7 @@ func splitTime(s string) (local time.Time, zone string, ok bool) {
 		for _, clock := range []string{" 15:04:05", " 3:04:05PM"} {
 			t, err := time.Parse(date+clock, parts[1]+parts[4]+" "+strings.ReplaceAll(parts[2], " ", ""))
 			if err == nil && t.Year() > 1970 { // 1970 or earlier is a program's zero value, not a real time
-				return t, parts[3], true
+				return t, strings.TrimSpace(parts[3]), true
 			}
 		}
 	}

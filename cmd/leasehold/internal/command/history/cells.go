@@ -54,7 +54,7 @@ var (
 	timeSuffix = regexp.MustCompile(`^[(\[]?(?:[AaPp][Mm]|Z|UTC?|GMT|[A-Z]{2,4}T|MSK|WIB|(?:\d*Z)|(?:UTC|GMT)?\d*[+-]\d\d:?\d\d|(?:UTC|GMT)[+-]\d\d?(?::\d\d)?|[+-]\d\d)[)\]]?$`)
 	fraction   = regexp.MustCompile(`(:\d\d) (\d+[Z+-])`)                                             // its comma was taken for a separator
 	logWord    = regexp.MustCompile(`^\[?(?:GET|PUT|POST|ALERT|CRIT|AUDIT|INPUT|OUT|START|HOST)\]?$`) // it looks like a zone
-	year       = regexp.MustCompile(`^\d{4}$`)
+	year       = regexp.MustCompile(`^\d{4}\]?$`)
 )
 
 // findTimes returns the times of a line. The date, the time of day and the zone may have cells of their own. Numbers count only if there is no other

@@ -45,6 +45,7 @@ func TestWhatStatesAZone(t *testing.T) {
 		"# New York time\n& @":                              `line 1 states the zone "New York"`,
 		"tz,ip,time\n120,&,@":                               `the line states the zone "120"`,
 		"& @\nip,Time (CET)\n&,@":                           `"CET"`,
+		"[Wed Nov 25 13:03:07.000000 2026] [client &:4711]": "1 right",
 		"ip,Time (UTC+2)\n&,@Z":                             "2 right",
 		"time,ip,country,zone,isp\n@,&,EST,trust,HKT":       "2 right",
 		"time,ip,sent (CET)\n@,&,2026-11-26 10:00:00 +0100": "2 right",
