@@ -1005,10 +1005,11 @@ type RenewalStall struct {
 	Relays        []string               `protobuf:"bytes,11,rep,name=relays,proto3" json:"relays,omitempty"`                           // at most 20
 	Links         []string               `protobuf:"bytes,12,rep,name=links,proto3" json:"links,omitempty"`                             // at most 20
 	LinkCount     uint32                 `protobuf:"varint,13,opt,name=link_count,json=linkCount,proto3" json:"link_count,omitempty"`
-	Retrying      bool                   `protobuf:"varint,14,opt,name=retrying,proto3" json:"retrying,omitempty"` // whether the server stores their renewals, but they ask again and again, as they do without a reply
-	Offline       uint64                 `protobuf:"varint,15,opt,name=offline,proto3" json:"offline,omitempty"`   // missing clients whose lease has ended
-	Deleted       uint64                 `protobuf:"varint,16,opt,name=deleted,proto3" json:"deleted,omitempty"`   // those of them whose lease was released or deleted
-	Timely        uint64                 `protobuf:"varint,17,opt,name=timely,proto3" json:"timely,omitempty"`     // clients that have a timely lease
+	Retrying      bool                   `protobuf:"varint,14,opt,name=retrying,proto3" json:"retrying,omitempty"`   // whether the server stores their renewals, but they ask again and again, as they do without a reply
+	Offline       uint64                 `protobuf:"varint,15,opt,name=offline,proto3" json:"offline,omitempty"`     // missing clients whose lease has ended
+	Deleted       uint64                 `protobuf:"varint,16,opt,name=deleted,proto3" json:"deleted,omitempty"`     // those of them whose lease was released or deleted
+	Timely        uint64                 `protobuf:"varint,17,opt,name=timely,proto3" json:"timely,omitempty"`       // clients that have a timely lease
+	Undefined     bool                   `protobuf:"varint,18,opt,name=undefined,proto3" json:"undefined,omitempty"` // whether no source defines the links of the missing clients
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1160,6 +1161,13 @@ func (x *RenewalStall) GetTimely() uint64 {
 		return x.Timely
 	}
 	return 0
+}
+
+func (x *RenewalStall) GetUndefined() bool {
+	if x != nil {
+		return x.Undefined
+	}
+	return false
 }
 
 // RenewalHistory counts the renewals of up to six hours, in bars of equal width. The oldest comes first.
@@ -2436,7 +2444,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x06stalls\x18\x05 \x03(\v2 .leasehold.admin.v1.RenewalStallR\x06stalls\x12\x1d\n" +
 	"\n" +
 	"counted_ms\x18\x06 \x01(\x03R\tcountedMs\x128\n" +
-	"\x06unseen\x18\a \x03(\v2 .leasehold.admin.v1.RenewalStallR\x06unseen\"\xc4\x03\n" +
+	"\x06unseen\x18\a \x03(\v2 .leasehold.admin.v1.RenewalStallR\x06unseen\"\xe2\x03\n" +
 	"\fRenewalStall\x12\x14\n" +
 	"\x05about\x18\x01 \x01(\tR\x05about\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
@@ -2458,7 +2466,8 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\bretrying\x18\x0e \x01(\bR\bretrying\x12\x18\n" +
 	"\aoffline\x18\x0f \x01(\x04R\aoffline\x12\x18\n" +
 	"\adeleted\x18\x10 \x01(\x04R\adeleted\x12\x16\n" +
-	"\x06timely\x18\x11 \x01(\x04R\x06timely\"\xad\x01\n" +
+	"\x06timely\x18\x11 \x01(\x04R\x06timely\x12\x1c\n" +
+	"\tundefined\x18\x12 \x01(\bR\tundefined\"\xad\x01\n" +
 	"\x0eRenewalHistory\x12\x19\n" +
 	"\bfirst_ms\x18\x01 \x01(\x03R\afirstMs\x12\x19\n" +
 	"\bwidth_ms\x18\x02 \x01(\x03R\awidthMs\x12\x12\n" +

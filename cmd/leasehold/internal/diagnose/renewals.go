@@ -2,7 +2,9 @@ package diagnose
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -44,12 +46,15 @@ func explainStall(s *adminv1.RenewalStall, now int64) *Finding {
 		where = "behind " + s.GetSubject()
 		f.Cure = "Look whether its relay program runs, whether its messages reach the DHCP server, and whether the answers come back."
 		f.Commands = []string{shell.Command("leasehold relays %s", s.GetSubject())}
+		if _, err := netip.ParseAddr(s.GetSubject()); err != nil && strings.Contains(s.GetSubject(), ":") { // a relay-id, which the policy lacks
+			f.Commands = []string{"leasehold relays"}
+		}
 	case s.GetName() != "":
 		where = "on the link " + s.GetName() + " (" + s.GetSubject() + ")"
 		fallthrough
 	default:
 		f.Cure = "Look at the link's line, at its interface and filters on the relay, and at its subnet on the DHCP server."
-		if s.GetTimely() == 0 && s.GetOffline() == s.GetLate() && s.GetRenewed() == 0 {
+		if s.GetTimely() == 0 && s.GetOffline() == s.GetLate() && s.GetRenewed() == 0 && !s.GetUndefined() {
 			f.Cure += " Nobody renews there now. Only if all have left for good, remove that subnet."
 		}
 	}
@@ -66,6 +71,12 @@ func explainStall(s *adminv1.RenewalStall, now int64) *Finding {
 	case s.GetRetrying():
 		f.Title = fmt.Sprintf("Since %s, %s ask again and again, as if no reply reached them", since, who)
 		f.Cure = "Their messages reach the DHCP server. Look at the way back: the server's route to the relay, and filters on that way and on the relay."
+	}
+	if s.GetUndefined() {
+		f.Cure += " No DHCP server reports their subnet. If it was removed by mistake, put it back. If they have left for good, silence this finding; it ends after a week."
+	}
+	if s.GetOffline() == s.GetLate() && f.GetEffect() == "" {
+		f.Effect = "They stay offline until they get a new lease."
 	}
 	if f.Size = describeMissing(s, now); s.GetOfflineMs() <= now {
 		f.Severity = Critical
@@ -98,19 +109,27 @@ func describeMissing(s *adminv1.RenewalStall, now int64) string {
 	return fmt.Sprintf("%s; %s offline at %s.", size, when, formatTimeNear(s.GetOfflineMs(), now))
 }
 
-// raiseUnseen makes the finding that says why a source is not seen critical, once many of its leases have run out. Nothing shows then that
-// their customers are online.
-func raiseUnseen(o *adminv1.Overview, findings []*Finding) {
-	for _, s := range o.GetRelays().GetRenewals().GetUnseen() {
-		for _, id := range []string{ServerNoSocket, ServerDiskFull, SourceUnreadable, SourceUnfed, LeasesOverdue, SourceInDoubt} {
+// raiseCauses gives the finding that says what is wrong with a source the weight of its lost customers. If the source is not seen, those are the
+// customers whose leases have run out: nothing shows that they are online.
+func raiseCauses(o *adminv1.Overview, findings []*Finding) {
+	raise := func(s *adminv1.RenewalStall, size string, ids ...string) {
+		for _, id := range ids {
 			if i := slices.IndexFunc(findings, func(f *Finding) bool { return f.GetId() == id && f.GetSubject() == s.GetSubject() }); i >= 0 {
-				f := findings[i]
-				f.Severity, f.Customers = Critical, s.GetLate()
-				f.Size = fmt.Sprintf("The leases of %s of %s customers have run out. They are offline, unless the DHCP server still works.",
-					formatThousands(s.GetLate()), formatThousands(s.GetClients()))
-				break
+				findings[i].Severity, findings[i].Customers, findings[i].Size = Critical, s.GetLate(), size
+				return
 			}
 		}
+	}
+	r := o.GetRelays().GetRenewals()
+	for _, s := range r.GetStalls() {
+		if s.GetAbout() == Source && s.GetOfflineMs() <= r.GetCountedMs() {
+			raise(s, formatThousands(s.GetOffline())+" of its customers are offline.", ServerNoSocket, ServerDiskFull, SourceUnreadable)
+		}
+	}
+	for _, s := range r.GetUnseen() {
+		size := fmt.Sprintf("The leases of %s of %s customers have run out. They are offline, unless the DHCP server still works.",
+			formatThousands(s.GetLate()), formatThousands(s.GetClients()))
+		raise(s, size, ServerNoSocket, ServerDiskFull, SourceUnreadable, SourceUnfed, LeasesOverdue, SourceInDoubt)
 	}
 }
 

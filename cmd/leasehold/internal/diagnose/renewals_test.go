@@ -33,7 +33,7 @@ func TestUnseenSourceRanksByTheLeasesThatHaveRunOut(t *testing.T) {
 	overdue, cause := New(LeasesOverdue, &Finding{Subject: "kea"}), New(SourceUnreadable, &Finding{Subject: "kea"})
 	findings := []*Finding{stall, New(SourceUnreadable, &Finding{Subject: "other"}), overdue, cause}
 	unseen := []*adminv1.RenewalStall{{Subject: "kea", Clients: 60, Late: 52}}
-	raiseUnseen(&adminv1.Overview{Relays: &adminv1.RelayReport{Renewals: &adminv1.RenewalReport{Unseen: unseen}}}, findings)
+	raiseCauses(&adminv1.Overview{Relays: &adminv1.RelayReport{Renewals: &adminv1.RenewalReport{Unseen: unseen}}}, findings)
 	if Sort(findings); findings[0] != cause || findings[1] != stall || findings[2].GetSeverity() != Warning {
 		t.Error(findings)
 	}

@@ -77,7 +77,7 @@ func Find(o *adminv1.Overview) []*Finding {
 			}
 		}
 	}
-	raiseUnseen(o, out)
+	raiseCauses(o, out)
 	Sort(out)
 	return out
 }

@@ -159,6 +159,8 @@ func (e *examination) print(w io.Writer, asJSON bool) error {
 		verdict = fmt.Sprintf("%d critical, %s.", count[diagnose.Critical], binding.FormatCount(count[diagnose.Warning], "warning", "warnings"))
 	} else if slices.ContainsFunc(e.findings, diagnose.MayConcernCustomers) {
 		verdict = "No fault is proven, but read the notes: they may concern customers."
+	} else if r := e.overview.GetRelays(); r != nil && r.GetCounts() == nil {
+		verdict = "No fault is seen, but the node has not counted its leases yet: ask again."
 	} else if slices.ContainsFunc(e.findings, func(f *diagnose.Finding) bool {
 		return f.GetId() == diagnose.RelayQuiet || f.GetSubject() == routesUnit
 	}) {

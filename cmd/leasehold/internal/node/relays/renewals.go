@@ -119,6 +119,13 @@ func (j *joinedRelays) nameRelayOf(p renewals.Place) string {
 	if name := j.relaysByLink()[p.Link]; name != "" {
 		return name
 	}
+	if c := j.census.ofFamily(p.Link.Addr().Is4()); c != nil { // its other links may show which relay has this relay-id
+		for _, i := range firstN(c.byRelayID[string(id)], maxListed) {
+			if name := j.relaysByLink()[cmp.Or(c.table.Prefixes(c.paths[i].link)...)]; name != "" {
+				return name
+			}
+		}
+	}
 	if len(id) == 0 && p.Sender.IsValid() {
 		return p.Sender.String()
 	}

@@ -85,7 +85,7 @@ type oldCounts struct {
 func (o *oldCounts) convert(g *Group) {
 	most := uint64(max(o.Most+0.5, 0))
 	leavingDaily := o.Left / max(o.Came, 1) * float64(min(day, g.Checked-g.Began)) / float64(g.Interval)
-	g.tally = tally{Clients: most, Usual: uint64(float64(most) * max(1-2*leavingDaily, 0)), Newest: o.Since} // twice, because it is a rough guess
+	g.tally = tally{Clients: most, Usual: uint64(float64(most) * max(1-2*leavingDaily, 0)), Timely: most, Newest: o.Since} // twice, because it is a rough guess
 	if g.Stalled = o.Missed > 2*o.Fresh && isMany(o.Late, most); g.Stalled {
 		g.Usual, g.Missing, g.Timely = most, o.Late, most-min(o.Late, most)
 		g.Due, g.FirstDue, g.FirstOffline, g.NextOffline = o.FirstMissed, o.FirstMissed, o.FirstEnd, o.FirstEnd
@@ -95,10 +95,7 @@ func (o *oldCounts) convert(g *Group) {
 // addRemembered counts as many clients as missing as the group has fewer timely ones than it had usual ones before the restart. It does that,
 // and reports true, only if they are more than those that are known to be usual and missing. before is the tally of the last count.
 func (g *Group) addRemembered(missing []*clientState, known uint64, before *tally, now binding.Time) bool {
-	if g.resumed == 0 { // a client that has vanished while the node was down may have moved
-		g.resumed, g.remembered = g.horizon, min(g.remembered, g.Timely+uint64(len(missing))+before.Missing)
-		g.assumed = clientState{}
-	}
+	g.resumed, g.assumed = cmp.Or(g.resumed, g.horizon), clientState{}
 	learned := !g.Stalled && g.horizon-g.resumed > 2*g.forgetAfter(true)
 	if learned || g.Stalled && g.horizon-before.FirstOffline > g.forgetAfter(true) {
 		g.remembered = 0
@@ -115,7 +112,8 @@ func (g *Group) addRemembered(missing []*clientState, known uint64, before *tall
 	g.sortByDue(missing)
 	g.countMissing(missing[max(len(missing)-int(n), 0):], now)
 	if nameless := n - g.Missing; nameless > 0 {
-		g.addMissing(&tally{Missing: nameless, Certain: nameless, Offline: nameless})
+		g.addMissing(&tally{Missing: nameless, Certain: nameless, Offline: nameless,
+			Deleted: min(nameless, before.Deleted), Retrying: min(nameless, before.Retrying)})
 		g.Due = cmp.Or(g.Due, before.Due, g.horizon)
 		g.FirstDue, g.FirstOffline = cmp.Or(before.FirstDue, g.Due), earlier(before.FirstOffline, now)
 		if g.Newest >= g.Due {
@@ -123,6 +121,26 @@ func (g *Group) addRemembered(missing []*clientState, known uint64, before *tall
 		}
 	}
 	return true
+}
+
+// forgetMovedMeanwhile forgets the clients that have vanished while the node was down, if all places together have gained as many.
+func forgetMovedMeanwhile(groups map[Place]*Group) {
+	var gained uint64
+	for _, g := range groups {
+		gained += g.timely - min(g.timely, g.Timely)
+	}
+	for _, g := range groups {
+		if g.resumed != 0 || !g.isSeen() {
+			continue
+		}
+		explained := g.timely + g.Missing
+		for _, c := range g.missing {
+			if c.isMissing() {
+				explained++
+			}
+		}
+		g.remembered -= min(gained, g.remembered-min(g.remembered, explained))
+	}
 }
 
 // forgetReturned forgets the remembered clients of a stalled group when about as many have come at a new place on its link, as behind a relay

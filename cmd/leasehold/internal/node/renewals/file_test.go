@@ -68,3 +68,15 @@ func TestLostRepliesOutlastARestart(t *testing.T) {
 		n.staySilent("after the cure", day)
 	}
 }
+
+func TestLeasesThatVanishWhileTheNodeIsDown(t *testing.T) {
+	for moved, want := range map[int]string{0: "[link 2001:db8:1::/48]", 60: "[]"} {
+		n, l := newLink(t, "kea", 60, hour)
+		n.restart()
+		n.move(moved, l, n.addLink("kea", "bng-2", 0, hour))
+		l.clients = nil
+		if n.skip(hour); n.nameStalls() != want {
+			t.Errorf("%d have moved: %s, want %s", moved, n.nameStalls(), want)
+		}
+	}
+}

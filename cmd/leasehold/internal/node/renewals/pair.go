@@ -20,8 +20,14 @@ type span struct {
 func (s span) length() binding.Time         { return s.Until - s.From }
 func (s span) contains(t binding.Time) bool { return s.From <= t && t <= s.Until }
 
-// noteLackingServer notes that a server of a pair may be down during the count under way.
-func (g *Group) noteLackingServer() {
+// noteServers notes whether a server of a pair may be down during the count under way.
+func (g *Group) noteServers(lacksOne bool) {
+	if !lacksOne {
+		if g.Checked != 0 && g.Lacked.Until == g.Checked && g.isSeen() { // it has returned at some time since the last count
+			g.Lacked.Until = g.horizon - 1
+		}
+		return
+	}
 	if g.Lacked.Until < g.Checked { // it was there at the last count
 		if g.LackedBefore.Until+g.Valid.ms() < g.horizon || g.LackedBefore.length() < g.Lacked.length() {
 			g.LackedBefore = g.Lacked

@@ -183,7 +183,7 @@ func (l *loss) isWithinOne(about ...string) bool {
 func describeStall(s suspect, l *loss, other *adminv1.RenewalStall) *adminv1.RenewalStall {
 	retrying, since, offline := isMany(l.Retrying, l.Missing), l.FirstDue, l.FirstOffline
 	if l.Renewed == 0 && !retrying {
-		since = l.Newest
+		since = earlier(l.Newest, l.FirstOffline)
 	}
 	if isFew(l.Offline, l.Missing) {
 		offline = l.NextOffline
@@ -194,6 +194,7 @@ func describeStall(s suspect, l *loss, other *adminv1.RenewalStall) *adminv1.Ren
 		Clients: max(l.Clients, other.GetClients()), Timely: max(l.Timely, other.GetTimely()), Renewed: max(l.Renewed, other.GetRenewed()),
 		Late: max(l.Missing, other.GetLate()), Offline: max(l.Offline, other.GetOffline()), Deleted: max(l.Deleted, other.GetDeleted()),
 		Sources: other.GetSources(), Relays: other.GetRelays(), Links: other.GetLinks(),
+		Undefined: !slices.ContainsFunc(l.hit, func(m *member) bool { return m.Defined }) && (other == nil || other.GetUndefined()),
 	}
 	for i, names := range [...]*[]string{&out.Sources, &out.Relays, &out.Links} {
 		for _, m := range l.hit {

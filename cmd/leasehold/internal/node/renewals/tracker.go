@@ -48,11 +48,10 @@ func (t *Tracker) GroupAt(p Place, s Sources) *Group {
 		t.add(g)
 	}
 	if g.horizon == 0 {
-		if g.beginCount(complete); s.LacksServer(p.Source) {
-			t.mu.Lock()
-			g.noteLackingServer()
-			t.mu.Unlock()
-		}
+		g.beginCount(complete)
+		t.mu.Lock()
+		g.noteServers(s.LacksServer(p.Source))
+		t.mu.Unlock()
 	}
 	return g
 }
@@ -76,19 +75,21 @@ func (t *Tracker) FinishCount(now binding.Time, clients uint64, s Sources) (next
 		if s.GiveWay(); g.horizon == 0 {
 			g.beginCount(s.CompleteUntil(p.Source))
 		}
-		if sourceRetired, clockWentBack := g.horizon < 0, g.Checked > now; sourceRetired || clockWentBack {
+		retired := g.horizon < 0 || g.Defined && g.isHit() && !s.Defines(p) // before findMoves: its leases may go on, on a link that is made up
+		if clockWentBack := g.Checked > now; retired || clockWentBack {
 			delete(t.groups, p)
 		} else {
 			g.reviewClients(now)
 		}
 	}
 	findMoves(t.groups, s.GiveWay)
+	forgetMovedMeanwhile(t.groups)
 	forgetReturned(t.groups)
 	index, makeRoom := t.timeline.advance(now)
 	for p, g := range t.groups {
 		s.GiveWay()
 		defined := s.Defines(p)
-		if retired := g.Defined && !defined && (g.leases == 0 || g.isHit()); retired || len(g.clients) == 0 && g.remembered == 0 {
+		if retired := g.Defined && !defined && g.leases == 0; retired || len(g.clients) == 0 && g.remembered == 0 {
 			delete(t.groups, p)
 			continue
 		}

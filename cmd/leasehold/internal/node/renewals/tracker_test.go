@@ -319,6 +319,15 @@ func TestStallEndsWhenItsLinkIsRetired(t *testing.T) {
 	n.staySilent("a week later", hour)
 }
 
+func TestLateLeasesOfARetiredLinkAreNotMissedElsewhere(t *testing.T) {
+	n, l := newLink(t, "kea", 60, hour)
+	l.reaches = 0
+	n.skip(20 * minute)
+	madeUp := n.addLink("kea", "", 0, hour)
+	madeUp.clients, madeUp.reaches, madeUp.retired, l.clients, l.retired = l.clients, 0, true, nil, true
+	n.staySilent("after the subnet was removed", 2*hour)
+}
+
 func TestStallEndsWhenItsRelayIsReplaced(t *testing.T) {
 	n := newProvider(t, 0.5)
 	l := n.links[0]
