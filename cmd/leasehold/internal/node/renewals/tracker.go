@@ -1,7 +1,7 @@
 package renewals
 
 import (
-	"cmp"
+	"strings"
 	"sync"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -116,7 +116,10 @@ func (t *Tracker) Report(relayOf func(Place) string) *adminv1.RenewalReport {
 	out := &adminv1.RenewalReport{Clients: t.clients, Came: t.came, Missed: t.missed, CountedMs: int64(t.now)}
 	for p, g := range t.groups {
 		if g.Clients > 0 {
-			g.Relay = cmp.Or(relayOf(p), g.Relay)
+			name := relayOf(p)
+			if isBare := name == "" || strings.ReplaceAll(name, ":", "") == p.RelayID; !isBare || g.Relay == "" { // a known name says more than an id
+				g.Relay = name
+			}
 		}
 		out.Watched = min(out.Watched+g.watched(), out.Clients)
 	}
