@@ -50,7 +50,7 @@ func TestNewDevicesReplaceTheOld(t *testing.T) {
 	n, l := newLink(t, "kea", 60, hour)
 	for _, c := range l.clients {
 		c.leave()
-		l.clients = append(l.clients, &client{id: n.random.Uint64(), next: n.now + minute, timer: 1})
+		l.clients = append(l.clients, &client{id: n.newID(), next: n.now + minute, timer: 1})
 		n.staySilent("during the exchange", 2*minute)
 	}
 	n.staySilent("afterwards", 2*day)
@@ -86,7 +86,7 @@ func TestGuestsEndNoFinding(t *testing.T) {
 	for range 5 {
 		l.clients = l.clients[:60]
 		for range 70 {
-			l.clients = append(l.clients, &client{id: n.random.Uint64(), on: 9 * hour, off: 17 * hour, timer: 1})
+			l.clients = append(l.clients, &client{id: n.newID(), on: 9 * hour, off: 17 * hour, timer: 1})
 		}
 		for range 24 {
 			if n.skip(hour); n.nameStalls() == "[]" {
@@ -100,7 +100,7 @@ func TestRoamingGuestsAreNotRememberedAfterARestart(t *testing.T) {
 	n, from := newLink(t, "kea", 60, hour)
 	n.restart()
 	for range 10 {
-		from.clients = append(from.clients, &client{id: n.random.Uint64(), on: 9 * hour, off: 17 * hour, timer: 1})
+		from.clients = append(from.clients, &client{id: n.newID(), on: 9 * hour, off: 17 * hour, timer: 1})
 	}
 	n.staySilent("until noon", 10*hour)
 	n.move(10, from, n.addLink("kea", "bng-2", 0, hour))

@@ -56,6 +56,7 @@ type network struct {
 	t       *testing.T
 	random  *rand.Rand
 	tracker *Tracker
+	ids     uint64 // how many were given out
 	now     binding.Time
 	step    binding.Time
 	links   []*simulatedLink
@@ -77,10 +78,16 @@ func (n *network) addLink(source, relay string, clients int, valid binding.Time)
 	}
 	l := &simulatedLink{Place: Place{Link: netip.MustParsePrefix(prefix), Source: source}, relay: relay, valid: uint32(valid / second), t1: 0.5, reaches: 1}
 	for range clients {
-		l.clients = append(l.clients, &client{id: n.random.Uint64(), next: n.now + n.within(valid/2), timer: 1})
+		l.clients = append(l.clients, &client{id: n.newID(), next: n.now + n.within(valid/2), timer: 1})
 	}
 	n.links, n.byLink[l.Link] = append(n.links, l), l
 	return l
+}
+
+// newID returns an id in no order. It differs from all others in the 32 bits that the tracker keeps, so that tests can count exactly.
+func (n *network) newID() uint64 {
+	n.ids++
+	return n.random.Uint64()<<16 | n.ids
 }
 
 func (n *network) within(d binding.Time) binding.Time { return binding.Time(n.random.Int64N(int64(d))) }
