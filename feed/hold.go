@@ -19,7 +19,8 @@ const maxHold = time.Second
 
 // heldBatches are the batches that come after all pending ones, and have no sequence number yet.
 type heldBatches struct {
-	maxChanges, maxOctets int // of the joined batch; 0: nothing is held
+	maxChanges, maxOctets int  // of the joined batch; 0: nothing is held
+	forbidden             bool // by the leader
 
 	batches         []*batch
 	changes, octets int
@@ -40,7 +41,7 @@ func (w *window) add(b *batch) {
 	if !h.fits(b) {
 		w.release()
 	}
-	mayWait := b.mayWait && h.fits(b)
+	mayWait := b.mayWait && !h.forbidden && h.fits(b)
 	h.batches, h.changes, h.octets = append(h.batches, b), h.changes+b.tally.changes(), h.octets+b.body.Len()
 	if w.octets += b.memorySize(); !mayWait {
 		w.release()
@@ -54,6 +55,15 @@ func (w *window) hurry() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.release()
+}
+
+// allowHolding records the leader's decision, and releases the held batches. It reports whether the decision has changed.
+func (w *window) allowHolding(allowed bool) (changed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.release()
+	changed, w.held.forbidden = w.held.forbidden == allowed, !allowed
+	return changed
 }
 
 // release makes one pending batch of the held ones. The caller holds mu.

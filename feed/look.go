@@ -90,6 +90,12 @@ func (s *session) answerLooks(ctx context.Context) {
 // look asks the source to check its server for new leases. It waits until the cluster has acknowledged these leases, and returns the answer for the node.
 func (s *session) look(ctx context.Context, request *ingestv1.Look) *ingestv1.Looked {
 	a, asked := s.agent, time.Now()
+	if request.GetStopHolding() && s.window.allowHolding(false) {
+		select {
+		case <-s.window.receipt():
+		case <-ctx.Done():
+		}
+	}
 	if !a.status.hasResynced() {
 		return &ingestv1.Looked{}
 	}

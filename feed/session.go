@@ -135,6 +135,7 @@ func (s *session) handshake() error {
 	if err != nil {
 		return err
 	}
+	s.window.allowHolding(welcome.GetMayHold())
 	s.welcomed, s.reports = true, welcome.GetTakesReports()
 	s.agent.status.connected(s.node)
 	s.agent.totals.add(func(t *Totals) { t.Sessions++ })

@@ -112,14 +112,21 @@ type localSessions struct {
 	all map[string]map[*localSession]struct{}
 }
 
-func (s *localSessions) begin(l *localSession) {
+// begin adds a session, and returns those of the other feeders of its source.
+func (s *localSessions) begin(l *localSession) (others []*localSession) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	name := l.session.Source
 	if s.all[name] == nil {
 		s.all[name] = map[*localSession]struct{}{}
 	}
-	s.all[name][l] = struct{}{}
+	for other := range s.all[name] {
+		if other.session.Epoch != l.session.Epoch {
+			others = append(others, other)
+		}
+	}
+	s.all[name][l], l.beganAlone = struct{}{}, len(others) == 0
+	return others
 }
 
 func (s *localSessions) end(l *localSession) {

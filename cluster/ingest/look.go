@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -29,6 +30,8 @@ const (
 type looks struct {
 	takes bool          // whether the feeder answers a Look
 	due   chan struct{} // capacity 1: signalled when next can be sent
+
+	stopHolding atomic.Bool // whether the feeder may no longer hold back renewals
 
 	mu     sync.Mutex
 	next   *round       // not sent yet; nil if nobody waits
@@ -92,7 +95,7 @@ func (l *localSession) sendLook() error {
 		return nil
 	}
 	r.sentAt, r.clock = time.Now(), l.service.now()
-	look := &ingestv1.Look{Keys: keysToWire(r.keys), All: r.all, OnlyKeys: !r.all && !k.whole}
+	look := &ingestv1.Look{Keys: keysToWire(r.keys), All: r.all, OnlyKeys: !r.all && !k.whole, StopHolding: k.stopHolding.Load()}
 	k.next, k.sent, k.whole = nil, r, false
 	k.mu.Unlock()
 	return l.stream.Send(&ingestv1.FeedResponse{Response: &ingestv1.FeedResponse_Look{Look: look}})

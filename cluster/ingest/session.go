@@ -47,6 +47,8 @@ type localSession struct {
 	since     binding.Time  // cluster time when the session began, at least 1
 	ended     chan struct{} // closed when the session has ended
 
+	beganAlone bool // whether the source had no other feeder at the begin
+
 	again   atomic.Bool // whether the feeder must send a resync
 	ignored atomic.Bool // whether the store has ignored a resync of this session, because too many were open
 
@@ -94,10 +96,11 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 	l.progress.begin(known, s.fedLately(session.Source), time.Now())
 	l.looks.takes = hello.GetLooks()
 	defer close(l.ended)
-	s.local.begin(l)
+	others := s.local.begin(l)
 	defer l.reconsider()
 	defer s.local.end(l)
-	welcome := &ingestv1.Welcome{AppliedSequence: applied, MaxBytesInFlight: uint32(l.limit), TakesReports: true, TakesIpv4: s.level() >= fsm.IPv4Level}
+	welcome := &ingestv1.Welcome{AppliedSequence: applied, MaxBytesInFlight: uint32(l.limit), TakesReports: true, TakesIpv4: s.level() >= fsm.IPv4Level,
+		MayHold: l.decideHolding(ctx, others)}
 	if err := stream.Send(&ingestv1.FeedResponse{Response: &ingestv1.FeedResponse_Welcome{Welcome: welcome}}); err != nil {
 		return err
 	}

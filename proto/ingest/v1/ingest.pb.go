@@ -1896,8 +1896,11 @@ type Welcome struct {
 	AppliedSequence  uint64                 `protobuf:"varint,1,opt,name=applied_sequence,json=appliedSequence,proto3" json:"applied_sequence,omitempty"`        // sequence number of the last batch that was applied in this epoch; 0 if there is none
 	MaxBytesInFlight uint32                 `protobuf:"varint,2,opt,name=max_bytes_in_flight,json=maxBytesInFlight,proto3" json:"max_bytes_in_flight,omitempty"` // the maximum number of bytes that the feeder may have sent without an acknowledgement
 	// Whether the feeder may send Report messages. The value comes from the leader, even if another node forwards the session.
-	TakesReports  bool `protobuf:"varint,3,opt,name=takes_reports,json=takesReports,proto3" json:"takes_reports,omitempty"`
-	TakesIpv4     bool `protobuf:"varint,4,opt,name=takes_ipv4,json=takesIpv4,proto3" json:"takes_ipv4,omitempty"` // whether IPv4 leases and links may be sent; false until all nodes have been upgraded
+	TakesReports bool `protobuf:"varint,3,opt,name=takes_reports,json=takesReports,proto3" json:"takes_reports,omitempty"`
+	TakesIpv4    bool `protobuf:"varint,4,opt,name=takes_ipv4,json=takesIpv4,proto3" json:"takes_ipv4,omitempty"` // whether IPv4 leases and links may be sent; false until all nodes have been upgraded
+	// Whether the feeder may hold back renewals for up to a second, to send them together. It must then obey Look.stop_holding. False if a
+	// late renewal could undo a change of another feeder of the source.
+	MayHold       bool `protobuf:"varint,5,opt,name=may_hold,json=mayHold,proto3" json:"may_hold,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1956,6 +1959,13 @@ func (x *Welcome) GetTakesReports() bool {
 func (x *Welcome) GetTakesIpv4() bool {
 	if x != nil {
 		return x.TakesIpv4
+	}
+	return false
+}
+
+func (x *Welcome) GetMayHold() bool {
+	if x != nil {
+		return x.MayHold
 	}
 	return false
 }
@@ -2283,13 +2293,14 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x06rewind\x18\x03 \x01(\v2\x1b.leasehold.ingest.v1.RewindH\x00R\x06rewind\x12/\n" +
 	"\x04look\x18\x04 \x01(\v2\x19.leasehold.ingest.v1.LookH\x00R\x04lookB\n" +
 	"\n" +
-	"\bresponse\"\xa7\x01\n" +
+	"\bresponse\"\xc2\x01\n" +
 	"\aWelcome\x12)\n" +
 	"\x10applied_sequence\x18\x01 \x01(\x04R\x0fappliedSequence\x12-\n" +
 	"\x13max_bytes_in_flight\x18\x02 \x01(\rR\x10maxBytesInFlight\x12#\n" +
 	"\rtakes_reports\x18\x03 \x01(\bR\ftakesReports\x12\x1d\n" +
 	"\n" +
-	"takes_ipv4\x18\x04 \x01(\bR\ttakesIpv4\"l\n" +
+	"takes_ipv4\x18\x04 \x01(\bR\ttakesIpv4\x12\x19\n" +
+	"\bmay_hold\x18\x05 \x01(\bR\amayHold\"l\n" +
 	"\x03Ack\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x123\n" +

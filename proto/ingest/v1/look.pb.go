@@ -83,7 +83,9 @@ type Look struct {
 	// Whether a query waits that is not in the keys, such as a bulk query. Only a look at all leases can answer it.
 	All bool `protobuf:"varint,2,opt,name=all,proto3" json:"all,omitempty"`
 	// Whether the answer is needed only for the keys. The feeder may then go on holding back renewals of other leases: see Looked.holds.
-	OnlyKeys      bool `protobuf:"varint,3,opt,name=only_keys,json=onlyKeys,proto3" json:"only_keys,omitempty"`
+	OnlyKeys bool `protobuf:"varint,3,opt,name=only_keys,json=onlyKeys,proto3" json:"only_keys,omitempty"`
+	// Withdraws Welcome.may_hold, because the source has got another feeder. That one waits for the Looked, which must follow the held renewals' Ack.
+	StopHolding   bool `protobuf:"varint,4,opt,name=stop_holding,json=stopHolding,proto3" json:"stop_holding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -135,6 +137,13 @@ func (x *Look) GetAll() bool {
 func (x *Look) GetOnlyKeys() bool {
 	if x != nil {
 		return x.OnlyKeys
+	}
+	return false
+}
+
+func (x *Look) GetStopHolding() bool {
+	if x != nil {
+		return x.StopHolding
 	}
 	return false
 }
@@ -491,11 +500,12 @@ var File_ingest_v1_look_proto protoreflect.FileDescriptor
 
 const file_ingest_v1_look_proto_rawDesc = "" +
 	"\n" +
-	"\x14ingest/v1/look.proto\x12\x13leasehold.ingest.v1\"d\n" +
+	"\x14ingest/v1/look.proto\x12\x13leasehold.ingest.v1\"\x87\x01\n" +
 	"\x04Look\x12-\n" +
 	"\x04keys\x18\x01 \x01(\v2\x19.leasehold.ingest.v1.KeysR\x04keys\x12\x10\n" +
 	"\x03all\x18\x02 \x01(\bR\x03all\x12\x1b\n" +
-	"\tonly_keys\x18\x03 \x01(\bR\bonlyKeys\"r\n" +
+	"\tonly_keys\x18\x03 \x01(\bR\bonlyKeys\x12!\n" +
+	"\fstop_holding\x18\x04 \x01(\bR\vstopHolding\"r\n" +
 	"\x04Keys\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\fR\taddresses\x12-\n" +
 	"\x12hardware_addresses\x18\x02 \x03(\fR\x11hardwareAddresses\x12\x1d\n" +
