@@ -25,11 +25,16 @@ func sizingTable(rows []Row) string {
 		return ""
 	}
 	costs := growth.Costs{Memory: growth.Fit(memory), Disk: growth.Fit(disk), Renewal: findRow(rows, "renewals").Processor / benchNodes, Message: findRow(rows, "bulk.octets").Value}
+	costs.Day = growth.Day{Customers: findRow(rows, "day.customers").Value, PeakMB: findRow(rows, "day.node.peak").Value,
+		WritesGB: findRow(rows, "day.disk").Value + findRow(rows, "day.hourly").Value}
 	var b strings.Builder
-	b.WriteString("|customers|memory|disk|cores|network|\n|---|---|---|---|---|\n")
+	b.WriteString("|customers|memory|disk|cores|network|disk writes a day|\n|---|---|---|---|---|---|\n")
 	for _, customers := range []float64{100_000, 1_000_000, 5_000_000, 10_000_000} {
-		m := costs.Size(customers)
-		fmt.Fprintf(&b, "|%s|%g GB|%g GB|%g|%g Mbit/s|\n", formatCount(customers), m.MemoryGB, m.DiskGB, m.Cores, m.NetworkMbit)
+		m, writes := costs.Size(customers), "not measured"
+		if m.WritesGB > 0 {
+			writes = fmt.Sprintf("%g GB", m.WritesGB)
+		}
+		fmt.Fprintf(&b, "|%s|%g GB|%g GB|%g|%g Mbit/s|%s|\n", formatCount(customers), m.MemoryGB, m.DiskGB, m.Cores, m.NetworkMbit, writes)
 	}
 	return b.String()
 }

@@ -22,10 +22,8 @@ func (m *benchRun) measureAlone() error {
 	var fromSnapshot, fromLog [2]samples
 	var f aloneFigures
 	err := alternateBuilds(m.ctx, builds, m.Bindings/2, turns, func(c *benchRun, which, _ int) error {
-		for _, n := range c.cluster.Nodes { // the node that is asked keeps the snapshot too
-			if err := exec.CommandContext(c.ctx, c.Binary, "snapshot", "save", "-", "--cluster", n.GRPC, "--cluster-cert=").Run(); err != nil {
-				return fmt.Errorf("make %s write a snapshot: %w", n.Name, err)
-			}
+		if err := c.takeSnapshots(); err != nil {
+			return err
 		}
 		if err := c.timeRestart(&fromSnapshot[which]); err != nil {
 			return err
@@ -119,4 +117,14 @@ func countClients(ctx context.Context, n *localcluster.Node, relayID []byte) (cl
 	err = requestor.QueryAny(ctx, []string{n.LeasequeryTCP}, requestor.Config{ClientID: requestorID(), Rounds: 1, Stream: true, AcceptPartial: true},
 		requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: relayID}, func(*requestor.Client) error { clients++; return nil })
 	return clients, err
+}
+
+// takeSnapshots makes each node write a snapshot. The node that is asked for one keeps it, too.
+func (m *benchRun) takeSnapshots() error {
+	for _, n := range m.cluster.Nodes {
+		if err := exec.CommandContext(m.ctx, m.Binary, "snapshot", "save", "-", "--cluster", n.GRPC, "--cluster-cert=").Run(); err != nil {
+			return fmt.Errorf("take a snapshot on %s: %w", n.Name, err)
+		}
+	}
+	return nil
 }

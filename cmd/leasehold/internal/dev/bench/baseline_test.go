@@ -129,6 +129,13 @@ func TestAdvice(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
 	}
+	day := []Row{{Key: "day.customers", Value: 500_000}, {Key: "day.node.peak", Value: 465}, {Key: "day.disk", Value: 20}, {Key: "day.hourly", Value: 10}}
+	if got, want := Advice(append(day, rows...)), "|5 million|8 GB|10 GB|2|1000 Mbit/s|300 GB|"; !strings.Contains(got, want) {
+		t.Errorf("no %q in\n%s", want, got)
+	}
+	if day[0].Value = 5000; Advice(append(day, rows...)) != Advice(rows) {
+		t.Error("advice from a day of few customers")
+	}
 	if Advice(rows[:5]) != "" {
 		t.Error("advice without costs that grow")
 	}

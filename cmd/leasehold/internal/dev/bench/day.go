@@ -38,6 +38,7 @@ type dayTurn struct {
 	seconds         int   // how long is measured
 	subscribers     int   // each follows one relay
 
+	hourly       Row
 	costs        []Row
 	leased, free []time.Duration // latencies of new leases, and of queries for free addresses
 }
@@ -108,6 +109,8 @@ func (d *dayTurn) measure(m *benchRun) (err error) {
 		return fmt.Errorf("make a folder for lease files: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	disk := diskMeter{dir: d.Dir, err: d.noDisk}
+	disk.read()
 	for _, p := range []*keaPair{&d.pair, &d.pair4} {
 		defer p.stop()
 		if err := p.start(m, dir); err != nil {
@@ -117,6 +120,11 @@ func (d *dayTurn) measure(m *benchRun) (err error) {
 	if err := errors.Join(d.pair.await(m), d.pair4.await(m)); err != nil {
 		return err
 	}
+	if err := m.takeSnapshots(); err != nil { // or the first one may fall into the measured minute, and count as one each minute
+		return err
+	}
+	octets, _ := disk.read()
+	d.hourly = disk.row("day.hourly", "besides, for the resyncs and one snapshot of each hour", 24*octets/1e9, "GB a day")
 	return d.live()
 }
 
@@ -237,6 +245,6 @@ func (d *dayTurn) giveNew(ctx context.Context, given []time.Time) error {
 	err := wait(ctx, time.Until(second))
 	nodeRows, nodeErr := ofNodes()
 	agentRows, agentErr := ofAgents()
-	d.costs = slices.Concat(ofDisk(), nodeRows, agentRows)
+	d.costs = slices.Concat(ofDisk(), []Row{d.hourly}, nodeRows, agentRows)
 	return errors.Join(err, nodeErr, agentErr)
 }

@@ -31,24 +31,39 @@ func diskWrites(dir string) (octets, requests float64, err error) {
 	return sectors * 512, requests, nil
 }
 
+// diskMeter measures what one node writes.
+type diskMeter struct {
+	dir              string
+	err              error // why it cannot measure
+	octets, requests float64
+}
+
+// read returns the writes since the previous call.
+func (m *diskMeter) read() (octets, requests float64) {
+	before := *m
+	m.octets, m.requests, m.err = diskWrites(m.dir)
+	m.err = cmp.Or(before.err, m.err)
+	return (m.octets - before.octets) / benchNodes, (m.requests - before.requests) / benchNodes
+}
+
+func (m *diskMeter) row(key, name string, value float64, unit string) Row {
+	if m.err != nil {
+		return row(key, dayName+name, 0, "(not measured)", 0, m.err.Error())
+	}
+	return row(key, dayName+name, value, unit, 0, "a third of all writes of the block device, also those of other programs; the lease files are on tmpfs")
+}
+
 // meterDisk returns a function that gives the rows of one node's writes since now. unfit is a reason not to measure them, or nil.
 func meterDisk(dir string, unfit error) func() []Row {
-	begin := time.Now()
-	octets, requests, first := diskWrites(dir)
+	begin, disk := time.Now(), diskMeter{dir: dir, err: unfit}
+	disk.read()
 	return func() []Row {
-		octetsNow, requestsNow, err := diskWrites(dir)
-		const method = "a third of all writes of the block device, also those of other programs; the lease files are on tmpfs"
-		seconds := time.Since(begin).Seconds() * benchNodes
-		rows := []Row{
-			row("day.disk", dayName+"a node writes", (octetsNow-octets)/seconds*86400/1e9, "GB a day", 0, method),
-			row("day.writes", dayName+"write requests of a node", (requestsNow-requests)/seconds, "a second", 0, method),
+		octets, requests := disk.read()
+		seconds := time.Since(begin).Seconds()
+		return []Row{
+			disk.row("day.writes", "write requests of a node", requests/seconds, "a second"),
+			disk.row("day.disk", "a node writes", octets/seconds*86400/1e9, "GB a day"),
 		}
-		if err := cmp.Or(unfit, first, err); err != nil {
-			for i, r := range rows {
-				rows[i] = row(r.Key, r.Name, 0, "(not measured)", 0, err.Error())
-			}
-		}
-		return rows
 	}
 }
 
