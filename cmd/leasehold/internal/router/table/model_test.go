@@ -20,6 +20,9 @@ type world struct {
 	kernel     map[netip.Prefix]Route
 	saved      []*Lease
 	current    bool // the table has had every change
+
+	atStart map[netip.Prefix]Route // the kernel's routes at the last restart
+	unseen  map[int]bool           // links whose interface has been down since then
 }
 
 type customer struct{ id, link, peer int }
@@ -66,6 +69,7 @@ func (w *world) flap(t *rapid.T) {
 	if i.Up {
 		i.Up, i.Addresses = false, nil
 	} else {
+		delete(w.unseen, n+1)
 		*i = iface(i.Index+2*rapid.IntRange(0, 1).Draw(t, "renumbered"), i.Name, fmt.Sprintf("2001:db8:%d::1/64", n+1))
 	}
 	w.readKernel()
@@ -105,6 +109,7 @@ func (w *world) save(*rapid.T) {
 
 func (w *world) restart(t *rapid.T) {
 	w.rig, w.current = newRig(w.t, Config{}, nil), false
+	w.atStart, w.unseen = maps.Clone(w.kernel), map[int]bool{1: !w.interfaces[0].Up, 2: !w.interfaces[1].Up}
 	w.readKernel()
 	if rapid.Bool().Draw(t, "state file") {
 		w.Restore(w.saved, epoch())
@@ -126,6 +131,13 @@ func (w *world) install(t *rapid.T) {
 		}
 		if w.kernel[p] = c.New; c.New == (Route{}) {
 			delete(w.kernel, p)
+		}
+	}
+	// A link that the table has never seen on an interface may be a former link of any interface: see TestRenumberedLinkKeepsItsRoutes.
+	// So the route from before the start may stay, if it leads to the customer's own address and is reported as a problem.
+	for p, c := range w.leases {
+		if r := w.atStart[p]; w.unseen[c.link] && r.Via.String() == fmt.Sprintf("fe80::%d", c.peer) && w.problems[p].route == r {
+			right[p] = r
 		}
 	}
 	if w.current && !maps.Equal(w.kernel, right) {

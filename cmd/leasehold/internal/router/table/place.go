@@ -56,7 +56,7 @@ func (t *Table) place(l *Lease) placement {
 		if i := t.ports[r.Index]; i != nil && i.customer {
 			return t.routeOn(l, r.Via, i)
 		}
-		if have := t.installed[l.Prefix]; have.Via == r.Via && have.Index == r.Index {
+		if have := t.installed[l.Prefix]; sameNextHop(have, *r) {
 			return placement{route: have}
 		}
 		return placement{}

@@ -113,6 +113,7 @@ func (t *Table) decideRoute(p netip.Prefix) placement {
 	if l == nil {
 		return placement{}
 	}
+	l = t.checkRestored(l)
 	x := t.place(l)
 	last := cmp.Or(t.problems[p].last, t.installed[p])
 	if i := t.ports[last.Index]; x.unsure && !t.moved[p] && i != nil {
@@ -162,7 +163,7 @@ func (t *Table) Refused(c Change, why error) {
 	}
 	t.refused[c.New.Prefix] = why.Error()
 	t.setInstalled(c.New.Prefix, Route{})
-	if c.Old != (Route{}) && (c.Old.Via != c.New.Via || c.Old.Index != c.New.Index) {
+	if c.Old != (Route{}) && !sameNextHop(c.Old, c.New) {
 		t.surplus = append(t.surplus, c.Old)
 	}
 }

@@ -41,11 +41,33 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 		}
 		if l := t.leases[p]; l == nil {
 			t.putLease(&Lease{Prefix: p, Until: ends[p], adopted: &r})
-		} else if x := t.place(l); x.unsure && !t.hasMoved(&Lease{adopted: &r}, l) { // it was kept before, too
+		} else if x := t.place(l); x.unsure && !t.hasMoved(&Lease{adopted: &r}, l) { // perhaps it was kept before, too
+			unchecked := *l
+			unchecked.unchecked = &r
 			delete(t.moved, p)
-		} else if x.route.Via != r.Via || x.route.Index != r.Index {
-			delete(t.moved, p)
-			t.putLease(&Lease{Prefix: p, Until: l.Until, Transaction: l.Transaction, adopted: &r})
+			t.putLease(&unchecked)
+		} else if !sameNextHop(x.route, r) {
+			t.adoptRoute(l, r)
 		}
 	}
 }
+
+// checkRestored makes the comparison that Restore could not make, because it did not find the interface of l. It returns the lease that counts.
+func (t *Table) checkRestored(l *Lease) *Lease {
+	if r := l.unchecked; r != nil && sameNextHop(t.installed[l.Prefix], *r) {
+		if x := t.place(l); !x.unsure && !sameNextHop(x.route, *r) {
+			return t.adoptRoute(l, *r)
+		}
+	}
+	return l
+}
+
+// adoptRoute replaces a lease of the state file by one that keeps the kernel's route, and returns that.
+func (t *Table) adoptRoute(saved *Lease, r Route) *Lease {
+	l := &Lease{Prefix: saved.Prefix, Until: saved.Until, Transaction: saved.Transaction, adopted: &r}
+	delete(t.moved, l.Prefix)
+	t.putLease(l)
+	return l
+}
+
+func sameNextHop(a, b Route) bool { return a.Via == b.Via && a.Index == b.Index }

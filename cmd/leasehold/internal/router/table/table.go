@@ -55,6 +55,7 @@ type Lease struct {
 	transactionTime time.Time // the last transaction by this router's clock
 	round           uint32    // the round in which the lease was last reported
 	adopted         *Route    // the route that the kernel had at the start; set only until a server reports the lease
+	unchecked       *Route    // the same, for a lease of the state file whose interface was not found at the start
 }
 
 // Level is what one relay wrote about a client's message (RFC 8415 9).

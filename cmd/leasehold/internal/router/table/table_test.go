@@ -259,6 +259,23 @@ func TestLinksDownAndUp(t *testing.T) {
 	r.want("it is missing for a moment")
 }
 
+func TestOldStateFileChangesNoRouteWhenItsLinkComesUp(t *testing.T) {
+	before := newRig(t, Config{}, usual())
+	first := client("a", p1, 60, "2001:db8:1::1 fe80::a")
+	before.apply(link1, first)
+	saved := before.Leases()
+	before.apply(link2, client("a", p1, 60, "2001:db8:2::1 fe80::a"))
+	before.plan()
+	r := newRig(t, Config{}, []Interface{{Index: 2, Name: "cust1"}, usual()[2]})
+	r.SetRoutes(slices.Collect(maps.Values(before.installed)))
+	r.Restore(saved, epoch())
+	r.want("the former link is down", "kept: no interface is on the link of 2001:db8:1::1")
+	r.SetInterfaces(usual())
+	r.want("it comes up")
+	r.apply(link1, first)
+	r.want("a server says that the customer is back", "change "+p1+" fe80::a 2")
+}
+
 func TestRestartChangesOnlyWhatDiffers(t *testing.T) {
 	before := newRig(t, Config{}, usual())
 	before.apply(link1, client("a", p1, 60, "2001:db8:1::1 fe80::a"))
