@@ -2,8 +2,12 @@ package ingest
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -23,4 +27,38 @@ func (l *localSession) decideHolding(ctx context.Context, others []*localSession
 	}
 	await(ctx, asked, longestHold)
 	return l.beganAlone || ingestv1.OfAgent(l.session.Epoch)
+}
+
+// firstSession remembers when this node, as the present leader, served its first session.
+type firstSession struct {
+	mu         sync.Mutex
+	leadership <-chan struct{} // of Node.LeaderChanged
+	at         time.Time
+	clock      binding.Time
+}
+
+// note records a session that begins at the cluster time now, and returns when the first one began.
+func (f *firstSession) note(leadership <-chan struct{}, now binding.Time) (time.Time, binding.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.leadership != leadership {
+		f.leadership, f.at, f.clock = leadership, time.Now(), now
+	}
+	return f.at, f.clock
+}
+
+// awaitFormerScripts delays a new script just after an election. Another script of its source may still hold renewals from before, and
+// decideHolding can ask only one that has connected again. resumes says that the session's epoch is not new.
+func (s *Service) awaitFormerScripts(ctx context.Context, session fsm.Session, resumes bool, source fsm.SourceState) error {
+	at, clock := s.first.note(s.node.LeaderChanged(), s.now())
+	hadScript := slices.ContainsFunc(source.Epochs, func(e fsm.EpochState) bool { return !ingestv1.OfAgent(e.Epoch) })
+	if resumes || ingestv1.OfAgent(session.Epoch) || !hadScript || source.LastBatch >= clock {
+		return nil
+	}
+	select {
+	case <-time.After(time.Until(at.Add(longestHold))):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }

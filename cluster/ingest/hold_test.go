@@ -4,9 +4,12 @@ import (
 	"context"
 	"net/netip"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -60,4 +63,45 @@ func TestHeldRenewalDoesNotUndoAnotherScript(t *testing.T) {
 			t.Errorf("script %d holds a renewal beside the other", i+1)
 		}
 	}
+}
+
+// elected is a node of which only the present leadership is known.
+type elected struct {
+	Node
+	leadership chan struct{}
+}
+
+func (e *elected) LeaderChanged() <-chan struct{} { return e.leadership }
+func (e *elected) Now() binding.Time              { return 100 }
+
+func TestNewScriptWaitsAfterAnElection(t *testing.T) {
+	t.Parallel()
+	script, agent := ingestv1.CommandEpoch(0), ingestv1.AgentEpoch(0)
+	synctest.Test(t, func(t *testing.T) {
+		node := new(elected)
+		s := New(node, nil, nil, nil, nil)
+		for _, c := range []struct {
+			name          string
+			epoch, former uint64
+			resumes       bool
+			lastBatch     binding.Time
+			want          time.Duration
+		}{
+			{"a new script", script, script, false, 99, longestHold},
+			{"the former script", script, script, true, 99, 0},
+			{"an agent", agent, script, false, 99, 0},
+			{"a source of agents", script, agent, false, 99, 0},
+			{"a source that has fed this leader", script, script, false, 100, 0},
+			{"a new script after the next election", script, script, false, 99, longestHold},
+		} {
+			node.leadership = make(chan struct{})
+			begin, source := time.Now(), fsm.SourceState{LastBatch: c.lastBatch, Epochs: []fsm.EpochState{{Epoch: c.former}}}
+			for range 2 { // only the first waits
+				errtest.Must(t, s.awaitFormerScripts(t.Context(), fsm.Session{Epoch: c.epoch}, c.resumes, source))
+			}
+			if got := time.Since(begin); got != c.want {
+				t.Errorf("%s waits %v, want %v", c.name, got, c.want)
+			}
+		}
+	})
 }

@@ -91,6 +91,7 @@ type Service struct {
 	metrics  *Metrics
 	reports  *reports
 	local    localSessions
+	first    firstSession
 	doubt    chan struct{} // has a value when the sources to vouch for may have changed
 	open     atomic.Int64
 	hold     time.Duration   // how long to wait for a leader: leaderHold

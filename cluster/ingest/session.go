@@ -81,8 +81,12 @@ func sessionLimit(sessions int64) int64 {
 // newest applied batch first, and then waits for the end of a sweep, as for any other acknowledgement.
 func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, session fsm.Session, hello *ingestv1.Hello) error {
 	applied, known := s.sessions.Session(session.Source, session.Epoch)
-	if _, err := s.awaitSweep(ctx, session.Source); err != nil {
+	source, err := s.awaitSweep(ctx, session.Source)
+	if err != nil {
 		return notStartedError{fmt.Errorf("wait until leases missing from an earlier resync are removed: %w", err)}
+	}
+	if err := s.awaitFormerScripts(ctx, session, known, source); err != nil {
+		return notStartedError{fmt.Errorf("wait for other scripts of the source: %w", err)}
 	}
 	l := newLocalSession(s, stream, session, hello.GetInstance())
 	l.chooseName(hello)
