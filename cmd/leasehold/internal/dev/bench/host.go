@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// hostTime holds the time of all processors since the machine booted, in units of clockTick.
+// hostTime holds the time of all processors since the machine booted, in clock ticks.
 type hostTime struct {
 	all    int64
 	disk   int64 // I/O wait: a processor was idle and waited for the disk

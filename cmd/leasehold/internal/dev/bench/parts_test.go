@@ -2,6 +2,7 @@ package bench
 
 import (
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -21,11 +22,14 @@ func TestChosenParts(t *testing.T) {
 	}
 }
 
-// TestProcessorTime: work of this process is seen in what /proc tells of it.
+// TestProcessorTime: work of this process is seen in its clock.
 func TestProcessorTime(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("it needs Linux")
+	}
 	before, err := processorTime(os.Getpid())
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	for begin := time.Now(); time.Since(begin) < time.Minute; {
 		if calibrate() <= 0 {

@@ -2,37 +2,22 @@ package bench
 
 import (
 	"fmt"
-	"os"
-	"strconv"
-	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 )
 
-// clockTick is the unit of processor time in /proc. USER_HZ is 100 on all machines that Go supports.
-const clockTick = 10 * time.Millisecond
-
-// processorTime returns the user and system time that a process has used so far (proc_pid_stat(5), fields 14 and 15).
+// processorTime returns the user and system time that a process has used so far. It reads the process's clock, because /proc counts only
+// whole ticks, and so shows short work as none.
 func processorTime(pid int) (time.Duration, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, fmt.Errorf("read processor time: %w", err)
+	clock := ^int32(pid)<<3 | 2 // as clock_getcpuclockid(3) makes it on Linux
+	var used unix.Timespec
+	if err := unix.ClockGettime(clock, &used); err != nil {
+		return 0, fmt.Errorf("read processor time of process %d: %w", pid, err)
 	}
-	// The second field is the name of the program in brackets, and may hold anything.
-	fields := strings.Fields(string(b[strings.LastIndexByte(string(b), ')')+1:]))
-	if len(fields) < 13 {
-		return 0, fmt.Errorf("read processor time of process %d: %q", pid, b)
-	}
-	var ticks int64
-	for _, f := range fields[11:13] {
-		n, err := strconv.ParseInt(f, 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("read processor time of process %d: %w", pid, err)
-		}
-		ticks += n
-	}
-	return time.Duration(ticks) * clockTick, nil
+	return time.Duration(used.Nano()), nil
 }
 
 // meter measures the processor time that nodes have used since the meter was created.

@@ -7,7 +7,7 @@ import (
 
 const (
 	restBefore = 5 * time.Second  // time for the nodes to finish the work that follows a start and an ingest
-	restWindow = 10 * time.Second // duration of one measurement; one clockTick is 0.1 % of this time
+	restWindow = 10 * time.Second // duration of one measurement
 )
 
 // measureIdle measures the processor time of nodes that have bindings and nothing to do.
