@@ -226,9 +226,9 @@ func TestLeaderOfMixedClusterIsReplaced(t *testing.T) {
 func requireNoUnknownConnection(t *testing.T, n *localcluster.Node) {
 	t.Helper()
 	warning := regexp.MustCompile(`(?i).*(clos(e|ing a) raft connection|unknown rpc).*`)
-	logged := func() []string { // a node that is killed while it connects leaves a connection without a preamble
+	logged := func() []string { // if either node stops or is killed while they connect, the preamble is cut short
 		return slices.DeleteFunc(warning.FindAllString(logOf(t, n), -1), func(line string) bool {
-			return strings.Contains(line, "EOF") || strings.Contains(line, "reset by peer")
+			return strings.Contains(line, "EOF") || strings.Contains(line, "reset by peer") || strings.Contains(line, net.ErrClosed.Error())
 		})
 	}
 	if lines := logged(); len(lines) > 0 {
