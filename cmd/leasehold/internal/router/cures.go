@@ -12,7 +12,7 @@ func cureOf(cause table.Cause) (cure string, commands []string) {
 	case table.WrongLease:
 		return "Correct the DHCP server's pool or reservation, or the relay that wrote the peer-address. Then end the lease.", nil
 	case table.NoAddress:
-		return "Give the customers' interface its address back, unless the link was renumbered. " + cureKeepAddress, []string{"ip -6 -brief address"}
+		return "Give the customers' interface its address back. A renumbered link needs its old address until all customers have renewed. " + cureKeepAddress, []string{"ip -6 -brief address"}
 	case table.NoInterface:
 		return "Create the interface, or correct interface_ids in routes.yaml. If it was removed on purpose, wait until its leases end.", nil
 	case table.NotListed:
@@ -31,7 +31,7 @@ func cureOf(cause table.Cause) (cure string, commands []string) {
 		return "Nothing: the route comes when the customer asks for its prefix in a new session. If the interface is no session, give it its address back.", nil
 	case table.NotInAnswer:
 		return "Check that this router's stanza in the policy has all its links, and that the agents run. " +
-			"To remove a route that is known to be wrong, stop the service, and delete the route and the state file.", []string{"leasehold policy get", "leasehold sources"}
+			"To remove a route that is known to be wrong, stop the service, and delete the route and the state file. If a link was renumbered, first give it its old address back, or its routes are lost.", []string{"leasehold policy get", "leasehold sources"}
 	case table.UnknownLink:
 		return "Give the interface an address in a subnet of the DHCP server, and correct further_links in routes.yaml.", []string{"leasehold links"}
 	case table.KernelRefuses:

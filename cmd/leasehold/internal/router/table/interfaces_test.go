@@ -123,3 +123,16 @@ func TestWorkOfAnInterfaceIsBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestOldStateFileProvesNoMoveToARenumberedLink(t *testing.T) {
+	before := newRig(t, Config{}, usual())
+	before.apply(link1, client("a", p1, 60, "2001:db8:1::1 fe80::a"))
+	saved, moved := before.Leases(), client("a", p1, 60, "2001:db8:2::1 fe80::a")
+	before.apply(link2, moved)
+	before.plan()
+	r := newRig(t, Config{}, []Interface{{Index: 2, Name: "cust1"}, iface(3, "cust2", "2001:db8:a::1/64")})
+	r.SetRoutes([]Route{before.installed[netip.MustParsePrefix(p1)]})
+	r.Restore(saved, epoch())
+	r.apply(link2, moved)
+	r.want("the kernel had the move already", "kept: no interface is on the link of 2001:db8:2::1")
+}

@@ -241,7 +241,7 @@ func (t *Table) hasMoved(old, l *Lease) bool {
 		return true
 	}
 	was := old.Levels[t.ownLevel(old.Levels)]
-	otherLink := linkDependency(now.Link) != linkDependency(was.Link)
+	otherLink := old.unchecked == nil && linkDependency(now.Link) != linkDependency(was.Link) // the kernel may have had that move already
 	otherInterfaceID := now.Link == was.Link && t.hasIDs() && !bytes.Equal(now.ID, was.ID)
 	return now.Peer != was.Peer || otherLink || otherInterfaceID
 }
