@@ -36,6 +36,14 @@ func (b *leaseBook) findTenure(client uint32) (tenure, bool) {
 	return b.tenures[client], time.Now().Before(b.tenures[client].until)
 }
 
+// findLastUser returns the client that got an address last, and whether it still uses that address.
+func (b *leaseBook) findLastUser(address netip.Addr) (client uint32, uses bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	u := b.tenures[b.users[address]]
+	return u.client, u.address == address && time.Now().Before(u.until)
+}
+
 // acquire gets a lease from the server that offers one first. Without one the address is invalid.
 func (b *leaseBook) acquire(client uint32, at ...*proofServer) netip.Addr {
 	s := at[0].site

@@ -3,6 +3,7 @@ package systemtest
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,6 +74,48 @@ func TestRecoveringPartnerCounts(t *testing.T) {
 	}
 	f.bringAgentBack(f.last)
 	f.requireLeases()
+}
+
+// TestPrefixGivenTwice: a wiped standby gives a prefix in use to a second client, and then loses its file. Now only the cluster knows that client.
+// The route goes to the client that contacted a server last (docs/troubleshooting.md), and operators see the conflict.
+func TestPrefixGivenTwice(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	f := startFixedHistory(t, "kea6pair")
+	u := f.leaseAtAll()
+	second := f.s.nameClient(f.clients + 1)
+	request := func(step dhcpStep, client uint32, v *proofServer) {
+		f.await(f.s, v.host.Name+" gives the prefix", func() (netip.Addr, bool) {
+			offer, _ := f.s.relay.send(stepDiscover, client, netip.Addr{}, v) // a request needs the server's DUID
+			return u.address, offer.address.IsValid() && f.book.request(step, client, u.address, v) == u.address
+		})
+	}
+	awaitRoute := func(client uint32) {
+		f.await(f.s, "the route goes to the last client", func() (netip.Addr, bool) {
+			r := f.routers[f.s]
+			return u.address, r.fetchPrefixes(t.Context())[u.address] == client && r.copyRoutes()[u.address].client == client
+		})
+	}
+	f.cutPair(f.s)
+	errtest.Must(t, f.wipeLeases(f.last))
+	historyPause(t.Context(), 2*time.Second) // servers write whole seconds
+	request(stepRequest, second, f.last)
+	awaitRoute(second)
+
+	f.last.server.KillGroup() // before its partner can fetch the lease
+	f.mendPair(f.s)
+	f.loseFile(f.last)
+	f.heal()
+	f.requireLeases()
+	awaitRoute(second)
+	f.await(f.s, "the conflict is listed", func() (netip.Addr, bool) {
+		out, err := f.relay.TryRun(f.Nodes[0].Binary, "bindings", "--conflicts", f.clusterFlag())
+		return u.address, err == nil && strings.Contains(out, "two clients")
+	})
+
+	historyPause(t.Context(), 2*time.Second)
+	request(stepRenew, u.client, f.first)
+	awaitRoute(u.client)
 }
 
 func startFixedHistory(t *testing.T, site string) *fixedHistory {

@@ -255,7 +255,8 @@ func (h *proofHistory) countFree(s *proofSite, address netip.Addr, sent time.Tim
 }
 
 // awaitLeases waits until the cluster tells each lease that a server has and its client uses. An address that two servers have for different
-// clients has no right answer.
+// clients has no right answer. If a later client uses it too, and its server has lost that lease, the cluster must tell one of the two: the
+// agent may have read the lease before the loss, or not.
 func (h *proofHistory) awaitLeases(s *proofSite) {
 	arrived := map[netip.Addr]bool{}
 	h.await(s, "every lease has arrived", func() (netip.Addr, bool) {
@@ -271,7 +272,8 @@ func (h *proofHistory) awaitLeases(s *proofSite) {
 		}
 		for address, claims := range leases {
 			if u, uses := h.book.findTenure(claims[0].client); uses && u.address == address && claims[len(claims)-1].client == u.client && !arrived[address] {
-				if arrived[address] = told(address, u.client); !arrived[address] {
+				last, lastUses := h.book.findLastUser(address)
+				if arrived[address] = told(address, u.client) || lastUses && last != u.client && told(address, last); !arrived[address] {
 					return address, false
 				}
 			}
