@@ -53,6 +53,7 @@ type Switches struct {
 	AwaitsSources  bool // after an outage, single sources are awaited
 	ManyServers    bool // a source has room for 32 servers, and none that counts is forgotten for another
 	SignsPerServer bool // a lost or regained contact, and a new name, say something only about the server that they concern
+	DropsUnnamed   bool // a resync that could not name its agent leaves no agent to wait for
 }
 
 // TurnOn turns on the switches that came with exactly this level.
@@ -79,7 +80,7 @@ func (s *Switches) TurnOn(level uint32) {
 	case Pairs: // 11
 		s.ClaimsPerServer, s.Patrol, s.Coverage, s.EventsOnDemand = true, true, true, true
 	case Outages: // 12
-		s.AwaitsSources, s.ManyServers, s.SignsPerServer = true, true, true
+		s.AwaitsSources, s.ManyServers, s.SignsPerServer, s.DropsUnnamed = true, true, true, true
 	}
 }
 

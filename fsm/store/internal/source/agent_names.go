@@ -3,6 +3,7 @@ package source
 import (
 	"slices"
 
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
@@ -102,6 +103,15 @@ func (s *Set) replaceAgents(src *Source, r *proof.Record) {
 				src.markMissing(old.Agent)
 			}
 		}
+	}
+}
+
+// dropUnnamed forgets an agent that has no name and has never looked, when one with a name looks. A resync has no name if the leader proposed it
+// just before it raised the format level, as in the first second of a new cluster. The looks of that agent come under its real name. DHCPv4 has
+// no such resyncs, and its negative answers must wait for every agent.
+func (s *Set) dropUnnamed(src *Source, r *proof.Record) {
+	if a := src.Proof.agent(""); s.Level.DropsUnnamed && a != nil && a.Complete == 0 && r.Agent != "" && src.Family != binding.IPv4 {
+		src.Proof.remove("")
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 func TestANewNameConcernsOnlyItsHost(t *testing.T) {
@@ -19,5 +20,38 @@ func TestANewNameConcernsOnlyItsHost(t *testing.T) {
 	}
 	if all := s.Status("x").Agents; !all[0].MayBeRenamed || all[1].MayBeRenamed {
 		t.Errorf("only server0 may have got a new name: %+v", all)
+	}
+}
+
+func TestAResyncWithoutANameLeavesNoAgent(t *testing.T) {
+	for name, tc := range map[string]struct {
+		ipv4, looks bool
+		agents      int
+	}{"proposed at an older level": {agents: 1}, "the agent has no name": {looks: true, agents: 2}, "DHCPv4": {ipv4: true, agents: 2}} {
+		t.Run(name, func(t *testing.T) {
+			s := storetest.NewProving()
+			s.SetLevel(level.Pairs)
+			if tc.ipv4 {
+				s.State("x", storetest.Run("", 1), storetest.PairPool())
+			} else {
+				s.State6("x", storetest.Run("", 1), storetest.Grant6(1, s.Now))
+			}
+			if tc.looks {
+				s.Looked("x", "", proof.None)
+			}
+			if s.Looked("x", "a", proof.None); len(s.Status("x").Agents) != 2 {
+				t.Fatalf("level 11 must stay as it was released, but has the agents %+v", s.Status("x").Agents)
+			}
+			s.SetLevel(level.Outages)
+			s.Restart(t)
+			s.Now += 1000
+			s.Looked("x", "a", proof.None)
+			if got := s.Status("x"); len(got.Agents) != tc.agents || (got.Complete == s.Now) != (tc.agents == 1) {
+				t.Errorf("at %d: complete up to %d with the agents %+v, want %d of them", s.Now, got.Complete, got.Agents, tc.agents)
+			}
+			if _, active := s.Active(1); !tc.ipv4 && !active {
+				t.Error("the lease of that resync has ended")
+			}
+		})
 	}
 }

@@ -159,6 +159,7 @@ func (s *Set) expect(src *Source, st *ResyncBegin) {
 
 func (s *Set) recordLook(src *Source, r proof.Record) {
 	c := &src.Proof
+	s.dropUnnamed(src, &r)
 	s.replaceAgents(src, &r)
 	partnerIsBack := r.Partner == proof.Shared
 	if s.Level.ClaimsPerServer {
