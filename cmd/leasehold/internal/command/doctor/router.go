@@ -47,7 +47,9 @@ func (e *examination) addRouteFindings(r *router.Examination, running bool) {
 	e.findings = append(e.findings, r.Findings...)
 	if r.Differ > 0 {
 		f := &diagnose.Finding{Subject: routesUnit, Title: count(r.Differ, "route differs", "routes differ") + " from the leases",
-			Evidence: "the unit " + routesUnit + " does not run", Cure: "Start the service.", Commands: []string{"systemctl enable --now leasehold-routes"}}
+			Evidence: "the unit " + routesUnit + " does not run",
+			Cure:     "Start the service. If a link was renumbered, first give it its old address back, or its routes may be removed.",
+			Commands: []string{"leasehold routes --once --dry-run", "systemctl enable --now leasehold-routes"}}
 		if running {
 			f.Severity, f.Evidence = diagnose.Warning, "the unit "+routesUnit+" runs; leases may have changed since it last asked"
 			f.Cure = "If this lasts longer than poll_interval, read the service's log. Restart the service if routes.yaml has changed."
@@ -62,6 +64,10 @@ func (e *examination) addRouteFindings(r *router.Examination, running bool) {
 	}
 	notChecked("packet filters, IPsec, rules by incoming interface, neighbours, the way upstream, and whether the relay passes messages on", "doctor asks the kernel for its routes, and sends no packet to a customer",
 		"If customers are offline, look for a forward chain that drops packets, and read the relay's log.", "nft list ruleset", "ip6tables -S FORWARD")
+	if !running && r.Differ == 0 {
+		notChecked("whether new customers get routes", "the unit "+routesUnit+" does not run",
+			"Start the service, unless something else runs `leasehold routes`.", "systemctl enable --now leasehold-routes")
+	}
 	if r.Unclear > 0 {
 		notChecked("where the kernel sends packets for "+count(r.Unclear, "prefix", "prefixes"), "a packet without a mark or a source address does not reach their routes",
 			"Check that a routing rule leads the customers' packets to the table of routes.yaml.", "ip -6 rule")
