@@ -67,7 +67,8 @@ func TestKeaThatGivesNoLeasesIsFound(t *testing.T) {
 				used, _ := s.subnets()
 				link = used.String() + "/17"
 			}
-			restart(`{"id": 1, `, `{"id": 1, "reservations": [`+strings.Join(reserved, ", ")+`], `)
+			restart(`{"id": 1, `, `{"id": 1, "reservations": [`+strings.Join(reserved, ", ")+`], `,
+				`"lfc-interval": 20`, `"lfc-interval": 0`) // kea-lfc outlives Kea, and would rename the files while they are copied below
 			ask := func() { s.relay.send(stepDiscover, s.nameClient(1), netip.Addr{}, v) }
 			await(ask, true, "turns clients away on the link "+link+" [pool-exhausted]")
 			if !s.ipv6 {
