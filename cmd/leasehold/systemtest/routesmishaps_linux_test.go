@@ -73,7 +73,9 @@ func (m *routesMishaps) settle(what string) {
 	m.judge(what)
 }
 
-func (m *routesMishaps) judge(what string) {
+// judge checks the table and the way to it. ended are the routes, as "PREFIX via PEER", of customers whose prefix another has got. The server
+// sends such an end before the new lease, so the command may remove the old route first.
+func (m *routesMishaps) judge(what string, ended ...string) {
 	m.t.Helper()
 	now := m.await(what, func() routeTable { return maps.Clone(m.right) })
 	changes := m.monitor.changes()
@@ -81,7 +83,8 @@ func (m *routesMishaps) judge(what string) {
 		for _, line := range lines {
 			via, name, _ := strings.Cut(now[prefix], " ")
 			deleted := strings.HasPrefix(line, "Deleted")
-			if deleted && now[prefix] != "" || !deleted && !strings.Contains(line, " via "+via+" dev "+name+" ") {
+			route, _, _ := strings.Cut(strings.TrimPrefix(line, "Deleted "), " dev ")
+			if deleted && now[prefix] != "" && !slices.Contains(ended, route) || !deleted && !strings.Contains(line, " via "+via+" dev "+name+" ") {
 				m.t.Errorf("%s: %s is %q; in between: %s", what, prefix, now[prefix], line)
 			}
 		}
@@ -191,13 +194,14 @@ func (m *routesMishaps) restrict() {
 func (m *routesMishaps) restore() {
 	const reused, newer = 25, 26
 	m.grant(reused, reused, "cust1")
+	former := fmt.Sprintf("%s via fe80::%x", customerPrefix(reused), m.peers)
 	m.settle("before the backup")
 	backup, saved := filepath.Join(m.t.TempDir(), "backup"), time.Now()
 	m.node.Host.Run(m.node.Binary, "snapshot", "save", backup, "--cluster", m.node.GRPC)
 	clitest.Until(m.t, clitest.Deadline(m.t, time.Minute), "the backup is old", func() bool { return time.Since(saved) > 2*time.Second }) // times are in seconds
 	m.grant(reused, 99, "cust2")
 	m.grant(newer, newer, "cust1")
-	m.judge("after the backup")
+	m.judge("after the backup", former)
 	m.awaitEvent(func() {
 		m.node.Kill()
 		errtest.Must(m.t, os.RemoveAll(m.node.DataDir))
