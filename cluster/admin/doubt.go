@@ -37,7 +37,7 @@ func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceStat
 		var since binding.Time
 		if proves {
 			p.CompleteMs, p.Overdue, p.OverdueUntilMs, p.ProofLimit = int64(status.Complete), status.Overdue, int64(status.OverdueUntil), proofLimit(&status, p)
-			addServers(p, status.Agents, now)
+			addServers(p, &status, now)
 			if p.Incomplete, since = incomplete(&x, &status, p, now); since != 0 {
 				p.OverdueElsewhere = status.OverdueElsewhere
 			}

@@ -26,3 +26,15 @@ func TestListsOfADatabaseGetAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAwaitedAgentIsListedWithoutAReport(t *testing.T) {
+	var p adminv1.Source
+	addServers(&p, &proof.Status{Waits: []string{"away", "reconnects"}, Agents: []proof.Agent{
+		{Record: proof.Record{Agent: "away", Runs: true, Complete: 1000}},
+		{Record: proof.Record{Agent: "covered", Runs: true, Complete: 1000}},
+		{Record: proof.Record{Agent: "reconnects", Runs: true, Complete: 60_000}},
+	}}, 61_000)
+	if got := p.GetAgents(); len(got) != 1 || got[0].GetInstance() != "away" || got[0].GetReportAgeMs() != 60_000 {
+		t.Errorf("listed %v, want only the agent that has been away for a minute", got)
+	}
+}

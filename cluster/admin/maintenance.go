@@ -92,8 +92,9 @@ func (s *Service) stopCounting(ctx context.Context, source string, what store.Fo
 }
 
 // addServers makes the list of a source's agents agree with those that the store knows: the leader keeps a report only for ten minutes, but
-// also that of a host whose agent has since got the name of its server.
-func addServers(p *adminv1.Source, known []proof.Agent, now binding.Time) {
+// also that of a host whose agent has since got the name of its server. An agent without a report is shown while the source waits for it.
+func addServers(p *adminv1.Source, status *proof.Status, now binding.Time) {
+	known := status.Agents
 	if slices.ContainsFunc(known, func(a proof.Agent) bool { return a.Host != "" }) {
 		p.Agents = slices.DeleteFunc(p.Agents, func(shown *adminv1.Agent) bool {
 			isRefused := slices.ContainsFunc(shown.GetProblems(), func(p *adminv1.Problem) bool { return p.GetCode() == ingest.NoRoom })
@@ -102,7 +103,8 @@ func addServers(p *adminv1.Source, known []proof.Agent, now binding.Time) {
 	}
 	for _, a := range known {
 		i, found := slices.BinarySearchFunc(p.Agents, a.Agent, func(x *adminv1.Agent, name string) int { return cmp.Compare(x.GetInstance(), name) })
-		if !found && a.Maintenance == 0 {
+		isMissed := a.Runs && a.Complete > 0 && now.Sub(a.Complete) >= lateAfter && slices.Contains(status.Waits, a.Agent)
+		if !found && a.Maintenance == 0 && !isMissed {
 			continue
 		}
 		if !found {

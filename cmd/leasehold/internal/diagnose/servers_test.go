@@ -36,3 +36,19 @@ func TestServerThatGivesNoLeasesFailsTheFirstStep(t *testing.T) {
 		}
 	}
 }
+
+func TestUnwatchedServersBecomeAWarning(t *testing.T) {
+	for source, warns := range map[string]bool{
+		`incomplete: "x" agents {connected: true} agents {report_age_ms: 119000}`:   false,
+		`incomplete: "x" agents {connected: true} agents {report_age_ms: 120000}`:   true,
+		`agents {connected: true} agents {maintenance_ms: 1 report_age_ms: 120000}`: false,
+		`agents {maintenance_ms: 1}`:                            false,
+		`agents {maintenance_ms: 1} agents {maintenance_ms: 1}`: true,
+	} {
+		var o adminv1.Overview
+		errtest.Must(t, prototext.Unmarshal([]byte(`sources {sources {name: "k" `+source+`}}`), &o))
+		if got := Find(&o); len(got) != 1 || (got[0].GetSeverity() == Warning) != warns {
+			t.Errorf("%s: %v, want one finding; a warning: %t", source, got, warns)
+		}
+	}
+}

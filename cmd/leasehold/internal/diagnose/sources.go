@@ -59,10 +59,20 @@ func leasesOverdue(o *adminv1.Overview) (out []*Finding) {
 	return out
 }
 
+// absenceGrace is how long one of a source's agents may be away without a warning, as while its machine restarts.
+const absenceGrace = 2 * time.Minute
+
 func sourceUnproven(o *adminv1.Overview) (out []*Finding) {
+	isGone := func(a *adminv1.Agent) bool {
+		return !a.GetConnected() && a.GetMaintenanceMs() == 0 && milliseconds(a.GetReportAgeMs()) >= absenceGrace
+	}
 	for _, s := range o.GetSources().GetSources() {
 		if s.GetIncomplete() != "" {
-			out = append(out, &Finding{Subject: s.GetName(), Title: "The newest leases of " + s.GetName() + " may be missing", Evidence: s.GetIncomplete()})
+			f := &Finding{Subject: s.GetName(), Title: "The newest leases of " + s.GetName() + " may be missing", Evidence: s.GetIncomplete()}
+			if slices.ContainsFunc(s.GetAgents(), isGone) {
+				f.Severity = Warning
+			}
+			out = append(out, f)
 		}
 	}
 	return out
@@ -123,8 +133,9 @@ func sourceRules() []Rule {
 		Cure:   "If the source's agent is away, start it. If that takes longer, lengthen the time with `leasehold sources grace`. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceUnproven, About: Source, Severity: Note, Find: sourceUnproven, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable, SourceInDoubt, LeasesOverdue},
-		Means: "Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent.", Effect: "Relays that ask now may miss its newest leases.",
-		Cure: "If this lasts, look at the agent, and at its way to the nodes.", Commands: []string{"leasehold sources"},
+		Means:  "Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent. It is a warning when an agent has been away for two minutes.",
+		Effect: "Relays that ask now may miss its newest leases.",
+		Cure:   "If this lasts, look at the agent, and at its way to the nodes.", Commands: []string{"leasehold sources"},
 	}, {
 		ID: SourceUnstored, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The DHCP server of %s may grant leases that it does not store", ingestv1.ProblemUnstored),
 		Means:  "A setting lets a DHCP server give a client more time than it stores, such as `cache-threshold` in Kea 3.",
