@@ -34,7 +34,7 @@ func askAtTheAck(t *testing.T, kind string, leases int) {
 		for range n {
 			client++
 			address := l.newLease(s, client)
-			for _, answer := range []<-chan answer4{l.asker.byAddress(asked, address), l.asker.byMAC(asked, client)} {
+			for _, answer := range []proofQuery{l.asker.byAddress(asked, address), l.asker.byMAC(asked, client)} {
 				if answerWithin(answer, patience) == answerActive {
 					active++
 				}

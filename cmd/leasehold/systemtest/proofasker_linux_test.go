@@ -102,12 +102,12 @@ func growReadBuffer(t testing.TB, conn *net.UDPConn) {
 	}))
 }
 
-func (a *proofAsker) byAddress(n *nsNode, address netip.Addr) <-chan answer4 {
-	return a.ask(n, requestor4.Query{Address: address}, 0).answer
+func (a *proofAsker) byAddress(n *nsNode, address netip.Addr) proofQuery {
+	return a.ask(n, requestor4.Query{Address: address}, 0)
 }
 
-func (a *proofAsker) byMAC(n *nsNode, client uint32) <-chan answer4 {
-	return a.ask(n, requestor4.Query{MAC: proofMAC(client)}, client).answer
+func (a *proofAsker) byMAC(n *nsNode, client uint32) proofQuery {
+	return a.ask(n, requestor4.Query{MAC: proofMAC(client)}, client)
 }
 
 func (a *proofAsker) ask(n *nsNode, q requestor4.Query, client uint32) proofQuery {
@@ -131,11 +131,15 @@ func (a *proofAsker) counts() map[answer4]int {
 	return counts
 }
 
-func answerWithin(answer <-chan answer4, patience time.Duration) answer4 {
+// answerWithin returns the judged answer, if it has come in time. On a busy machine the judge may be far behind, and that is no silence.
+func answerWithin(q proofQuery, patience time.Duration) answer4 {
 	select {
-	case a := <-answer:
+	case a := <-q.answer:
 		return a
 	case <-time.After(patience): // silence is an answer that only time can show
+		if q.came.Load() {
+			return <-q.answer
+		}
 		return answerNone
 	}
 }

@@ -161,7 +161,7 @@ func (f *fixedHistory) leaseAtAll() tenure {
 
 // askForLeases asks for each lease of the servers, and stops the test after a wrong answer.
 func (f *fixedHistory) askForLeases() {
-	var answers []<-chan answer4
+	var answers []proofQuery
 	for address, claims := range f.judge.listLeases(f.s) {
 		if address.Is4() {
 			answers = append(answers, f.asker.byAddress(f.Nodes[0], address), f.asker.byMAC(f.Nodes[1], claims[0].client))
