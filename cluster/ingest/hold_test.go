@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -26,7 +27,7 @@ func (s sinkGiver) Run(ctx context.Context, sink feed.Sink) error {
 
 func TestHeldRenewalDoesNotUndoAnotherScript(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, nil)
+	c := newTrio(t, clustertest.SlowElections) // the scripts keep their sessions
 	waittest.Until(t, "the format level is raised", func() bool { return c.Leader().FSM().Level() == fsm.MaxLevel })
 	start := func() feed.Sink {
 		s := make(sinkGiver, 1)

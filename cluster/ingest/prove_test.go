@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -78,7 +79,7 @@ func (c *trio) ask(i int, host byte, wait time.Duration) (leased bool, vacancy b
 
 func TestEveryNodeFindsWhatTheServerHadWhenItAsked(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, nil)
+	c := newTrio(t, clustertest.SlowElections) // ask fails during an election
 	waittest.Until(t, "the format level has proofs", func() bool { return c.Leader().FSM().Level() >= fsm.ProofLevel })
 	server := &lazyServer{granted: make(chan *ingestv1.Lease4, 1)}
 	a := c.start("kea4", server)
@@ -142,7 +143,7 @@ func TestSlowLooksAreShownUntilOneIsInTime(t *testing.T) {
 // Each query makes the agent find one renewal. A batch is one log entry, and so at most one transaction of each node.
 func TestRenewalsShareTransactionsWhileRelaysAsk(t *testing.T) {
 	t.Parallel()
-	c := newTrio(t, nil)
+	c := newTrio(t, clustertest.SlowElections) // ask fails during an election
 	waittest.Until(t, "the format level is raised", func() bool { return c.Leader().FSM().Level() == fsm.MaxLevel })
 	server := &lazyServer{granted: make(chan *ingestv1.Lease4, 1)}
 	a := c.start("kea4", server)
