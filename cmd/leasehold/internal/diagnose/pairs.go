@@ -33,7 +33,7 @@ func pairRules() []Rule {
 		Cure:   "Use another source name for this server and its partner.",
 	}, {
 		ID: "server-in-maintenance", About: Source, Severity: Note, Find: serverInMaintenance,
-		Means:  "An operator has said that a DHCP server is down, with `leasehold sources maintenance`. It is a warning if a source has several servers, and all are in maintenance.",
+		Means:  "An operator has said that a DHCP server is down, with `leasehold sources maintenance`. It is a warning if all servers of a source are in maintenance.",
 		Effect: "The cluster does not wait for its agent. If the server gives leases nevertheless, relays may miss them.",
 		Cure: "When the server returns, start its agent first. If it is gone for good, run `leasehold sources retire SOURCE SERVER`. " +
 			"Its leases stay until they run out; only overdue ones end at once.",
@@ -89,7 +89,7 @@ func serverInMaintenance(o *adminv1.Overview) (out []*Finding) {
 		}
 		if len(down) > 0 {
 			f := &Finding{Subject: s.GetName(), Title: "A server of " + s.GetName() + " is in maintenance", Evidence: strings.Join(down, ", ")}
-			if len(down) > 1 && len(down) == len(s.GetAgents()) {
+			if len(down) == len(s.GetAgents()) {
 				f.Severity, f.Title = Warning, "All servers of "+s.GetName()+" are in maintenance"
 				f.Effect = "The cluster waits for no agent. If a server renews leases while its agent is away, they end here, and relays remove their routes."
 				f.Cure = "If one of the servers runs, start or restart its agent. That ends its maintenance."

@@ -42,7 +42,7 @@ func TestUnwatchedServersBecomeAWarning(t *testing.T) {
 		`incomplete: "x" agents {connected: true} agents {report_age_ms: 119000}`:   false,
 		`incomplete: "x" agents {connected: true} agents {report_age_ms: 120000}`:   true,
 		`agents {connected: true} agents {maintenance_ms: 1 report_age_ms: 120000}`: false,
-		`agents {maintenance_ms: 1}`:                            false,
+		`agents {maintenance_ms: 1}`:                            true,
 		`agents {maintenance_ms: 1} agents {maintenance_ms: 1}`: true,
 	} {
 		var o adminv1.Overview
