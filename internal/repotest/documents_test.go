@@ -51,7 +51,7 @@ func TestDocumentsNameFilesThatExist(t *testing.T) {
 	for _, f := range parseTree(t) {
 		files = append(files, "/"+filepath.ToSlash(f.fset.Position(f.ast.Package).Filename))
 	}
-	documents := []string{"CONTRIBUTING.md", "docs/architecture.md"}
+	documents := []string{"CONTRIBUTING.md", "ARCHITECTURE.md"}
 	for _, pattern := range []string{"*/DESIGN.md", "*/*/DESIGN.md", "fsm/store/internal/*/DESIGN.md"} {
 		found, _ := filepath.Glob(pattern) // the patterns are well-formed
 		documents = append(documents, found...)
