@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -162,6 +163,20 @@ func TestNoDrawers(t *testing.T) {
 				t.Errorf("%s is in a drawer, not a room", f.path)
 			}
 		}
+	}
+}
+
+// TestRootHasOnlyKnownFiles asks git, because people keep files of their own in a checkout.
+func TestRootHasOnlyKnownFiles(t *testing.T) {
+	if _, err := os.Stat(".git"); err != nil {
+		t.Skip("this copy of the source has no history")
+	}
+	tracked, err := exec.Command("git", "ls-files", "-z", ":(glob)*").Output()
+	errtest.Must(t, err)
+	got := strings.Split(strings.TrimSuffix(string(tracked), "\x00"), "\x00")
+	want := []string{".gitignore", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "Makefile", "README.md", "go.mod", "go.sum"}
+	if !slices.Equal(got, want) {
+		t.Errorf("the root has the files %q, want %q", got, want)
 	}
 }
 
