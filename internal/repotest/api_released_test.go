@@ -92,6 +92,7 @@ var (
 	_                       = func(v *cluster.Config) *int { return &v.MaxAppendEntries }
 	_                       = func(v *cluster.Config) *time.Duration { return &v.ReadHold }
 	_                       = func(v *cluster.Config) *time.Duration { return &v.MaxStaleness }
+	_                       = func(v *cluster.Config) *time.Duration { return &v.MaxIsolation }
 	_                       = func(v *cluster.Config) *time.Duration { return &v.ProofInterval }
 	_                       = func(v *cluster.Config) *time.Duration { return &v.ClockMaxStep }
 	_                       = func(v *cluster.Config) *time.Duration { return &v.TickInterval }
@@ -124,6 +125,7 @@ var (
 	_ = func(v *cluster.Deps) *func(source string) (connected bool, current bool) { return &v.Feeds }
 	_ = func(v *cluster.Deps) *func() string { return &v.Policy }
 	_ = func(v *cluster.Deps) *func(raft.Transport) raft.Transport { return &v.Intercept }
+	_ = func(v *cluster.Deps) *func([2]fsm.Document) error { return &v.AssumeDocuments }
 	_ *cluster.Description
 	_ = func(v *cluster.Description) *string { return &v.NodeID }
 	_ = func(v *cluster.Description) *string { return &v.Name }
@@ -217,6 +219,8 @@ var (
 	_                       = func(v *cluster.Member) *bool { return &v.Revoked }
 	_ func() *cluster.Clock = cluster.NewClock
 	_ *cluster.Node
+	_ func(*cluster.Node) <-chan struct{}                                                                                      = (*cluster.Node).Answering
+	_ func(*cluster.Node) bool                                                                                                 = (*cluster.Node).AnswersAlone
 	_ func(*cluster.Node) bool                                                                                                 = (*cluster.Node).AwaitsAgents
 	_ func(*cluster.Node) bool                                                                                                 = (*cluster.Node).AwaitsNews
 	_ func(*cluster.Node) bool                                                                                                 = (*cluster.Node).AwaitsVote
@@ -230,6 +234,7 @@ var (
 	_ func(*cluster.Node)                                                                                                      = (*cluster.Node).DrainAfterFailure
 	_ func(*cluster.Node) uint64                                                                                               = (*cluster.Node).EarlyElections
 	_ func(*cluster.Node, fsm.DocumentKind, func(fsm.Document) error)                                                          = (*cluster.Node).EnforceDocument
+	_ func(*cluster.Node, binding.View) bool                                                                                   = (*cluster.Node).ExpectsLeases
 	_ func(*cluster.Node) binding.Feed                                                                                         = (*cluster.Node).Feed
 	_ func(*cluster.Node) (cluster.Founding, bool)                                                                             = (*cluster.Node).Founding
 	_ func(*cluster.Node) (time.Duration, bool)                                                                                = (*cluster.Node).Fresh
@@ -262,6 +267,7 @@ var (
 	_ func(*cluster.Node) uint64                                                                                               = (*cluster.Node).Term
 	_ func(*cluster.Node, context.Context, string) (cluster.Member, error)                                                     = (*cluster.Node).TransferLeadership
 	_ func(*cluster.Node, context.Context) (binding.View, error)                                                               = (*cluster.Node).View
+	_                                                                                                                          = (*cluster.Node).ViewAlone
 	_ func(*cluster.Node) time.Duration                                                                                        = (*cluster.Node).WallOffset
 	_ func(cfg cluster.Config, sm cluster.StateMachine, deps cluster.Deps) (*cluster.Node, error)                              = cluster.Open
 	_ *cluster.OtherCluster
@@ -573,6 +579,7 @@ var (
 	_ func(node ingest.Node, sessions ingest.Sessions, dialer ingest.Dialer, log *slog.Logger, metrics *ingest.Metrics) *ingest.Service = ingest.New
 	_ func(r prometheus.Registerer) *ingest.Metrics                                                                                     = ingest.NewMetrics
 	_                                                                                                                                   = ingest.NoAgent
+	_                                                                                                                                   = ingest.NoRoom
 	_ *ingest.Node
 	_             = ingest.Node.ID
 	_             = ingest.Node.IsLeader
@@ -1230,6 +1237,7 @@ var (
 var (
 	_ func(path string) error                  = iscdhcp.CheckHosts
 	_ func(leases string, config string) error = iscdhcp.CheckLeases
+	_ iscdhcp.Holds                            = iscdhcp.ClientLinkLayerAddress
 	_ *iscdhcp.Config
 	_                           = func(v *iscdhcp.Config) *string { return &v.Leases }
 	_                           = func(v *iscdhcp.Config) *string { return &v.Config }
@@ -1276,6 +1284,7 @@ var (
 	_                                   = func(v *iscdhcp.RecordError) *error { return &v.Err }
 	_ func(*iscdhcp.RecordError) string = (*iscdhcp.RecordError).Error
 	_ func(*iscdhcp.RecordError) error  = (*iscdhcp.RecordError).Unwrap
+	_ iscdhcp.Holds                     = iscdhcp.RelayCount
 	_ iscdhcp.Holds                     = iscdhcp.RelayID
 	_ iscdhcp.Holds                     = iscdhcp.RemoteID
 	_ *iscdhcp.Source
@@ -1293,10 +1302,11 @@ var (
 	_ = func(v *iscdhcp.Totals) *uint64 { return &v.Statements }
 	_ = func(v *iscdhcp.Totals) *uint64 { return &v.Rewrites }
 	_ *iscdhcp.Variable
-	_ = func(v *iscdhcp.Variable) *string { return &v.Name }
-	_ = func(v *iscdhcp.Variable) *iscdhcp.Holds { return &v.Holds }
-	_ = func(v *iscdhcp.Variable) *int { return &v.Relay }
-	_ = func(v *iscdhcp.Variable) *bool { return &v.Hex }
+	_               = func(v *iscdhcp.Variable) *string { return &v.Name }
+	_               = func(v *iscdhcp.Variable) *iscdhcp.Holds { return &v.Holds }
+	_               = func(v *iscdhcp.Variable) *int { return &v.Relay }
+	_               = func(v *iscdhcp.Variable) *bool { return &v.Hex }
+	_ iscdhcp.Holds = iscdhcp.VendorOptions
 )
 
 // feed/jsonlines
@@ -1666,6 +1676,7 @@ var (
 
 // fsm
 var (
+	_ func(dst []byte, since binding.Time, sources []uint16) []byte           = fsm.AppendAwait
 	_ func(dst []byte, s fsm.Session, changes []fsm.Change) ([]byte, error)   = fsm.AppendChanges
 	_ func(dst []byte, agreed fsm.Checkpoint) []byte                          = fsm.AppendCheckpoint
 	_                                                                         = fsm.AppendComplete
@@ -1683,6 +1694,7 @@ var (
 	_ func(dst []byte, s fsm.Session, end store.StatementEnd) ([]byte, error) = fsm.AppendStatementEndWith
 	_ func(dst []byte, limit uint32) []byte                                   = fsm.AppendTick
 	_ func(dst []byte, sources []uint16) []byte                               = fsm.AppendVouch
+	_ uint32                                                                  = fsm.AwaitLevel
 	_ *fsm.Change
 	_                                  = func(v *fsm.Change) *binding.Change { return &v.Change }
 	_                                  = func(v *fsm.Change) *int64 { return &v.AgeMS }
@@ -1730,6 +1742,7 @@ var (
 	_ *error = &fsm.ErrDiverged
 	_ *error = &fsm.ErrOutdated
 	_ *error = &fsm.ErrSettled
+	_ *error = &fsm.ErrTooManyAgents
 	_ *error = &fsm.ErrTooManySources
 	_ *error = &fsm.ErrVersion
 	_ *fsm.FSM
@@ -1737,11 +1750,13 @@ var (
 	_ func(*fsm.FSM, *raft.Log) any                                = (*fsm.FSM).Apply
 	_ func(*fsm.FSM, []*raft.Log) []any                            = (*fsm.FSM).ApplyBatch
 	_ func(*fsm.FSM) uint64                                        = (*fsm.FSM).Changed
+	_ func(*fsm.FSM, string, store.Statement) error                = (*fsm.FSM).CheckRoom
 	_ func(*fsm.FSM) (fsm.Checkpoint, bool)                        = (*fsm.FSM).Checkpoint
 	_ func(*fsm.FSM) binding.Time                                  = (*fsm.FSM).Clock
 	_ func(*fsm.FSM, string) []store.Comparison                    = (*fsm.FSM).Comparisons
 	_ func(*fsm.FSM) map[binding.ConflictKind]uint64               = (*fsm.FSM).ConflictTotals
 	_ func(*fsm.FSM) store.Conflicts                               = (*fsm.FSM).Conflicts
+	_ func(*fsm.FSM, string) map[string]int                        = (*fsm.FSM).Deletions
 	_ func(*fsm.FSM, fsm.DocumentKind) fsm.Document                = (*fsm.FSM).Document
 	_ func(*fsm.FSM) <-chan struct{}                               = (*fsm.FSM).DocumentsChanged
 	_ func(*fsm.FSM) binding.Time                                  = (*fsm.FSM).Ended
@@ -1826,6 +1841,7 @@ var (
 	_ *fsm.Type
 	_                                             = func(v fsm.Type) uint8 { return (uint8)(v) }
 	_ func(fsm.Type) string                       = (fsm.Type).String
+	_ fsm.Type                                    = fsm.TypeAwait
 	_ fsm.Type                                    = fsm.TypeChanges
 	_ fsm.Type                                    = fsm.TypeCheckpoint
 	_ fsm.Type                                    = fsm.TypeComplete
@@ -2303,6 +2319,7 @@ var (
 	_                     = func(v *store.Forget) *string { return &v.Agent }
 	_                     = func(v *store.Forget) *bool { return &v.Keep }
 	_                     = func(v *store.Forget) *bool { return &v.Maintenance }
+	_                     = store.MaxAgents
 	_ time.Duration       = store.MaxGrace
 	_ func() *store.Store = store.New
 	_ *store.Others
@@ -2344,6 +2361,7 @@ var (
 	_ *store.Store
 	_ func(*store.Store, uint64, binding.Time)                                          = (*store.Store).Advance
 	_ func(*store.Store, store.Batch) store.Counts                                      = (*store.Store).Apply
+	_ func(*store.Store, uint64, binding.Time, binding.Time, []uint16)                  = (*store.Store).Await
 	_ func(*store.Store, binding.Time)                                                  = (*store.Store).BeginHistory
 	_ func(*store.Store, uint64, binding.Time, string, bool)                            = (*store.Store).BeginResync
 	_ func(*store.Store, uint64, binding.Time, string, store.Statement)                 = (*store.Store).BeginStatement
@@ -2354,11 +2372,14 @@ var (
 	_ func(*store.Store) map[binding.ConflictKind]uint64                                = (*store.Store).ConflictTotals
 	_ func(*store.Store) store.Conflicts                                                = (*store.Store).Conflicts
 	_ func(*store.Store, *store.Store)                                                  = (*store.Store).Continue
+	_ func(*store.Store, string) map[string]int                                         = (*store.Store).Deletions
 	_ func(*store.Store, uint64, binding.Time, string)                                  = (*store.Store).EndResync
 	_ func(*store.Store, uint64, binding.Time, string, uint64, uint32) bool             = (*store.Store).EndStatement
 	_ func(*store.Store, uint64, binding.Time, string, uint64, store.StatementEnd) bool = (*store.Store).EndStatementWith
 	_ func(*store.Store, string) binding.Family                                         = (*store.Store).Family
 	_ func(*store.Store, uint64, binding.Time, string, store.Forget)                    = (*store.Store).Forget
+	_ func(*store.Store, string, store.Statement) bool                                  = (*store.Store).HasRoomFor
+	_ func(*store.Store, string, uint64) bool                                           = (*store.Store).IsCurrentEpoch
 	_ func(*store.Store)                                                                = (*store.Store).JudgeSilence
 	_ func(*store.Store)                                                                = (*store.Store).KeepLastTransaction
 	_ func(*store.Store) uint64                                                         = (*store.Store).Len
@@ -2384,6 +2405,8 @@ var (
 	_ func(*store.View, []binding.Pool, binding.Time) []binding.Pool                                    = (*store.View).AppendPools
 	_                                                                                                   = (*store.View).AsEvents
 	_ func(*store.View, binding.Mark, *binding.Client) bool                                             = (*store.View).At
+	_ func(*store.View) (binding.Time, []uint16)                                                        = (*store.View).Awaited
+	_ func(*store.View) binding.Time                                                                    = (*store.View).AwaitsIPv6Since
 	_ func(*store.View) uint64                                                                          = (*store.View).Change
 	_ func(*store.View, uint64) *store.Changes                                                          = (*store.View).Changes
 	_ func(*store.View) binding.Time                                                                    = (*store.View).Clock
@@ -4041,6 +4064,7 @@ var (
 	_                                                   = func(v *adminv1.RelayQuery) *int64 { return &v.DataMissingMs }
 	_                                                   = func(v *adminv1.RelayQuery) *bool { return &v.Ipv4 }
 	_                                                   = func(v *adminv1.RelayQuery) *bool { return &v.Narrowed }
+	_                                                   = func(v *adminv1.RelayQuery) *bool { return &v.Outstanding }
 	_ func(*adminv1.RelayQuery) ([]byte, []int)         = (*adminv1.RelayQuery).Descriptor
 	_ func(*adminv1.RelayQuery) uint64                  = (*adminv1.RelayQuery).GetCount
 	_ func(*adminv1.RelayQuery) int64                   = (*adminv1.RelayQuery).GetDataMissingMs
@@ -4054,6 +4078,7 @@ var (
 	_ func(*adminv1.RelayQuery) uint64                  = (*adminv1.RelayQuery).GetLeases
 	_ func(*adminv1.RelayQuery) bool                    = (*adminv1.RelayQuery).GetNarrowed
 	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).GetNode
+	_ func(*adminv1.RelayQuery) bool                    = (*adminv1.RelayQuery).GetOutstanding
 	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).GetReason
 	_ func(*adminv1.RelayQuery) bool                    = (*adminv1.RelayQuery).GetRelayData
 	_ func(*adminv1.RelayQuery) string                  = (*adminv1.RelayQuery).GetStatus
@@ -4261,12 +4286,14 @@ var (
 	_                                                      = func(v *adminv1.RenewalReport) *uint64 { return &v.Missed }
 	_                                                      = func(v *adminv1.RenewalReport) *[]*adminv1.RenewalStall { return &v.Stalls }
 	_                                                      = func(v *adminv1.RenewalReport) *int64 { return &v.CountedMs }
+	_                                                      = func(v *adminv1.RenewalReport) *[]*adminv1.RenewalStall { return &v.Unseen }
 	_ func(*adminv1.RenewalReport) ([]byte, []int)         = (*adminv1.RenewalReport).Descriptor
 	_ func(*adminv1.RenewalReport) uint64                  = (*adminv1.RenewalReport).GetCame
 	_ func(*adminv1.RenewalReport) uint64                  = (*adminv1.RenewalReport).GetClients
 	_ func(*adminv1.RenewalReport) int64                   = (*adminv1.RenewalReport).GetCountedMs
 	_ func(*adminv1.RenewalReport) uint64                  = (*adminv1.RenewalReport).GetMissed
 	_ func(*adminv1.RenewalReport) []*adminv1.RenewalStall = (*adminv1.RenewalReport).GetStalls
+	_ func(*adminv1.RenewalReport) []*adminv1.RenewalStall = (*adminv1.RenewalReport).GetUnseen
 	_ func(*adminv1.RenewalReport) uint64                  = (*adminv1.RenewalReport).GetWatched
 	_ func(*adminv1.RenewalReport)                         = (*adminv1.RenewalReport).ProtoMessage
 	_ func(*adminv1.RenewalReport) protoreflect.Message    = (*adminv1.RenewalReport).ProtoReflect
@@ -4287,14 +4314,20 @@ var (
 	_                                                  = func(v *adminv1.RenewalStall) *[]string { return &v.Links }
 	_                                                  = func(v *adminv1.RenewalStall) *uint32 { return &v.LinkCount }
 	_                                                  = func(v *adminv1.RenewalStall) *bool { return &v.Retrying }
+	_                                                  = func(v *adminv1.RenewalStall) *uint64 { return &v.Offline }
+	_                                                  = func(v *adminv1.RenewalStall) *uint64 { return &v.Deleted }
+	_                                                  = func(v *adminv1.RenewalStall) *uint64 { return &v.Timely }
+	_                                                  = func(v *adminv1.RenewalStall) *bool { return &v.Undefined }
 	_ func(*adminv1.RenewalStall) ([]byte, []int)      = (*adminv1.RenewalStall).Descriptor
 	_ func(*adminv1.RenewalStall) string               = (*adminv1.RenewalStall).GetAbout
 	_ func(*adminv1.RenewalStall) uint64               = (*adminv1.RenewalStall).GetClients
+	_ func(*adminv1.RenewalStall) uint64               = (*adminv1.RenewalStall).GetDeleted
 	_ func(*adminv1.RenewalStall) int64                = (*adminv1.RenewalStall).GetIntervalMs
 	_ func(*adminv1.RenewalStall) uint64               = (*adminv1.RenewalStall).GetLate
 	_ func(*adminv1.RenewalStall) uint32               = (*adminv1.RenewalStall).GetLinkCount
 	_ func(*adminv1.RenewalStall) []string             = (*adminv1.RenewalStall).GetLinks
 	_ func(*adminv1.RenewalStall) string               = (*adminv1.RenewalStall).GetName
+	_ func(*adminv1.RenewalStall) uint64               = (*adminv1.RenewalStall).GetOffline
 	_ func(*adminv1.RenewalStall) int64                = (*adminv1.RenewalStall).GetOfflineMs
 	_ func(*adminv1.RenewalStall) []string             = (*adminv1.RenewalStall).GetRelays
 	_ func(*adminv1.RenewalStall) uint64               = (*adminv1.RenewalStall).GetRenewed
@@ -4302,6 +4335,8 @@ var (
 	_ func(*adminv1.RenewalStall) int64                = (*adminv1.RenewalStall).GetSinceMs
 	_ func(*adminv1.RenewalStall) []string             = (*adminv1.RenewalStall).GetSources
 	_ func(*adminv1.RenewalStall) string               = (*adminv1.RenewalStall).GetSubject
+	_ func(*adminv1.RenewalStall) uint64               = (*adminv1.RenewalStall).GetTimely
+	_ func(*adminv1.RenewalStall) bool                 = (*adminv1.RenewalStall).GetUndefined
 	_ func(*adminv1.RenewalStall)                      = (*adminv1.RenewalStall).ProtoMessage
 	_ func(*adminv1.RenewalStall) protoreflect.Message = (*adminv1.RenewalStall).ProtoReflect
 	_ func(*adminv1.RenewalStall)                      = (*adminv1.RenewalStall).Reset
@@ -4505,10 +4540,12 @@ var (
 	_                                              = func(v *adminv1.Source) *uint64 { return &v.OverdueElsewhere }
 	_                                              = func(v *adminv1.Source) *string { return &v.Unwatched }
 	_                                              = func(v *adminv1.Source) *string { return &v.Stale }
+	_                                              = func(v *adminv1.Source) *string { return &v.Deleted }
 	_ func(*adminv1.Source) ([]byte, []int)        = (*adminv1.Source).Descriptor
 	_ func(*adminv1.Source) []*adminv1.Agent       = (*adminv1.Source).GetAgents
 	_ func(*adminv1.Source) uint64                 = (*adminv1.Source).GetBindings
 	_ func(*adminv1.Source) int64                  = (*adminv1.Source).GetCompleteMs
+	_ func(*adminv1.Source) string                 = (*adminv1.Source).GetDeleted
 	_ func(*adminv1.Source) string                 = (*adminv1.Source).GetDoubt
 	_ func(*adminv1.Source) int64                  = (*adminv1.Source).GetDoubtSinceMs
 	_ func(*adminv1.Source) uint64                 = (*adminv1.Source).GetEpoch
@@ -5096,9 +5133,13 @@ var (
 	_ *ingestv1.Look
 	_                                           = func(v *ingestv1.Look) **ingestv1.Keys { return &v.Keys }
 	_                                           = func(v *ingestv1.Look) *bool { return &v.All }
+	_                                           = func(v *ingestv1.Look) *bool { return &v.OnlyKeys }
+	_                                           = func(v *ingestv1.Look) *bool { return &v.StopHolding }
 	_ func(*ingestv1.Look) ([]byte, []int)      = (*ingestv1.Look).Descriptor
 	_ func(*ingestv1.Look) bool                 = (*ingestv1.Look).GetAll
 	_ func(*ingestv1.Look) *ingestv1.Keys       = (*ingestv1.Look).GetKeys
+	_ func(*ingestv1.Look) bool                 = (*ingestv1.Look).GetOnlyKeys
+	_ func(*ingestv1.Look) bool                 = (*ingestv1.Look).GetStopHolding
 	_ func(*ingestv1.Look)                      = (*ingestv1.Look).ProtoMessage
 	_ func(*ingestv1.Look) protoreflect.Message = (*ingestv1.Look).ProtoReflect
 	_ func(*ingestv1.Look)                      = (*ingestv1.Look).Reset
@@ -5112,12 +5153,14 @@ var (
 	_                                                         = func(v *ingestv1.Looked) *uint64 { return &v.Database }
 	_                                                         = func(v *ingestv1.Looked) **uint64 { return &v.ContactAgeMs }
 	_                                                         = func(v *ingestv1.Looked) *bool { return &v.PartnerDown }
+	_                                                         = func(v *ingestv1.Looked) *bool { return &v.Holds }
 	_ func(*ingestv1.Looked) ([]byte, []int)                  = (*ingestv1.Looked).Descriptor
 	_ func(*ingestv1.Looked) uint64                           = (*ingestv1.Looked).GetAgeMs
 	_ func(*ingestv1.Looked) bool                             = (*ingestv1.Looked).GetByUpdates
 	_ func(*ingestv1.Looked) *ingestv1.Keys                   = (*ingestv1.Looked).GetChecked
 	_ func(*ingestv1.Looked) uint64                           = (*ingestv1.Looked).GetContactAgeMs
 	_ func(*ingestv1.Looked) uint64                           = (*ingestv1.Looked).GetDatabase
+	_ func(*ingestv1.Looked) bool                             = (*ingestv1.Looked).GetHolds
 	_ func(*ingestv1.Looked) []string                         = (*ingestv1.Looked).GetLeftOut
 	_ func(*ingestv1.Looked) ingestv1.Partner                 = (*ingestv1.Looked).GetPartner
 	_ func(*ingestv1.Looked) bool                             = (*ingestv1.Looked).GetPartnerDown
@@ -5353,9 +5396,11 @@ var (
 	_                                              = func(v *ingestv1.Welcome) *uint32 { return &v.MaxBytesInFlight }
 	_                                              = func(v *ingestv1.Welcome) *bool { return &v.TakesReports }
 	_                                              = func(v *ingestv1.Welcome) *bool { return &v.TakesIpv4 }
+	_                                              = func(v *ingestv1.Welcome) *bool { return &v.MayHold }
 	_ func(*ingestv1.Welcome) ([]byte, []int)      = (*ingestv1.Welcome).Descriptor
 	_ func(*ingestv1.Welcome) uint64               = (*ingestv1.Welcome).GetAppliedSequence
 	_ func(*ingestv1.Welcome) uint32               = (*ingestv1.Welcome).GetMaxBytesInFlight
+	_ func(*ingestv1.Welcome) bool                 = (*ingestv1.Welcome).GetMayHold
 	_ func(*ingestv1.Welcome) bool                 = (*ingestv1.Welcome).GetTakesIpv4
 	_ func(*ingestv1.Welcome) bool                 = (*ingestv1.Welcome).GetTakesReports
 	_ func(*ingestv1.Welcome)                      = (*ingestv1.Welcome).ProtoMessage
@@ -5901,11 +5946,13 @@ var (
 	_ func(*leasequery.Answer) bool                                           = (*leasequery.Answer).Failed
 	_ func(*leasequery.Answer) int64                                          = (*leasequery.Answer).Kept
 	_ func(*leasequery.Answer, []byte) ([]byte, bool, error)                  = (*leasequery.Answer).Next
+	_ func(*leasequery.Answer) bool                                           = (*leasequery.Answer).Partial
 	_ func(*leasequery.Answer) int64                                          = (*leasequery.Answer).Pinned
 	_ func(*leasequery.Answer)                                                = (*leasequery.Answer).ReadClock
 	_ func(*leasequery.Answer) leasequery.Result                              = (*leasequery.Answer).Result
 	_ func(*leasequery.Answer, []byte, int) ([]byte, int)                     = (*leasequery.Answer).Run
 	_ *leasequery.Batch
+	_ func(*leasequery.Batch) bool                                                               = (*leasequery.Batch).Alone
 	_ func(*leasequery.Batch, []byte, leasequery.Request) ([]byte, error)                        = (*leasequery.Batch).Answer
 	_ func(*leasequery.Batch)                                                                    = (*leasequery.Batch).Close
 	_ func(*leasequery.Batch, dhcpv6.Message)                                                    = (*leasequery.Batch).Expect
@@ -6086,6 +6133,7 @@ var (
 	_ *querylog.Log
 	_ func(*querylog.Log, querylog.From, *querylog.Outcome)                 = (*querylog.Log).Add
 	_ func(*querylog.Log, bool) []querylog.Record                           = (*querylog.Log).Records
+	_ func(*querylog.Log, netip.Addr, func(*querylog.Outcome) bool)         = (*querylog.Log).Resolve
 	_ func(*querylog.Log) time.Time                                         = (*querylog.Log).Since
 	_ func(*querylog.Log, querylog.From, querylog.Query) *querylog.Progress = (*querylog.Log).Subscribed
 	_ func(*querylog.Log) (uint64, uint64)                                  = (*querylog.Log).Totals
@@ -6105,6 +6153,7 @@ var (
 	_ = func(v *querylog.Outcome) *time.Time { return &v.First }
 	_ = func(v *querylog.Outcome) *time.Time { return &v.Last }
 	_ = func(v *querylog.Outcome) *time.Duration { return &v.Took }
+	_ = func(v *querylog.Outcome) *bool { return &v.Resolved }
 	_ = func(v *querylog.Outcome) *time.Duration { return &v.Delay }
 	_ = func(v *querylog.Outcome) *time.Time { return &v.DataMissing }
 	_ *querylog.Progress
@@ -6187,6 +6236,7 @@ var (
 	_ = func(v *requestor.Config) *string { return &v.SpoolDir }
 	_ = func(v *requestor.Config) *int64 { return &v.MaxAnswer }
 	_ = func(v *requestor.Config) *bool { return &v.Stream }
+	_ = func(v *requestor.Config) *bool { return &v.AcceptPartial }
 	_ = func(v *requestor.Config) *bool { return &v.Tolerant }
 	_ = func(v *requestor.Config) *func(duid []byte) error { return &v.Server }
 	_ = func(v *requestor.Config) *func(server string, why error) { return &v.Discarded }
@@ -6217,6 +6267,7 @@ var (
 	_ *error                                                                                     = &requestor.ErrBroken
 	_ *error                                                                                     = &requestor.ErrDataMissing
 	_ *error                                                                                     = &requestor.ErrIncomplete
+	_ *error                                                                                     = &requestor.ErrPartialAnswer
 	_ *error                                                                                     = &requestor.ErrProtocol
 	_ *error                                                                                     = &requestor.ErrQuery
 	_ *error                                                                                     = &requestor.ErrSilent
@@ -6304,6 +6355,7 @@ var (
 	_                                                                                                                                           = func(v *requestor.StatusError) *string { return &v.Text }
 	_                                                                                                                                           = func(v *requestor.StatusError) *bool { return &v.Partial }
 	_ func(*requestor.StatusError) string                                                                                                       = (*requestor.StatusError).Error
+	_ func(*requestor.StatusError, error) bool                                                                                                  = (*requestor.StatusError).Is
 	_ func(ctx context.Context, servers []string, config requestor.Config, q requestor.ActiveQuery, handler func(*requestor.Event) error) error = requestor.Watch
 )
 

@@ -147,10 +147,17 @@ ask() { echo "$*" && { TZ=UTC "$binary" history --json --file "$to/history.db" "
 	for key in 203.0.113.{23,26,27} 198.51.100.10 2001:db8:1000::8 02:00:5e:00:53:22 00:03:00:01:02:00:00:00:00:a1 ge-0/0/7; do ask $key --until "$end"; done
 } >"$to/history.txt"
 rm -f "$to"/history.db{-wal,-shm,.lock}
+
+# After an outage the log and the snapshot say which sources are awaited.
+kill -KILL "$(sed -nE 's/.*"pid": ([0-9]+).*/\1/p' "$dir/cluster.json")"
+while curl -so /dev/null "$http/readyz"; do sleep 0.1; done
+"$binary" server --config "$dir/node1.yaml" 2>"$dir/restarted.log" &
+node=$!
+until grep 'the cluster has had no leader' "$dir/restarted.log"; do sleep 0.1; done
 "$binary" snapshot save "$to/snapshot" --cluster "$grpc"
 "$binary" bindings --json --cluster "$grpc" | grep '"valid":4294967295' | sort >"$to/bindings.json"
 "$binary" sources --json --cluster "$grpc" | grep -oE '"name":"[^"]*"|"epoch":"[^"]*","sequence":[0-9]+' | paste -d, - - | sed 's/.*/{&}/' >"$to/sources.json"
 "$binary" policy get --json --cluster "$grpc" >"$to/policy.json"
 "$binary" tls revoked --json --cluster "$grpc" >"$to/revoked.json"
-kill -KILL "$(sed -nE 's/.*"pid": ([0-9]+).*/\1/p' "$dir/cluster.json")" # it would save another snapshot
+kill -KILL $node # it would save another snapshot
 cp -r "$dir/node1" "$to/data"
