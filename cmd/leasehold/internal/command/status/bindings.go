@@ -64,6 +64,9 @@ func BindingsCommand() *cobra.Command {
 		SuggestFor: []string{"get", "list"},
 		Args:       noBindingArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := f.resolveRelayName(cmd.Context(), &call); err != nil {
+				return err
+			}
 			var requests []*adminv1.ListBindingsRequest
 			for _, reading := range f.interpretations() {
 				req, err := reading.request()
@@ -93,7 +96,7 @@ func BindingsCommand() *cobra.Command {
 	c.Flags().StringVar(&f.mac, "mac", "", "only the IPv4 leases of this MAC address")
 	c.Flags().BoolVarP(&f.ipv4, "ipv4", "4", false, "only IPv4 leases")
 	c.Flags().BoolVarP(&f.ipv6, "ipv6", "6", false, "only IPv6 leases")
-	c.Flags().StringVar(&f.relayID, "relay-id", "", "only bindings that came through this relay: its relay-id, in hex or as text:ID")
+	c.Flags().StringVar(&f.relayID, "relay-id", "", "only bindings that came through this relay: its name in the policy, or its relay-id, in hex or as text:ID")
 	c.Flags().StringVar(&f.remoteID, "remote-id", "", "only bindings with this remote-id, ENTERPRISE:HEX; with -4, hex or else text")
 	c.Flags().StringVar(&f.link, "link", "", "only bindings on the link of this address or prefix, or on the links of this name")
 	c.Flags().StringVar(&f.source, "source", "", "only bindings of this source")

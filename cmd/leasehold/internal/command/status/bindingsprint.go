@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/netip"
@@ -14,7 +13,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
@@ -44,8 +42,7 @@ func (p *bindingPrinter) begin(ctx context.Context, conn grpc.ClientConnInterfac
 	}
 	ctx, cancel := context.WithTimeout(ctx, policyTimeout)
 	defer cancel()
-	var policy config.Policy
-	if r, err := adminv1.NewPolicyClient(conn).Get(ctx, &adminv1.GetPolicyRequest{}); err == nil && json.Unmarshal(r.GetPolicy(), &policy) == nil {
+	if policy, err := getPolicy(ctx, conn); err == nil {
 		p.names = clientinfo.NewRelayNames(policy) // otherwise relays have only their addresses
 	}
 }
