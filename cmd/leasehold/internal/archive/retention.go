@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 const (
@@ -18,12 +19,7 @@ const (
 
 // parseKeep parses --keep: a number of days such as 180d, or a Go duration.
 func parseKeep(s string) (time.Duration, error) {
-	keep, err := time.ParseDuration(s)
-	if number, ok := strings.CutSuffix(s, "d"); ok {
-		var days uint64
-		days, err = strconv.ParseUint(number, 10, 16)
-		keep = time.Duration(days) * day
-	}
+	keep, err := typed.Duration(s)
 	if err != nil || keep < time.Second || strings.Trim(s, "0123456789") == "m" { // 6m may be meant as months, and would delete almost everything
 		return 0, fmt.Errorf("--keep %q: want days or hours, such as 180d or 48h; write minutes as 30m0s", s)
 	}

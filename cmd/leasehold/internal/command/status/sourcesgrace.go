@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -26,15 +27,15 @@ func graceCommand() *cobra.Command {
 		Short: "Show or set how long leases are kept while their agent is down",
 		Long: "While the agent of a source is away, the cluster does not learn which leases were renewed. A lease that runs out meanwhile is\n" +
 			"overdue: DHCPv6 answers have it as if it had just been renewed, so routers keep its route. The grace time says for how long.\n\n" +
-			"DURATION is a time such as 72h or 30m. The default is 24h. With 0, leases end by the clock. The time holds for the whole cluster,\n" +
+			"DURATION is a time such as 3d, 72h or 30m. The default is 24h. With 0, leases end by the clock. The time holds for the whole cluster,\n" +
 			"and also for leases that are overdue already: a shorter time may end them at once, although clients may still use them.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var set *adminv1.SetGraceRequest
 			if len(args) > 0 {
-				grace, err := time.ParseDuration(args[0])
+				grace, err := typed.Duration(args[0])
 				if err != nil || grace < 0 || grace > store.MaxGrace {
-					return cli.WithUsage(cmd, fmt.Errorf("grace time %q: want 0, or a time such as 72h, at most %.0fh", args[0], store.MaxGrace.Hours()))
+					return cli.WithUsage(cmd, fmt.Errorf("grace time %q: want 0, or a time such as 3d or 72h, at most %.0fd", args[0], store.MaxGrace.Hours()/24))
 				}
 				set = &adminv1.SetGraceRequest{GraceMs: uint64(grace.Milliseconds())}
 			}
