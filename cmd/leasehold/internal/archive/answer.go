@@ -109,11 +109,28 @@ func (a Answer) Remarks() (out []string) {
 	if len(a.Leads) > 0 {
 		out = append(out, "A lead is NO PROOF: another client, or nobody, may have had the address at that time.")
 	}
-	for _, g := range a.Bridged[:min(len(a.Bridged), maxRemarks)] {
-		out = append(out, fmt.Sprintf("A server had this lease, but other leases, or a new line, may be missing from %s to %s: %s.", FormatTime(g.From), FormatTime(g.Until), g.Reason))
+	if len(a.Bridged) > 0 {
+		out = append(out, describeBridged(a.Bridged))
 	}
 	if a.More {
 		out = append(out, fmt.Sprintf("Only %d leases are listed: ask for a shorter time.", MaxHolders))
 	}
 	return append(out, fmt.Sprintf("Times are in UTC by the cluster's clock, and outside of gaps exact to %d s.", a.ExactSeconds))
+}
+
+// describeBridged says in one sentence what the gaps may hide, because a long lease spans every restart of its agent.
+func describeBridged(gaps []Gap) string {
+	const begin = "A server had this lease, but other leases, or a new line, may be missing"
+	from, until, longest := gaps[0].From, gaps[0].Until, gaps[0]
+	if len(gaps) == 1 {
+		return fmt.Sprintf("%s from %s to %s: %s.", begin, FormatTime(from), FormatTime(until), longest.Reason)
+	}
+	for _, g := range gaps {
+		from, until = min(from, g.From), max(until, g.Until)
+		if g.Until-g.From > longest.Until-longest.From {
+			longest = g
+		}
+	}
+	return fmt.Sprintf("%s in %d gaps between %s and %s; the longest is from %s to %s: %s.", begin, len(gaps), FormatTime(from), FormatTime(until),
+		FormatTime(longest.From), FormatTime(longest.Until), longest.Reason)
 }
