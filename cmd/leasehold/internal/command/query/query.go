@@ -49,6 +49,14 @@ type QueryFlags struct {
 	tls           cli.TLSFlags
 }
 
+// checkQueryArgs checks the number of arguments. It names the list of leases to somebody who has typed `lease` for `leases`.
+func checkQueryArgs(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 && cmd.CalledAs() == "lease" {
+		return errors.New("`lease` is `query`, and needs an address or an id. To list all leases: leasehold leases")
+	}
+	return checkArgCount(1)(cmd, args)
+}
+
 // QueryCommand is `leasehold query`.
 func QueryCommand() *cobra.Command {
 	var f QueryFlags
@@ -88,7 +96,7 @@ func QueryCommand() *cobra.Command {
 			"  leasehold query 198.51.100.7 --server 192.0.2.67\n" +
 			"  leasehold query mac 02:00:5e:00:53:01 --server 192.0.2.67\n" +
 			"  leasehold query all -4 --json --server 192.0.2.67",
-		Args:      checkArgCount(1),
+		Args:      checkQueryArgs,
 		ValidArgs: slices.Concat(queryTypes, []string{"mac", "all"}),
 		RunE:      func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}
