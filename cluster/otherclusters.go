@@ -62,7 +62,7 @@ func (f otherClustersLog) look(n *Node) {
 		nodes := whereabouts(c.Nodes)
 		if !seen.logged && slices.Equal(seen.nodes, nodes) {
 			seen.logged = true
-			n.log.Warn("nodes of another cluster are in this cluster's gossip; correct cluster.join on the nodes of one of the two (docs/operations.md)",
+			n.log.Warn("nodes of another cluster are in this cluster's gossip; correct cluster.join on the nodes of one of the two (docs/details/nodes.md)",
 				"cluster", n.ClusterID(), "other", c.ID, "nodes", nodes)
 		}
 		seen.nodes = nodes

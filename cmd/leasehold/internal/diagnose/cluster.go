@@ -49,7 +49,7 @@ func clusterRules() []Rule {
 		ID: "other-cluster", About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: otherCluster,
 		Means:  "Nodes of another cluster are in this cluster's gossip.",
 		Effect: "None now. A new node may not know which cluster to join.",
-		Cure:   "Correct cluster.join or cluster.name. See Two clusters hear each other in docs/operations.md.",
+		Cure:   "Correct cluster.join or cluster.name. See Two clusters hear each other in docs/details/nodes.md.",
 	}}
 }
 
@@ -199,7 +199,7 @@ func nodesDiffer(o *adminv1.Overview) []*Finding {
 	}
 	if versions := describeDifferences(o.GetStatus().GetNodes(), (*adminv1.NodeStatus).GetVersion); versions != "" { // different versions can explain all other differences
 		return []*Finding{{Title: "The nodes run different versions", Severity: severity, Evidence: versions, Effect: "What needs the newest format level is refused.",
-			Cure: "Upgrade the remaining nodes. See Upgrade the nodes in docs/operations.md."}}
+			Cure: "Upgrade the remaining nodes. See Upgrade the nodes in docs/upgrade.md."}}
 	}
 	var evidence []string
 	if PoliciesDiffer(o.GetStatus()) {

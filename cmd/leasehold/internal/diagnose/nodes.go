@@ -29,7 +29,7 @@ func nodeRules() []Rule {
 		ID: NodeDown, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeDown, HiddenBy: []string{NoQuorum, NodeRevoked, DiskStalled},
 		Means:  "A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready.",
 		Effect: "Its relays must ask the other nodes. If a majority of the voters fails, new leases and complete answers stop.",
-		Cure:   "Look at the node's own machine. See A node is not ready in docs/operations.md.", Commands: []string{"systemctl status leasehold", "leasehold doctor"},
+		Cure:   "Look at the node's own machine. See A node is not ready in docs/messages.md.", Commands: []string{"systemctl status leasehold", "leasehold doctor"},
 	}, {
 		ID: PeerBlocked, About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: peerBlocked, HiddenBy: []string{NoQuorum, NodeDown},
 		Means:  "A node runs, but another node does not reach one of its ports.",
@@ -44,7 +44,7 @@ func nodeRules() []Rule {
 		ID: "clock", About: Node, Severity: Warning, Alert: 15 * time.Minute, Find: clockSkew,
 		Means:  "The clock of a node, an agent or a DHCP server is more than a minute off.",
 		Effect: "None now: leases run by cluster time. Times in logs mislead, and certificates may be refused.",
-		Cure:   "Check NTP on that machine. See Wrong clocks in docs/operations.md.", Commands: []string{"timedatectl"},
+		Cure:   "Check NTP on that machine. See Wrong clocks in docs/troubleshooting.md.", Commands: []string{"timedatectl"},
 	}, {
 		ID: "certificate", About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: expiringCertificates,
 		Means:  "A certificate of a node or an agent, or their authority, ends within 30 days and in the last quarter of its lifetime. Critical within 7 days.",

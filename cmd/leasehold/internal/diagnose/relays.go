@@ -31,7 +31,7 @@ func relayRules() []Rule {
 	}, {
 		ID: RelayRefused, About: Relay, Severity: Critical, Alert: time.Minute, Find: findRelayProblems(adminv1.RelayProblem_REFUSED, 0, "%s is refused"),
 		Means: "A relay that the policy has got an error status, or its TLS handshake failed, and it has had no answer since.", Effect: effectNoRoutes,
-		Cure: "Correct the relay's query or certificate, or its stanza in the policy. The finding ends with its next answer.",
+		Cure: "Correct the relay's query or certificate, or its stanza in the policy. The finding ends with its next answer; for DHCPv4 over UDP, with an answer more than 70 s after the last refusal.",
 	}, {
 		ID: RelayLimit, About: Relay, Severity: Critical, Alert: time.Minute, Find: findRelayProblems(adminv1.RelayProblem_LIMIT, retryGrace, "%s is refused at a limit"),
 		Means: "A relay's connection or subscription was refused at a limit, and no node has accepted it for 10 s.", Effect: effectNoRoutes,

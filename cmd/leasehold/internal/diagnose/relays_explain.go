@@ -77,6 +77,10 @@ func cureOf(r *adminv1.Relay, p *adminv1.RelayProblem) (string, []string) {
 	return "", nil
 }
 
+// RetryIPv4 is the longest time that a DHCPv4 requestor waits before it repeats a query that got no answer (RFC 4388 6.6). So only an answer
+// that comes later than that after a failure shows that the failure has ended.
+const RetryIPv4 = 70 * time.Second
+
 func cureOfRefusal(q *adminv1.RelayQuery, stanza string, look, edit []string) (string, []string) {
 	subscribes, restart := q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION, []string{"systemctl restart leasehold"}
 	switch status := q.GetStatus(); {
@@ -86,6 +90,8 @@ func cureOfRefusal(q *adminv1.RelayQuery, stanza string, look, edit []string) (s
 		return "Set active.enabled: true in each node's file, and active.insecure: true if the relay has no TLS. Then, on one node after the other:", restart
 	case wording.IsActiveNeedsTLS(q.GetReason()):
 		return "Let the relay use TLS, or set active.insecure: true in each node's file. Then, on one node after the other:", restart
+	case status != dhcpv6.StatusNotAllowed.String() && q.GetKind() == adminv1.RelayQuery_UDP && q.GetIpv4():
+		return fmt.Sprintf("Correct what is named above. The finding ends with an answer more than %.0f s after the last refused query.", RetryIPv4.Seconds()), look
 	case status != dhcpv6.StatusNotAllowed.String():
 		return "Correct what is named above. The finding ends with the relay's next answer.", look
 	case subscribes:

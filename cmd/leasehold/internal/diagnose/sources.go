@@ -185,7 +185,7 @@ func sourceRules() []Rule {
 		ID: SourcesDisagree, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourcesDisagree,
 		Means:  "Two sources gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone.",
 		Effect: "A prefix may be routed to the wrong customer.",
-		Cure:   "See What TROUBLE says and Sources that disagree in docs/operations.md.", Commands: []string{"leasehold sources", "leasehold bindings --conflicts"},
+		Cure:   "See What TROUBLE says in docs/messages.md. See Sources that disagree in docs/troubleshooting.md.", Commands: []string{"leasehold sources", "leasehold bindings --conflicts"},
 	}, {
 		ID: "source-notice", About: Source, Severity: Note, Find: findAgentProblems("The agent of %s has a remark", ingestv1.ProblemNotice),
 		Means:  "An agent works, and has a remark on its server's configuration, such as leases with old subnet ids.",

@@ -24,8 +24,6 @@ const (
 	clockSlack = 5 * time.Second
 	// minDelay is the smallest delay of a subscription that counts as a problem.
 	minDelay = time.Second
-	// retryIPv4 is the longest time that a DHCPv4 requestor waits before it repeats a query that got no answer (RFC 4388 6.6).
-	retryIPv4 = 70 * time.Second
 )
 
 // findProblems returns the newest unresolved failure of each kind.
@@ -191,7 +189,7 @@ func resolvesFailure(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) b
 	case q.GetKind() == adminv1.RelayQuery_CONNECTION:
 		return later && o.GetKind() != adminv1.RelayQuery_UDP || runs && kind == adminv1.RelayProblem_CUT_OFF
 	case q.GetKind() == adminv1.RelayQuery_UDP && q.GetIpv4() && kind != adminv1.RelayProblem_LIMIT: // it may concern only some of its subnets, which ask less often
-		return o.GetKind() == q.GetKind() && o.GetLastMs() > q.GetLastMs()+retryIPv4.Milliseconds()
+		return o.GetKind() == q.GetKind() && o.GetLastMs() > q.GetLastMs()+diagnose.RetryIPv4.Milliseconds()
 	case q.GetKind() == adminv1.RelayQuery_UDP && kind == adminv1.RelayProblem_LIMIT: // some pass, while others are dropped
 		return o.GetKind() == q.GetKind() && o.GetLastMs() > q.GetLastMs()+time.Second.Milliseconds()
 	}
