@@ -59,33 +59,70 @@ func TestReferenceIsCurrent(t *testing.T) {
 	}
 }
 
-// commandsPage has the help of every command. Help is laid out for a terminal, so it stays preformatted.
+// connectionFlags are the flags of every command that calls a node. The page explains them once.
+var connectionFlags = []string{"cluster", "cluster-ca", "cluster-cert", "cluster-key"}
+
+// commandsPage has the help of every command. Help is laid out for a terminal, so it stays preformatted. A flag that is the same as that of
+// `leasehold sources` is only named. Of the commands that are not for operating a cluster, only the purpose is given.
 func commandsPage(t *testing.T) string {
 	t.Setenv(cli.NodeFileVariable, "") // the tests set it, and the help would show that as the default
 	root := newRoot("reference")
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd("reference")
 	root.InitDefaultVersionFlag()
+	model, _, err := root.Find([]string{"sources"})
+	errtest.Must(t, err)
+	common := pflag.NewFlagSet("", pflag.ContinueOnError)
+	for _, name := range append(connectionFlags, "json", "timeout") {
+		f := *model.Flag(name) // a copy: the command's own flag is hidden below
+		common.AddFlag(&f)
+	}
 	var index, sections strings.Builder
 	var add func(*cobra.Command)
 	add = func(c *cobra.Command) {
+		if c.Parent() == root && slices.Contains([]string{"bench", "completion", "help"}, c.Name()) {
+			fmt.Fprintf(&index, "|`%s`|%s: see its `--help`|\n", c.CommandPath(), c.Short)
+			return
+		}
 		fmt.Fprintf(&index, "|[`%s`](#%s)|%s|\n", c.CommandPath(), strings.ReplaceAll(c.CommandPath(), " ", "-"), c.Short)
-		var help strings.Builder
-		c.InitDefaultHelpFlag()
-		c.SetOut(&help)
-		errtest.Must(t, c.Help())
-		fmt.Fprintf(&sections, "\n## %s\n\n```text\n%s\n```\n", c.CommandPath(), strings.TrimSpace(help.String()))
-		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if f.Hidden {
-				fmt.Fprintf(&sections, "\nAlso accepted: `--%s` (%s).\n", f.Name, cmp.Or(f.Deprecated, f.Usage))
-			}
-		})
+		fmt.Fprintf(&sections, "\n## %s\n\n%s", c.CommandPath(), commandSection(t, c, common))
 		for _, sub := range c.Commands() {
 			add(sub)
 		}
 	}
 	add(root)
-	return "# Commands\n\nEvery command with its flags, as `--help` prints it.\n\n|command|what it does|\n|---|---|\n" + index.String() + sections.String()
+	return "# Commands\n\nEvery command, as `--help` prints it. The [common flags](#common-flags) are explained once.\n\n|command|what it does|\n|---|---|\n" +
+		index.String() + "\n## Common flags\n\nEvery command has `-h` and `--help`. Each section names those of the following flags that its command has; " +
+		"`--cluster*` stands for the first four.\n\n```text\n" + common.FlagUsages() + "```\n" + sections.String()
+}
+
+// commandSection returns the help of a command without the common flags, and then their names.
+func commandSection(t *testing.T, c *cobra.Command, common *pflag.FlagSet) string {
+	c.InitDefaultHelpFlag()
+	var named []string
+	var older strings.Builder
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		switch same := common.Lookup(f.Name); {
+		case f.Hidden:
+			fmt.Fprintf(&older, "\nAlso accepted: `--%s` (%s).\n", f.Name, cmp.Or(f.Deprecated, f.Usage))
+		case f.Name == "help":
+			f.Hidden = true
+		case same != nil && same.Usage == f.Usage && same.DefValue == f.DefValue:
+			f.Hidden, named = true, append(named, f.Name)
+		}
+	})
+	if n := len(connectionFlags); len(named) >= n && slices.Equal(named[:n], connectionFlags) {
+		named = slices.Replace(named, 0, n, "cluster*")
+	}
+	var help strings.Builder
+	c.SetOut(&help)
+	errtest.Must(t, c.Help())
+	text := regexp.MustCompile(`(?m)^Use ".* --help" for more information.*$`).ReplaceAllString(help.String(), "")
+	section := "```text\n" + strings.TrimSpace(text) + "\n```\n"
+	if named != nil {
+		section += "\nCommon flags: `--" + strings.Join(named, "`, `--") + "`.\n"
+	}
+	return section + older.String()
 }
 
 // clientReference is the reference of client.yaml, which no command prints.
