@@ -174,7 +174,7 @@ func TestRootHasOnlyKnownFiles(t *testing.T) {
 	tracked, err := exec.Command("git", "ls-files", "-z", ":(glob)*").Output()
 	errtest.Must(t, err)
 	got := strings.Split(strings.TrimSuffix(string(tracked), "\x00"), "\x00")
-	want := []string{".gitignore", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "Makefile", "README.md", "go.mod", "go.sum"}
+	want := []string{".gitignore", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "Makefile", "README.md", "go.mod", "go.sum"}
 	if !slices.Equal(got, want) {
 		t.Errorf("the root has the files %q, want %q", got, want)
 	}
