@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// requirement is one row of docs/conformance.md.
+// requirement is one row of protocol/CONFORMANCE.md.
 type requirement struct {
 	line  int
 	id    string // "5460 7.3a" or "Rule 14c"
@@ -205,12 +205,12 @@ func conformanceRows(t *testing.T) []string {
 
 // TestEveryRequirementHasItsTest: each row of the conformance table is there, says what is done, and names tests that exist.
 func TestEveryRequirementHasItsTest(t *testing.T) {
-	b, err := os.ReadFile("docs/conformance.md")
+	b, err := os.ReadFile("protocol/CONFORMANCE.md")
 	errtest.Must(t, err)
 	rows, errs := parseConformance(string(b))
 	errs = append(errs, checkConformance(rows, conformanceRows(t), reachesSockets(parseTree(t)))...)
 	for _, err := range errs {
-		t.Errorf("docs/conformance.md: %v", err)
+		t.Errorf("protocol/CONFORMANCE.md: %v", err)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
 
-// model is a cluster of servers as RFC 7653 and the rules of docs/conformance.md want them: a linear history and what holds now. Its time is the bubble's.
+// model is a cluster of servers as RFC 7653 and the rules of protocol/CONFORMANCE.md want them: a linear history and what holds now. Its time is the bubble's.
 type model struct {
 	t       *testing.T
 	began   time.Time

@@ -54,7 +54,7 @@ func TestIngestPageWorks(t *testing.T) {
 	}
 	c := startCluster(t, 3)
 	blocks := slices.Concat(clitest.CodeBlocks(t, "ingest.md", "sh"), clitest.CodeBlocks(t, "details/recipes.md", "sh"),
-		clitest.CodeBlocks(t, "details/ingest-api.md", "sh"))
+		clitest.CodeBlocks(t, "../proto/ingest/v1/README.md", "sh"))
 	if len(blocks) != 3 {
 		t.Fatalf("%d blocks of commands", len(blocks))
 	}
@@ -131,14 +131,14 @@ func TestRouterFindsPushedExamples(t *testing.T) {
 	}
 }
 
-// TestFeederExample wants what docs/ingest.md shows of deploy/examples/feeder to be as it is there, and runs it.
+// TestFeederExample wants what feed/README.md shows of deploy/examples/feeder to be as it is there, and runs it.
 func TestFeederExample(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	source, err := os.ReadFile("../../../deploy/examples/feeder/main.go")
 	errtest.Must(t, err)
-	if blocks := clitest.CodeBlocks(t, "details/ingest-api.md", "go"); len(blocks) != 1 || !strings.Contains(string(source), blocks[0]) {
-		t.Error("what docs/details/ingest-api.md shows is not in deploy/examples/feeder/main.go")
+	if blocks := clitest.CodeBlocks(t, "../feed/README.md", "go"); len(blocks) != 1 || !strings.Contains(string(source), blocks[0]) {
+		t.Error("what feed/README.md shows is not in deploy/examples/feeder/main.go")
 	}
 	binary := filepath.Join(t.TempDir(), "feeder")
 	goCommand(t, "../../../deploy/examples/feeder", nil, "build", "-o", binary, ".")

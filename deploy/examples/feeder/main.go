@@ -1,5 +1,5 @@
 // Command feeder is a minimal feeder in Go. It sends all leases of a DHCP server, follows the server's changes, and recovers when
-// a node, the leader or the feeder itself fails. docs/details/ingest-api.md shows its Run method.
+// a node, the leader or the feeder itself fails. feed/README.md shows its Run method.
 package main
 
 import (

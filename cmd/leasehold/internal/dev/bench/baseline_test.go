@@ -93,6 +93,11 @@ func TestPageHasItsFigures(t *testing.T) {
 	if !bytes.Equal(page, want) {
 		t.Error("docs/performance.md has other tables than figures.json: write both with leasehold bench --growth --windows 10 --out … --page … --plot …")
 	}
+	sizes, err := os.ReadFile(filepath.Join(docs, "requirements.md"))
+	errtest.Must(t, err)
+	if table := sizingTable(rows); !strings.Contains(string(sizes), table) {
+		t.Errorf("docs/requirements.md lacks the sizes that follow from figures.json:\n%s", table)
+	}
 	dir := t.TempDir()
 	errtest.Must(t, Plot(dir, rows))
 	for _, name := range []string{"growth.svg", "subscriptions.svg"} {
