@@ -28,8 +28,7 @@ func (n *Node) Join(ctx context.Context, r JoinRequest) (clusterID string, err e
 	if err := r.check(); err != nil {
 		return "", fmt.Errorf("join: %w", err)
 	}
-	n.admission.Lock()
-	defer n.admission.Unlock()
+	defer n.beginAdmission()()
 	if err := n.accepting(); err != nil {
 		return "", fmt.Errorf("join: %w", err)
 	}
@@ -226,8 +225,7 @@ func (n *Node) admit(ctx context.Context) {
 }
 
 func (n *Node) promote(ctx context.Context, m Member) {
-	n.admission.Lock()
-	defer n.admission.Unlock()
+	defer n.beginAdmission()()
 	s, ok := n.server(m.ID) // it may have been removed or have moved meanwhile
 	if !ok || s.Suffrage == raft.Voter || n.accepting() != nil {
 		return

@@ -86,7 +86,7 @@ func (n *Node) lead(ctx context.Context) {
 func (n *Node) notifyCommits(ctx context.Context, term uint64) {
 	r := n.raft.Load()
 	addr, _ := r.LeaderWithID()
-	l := transport.Leader{Cluster: n.cfg.ClusterName, ID: raft.ServerID(n.ID()), Address: addr, Term: term, TLS: n.deps.TLS}
+	l := transport.Leader{Cluster: n.cfg.ClusterName, ID: raft.ServerID(n.ID()), Address: addr, Term: term, TLS: n.deps.TLS, Names: n.deps.Names}
 	h, err := transport.NewCommitNotifier(l, committedIn(r, term), n.deps.Intercept, n.log, n.raftLogger())
 	if err == nil {
 		n.proposer.notifier.Store(h)

@@ -55,8 +55,7 @@ func (n *Node) raiseOnce(ctx context.Context) error {
 	if _, err := n.readByAll(ctx); err != nil {
 		return err
 	}
-	n.admission.Lock()
-	defer n.admission.Unlock()
+	defer n.beginAdmission()()
 	level, err := n.readByAll(ctx)
 	if err != nil {
 		return err

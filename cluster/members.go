@@ -217,8 +217,7 @@ func (n *Node) State() string {
 // Remove removes the member with the given id or name from the cluster. This node must be the leader. The removed node can join again only
 // with an empty data directory. Errors: ErrNotLeader, ErrNoMember, ErrLastVoter, ErrQuorum, ErrUnknown.
 func (n *Node) Remove(ctx context.Context, idOrName string) error {
-	n.admission.Lock()
-	defer n.admission.Unlock()
+	defer n.beginAdmission()()
 	if err := n.accepting(); err != nil {
 		return fmt.Errorf("remove member: %w", err)
 	}
@@ -247,4 +246,11 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		return changeError("remove member "+id, err)
 	}
 	return nil
+}
+
+// beginAdmission waits until no other change of membership is under way. The caller calls end after its own. A change calls other nodes, so the
+// wait uses a channel: waiting for a mutex would stop the clock of testing/synctest.
+func (n *Node) beginAdmission() (end func()) {
+	n.admission <- struct{}{}
+	return func() { <-n.admission }
 }

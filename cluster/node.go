@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/watch"
 	"github.com/leasehold/leasehold/internal/dnscache"
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // Deps holds the dependencies of a node. Logger, Clock and Listener are required.
@@ -33,6 +34,7 @@ type Deps struct {
 	Discovery Discovery         // finds other nodes; Node.Run starts it; may be nil only in a cluster of one node
 	Names     *dnscache.Cache   // resolves the members' host names; Node.Run refreshes it, and Peers should share it; nil: a new one
 	Wall      func() time.Time  // reads the wall clock; nil: time.Now
+	Host      *host.Host        // has the disk; nil: this machine
 	// Feeds reports whether an agent of the source is connected, and whether the source's agents have sent all changes that they know of. It
 	// is called only on the leader. If it is nil, the leader never waits for agents.
 	Feeds     func(source string) (connected, current bool)
@@ -79,7 +81,7 @@ type Node struct {
 	removed      atomic.Bool            // the node was removed from its cluster
 	founders     atomic.Pointer[string] // digest of the founders that this node sees
 	unclear      atomic.Pointer[string] // why it is not clear which cluster to join: see meant
-	admission    sync.Mutex             // one change of membership at a time
+	admission    chan struct{}          // full during a change of membership: see beginAdmission
 	announcing   sync.Mutex             // one announcement at a time, or an older one could replace that of a stop
 	voteRequests sync.Map               // by node id: whether the node asked this leader for a vote
 
@@ -158,7 +160,7 @@ func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 		asked:  newQuestions(), documents: newEnforcer(sm),
 		changed: newBroadcast(), readiness: newBroadcast(),
 		ready: make(chan struct{}),
-		fatal: make(chan error, 1), snapshotting: make(chan struct{}, 1),
+		fatal: make(chan error, 1), snapshotting: make(chan struct{}, 1), admission: make(chan struct{}, 1),
 	}
 	n.proposer = newProposer(cfg.MaxInFlight, n.asked)
 	n.freshAt.Store(-1)

@@ -31,7 +31,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		endWatch()
 		watching.Wait()
 	}()
-	st, err := storage.Open(n.cfg.DataDir, storage.Options{Logger: n.log, Failed: n.fail})
+	st, err := storage.Open(n.cfg.DataDir, storage.Options{Logger: n.log, Failed: n.fail, Host: n.deps.Host})
 	if err != nil {
 		return errors.Join(err, n.deps.Listener.Close())
 	}

@@ -70,7 +70,7 @@ func New(config Config, source Source) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Agent{config: config, source: source, now: time.Now, clock: newClockCheck(), status: agentStatus{due: make(chan struct{}, 1)},
+	return &Agent{config: config, source: source, now: time.Now, clock: newClockCheck(config.Host), status: agentStatus{due: make(chan struct{}, 1)},
 		outage: outageLog{advice: config.Advice}, refusalLogLimit: loglimit.New(), hasInstance: hasInstance}, nil
 }
 

@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/grpc"
+
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // Limits of the contract (proto/ingest/v1, message Changes).
@@ -50,6 +52,8 @@ type Config struct {
 	// Certificate returns when the agent's certificate or its CA expires, and the certificate's lifetime. The agent reports both to the cluster.
 	// The field is nil if the agent has no certificate.
 	Certificate func() (end time.Time, lifetime time.Duration)
+
+	Host *host.Host // replaces the machine in this module's tests; leave it nil
 }
 
 // DefaultConfig returns the values that zero fields of a Config get. Source, Cluster and DialOptions have no default.

@@ -79,7 +79,7 @@ func (a *Agent) observe(ctx context.Context) {
 func (a *Agent) report() *ingestv1.Report {
 	now, s := a.now(), a.Status()
 	away := s.Condition.Away || a.family.ipv4() && a.status.isBehind()
-	out := &ingestv1.Report{Instance: a.config.Instance, ClockMs: now.UnixMilli(), LagMs: milliseconds(s.Lag),
+	out := &ingestv1.Report{Instance: a.config.Instance, ClockMs: now.Add(a.config.Host.Offset()).UnixMilli(), LagMs: milliseconds(s.Lag),
 		ChangeAgeMs: ageOf(s.LastChange, now), ResyncAgeMs: ageOf(s.LastResync, now), UnchangedMs: ageOf(a.status.unchangedSince(), now),
 		RefusedChanges: a.Totals().Refused, RefusedRecords: s.Condition.Refused, Trouble: clip(s.Condition.joinTexts(), maxTrouble),
 		Away:      &away,

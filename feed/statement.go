@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/host"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -126,9 +127,9 @@ type clockCheck struct {
 	until      time.Duration        // the uptime at which all leases from before the clock step have expired
 }
 
-func newClockCheck() *clockCheck {
+func newClockCheck(h *host.Host) *clockCheck {
 	began := time.Now()
-	c := &clockCheck{wall: func() time.Time { return time.Now().Round(0) }, uptime: func() time.Duration { return time.Since(began) }}
+	c := &clockCheck{wall: func() time.Time { return h.Now().Round(0) }, uptime: func() time.Duration { return time.Since(began) }}
 	c.lastOffset = c.offset()
 	return c
 }

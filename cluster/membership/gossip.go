@@ -39,6 +39,9 @@ type Config struct {
 	// Accepted is called with each accepted TCP connection. To limit the number of connections, the callback may close the new
 	// connection or earlier ones. Accepted may be nil.
 	Accepted func(net.Conn)
+
+	// Listen, if not nil, opens the sockets in place of memberlist.
+	Listen func() memberlist.NodeAwareTransport
 }
 
 const (

@@ -39,6 +39,23 @@ func newGuard(t memberlist.NodeAwareTransport, gossip *Gossip) *guard {
 
 // create is memberlist.Create, with a guard.
 func (g *Gossip) create(conf *memberlist.Config) (*memberlist.Memberlist, error) {
+	t, err := g.listen(conf)
+	if err != nil {
+		return nil, err
+	}
+	conf.Transport = newGuard(t, g)
+	list, err := memberlist.Create(conf)
+	if err != nil {
+		return nil, errors.Join(err, conf.Transport.Shutdown())
+	}
+	return list, nil
+}
+
+// listen opens the sockets of gossip. If conf has no port, it gets the one that the system has chosen.
+func (g *Gossip) listen(conf *memberlist.Config) (memberlist.NodeAwareTransport, error) {
+	if g.cfg.Listen != nil {
+		return g.cfg.Listen(), nil
+	}
 	tries := 1
 	if conf.BindPort == 0 {
 		tries = bindTries
@@ -58,12 +75,7 @@ func (g *Gossip) create(conf *memberlist.Config) (*memberlist.Memberlist, error)
 		conf.BindPort = t.GetAutoBindPort()
 		conf.AdvertisePort = conf.BindPort
 	}
-	conf.Transport = newGuard(t, g)
-	list, err := memberlist.Create(conf)
-	if err != nil {
-		return nil, errors.Join(err, conf.Transport.Shutdown())
-	}
-	return list, nil
+	return t, nil
 }
 
 // drop counts a dropped gossip message, and logs at most one warning a minute.

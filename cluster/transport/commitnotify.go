@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/dnscache"
 )
 
 // CommitNotifier sends a leader's commit index immediately to followers that are serving reads. Raft alone sends the index with its
@@ -36,6 +37,7 @@ type Leader struct {
 	Address raft.ServerAddress // the leader's address in the Raft configuration
 	Term    uint64             // the leader's term; the leader must already have a committed entry from this term
 	TLS     *mtls.Credentials  // credentials for connections to followers; nil: clear text
+	Names   *dnscache.Cache    // resolves the followers' host names, also while DNS fails; may be nil
 }
 
 // follower is a server that a CommitNotifier reports commits to.
@@ -53,6 +55,7 @@ func NewCommitNotifier(l Leader, committed func() uint64, intercept func(raft.Tr
 	if err != nil {
 		return nil, err
 	}
+	layer.UseNames(l.Names)
 	if l.TLS != nil {
 		layer.Secure(l.TLS)
 	}

@@ -104,18 +104,18 @@ func (s failoverStates) getsUpdates() bool {
 }
 
 // normalSince returns when dhcpd entered the state normal. dhcpd must have heard its partner at that time. With several pairs it returns the
-// earliest time. It returns the zero time if a pair is in another state, or if the clock was set back since.
-func (s failoverStates) normalSince(now time.Time) time.Time {
+// earliest time. It returns the zero time if a pair is in another state, or if the clock was set back since. offset is that of host.Host.
+func (s failoverStates) normalSince(now time.Time, offset time.Duration) time.Time {
 	since := never
 	for _, state := range s {
 		if since = min(since, state.since); state.my != "normal" {
 			return time.Time{}
 		}
 	}
-	if since == 0 || since > now.Unix() {
+	if since == 0 || since > now.Add(offset).Unix() {
 		return time.Time{}
 	}
-	return time.Unix(since, 0)
+	return time.Unix(since, 0).Add(-offset)
 }
 
 var errCutOff = errors.New("its partner may give leases that this server does not get, so this agent alone cannot tell which addresses are free")
@@ -179,5 +179,5 @@ func (f *follower) stopped() bool {
 	if closed {
 		s.closed = info
 	}
-	return s.closed != nil && os.SameFile(s.closed, info) && s.closed.Size() == info.Size() || info.ModTime().Before(filewatch.Boot())
+	return s.closed != nil && os.SameFile(s.closed, info) && s.closed.Size() == info.Size() || info.ModTime().Before(filewatch.Boot(s.config.Host))
 }

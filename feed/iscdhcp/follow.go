@@ -189,8 +189,11 @@ func (f *follower) read(ctx context.Context, whole bool) error {
 	return f.keepSinkError(f.sink.Flush(ctx))
 }
 
+// dhcpdTime returns the time of the current batch by the clock that dhcpd reads.
+func (f *follower) dhcpdTime() time.Time { return f.sink.Now().Add(f.source.config.Host.Offset()) }
+
 func (f *follower) sendLease(ctx context.Context, l *lease) error {
-	now := f.sink.Now()
+	now := f.dhcpdTime()
 	if l.status == expired || l.status == active && !l.activeAt(now.Unix()) {
 		return nil // the cluster knows by itself when a lease runs out
 	}

@@ -23,11 +23,11 @@ func (f *follower) prove(ctx context.Context, began time.Time, err error) feed.P
 	}
 	p := feed.Proof{Began: began, Partner: f.partnerState}
 	if p.Partner == ingestv1.Partner_PARTNER_SHARED {
-		p.ByUpdates, p.Contact = f.parser.pairs.getsUpdates(), f.parser.pairs.normalSince(began)
+		p.ByUpdates, p.Contact = f.parser.pairs.getsUpdates(), f.parser.pairs.normalSince(began, f.source.config.Host.Offset())
 		p.PartnerDown = !p.ByUpdates
 	}
 	if f.leftOut.Any() {
-		p.LeftOut = f.leftOut.Prefixes(f.sink.Now())
+		p.LeftOut = f.leftOut.Prefixes(f.dhcpdTime())
 		if f.keepSinkError(f.sink.Flush(ctx)) != nil { // Now has begun a batch
 			return feed.Proof{}
 		}

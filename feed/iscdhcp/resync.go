@@ -36,11 +36,11 @@ func (f *follower) resync(ctx context.Context) error {
 	}
 	f.earlier, f.source.marks = nil, f.marks
 	f.dropExpired(last)
-	if err := f.beginResync(ctx, feed.Statement{Memory: f.source.memory, Clock: true, Family: f.source.familyNow()}); err != nil {
+	if err := f.beginResync(ctx, feed.Statement{Memory: f.source.memory, Clock: true, Skew: f.source.config.Host.Offset(), Family: f.source.familyNow()}); err != nil {
 		return err
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(last), netip.Prefix.Compare) {
-		if l := last[key]; l.activeAt(f.sink.Now().Unix()) || f.source.memory != f.resyncMemory {
+		if l := last[key]; l.activeAt(f.dhcpdTime().Unix()) || f.source.memory != f.resyncMemory {
 			if err := f.sendLease(ctx, &l); err != nil {
 				return err
 			}
@@ -59,7 +59,7 @@ func (f *follower) resync(ctx context.Context) error {
 // dhcpd still lists it as active. Then a clock may have been set, and the lease may still be valid in the cluster. In that case dropExpired picks a new
 // feed.Statement.Memory, so that the resync does not end missing leases.
 func (f *follower) dropExpired(last map[netip.Prefix]lease) {
-	now, doubt := f.sink.Now().Unix(), false
+	now, doubt := f.dhcpdTime().Unix(), false
 	maps.DeleteFunc(last, func(_ netip.Prefix, l lease) bool {
 		doubt = doubt || l.status == active && l.ends <= now
 		return l.ends <= now
@@ -84,7 +84,7 @@ func (f *follower) readAllLeases(ctx context.Context) (map[netip.Prefix]lease, e
 	if string(beginning[:2]) == "\x1f\x8b" {
 		return nil, fmt.Errorf("lease file %s cannot be read: %w", f.source.config.Leases, errCompressed)
 	}
-	since := f.sink.Now().Unix()
+	since := f.dhcpdTime().Unix()
 	if f.source.lastResync > 0 {
 		since = min(since, f.source.lastResync)
 	}

@@ -15,11 +15,12 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/feed/doorbell"
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/look"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // ErrConfig is wrapped by the error that New returns for an invalid Config.
@@ -40,13 +41,11 @@ type Config struct {
 	Resync    time.Duration      // interval between scheduled resyncs; 0: DefaultResync
 	Logger    *slog.Logger       // nil: nothing is logged
 	Report    func(*RecordError) // called for each record that is wholly or partly unusable; nil: the error is logged
+	Host      *host.Host         // replaces the machine in this module's tests; leave it nil
 }
 
 // bell waits for a change of the lease file.
-type bell interface {
-	Wait(ctx context.Context, ring <-chan struct{}, most time.Duration) (doorbell.Wakeup, error)
-	Close() error
-}
+type bell = filewatch.Bell
 
 // Source follows the lease file of dhcpd. It is a feed.Reporter and a feed.Looker.
 type Source struct {
@@ -135,7 +134,7 @@ func New(config Config) (*Source, error) {
 	s := &Source{config: config, created: time.Now(), grants: grants{}, subOptions: definitions{}, logLimit: loglimit.New()}
 	s.names.lookup = net.DefaultResolver.LookupNetIP
 	s.problems.Declare(leaseFile, confFile, failoverPair, replacedFile, unsentLeases, fixedHost, hostNames, subOption, cache)
-	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
+	s.newBell = func() bell { return filewatch.NewBell(config.Host, config.Leases, config.Logger) }
 	return s, nil
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/push"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/kea/internal/sender"
+	"github.com/leasehold/leasehold/internal/host"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -53,6 +54,7 @@ type ServerConfig struct {
 	Resync time.Duration
 	Page   int          // leases per page of the command API; 0: 200
 	Logger *slog.Logger // nil: nothing is logged
+	Host   *host.Host   // replaces the machine in this module's tests; leave it nil
 
 	now          func() time.Time
 	pollInterval time.Duration // 0: keastate.IdlePoll
@@ -113,7 +115,7 @@ func NewServer(config ServerConfig) (*Server, error) {
 
 func newState(config ServerConfig) *keastate.State {
 	kea := keastate.New(keastate.Config{Control: config.Control, ConfigFile: config.KeaConfig, LeaseFile: config.Leases, Log: config.Logger, Now: config.now,
-		PollInterval: config.pollInterval})
+		PollInterval: config.pollInterval, Host: config.Host})
 	if config.IPv4 {
 		kea.Family.Set(scan.IPv4)
 	}
@@ -130,7 +132,7 @@ func (s *Server) newJournal() input.Journal {
 		}
 	}
 	return leasefile.NewInput(leasefile.NewFollower(leasefile.FollowConfig{Path: keaconfig.BehindLinks(s.kea.LeaseFile), Logger: s.kea.Log,
-		Report: countRefused, Past: &s.filePast, Family: s.kea.Family}), s.kea, s.sender.Roles)
+		Report: countRefused, Past: &s.filePast, Family: s.kea.Family, Host: s.config.Host}), s.kea, s.sender.Roles)
 }
 
 func (s *Server) newPageReader() input.Lister {

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 const (
@@ -31,6 +33,8 @@ const (
 type Cache struct {
 	// Resolve, if not nil, replaces the system's resolver.
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
+	// Host opens the connections; nil: this machine.
+	Host *host.Host
 
 	mu    sync.Mutex
 	names map[string]*name
@@ -133,7 +137,7 @@ func (c *Cache) Lookup(ctx context.Context, host string) ([]netip.Addr, error) {
 func (c *Cache) Dial(ctx context.Context, d net.Dialer, address string) (conn net.Conn, err error) {
 	host, ok := hostName(address)
 	if !ok {
-		return d.DialContext(ctx, "tcp", address)
+		return c.Host.Dial(ctx, &d, "tcp", address)
 	}
 	ips, err := c.Lookup(ctx, host)
 	if err != nil {
@@ -148,7 +152,7 @@ func (c *Cache) Dial(ctx context.Context, d net.Dialer, address string) (conn ne
 		ended := make(chan struct{})
 		dialing.Go(func() {
 			defer close(ended)
-			if conns[i], errs[i] = d.DialContext(ctx, "tcp", net.JoinHostPort(ips[i].Unmap().String(), port)); errs[i] == nil {
+			if conns[i], errs[i] = c.Host.Dial(ctx, &d, "tcp", net.JoinHostPort(ips[i].Unmap().String(), port)); errs[i] == nil {
 				connected()
 			}
 		})

@@ -88,7 +88,7 @@ func forbidden(dir, other string) string {
 	case in(dir, "fsm") && dir != storeParts+"/storetest" && (in(other, "cluster") || in(other, "proto") || in(other, "feed")):
 		return "fsm knows neither cluster, proto nor feed"
 	case in(dir, "feed") && !strings.HasSuffix(dir, "test") && !in(other, "feed") && !in(other, "proto/ingest") && other != "protocol/dhcpv6" && other != "fsm/binding" && other != "internal/keyfile" &&
-		other != "internal/proof" && other != "internal/typed" && !(dir == "feed/upstream" && other == "protocol/requestor"):
+		other != "internal/host" && other != "internal/proof" && other != "internal/typed" && !(dir == "feed/upstream" && other == "protocol/requestor"):
 		return "feed reaches the cluster only through proto/ingest"
 	case in(other, "cmd") && !in(dir, "cmd"):
 		return "nothing imports the binary"

@@ -28,7 +28,7 @@ type answerer struct {
 	server *Server
 	room   *queryQueue
 	family family
-	out    *datagram.Writer
+	out    writer
 	raw    *datagram.Writer // of Config.Raw; nil when there is none
 	port   uint16           // of the socket
 	octets []byte           // the answers to send
@@ -129,8 +129,8 @@ func (a *answerer) answerTurn(queries []query, hold time.Duration) (left []query
 }
 
 // newAnswerer returns an answerer with a queue and a writer of its own.
-func newAnswerer(s *Server, conn *net.UDPConn) (*answerer, error) {
-	out, err := datagram.NewWriter(conn)
+func newAnswerer(s *Server, conn net.PacketConn) (*answerer, error) {
+	out, err := newWriter(conn)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +175,7 @@ func (a *answerer) flush() {
 	a.octets = a.octets[:0]
 }
 
-func (a *answerer) send(out *datagram.Writer) {
+func (a *answerer) send(out writer) {
 	_, octets, lost, err := out.Flush()
 	m := a.server.metrics
 	m.octets.Add(float64(octets))

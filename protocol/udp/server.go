@@ -93,6 +93,15 @@ func (s *Server) Ready() <-chan struct{} { return s.ready }
 // most Config.Hold. Finally it closes the sockets and Config.Raw, and returns nil. It returns an error if a socket cannot be read, or if
 // other code closes a socket.
 func (s *Server) Run(ctx context.Context, sockets ...*net.UDPConn) error {
+	conns := make([]net.PacketConn, len(sockets))
+	for i, socket := range sockets {
+		conns[i] = socket
+	}
+	return s.Serve(ctx, conns...)
+}
+
+// Serve is Run for any connections whose addresses are *net.UDPAddr. Only a *net.UDPConn is read many datagrams at a time.
+func (s *Server) Serve(ctx context.Context, sockets ...net.PacketConn) error {
 	if s.running.Swap(true) {
 		return ErrRunning
 	}
@@ -126,9 +135,9 @@ func (s *Server) Run(ctx context.Context, sockets ...*net.UDPConn) error {
 			serving.Go(a.run)
 		}
 	}
-	follow := s.followInterfaces(sockets)
+	follow := s.followInterfaces(systemSockets(sockets))
 	serving.Go(func() { follow(ctx) })
-	serving.Go(func() { s.watchSharers(ctx, sockets) })
+	serving.Go(func() { s.watchSharers(ctx, systemSockets(sockets)) })
 	stop := context.AfterFunc(ctx, func() {
 		for _, w := range workers {
 			// An error means that the socket is closed: its reader ends anyway.
@@ -142,7 +151,7 @@ func (s *Server) Run(ctx context.Context, sockets ...*net.UDPConn) error {
 }
 
 // closeAll closes the UDP sockets. If one was closed elsewhere, its reader reports that.
-func (s *Server) closeAll(sockets []*net.UDPConn) error {
+func (s *Server) closeAll(sockets []net.PacketConn) error {
 	var errs []error
 	if s.config().Raw != nil {
 		errs = append(errs, s.config().Raw.Close())

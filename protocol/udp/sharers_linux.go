@@ -64,8 +64,8 @@ func checkAllFree(address netip.AddrPort, multicast []string) error {
 // watchSharers warns when another program opens a socket that overlaps one of the server's, until ctx ends.
 func (s *Server) watchSharers(ctx context.Context, sockets []*net.UDPConn) {
 	own, err := inodes(sockets)
-	if err != nil {
-		return // a socket is closed, which its reader reports
+	if err != nil || len(own) == 0 {
+		return // a closed socket is reported by its reader
 	}
 	tick := time.NewTicker(sharersInterval)
 	defer tick.Stop()

@@ -17,8 +17,8 @@ const readPause = 10 * time.Millisecond
 // worker serves one UDP socket.
 type worker struct {
 	server *Server
-	conn   *net.UDPConn
-	in     *datagram.Reader
+	conn   net.PacketConn
+	in     reader
 	room   *queryQueue
 	family family
 	taken  query    // the reader's: here it needs no allocation
@@ -28,8 +28,8 @@ type worker struct {
 	answerers []*answerer
 }
 
-func newWorker(s *Server, conn *net.UDPConn) (*worker, error) {
-	in, err := datagram.NewReader(conn)
+func newWorker(s *Server, conn net.PacketConn) (*worker, error) {
+	in, err := newReader(conn)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // disk remembers the first error of the disk with the Raft log. After a failed write nothing more is written: Raft may then believe that
@@ -13,6 +15,7 @@ type disk struct {
 	failed  atomic.Pointer[error] // the first failed write; after it no write is tried
 	first   atomic.Pointer[error] // the first error of any kind, which has ended the node
 	broken  func(error)
+	host    *host.Host
 	explain func(error) error // adds to an error what the operator should do; nil: adds nothing
 
 	mu    sync.Mutex
@@ -26,7 +29,7 @@ func (d *disk) do(what string, write func() error) error {
 		return *err
 	}
 	d.count(1)
-	err := write()
+	err := d.host.Write(write)
 	d.count(-1)
 	if err == nil {
 		return nil

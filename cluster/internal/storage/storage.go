@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftlogger"
 	"github.com/leasehold/leasehold/cluster/raftlog"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // The files of a data directory.
@@ -49,6 +50,7 @@ type Options struct {
 	Logger *slog.Logger
 	// Failed is called, once, with the first error of the disk with the log; nil: only the caller that meets the error gets it.
 	Failed func(error)
+	Host   *host.Host // has the disk; nil: this machine
 }
 
 // Open opens the Raft log and the snapshots in a data directory. Errors wrap raftlog.ErrDamaged, ErrNewer or ErrInUse where those apply.
@@ -65,7 +67,7 @@ func Open(dir string, o Options) (*Storage, error) {
 		o.Failed = func(error) {}
 	}
 	s := &Storage{dir: dir, bolt: bolt}
-	if err := s.open(dir, o.Logger, o.Failed); err != nil {
+	if err := s.open(dir, o); err != nil {
 		return nil, errors.Join(withRepairHint(dir, err), bolt.Close())
 	}
 	return s, nil
@@ -89,8 +91,9 @@ func OpenStopped(dir string, logger *slog.Logger) (Identity, *Storage, error) {
 	return id, st, nil
 }
 
-func (s *Storage) open(dir string, logger *slog.Logger, broken func(error)) error {
-	disk := &disk{broken: broken, explain: func(err error) error {
+func (s *Storage) open(dir string, o Options) error {
+	logger := o.Logger
+	disk := &disk{broken: o.Failed, host: o.Host, explain: func(err error) error {
 		if errors.Is(err, raftlog.ErrDamaged) {
 			err = withRepairHint(dir, err)
 			logger.Error("node cannot continue; stopping it", "error", err) // now: Raft may be about to panic

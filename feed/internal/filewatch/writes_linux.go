@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // Writes is the kernel's queue of the writes to one file and of its closes (inotify). fsnotify does not report closes. A nil *Writes reports
@@ -55,8 +57,11 @@ func (w *Writes) Close() {
 	}
 }
 
-// Boot returns when this machine was started, or the zero time if that is not known.
-func Boot() time.Time {
+// Boot returns when the machine h was started, or the zero time if that is not known.
+func Boot(h *host.Host) time.Time {
+	if h != nil {
+		return h.Booted
+	}
 	var up unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) != nil {
 		return time.Time{}

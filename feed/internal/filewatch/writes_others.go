@@ -2,7 +2,11 @@
 
 package filewatch
 
-import "time"
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/internal/host"
+)
 
 // Writes reports nothing: only Linux reports that a file was closed.
 type Writes struct{}
@@ -17,7 +21,7 @@ func (*Writes) Tell(_, _ func()) {}
 func (*Writes) Close() {}
 
 // Boot returns the zero time: the start of the machine is not known.
-func Boot() time.Time { return time.Time{} }
+func Boot(*host.Host) time.Time { return time.Time{} }
 
 // Abandoned returns false: only Linux reports whether a file has a writer.
 func Abandoned(_, _ string) bool { return false }

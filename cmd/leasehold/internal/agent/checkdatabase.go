@@ -36,7 +36,7 @@ func checkDatabases(ctx context.Context, cfg *config.Feeder) (refused, warnings 
 func checkDatabase(ctx context.Context, c *config.Kea) (warning string, err error) {
 	k := kea.ServerConfig{Database: c.Database.Convert(), KeaConfig: c.Config, IPv4: c.IPv4}
 	if c.Control.URL != "" {
-		if k.Control, err = newControl(&c.Control, nil); err != nil {
+		if k.Control, err = newControl(&c.Control, nil, nil); err != nil {
 			return "", err
 		}
 		defer k.Control.Close()

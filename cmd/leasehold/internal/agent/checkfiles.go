@@ -72,7 +72,7 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 			continue
 		}
 		key = fmt.Sprintf("sources[%d].%s", i, key)
-		opened, err := openSource(files, nil, nil, slog.New(slog.DiscardHandler))
+		opened, err := openSource(files, nil, nil, nil, slog.New(slog.DiscardHandler))
 		if err != nil {
 			refused = append(refused, config.Problem{Key: key, Text: err.Error()})
 			continue
@@ -156,7 +156,7 @@ func checkKea(ctx context.Context, c *config.Kea) (unstored string, err error) {
 	}
 	var asked *kea.Control
 	if u, err := url.Parse(c.Control.URL); err == nil && c.Control.URL != "" && onThisMachine(u.Hostname()) {
-		if asked, err = newControl(&c.Control, nil); err == nil { // config.Feeder.Unreadable reports a password or key that cannot be read
+		if asked, err = newControl(&c.Control, nil, nil); err == nil { // config.Feeder.Unreadable reports a password or key that cannot be read
 			defer asked.Close()
 		}
 	}

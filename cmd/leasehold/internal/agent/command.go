@@ -62,7 +62,7 @@ func runFeeder(cmd *cobra.Command, cfg config.Feeder, from string, nodes *cli.No
 	for _, w := range warnings {
 		log.Warn("configuration", "from", from, "problem", w.String())
 	}
-	f, err := AssembleFeeder(cfg, log)
+	f, err := AssembleFeeder(cfg, nil, log)
 	if err != nil {
 		return err
 	}

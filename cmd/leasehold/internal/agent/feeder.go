@@ -25,6 +25,7 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/connlimit"
 	"github.com/leasehold/leasehold/internal/dnscache"
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // restartPause is the pause before an agent starts again after the cluster has refused it (too many sources, or an invalid name).
@@ -40,6 +41,7 @@ const stopTimeout = 20 * time.Second
 // FeederProcess is a process that feeds a cluster from DHCP servers: an agent for each source.
 type FeederProcess struct {
 	cfg         config.Feeder
+	host        *host.Host
 	Log         *slog.Logger
 	Advice      string // the advice to log while no node accepts the feed; if empty, a default advice is used
 	Sources     []FeederSource
@@ -61,12 +63,12 @@ type FeederSource struct {
 	close      func() error                // releases what the source has opened; may be nil
 }
 
-// AssembleFeeder opens every socket and builds everything. It starts nothing.
-func AssembleFeeder(cfg config.Feeder, log *slog.Logger) (_ *FeederProcess, err error) {
+// AssembleFeeder opens every socket and builds everything, on the machine h. It starts nothing.
+func AssembleFeeder(cfg config.Feeder, h *host.Host, log *slog.Logger) (_ *FeederProcess, err error) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	daemon.RegisterLogMetric(registry, log)
-	f := &FeederProcess{cfg: cfg, Log: log, metrics: feed.NewMetrics(registry), Running: NewRunning(len(cfg.Sources)), Supervisor: daemon.SystemdNotifier{Log: log}}
+	f := &FeederProcess{cfg: cfg, host: h, names: dnscache.Cache{Host: h}, Log: log, metrics: feed.NewMetrics(registry), Running: NewRunning(len(cfg.Sources)), Supervisor: daemon.SystemdNotifier{Log: log}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.close())
@@ -84,7 +86,7 @@ func AssembleFeeder(cfg config.Feeder, log *slog.Logger) (_ *FeederProcess, err 
 	servers := kea.NewMetrics(registry)
 	for _, c := range cfg.Sources {
 		about := log.With("source", c.Name)
-		s, err := openSource(c, cfg.Cluster, f.credentials, about)
+		s, err := openSource(c, cfg.Cluster, f.credentials, h, about)
 		if err != nil {
 			return nil, fmt.Errorf("source %q: %w", c.Name, err)
 		}
@@ -195,6 +197,7 @@ func (f *FeederProcess) runSource(ctx context.Context, i int) {
 	for logged := (time.Time{}); ; {
 		c := FeedConfig(s.Name, f.cfg.Cluster, 0, f.Log, nil) // the agent names its source itself
 		c.Instance, c.Metrics, c.DialOptions, c.Advice = f.cfg.Instance, f.metrics, append(Dial(f.credentials), rpc.WithNames(&f.names)), f.Advice
+		c.Host = f.host
 		if own := f.credentials; own != nil {
 			c.Certificate = func() (time.Time, time.Duration) { return own.NotAfter(), certificate.Lifetime(own.Certificate()) }
 		}

@@ -100,7 +100,7 @@ func FeedOnce(cmd *cobra.Command, c config.Source, cluster []string, flag *cli.N
 	if d := c.Dnsmasq; d != nil {
 		state, d.State = d.State, "" // only the agent that follows dnsmasq writes it
 	}
-	opened, err := openSource(c, nil, nil, log)
+	opened, err := openSource(c, nil, nil, nil, log)
 	if err != nil {
 		return err
 	}

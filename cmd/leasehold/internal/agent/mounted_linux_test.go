@@ -62,7 +62,7 @@ func TestLeaseFileMountedAlone(t *testing.T) {
 	} {
 		var log strings.Builder
 		logger := slog.New(slog.NewTextHandler(&log, nil))
-		opened, err := openSource(tc.source, nil, nil, logger)
+		opened, err := openSource(tc.source, nil, nil, nil, logger)
 		errtest.Must(t, err)
 		trouble := watchMount(opened.source, tc.source, logger).(feed.Reporter).Condition().Trouble
 		if p := feed.Look(t.Context(), watchMount(proving{}, tc.source, logger), nil); p.Began.Equal(time.Unix(1, 0)) == tc.alone || p.Began.IsZero() != tc.alone {

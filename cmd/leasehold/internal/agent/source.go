@@ -10,15 +10,16 @@ import (
 	"github.com/leasehold/leasehold/feed/dnsmasq"
 	"github.com/leasehold/leasehold/feed/iscdhcp"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // openSource builds the source that c configures, and opens its listener if it has one.
-func openSource(c config.Source, cluster []string, as *mtls.Credentials, log *slog.Logger) (FeederSource, error) {
+func openSource(c config.Source, cluster []string, as *mtls.Credentials, h *host.Host, log *slog.Logger) (FeederSource, error) {
 	switch {
 	case c.Kea != nil:
-		return openKea(c.Name, c.Kea, log)
+		return openKea(c.Name, c.Kea, h, log)
 	case c.ISC != nil:
-		return openISC(c.Name, c.ISC, log)
+		return openISC(c.Name, c.ISC, h, log)
 	case c.Dnsmasq != nil:
 		return openDnsmasq(c.Name, c.Dnsmasq, log)
 	case c.Upstream != nil:
@@ -51,7 +52,7 @@ func openDnsmasq(name string, c *config.Dnsmasq, log *slog.Logger) (FeederSource
 }
 
 // openISC creates the source for an ISC dhcpd server.
-func openISC(name string, c *config.ISC, log *slog.Logger) (FeederSource, error) {
-	s, err := iscdhcp.New(iscdhcp.Config{Leases: c.Leases, Config: c.Config, Resync: resyncInterval(c.Resync), Logger: log})
+func openISC(name string, c *config.ISC, h *host.Host, log *slog.Logger) (FeederSource, error) {
+	s, err := iscdhcp.New(iscdhcp.Config{Leases: c.Leases, Config: c.Config, Resync: resyncInterval(c.Resync), Logger: log, Host: h})
 	return FeederSource{Name: name, source: s}, err
 }

@@ -8,14 +8,15 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/internal/host"
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
 // openKea creates the source for a Kea server. If push is configured, it also opens the listener to which Kea sends lease changes.
-func openKea(name string, c *config.Kea, log *slog.Logger) (_ FeederSource, err error) {
-	k := kea.ServerConfig{Leases: c.Leases, Database: c.Database.Convert(), KeaConfig: c.Config, IPv4: c.IPv4, Resync: c.Resync, Page: c.Page, Logger: log}
+func openKea(name string, c *config.Kea, h *host.Host, log *slog.Logger) (_ FeederSource, err error) {
+	k := kea.ServerConfig{Leases: c.Leases, Database: c.Database.Convert(), KeaConfig: c.Config, IPv4: c.IPv4, Resync: c.Resync, Page: c.Page, Logger: log, Host: h}
 	if c.Control.URL != "" {
-		if k.Control, err = newControl(&c.Control, log); err != nil {
+		if k.Control, err = newControl(&c.Control, h, log); err != nil {
 			return FeederSource{}, err
 		}
 	}
@@ -44,9 +45,9 @@ func openKea(name string, c *config.Kea, log *slog.Logger) (_ FeederSource, err 
 }
 
 // newControl returns a client of Kea's command API.
-func newControl(c *config.Control, log *slog.Logger) (*kea.Control, error) {
+func newControl(c *config.Control, h *host.Host, log *slog.Logger) (*kea.Control, error) {
 	return kea.NewControl(kea.ControlConfig{URL: c.URL, User: c.User, PasswordFile: c.PasswordFile,
-		CA: c.TLS.CA, Certificate: c.TLS.Certificate, Key: c.TLS.Key, ServerName: c.TLS.ServerName, Logger: log})
+		CA: c.TLS.CA, Certificate: c.TLS.Certificate, Key: c.TLS.Key, ServerName: c.TLS.ServerName, Logger: log, Host: h})
 }
 
 // listenForKea opens the listener at which the agent receives lease changes, as a backup peer of Kea's HA hook. It stores the listener and its

@@ -45,7 +45,7 @@ func TestAgentShowsItsCertificate(t *testing.T) {
 		"sources: [{name: lan, dnsmasq: {leases: leases, links: [{name: lan, prefixes: [\"2001:db8::/64\"]}]}}]\n"
 	cfg, _, err := config.ParseFeeder(filepath.Join(dir, "feed.yaml"), []byte(file), nil)
 	errtest.Must(t, err)
-	f, err := agent.AssembleFeeder(cfg, slog.New(slog.DiscardHandler))
+	f, err := agent.AssembleFeeder(cfg, nil, slog.New(slog.DiscardHandler))
 	errtest.Must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -58,11 +58,11 @@ func TestAgentShowsItsCertificate(t *testing.T) {
 		t.Error(err)
 	}
 	cfg.TLS.Key = filepath.Join(dir, "node1.key")
-	if _, err := agent.AssembleFeeder(cfg, slog.New(slog.DiscardHandler)); err == nil {
+	if _, err := agent.AssembleFeeder(cfg, nil, slog.New(slog.DiscardHandler)); err == nil {
 		t.Error("the key of another certificate is taken")
 	}
 	cfg.TLS.Key, cfg.Instance = filepath.Join(dir, "nothing.key"), "kea1"
-	if _, err := agent.AssembleFeeder(cfg, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "copy the folder cluster/kea1/etc/leasehold/feed-tls ") {
+	if _, err := agent.AssembleFeeder(cfg, nil, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "copy the folder cluster/kea1/etc/leasehold/feed-tls ") {
 		t.Errorf("without its key an agent says %v, and not which folder to copy", err)
 	}
 }

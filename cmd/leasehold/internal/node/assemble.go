@@ -2,7 +2,6 @@ package node
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"log/slog"
 	"os"
@@ -30,6 +29,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/connlimit"
 	"github.com/leasehold/leasehold/internal/dnscache"
+	"github.com/leasehold/leasehold/internal/host"
 	"github.com/leasehold/leasehold/internal/leaseevent"
 	"github.com/leasehold/leasehold/internal/proof"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -45,10 +45,12 @@ import (
 // Process is everything that a node's process is made of.
 type Process struct {
 	cfg       config.Config // the configuration at the start
+	env       Environment
+	registry  *prometheus.Registry
 	origin    *configOrigin
 	log       *slog.Logger
 	security  security
-	listeners listeners
+	listeners Listeners
 	budget    fileBudget
 	pool      *rpc.Pool
 	names     dnscache.Cache
@@ -84,20 +86,35 @@ type Process struct {
 	endingAnswers sync.WaitGroup // the goroutine that ends running answers after the state has diverged
 }
 
-// assemble builds a node's process and opens its sockets. It starts nothing.
-func assemble(ctx context.Context, cfg config.Config, version string, log *slog.Logger) (_ *Process, err error) {
+// Environment is what a node's process gets from its caller.
+type Environment struct {
+	Version string
+	Host    *host.Host // nil: this machine
+	// Listen opens the sockets. It is called when the files that the configuration names have been read.
+	Listen func() (Listeners, error)
+	// MaxLevel is the highest format level that the node offers; 0: the highest that it knows.
+	MaxLevel uint32
+}
+
+// limitedMachine is a state machine that offers fewer format levels than it knows.
+type limitedMachine struct {
+	*fsm.FSM
+	maxLevel uint32
+}
+
+func (m limitedMachine) MaxLevel() uint32 { return m.maxLevel }
+
+// Assemble builds a node's process and opens its sockets. It starts nothing.
+func Assemble(cfg config.Config, env Environment, log *slog.Logger) (_ *Process, err error) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	daemon.RegisterLogMetric(registry, log)
-	raftMetrics := NewRaftMetrics(registry)
-	if err := collectRaftMetrics(registry, raftMetrics); err != nil {
-		return nil, err
-	}
 	credentials, err := loadCredentials(cfg.TLS, registry, log)
 	if err != nil {
 		return nil, err
 	}
-	n := &Process{cfg: cfg, log: log, raftMetrics: raftMetrics, tls: credentials, systemd: daemon.SystemdNotifier{Log: log}}
+	n := &Process{cfg: cfg, env: env, registry: registry, log: log, names: dnscache.Cache{Host: env.Host}, raftMetrics: NewRaftMetrics(registry), tls: credentials,
+		systemd: daemon.SystemdNotifier{Log: log}}
 	requestors, err := n.nodePolicy.loadInitial(&cfg)
 	if err != nil {
 		return nil, err
@@ -108,23 +125,20 @@ func assemble(ctx context.Context, cfg config.Config, version string, log *slog.
 	n.pool = rpc.NewPoolWith(n.security.credentials, append(n.security.guard.DialOptions(), rpc.WithNames(&n.names))...)
 	n.peers = rpc.NewPeers(n.pool)
 	n.currentCfg.Store(&cfg)
-	if n.listeners, err = listen(ctx, cfg, log); err != nil {
+	if n.listeners, err = env.Listen(); err != nil {
 		return nil, errors.Join(err, n.pool.Close())
 	}
 	n.budget = newFileBudget(&cfg, daemon.OpenFiles())
 	evicted := connlimit.NewMetrics(registry)
-	n.listeners.http = connlimit.New("http", n.budget.http, log, evicted).Listener(n.listeners.http)
-	n.listeners.grpc = connlimit.New("grpc", n.budget.grpc, log, evicted).Listener(n.listeners.grpc)
-	if len(n.listeners.udp) > 0 {
-		n.listeners.raw6 = OpenRaw(cfg.UDP, log)
-	}
+	n.listeners.HTTP = connlimit.New("http", n.budget.http, log, evicted).Listener(n.listeners.HTTP)
+	n.listeners.GRPC = connlimit.New("grpc", n.budget.grpc, log, evicted).Listener(n.listeners.GRPC)
 	defer func() {
 		if err != nil {
 			n.listeners.close()
 			err = errors.Join(err, n.pool.Close())
 		}
 	}()
-	machine, err := n.assembleNode(version, connlimit.New("gossip", n.budget.gossip, log, evicted))
+	machine, err := n.assembleNode(connlimit.New("gossip", n.budget.gossip, log, evicted))
 	if err != nil {
 		return nil, err
 	}
@@ -133,17 +147,17 @@ func assemble(ctx context.Context, cfg config.Config, version string, log *slog.
 }
 
 // assembleNode builds the state machine and the node around it.
-func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (*fsm.FSM, error) {
+func (n *Process) assembleNode(gossipLimit *connlimit.Limiter) (*fsm.FSM, error) {
 	clock, happened := cluster.NewClock(), leaseevent.New(leaseevent.DefaultSize)
 	machine := fsm.New(fsm.Config{
 		Logger: n.log.With("part", "fsm"), Applied: clock.Applied, Halt: n.halt, Events: happened,
 		Diverged: n.handleDivergence, // Raft runs only after everything is assembled
 	})
-	c := nodeConfig(n.cfg, version)
-	c.RaftAddress = cmp.Or(n.cfg.Raft.Advertise, n.listeners.raft.Addr().String())
-	c.GRPCAddress = cmp.Or(n.cfg.GRPC.Advertise, n.listeners.grpc.Addr().String())
-	deps := cluster.Deps{Logger: n.log.With("part", "cluster"), Clock: clock, Listener: n.listeners.raft, TLS: n.security.credentials, Peers: n.peers,
-		Names: &n.names, AssumeDocuments: n.assumeDocuments,
+	c := nodeConfig(n.cfg, n.env.Version)
+	c.RaftAddress = cmp.Or(n.cfg.Raft.Advertise, n.listeners.Raft.Addr().String())
+	c.GRPCAddress = cmp.Or(n.cfg.GRPC.Advertise, n.listeners.GRPC.Addr().String())
+	deps := cluster.Deps{Logger: n.log.With("part", "cluster"), Clock: clock, Listener: n.listeners.Raft, TLS: n.security.credentials, Peers: n.peers,
+		Names: &n.names, Host: n.env.Host, Wall: n.env.Host.Now, AssumeDocuments: n.assumeDocuments,
 		Policy: func() string { return *n.nodePolicy.digest.Load() },
 		Feeds:  func(source string) (connected, current bool) { return n.ingest.Feeds(source) }} // n.ingest is set before the node runs
 	if usesGossip(&n.cfg) {
@@ -152,7 +166,7 @@ func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (
 			return nil, err
 		}
 		gossip, err := membership.New(membership.Config{
-			Encryption: encryption, Clear: n.countClearGossip, Accepted: gossipLimit.Admit,
+			Encryption: encryption, Clear: n.countClearGossip, Accepted: gossipLimit.Admit, Listen: n.listeners.Gossip,
 			Cluster: n.cfg.Cluster.Name, Bind: n.cfg.Gossip.Listen, Advertise: n.cfg.Gossip.Advertise, Join: n.cfg.Cluster.Join,
 			PeersFile: filepath.Join(n.cfg.DataDir, cluster.PeersFile), Logger: n.log.With("part", "gossip"),
 		})
@@ -161,7 +175,7 @@ func (n *Process) assembleNode(version string, gossipLimit *connlimit.Limiter) (
 		}
 		n.gossip, deps.Discovery = gossip, gossip
 	}
-	node, err := cluster.Open(c, machine, deps)
+	node, err := cluster.Open(c, limitedMachine{machine, cmp.Or(n.env.MaxLevel, fsm.MaxLevel)}, deps)
 	if err != nil {
 		return nil, err
 	}
@@ -210,14 +224,14 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.queries = querylog.New()
 	answering.Answering, answering.Queries = n.node.Answering(), n.queries
 	overTCP, overUDP := bulk.NewMetrics(registry), (*udp.Metrics)(nil)
-	if len(n.listeners.udp) > 0 || n.listeners.udp4 != nil {
+	if len(n.listeners.UDP) > 0 || n.listeners.UDP4 != nil {
 		overUDP = udp.NewMetrics(registry)
 	}
 	n.bulk = bulk.New(answering, engine, requestors, n.log.With("part", "bulk"), overTCP)
 	n.assembleUDP(engine, requestors, overUDP)
 	n.assembleIPv4(engine, requestors, overTCP, overUDP)
 	n.relays = relays.NewService(relays.Config{Node: n.node, Dialer: n.pool, Queries: n.queries, Policy: n.nodePolicy.inForce,
-		DataDir: n.cfg.DataDir, Log: n.log.With("part", "renewals")})
+		DataDir: n.cfg.DataDir, Host: n.env.Host, Log: n.log.With("part", "renewals")})
 	adminv1.RegisterRelaysServer(n.rpc, n.relays)
 	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
 	n.answered = policy.NewAnswered(n.cfg.DataDir, n.queries, n.log.With("part", "policy"))

@@ -17,16 +17,19 @@ import (
 )
 
 // listenIPv4 opens the sockets of DHCPv4 leasequery.
-func (l *listeners) listenIPv4(ctx context.Context, at netip.AddrPort, log *slog.Logger) (err error) {
+func (l *Listeners) listenIPv4(ctx context.Context, at netip.AddrPort, log *slog.Logger) (err error) {
 	for tries := 1; ; tries++ {
-		if l.tcp4, err = listenFreeBind(ctx, "tcp4", "leasequery.listen_ipv4", at.String(), log); err != nil {
+		if l.TCP4, err = listenFreeBind(ctx, "tcp4", "leasequery.listen_ipv4", at.String(), log); err != nil {
 			break
 		}
-		l.udp4, err = udp.ListenIPv4(ctx, netip.AddrPortFrom(at.Addr(), l.tcp4.Addr().(*net.TCPAddr).AddrPort().Port()))
+		var socket *net.UDPConn
+		if socket, err = udp.ListenIPv4(ctx, netip.AddrPortFrom(at.Addr(), l.TCP4.Addr().(*net.TCPAddr).AddrPort().Port())); err == nil {
+			l.UDP4 = socket
+		}
 		if at.Port() != 0 || tries == 10 || !errors.Is(err, syscall.EADDRINUSE) { // a port that is free for TCP may be taken for UDP
 			break
 		}
-		l.tcp4.Close()
+		l.TCP4.Close()
 	}
 	switch {
 	case err == nil:
@@ -43,7 +46,7 @@ func (l *listeners) listenIPv4(ctx context.Context, at netip.AddrPort, log *slog
 
 // assembleIPv4 builds the servers of DHCPv4 leasequery, if it is on. They share their metrics with the DHCPv6 servers.
 func (n *Process) assembleIPv4(engine *leasequery.Engine, policy *leasequery.Policy, overTCP *bulk.Metrics, overUDP *udp.Metrics) {
-	if n.listeners.tcp4 == nil {
+	if n.listeners.TCP4 == nil {
 		return
 	}
 	b, u := n.bulkConfigIPv4(&n.cfg), udpConfig(n.cfg)

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hashicorp/memberlist"
+
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 )
 
@@ -20,29 +22,31 @@ const (
 	tentativePoll = 100 * time.Millisecond
 )
 
-// listeners are the sockets of a node.
-type listeners struct {
-	raft, grpc, http, leasequery net.Listener
-	udp                          []*net.UDPConn // none where leasequery over UDP is off
-	raw6                         *net.IPConn    // nil if UDP or udp.raw_fragments is off, or if the process may not open a raw socket
-	tcp4                         net.Listener   // nil where DHCPv4 leasequery is off
-	udp4                         *net.UDPConn
+// Listeners are the sockets of a node.
+type Listeners struct {
+	Raft, GRPC, HTTP, Leasequery net.Listener
+	UDP                          []net.PacketConn // none where leasequery over UDP is off
+	Raw6                         *net.IPConn      // nil if UDP or udp.raw_fragments is off, or if the process may not open a raw socket
+	TCP4                         net.Listener     // nil where DHCPv4 leasequery is off
+	UDP4                         net.PacketConn
+	// Gossip opens the sockets of gossip; nil: memberlist does.
+	Gossip func() memberlist.NodeAwareTransport
 }
 
 // listen opens every socket of the node, so that a port that is taken is reported before anything runs.
-func listen(ctx context.Context, cfg config.Config, log *slog.Logger) (l listeners, err error) {
+func listen(ctx context.Context, cfg config.Config, log *slog.Logger) (l Listeners, err error) {
 	defer func() {
 		if err != nil {
 			l.close()
 		}
 	}()
-	if l.raft, err = listenTCP(ctx, "raft", cfg.Raft.Listen); err != nil {
+	if l.Raft, err = listenTCP(ctx, "raft", cfg.Raft.Listen); err != nil {
 		return l, err
 	}
-	if l.grpc, err = listenTCP(ctx, "grpc", cfg.GRPC.Listen); err != nil {
+	if l.GRPC, err = listenTCP(ctx, "grpc", cfg.GRPC.Listen); err != nil {
 		return l, err
 	}
-	if l.http, err = listenTCP(ctx, "http", cfg.HTTP.Listen); err != nil {
+	if l.HTTP, err = listenTCP(ctx, "http", cfg.HTTP.Listen); err != nil {
 		return l, err
 	}
 	if usesGossip(&cfg) { // memberlist opens its sockets itself, later
@@ -52,7 +56,7 @@ func listen(ctx context.Context, cfg config.Config, log *slog.Logger) (l listene
 		}
 		trial.Close()
 	}
-	if l.leasequery, err = listenForRelays(ctx, cfg.Leasequery.Listen.String(), log); err != nil {
+	if l.Leasequery, err = listenForRelays(ctx, cfg.Leasequery.Listen.String(), log); err != nil {
 		return l, err
 	}
 	for _, a := range cfg.Leasequery.AlsoTCP {
@@ -60,10 +64,13 @@ func listen(ctx context.Context, cfg config.Config, log *slog.Logger) (l listene
 		if err != nil {
 			return l, fmt.Errorf("listen at leasequery.also_tcp: %w", err)
 		}
-		l.leasequery = joinListeners(l.leasequery, more)
+		l.Leasequery = joinListeners(l.Leasequery, more)
 	}
-	if l.udp, err = listenUDP(cfg, l.leasequery.Addr()); err == nil && cfg.Leasequery.ListenIPv4.IsValid() {
+	if l.UDP, err = listenUDP(cfg, l.Leasequery.Addr()); err == nil && cfg.Leasequery.ListenIPv4.IsValid() {
 		err = l.listenIPv4(ctx, cfg.Leasequery.ListenIPv4, log)
+	}
+	if err == nil && len(l.UDP) > 0 {
+		l.Raw6 = OpenRaw(cfg.UDP, log)
 	}
 	return l, err
 }
@@ -150,19 +157,19 @@ func listenHint(name string, err error) string {
 const lowPortsHint = "ports below 1024 need root or CAP_NET_BIND_SERVICE, which the unit leasehold.service gives; " +
 	"in a container, lower the sysctl net.ipv4.ip_unprivileged_port_start to this port instead"
 
-func (l *listeners) close() {
-	for _, x := range []net.Listener{l.raft, l.grpc, l.http, l.leasequery, l.tcp4} {
+func (l *Listeners) close() {
+	for _, x := range []net.Listener{l.Raft, l.GRPC, l.HTTP, l.Leasequery, l.TCP4} {
 		if x != nil {
 			x.Close()
 		}
 	}
-	for _, c := range l.udp {
+	for _, c := range l.UDP {
 		c.Close()
 	}
-	if l.udp4 != nil {
-		l.udp4.Close()
+	if l.UDP4 != nil {
+		l.UDP4.Close()
 	}
-	if l.raw6 != nil {
-		l.raw6.Close()
+	if l.Raw6 != nil {
+		l.Raw6.Close()
 	}
 }

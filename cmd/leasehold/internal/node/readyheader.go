@@ -11,7 +11,7 @@ import (
 // needs them to direct relays to the node.
 func (n *Process) readyHeader() http.Header {
 	h := http.Header{notready.LeaseHeader: {n.cfg.Raft.LeaderLease.String()}}
-	for _, l := range []net.Listener{n.listeners.leasequery, n.listeners.tcp4} {
+	for _, l := range []net.Listener{n.listeners.Leasequery, n.listeners.TCP4} {
 		if l != nil {
 			h.Add(notready.ListensHeader, l.Addr().(*net.TCPAddr).IP.String())
 		}

@@ -64,14 +64,28 @@ func runServer(ctx context.Context, cfg config.Config, from *configOrigin, versi
 	if err := relaxTimers(); err != nil {
 		log.Debug("cannot set the timer slack; the node will use more processor time", "error", err)
 	}
-	n, err := assemble(ctx, cfg, version, log)
+	n, err := Assemble(cfg, Environment{Version: version, Listen: func() (Listeners, error) { return listen(ctx, cfg, log) }}, log)
 	if err != nil {
 		return err
 	}
+	if err := collectRaftMetrics(n.registry, n.raftMetrics); err != nil {
+		n.listeners.close()
+		return errors.Join(err, n.pool.Close())
+	}
 	n.origin = from
-	log.Info("node is starting", "name", cfg.Name, "id", n.node.ID(), "version", version, "leasequery", n.listeners.leasequery.Addr().String(),
-		"grpc", n.listeners.grpc.Addr().String(), "http", n.listeners.http.Addr().String())
-	return n.run(ctx, hangup)
+	log.Info("node is starting", "name", cfg.Name, "id", n.node.ID(), "version", version, "leasequery", n.listeners.Leasequery.Addr().String(),
+		"grpc", n.listeners.GRPC.Addr().String(), "http", n.listeners.HTTP.Addr().String())
+	tuning, endTuning := context.WithCancel(context.Background())
+	var tuned sync.WaitGroup
+	tuned.Go(func() { tuneGC(tuning) })
+	defer tuned.Wait()
+	defer endTuning()
+	stopSignals := make(chan os.Signal, 2)
+	defer signal.Stop(stopSignals)
+	return n.Run(ctx, hangup, func() <-chan os.Signal {
+		signal.Notify(stopSignals, os.Interrupt, syscall.SIGTERM) // not sooner: the first signal ends ctx
+		return stopSignals
+	})
 }
 
 // services are the servers of the process.
@@ -82,14 +96,15 @@ type services struct {
 	clusterTLS      *daemon.Service   // nil where TLS on the cluster's own ports is off
 }
 
-// run runs all services of the process until ctx ends, and then stops them in order. A signal on hangup reloads the configuration.
-func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
+// Run runs all services of the process until ctx ends, and then stops them in order. A signal on hangup reloads the configuration. When the stop
+// begins, Run calls stopping; each signal on its result shortens the stop.
+func (n *Process) Run(ctx context.Context, hangup <-chan os.Signal, stopping func() <-chan os.Signal) error {
 	failed := make(chan *daemon.Service, 10)
 	p := services{
-		http: daemon.Start("http", failed, func(c context.Context) error { return n.health.Run(c, n.listeners.http) }),
-		rpc:  daemon.Start("grpc", failed, func(c context.Context) error { return n.rpc.Run(c, n.listeners.grpc) }),
+		http: daemon.Start("http", failed, func(c context.Context) error { return n.health.Run(c, n.listeners.HTTP) }),
+		rpc:  daemon.Start("grpc", failed, func(c context.Context) error { return n.rpc.Run(c, n.listeners.GRPC) }),
 		node: daemon.Start("node", failed, n.node.Run),
-		bulk: []*daemon.Service{daemon.Start("bulk leasequery", failed, func(c context.Context) error { return n.bulk.Run(c, n.listeners.leasequery) })},
+		bulk: []*daemon.Service{daemon.Start("bulk leasequery", failed, func(c context.Context) error { return n.bulk.Run(c, n.listeners.Leasequery) })},
 	}
 	if n.tls != nil {
 		p.tls = daemon.Start("TLS files", failed, n.tls.Run)
@@ -98,17 +113,16 @@ func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 		p.clusterTLS = daemon.Start("TLS files of the cluster", failed, n.security.credentials.Run)
 	}
 	if n.udp != nil {
-		p.udp = append(p.udp, daemon.Start("leasequery over UDP", failed, func(c context.Context) error { return n.udp.Run(c, n.listeners.udp...) }))
+		p.udp = append(p.udp, daemon.Start("leasequery over UDP", failed, func(c context.Context) error { return n.udp.Serve(c, n.listeners.UDP...) }))
 	}
 	if n.bulk4 != nil {
-		n.log.Info("listening for DHCPv4 leasequery", "address", n.listeners.tcp4.Addr().String())
-		p.bulk = append(p.bulk, daemon.Start("DHCPv4 bulk leasequery", failed, func(c context.Context) error { return n.bulk4.Run(c, n.listeners.tcp4) }))
-		p.udp = append(p.udp, daemon.Start("DHCPv4 leasequery over UDP", failed, func(c context.Context) error { return n.udp4.Run(c, n.listeners.udp4) }))
+		n.log.Info("listening for DHCPv4 leasequery", "address", n.listeners.TCP4.Addr().String())
+		p.bulk = append(p.bulk, daemon.Start("DHCPv4 bulk leasequery", failed, func(c context.Context) error { return n.bulk4.Run(c, n.listeners.TCP4) }))
+		p.udp = append(p.udp, daemon.Start("DHCPv4 leasequery over UDP", failed, func(c context.Context) error { return n.udp4.Serve(c, n.listeners.UDP4) }))
 	}
 	watch, endWatch := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
 	watching.Go(func() { n.watchReadiness(watch) })
-	watching.Go(func() { tuneGC(watch) })
 	watching.Go(func() { n.reloadOnHangup(watch, hangup) })
 	watching.Go(func() { n.watchGossipKeys(watch) })
 	watching.Go(func() { n.security.revocations.FetchWhileBehind(watch) })
@@ -119,14 +133,13 @@ func (n *Process) run(ctx context.Context, hangup <-chan os.Signal) error {
 	watching.Go(func() { n.nodePolicy.store.StoreFirst(watch, n.node, n.machine.Level, n.log) })
 	watching.Go(func() { n.monitor.Run(watch) })
 	n.systemd.Started()
-	stopSignals := make(chan os.Signal, 2)
-	defer signal.Stop(stopSignals)
+	var stopSignals <-chan os.Signal
 	select {
 	case <-ctx.Done():
-		signal.Notify(stopSignals, os.Interrupt, syscall.SIGTERM) // the first signal has ended ctx
+		stopSignals = stopping()
 		n.drain(stopSignals, failed)
 	case broken := <-failed:
-		signal.Notify(stopSignals, os.Interrupt, syscall.SIGTERM)
+		stopSignals = stopping()
 		n.handleServiceFailure(broken)
 	}
 	err := n.stopAll(p, stopSignals)

@@ -15,7 +15,7 @@ import (
 )
 
 // listenUDP opens the sockets for leasequery over UDP, at the same port as the TCP listener. It opens none if UDP is off.
-func listenUDP(cfg config.Config, tcp net.Addr) ([]*net.UDPConn, error) {
+func listenUDP(cfg config.Config, tcp net.Addr) (conns []net.PacketConn, err error) {
 	if !cfg.UDP.Enabled {
 		return nil, nil
 	}
@@ -23,9 +23,12 @@ func listenUDP(cfg config.Config, tcp net.Addr) ([]*net.UDPConn, error) {
 	if bound, ok := tcp.(*net.TCPAddr); ok {
 		at = netip.AddrPortFrom(at.Addr(), bound.AddrPort().Port())
 	}
-	conns, err := udp.ListenFreeBind(context.Background(), at, cfg.UDP.Sockets, cfg.UDP.Multicast)
+	sockets, err := udp.ListenFreeBind(context.Background(), at, cfg.UDP.Sockets, cfg.UDP.Multicast)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("%w: if a DHCP server on this machine uses the port, set udp.enabled: false", err)
+	}
+	for _, s := range sockets {
+		conns = append(conns, s)
 	}
 	return conns, err
 }
@@ -55,7 +58,7 @@ func udpConfig(cfg config.Config) udp.Config {
 
 // assembleUDP builds the server for DHCPv6 leasequery over UDP, if UDP is on.
 func (n *Process) assembleUDP(engine *leasequery.Engine, policy *leasequery.Policy, metrics *udp.Metrics) {
-	if len(n.listeners.udp) == 0 {
+	if len(n.listeners.UDP) == 0 {
 		return
 	}
 	c := udpConfig(n.cfg)
@@ -63,6 +66,6 @@ func (n *Process) assembleUDP(engine *leasequery.Engine, policy *leasequery.Poli
 	if len(n.cfg.UDP.Multicast) > 0 {
 		c.Leader = func() bool { return n.node.IsLeader() || n.node.AnswersAlone() }
 	}
-	c.Raw = n.listeners.raw6
+	c.Raw = n.listeners.Raw6
 	n.udp = udp.New(c, engine, policy, n.log.With("part", "udp"), metrics)
 }

@@ -28,7 +28,7 @@ type checked struct {
 	log logtest.Buffer
 }
 
-func newChecked(t testing.TB, k routingKernel, sets ...string) *checked {
+func newChecked(t testing.TB, k Kernel, sets ...string) *checked {
 	cfg, _, err := config.ParseRoutes("file", []byte("{servers: [server], interfaces: [cust*, ppp*]}"), sets)
 	errtest.Must(t, err)
 	c := &checked{t: t}

@@ -3,6 +3,8 @@ package router
 import (
 	"context"
 	"fmt"
+	"io/fs"
+	"log/slog"
 	"net"
 	"net/http"
 	"sync"
@@ -12,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/internal/connlimit"
 )
@@ -70,4 +73,15 @@ func (s *service) notifySystemd(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// RunOn keeps the routes of the kernel k until ctx ends, as `leasehold routes` does. dial opens the connections to the servers, and proc has the
+// files of /proc.
+func RunOn(ctx context.Context, cfg config.Routes, k Kernel, proc fs.FS, dial func(context.Context, string) (net.Conn, error), log *slog.Logger) error {
+	s, err := newService(cfg, k, log, newOutput(log))
+	if err != nil {
+		return err
+	}
+	s.proc, s.client.Dial = proc, dial
+	return s.Run(ctx)
 }

@@ -24,8 +24,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
-// routingKernel is the part of *kernel.Kernel that the service uses. Tests replace it.
-type routingKernel interface {
+// Kernel is the part of *kernel.Kernel that the service uses. Tests replace it.
+type Kernel interface {
 	Update() (table.Update, error)
 	Routes() ([]table.Route, error)
 	Apply([]table.Change) (failed map[int]error, err error)
@@ -37,7 +37,7 @@ type routingKernel interface {
 // service maintains the kernel routes for the delegated prefixes of one router.
 type service struct {
 	cfg     config.Routes
-	kernel  routingKernel
+	kernel  Kernel
 	proc    fs.FS // the files of /proc
 	log     *slog.Logger
 	out     *output
@@ -81,7 +81,7 @@ type service struct {
 	readyOnce      sync.Once
 }
 
-func newService(cfg config.Routes, k routingKernel, log *slog.Logger, out *output) (*service, error) {
+func newService(cfg config.Routes, k Kernel, log *slog.Logger, out *output) (*service, error) {
 	s := &service{
 		cfg: cfg, kernel: k, log: log, out: out, metrics: newMetrics(), table: table.New(cfg.Table()), proc: os.DirFS("/proc"),
 		paths: pathCheck{diverted: map[table.Route]table.Path{}}, unlisted: map[netip.Prefix][]table.Route{},

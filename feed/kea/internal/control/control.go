@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // ControlConfig has the address, credentials and timeout for Kea's command API.
@@ -37,6 +38,8 @@ type ControlConfig struct {
 	Logger  *slog.Logger  // nil: nothing is logged
 
 	Longest int // the maximum length of an answer, in octets; 0: MaxReply
+
+	Host *host.Host // replaces the machine in this module's tests; leave it nil
 }
 
 // DefaultTimeout bounds the time that one command takes.
@@ -91,7 +94,7 @@ func NewControl(config ControlConfig) (*Control, error) {
 	case u.User != nil:
 		return nil, fmt.Errorf("%w: control: the URL contains a password: set user and password file instead", scan.ErrConfig)
 	case u.Scheme == "unix" && u.Host == "" && u.Path != "" && u.Opaque == "":
-		c.transport = &unixTransport{path: u.Path, longest: config.Longest}
+		c.transport = &unixTransport{path: u.Path, longest: config.Longest, host: config.Host}
 	case (u.Scheme == "http" || u.Scheme == "https") && u.Host != "":
 		c.transport, c.service = newHTTPTransport(config), true
 	default:

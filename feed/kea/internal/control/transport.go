@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/host"
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
@@ -83,6 +84,7 @@ var ErrReplyTooLong = fmt.Errorf("%w: too long", ErrReply)
 
 // unixTransport opens a connection for each command, because Kea closes it after the answer.
 type unixTransport struct {
+	host    *host.Host
 	path    string
 	longest int // the maximum length of an answer, in octets
 }
@@ -90,7 +92,7 @@ type unixTransport struct {
 func (u *unixTransport) closeIdle() {}
 
 func (u *unixTransport) roundTrip(ctx context.Context, command []byte) (a Answer, err error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", u.path)
+	conn, err := u.host.Dial(ctx, new(net.Dialer), "unix", u.path)
 	if err != nil {
 		return Answer{}, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // SameTime is by how much the agents of two servers may differ about the time of one transaction: the servers' clocks differ, and a small skew is
@@ -22,6 +23,7 @@ type Clock struct {
 
 	control *control.Control
 	now     func() time.Time
+	host    *host.Host
 
 	mu       sync.Mutex
 	lastLead time.Duration
@@ -43,12 +45,12 @@ func (c *Clock) Skew() (skew time.Duration, known bool) {
 	return skew, known
 }
 
-// Correction returns the skew, or 0 if it is so small that it may come from Kea's rounding.
+// Correction returns what makes a result of time.Now into Kea's time. It ignores a skew that is so small that it may come from Kea's rounding.
 func (c *Clock) Correction() time.Duration {
 	if skew, known := c.Skew(); known && skew.Abs() > 2*time.Second {
-		return skew
+		return c.host.Offset() + skew
 	}
-	return 0
+	return c.host.Offset()
 }
 
 // CheckLocalStep notes whether this machine's clock was set since the last call. Call it often: a clock may be set forward and back again.
@@ -56,15 +58,15 @@ func (c *Clock) CheckLocalStep(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.WallLead == nil {
-		began := time.Now()
+		began, wall := time.Now(), c.host.Now().Round(0)
 		c.WallLead = func() time.Duration {
 			now := time.Now()
-			return now.Round(0).Sub(began.Round(0)) - now.Sub(began) // Round(0) leaves only the wall clock's time
+			return now.Add(c.host.Offset()).Round(0).Sub(wall) - now.Sub(began) // Round(0) leaves only the wall clock's time
 		}
 	}
 	before := c.lastLead
 	if c.lastLead = c.WallLead(); (c.lastLead - before).Abs() > SameTime {
-		c.lastStep = now.Unix()
+		c.lastStep = now.Add(c.host.Offset()).Unix()
 	}
 }
 
@@ -77,7 +79,7 @@ func (c *Clock) CheckKeaStep() (stepped bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if stepped = c.lastSkew != nil && (skew-*c.lastSkew).Abs() > SameTime; stepped {
-		c.lastStep = c.now().Add(skew).Unix()
+		c.lastStep = c.now().Add(c.host.Offset() + skew).Unix()
 	}
 	c.lastSkew = &skew
 	return stepped

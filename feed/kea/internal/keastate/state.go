@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // The problems of a State.
@@ -31,6 +32,7 @@ type Config struct {
 	PollInterval time.Duration    // 0: IdlePoll
 	Log          *slog.Logger     // nil: none
 	Now          func() time.Time // nil: time.Now
+	Host         *host.Host       // nil: this machine
 }
 
 // State is what is known about one Kea. It is safe for concurrent use, except where a method says otherwise.
@@ -57,7 +59,7 @@ func New(c Config) *State {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	s := &State{Config: c, Family: new(scan.SourceFamily), Clock: Clock{control: c.Control, now: c.Now}, PollSoon: input.NewSignal(),
+	s := &State{Config: c, Family: new(scan.SourceFamily), Clock: Clock{control: c.Control, now: c.Now, host: c.Host}, PollSoon: input.NewSignal(),
 		poller: poller{watchers: map[chan Status]bool{}, changed: input.NewSignal()}}
 	if c.Control != nil {
 		s.Family = &c.Control.Family

@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // The intervals and limits of a Follower.
@@ -35,6 +36,7 @@ type FollowConfig struct {
 	Report func(*scan.LineError) // called once for each line that is skipped or loses a field; may be nil
 	Family *scan.SourceFamily    // nil: that of the first file
 	Past   *Past                 // what the previous run knew; nil: each run starts without it
+	Host   *host.Host            // nil: this machine
 }
 
 // Follower reads Kea's lease file: first its contents, and then each line that Kea appends.
@@ -85,15 +87,12 @@ func NewFollower(config FollowConfig) *Follower {
 	config.Family = cmp.Or(config.Family, new(scan.SourceFamily))
 	f := &Follower{Config: config, Disk: RealDisk{}, Clock: time.Now, Rows: TailRows, limit: loglimit.New()}
 	f.Abandoned = func(path string) bool { return filewatch.Abandoned("kea-dhcp4", path) }
-	f.NewBell = func() Bell { return doorbell.New(config.Path, config.Logger) }
+	f.NewBell = func() Bell { return filewatch.NewBell(config.Host, config.Path, config.Logger) }
 	return f
 }
 
 // Bell wakes a Follower when the file may have changed.
-type Bell interface {
-	Wait(ctx context.Context, requests <-chan struct{}, most time.Duration) (doorbell.Wakeup, error)
-	Close() error
-}
+type Bell = filewatch.Bell
 
 // unreadable is the problem of a Follower that cannot read the file.
 var unreadable = problem.Problem{About: "Kea's lease file", Code: problem.Fault, MissesLeases: true}

@@ -53,7 +53,7 @@ func (s *FollowRun) openResync() (*resync, error) {
 	t := &resync{FollowRun: s}
 	t.index = NewFileIndex(t.reportBadLine)
 	t.index.Parser.Family = s.Config.Family
-	t.index.Ends, t.index.since, t.index.now = true, t.lastResync, s.Clock().Unix()
+	t.index.Ends, t.index.since, t.index.now = true, t.lastResync, s.Clock().Add(s.Config.Host.Offset()).Unix()
 	if s.memory == 0 { // later, the agent has sent each line when Kea wrote it
 		t.index.leased = map[[4]byte]runningLease{}
 	}

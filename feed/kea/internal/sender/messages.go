@@ -167,7 +167,7 @@ func (r *Run) sendChanges(ctx context.Context, changes input.Changes, now time.T
 	for i := range changes.Rows {
 		row := &changes.Rows[i]
 		if row.Leased() {
-			r.Kea.Clock.Stored.Note(row.Transaction(), now)
+			r.Kea.Clock.Stored.Note(row.Transaction(), now.Add(r.Kea.Host.Offset()))
 		}
 		r.Kea.Unread.Remove(row)
 		if !r.Merge.AcceptChange(row) {
@@ -190,7 +190,7 @@ func (r *Run) sendSnapshot(ctx context.Context, from merge.Role, s input.Snapsho
 		return nil
 	}
 	if newest := record.NewestTransaction(s.Rows); from == merge.Lister && newest > 0 {
-		r.Kea.Clock.Stored.Note(newest, s.Asked) // Kea's clock has reached at least this time
+		r.Kea.Clock.Stored.Note(newest, s.Asked.Add(r.Kea.Host.Offset())) // Kea's clock has reached at least this time
 		if r.Roles.Journal {
 			r.journal.NoteListed(newest)
 		}

@@ -1,6 +1,7 @@
 package relays
 
 import (
+	"context"
 	"errors"
 	"net"
 	"net/netip"
@@ -20,7 +21,7 @@ func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
 	routed := map[string]bool{}
 	for _, r := range requestors {
 		if a, err := netip.ParseAddr(r.GetAddress()); err == nil && r.GetAllowed() && diagnose.AskedItself(r.GetQueries()) {
-			has, had := hasRoute(a), before[r.GetAddress()]
+			has, had := s.hasRoute(a), before[r.GetAddress()]
 			routed[r.GetAddress()], r.NoRoute = has || had, had && !has
 		}
 	}
@@ -30,9 +31,9 @@ func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
 }
 
 // hasRoute reports whether the kernel has a route to a. It connects a UDP socket, which sends nothing.
-func hasRoute(a netip.Addr) bool {
+func (s *Service) hasRoute(a netip.Addr) bool {
 	const discard = 9
-	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(a, discard)))
+	conn, err := s.config.Host.Dial(context.Background(), new(net.Dialer), "udp", netip.AddrPortFrom(a, discard).String())
 	if err == nil {
 		_ = conn.Close() // nothing was sent
 	}

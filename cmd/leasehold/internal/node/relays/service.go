@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/internal/host"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/querylog"
@@ -34,6 +35,7 @@ type Config struct {
 	Dialer  forward.Dialer
 	Queries *querylog.Log
 	DataDir string
+	Host    *host.Host // nil: this machine
 	Log     *slog.Logger
 	// Policy returns the node's policy, and the requestors that were made from it. The pointer is a new one after each change.
 	Policy func() (config.Policy, *leasequery.Policy)
