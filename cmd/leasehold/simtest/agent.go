@@ -1,0 +1,69 @@
+package simtest
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
+)
+
+// addServer adds the machine serverN. Its program dhcpN is one DHCP server of each pair, and agentN is the `leasehold feed` for both.
+func (w *world) addServer(i int) {
+	c := w.addComputer(fmt.Sprint("server", i+1))
+	var servers []*server
+	for _, p := range w.pairs {
+		p.servers[i] = newServer(p, i, c, filepath.Join(w.folder(c.name), p.source))
+		servers = append(servers, p.servers[i])
+	}
+	w.agents[i] = w.addProgram(fmt.Sprint("agent", i+1), c, func(p *process) func(context.Context) error { return w.openAgent(i, servers, p) })
+	dhcp := w.addProgram(fmt.Sprint("dhcp", i+1), c, func(p *process) func(context.Context) error {
+		var sockets []*listener
+		for _, s := range servers {
+			w.with(func() { s.start(p) })
+			socket := p.listenAt(s.socket())
+			sockets = append(sockets, socket)
+			w.running.Go(func() { s.serveCommands(socket) })
+		}
+		return func(ctx context.Context) error {
+			<-ctx.Done()
+			for i, s := range servers {
+				sockets[i].Close()
+				w.with(func() { s.stop(p) })
+			}
+			return nil
+		}
+	})
+	dhcp.killed = func() {
+		dhcp.cancel()
+		<-dhcp.done
+	}
+}
+
+func (w *world) openAgent(i int, servers []*server, p *process) func(context.Context) error {
+	name := fmt.Sprint("dhcp", i+1)
+	text := fmt.Sprintf("instance: %s\nhttp: {listen: \"\"}\ncluster: [%q, %q, %q]\nsources:\n", name,
+		w.nodes[i].address(grpcPort), w.nodes[i+1].address(grpcPort), w.nodes[(i+2)%3].address(grpcPort))
+	for _, s := range servers {
+		if s.pair.dhcpd {
+			text += fmt.Sprintf("- {name: %s, isc_dhcp: {leases: %q, config: %q}}\n", s.pair.source, s.leaseFile(), s.configFile())
+		} else {
+			text += fmt.Sprintf("- {name: %s, kea: {leases: %q, config: %q, control: {url: %q}}}\n", s.pair.source, s.leaseFile(), s.configFile(), "unix:"+s.socket())
+		}
+	}
+	cfg, _, err := config.ParseFeeder("feed.yaml", []byte(text), nil)
+	must(err)
+	h := hostOf(w.agents[i].computer, p)
+	h.Watch = func(path string) (<-chan struct{}, func()) {
+		s, changed := servers[0], make(chan struct{}, 1)
+		if filepath.Base(path) != filepath.Base(s.leaseFile()) {
+			s = servers[1]
+		}
+		w.with(func() { s.watchers[changed] = true })
+		return changed, func() { w.with(func() { delete(s.watchers, changed) }) }
+	}
+	assembled, err := agent.AssembleFeeder(cfg, h, w.log.With("at", w.agents[i].name))
+	must(err)
+	return func(ctx context.Context) error { return assembled.Run(ctx, nil) }
+}

@@ -1,0 +1,228 @@
+package simtest
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"strconv"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/requestor4"
+	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// How long a relay waits for an answer.
+const (
+	bulkPatience = 10 * time.Second
+	udpPatience  = 2 * time.Second
+)
+
+// holder is who an answer says has an address.
+type holder struct {
+	client int
+	port   int       // 0: the answer does not say
+	until  time.Time // when the lease runs out; only in DHCPv4
+}
+
+// ending is how an answer ends.
+type ending string
+
+const (
+	complete ending = "complete" // over UDP: there was an answer
+	partial  ending = "partial"  // the leases are followed by an error
+	none     ending = "none"
+)
+
+// answer is what a relay has got from a node.
+type answer struct {
+	node   *node
+	pair   *pair
+	link   *link      // the link of a DHCPv6 bulk query
+	only   netip.Addr // the address of a query over UDP
+	asked  time.Time
+	ending ending
+	err    error
+	leases map[netip.Addr]holder
+}
+
+func newAnswer(n *node, p *pair) *answer {
+	return &answer{node: n, pair: p, asked: time.Now(), ending: none, leases: map[netip.Addr]holder{}}
+}
+
+// covers reports whether the query asked for the lease.
+func (a *answer) covers(l *lease) bool {
+	return (a.link == nil || a.link == l.link) && (!a.only.IsValid() || a.only == l.address)
+}
+
+// askForever is a relay that no cut concerns. It asks a node in all ways, every few seconds.
+func (w *world) askForever(n *node, random *rand.Rand) {
+	relay := w.operator
+	for pause(w.ctx, time.Duration(random.Int64N(int64(2*w.settings.askEvery)))) {
+		var on *link
+		var addresses [2]netip.Addr
+		var runs bool
+		w.with(func() {
+			on, runs = w.links[random.IntN(len(w.links))], n.process != nil
+			addresses = [2]netip.Addr{on.prefix(0), addressIPv4(0)}
+			for i, p := range w.pairs {
+				if last := len(p.leases) - 1; last >= 0 { // the newest changes are at the end
+					addresses[i] = p.leases[last-random.IntN(1+random.IntN(1+min(last, w.settings.customers)))].address
+				}
+			}
+			if !runs {
+				n.answers, n.refuses = time.Time{}, time.Time{}
+			}
+		})
+		if runs {
+			w.judge(w.askBulk6(relay, n, on))
+			w.judge(w.askUDP6(relay, n, addresses[0]))
+			w.judge(w.askBulk4(relay, n))
+			w.judge(w.askUDP4(relay, n, addresses[1]))
+		}
+	}
+}
+
+// applyClient puts the prefixes of a client into a table, and takes out those that have ended.
+func applyClient(leases map[netip.Addr]holder, c *requestor.Client) {
+	h := holder{client: clientOf(c.DUID)}
+	if c.HasRelay {
+		h.port = holderAt(c.Relay.Levels[0].Peer).port
+	}
+	for _, p := range c.Prefixes {
+		if old := leases[p.Prefix.Addr()]; p.Valid > 0 {
+			leases[p.Prefix.Addr()] = h
+		} else if old.client == h.client && (h.port == 0 || h.port == old.port) {
+			delete(leases, p.Prefix.Addr())
+		}
+	}
+}
+
+func (w *world) askBulk6(relay *process, n *node, on *link) *answer {
+	return w.queryBulk6(relay, n, on, requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: on.relay(), RelayData: true})
+}
+
+// queryBulk6 sends a query that asks for all leases of a link.
+func (w *world) queryBulk6(relay *process, n *node, on *link, q requestor.Query) *answer {
+	a := newAnswer(n, w.pairs[0])
+	a.link = on
+	ctx, cancel := context.WithTimeout(w.ctx, bulkPatience)
+	defer cancel()
+	conn, err := requestor.Dial(ctx, n.address(leasequeryPort), requestor.Config{ClientID: duidOf(0), Dial: relay.dial, AcceptPartial: true})
+	if a.err = err; err != nil {
+		return a
+	}
+	defer conn.Close()
+	a.err = conn.Query(ctx, q, func(c *requestor.Client) error {
+		applyClient(a.leases, c)
+		return nil
+	})
+	if a.err == nil {
+		a.ending = complete
+	} else if errors.Is(a.err, requestor.ErrPartialAnswer) {
+		a.ending = partial
+	} else if s, ok := errors.AsType[*requestor.StatusError](a.err); ok && s.Status == dhcpv6.StatusQueryTerminated {
+		if again := conn.Query(ctx, q, func(*requestor.Client) error { return nil }); again == nil { // many relays notice only the close
+			w.with(func() { w.convict("open connection", "%s keeps the connection after a refusal", n.name) })
+		}
+	}
+	return a
+}
+
+// exchange sends a datagram from an address of the relay, and returns the answer, or nil.
+func exchange(relay *process, from netip.Addr, to netip.AddrPort, query []byte) []byte {
+	conn := relay.listenUDP(from, 0)
+	defer conn.Close()
+	conn.send(query, to)
+	select {
+	case p := <-conn.incoming:
+		return p.Buf
+	case <-time.After(udpPatience):
+		return nil
+	}
+}
+
+func (w *world) askUDP6(relay *process, n *node, address netip.Addr) *answer {
+	a := newAnswer(n, w.pairs[0])
+	a.only = address
+	inner, err := dhcpv6.IAAddress{Address: address}.AppendBinary(nil)
+	must(err)
+	inner, err = dhcpv6.NewORO(dhcpv6.OptionLQRelayData).AppendBinary(inner)
+	must(err)
+	query, err := dhcpv6.AppendOption(dhcpv6.AppendHeader(nil, dhcpv6.MessageLeasequery, dhcpv6.TransactionID{1}), dhcpv6.OptionClientID, duidOf(0))
+	must(err)
+	query, err = dhcpv6.LQQuery{Type: dhcpv6.QueryByAddress, LinkAddress: netip.IPv6Unspecified(), Options: inner}.AppendBinary(query)
+	must(err)
+	m, err := dhcpv6.ParseMessage(exchange(relay, relay.machine.ipv6, netip.AddrPortFrom(n.computer.ipv6, leasequeryPort), query))
+	if err != nil {
+		return a
+	}
+	a.ending = complete
+	if data, ok := m.Options.First(dhcpv6.OptionClientData); ok {
+		duid, _ := dhcpv6.Options(data).First(dhcpv6.OptionClientID)
+		h := holder{client: clientOf(duid)}
+		const peerAt = 16 + 2 + 16 // after the peer of the server, the type and hops, and the link-address (RFC 5007 4.1.2.4)
+		if relayed, ok := dhcpv6.Options(data).First(dhcpv6.OptionLQRelayData); ok {
+			h.port = holderAt(netip.AddrFrom16([16]byte(relayed[peerAt:]))).port
+		}
+		a.leases[address] = h
+	}
+	return a
+}
+
+// The options that DHCPv4 queries ask for.
+const (
+	optionLeaseTime  dhcpv4.OptionCode = 51
+	optionRelayAgent dhcpv4.OptionCode = 82
+)
+
+// readMessage4 adds the lease of a DHCPv4 message to the answer, if it has one.
+func (a *answer) readMessage4(message []byte) error {
+	var m dhcpv4.Message
+	if err := m.Parse(message); err != nil || m.Type != dhcpv4.MessageLeaseActive {
+		return err
+	}
+	const macEnds, circuitID = 34, 1
+	left, _ := m.Options.Uint32(optionLeaseTime)
+	info, _ := m.Options.Value(optionRelayAgent, nil)
+	circuit, _ := dhcpv4.SubOptions(info).First(circuitID)
+	port, _ := strconv.Atoi(string(circuit)) // 0 without option 82
+	a.leases[m.ClientAddress] = holder{client: clientOf(message[:macEnds]), port: port, until: a.asked.Add(time.Duration(left) * time.Second)}
+	return nil
+}
+
+func (w *world) askBulk4(relay *process, n *node) *answer {
+	a := newAnswer(n, w.pairs[1])
+	var conn net.Conn
+	if conn, a.err = relay.dial(w.ctx, n.address(ipv4Port)); a.err != nil {
+		return a
+	}
+	defer conn.Close()
+	must(conn.SetDeadline(time.Now().Add(bulkPatience)))
+	q := requestor4.Query{Options: []dhcpv4.OptionCode{optionLeaseTime, optionRelayAgent}}
+	if _, a.err = conn.Write(q.AppendTCP(nil, 1)); a.err != nil {
+		return a
+	}
+	a.err = requestor4.ReadAnswer(bufio.NewReaderSize(conn, dhcpv4.MaxFrame), 1, a.readMessage4)
+	if _, ended := errors.AsType[*requestor.StatusError](a.err); a.err == nil {
+		a.ending = complete
+	} else if ended && len(a.leases) > 0 || errors.Is(a.err, requestor.ErrPartialAnswer) {
+		a.ending = partial
+	}
+	return a
+}
+
+func (w *world) askUDP4(relay *process, n *node, address netip.Addr) *answer {
+	a := newAnswer(n, w.pairs[1])
+	a.only = address
+	q := requestor4.Query{Address: address, Options: []dhcpv4.OptionCode{optionLeaseTime, optionRelayAgent}}
+	if got := exchange(relay, relay.machine.ipv4, netip.AddrPortFrom(n.computer.ipv4, ipv4Port), q.AppendUDP(nil, 1, relay.machine.ipv4)); got != nil {
+		must(a.readMessage4(got))
+		a.ending = complete
+	}
+	return a
+}

@@ -1,0 +1,195 @@
+package simtest
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// link is a network segment of DHCPv6 customers, with a relay of its own. All DHCPv4 customers are in one subnet.
+type link struct {
+	number int
+	added  time.Time
+}
+
+func (l *link) subnet() netip.Prefix {
+	return netip.MustParsePrefix(fmt.Sprintf("2001:db8:%x::/64", l.number))
+}
+func (l *link) relay() netip.Addr { return l.subnet().Addr().Next() }
+func (l *link) relayID() []byte {
+	return []byte{0, 3, 0, 1, 2, 1, 0, 0, byte(l.number >> 8), byte(l.number)}
+}
+
+// prefix returns the i-th /56 of the link's pool.
+func (l *link) prefix(i int) netip.Addr {
+	return netip.AddrFrom16([16]byte{0x20, 1, 0xd, 0xb8, 0x80 | byte(l.number>>8), byte(l.number), byte(i)})
+}
+
+// poolSize is how many addresses of a pool are given out. The DHCPv4 pool has one more, which stays free.
+const poolSize = 200
+
+func addressIPv4(i int) netip.Addr { return netip.AddrFrom4([4]byte{198, 51, 100, byte(10 + i)}) }
+
+// lease is the truth about one customer's use of one address, or of one /56.
+type lease struct {
+	address netip.Addr
+	link    *link
+	client  int
+	port    int // the customer's ports are numbered from 1, in the order of the moves
+	began   time.Time
+	renewed time.Time
+	until   time.Time // when it runs out, or was released
+
+	leaves   bool // the customer renews no more
+	released bool
+	// removed says for each server that has had the lease when it removed the lease because of a release; zero: it has not.
+	removed    map[*server]time.Time
+	givenUp    bool // see noteGivenUp
+	wrongClock bool // a server with a wrong clock has granted or renewed it, or the lease of this address before it
+
+	shown map[int]time.Time // by port: when a complete answer first had it; port 0 stands for an answer without one
+}
+
+func (l *lease) inUse() bool { return time.Now().Before(l.until) }
+
+func (l *lease) String() string {
+	return fmt.Sprintf("%v of client %d at port %d (renewed %v ago)", l.address, l.client, l.port, time.Since(l.renewed).Round(time.Second))
+}
+
+func macOf(client int) []byte {
+	return []byte{2, 0, 0, byte(client >> 16), byte(client >> 8), byte(client)}
+}
+func duidOf(client int) []byte { return append([]byte{0, 3, 0, 1}, macOf(client)...) }
+
+// clientOf returns the client of a MAC address or a DUID.
+func clientOf(id []byte) int {
+	id = id[len(id)-3:]
+	return int(id[0])<<16 | int(id[1])<<8 | int(id[2])
+}
+
+// nextHop returns the link-local address from which a client is heard at a port.
+func nextHop(client, port int) netip.Addr {
+	return netip.AddrFrom16([16]byte{0xfe, 0x80, 10: byte(port >> 8), byte(port), 13: byte(client >> 16), byte(client >> 8), byte(client)})
+}
+
+// holderAt is the inverse of nextHop.
+func holderAt(nextHop netip.Addr) holder {
+	b := nextHop.As16()
+	return holder{client: clientOf(b[:]), port: int(b[10])<<8 | int(b[11])}
+}
+
+// live lets a second pass for the servers and their customers, again and again.
+func (w *world) live() {
+	for pause(w.ctx, time.Second) {
+		w.with(func() {
+			for _, p := range w.pairs {
+				p.tick()
+				p.letCustomersAct()
+			}
+		})
+	}
+}
+
+// letCustomersAct lets each customer renew after half of the lifetime, and try again every few seconds.
+func (p *pair) letCustomersAct() {
+	w := p.world
+	for _, l := range p.customers() {
+		if time.Since(l.renewed) >= w.settings.lifetime/2 && w.random.IntN(5) == 0 {
+			p.renew(l, l.port)
+		}
+	}
+	if !w.churn {
+		return
+	}
+	const every = 4 // seconds
+	if p.customers() == nil || w.random.IntN(every) == 0 {
+		changes := []string{"move", "move", "release", "hand-over", "hand-over", "leave"}
+		if len(p.customers()) < w.settings.customers {
+			changes = append(changes, "join", "join", "join", "join")
+		}
+		p.changeCustomer(changes[w.random.IntN(len(changes))])
+	}
+}
+
+// customers returns the leases of those who go on renewing.
+func (p *pair) customers() (all []*lease) {
+	for _, l := range p.leases {
+		if l.inUse() && !l.leaves {
+			all = append(all, l)
+		}
+	}
+	return all
+}
+
+// changeCustomer lets a customer join, or lets the one who has waited longest move, release, leave without a word, or hand over the address
+// to a new customer. Nothing happens if no server is there for it.
+func (p *pair) changeCustomer(change string) {
+	w := p.world
+	if change == "join" {
+		on, i := w.links[w.clients%len(w.links)], w.random.IntN(poolSize)
+		for n := range poolSize {
+			address := on.prefix((i + n) % poolSize)
+			if p.ipv4 {
+				on, address = w.links[0], addressIPv4((i+n)%poolSize)
+			}
+			if p.join(on, address) {
+				return
+			}
+		}
+		return
+	}
+	all := p.customers()
+	if len(all) == 0 {
+		return
+	}
+	l := all[0]
+	p.leases = append(slices.DeleteFunc(p.leases, func(other *lease) bool { return other == l }), l)
+	switch change {
+	case "move":
+		p.renew(l, l.port+1)
+	case "leave":
+		l.leaves = true
+	case "release":
+		p.release(l)
+	case "hand-over":
+		if p.release(l) {
+			p.wanted = append(p.wanted, l)
+		}
+	}
+}
+
+// join gives an address to a new customer, if it is free.
+func (p *pair) join(on *link, address netip.Addr) bool {
+	l := &lease{address: address, link: on, client: p.world.clients + 1, began: time.Now(), removed: map[*server]time.Time{}, shown: map[int]time.Time{}}
+	for _, other := range p.leases {
+		if other.address == address && other.inUse() {
+			return false
+		}
+		l.wrongClock = l.wrongClock || other.address == address && other.wrongClock
+	}
+	if !p.renew(l, 1) {
+		return false
+	}
+	p.world.clients++
+	p.leases = append(p.leases, l)
+	return true
+}
+
+// changeLinks adds a link and, if there are more than three, removes the oldest but the first. Its customers release their leases before.
+func (w *world) changeLinks() *link {
+	p, added := w.pairs[0], &link{number: w.links[len(w.links)-1].number + 1, added: time.Now()}
+	if w.links = append(w.links, added); len(w.links) > 3 {
+		for _, l := range p.leases {
+			if l.link == w.links[1] && l.inUse() {
+				p.release(l)
+			}
+		}
+		w.links = slices.Delete(w.links, 1, 2)
+	}
+	for _, s := range p.servers {
+		s.configure()
+	}
+	w.router.noteLinksChanged()
+	return added
+}

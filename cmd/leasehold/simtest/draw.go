@@ -1,0 +1,182 @@
+package simtest
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// fault is one thing that goes wrong for a while.
+type fault struct {
+	needs      []string // no other fault may use these meanwhile
+	begin, end []string // commands
+}
+
+// drawing draws the faults of one script.
+type drawing struct {
+	*rand.Rand
+	sites [2][]string // the machines of each
+}
+
+func pick[T any](d drawing, from ...T) T { return from[d.IntN(len(from))] }
+
+func (d drawing) node() string { return fmt.Sprint("node", 1+d.IntN(3)) }
+
+// server returns the names of a DHCP server's machine and of its programs.
+func (d drawing) server() (machine, agent, dhcp string) {
+	i := pick(d, "1", "2")
+	return "server" + i, "agent" + i, "dhcp" + i
+}
+
+func (d drawing) clockError() string {
+	return pick(d, "-", "") + pick(d, "4s", "25s", "90s", "10m", "24h")
+}
+
+// line returns the two ends of a line that may fail.
+func (d drawing) line() string {
+	nodes := []string{"node1", "node2", "node3"}
+	d.Shuffle(3, func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	server, _, _ := d.server()
+	sites := strings.Join(d.sites[0], ",") + " " + strings.Join(d.sites[1], ",")
+	ends := strings.Fields(pick(d, sites, sites, nodes[0]+" "+nodes[1], nodes[0]+" "+nodes[1]+","+nodes[2], server+" node1,node2,node3",
+		"server1,server2 node1,node2,node3", "server1 server2", "router "+nodes[0]+","+nodes[1]))
+	first := d.IntN(2)
+	return ends[first] + " " + ends[1-first]
+}
+
+func simple(begin, end string, things ...string) fault {
+	list := strings.Join(things, " ")
+	return fault{things, []string{begin + " " + list}, []string{end + " " + list}}
+}
+
+func cutOf(line string) fault {
+	return fault{[]string{line}, []string{"cut " + line}, []string{"mend " + line}}
+}
+
+// faultKinds returns how each kind of fault is drawn, by its name.
+func faultKinds() map[string]func(drawing) fault {
+	return map[string]func(drawing) fault{
+		"node": func(d drawing) fault { return simple(pick(d, "kill", "kill", "stop"), "start", d.node()) },
+		"quorum": func(d drawing) fault {
+			return simple("kill", "start", pick(d, []string{"node1", "node2"}, []string{"node2", "node3"}, []string{"node1", "node2", "node3"})...)
+		},
+		"freeze": func(d drawing) fault { return simple("freeze", "thaw", d.node()) },
+		"power": func(d drawing) fault {
+			server, _, _ := d.server()
+			return simple("power-off", "power-on", pick(d, d.node(), server, server, "router"))
+		},
+		"site": func(d drawing) fault { return simple("power-off", "power-on", d.sites[d.IntN(2)]...) },
+		"cut":  func(d drawing) fault { return cutOf(d.line()) },
+		"half-line": func(d drawing) fault {
+			return cutOf(d.line() + pick(d, " one-way", " large", " large", " port 5470", " port 5471", " port 5472"))
+		},
+		"disk": func(d drawing) fault {
+			n := d.node()
+			state, end := pick(d, "50ms", "400ms", "hung", "full"), []string{"disk " + n + " ok"}
+			if state == "full" {
+				end = append(end, "stop "+n, "start "+n)
+			}
+			return fault{[]string{n}, []string{"disk " + n + " " + state}, end}
+		},
+		"agent": func(d drawing) fault {
+			server, agent, _ := d.server()
+			f := pick(d, simple("kill", "start", agent), simple("stop", "start", agent), simple("freeze", "thaw", agent), simple("kill", "start", "agent1", "agent2"))
+			if f.needs = []string{server}; strings.Count(f.begin[0], "agent") > 1 {
+				f.needs = []string{"server1", "server2"}
+			}
+			return f
+		},
+		"dhcp": func(d drawing) fault {
+			server, _, dhcp := d.server()
+			return fault{[]string{server}, pick(d, []string{"kill " + dhcp}, []string{"kill " + dhcp}, []string{"kill " + dhcp, "lose " + dhcp}), []string{"start " + dhcp}}
+		},
+		"wipe": func(d drawing) fault { return fault{begin: []string{"wipe dhcp2"}} },
+		"maintenance": func(d drawing) fault {
+			server, agent, dhcp := d.server()
+			return fault{[]string{server}, []string{"stop " + dhcp + " " + agent, "maintenance " + dhcp}, []string{"start " + agent, "wait 5s", "start " + dhcp}}
+		},
+		"node-clock": func(d drawing) fault {
+			n := d.node()
+			return fault{[]string{n + "'s clock"}, []string{"clock " + n + " " + d.clockError()}, []string{"clock " + n + " 0s"}}
+		},
+		"server-clock": func(d drawing) fault {
+			server, _, _ := d.server()
+			return fault{[]string{server + "'s clock"}, []string{"clock " + server + " " + d.clockError()}, []string{"clock " + server + " 0s"}}
+		},
+		"boot-clock": func(d drawing) fault {
+			server, _, _ := d.server()
+			return fault{[]string{server, server + "'s clock"}, []string{"power-off " + server},
+				[]string{"clock " + server + " " + d.clockError(), "power-on " + server, "wait " + pick(d, "5s", "40s"), "clock " + server + " 0s"}}
+		},
+	}
+}
+
+// step is commands that begin at a time.
+type step struct {
+	at       time.Duration
+	commands []string
+}
+
+// Draw returns the script of a seed: faults for the given time, and then a calm. It leaves out the named kinds of fault.
+func Draw(seed uint64, length time.Duration, without ...string) string {
+	d := drawing{Rand: rand.New(rand.NewPCG(seed, 0))}
+	d.sites = pick(d, [2][]string{{"node1", "server1", "router"}, {"node2", "node3", "server2"}}, [2][]string{{"node1", "node2", "server1"}, {"node3", "server2", "router"}})
+	script := []string{fmt.Sprint("set seed ", seed), "set ipv4 " + pick(d, "dhcpd", "kea"), "set latency " + pick(d, "100us", "1ms", "5ms", "15ms"),
+		"set customers 30"}
+	if d.IntN(2) == 0 {
+		script = append(script, "set node raft.snapshot_threshold=256", "set node raft.trailing_logs=128")
+	}
+	steps := d.drawFaults(length, without)
+	if d.IntN(5) == 0 {
+		script = append(script, fmt.Sprint("set level ", fsm.MaxLevel-1))
+		for i := range steps { // the rules of an old level have the faults that the next one mends, so the others come after the upgrade
+			steps[i].at += time.Minute
+		}
+		steps = append(steps, step{10 * time.Second, []string{"upgrade node2", "wait 5s", "upgrade node1", "wait 5s", "upgrade node3"}})
+	}
+	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
+	script = append(script, "customers churn")
+	var now time.Duration
+	for _, s := range steps {
+		if s.at > now {
+			script, now = append(script, fmt.Sprint("wait ", s.at-now)), s.at
+		}
+		script = append(script, s.commands...)
+	}
+	return strings.Join(append(script, "calm\n"), "\n")
+}
+
+// drawFaults returns faults that overlap. Each script has only a few kinds, so that these meet each other often.
+func (d drawing) drawFaults(length time.Duration, without []string) (steps []step) {
+	all := faultKinds()
+	var kinds []string
+	for name := range all {
+		if !slices.Contains(without, name) {
+			kinds = append(kinds, name)
+		}
+	}
+	slices.Sort(kinds)
+	d.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
+	kinds = kinds[:min(len(kinds), 3+d.IntN(4))]
+	upTo := func(most time.Duration) time.Duration {
+		return time.Duration(1+d.Int64N(int64(most/time.Second))) * time.Second
+	}
+	gap, busyUntil := pick(d, time.Minute, 2*time.Minute, 4*time.Minute), map[string]time.Duration{}
+	for at := upTo(gap); at < length; at += upTo(gap) {
+		f := all[pick(d, kinds...)](d)
+		if slices.ContainsFunc(f.needs, func(thing string) bool { return busyUntil[thing] >= at }) {
+			continue
+		}
+		end := min(at+upTo(pick(d, 5*time.Second, time.Minute, 3*time.Minute, 6*time.Minute)), length)
+		for _, thing := range f.needs {
+			busyUntil[thing] = end
+		}
+		steps = append(steps, step{at, f.begin}, step{end, f.end})
+	}
+	return steps
+}

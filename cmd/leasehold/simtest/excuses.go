@@ -1,0 +1,103 @@
+package simtest
+
+import (
+	"slices"
+	"time"
+)
+
+// This file has all that the judges let pass: the times that they allow, and their excuses. Each names the place where the manual states it.
+
+const (
+	// maxStaleness is how old a complete answer may be: read.max_staleness (docs/reference/configuration.md), and a second for the query.
+	maxStaleness = 11 * time.Second
+	// delivery is how long an agent may take to bring a change into every complete answer: maxStaleness, and its pause between two attempts
+	// (docs/internals/agents.md, While the cluster is down).
+	delivery = maxStaleness + 4*time.Second
+	// settling is how long an agent or a router may stay with a node that has stopped answering without closing the connection: it waits 30 s
+	// for each (docs/internals/agents.md, docs/routes.md).
+	settling = 75 * time.Second
+	// linkDelivery is how long an agent may take to see that Kea has a new subnet: it asks Kea every 10 s (docs/kea.md).
+	linkDelivery = 10*time.Second + delivery
+	// longestRefusal is how long a node may wait for a leader before it gives partial answers (docs/failures.md, Partial answers).
+	longestRefusal = 20 * time.Second
+	// roundingSlack is by how much a lease may end early, because servers and answers have whole seconds.
+	roundingSlack = 3 * time.Second
+)
+
+// excuse is a reason that the manual gives for a wrong or missing answer. Empty: there is none.
+type excuse string
+
+// hasDelivered reports whether the agent of a server has had the time and the lines to deliver, by the instant asked, what the server did at t.
+func (w *world) hasDelivered(s *server, t, asked time.Time) bool {
+	agent := w.agents[s.index]
+	cutOff := slices.ContainsFunc(w.nodes[:], func(n *node) bool {
+		return !n.computer.off && !w.network.isWhole(agent.computer.machine, n.computer.machine, grpcPort)
+	})
+	return asked.Sub(t) > delivery && agent.worksSince(asked.Add(-delivery)) && asked.Sub(w.trouble) > settling && !cutOff
+}
+
+// hasDeliveredRelease reports whether every server that has had a lease has removed it, and its agent has delivered that. An agent that has
+// started later cannot tell a release from a loss (docs/internals/lease-ends.md, If a lease is missing in a resync).
+func (w *world) hasDeliveredRelease(l *lease, asked time.Time) bool {
+	if slices.ContainsFunc(w.nodes[:], func(n *node) bool { return asked.Sub(n.started) < delivery }) { // agents may still be catching up
+		return false
+	}
+	for s, at := range l.removed {
+		if at.IsZero() || !w.hasDelivered(s, at, asked) || !w.agents[s.index].worksSince(l.began.Add(-delivery)) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasHadTimeToAsk reports whether a program on the router has reached a node that answers, for long enough.
+func (w *world) hasHadTimeToAsk(f *follower, n *node) bool {
+	long := time.Now().Add(-settling)
+	return f.worksSince(long) && n.worksSince(long) && !n.answers.IsZero() && n.answers.Before(long) && w.trouble.Before(long) &&
+		w.network.isWhole(f.computer.machine, n.computer.machine, leasequeryPort)
+}
+
+// noteGivenUp marks the leases whose newest renewal no server has that still counts. It is called when an operator has wiped a server, deleted
+// its files, or told the cluster that it is down.
+func (p *pair) noteGivenUp() {
+	for _, l := range p.leases {
+		l.givenUp = l.givenUp || !slices.ContainsFunc(p.servers[:], func(s *server) bool {
+			r := s.records[l.address]
+			return !s.inMaintenance && r.lease == l && r.renewed.Equal(l.renewed)
+		})
+	}
+}
+
+// excuseWrongLease returns why an answer may lack a lease in use, or have it at a former port.
+func (p *pair) excuseWrongLease(l *lease) excuse {
+	switch {
+	case l.givenUp: // docs/maintenance.md, Take one server of a pair down; docs/ipv4.md, The promise
+		return "no server that counts has the lease"
+	case time.Since(p.proven) > p.world.grace(): // docs/failures.md, Overdue leases
+		return "the grace time has passed"
+	}
+	return ""
+}
+
+// excuseEndedLease returns why an answer may still have a lease that every server has removed.
+func (p *pair) excuseEndedLease(l *lease) excuse {
+	return ""
+}
+
+// grace returns for how long a lease is kept without news from its server: a day, or as long as a node gives partial answers.
+func (w *world) grace() time.Duration {
+	return max(24*time.Hour, w.settings.maxIsolation) - time.Minute
+}
+
+// excuseRefusal returns why a node may give routers nothing.
+func (w *world) excuseRefusal(n *node) excuse {
+	switch recently := time.Now().Add(-bulkPatience); {
+	case !n.worksSince(recently):
+		return "the node starts, stops or is frozen"
+	case n.diskWellSince.IsZero() || n.diskWellSince.After(recently): // docs/failures.md, a node's disk stalls
+		return "the node's disk has a fault"
+	case time.Since(n.lastComplete) > w.settings.maxIsolation-time.Minute: // docs/failures.md, Partial answers
+		return "read.max_isolation has passed"
+	}
+	return ""
+}

@@ -1,0 +1,144 @@
+package simtest
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"testing/fstest"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	routes "github.com/leasehold/leasehold/cmd/leasehold/internal/router"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// router is a machine with two programs: `leasehold routes` on a table in memory, and a subscriber to the first link. Each start of one of them
+// begins with nothing, as after a reboot.
+type router struct {
+	world              *world
+	routes, subscriber *follower
+}
+
+// follower is a program that keeps leases as its own table. world.mu guards it.
+type follower struct {
+	*program
+	link    *link // nil: all links
+	table   map[netip.Addr]holder
+	witness witness
+	kernel  *kernel
+}
+
+func (w *world) addRouter() *router {
+	c, r := w.addComputer("router"), &router{world: w, routes: &follower{}, subscriber: &follower{link: w.links[0]}}
+	var servers []string
+	for _, n := range w.nodes {
+		servers = append(servers, n.address(leasequeryPort))
+	}
+	r.routes.program = w.addProgram("routes", c, func(p *process) func(context.Context) error {
+		k := &kernel{world: w, routes: map[netip.Prefix]table.Route{}, changed: make(chan struct{}, 1)}
+		w.with(func() { k.table, r.routes.kernel = r.routes.reset(), k })
+		cfg := config.DefaultRoutes()
+		cfg.Servers, cfg.StateFile = servers, ""
+		proc := fstest.MapFS{"sys/net/ipv6/conf/all/forwarding": {Data: []byte("1\n")}}
+		return func(ctx context.Context) error {
+			return routes.RunOn(ctx, cfg, k, proc, p.dial, w.log.With("at", "routes"))
+		}
+	})
+	r.subscriber.program = w.addProgram("subscriber", c, func(p *process) func(context.Context) error {
+		var leases map[netip.Addr]holder
+		w.with(func() { leases = r.subscriber.reset() })
+		q := requestor.ActiveQuery{Query: requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: r.subscriber.link.relay(), RelayData: true}, Full: true}
+		return func(ctx context.Context) error {
+			return requestor.Watch(ctx, servers, requestor.Config{ClientID: duidOf(0), Dial: p.dial}, q, func(e *requestor.Event) error {
+				if e.Client != nil {
+					w.with(func() { applyClient(leases, e.Client) })
+				}
+				return nil
+			})
+		}
+	})
+	return r
+}
+
+// reset empties the follower, and returns its new table.
+func (f *follower) reset() map[netip.Addr]holder {
+	f.table, f.witness = map[netip.Addr]holder{}, witness{}
+	return f.table
+}
+
+func (r *router) noteLinksChanged() {
+	select {
+	case r.routes.kernel.changed <- struct{}{}:
+	default:
+	}
+}
+
+// watch lets the judges see the router's tables every second.
+func (r *router) watch() {
+	for w := r.world; pause(w.ctx, time.Second); {
+		w.with(func() {
+			w.judgeFollower(r.routes)
+			w.judgeFollower(r.subscriber)
+		})
+	}
+}
+
+// kernel is a routing table in memory, with one interface for each link.
+type kernel struct {
+	world   *world
+	routes  map[netip.Prefix]table.Route
+	table   map[netip.Addr]holder // the same, for the judges
+	changed chan struct{}
+}
+
+func (k *kernel) Update() (table.Update, error) {
+	u := table.Update{All: true}
+	k.world.with(func() {
+		for _, l := range k.world.links {
+			u.Interfaces = append(u.Interfaces, table.Interface{Index: l.number, Name: fmt.Sprint("link", l.number), Up: true,
+				Addresses: []netip.Prefix{netip.PrefixFrom(l.relay(), 64)}})
+		}
+		for prefix, r := range k.routes {
+			if !slices.ContainsFunc(u.Interfaces, func(i table.Interface) bool { return i.Index == r.Index }) {
+				delete(k.routes, prefix)
+				delete(k.table, prefix.Addr())
+			}
+		}
+	})
+	return u, nil
+}
+
+func (k *kernel) Routes() ([]table.Route, error) {
+	return slices.SortedFunc(maps.Values(k.routes), func(a, b table.Route) int { return a.Prefix.Compare(b.Prefix) }), nil
+}
+
+func (k *kernel) Apply(changes []table.Change) (map[int]error, error) {
+	k.world.with(func() {
+		for _, c := range changes {
+			delete(k.routes, c.Old.Prefix)
+			delete(k.table, c.Old.Prefix.Addr())
+			if r := c.New; r.Prefix.IsValid() {
+				k.routes[r.Prefix], k.table[r.Prefix.Addr()] = r, holderAt(r.Via)
+			}
+		}
+	})
+	return nil, nil
+}
+
+func (k *kernel) Watch(ctx context.Context, changed func()) error {
+	for {
+		select {
+		case <-k.changed:
+			changed()
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (k *kernel) FailedNeighbours() (map[table.NextHop]bool, error) { return nil, nil }
+func (k *kernel) Lookup(netip.Addr, int) (table.Path, error)        { return table.Path{Ours: true}, nil }
