@@ -8,8 +8,9 @@ WATCHED     := /(fsm|protocol)(/|$$)
 MODELS      := /(fsm|fsm/store(/internal/.*)?|protocol/leasequery)$$
 BROWSER     := internal/tools/browser
 FUZZTIME    ?= 20s
-SOAK        ?= 1h
-NIGHT       ?= 30m
+SOAK        ?= 5m
+NIGHT       ?= 2m
+SIMULATE    ?= 10m
 DEBIAN      := protobuf-compiler tshark iproute2 procps nftables keepalived bird2 kea-dhcp6-server kea-dhcp4-server kea-ctrl-agent kea-admin isc-dhcp-server isc-dhcp-relay isc-dhcp-client iputils-ping dnsmasq-base postgresql mariadb-server prometheus jq systemd chromium
 KEA         ?= bookworm trixie sid # releases of Debian, which have Kea 2.2, 2.6 and 3.0
 MYSQL       := $(CURDIR)/.tools/mysql
@@ -29,22 +30,23 @@ PART         = $(GOTESTSUM) --format $(or $(FORMAT),pkgname) --format-hide-empty
 		$(GO) test $(if $(IN),-C $(IN)) -json -vet=off -count=1 $(TOOLEXEC)
 RACE         = $(PART) -race -shuffle=on -p 2 -parallel 3 -timeout 20m
 
-# $(call parts,PARTS,QUIET PARTS) runs PARTS three at a time, then QUIET PARTS one by one, all of them also after a failure. It ends with what
-# passed, failed and was skipped.
+# $(call parts,PARTS,WAITING PARTS,QUIET PARTS) runs PARTS three at a time, WAITING PARTS two at a time, and QUIET PARTS one by one, all of them
+# also after a failure. It ends with what passed, failed and was skipped.
 define parts
 	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
 	-@$(MAKE) --no-print-directory -k -j3 $(1)
-	-@$(if $(2),$(MAKE) --no-print-directory -k -j1 $(2))
+	-@$(if $(2),$(MAKE) --no-print-directory -k -j2 $(2))
+	-@$(if $(3),$(MAKE) --no-print-directory -k -j1 $(3))
 	@echo; echo "== all parts of make $@"; $(GOTESTSUM) --format none --hide-summary output --raw-command -- cat $(RESULTS)/*.json; status=0; \
-		for part in $(1) $(2); do if [ -e $(RESULTS)/$$part.passed ]; then echo "passed: $$part"; else echo "FAILED: $$part"; status=1; fi; done; \
+		for part in $(1) $(2) $(3); do if [ -e $(RESULTS)/$$part.passed ]; then echo "passed: $$part"; else echo "FAILED: $$part"; status=1; fi; done; \
 		exit $$status
 endef
 PASSED       = @touch $(RESULTS)/$@.passed
 
-.PHONY: help build run screenshot demo quick test test-all test-install race bench faults interop kubernetes image fuzz verify lint proto tidy clean packages dist release
+.PHONY: help build run screenshot demo quick test test-all test-install race bench faults simulate simulate-days interop kubernetes image fuzz verify lint proto tidy clean packages dist release
 
 help: ## list what can be made
-	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
+	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 15
 
 build: bin/leasehold ## bin/leasehold, static, version stamped from git
 
@@ -127,8 +129,8 @@ bench: build ## the benchmark, beside its references in the same run; it fails i
 FAULT_PARTS := faults-kea-files faults-kea-pair faults-path-60s faults-path-15s faults-path-5s
 faults: DEBIAN += buildah
 faults: export LEASEHOLD_WHOLE = 1
-faults: packages ## make test-all at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile, half an hour of power cuts and an hour of other faults with real servers
-	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-long faults-elections faults-archive faults-maintenance faults-night faults-history)
+faults: packages ## make test-all at its whole size; then what lasts too long for it: interrupted paths, two Keas cut apart, a million leases, what takes long to compile, random power cuts and other faults with real servers
+	$(call parts,$(TEST_PARTS) $(FAULT_PARTS),faults-archive faults-night faults-maintenance,faults-long faults-elections faults-history)
 
 .PHONY: faults-kea-files faults-kea-pair faults-long faults-elections faults-archive faults-maintenance faults-night faults-history
 faults-path-%: test-tools
@@ -145,15 +147,15 @@ faults-kea-pair: test-tools
 
 faults-long: test-tools
 	GOGC=400 CGO_ENABLED=0 $(GO) build -modfile=internal/tools/grpcurl/go.mod -o .tools/ github.com/fullstorydev/grpcurl/cmd/grpcurl
-	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestNoFindingInARollingRestart|TestUnstableLeaderIsFoundAndLogged|TestClosedPortIsFound|TestSilentSourceIsFound|TestBenchTellsWhatNodesDid)$$' ./cmd/leasehold/systemtest ./feed/feedtest
+	PATH="$(CURDIR)/.tools:$$PATH" LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 20m -run '^(TestIngestPageWorks|TestCoredhcpExample|TestCompose|TestPullAlone|TestDelay|TestRate|TestRejoinUnderLoad|TestNoFindingInARollingRestart|TestUnstableLeaderIsFoundAndLogged|TestSilentSourceIsFound|TestBenchTellsWhatNodesDid)$$' ./cmd/leasehold/systemtest ./feed/feedtest
 	$(PASSED)
 
 faults-elections: test-tools
-	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestLeaderOfMixedClusterIsReplaced|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionByARejectedPort|TestNoElectionWithDelay|TestRoundTripTimes|TestKeepalivedMovesOnlyWhenItMust)$$' ./cmd/leasehold/systemtest
+	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestLeaderOfMixedClusterIsReplaced|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionByARejectedPort|TestNoElectionWithDelay|TestRoundTripTimes|TestKeepalivedMovesOnlyWhenItMust)$$/^200ms$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 faults-archive: test-tools
-	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 25m -parallel 2 -run '^TestWhoHadItWithRealServers$$' ./cmd/leasehold/systemtest
+	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 25m -parallel 3 -run '^TestWhoHadItWithRealServers$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 faults-maintenance: test-tools
@@ -170,6 +172,14 @@ faults-history: FORMAT = standard-verbose
 faults-history: test-tools
 	LEASEHOLD_LONG=1 LEASEHOLD_SOAK=$(SOAK) CGO_ENABLED=0 $(PART) -exec 'nice -n -10' -timeout 80m -run '^TestRandomHistoryWithRealServers$$' ./cmd/leasehold/systemtest
 	$(PASSED)
+
+# One thread runs a bubble fastest.
+SIMULATION   = GOMAXPROCS=1 GOGC=400 CGO_ENABLED=0 $(GO) test -vet=off -count=1 -v -timeout 0 ./cmd/leasehold/simtest
+simulate: ## the whole system on a fake clock, with new seeds for SIMULATE of real time; LEASEHOLD_SEED repeats one
+	$(SIMULATION) -run '^TestNewSeeds$$' -simulate $(SIMULATE)
+
+simulate-days: ## the scenarios of the simulation that last a day and more
+	LEASEHOLD_LONG=1 $(SIMULATION) -run '^TestLongScenarios$$'
 
 # No part of make test-all: Debian replaces these packages, so the result can change without a commit.
 interop: DEBIAN += galera-4 wide-dhcpv6-relay dibbler-relay

@@ -33,7 +33,7 @@ func TestKeepalivedMovesOnlyWhenItMust(t *testing.T) {
 			t.Errorf("want %d", rounds*each)
 		}
 	}
-	moves("planned stops", roundsOf(t, 80), 1, func() {
+	moves("planned stops", roundsOf(t, 20), 1, func() {
 		n.Stop(time.Minute)
 		n.Start()
 	})

@@ -44,53 +44,13 @@ type nightPart struct {
 
 func siteName(site int) string { return []string{"east", "west"}[site] }
 
-// TestFixedNights has the plain cases of TestRandomNights.
-func TestFixedNights(t *testing.T) {
-	slowtest.Skip(t)
-	t.Parallel()
-	for name, play := range map[string]func(*night){
-		"the larger site loses power": func(n *night) {
-			n.cutPower(east)
-			n.outlastLeases()
-			n.requireRecovery(west, n.Nodes[2], endPartial)
-		},
-		"the lines are cut": func(n *night) {
-			n.cutLines()
-			n.outlastLeases()
-			n.requireRecovery(west, n.Nodes[2], endPartial)
-			n.requireRecovery(east, n.Nodes[0], endComplete)
-		},
-		"both sites lose power": func(n *night) {
-			n.cutPower(east)
-			n.cutPower(west)
-			n.bringBack("kea west", "agents west")
-			n.outlastLeases()
-			n.bringBack("node3")
-			n.await(n.ipv6, "a router's last attempt meets the node as it starts", func() (netip.Addr, bool) {
-				return n.ipv6.link, n.routers[east].attempt(n.t.Context(), n.Nodes[2]).end != endUnreached
-			})
-			n.requireRecovery(west, n.Nodes[2], endPartial)
-			n.bringBack("node1")
-			n.AwaitReady(n.t)
-			n.requireRecovery(west, n.Nodes[0], endComplete)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			n := startNight(t)
-			play(n)
-			n.playMorning()
-		})
-	}
-}
-
 // TestRandomNights lets sites lose power or their lines, while clients renew. The parts return in random order, or not before the morning.
 // A router that can reach a running node for a minute must get every prefix in use that this node had. No answer may be wrongly complete, and
 // no "no" wrong. In the morning all nodes must have the same state, and doctor must name the routers that have to ask again.
 //
 // LEASEHOLD_SOAK says for how long. A seed repeats the choices, but not the timing of the processes.
 func TestRandomNights(t *testing.T) {
-	slowtest.SkipUnlessLong(t, "it needs minutes to find anything; TestFixedNights has its plain cases")
+	slowtest.SkipUnlessLong(t, "it needs minutes to find anything; the simulation has its plain cases")
 	n := startNight(t)
 	for begin, span := time.Now(), clustertest.SoakFor(t, 5*time.Minute); time.Since(begin) < span; {
 		for range 1 + n.random.IntN(2) {

@@ -70,17 +70,6 @@ func (r *nightRouter) attempt(ctx context.Context, node *nsNode) nightAnswer {
 	return a
 }
 
-// requireRecovery restarts a site's router, and wants an answer that had something to prove.
-func (n *night) requireRecovery(site int, node *nsNode, want answerEnd) {
-	n.t.Helper()
-	r := n.routers[site]
-	r.restart(node)
-	if r.asking.Wait(); r.last.end != want || r.last.due == 0 {
-		n.t.Fatalf("router %s: %s with %d prefixes due, want %s with some; %s logged:\n%s", r.host.Name, r.last.end, r.last.due, want, node.Name,
-			endOf(node.Output(), 4000))
-	}
-}
-
 // awaitFinding waits until doctor names the router if it must ask again, and only then.
 func (r *nightRouter) awaitFinding() {
 	n, a := r.night, r.last
