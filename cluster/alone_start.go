@@ -7,10 +7,17 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/partial"
 )
 
 // Raft applies nothing without a leader. So a node that starts alone reads its snapshot and its whole log into a second state machine. An entry
 // that was never committed is still a true report of a DHCP server. Nothing of that state reaches Raft's, or the disk.
+
+// Why a node cannot answer from its own log, although it can read it.
+var (
+	errNeverReady = errors.New("it has never been up to date in its cluster")
+	errRestored   = errors.New("its leases were restored or recovered, and the agents have not reported since")
+)
 
 // startAlone builds the second state, and lets the node answer from it.
 func (n *Node) startAlone(ctx context.Context) {
@@ -21,6 +28,13 @@ func (n *Node) startAlone(ctx context.Context) {
 	}
 	if err != nil {
 		if ctx.Err() == nil {
+			why := partial.Damaged
+			if errors.Is(err, errNeverReady) {
+				why = partial.NeverReady
+			} else if errors.Is(err, errRestored) {
+				why = partial.Restored
+			}
+			n.alone.unusable.Store(&why)
 			n.log.Warn("this node has started without a majority, and cannot give partial answers", "error", err)
 		}
 		return
@@ -28,9 +42,7 @@ func (n *Node) startAlone(ctx context.Context) {
 	n.alone.serverDUID.Store(new(m.Settings().ServerDUID))
 	n.alone.replayed.Store(m)
 	log := n.log.With("newest_entry", time.UnixMilli(int64(m.Clock())).UTC())
-	if age, known := n.ageByWallClock(m.Clock()); !known {
-		log.Warn("this node gives no partial answers while this machine's clock is before its newest log entry: correct the clock")
-	} else if age >= n.cfg.MaxIsolation {
+	if n.ageOf(m.Clock()) >= n.cfg.MaxIsolation {
 		log.Warn("this node gives no partial answers, because its leases are older than read.max_isolation", "max_isolation", n.cfg.MaxIsolation)
 	}
 	for !n.AnswersAlone() { // a time server may still correct the clock
@@ -60,9 +72,9 @@ func (n *Node) replayLog(ctx context.Context) (m *fsm.FSM, err error) {
 	defer v.Release()
 	switch id := m.Settings().ClusterID; {
 	case id == "" || id != n.ClusterID():
-		return nil, errors.New("it has never been up to date in its cluster")
+		return nil, errNeverReady
 	case m.Ended() < v.HistorySince(): // see Node.revived
-		return nil, errors.New("its leases were restored or recovered, and the agents have not reported since")
+		return nil, errRestored
 	}
 	return m, nil
 }

@@ -52,23 +52,6 @@ func TestIsolatedNodeHandsOverItsLeases(t *testing.T) {
 	}
 }
 
-func TestNodeThatReachesAReadyOneIsNotAlone(t *testing.T) {
-	slowtest.Skip(t)
-	c := clustertest.New(t, clustertest.Options{Voters: 5})
-	followers := c.Followers()
-	cutOff, neighbour := followers[0], followers[1]
-	var reaches atomic.Bool
-	c.Intercept(func(m clustertest.Message) error {
-		if m.From != cutOff.Index && m.To != cutOff.Index || reaches.Load() && (m.To == neighbour.Index || m.From == neighbour.Index) {
-			return nil
-		}
-		return cluster.ErrNotRunning
-	})
-	c.Until("the node answers alone", cutOff.Node().AnswersAlone)
-	reaches.Store(true)
-	c.Until("the node is isolated, and refuses", func() bool { return !cutOff.Node().AnswersAlone() && has("isolated")(cutOff.Node().Reasons()) })
-}
-
 // TestStartAlone: the node has a snapshot, committed entries after it, and at last entries that the others will overwrite.
 func TestStartAlone(t *testing.T) {
 	slowtest.Skip(t)
@@ -118,8 +101,8 @@ func TestStartAlone(t *testing.T) {
 		t.Errorf("policy %d is assumed, and Raft's state has %d leases", assumed.Load(), bindings(t, m))
 	}
 	for _, d := range []time.Duration{-time.Hour, 25 * time.Hour, 0} {
-		if off.Store(int64(d)); m.Node().AnswersAlone() != (d == 0) {
-			t.Errorf("with a clock that is off by %v, the node answers: %v", d, d != 0)
+		if off.Store(int64(d)); m.Node().AnswersAlone() != (d <= 0) {
+			t.Errorf("with a clock that is off by %v, the node answers: %v", d, d > 0)
 		}
 	}
 	c.Heal()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/internal/wording"
 )
 
@@ -14,7 +15,7 @@ type aloneView struct {
 	*store.View
 	now    binding.Time // at the instant taken
 	taken  time.Time
-	age    time.Duration
+	status partial.Status
 	recent bool
 }
 
@@ -22,7 +23,7 @@ func (v *aloneView) Now() binding.Time { return v.now.Add(time.Since(v.taken)) }
 func (v *aloneView) Recent() bool      { return v.recent }
 
 func (v *aloneView) Reason() string {
-	return fmt.Sprintf("%s: this server has no majority, and its leases are %v old; ask another", wording.PartialAnswer, v.age.Round(time.Second))
+	return fmt.Sprintf("%s: this server has no majority, and its leases are %v old; ask another", wording.PartialAnswer, v.status.Age.Round(time.Second))
 }
 
 func (v *aloneView) Select(q binding.Query) binding.Cursor { return v.Reselect(nil, q) }
@@ -36,7 +37,7 @@ func (v *aloneView) Reselect(old binding.Cursor, q binding.Query) binding.Cursor
 	return c
 }
 
-// overdueCursor gives the grace time to every lease that was in force at the view's newest entry.
+// overdueCursor keeps every lease that was in answers at the view's newest entry, for as long as the node gives partial answers.
 type overdueCursor struct {
 	view   *aloneView
 	stored binding.Cursor
@@ -50,10 +51,10 @@ func (c *overdueCursor) Next(client *binding.Client) bool {
 	for i := range client.Entries {
 		e := &client.Entries[i]
 		expiry, ends := binding.Expiry(e.Valid, e.LastTransaction)
-		if !ends || e.State != binding.Active || expiry <= v.Clock() || v.Grace() == 0 {
+		if !ends || e.State != binding.Active || max(expiry, e.GraceUntil) <= v.Clock() || v.Grace() == 0 {
 			continue
 		}
-		e.GraceUntil = max(e.GraceUntil, expiry.Add(v.Grace()))
+		e.GraceUntil = max(e.GraceUntil, expiry.Add(v.Grace()), v.now.Add(v.status.Left))
 		// Clients renew after half of the lifetime. If that has happened, the rest would not last until the next renewal.
 		e.Extended = e.Extended || expiry-v.now < v.now-e.LastTransaction
 	}

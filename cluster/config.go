@@ -32,7 +32,7 @@ type Config struct {
 	MaxAppendEntries  int           // maximum number of log entries in one message and in one disk write
 
 	ReadHold      time.Duration // how long View waits for a leader
-	MaxStaleness  time.Duration // if there is no leader, View still succeeds for this long after the node was last up to date
+	MaxStaleness  time.Duration // without a leader, DHCPv6 bulk answers end with success for this long after the node was last up to date; see View
 	MaxIsolation  time.Duration // a node without a majority gives partial answers for this long after it was last up to date; 0: never
 	ProofInterval time.Duration // how often the node checks with the leader that it has all committed entries
 

@@ -116,6 +116,8 @@ func (g *guardedMachine) Restore(from io.ReadCloser) error {
 	if err := g.ready(); err != nil {
 		return err
 	}
+	g.node.restoring.Store(true)
+	defer g.node.restoring.Store(false)
 	return g.StateMachine.Restore(from)
 }
 

@@ -74,6 +74,7 @@ type Node struct {
 
 	// The data directory: snapshot.go.
 	storage      *storage.Storage // set before raft
+	restoring    atomic.Bool      // the state machine is reading a snapshot
 	snapshotting chan struct{}    // full while Raft takes a snapshot for a caller of Snapshot
 
 	// Membership: bootstrap.go, discovery.go, join.go.
@@ -149,6 +150,10 @@ func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	revoked, err := storage.LoadRevoked(cfg.DataDir)
+	if err != nil {
+		return nil, err
+	}
 	self := JoinRequest{ID: id.NodeID, Name: cfg.Name, RaftAddress: cfg.RaftAddress, GRPCAddress: cfg.GRPCAddress}
 	if err := self.check(); err != nil {
 		return nil, fmt.Errorf("node configuration: %w", err)
@@ -164,6 +169,7 @@ func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 	}
 	n.proposer = newProposer(cfg.MaxInFlight, n.asked)
 	n.freshAt.Store(-1)
+	n.alone.revoked.Store(revoked)
 	n.alone.answering = make(chan struct{})
 	n.alone.answer = sync.OnceFunc(func() { close(n.alone.answering) })
 	n.hasState.Store(id.ClusterID != "")

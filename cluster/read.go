@@ -24,8 +24,8 @@ const indexTimeout = 2 * time.Second
 // waits until this node has applied the log up to that index. The caller must release the view.
 //
 // Without a leader, View waits up to Config.ReadHold. After that, View still succeeds if the node was confirmed to be up to date at most
-// Config.MaxStaleness ago; otherwise View returns ErrNotFresh. View returns the error of ctx if ctx ends first, and fsm.ErrDiverged if the
-// node has applied different entries than the majority (see Diverged).
+// Config.MaxStaleness ago, and that is no longer than 10 s or an election; otherwise View returns ErrNotFresh. View returns the error of ctx if
+// ctx ends first, and fsm.ErrDiverged if the node has applied different entries than the majority (see Diverged).
 func (n *Node) View(ctx context.Context) (binding.View, error) { return n.History(ctx) }
 
 // History is like View, but the result also gives access to the changes in log order.
@@ -81,7 +81,7 @@ func (n *Node) catchUp(ctx context.Context) error {
 	if err := context.Cause(ctx); err != nil {
 		return fmt.Errorf("read: %w", err)
 	}
-	if age, ok := n.Fresh(); ok && age <= n.cfg.MaxStaleness && !n.removed.Load() {
+	if age, ok := n.Fresh(); ok && age <= n.completeStaleness() && !n.removed.Load() {
 		return nil
 	}
 	return notfresh.With(cmp.Or(notfresh.Of(last), notfresh.NoLeader), fmt.Errorf("read: %w: %w", ErrNotFresh, last))

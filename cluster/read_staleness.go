@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/partial"
 )
 
 // Fresh returns how long ago the node last confirmed with the leader that it had every committed entry. Fresh returns false if there was no
@@ -33,7 +35,6 @@ func (n *Node) freshSince(at time.Duration) {
 			return
 		}
 		if n.freshAt.CompareAndSwap(old, int64(at)) {
-			n.alone.is.Store(false)
 			return
 		}
 	}
@@ -54,7 +55,7 @@ func (n *Node) prove(ctx context.Context) {
 		}
 		cancel()
 		n.unconfirmed.Store(errors.Is(err, ErrNotFresh))
-		if err == nil {
+		if n.rememberRevocation(err == nil); err == nil {
 			n.setIsolated(false)
 			n.carryTime()
 		} else {
@@ -138,11 +139,13 @@ func (n *Node) confirmMembership(c pendingMembership, ri ReadIndex) error {
 	return n.announce()
 }
 
-// readyStaleness returns how old the newest proof of freshness may be on a ready node: MaxStaleness, but at least the time of an election.
-// Otherwise, with a small MaxStaleness, all nodes would become not ready in each election.
+// readyStaleness returns how old the newest proof of freshness may be on a ready node.
 func (n *Node) readyStaleness() time.Duration {
-	return max(n.cfg.MaxStaleness, 2*(n.cfg.HeartbeatTimeout+n.cfg.ElectionTimeout)+n.cfg.ProofInterval)
+	return partial.FreshLimit(n.cfg.MaxStaleness, 2*(n.cfg.HeartbeatTimeout+n.cfg.ElectionTimeout)+n.cfg.ProofInterval)
 }
+
+// completeStaleness returns how old the newest proof of freshness may be for a complete answer.
+func (n *Node) completeStaleness() time.Duration { return min(n.cfg.MaxStaleness, n.readyStaleness()) }
 
 // sharedCalls shares one answer among all callers that were waiting when its round began. A call during a round waits for the next, because the
 // present one may have begun before the call. One of the callers runs the round for all: a goroutine for it would cost more wake-ups than the round

@@ -29,8 +29,12 @@ func (n *Node) Reasons() []string {
 	if n.draining.Load() {
 		out = append(out, notready.Draining.Reason("the node is stopping"))
 	}
+	var givesPartial []string
+	if n.AnswersAlone() && !n.draining.Load() {
+		givesPartial = []string{notready.Partial.Reason("relays get the leases that this node has, and newer ones may be missing")}
+	}
 	if err := n.DiskStalled(); err != nil {
-		return append(out, notready.Disk.Reason(err.Error())) // all further reasons would follow from this one
+		return slices.Concat(out, []string{notready.Disk.Reason(err.Error())}, givesPartial) // all further reasons would follow from this one
 	}
 	r := n.raft.Load()
 	if r == nil {
@@ -53,16 +57,13 @@ func (n *Node) Reasons() []string {
 	age, proven := n.Fresh()
 	fresh, isolated := proven && age <= n.readyStaleness(), n.isolated.Load()
 	// A node that the majority hears is not shut out, whatever one member with an old list says.
-	if (isolated || !fresh) && r.State() != raft.Leader && n.deps.TLS != nil && n.deps.TLS.OwnRevoked() {
+	if (isolated || !fresh) && r.State() != raft.Leader && n.isRevoked() {
 		out = append(out, notready.Revoked.Reason("the other nodes refuse this node's certificate"))
 	}
 	if isolated {
 		out = append(out, notready.Isolated.Reason("no majority of the voters answers this node"))
 	}
-	if n.AnswersAlone() && !n.draining.Load() {
-		out = append(out, notready.Partial.Reason("relays get the leases that this node has, and newer ones may be missing"))
-	}
-	if fresh {
+	if out = append(out, givesPartial...); fresh {
 		return out
 	}
 	if o := n.overdue.Load(); o != nil && r.State() == raft.Leader {

@@ -108,7 +108,7 @@ func (n *Node) serve(ctx context.Context, r *raft.Raft, notify <-chan bool) erro
 	for _, loop := range []func(context.Context){
 		func(ctx context.Context) { n.followLeadership(ctx, notify) },
 		func(ctx context.Context) { n.watchLeader(ctx, r, time.After(n.firstElection())) },
-		n.reads.run, n.proofs.run, n.prove, n.watchAlone, n.probeLeaders, n.probeVoters, n.maintainMembership, n.snapshotByBytes, n.discover, n.enforceDocuments, n.followNames,
+		n.reads.run, n.proofs.run, n.prove, n.watchStart, n.probeLeaders, n.probeVoters, n.maintainMembership, n.snapshotByBytes, n.discover, n.enforceDocuments, n.followNames,
 	} {
 		running.Go(func() { loop(loops) })
 	}

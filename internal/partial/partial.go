@@ -4,18 +4,20 @@ package partial
 
 import (
 	"context"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// View is the state of a node that has no majority.
+// View is the state of a node that cannot prove that it is up to date.
 type View interface {
 	binding.View
 	// Now returns the node's estimate of cluster time.
 	Now() binding.Time
 	// Reason returns the text of the status that ends a partial answer. It begins with wording.PartialAnswer.
 	Reason() string
-	// Recent reports whether the state is within the staleness that the operator allows for complete answers.
+	// Recent reports whether a DHCPv6 bulk answer ends with success, because the operator has set a long read.max_staleness for routers that
+	// drop an answer which ends otherwise. The answer is partial all the same.
 	Recent() bool
 }
 
@@ -78,4 +80,35 @@ func Now(s State, v binding.View) binding.Time {
 		return alone.Now()
 	}
 	return s.Now()
+}
+
+// Status says whether a node that cannot prove that it is up to date gives partial answers. It is zero for any other node.
+type Status struct {
+	Left    time.Duration // for how long it still gives them; 0: it gives none
+	Refusal Refusal       // why it gives none
+	Age     time.Duration // of its leases; 0 if it does not know
+}
+
+// Refusal is why a node gives no partial answers. Nodes of other releases read these texts, so they never change.
+type Refusal string
+
+// The refusals.
+const (
+	TurnedOff  Refusal = "turned-off"  // read.max_isolation is 0
+	TooOld     Refusal = "too-old"     // read.max_isolation has passed
+	Removed    Refusal = "removed"     // it is no member of the cluster
+	Revoked    Refusal = "revoked"     // other nodes have refused its certificate
+	Damaged    Refusal = "damaged"     // it has diverged, or cannot read its own log
+	Restored   Refusal = "restored"    // its leases are those of a backup or a recovery, and the agents have not reported since
+	NeverReady Refusal = "never-ready" // it has never had the cluster's leases
+	Starting   Refusal = "starting"    // it is still catching up, or reading its own log
+)
+
+// usualStaleness is the default of read.max_staleness.
+const usualStaleness = 10 * time.Second
+
+// FreshLimit returns how old a node's newest proof of being up to date may be, while it is ready and keeps its subscriptions. election is the
+// longest time that an election takes: in it no node gets a proof. A maxStaleness above its default does not count: see View.Recent.
+func FreshLimit(maxStaleness, election time.Duration) time.Duration {
+	return max(min(maxStaleness, usualStaleness), election)
 }

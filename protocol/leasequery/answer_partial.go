@@ -50,18 +50,18 @@ func (e *Engine) viewForSubscription(ctx context.Context) (binding.View, error) 
 	return e.state.View(ctx)
 }
 
-// isPartial reports whether a bulk answer from the view must not end with success.
+// isPartial reports whether the view may lack leases.
 func isPartial(view binding.View) bool {
-	alone, ok := view.(partial.View)
-	return ok && !alone.Recent()
+	_, alone := view.(partial.View)
+	return alone
 }
 
-// Partial reports whether the answer comes from a node without a majority, and so ends with QueryTerminated after its leases. Unlike after a
-// failure, the other answers on the connection must go on.
+// Partial reports whether the answer comes from a node without a majority, and so ends with QueryTerminated after its leases (but see
+// read.max_staleness). Unlike after a failure, the other answers on the connection must go on.
 func (a *Answer) Partial() bool { return a.partial }
 
-// announcePartial appends the status Success to the first message, with the text of the last one. So a requestor that knows this text can ask
-// another node at once.
+// announcePartial appends the status Success with the text of a partial answer. In the first message, it lets a requestor that knows this text
+// ask another node at once.
 func (a *Answer) announcePartial(dst []byte) []byte {
 	dst, _ = dhcpv6.StatusCode{Status: dhcpv6.StatusSuccess, Text: a.view.(partial.View).Reason()}.AppendBinary(dst) // the text is short
 	return dst
@@ -69,6 +69,15 @@ func (a *Answer) announcePartial(dst []byte) []byte {
 
 // endPartial appends the last message of a partial answer.
 func (a *Answer) endPartial(dst []byte) ([]byte, bool, error) {
+	if a.view.(partial.View).Recent() {
+		if a.phase == unsent {
+			dst = a.appendReply(dst)
+		} else {
+			dst = a.appendBase(dhcpv6.AppendHeader(dst, dhcpv6.MessageLeasequeryDone, a.id))
+		}
+		a.phase = ended
+		return a.announcePartial(dst), false, nil
+	}
 	dst, err := a.Abort(dst, dhcpv6.StatusQueryTerminated, a.view.(partial.View).Reason())
 	a.failed = false
 	return dst, false, err

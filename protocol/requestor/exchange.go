@@ -1,6 +1,7 @@
 package requestor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,13 +69,15 @@ func (x *exchange) take(frame []byte) (found, done bool, err error) {
 		if flaw != nil { // it may have said that the answer is not complete
 			return false, false, x.bad(flaw)
 		}
-		return false, true, x.status(m)
+		return false, true, cmp.Or(x.status(m), announcedPartial(m))
 	}
 	if found, err = c.client.parseAnswer(m, flaw, first); err != nil {
 		return false, false, x.bad(err)
 	}
-	// A LEASEQUERY-DATA without client data is discarded (RFC 5460 6.3).
-	return found, first && !found, nil
+	if first && !found {
+		return false, true, announcedPartial(m)
+	}
+	return found, false, nil // a LEASEQUERY-DATA without client data is discarded (RFC 5460 6.3)
 }
 
 // check checks the order of the messages in the server's answer, and what the first must contain.
@@ -104,15 +107,15 @@ func (x *exchange) check(m dhcpv6.Message) error {
 	return x.status(m)
 }
 
-// announcedPartial returns the error with which an answer will end, if its LEASEQUERY-REPLY has the status Success with the text of a partial
-// answer. Otherwise it returns nil.
-func announcedPartial(reply dhcpv6.Message) error {
-	value, ok := reply.Options.First(dhcpv6.OptionStatusCode)
+// announcedPartial returns an error that matches ErrPartialAnswer if the status Success of a message says that the answer is partial. Otherwise
+// it returns nil. A node with a long read.max_staleness also ends such an answer with Success.
+func announcedPartial(m dhcpv6.Message) error {
+	value, ok := m.Options.First(dhcpv6.OptionStatusCode)
 	if !ok {
 		return nil
 	}
 	if s, err := dhcpv6.ParseStatusCode(value); err == nil && s.Status == dhcpv6.StatusSuccess && strings.HasPrefix(s.Text, wording.PartialAnswer) {
-		return &StatusError{Status: dhcpv6.StatusQueryTerminated, Text: s.Text}
+		return &StatusError{Status: dhcpv6.StatusQueryTerminated, Text: s.Text, Partial: m.Type == dhcpv6.MessageLeasequeryDone}
 	}
 	return nil
 }

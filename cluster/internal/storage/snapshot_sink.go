@@ -36,6 +36,7 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 		return 0, ErrStopping
 	}
 	n, err := s.SnapshotSink.Write(b)
+	s.store.written.Add(uint64(n))
 	if s.step += n; err != nil || s.step < snapshotStep {
 		return n, err
 	}
@@ -94,3 +95,6 @@ func (s *snapshotSink) closeState() error {
 	}
 	return state.Close()
 }
+
+// SnapshotProgress returns a number that rises while a snapshot is written or received.
+func (s *Storage) SnapshotProgress() uint64 { return s.snapshots.written.Load() }

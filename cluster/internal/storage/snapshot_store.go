@@ -47,7 +47,8 @@ type snapshotStore struct {
 	hurry   atomic.Bool // the node is about to stop, and writes a snapshot as fast as it can
 	ending  atomic.Bool // the node stops, and waits for no snapshot
 
-	covering atomic.Int64 // octets of log that the snapshots which are being written make needless
+	written  atomic.Uint64 // octets of all snapshots, also of those that were received
+	covering atomic.Int64  // octets of log that the snapshots which are being written make needless
 }
 
 // ErrStopping is the error of reading or writing a snapshot after AbortSnapshots.

@@ -94,10 +94,12 @@ func (w *world) excuseRefusal(n *node) excuse {
 	switch recently := time.Now().Add(-bulkPatience); {
 	case !n.worksSince(recently):
 		return "the node starts, stops or is frozen"
-	case n.diskWellSince.IsZero() || n.diskWellSince.After(recently): // docs/failures.md, a node's disk stalls
-		return "the node's disk has a fault"
+	case n.disk.Load().full: // docs/failures.md, a node's disk is full
+		return "the node's disk is full"
 	case time.Since(n.lastComplete) > w.settings.maxIsolation-time.Minute: // docs/failures.md, Partial answers
 		return "read.max_isolation has passed"
+	case n.lastComplete.Before(n.started) && time.Since(n.lastComplete)+n.computer.clockOffset() > w.settings.maxIsolation-time.Minute: // the same
+		return "read.max_isolation has passed by the clock of a node that has started alone"
 	}
 	return ""
 }

@@ -26,11 +26,10 @@ type node struct {
 	witness  witness
 
 	// Guarded by world.mu:
-	answers       time.Time // since when it has answered every DHCPv6 bulk query; zero: it has not answered the last one
-	refuses       time.Time // since when it has answered none, without an excuse
-	lastComplete  time.Time
-	silences      [2][]time.Time // by family: the recent queries over UDP that it should have answered
-	diskWellSince time.Time      // zero: the disk has a fault
+	answers      time.Time // since when it has answered every DHCPv6 bulk query; zero: it has not answered the last one
+	refuses      time.Time // since when it has answered none, without an excuse
+	lastComplete time.Time
+	silences     [2][]time.Time // by family: the recent queries over UDP that it should have answered
 }
 
 // disk is the state of a node's disk.
@@ -46,7 +45,7 @@ func (n *node) address(port uint16) string { return netip.AddrPortFrom(n.compute
 
 func (w *world) addNode(i int) *node {
 	name := fmt.Sprint("node", i+1)
-	n := &node{dataDir: w.folder(name), maxLevel: w.settings.level, witness: witness{}, diskWellSince: time.Now()}
+	n := &node{dataDir: w.folder(name), maxLevel: w.settings.level, witness: witness{}}
 	n.disk.Store(&disk{delay: wellDisk})
 	n.program = w.addProgram(name, w.addComputer(name), func(p *process) func(context.Context) error { return w.openNode(n, p) })
 	n.killed = func() { // the next run gets the files as they are now; the old one goes on writing to its own
@@ -123,9 +122,5 @@ func (n *node) sync(ctx context.Context, p *process) error {
 
 func (w *world) setDisk(n *node, d disk) {
 	n.disk.Store(&d)
-	w.with(func() {
-		if n.diskWellSince, w.trouble = (time.Time{}), time.Now(); d == (disk{delay: wellDisk}) {
-			n.diskWellSince = time.Now()
-		}
-	})
+	w.with(func() { w.trouble = time.Now() })
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/protocol/active"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -78,7 +79,7 @@ func bulkTLS(cfg config.TLS, credentials *starttls.Credentials) bulk.TLS {
 // What requestors see is set by their policy, which can be replaced while the node runs.
 func EngineConfig(cfg config.Config, m *leasequery.Metrics, log *slog.Logger) leasequery.Config {
 	return leasequery.Config{
-		MaxStaleness: max(cfg.Read.MaxStaleness, 2*(cfg.Raft.HeartbeatTimeout+cfg.Raft.ElectionTimeout)),
+		MaxStaleness: partial.FreshLimit(cfg.Read.MaxStaleness, 2*(cfg.Raft.HeartbeatTimeout+cfg.Raft.ElectionTimeout)),
 		ServerIDIPv4: cfg.Leasequery.ServerIDIPv4,
 		Metrics:      m, Logger: log,
 	}

@@ -67,8 +67,8 @@ func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r ro
 
 // askNewLinks queries only the links that have appeared since the last round. The subscription keeps running.
 func (s *service) askNewLinks(ctx context.Context, keep *requestor.Connections) (r round) {
-	s.newLinksMu.Lock()
-	defer s.newLinksMu.Unlock()
+	s.askingLinks <- struct{}{}
+	defer func() { <-s.askingLinks }()
 	s.withTable(func(t *table.Table) { r.links = t.TakeNewLinks() })
 	client := s.client
 	client.Keep = keep

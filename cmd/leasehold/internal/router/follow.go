@@ -197,9 +197,9 @@ func (f *follower) subscribe(ctx context.Context, servers []string, only netip.A
 	}
 	err := requestor.Watch(ctx, servers, client, q, func(e *requestor.Event) error {
 		if e.Client != nil {
-			f.newLinksMu.Lock()
+			f.askingLinks <- struct{}{}
 			f.applyClient(e.Client, netip.Prefix{})
-			f.newLinksMu.Unlock()
+			<-f.askingLinks
 		}
 		switch {
 		case e.Kind == requestor.EventSubscribed && q.StartTime == nil:

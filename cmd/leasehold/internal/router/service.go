@@ -61,9 +61,9 @@ type service struct {
 	paths          pathCheck
 	findings       findingLog
 
-	// newLinksMu is held while new links are queried during a subscription. Changes from the subscription wait for this lock. So they are applied
-	// after the answers, and an older answer cannot overwrite them.
-	newLinksMu sync.Mutex
+	// askingLinks is full while new links are queried during a subscription. Changes from the subscription wait for it. So they are applied
+	// after the answers, and an older answer cannot overwrite them. It is no mutex, because waiting for one stops the clock of testing/synctest.
+	askingLinks chan struct{}
 
 	mu        sync.Mutex
 	table     *table.Table
@@ -89,6 +89,7 @@ func newService(cfg config.Routes, k Kernel, log *slog.Logger, out *output) (*se
 		silent:    map[table.Route]bool{}, refused: map[netip.Prefix]bool{}, kernelErrorLog: rate.Sometimes{Interval: time.Minute},
 		tableChanged: make(chan struct{}, 1), kernelChanged: make(chan struct{}, 1), newLinks: make(chan struct{}, 1),
 		unlocatedLease: make(chan struct{}, 1), firstRoundDone: make(chan struct{}), alive: make(chan struct{}), ready: make(chan struct{}),
+		askingLinks: make(chan struct{}, 1),
 	}
 	s.client = requestor.Config{ClientID: cli.NewDUID(), Tolerant: true, Rounds: 1, Patience: nextServerDelay, DataTimeout: dataTimeout, Lookup: s.lookup}
 	s.client.MaxAnswer = int64(cfg.MaxAnswerMiB) << 20
