@@ -285,3 +285,44 @@ func (r *revoking) copyFiles(from, to string) {
 		errtest.Must(r.t, errors.Join(err, os.WriteFile(r.path(to+ending), b, 0o600)))
 	}
 }
+
+// TestRevocationIsRemembered: a node learns that it is revoked only from the refusals of the others. It must not forget that when they are gone.
+func TestRevocationIsRemembered(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	r := newRevoking(t)
+	ctx := clitest.Deadline(t, 5*time.Minute)
+	others, third := r.Nodes[:2], r.Nodes[2]
+	hasNote := func() bool {
+		_, err := os.Stat(filepath.Join(third.DataDir(), "revoked.txt"))
+		return err == nil
+	}
+	// restartAlone returns what the node says when it has found that it is alone. A new process has seen no refusal.
+	restartAlone := func(kind string) (says string) {
+		for _, n := range r.Nodes {
+			errtest.Must(t, n.Kill())
+		}
+		errtest.Must(t, third.Start())
+		clitest.Until(t, ctx, "node3 is isolated and "+kind, func() bool {
+			_, says = httpGet(ctx, third, "/readyz")
+			return strings.Contains(says, "isolated:") && strings.Contains(says, kind+":")
+		})
+		return says
+	}
+	errtest.Must(t, third.Kill())
+	r.run("alice", r.GRPC()[:2], "this shuts out node3", "tls", "revoke", r.path("node3.pem"), "--yes")
+	errtest.Must(t, third.Start())
+	clitest.Until(t, ctx, "node3 notes that it is revoked", hasNote)
+	if says := restartAlone("revoked"); strings.Contains(says, "partial:") {
+		t.Errorf("the revoked node says: %s", says)
+	}
+	r.run("alice", []string{third.GRPC}, "node3 gives no partial answers: its certificate is revoked", "doctor", "--json")
+
+	for _, n := range others {
+		errtest.Must(t, n.Start())
+	}
+	r.unrevoke(r.GRPC()[:2], r.path("node3.pem"))
+	errtest.Must(t, r.AwaitReady(ctx))
+	clitest.Until(t, ctx, "the note is gone", func() bool { return !hasNote() })
+	restartAlone("partial")
+}

@@ -640,6 +640,7 @@ type NodeFacts struct {
 	Archives      []*Archive        `protobuf:"bytes,21,rep,name=archives,proto3" json:"archives,omitempty"`                                                                               // the newest reports of archives that the node knows
 	Backup        *BackupFacts      `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`                                                                                   // status of the backups; absent if backups are not set up on the node's machine
 	Unresolved    map[string]string `protobuf:"bytes,22,rep,name=unresolved,proto3" json:"unresolved,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by member: why the node cannot resolve a host name in its addresses
+	Partial       *PartialAnswers   `protobuf:"bytes,23,opt,name=partial,proto3" json:"partial,omitempty"`                                                                                 // absent if the node runs an older version
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -814,6 +815,75 @@ func (x *NodeFacts) GetUnresolved() map[string]string {
 	return nil
 }
 
+func (x *NodeFacts) GetPartial() *PartialAnswers {
+	if x != nil {
+		return x.Partial
+	}
+	return nil
+}
+
+// PartialAnswers says what relays get from a node that cannot prove that it is up to date. It is empty for any other node.
+type PartialAnswers struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	LeftMs uint64                 `protobuf:"varint,1,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // for how long the node still gives partial answers; 0 if it gives none
+	// Why it gives none: "turned-off", "too-old", "removed", "revoked", "damaged", "restored", "never-ready" or "starting".
+	Refusal       string `protobuf:"bytes,2,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	AgeMs         uint64 `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // the age of its leases; 0 if unknown
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartialAnswers) Reset() {
+	*x = PartialAnswers{}
+	mi := &file_admin_v1_monitor_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartialAnswers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartialAnswers) ProtoMessage() {}
+
+func (x *PartialAnswers) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_monitor_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartialAnswers.ProtoReflect.Descriptor instead.
+func (*PartialAnswers) Descriptor() ([]byte, []int) {
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PartialAnswers) GetLeftMs() uint64 {
+	if x != nil {
+		return x.LeftMs
+	}
+	return 0
+}
+
+func (x *PartialAnswers) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *PartialAnswers) GetAgeMs() uint64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
 // BackupFacts is the status of the backups on a node's machine.
 type BackupFacts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -827,7 +897,7 @@ type BackupFacts struct {
 
 func (x *BackupFacts) Reset() {
 	*x = BackupFacts{}
-	mi := &file_admin_v1_monitor_proto_msgTypes[8]
+	mi := &file_admin_v1_monitor_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +909,7 @@ func (x *BackupFacts) String() string {
 func (*BackupFacts) ProtoMessage() {}
 
 func (x *BackupFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_monitor_proto_msgTypes[8]
+	mi := &file_admin_v1_monitor_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +922,7 @@ func (x *BackupFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupFacts.ProtoReflect.Descriptor instead.
 func (*BackupFacts) Descriptor() ([]byte, []int) {
-	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{8}
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BackupFacts) GetAgeMs() uint64 {
@@ -897,7 +967,7 @@ type SourceActivity struct {
 
 func (x *SourceActivity) Reset() {
 	*x = SourceActivity{}
-	mi := &file_admin_v1_monitor_proto_msgTypes[9]
+	mi := &file_admin_v1_monitor_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -909,7 +979,7 @@ func (x *SourceActivity) String() string {
 func (*SourceActivity) ProtoMessage() {}
 
 func (x *SourceActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_monitor_proto_msgTypes[9]
+	mi := &file_admin_v1_monitor_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -922,7 +992,7 @@ func (x *SourceActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceActivity.ProtoReflect.Descriptor instead.
 func (*SourceActivity) Descriptor() ([]byte, []int) {
-	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{9}
+	return file_admin_v1_monitor_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SourceActivity) GetSource() string {
@@ -1015,7 +1085,7 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bsilenced\x18\v \x01(\tR\bsilenced\x12\x1c\n" +
 	"\tcustomers\x18\f \x01(\x04R\tcustomers\x12\x12\n" +
 	"\x04size\x18\r \x01(\tR\x04size\"\x11\n" +
-	"\x0fGetFactsRequest\"\xc3\x06\n" +
+	"\x0fGetFactsRequest\"\x81\a\n" +
 	"\tNodeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tuptime_ms\x18\x02 \x01(\x04R\buptimeMs\x12 \n" +
@@ -1040,12 +1110,17 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\x06backup\x18\x14 \x01(\v2\x1f.leasehold.admin.v1.BackupFactsR\x06backup\x12M\n" +
 	"\n" +
 	"unresolved\x18\x16 \x03(\v2-.leasehold.admin.v1.NodeFacts.UnresolvedEntryR\n" +
-	"unresolved\x1a=\n" +
+	"unresolved\x12<\n" +
+	"\apartial\x18\x17 \x01(\v2\".leasehold.admin.v1.PartialAnswersR\apartial\x1a=\n" +
 	"\x0fUnresolvedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\f\n" +
 	"\n" +
-	"_disk_free\"}\n" +
+	"_disk_free\"Z\n" +
+	"\x0ePartialAnswers\x12\x17\n" +
+	"\aleft_ms\x18\x01 \x01(\x04R\x06leftMs\x12\x18\n" +
+	"\arefusal\x18\x02 \x01(\tR\arefusal\x12\x15\n" +
+	"\x06age_ms\x18\x03 \x01(\x04R\x05ageMs\"}\n" +
 	"\vBackupFacts\x12\x1a\n" +
 	"\x06age_ms\x18\x01 \x01(\x04H\x00R\x05ageMs\x88\x01\x01\x12\x19\n" +
 	"\bevery_ms\x18\x02 \x01(\x04R\aeveryMs\x12\x14\n" +
@@ -1075,7 +1150,7 @@ func file_admin_v1_monitor_proto_rawDescGZIP() []byte {
 	return file_admin_v1_monitor_proto_rawDescData
 }
 
-var file_admin_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_admin_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_admin_v1_monitor_proto_goTypes = []any{
 	(*GetOverviewRequest)(nil), // 0: leasehold.admin.v1.GetOverviewRequest
 	(*Overview)(nil),           // 1: leasehold.admin.v1.Overview
@@ -1085,39 +1160,41 @@ var file_admin_v1_monitor_proto_goTypes = []any{
 	(*Finding)(nil),            // 5: leasehold.admin.v1.Finding
 	(*GetFactsRequest)(nil),    // 6: leasehold.admin.v1.GetFactsRequest
 	(*NodeFacts)(nil),          // 7: leasehold.admin.v1.NodeFacts
-	(*BackupFacts)(nil),        // 8: leasehold.admin.v1.BackupFacts
-	(*SourceActivity)(nil),     // 9: leasehold.admin.v1.SourceActivity
-	nil,                        // 10: leasehold.admin.v1.NodeFacts.UnresolvedEntry
-	(*StatusResponse)(nil),     // 11: leasehold.admin.v1.StatusResponse
-	(*SourcesResponse)(nil),    // 12: leasehold.admin.v1.SourcesResponse
-	(*RelayReport)(nil),        // 13: leasehold.admin.v1.RelayReport
-	(*Archive)(nil),            // 14: leasehold.admin.v1.Archive
-	(*CertificateEnd)(nil),     // 15: leasehold.admin.v1.CertificateEnd
+	(*PartialAnswers)(nil),     // 8: leasehold.admin.v1.PartialAnswers
+	(*BackupFacts)(nil),        // 9: leasehold.admin.v1.BackupFacts
+	(*SourceActivity)(nil),     // 10: leasehold.admin.v1.SourceActivity
+	nil,                        // 11: leasehold.admin.v1.NodeFacts.UnresolvedEntry
+	(*StatusResponse)(nil),     // 12: leasehold.admin.v1.StatusResponse
+	(*SourcesResponse)(nil),    // 13: leasehold.admin.v1.SourcesResponse
+	(*RelayReport)(nil),        // 14: leasehold.admin.v1.RelayReport
+	(*Archive)(nil),            // 15: leasehold.admin.v1.Archive
+	(*CertificateEnd)(nil),     // 16: leasehold.admin.v1.CertificateEnd
 }
 var file_admin_v1_monitor_proto_depIdxs = []int32{
-	11, // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
+	12, // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
 	7,  // 1: leasehold.admin.v1.Overview.facts:type_name -> leasehold.admin.v1.NodeFacts
-	12, // 2: leasehold.admin.v1.Overview.sources:type_name -> leasehold.admin.v1.SourcesResponse
-	9,  // 3: leasehold.admin.v1.Overview.activity:type_name -> leasehold.admin.v1.SourceActivity
+	13, // 2: leasehold.admin.v1.Overview.sources:type_name -> leasehold.admin.v1.SourcesResponse
+	10, // 3: leasehold.admin.v1.Overview.activity:type_name -> leasehold.admin.v1.SourceActivity
 	5,  // 4: leasehold.admin.v1.Overview.findings:type_name -> leasehold.admin.v1.Finding
 	2,  // 5: leasehold.admin.v1.Overview.history:type_name -> leasehold.admin.v1.History
-	13, // 6: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
-	14, // 7: leasehold.admin.v1.Overview.archives:type_name -> leasehold.admin.v1.Archive
+	14, // 6: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
+	15, // 7: leasehold.admin.v1.Overview.archives:type_name -> leasehold.admin.v1.Archive
 	3,  // 8: leasehold.admin.v1.History.samples:type_name -> leasehold.admin.v1.Sample
 	4,  // 9: leasehold.admin.v1.History.events:type_name -> leasehold.admin.v1.Event
-	15, // 10: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
-	14, // 11: leasehold.admin.v1.NodeFacts.archives:type_name -> leasehold.admin.v1.Archive
-	8,  // 12: leasehold.admin.v1.NodeFacts.backup:type_name -> leasehold.admin.v1.BackupFacts
-	10, // 13: leasehold.admin.v1.NodeFacts.unresolved:type_name -> leasehold.admin.v1.NodeFacts.UnresolvedEntry
-	0,  // 14: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
-	6,  // 15: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
-	1,  // 16: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
-	7,  // 17: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
-	16, // [16:18] is the sub-list for method output_type
-	14, // [14:16] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	16, // 10: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
+	15, // 11: leasehold.admin.v1.NodeFacts.archives:type_name -> leasehold.admin.v1.Archive
+	9,  // 12: leasehold.admin.v1.NodeFacts.backup:type_name -> leasehold.admin.v1.BackupFacts
+	11, // 13: leasehold.admin.v1.NodeFacts.unresolved:type_name -> leasehold.admin.v1.NodeFacts.UnresolvedEntry
+	8,  // 14: leasehold.admin.v1.NodeFacts.partial:type_name -> leasehold.admin.v1.PartialAnswers
+	0,  // 15: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
+	6,  // 16: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
+	1,  // 17: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
+	7,  // 18: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
+	17, // [17:19] is the sub-list for method output_type
+	15, // [15:17] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_monitor_proto_init() }
@@ -1129,14 +1206,14 @@ func file_admin_v1_monitor_proto_init() {
 	file_admin_v1_events_proto_init()
 	file_admin_v1_relays_proto_init()
 	file_admin_v1_monitor_proto_msgTypes[7].OneofWrappers = []any{}
-	file_admin_v1_monitor_proto_msgTypes[8].OneofWrappers = []any{}
+	file_admin_v1_monitor_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_monitor_proto_rawDesc), len(file_admin_v1_monitor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -10,13 +10,16 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
+const cureNoQuorum = "Start the missing voters, or repair the network to them. If they are only cut off, they may have a leader: run doctor there. " +
+	"Only if they are lost for good, see Lost quorum in docs/recovery.md."
+
 func clusterRules() []Rule {
 	return []Rule{{
 		ID: NoQuorum, About: Cluster, Severity: Critical, Alert: 30 * time.Second, Find: noQuorum,
 		Unless:   "leasehold_leader == 1", // a node that is cut off cannot know that the others go on
 		Means:    "No node that answers knows a leader.",
-		Effect:   "No lease changes, and relays get at most partial answers. A relay that restarts now lacks the routes of new customers.",
-		Cure:     "Start the missing voters, or repair the network between them. If they are lost for good, see Lost quorum in docs/recovery.md.",
+		Effect:   "These nodes get no lease changes, and give at most partial answers. A relay that restarts now, and reaches no other node, lacks the routes of new customers.",
+		Cure:     cureNoQuorum,
 		Commands: []string{"leasehold status"},
 	}, {
 		ID: "not-founded", About: Cluster, Severity: Critical, Alert: 5 * time.Minute, Find: notFounded,
@@ -83,14 +86,21 @@ func noQuorum(o *adminv1.Overview) []*Finding {
 	if len(silent) > 0 {
 		evidence += "; no answer from " + strings.Join(silent, ", ")
 	}
+	f := &Finding{Title: "The cluster has no leader", Evidence: evidence, Cure: cureNoQuorum}
+	if 2*len(silent) > voters { // these may go on by themselves
+		f.Title = "The nodes that answer have no majority"
+	}
 	if len(nodeRevoked(o)) > 0 {
-		return []*Finding{{Title: "The cluster has no leader", Evidence: evidence + ". Certificates of nodes are revoked",
-			Cure: "Give the revoked nodes new certificates, and start the other voters. See A key is lost in docs/security.md."}}
+		f.Evidence += ". Certificates of nodes are revoked"
+		f.Cure = "Give the revoked nodes new certificates, and start the other voters. See A key is lost in docs/security.md."
+	} else if 2*len(silent) < voters && len(unresolvedNames(o))+len(diskStalled(o)) == 0 {
+		f.Evidence += ". That is a majority, so their Raft ports are probably closed to each other"
 	}
-	if 2*len(silent) < voters && len(unresolvedNames(o))+len(diskStalled(o)) == 0 {
-		evidence += ". That is a majority, so their Raft ports are probably closed to each other"
+	nodes := o.GetStatus().GetNodes()
+	if !slices.ContainsFunc(nodes, func(n *adminv1.NodeStatus) bool { return n.GetReady() || hasReason(n, notready.Partial) }) {
+		f.Effect = "These nodes get no lease changes, and give relays no leases. A relay that restarts now, and reaches no other node, lacks all routes."
 	}
-	return []*Finding{{Title: "The cluster has no leader", Evidence: evidence}}
+	return []*Finding{withPartial(f, o, nodes...)}
 }
 
 func notFounded(o *adminv1.Overview) []*Finding {

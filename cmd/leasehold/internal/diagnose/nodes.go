@@ -13,6 +13,11 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
+const (
+	cureDiskStalled = "Look at the disk of the node's data directory, and for a backup that freezes it. The node goes on by itself when the disk does."
+	cureNodeDown    = "Look at the node's own machine. See A node is not ready in docs/messages.md."
+)
+
 func nodeRules() []Rule {
 	return []Rule{{
 		ID: NodeRevoked, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeRevoked,
@@ -24,12 +29,12 @@ func nodeRules() []Rule {
 		ID: DiskStalled, About: Node, Severity: Warning, Alert: 30 * time.Second, Find: diskStalled,
 		Means:  "No write to a node's log has ended for twice raft.election_timeout (at least 2 s), as when its file system is frozen or its storage is cut off.",
 		Effect: "The node is not ready and does not lead. Its relays and agents use the other nodes. If a majority of the voters fails, new leases and complete answers stop.",
-		Cure:   "Look at the disk of the node's data directory, and for a backup that freezes it. The node goes on by itself when the disk does.", Commands: []string{"journalctl -k"},
+		Cure:   cureDiskStalled, Commands: []string{"journalctl -k"},
 	}, {
 		ID: NodeDown, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeDown, HiddenBy: []string{NoQuorum, NodeRevoked, DiskStalled},
 		Means:  "A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready.",
 		Effect: "Its relays must ask the other nodes. If a majority of the voters fails, new leases and complete answers stop.",
-		Cure:   "Look at the node's own machine. See A node is not ready in docs/messages.md.", Commands: []string{"systemctl status leasehold", "leasehold doctor"},
+		Cure:   cureNodeDown, Commands: []string{"systemctl status leasehold", "leasehold doctor"},
 	}, {
 		ID: PeerBlocked, About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: peerBlocked, HiddenBy: []string{NoQuorum, NodeDown},
 		Means:  "A node runs, but another node does not reach one of its ports.",
@@ -82,7 +87,8 @@ func nodeRevoked(o *adminv1.Overview) (out []*Finding) {
 func diskStalled(o *adminv1.Overview) (out []*Finding) {
 	for _, n := range o.GetStatus().GetNodes() {
 		if hasReason(n, notready.Disk) {
-			out = append(out, &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " has stalled", Evidence: notready.Join(n.GetReasons())})
+			f := &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " has stalled", Evidence: notready.Join(n.GetReasons()), Cure: cureDiskStalled}
+			out = append(out, withPartial(f, o, n))
 		}
 	}
 	return out
@@ -92,7 +98,7 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 	nodes := o.GetStatus().GetNodes()
 	for _, n := range nodes {
 		why := strings.Join(n.GetReasons(), "; ")
-		f := &Finding{Subject: n.GetName(), Title: n.GetName() + " is not ready", Evidence: why}
+		f := &Finding{Subject: n.GetName(), Title: n.GetName() + " is not ready", Evidence: why, Cure: cureNodeDown}
 		_, port, _ := net.SplitHostPort(n.GetRaftAddress())
 		switch {
 		case why == "" || hasReason(n, notready.Draining) || slices.Contains(o.GetStopping(), n.GetName()):
@@ -110,7 +116,7 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 		if !slices.ContainsFunc(nodes, (*adminv1.NodeStatus).GetReady) {
 			f.Severity, f.Effect = Critical, "No node is ready, so relays get no complete answers."
 		}
-		out = append(out, f)
+		out = append(out, withPartial(f, o, n))
 	}
 	return out
 }

@@ -184,7 +184,7 @@ func Asked(q *adminv1.RelayQuery) string {
 	return text
 }
 
-// IsPartial reports whether a query got the leases of a node without a majority.
+// IsPartial reports whether a query got the leases of a node that is cut off.
 func IsPartial(q *adminv1.RelayQuery) bool {
 	return strings.HasPrefix(q.GetReason(), wording.PartialAnswer)
 }

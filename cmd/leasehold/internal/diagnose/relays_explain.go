@@ -165,7 +165,7 @@ func resultInWords(q *adminv1.RelayQuery) string {
 		text = "It got no answer"
 	case adminv1.RelayQuery_CUT_OFF:
 		if IsPartial(q) {
-			return "It got a partial answer with " + formatLeases(q.GetLeases()) + ", because the node had no majority."
+			return "It got a partial answer with " + formatLeases(q.GetLeases()) + ", because the node was not in touch with a leader."
 		}
 		text = "The answer was cut off"
 	default:
