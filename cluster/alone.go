@@ -23,7 +23,7 @@ var _ partial.Node = (*Node)(nil)
 // own log. That happens if only the port of Raft is closed, or large packets are lost.
 const failedElections = 5
 
-// aloneState is what a node needs to answer without a majority.
+// aloneState is what a node needs to give partial answers.
 type aloneState struct {
 	revoked    atomic.Pointer[storage.CertificateID] // the own certificate, if nodes have refused it since the last proof of freshness
 	unusable   atomic.Pointer[partial.Refusal]       // why replayed could not be built
@@ -41,12 +41,12 @@ type aloneState struct {
 // let in. That is when it is ready for the first time, or has started alone and read its log.
 func (n *Node) Answering() <-chan struct{} { return n.alone.answering }
 
-// AnswersAlone reports whether the node answers relays without a majority just now.
+// AnswersAlone reports whether the node gives partial answers just now.
 func (n *Node) AnswersAlone() bool {
 	return n.copyAlone().Left > 0
 }
 
-// ViewAlone returns the leases that this node has, if it answers without a majority; otherwise nil. It does not wait. The caller must release the
+// ViewAlone returns the leases that this node has, if it gives partial answers; otherwise nil. It does not wait. The caller must release the
 // view. See Config.MaxIsolation.
 func (n *Node) ViewAlone() partial.View {
 	c := n.copyAlone()
@@ -59,13 +59,23 @@ func (n *Node) ViewAlone() partial.View {
 // PartialStatus says whether the node gives partial answers, for how long, or why not.
 func (n *Node) PartialStatus() partial.Status { return n.copyAlone().Status }
 
-// ServedView returns the state from which the node answers relays, however old it is. After a start without a majority, that is newer than
+// ServedView returns the state from which the node answers relays, however old it is. After a start alone, that is newer than
 // StaleView. The caller must release the view.
 func (n *Node) ServedView() *store.View {
 	if m := n.alone.replayed.Load(); m != nil {
 		return m.View()
 	}
 	return n.sm.View()
+}
+
+// Replayed returns the state that the node has read from its own log after its start, and the time by which it answers from it. It returns nil
+// if the node answers from Raft's state. The caller must only read.
+func (n *Node) Replayed() (*fsm.FSM, binding.Time) {
+	m := n.alone.replayed.Load()
+	if m == nil {
+		return nil, 0
+	}
+	return m, m.Clock().Add(n.ageOf(m.Clock()))
 }
 
 // oldCopy is the state from which a node answers alone.

@@ -23,7 +23,7 @@ func (v *aloneView) Now() binding.Time { return v.now.Add(time.Since(v.taken)) }
 func (v *aloneView) Recent() bool      { return v.recent }
 
 func (v *aloneView) Reason() string {
-	return fmt.Sprintf("%s: this server has no majority, and its leases are %v old; ask another", wording.PartialAnswer, v.status.Age.Round(time.Second))
+	return fmt.Sprintf("%s: this server is not in touch with a leader, and its leases are %v old; ask another", wording.PartialAnswer, v.status.Age.Round(time.Second))
 }
 
 func (v *aloneView) Select(q binding.Query) binding.Cursor { return v.Reselect(nil, q) }
@@ -50,11 +50,10 @@ func (c *overdueCursor) Next(client *binding.Client) bool {
 	v := c.view
 	for i := range client.Entries {
 		e := &client.Entries[i]
-		expiry, ends := binding.Expiry(e.Valid, e.LastTransaction)
-		if !ends || e.State != binding.Active || max(expiry, e.GraceUntil) <= v.Clock() || v.Grace() == 0 {
+		expiry, _ := binding.Expiry(e.Valid, e.LastTransaction)
+		if v.Grace() == 0 || !partial.Keep(e, v.Clock(), max(expiry.Add(v.Grace()), v.now.Add(v.status.Left))) {
 			continue
 		}
-		e.GraceUntil = max(e.GraceUntil, expiry.Add(v.Grace()), v.now.Add(v.status.Left))
 		// Clients renew after half of the lifetime. If that has happened, the rest would not last until the next renewal.
 		e.Extended = e.Extended || expiry-v.now < v.now-e.LastTransaction
 	}

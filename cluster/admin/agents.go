@@ -41,7 +41,7 @@ func (s *Service) addAgents(ctx context.Context, forwarded bool, out *adminv1.So
 	default:
 		theirs, err := s.leaderSources(ctx, addr)
 		if err != nil {
-			out.AgentsMissing = fmt.Sprintf("leader at %s: %v", addr, err)
+			out.AgentsMissing = fmt.Sprintf("leader at %s: %s", addr, PlainReason(err))
 			return
 		}
 		out.AgentsMissing, out.LeadingMs = theirs.GetAgentsMissing(), theirs.GetLeadingMs()

@@ -34,7 +34,7 @@ func (s *Service) ListBindings(r *adminv1.ListBindingsRequest, stream grpc.Serve
 	if err != nil {
 		return err
 	}
-	l := &lister{view: view, source: r.GetSource(), chains: r.GetRelayChains(), now: s.node.Now(), stream: stream, batch: &adminv1.ListBindingsResponse{Index: view.Index()}}
+	l := &lister{view: view, source: r.GetSource(), chains: r.GetRelayChains(), now: s.servedTime(), stream: stream, batch: &adminv1.ListBindingsResponse{Index: view.Index()}}
 	listed := make(chan error, 1)
 	go func() { // a stalled Send returns only when the call ends, so the call must not wait for this goroutine
 		defer view.Release()
@@ -77,7 +77,7 @@ func (s *Service) watch(p *sendProgress, ended <-chan error) error {
 // view returns the state to list. If consistent is true, it includes every acknowledged change; otherwise it is this node's current state.
 func (s *Service) view(ctx context.Context, consistent bool) (*store.View, error) {
 	if !consistent {
-		return s.node.StaleView(), nil
+		return s.servedView(), nil
 	}
 	v, err := s.node.View(ctx)
 	if err != nil {

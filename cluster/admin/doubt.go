@@ -22,7 +22,7 @@ func instant(t binding.Time) string { return time.UnixMilli(int64(t)).UTC().Form
 
 // addDoubt describes for operators how complete each source is. The sources must have their agents' reports.
 func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceState) {
-	v, now := s.node.StaleView(), s.node.Now()
+	v, now := s.servedView(), s.servedTime()
 	defer v.Release()
 	if v.TakesProofs() {
 		out.GraceMs = new(uint64(v.Grace().Milliseconds()))
@@ -44,6 +44,9 @@ func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceStat
 			p.Unwatched, p.Stale, p.Deleted = unwatched(status.Agents), staleLeases(status.Agents), s.deletedLeases(x.Name, status.Agents)
 		} else if p.Ipv4 {
 			p.Incomplete, since = unvouched(&x, now)
+		}
+		if since != 0 && (out.GetAgentsMissing() != "" || s.isStale()) { // the agent may run, and feed the other nodes
+			p.Incomplete = "this node has no news of its agents since " + instant(since) + ", because it is not in touch with a leader: see leasehold doctor"
 		}
 		if p.Ipv4 {
 			p.Doubt, p.DoubtSinceMs = p.Incomplete, int64(since)

@@ -45,6 +45,7 @@ var (
 
 // optional has the optional methods of the service's Node, Sources and Reports. A field is nil if the implementation lacks the method.
 type optional struct {
+	partialAnswerer partialAnswerer
 	proposer        proposer
 	founder         founder
 	clusterLister   clusterLister
@@ -57,6 +58,7 @@ type optional struct {
 }
 
 func findOptional(node Node, sources Sources, reports Reports) (o optional) {
+	o.partialAnswerer, _ = node.(partialAnswerer)
 	o.proposer, _ = node.(proposer)
 	o.founder, _ = node.(founder)
 	o.clusterLister, _ = node.(clusterLister)

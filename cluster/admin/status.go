@@ -28,7 +28,7 @@ const (
 func (s *Service) Status(ctx context.Context, r *adminv1.StatusRequest) (*adminv1.StatusResponse, error) {
 	members := s.node.Members()
 	out := &adminv1.StatusResponse{ClusterId: s.node.ClusterID(), Term: s.node.Term(), ServerDuid: s.node.ServerDUID(),
-		ClockMs: int64(s.node.Now()), HistorySinceMs: s.historySince()}
+		ClockMs: int64(s.servedTime()), HistorySinceMs: s.historySince()}
 	timeout := describeTimeout
 	if r.GetStateHash() {
 		timeout = hashTimeout
@@ -97,7 +97,7 @@ func (s *Service) describe(ctx context.Context, m cluster.Member, hash bool) *ad
 		State: "unreachable", FreshMs: freshNever}
 	d, err := s.ask(ctx, m, hash)
 	if err != nil {
-		n.Reasons = []string{plainReason(err)}
+		n.Reasons = []string{PlainReason(err)}
 		if m.Revoked {
 			n.Reasons = []string{notready.Revoked.Reason(s.node.Name() + " refuses its certificate")}
 		}
@@ -120,8 +120,8 @@ func (s *Service) describe(ctx context.Context, m cluster.Member, hash bool) *ad
 	return n
 }
 
-// plainReason returns why a node does not answer, without the text that gRPC adds to the error.
-func plainReason(err error) string {
+// PlainReason returns why a node does not answer, without the text that gRPC adds to the error.
+func PlainReason(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return "timed out"
 	}

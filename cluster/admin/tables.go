@@ -34,7 +34,8 @@ func (s *Service) KnownSources(ctx context.Context) *adminv1.SourcesResponse {
 
 func (s *Service) listSources(ctx context.Context, forwarded bool) *adminv1.SourcesResponse {
 	out := &adminv1.SourcesResponse{}
-	states := s.sources.Sources()
+	sources, _ := s.served()
+	states := sources.Sources()
 	for _, x := range states {
 		p := &adminv1.Source{Name: x.Name, Bindings: x.Bindings, LastBatchMs: int64(x.LastBatch), LastResyncMs: int64(x.LastResync), Resyncing: x.Resyncing || x.Sweeping}
 		p.Ipv4 = x.Family == binding.IPv4
@@ -51,7 +52,7 @@ func (s *Service) listSources(ctx context.Context, forwarded bool) *adminv1.Sour
 // Links lists all links with their prefixes, relays, pools and numbers of clients.
 func (s *Service) Links(ctx context.Context, _ *adminv1.LinksRequest) (*adminv1.LinksResponse, error) {
 	s.catchUp(ctx)
-	view := s.node.StaleView()
+	view := s.servedView()
 	defer view.Release()
 	links := view.Links()
 	out := &adminv1.LinksResponse{}

@@ -23,7 +23,7 @@ type View interface {
 
 // Node is a leasequery.State that knows when it may lack leases: *cluster.Node.
 type Node interface {
-	// ViewAlone returns nil unless the node answers without a majority. It does not wait. The caller must release the view.
+	// ViewAlone returns nil unless the node gives partial answers. It does not wait. The caller must release the view.
 	ViewAlone() View
 	// ExpectsLeases reports whether agents are about to deliver IPv6 leases that the view lacks, because an outage has just ended.
 	ExpectsLeases(binding.View) bool
@@ -43,7 +43,7 @@ func viewAlone(s State) View {
 	return nil
 }
 
-// IsAlone reports whether the state is that of a node which answers without a majority.
+// IsAlone reports whether the state is that of a node which gives partial answers.
 func IsAlone(s State) bool {
 	v := viewAlone(s)
 	if v != nil {
@@ -58,7 +58,7 @@ func ExpectsLeases(s State, v binding.View) bool {
 	return ok && n.ExpectsLeases(v)
 }
 
-// BestView returns a view that is up to date or, from a node without a majority, a View. The error is that of State.View.
+// BestView returns a view that is up to date or, from a node that is cut off, a View. The error is that of State.View.
 func BestView(ctx context.Context, s State) (binding.View, error) {
 	if alone := viewAlone(s); alone != nil {
 		return alone, nil
@@ -111,4 +111,15 @@ const usualStaleness = 10 * time.Second
 // longest time that an election takes: in it no node gets a proof. A maxStaleness above its default does not count: see View.Recent.
 func FreshLimit(maxStaleness, election time.Duration) time.Duration {
 	return max(min(maxStaleness, usualStaleness), election)
+}
+
+// Keep makes a lease overdue instead of ending it before the time until, if it was in answers at the time newest of a state's newest entry. It
+// reports whether the lease is such a one, and can run out.
+func Keep(e *binding.Entry, newest, until binding.Time) bool {
+	expiry, ends := binding.Expiry(e.Valid, e.LastTransaction)
+	if !ends || e.State != binding.Active || max(expiry, e.GraceUntil) <= newest {
+		return false
+	}
+	e.GraceUntil = max(e.GraceUntil, until)
+	return true
 }

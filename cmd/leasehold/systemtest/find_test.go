@@ -75,4 +75,14 @@ func TestFind(t *testing.T) {
 	errtest.Must(t, c.Nodes[1].Kill())
 	says(0, "it is from the copy of node3, which is ", "find", "0200.0000.0001")
 	says(0, `"stale_seconds":`, "find", "0200.0000.0001", "--json")
+
+	// After a start alone, the leases are only in the node's log.
+	errtest.Must(t, c.Nodes[2].Kill())
+	errtest.Must(t, c.Nodes[2].Start())
+	says(0, "port (interface-id) =1+1", "find", "0200.0000.0001")
+	says(0, "script  2 ", "sources")
+	says(1, "--consistent=false", "bindings")
+	says(0, "2001:db8:1000::2", "bindings", "--consistent=false")
+	says(1, "node3 gives partial answers for another 23 h", "doctor", "--json")
+	says(0, "node1 does not answer, so what it was asked is missing: dial tcp", "relays")
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/internal/notready"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -29,6 +30,8 @@ type point struct {
 	TimeMS int64   `json:"time_ms"`
 	Value  float64 `json:"value"`
 	Failed float64 `json:"failed,omitempty"`
+
+	afterGap bool // nothing was measured between the point before and this one
 }
 
 const (
@@ -84,17 +87,28 @@ func axisMax(points []point) (float64, string) {
 	return most, formatNumber(uint64(most))
 }
 
-func (c *chart) drawLine(a timeAxis, unit string) {
+// drawLine leaves out the times in which nothing was measured. If isCurrent, the last value holds until now.
+func (c *chart) drawLine(a timeAxis, unit string, isCurrent bool) {
 	most, label := axisMax(c.Points)
 	if c.Top = label + unit; len(c.Points) == 0 {
 		return
 	}
 	var line strings.Builder
-	for _, p := range c.Points {
+	first := 0
+	for i, p := range c.Points {
 		fmt.Fprintf(&line, "L%.1f %.1f", chartWidth*a.position(p.TimeMS), chartHeight*(1-p.Value/most))
+		isLast := i == len(c.Points)-1
+		if isLast && isCurrent {
+			fmt.Fprintf(&line, "H%d", chartWidth)
+		}
+		if isLast || c.Points[i+1].afterGap {
+			part := "M" + line.String()[1:]
+			c.Line += part
+			c.Area += fmt.Sprintf("%sV%dH%.1fZ", part, chartHeight, chartWidth*a.position(c.Points[first].TimeMS))
+			line.Reset()
+			first = i + 1
+		}
 	}
-	c.Line = "M" + line.String()[1:] + fmt.Sprintf("H%d", chartWidth)
-	c.Area = fmt.Sprintf("%sV%dH%.1fZ", c.Line, chartHeight, chartWidth*a.position(c.Points[0].TimeMS))
 }
 
 func (c *chart) drawBars(a timeAxis) {
@@ -120,19 +134,23 @@ func (c *chart) drawBars(a timeAxis) {
 
 // overviewCharts returns the three charts of the overview: leases, changes and answers.
 func overviewCharts(o *adminv1.Overview) []chart {
-	var leases, answered, failed uint64
+	var answered, failed uint64
+	var own *adminv1.NodeStatus
 	for _, n := range o.GetStatus().GetNodes() {
 		if n.GetName() == o.GetNode() {
-			leases = n.GetBindings()
+			own = n
 		}
 	}
 	a, rate := axisFor(o), "–"
 	var points [3][]point
-	for _, s := range o.GetHistory().GetSamples() {
+	samples, hasGap := o.GetHistory().GetSamples(), false
+	for i, s := range samples {
+		gap := i > 0 && s.GetTimeMs()-int64(s.GetSpanMs())-samples[i-1].GetTimeMs() > shortestBar.Milliseconds()
+		hasGap = hasGap || gap
 		perSecond := 1000 * float64(s.GetChanges()) / float64(max(s.GetSpanMs(), 1))
-		points[0] = append(points[0], point{TimeMS: s.GetTimeMs(), Value: float64(s.GetLeases())})
-		points[1] = append(points[1], point{TimeMS: s.GetTimeMs(), Value: perSecond})
-		points[2] = append(points[2], point{s.GetTimeMs(), float64(s.GetAnswers()), float64(s.GetFailures())})
+		points[0] = append(points[0], point{TimeMS: s.GetTimeMs(), Value: float64(s.GetLeases()), afterGap: gap})
+		points[1] = append(points[1], point{TimeMS: s.GetTimeMs(), Value: perSecond, afterGap: gap})
+		points[2] = append(points[2], point{TimeMS: s.GetTimeMs(), Value: float64(s.GetAnswers()), Failed: float64(s.GetFailures())})
 		answered, failed, rate = answered+s.GetAnswers(), failed+s.GetFailures(), formatNumber(uint64(math.Round(perSecond)))
 		if perSecond < 10 {
 			rate = fmt.Sprintf("%.1f", perSecond)
@@ -143,13 +161,23 @@ func overviewCharts(o *adminv1.Overview) []chart {
 		outcome = dim("not counted yet")
 	} else if failed > 0 {
 		outcome = stateCell(critical, "whole, "+formatNumber(failed)+" refused or cut off")
+	} else if hasGap {
+		outcome = dim("whole; not counted all the time")
 	}
-	all := []chart{a.chart("Leases", formatNumber(leases), dim("in force")), a.chart("Changes", rate, dim("a second")), a.chart("Answers to relays", formatNumber(answered), outcome)}
+	leases := formatNumber(own.GetBindings())
+	all := []chart{a.chart("Leases", leases, dim("in force")), a.chart("Changes", rate, dim("a second")), a.chart("Answers to relays", formatNumber(answered), outcome)}
+	isCurrent := len(own.GetReasons()) == 0 // only a ready node takes samples
+	if !isCurrent {
+		if outcome = dim("not counted now"); notready.Has(own.GetReasons(), notready.Partial) {
+			outcome = stateCell(critical, "this node's answers are partial")
+		}
+		all = []chart{a.chart("Leases", leases, dim("in this node's copy")), a.chart("Changes", "–", dim("not measured now")), a.chart("Answers to relays", "–", outcome)}
+	}
 	for i := range all {
 		all[i].Points = points[i]
 	}
-	all[0].drawLine(a, "")
-	all[1].drawLine(a, "/s")
+	all[0].drawLine(a, "", isCurrent)
+	all[1].drawLine(a, "/s", isCurrent)
 	all[2].drawBars(a)
 	return all
 }

@@ -26,7 +26,9 @@ func (s *Server) sourcesPage(r *request) *page {
 		Empty: "No agent has fed this cluster. On a DHCP server's machine, leasehold doctor says why."}
 	if why := o.GetSources().GetAgentsMissing(); why != "" {
 		t.Below = "How the agents are is not known: " + text(why).Text
+		t.Empty = "This node knows no sources, and cannot ask a leader."
 	}
+	measured := o.GetSources().GetAgentsMissing() == ""
 	since := func(ms int64) cell {
 		if ms == 0 {
 			return dim("never")
@@ -41,7 +43,7 @@ func (s *Server) sourcesPage(r *request) *page {
 			switch {
 			case a.GetMaintenanceMs() != 0:
 				name += " (in maintenance)"
-			case !a.GetConnected():
+			case !a.GetConnected() && measured:
 				name += " (gone)"
 			}
 			agents, lag = append(agents, name), max(lag, a.GetLagMs())
@@ -50,8 +52,12 @@ func (s *Server) sourcesPage(r *request) *page {
 		if is == good {
 			how = map[bool]string{true: "sends all its leases", false: "connected"}[x.GetResyncing()]
 		}
+		behind := cell{Class: "number"}
+		if measured {
+			behind.Text = diagnose.Span(time.Duration(min(lag, math.MaxUint32)) * time.Millisecond)
+		}
 		t.add(text(x.GetName()).withState(is), stateCell(is, how), count(x.GetBindings()), text(strings.Join(agents, ", ")),
-			cell{Text: diagnose.Span(time.Duration(min(lag, math.MaxUint32)) * time.Millisecond), Class: "number"}, since(x.GetLastBatchMs()), since(x.GetLastResyncMs()))
+			behind, since(x.GetLastBatchMs()), since(x.GetLastResyncMs()))
 	}
 	p.Verdict = listVerdict(t, "source", "sources", "A source is a DHCP server, or a pair of them. Its agent sends its leases.")
 	p.addList(r, t)

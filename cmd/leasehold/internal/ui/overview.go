@@ -118,6 +118,9 @@ func sourcesCard(o *adminv1.Overview) card {
 			well++
 		}
 	}
+	if len(rows) == 0 && o.GetSources().GetAgentsMissing() != "" {
+		return newCard("Sources", "sources", "not known", [][]cell{{text("This node cannot ask a leader").withState(unknown), {}, {}}})
+	}
 	if len(rows) == 0 {
 		return newCard("Sources", "sources", "none", [][]cell{{text("No DHCP server feeds the cluster").withState(unknown), {}, {}}})
 	}
@@ -129,6 +132,8 @@ func nodeState(o *adminv1.Overview, n *adminv1.NodeStatus) (string, string) {
 	how := "ready"
 	if !isReachable(n) {
 		how = "does not answer"
+	} else if notready.Has(n.GetReasons(), notready.Partial) {
+		how = "gives partial answers"
 	} else if len(n.GetReasons()) > 0 {
 		how = string(notready.KindOf(n.GetReasons()[0]))
 	}

@@ -56,7 +56,7 @@ func describeFailure(s diagnose.Step) string {
 	byFinding := map[string]string{
 		diagnose.RelayEmpty: "gets no leases", diagnose.RelayGone: "is no longer subscribed", diagnose.RelayLimit: "is refused at a limit",
 		diagnose.RenewalsStopped: "has customers who do not renew",
-		"pool-full":              "has a link whose pools are full", diagnose.NoQuorum: "gets no answer", diagnose.RelayUnanswered: "gets no answer for some IPv4 addresses",
+		"pool-full":              "has a link whose pools are full", diagnose.NoQuorum: "gets no complete answer", diagnose.RelayUnanswered: "gets no answer for some IPv4 addresses",
 	}
 	byStep := map[string]string{
 		diagnose.StepLeases: "may miss leases", diagnose.StepRelayData: "lacks relay data", diagnose.StepReaches: "may have a new address",

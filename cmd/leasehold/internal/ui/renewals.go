@@ -16,7 +16,7 @@ func renewalCharts(h *adminv1.RenewalHistory) []chart {
 	var points []point
 	var came, missed uint64
 	for i, n := range h.GetCame() {
-		points = append(points, point{h.GetFirstMs() + int64(i)*h.GetWidthMs() + h.GetWidthMs()/2, float64(n), float64(h.GetMissed()[i])})
+		points = append(points, point{TimeMS: h.GetFirstMs() + int64(i)*h.GetWidthMs() + h.GetWidthMs()/2, Value: float64(n), Failed: float64(h.GetMissed()[i])})
 		came, missed = came+n, missed+h.GetMissed()[i]
 	}
 	remark := dim("seen; too few of these clients are known to stay, so their loss is not noticed")

@@ -46,7 +46,11 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 		missing = missing || len(s.GetAgents()) == 0
 		for _, a := range s.GetAgents() {
 			state := agentState(a)
-			if a.GetMaintenanceMs() != 0 && !a.GetConnected() { // the leader has no report from this agent
+			unknown := r.GetAgentsMissing() != "" && a.GetMaintenanceMs() == 0
+			if unknown {
+				state = "not known"
+			}
+			if unknown || a.GetMaintenanceMs() != 0 && !a.GetConnected() { // there is no report from this agent
 				rows = append(rows, []string{s.GetName(), a.GetInstance(), state, "-", "-", "-", "-", "-", "-", "-"})
 				continue
 			}

@@ -83,9 +83,16 @@ func BindingsCommand() *cobra.Command {
 				query.TellOneLink(cmd, f.link)
 			}
 			p.json = call.JSON
-			return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
-				return f.list(ctx, cmd, conn, requests, &p)
+			noLeader := false
+			err := call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+				err := f.list(ctx, cmd, conn, requests, &p)
+				noLeader = noLeader || cli.NoLeader(err)
+				return err
 			})
+			if err != nil && noLeader {
+				return fmt.Errorf("%w\n--consistent=false lists what one node has; new leases may be missing", err)
+			}
+			return err
 		},
 	}
 	call.Flags(c)

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
+	"github.com/leasehold/leasehold/internal/notready"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -222,6 +223,13 @@ func formatReadiness(n *adminv1.NodeStatus) string {
 	}
 	if len(n.GetReasons()) == 0 {
 		return cli.YesNo(n.GetReady())
+	}
+	if notready.Has(n.GetReasons(), notready.Partial, notready.Isolated) { // several reasons with one cause, which a finding explains
+		var kinds []string
+		for _, r := range n.GetReasons() {
+			kinds = append(kinds, string(notready.KindOf(r)))
+		}
+		return "no (" + strings.Join(kinds, ", ") + ")"
 	}
 	return cli.YesNo(n.GetReady()) + " (" + strings.Join(n.GetReasons(), "; ") + ")"
 }

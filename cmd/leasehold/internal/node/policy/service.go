@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/access"
+	"github.com/leasehold/leasehold/cluster/admin"
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
@@ -180,7 +181,7 @@ func (s *Service) fetchFiles(ctx context.Context) []*adminv1.PolicyFile {
 		asking.Go(func() {
 			var err error
 			if files[i], err = s.fetchFile(ctx, m); err != nil {
-				files[i] = &adminv1.PolicyFile{Node: m.Name, Error: status.Convert(err).Message()}
+				files[i] = &adminv1.PolicyFile{Node: m.Name, Error: admin.PlainReason(err)}
 			}
 		})
 	}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/admin"
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -111,7 +112,7 @@ func (s *Service) fetchRecords(ctx context.Context, brief bool, timeout time.Dur
 			case status.Code(err) == codes.Unimplemented:
 				node.Error = "it runs an older version"
 			case err != nil:
-				node.Error = cmp.Or(status.Convert(err).Message(), "no answer")
+				node.Error = cmp.Or(admin.PlainReason(err), "no answer")
 			}
 			node.Runs = err != nil && member.Gossip == membership.Alive
 			m.nodes[i] = node

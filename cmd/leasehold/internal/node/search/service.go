@@ -23,6 +23,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/partial"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -65,7 +66,7 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	out := &adminv1.FindResponse{Kind: text.Kind(), ReadAs: text.Readings(), Node: s.node.Name()}
-	view, downtime, err := s.view(ctx, out)
+	view, now, err := s.view(ctx, out)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +93,10 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 			out.CutShort, customers = "the leases of the other address family could not be searched now", newCustomerFinder(view, nil)
 		}
 	}
-	a := answerBuilder{view: view, now: s.node.Now().Add(downtime), names: names, export: r.GetExport()}
+	a := answerBuilder{view: view, now: now, names: names, export: r.GetExport()}
+	if left := s.node.PartialStatus().Left; left > 0 && view.Grace() > 0 {
+		a.keptUntil = now.Add(left)
+	}
 	if len(list) <= maxClients || !a.export { // a large export skips them: each client would be compared with each conflict, and the file shows none
 		a.conflicts = conflicts.GetConflicts()
 	}
@@ -102,10 +106,9 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 	return out, nil
 }
 
-// view returns the node's copy of the leases, and notes in out how old the copy may be. People search most when the cluster has trouble, so an
-// old copy is better than none. downtime is how long the node was down, if its cluster time does not include that yet. The caller must add
-// downtime to the node's cluster time.
-func (s *Service) view(ctx context.Context, out *adminv1.FindResponse) (view *store.View, downtime time.Duration, err error) {
+// view returns the leases that relays get from this node and the time by which they run out, and notes in out how old they may be. People search
+// most when the cluster has trouble, so an old copy is better than none.
+func (s *Service) view(ctx context.Context, out *adminv1.FindResponse) (view *store.View, now binding.Time, err error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
@@ -115,21 +118,23 @@ func (s *Service) view(ctx context.Context, out *adminv1.FindResponse) (view *st
 		return nil, 0, status.Error(codes.Unavailable, "its copy of the leases differs from the cluster's")
 	}
 	age, proven := s.node.Fresh()
-	view = s.node.StaleView()
+	view, now = s.node.ServedView(), s.node.Now()
 	if !proven && view.Clock() == 0 {
 		view.Release()
 		return nil, 0, status.Error(codes.Unavailable, "it has no copy of the leases until the cluster has a leader")
 	}
 	if !proven {
 		// The node has started from a snapshot, and its cluster time continues from there. Only the wall clock shows how long the node was down.
-		now := s.node.Now()
-		downtime = max(binding.FromWall(time.Now()).Sub(now), 0)
-		age = now.Sub(view.Clock()) + downtime
+		now = max(now, binding.FromWall(time.Now()))
+		if m, at := s.node.Replayed(); m != nil {
+			now = at
+		}
+		age = now.Sub(view.Clock())
 	}
 	if !proven || age > time.Since(began) {
 		out.Stale, out.AgeMs = true, age.Milliseconds()
 	}
-	return view, downtime, nil
+	return view, now, nil
 }
 
 // scan waits until no other scan runs, and then calls read with a time limit. If read did not finish, cutShort has the reason.
@@ -186,6 +191,7 @@ func keyOf(c *adminv1.Conflict) binding.Key {
 type answerBuilder struct {
 	view      *store.View
 	now       binding.Time
+	keptUntil binding.Time // until when partial answers keep leases that run out; else 0
 	names     *clientinfo.RelayNames
 	export    bool
 	conflicts []*adminv1.Conflict
@@ -214,6 +220,9 @@ func (a *answerBuilder) buildClient(h hit) *adminv1.FoundClient {
 		out.Duid, is = nil, func(x *adminv1.Claim) bool { return mac != nil && bytes.Equal(x.GetHardwareAddress(), mac) }
 	}
 	entries := slices.Clone(c.Entries)
+	for i := range entries {
+		partial.Keep(&entries[i], a.view.Clock(), a.keptUntil)
+	}
 	slices.SortStableFunc(entries, func(x, y binding.Entry) int {
 		endX, endY := a.endTime(&x), a.endTime(&y)
 		return cmp.Or(cmp.Compare(min(endX, 1), min(endY, 1)), cmp.Compare(endY, endX), cmp.Compare(y.LastTransaction, x.LastTransaction))
