@@ -16,6 +16,24 @@ spec:
     - {name: dhcpv4, port: 67, protocol: TCP}
     - {name: dhcpv4-udp, port: 67, protocol: UDP}
 ---
+# The relays' second server. It also leads to nodes that are not ready: without a majority these give partial answers.
+apiVersion: v1
+kind: Service
+metadata:
+  name: leasehold-fallback
+  labels: {app.kubernetes.io/name: leasehold}
+spec:
+  type: LoadBalancer
+  externalTrafficPolicy: Local
+  ipFamilyPolicy: PreferDualStack
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: leasehold}
+  ports:
+    - {name: leasequery, port: 547, protocol: TCP, targetPort: leasequery}
+    - {name: leasequery-udp, port: 547, protocol: UDP, targetPort: leasequery-udp}
+    - {name: dhcpv4, port: 67, protocol: TCP}
+    - {name: dhcpv4-udp, port: 67, protocol: UDP}
+---
 # Where agents and operators connect, also before nodes are ready: after an outage these wait for what the agents tell.
 apiVersion: v1
 kind: Service

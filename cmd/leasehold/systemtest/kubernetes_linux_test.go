@@ -47,6 +47,26 @@ func TestKubernetes(t *testing.T) {
 	k.checkMetrics()
 }
 
+// TestKubernetesLastPod: two of three machines are off the network. A router that has both services gets its leases from the third.
+func TestKubernetesLastPod(t *testing.T) {
+	if os.Getenv("LEASEHOLD_KUBERNETES") == "" {
+		t.Skip("needs the servers of Kubernetes: make kubernetes")
+	}
+	k := startKubernetes(t)
+	k.run(k.findBlock("tls cluster-ca"))
+	k.pushOnce()
+	k.await("leasehold query $1 --server $(kubectl get pods -l app.kubernetes.io/name=leasehold --field-selector spec.nodeName=m3 -o 'jsonpath={..podIP}')", pushedOnce)
+	k.run("ip link set m1 down; ip link set m2 down")
+	// A balancer finds the last machine by the service's health check.
+	k.await(`curl -fsS http://192.0.2.3:$(kubectl get service leasehold-fallback -o 'jsonpath={.spec.healthCheckNodePort}')`)
+	k.run("for i in 1 3; do ip route replace 2001:db8:547::$i via 2001:db8:ffff::3; done")
+	k.await("kubectl wait pods -l app.kubernetes.io/name=leasehold --field-selector spec.nodeName=m3 --for condition=ready=false")
+	const gets = `out=$(leasehold query $1 --partial --rounds 1 --timeout 20s --server $2 2>&1) || :; echo "$out"; `
+	k.await(gets+`[[ $out != *"address $1"* ]]`, pushedOnce, "2001:db8:547::1")
+	k.await(gets+`[[ $out == *"address $1"* && $out == *"partial answer"* ]]`, pushedOnce, "2001:db8:547::1,2001:db8:547::3")
+	k.await("leasehold query $1 --udp --server 2001:db8:547::3", pushedOnce)
+}
+
 // drainMachine empties the machine of the pod $1. It takes the first moment that the budget allows; kubectl drain alone tries only each 5 s.
 const drainMachine = `
 machine=$(kubectl get pod $1 -o 'jsonpath={.spec.nodeName}')
@@ -68,10 +88,14 @@ func (k *kubernetes) install() {
 	k.run(`sed -i 's/^# leasequery/leasequery/; s|prefixes: \[|&192.0.2.254/32, |' leasehold.yaml
 		kubectl create configmap kea --from-literal "kea-dhcp4.conf=$1"`, keaInPod)
 	k.addComponents("dhcpv4|kea-agent|backup")
+	k.pushOnce()
+	k.await("kubectl exec kea-0 -c leasehold-feed -- leasehold doctor")
+}
+
+func (k *kubernetes) pushOnce() {
 	k.run(`leasehold tls feeder once --dir cluster-tls; cd cluster-tls
 		leasehold feed push --source once --cluster 198.51.100.2 --cluster-cert once.pem --cluster-key once.key --cluster-ca cluster-ca.pem <<<$1`,
 		`{"address":"`+pushedOnce+`","duid":"00:03:00:01:02:00:00:00:00:01","iaid":1,"valid":7200}`)
-	k.await("kubectl exec kea-0 -c leasehold-feed -- leasehold doctor")
 }
 
 func (k *kubernetes) addComponents(names string) {

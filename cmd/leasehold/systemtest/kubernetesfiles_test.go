@@ -61,8 +61,8 @@ func TestKubernetesComponentsBuild(t *testing.T) {
 				t.Errorf("with %s there is no %q", component, want)
 			}
 		}
-		if n := strings.Count(string(out), "publishNotReadyAddresses: true"); n != 2 {
-			t.Errorf("with %s, %d services lead to nodes that are not ready; want those for nodes and for agents", component, n)
+		if n := strings.Count(string(out), "publishNotReadyAddresses: true"); n != 3 {
+			t.Errorf("with %s, %d services lead to nodes that are not ready; want those for nodes, for agents, and the second one for relays", component, n)
 		}
 	}
 }

@@ -13,7 +13,7 @@ spec:
           for: 30s
           annotations:
             summary: "{{ $labels.subject }}: No node that answers knows a leader."
-            description: "No lease changes, and relays get at most partial answers. A relay that restarts now lacks the routes of new customers. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-quorum."
+            description: "These nodes get no lease changes, and give at most partial answers. A relay that restarts now, and reaches no other node, lacks the routes of new customers. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-quorum."
         - alert: LeaseholdNotFounded
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"not-founded\"}) unless on (cluster) (leasehold_leader == 1)"
           for: 300s
