@@ -32,6 +32,24 @@ func TestPartialAnswersOnOneConnection(t *testing.T) {
 	w.expectEnd()
 }
 
+func TestPartialAnswersThatEndWithSuccess(t *testing.T) {
+	state, log := newWorld(), querylog.New()
+	state.put(t, lease(binding.NA, "2001:db8:1::a", "client", nil))
+	w := dialWire(t, serveState(t, worldtest.Alone{World: state.World, EndsWithSuccess: true}, Config{Queries: log}, leasequery.Config{}).addr)
+	mark := opt(optStatus, u16(0), []byte(wording.PartialAnswer))
+	w.send(lqMsg(1, lq(qLink, "2001:db8:1::1")))
+	w.expect(answerOK(1, mark, client("client", 100, leased("2001:db8:1::a"))), msg(msgDone, 1, mark))
+	w.send(lqMsg(2, lq(qLink, "3fff::1")))
+	w.expect(answerOK(2, mark))
+	w.expectEnd()
+	waittest.Until(t, "the answers are recorded", func() bool { return len(log.Records(false)) == 1 })
+	for _, o := range log.Records(false)[0].Outcomes {
+		if o.End != querylog.CutOff {
+			t.Errorf("doctor would not list %+v", o)
+		}
+	}
+}
+
 // afterOutage is a state whose agents have not delivered before it has a lease.
 type afterOutage struct {
 	*world

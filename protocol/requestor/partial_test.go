@@ -26,6 +26,18 @@ func alone(clients int, announced bool) func(dhcpv6.TransactionID) []dhcpv6.Mess
 	}
 }
 
+// endsWithSuccess is a partial answer of a node with a long read.max_staleness.
+func endsWithSuccess(clients int) func(dhcpv6.TransactionID) []dhcpv6.Message {
+	return func(id dhcpv6.TransactionID) []dhcpv6.Message {
+		mark, messages := lq.Opt(13, lq.U16(0), []byte(wording.PartialAnswer)), whole(0, clients)(id)
+		messages[0].Options = append(messages[0].Options, mark...)
+		if clients > 0 {
+			messages[len(messages)-1] = message(dhcpv6.MessageLeasequeryDone, id, mark)
+		}
+		return messages
+	}
+}
+
 func TestPartialAnswers(t *testing.T) {
 	for name, tc := range map[string]struct {
 		a, b, c        act
@@ -34,10 +46,15 @@ func TestPartialAnswers(t *testing.T) {
 		err            error
 		took           time.Duration
 	}{
-		"not asked for":               {a: once(alone(2, false)), err: ErrPartialAnswer},
-		"the largest":                 {a: once(alone(2, false)), b: once(alone(4, true)), c: once(alone(3, false)), accept: true, clients: 4, err: ErrPartialAnswer},
-		"a complete one wins":         {a: once(alone(4, false)), b: once(whole(0, 2)), accept: true, clients: 2},
-		"one that is cut off is none": {a: once(terminated(0, 2, dhcpv6.StatusQueryTerminated)), accept: true, err: ErrIncomplete},
+		"not asked for":                   {a: once(alone(2, false)), err: ErrPartialAnswer},
+		"the largest":                     {a: once(alone(2, false)), b: once(alone(4, true)), c: once(alone(3, false)), accept: true, clients: 4, err: ErrPartialAnswer},
+		"a complete one wins":             {a: once(alone(4, false)), b: once(whole(0, 2)), accept: true, clients: 2},
+		"one that is cut off is none":     {a: once(terminated(0, 2, dhcpv6.StatusQueryTerminated)), accept: true, err: ErrIncomplete},
+		"success, not asked for":          {a: once(endsWithSuccess(2)), err: ErrPartialAnswer},
+		"success, accepted":               {a: once(endsWithSuccess(2)), accept: true, clients: 2, err: ErrPartialAnswer},
+		"success, empty":                  {a: once(endsWithSuccess(0)), err: ErrPartialAnswer},
+		"success, empty and accepted":     {a: once(endsWithSuccess(0)), accept: true, err: ErrPartialAnswer},
+		"success loses to a complete one": {a: once(endsWithSuccess(4)), b: once(whole(0, 2)), accept: true, clients: 2},
 		"an announced one is not read": {
 			a: act{replies: answers(alone(4, true)), after: time.Second, stops: 2}, b: once(whole(0, 2)), stream: true, clients: 2, took: time.Second,
 		},

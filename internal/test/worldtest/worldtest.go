@@ -60,11 +60,14 @@ func (w *World) View(ctx context.Context) (binding.View, error) {
 	return w.Store.View(), nil
 }
 
-// Alone is a World on a node without a majority.
-type Alone struct{ *World }
+// Alone is a World on a node that is cut off.
+type Alone struct {
+	*World
+	EndsWithSuccess bool // see partial.View.Recent
+}
 
 // ViewAlone implements partial.Node.
-func (a Alone) ViewAlone() partial.View { return AloneView{a.Store.View(), a.Now()} }
+func (a Alone) ViewAlone() partial.View { return AloneView{a.Store.View(), a.Now(), a.EndsWithSuccess} }
 
 // ExpectsLeases implements partial.Node.
 func (Alone) ExpectsLeases(binding.View) bool { return false }
@@ -72,7 +75,8 @@ func (Alone) ExpectsLeases(binding.View) bool { return false }
 // AloneView is a partial.View at a fixed time.
 type AloneView struct {
 	*store.View
-	At binding.Time
+	At              binding.Time
+	EndsWithSuccess bool
 }
 
 // Now implements partial.View.
@@ -82,7 +86,7 @@ func (v AloneView) Now() binding.Time { return v.At }
 func (AloneView) Reason() string { return wording.PartialAnswer }
 
 // Recent implements partial.View.
-func (AloneView) Recent() bool { return false }
+func (v AloneView) Recent() bool { return v.EndsWithSuccess }
 
 // Now returns the cluster time, which is always leasequerytest.Now.
 func (w *World) Now() binding.Time { return leasequerytest.Now }
