@@ -35,7 +35,7 @@ func (n *Node) startAlone(ctx context.Context) {
 				why = partial.Restored
 			}
 			n.alone.unusable.Store(&why)
-			n.log.Warn("this node has started without a majority, and cannot give partial answers", "error", err)
+			n.log.Warn("this node cannot catch up after its start, and cannot give partial answers", "error", err)
 		}
 		return
 	}
@@ -51,7 +51,7 @@ func (n *Node) startAlone(ctx context.Context) {
 		}
 	}
 	n.alone.answer()
-	log.Info("this node has started without a majority, and gives partial answers from its own log", "took", time.Since(began).Round(time.Millisecond))
+	log.Info("this node cannot catch up after its start, and gives partial answers from its own log", "took", time.Since(began).Round(time.Millisecond))
 }
 
 // replayLog returns a new state machine with everything that the node has on its disk.

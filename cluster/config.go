@@ -33,7 +33,7 @@ type Config struct {
 
 	ReadHold      time.Duration // how long View waits for a leader
 	MaxStaleness  time.Duration // without a leader, DHCPv6 bulk answers end with success for this long after the node was last up to date; see View
-	MaxIsolation  time.Duration // a node without a majority gives partial answers for this long after it was last up to date; 0: never
+	MaxIsolation  time.Duration // a node that is cut off gives partial answers for this long after it was last up to date; 0: never
 	ProofInterval time.Duration // how often the node checks with the leader that it has all committed entries
 
 	ClockMaxStep       time.Duration // a new leader uses the voters' median wall clock only if most of their clocks are within this distance of the median

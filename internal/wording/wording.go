@@ -21,7 +21,7 @@ func IsActiveNeedsTLS(text string) bool {
 	return strings.Contains(text, ActiveNeedsTLS) || strings.Contains(text, firstActiveNeedsTLS)
 }
 
-// PartialAnswer begins the text of the status QueryTerminated with which a node without a majority ends a bulk answer. The leases before it
+// PartialAnswer begins the text of the status QueryTerminated with which a node that is cut off ends a bulk answer. The leases before it
 // are those that the node has; others may be missing. Requestors of other releases read it, so it never changes.
 const PartialAnswer = "partial answer"
 

@@ -35,7 +35,7 @@ type runner interface {
 
 var _ runner = (*leasequery.Answer)(nil)
 
-// isPartial reports whether an answer that is not closed comes from a node without a majority.
+// isPartial reports whether an answer that is not closed comes from a node that is cut off.
 func isPartial(a answer) bool {
 	p, ok := a.(interface{ Partial() bool })
 	return ok && p.Partial()

@@ -10,11 +10,11 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// A partial answer has the leases of a node without a majority, and ends with QueryTerminated (RFC 5460 5.5). It never says that there is no
+// A partial answer has the leases of a node that is cut off, and ends with QueryTerminated (RFC 5460 5.5). It never says that there is no
 // lease, or that one has ended.
 
-// errAlone is why a node without a majority refuses to send changes.
-var errAlone = errors.New("this node has no majority")
+// errAlone is why a node that is cut off refuses to send changes.
+var errAlone = errors.New("this node is not in touch with a leader")
 
 // agentsInterval is how often a query looks whether the agents have delivered what they kept during an outage.
 const agentsInterval = 50 * time.Millisecond
@@ -42,7 +42,7 @@ func (e *Engine) viewFor(ctx context.Context, q *query) (binding.View, error) {
 	}
 }
 
-// viewForSubscription returns the view at which a subscription begins. A node without a majority refuses without a wait.
+// viewForSubscription returns the view at which a subscription begins. A node that is cut off refuses without a wait.
 func (e *Engine) viewForSubscription(ctx context.Context) (binding.View, error) {
 	if partial.IsAlone(e.state) {
 		return nil, errAlone
@@ -56,7 +56,7 @@ func isPartial(view binding.View) bool {
 	return alone
 }
 
-// Partial reports whether the answer comes from a node without a majority, and so ends with QueryTerminated after its leases (but see
+// Partial reports whether the answer comes from a node that is cut off, and so ends with QueryTerminated after its leases (but see
 // read.max_staleness). Unlike after a failure, the other answers on the connection must go on.
 func (a *Answer) Partial() bool { return a.partial }
 

@@ -55,7 +55,7 @@ func (b *Batch) Open(ctx context.Context) error {
 	return nil
 }
 
-// Alone reports whether the open view is that of a node without a majority. Such a view may be old, and queries that find no lease in it get
+// Alone reports whether the open view is that of a node that is cut off. Such a view may be old, and queries that find no lease in it get
 // no reply.
 func (b *Batch) Alone() bool {
 	_, alone := b.view.(partial.View)

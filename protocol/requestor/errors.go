@@ -18,7 +18,7 @@ var (
 	// wraps ErrIncomplete.
 	ErrTurnedAway = errors.New("server closed the connection without an answer; perhaps it is still starting, does not allow this host, or " +
 		"allows fewer connections or queries")
-	// ErrPartialAnswer matches the *StatusError with which a Leasehold node without a majority ends its answer. The node has sent the leases
+	// ErrPartialAnswer matches the *StatusError with which a Leasehold node that is cut off ends its answer. The node has sent the leases
 	// that it has, perhaps none. Others may be missing, and some may have ended.
 	ErrPartialAnswer = errors.New(wording.PartialAnswer)
 	// ErrProtocol means that the server's answer is malformed or violates the protocol. The connection is then unusable.

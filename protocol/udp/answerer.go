@@ -19,7 +19,7 @@ const (
 	// turn is how long an answerer works before it looks who else is waiting. It is enough for a full queue of ordinary queries, and leaves
 	// time for two proofs within the default of Config.Hold.
 	turn = 50 * time.Millisecond
-	// aloneDelay is how late a node without a majority answers, so that the answer of a ready node comes first.
+	// aloneDelay is how late a node that is cut off answers, so that the answer of a ready node comes first.
 	aloneDelay = 300 * time.Millisecond
 )
 

@@ -12,7 +12,7 @@ type family interface {
 	// open gets the view for the answers to the queries, and close releases it. Without one, answer counts the queries that need it as dropped.
 	open(ctx context.Context, queries []query) error
 	close()
-	// alone reports whether the open view is that of a node without a majority.
+	// alone reports whether the open view is that of a node that is cut off.
 	alone() bool
 	// expect announces the next queries, so that their leases can be fetched from memory together.
 	expect(queries []query)

@@ -126,9 +126,10 @@ type Bulk struct {
 type Read struct {
 	// Hold is how long a query waits for a leader.
 	Hold time.Duration `yaml:"hold" range:"0s,24h"`
-	// MaxStaleness applies after Hold: the node still answers if it was known to be up to date at most this long ago.
+	// MaxStaleness applies after Hold: the node still answers if it was known to be up to date at most this long ago. Beyond 10 s, or the
+	// time of an election, it only makes partial DHCPv6 bulk answers end with success.
 	MaxStaleness time.Duration `yaml:"max_staleness" range:"0s,24h"`
-	// MaxIsolation is for how long after it was last up to date a node without a majority gives partial answers; 0: never. If a file sets only
+	// MaxIsolation is for how long after it was last up to date a node that is cut off gives partial answers; 0: never. If a file sets only
 	// MaxStaleness, it has that value.
 	MaxIsolation time.Duration `yaml:"max_isolation" range:"0s,8760h"`
 }

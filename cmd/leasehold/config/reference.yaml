@@ -125,10 +125,12 @@ read:
   # Without a leader a query waits this long …
   hold: 5s
   # … and then gets an answer if the node can prove that it was up to date this recently. Otherwise it gets QueryTerminated, so that
-  # the relay asks another node.
+  # the relay asks another node. Beyond 10s, or the time of an election, the node is not ready and its answers are partial:
+  # a longer time only makes its DHCPv6 bulk answers end with success (docs/failures.md).
   max_staleness: 10s
-  # A node without a majority hands over the leases that it has, and then says QueryTerminated (docs/failures.md). It does so for
-  # this long after it was last up to date; 0s: never. If a file sets max_staleness and not this key, both have that value.
+  # A node that cannot prove that it is up to date hands over the leases that it has, and then says QueryTerminated. It does so for
+  # this long after it was last up to date, also beyond the grace time; 0s: never. If a file sets max_staleness and not this key,
+  # both have that value.
   max_isolation: 24h
 
 # A planned stop (SIGTERM or an interrupt). At once /readyz says no, and another node becomes leader.

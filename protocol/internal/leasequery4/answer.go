@@ -33,7 +33,7 @@ type Answer struct {
 	sight  sight
 	view   binding.View4 // nil if the query is refused
 	judge  proof.Judge   // the view, if the answer needs a proof; else nil
-	alone  partial.View  // the view, if the node has no majority; else nil
+	alone  partial.View  // the view, if the node is cut off; else nil
 	proof  *proof.Set
 	began  binding.Time  // leases are in force if they were so then
 	now    binding.Time  // times in the messages count from it
@@ -323,7 +323,7 @@ func (a *Answer) releaseNewest() {
 // Failed reports that the server could not answer: the connection then ends after the status (RFC 6926 8.5).
 func (a *Answer) Failed() bool { return a.status.Reason == leasequery.DiscardNotFresh }
 
-// Partial reports whether the answer comes from a node without a majority.
+// Partial reports whether the answer comes from a node that is cut off.
 func (a *Answer) Partial() bool { return a.alone != nil }
 
 // A view may also report how much memory it holds. optional_test.go checks that *store.View does.

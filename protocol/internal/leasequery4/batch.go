@@ -73,7 +73,7 @@ func (b *Batch) Open(ctx context.Context) error {
 	return err
 }
 
-// Alone reports whether the open view is that of a node without a majority. Queries that find no lease in it get silence.
+// Alone reports whether the open view is that of a node that is cut off. Queries that find no lease in it get silence.
 func (b *Batch) Alone() bool {
 	_, alone := b.view.(partial.View)
 	return alone

@@ -242,7 +242,7 @@ func (s *service) reportRound(r round) {
 	trouble := ""
 	switch {
 	case r.partial:
-		trouble = "only nodes without a majority answer; their partial answers add routes, and remove none"
+		trouble = "only nodes that are cut off answer; their partial answers add routes, and remove none"
 	case r.aborted:
 		trouble = "no server answers; routes stay until their leases and the grace time end"
 	case r.err != nil:

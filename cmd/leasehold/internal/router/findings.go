@@ -165,7 +165,7 @@ func (c *collector) addRound(r *round) {
 		}
 		if r.partial {
 			f.Title = "This router gets only partial answers"
-			f.Cure = "The nodes that answer have no majority. Start the other nodes, or repair the network to them. Run leasehold doctor on a node."
+			f.Cure = "The nodes that answer are not in touch with a leader. Start the other nodes, or repair the network to them. Run leasehold doctor on a node."
 		}
 		if r.inGrace > 0 {
 			f.Evidence += "\n" + binding.FormatCount(r.inGrace, "lease has run out, and stays", "leases have run out, and stay") + " for the grace time"

@@ -160,9 +160,9 @@ func (f *QueryFlags) loneNodeHint(failed *requestor.AttemptsError) string {
 	case !errors.Is(failed, requestor.ErrPartialAnswer):
 		return ""
 	case !f.partial:
-		return "\nA node without a majority gave a partial answer. To see the leases that it has, add --partial"
+		return "\nA node that is cut off gave a partial answer. To see the leases that it has, add --partial"
 	case f.printed == 0:
-		return "\nA node without a majority has no such lease, but it lacks new leases"
+		return "\nA node that is cut off has no such lease, but it lacks new leases"
 	}
-	return "\nThis is the partial answer of a node without a majority: leases may be missing, or may have ended"
+	return "\nThis is the partial answer of a node that is cut off: leases may be missing, or may have ended"
 }

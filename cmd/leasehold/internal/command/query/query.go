@@ -69,7 +69,7 @@ func QueryCommand() *cobra.Command {
 			"--patience, the next one is asked at the same time, and the first complete answer counts. A name stands for all of its\n" +
 			"addresses. After the last server comes a pause, then the first again. The answer is printed when it is complete. Standard\n" +
 			"error shows earlier failures, and what was left out because a server sent it wrong.\n\n" +
-			"A node without a majority gives a partial answer: leases may be missing, or may have ended. That counts as an error status.\n" +
+			"A node that is cut off gives a partial answer: leases may be missing, or may have ended. That counts as an error status.\n" +
 			"If no answer is complete, --partial prints the largest partial one; the exit status stays the same. --stream may print leases\n" +
 			"before it can know that the answer is partial, and then fails as for any answer that is cut off.\n\n" +
 			"With --udp a query by address or by client-id is sent over UDP (RFC 5007). Without an answer it is sent again after 1, 2,\n" +
@@ -110,7 +110,7 @@ func QueryCommand() *cobra.Command {
 	fl.BoolVar(&f.relayData, "relay-data", false, "ask for the relays that forwarded each client's message")
 	fl.BoolVar(&f.json, "json", false, "print one JSON object a line for each client")
 	fl.BoolVar(&f.stream, "stream", false, "print clients as they come, and a status line on standard error at the end")
-	fl.BoolVar(&f.partial, "partial", false, "if no answer is complete, print the leases that a node without a majority has")
+	fl.BoolVar(&f.partial, "partial", false, "if no answer is complete, print the leases that a node that is cut off has")
 	fl.StringVar(&f.requestorID, "requestor-id", "", "the DUID to ask as, in hex (default: made up for this query)")
 	fl.UintSliceVar(&f.options, "option", nil, "codes of client options to ask for, such as 39 for the host name")
 	fl.DurationVar(&f.timeout, "data-timeout", requestor.DefaultDataTimeout, "BULK_LQ_DATA_TIMEOUT: how long a server may be silent")

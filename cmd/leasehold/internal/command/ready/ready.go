@@ -44,7 +44,7 @@ func Command() *cobra.Command {
 			"the node within milliseconds, a killed node at once, and a hanging node after --silence. --track-file is for keepalived's\n" +
 			"track_file: 0 ready, 1 not ready, 3 draining, hanging or gone. --up and --down are shell commands, such as `birdc enable\n" +
 			"anycast`, run at each change and again every --repeat. When you stop the agent, it reports the node as gone.\n\n" +
-			"A node without a majority is not ready, but may give partial answers. Then --partial runs instead of --down, and a second\n" +
+			"A node that is cut off is not ready, but may give partial answers. Then --partial runs instead of --down, and a second\n" +
 			"track file, whose name ends in .partial, has 1 instead of 0.\n\n" +
 			"With --listens the command asks only whether the node listens for relays at an address, ready or not. Exit status: 0 it\n" +
 			"does, or is of a release that does not say; 3 it does not, or does not answer.",

@@ -40,7 +40,7 @@ type QueryObject struct {
 	Reason   string `json:"reason,omitempty"`
 	Leases   uint64 `json:"leases"`
 	Complete bool   `json:"complete"`
-	Partial  bool   `json:"partial,omitempty"` // from a node without a majority; End is cut-off
+	Partial  bool   `json:"partial,omitempty"` // from a node that is cut off; End is cut-off
 	TookMS   int64  `json:"took_ms"`
 	DelayMS  int64  `json:"delay_ms,omitempty"`
 	Trial    bool   `json:"trial,omitempty"`

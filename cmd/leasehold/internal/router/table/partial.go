@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// A node without a majority sends the leases that it had when it was cut off. The router may know better, so such a partial answer only fills
+// A node that is cut off sends the leases that it had at that time. The router may know better, so such a partial answer only fills
 // gaps.
 
 // minEndMemory is the shortest time for which an end is remembered. By default, a node gives partial answers for this long.
