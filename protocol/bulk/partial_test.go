@@ -44,7 +44,7 @@ func TestPartialAnswersThatEndWithSuccess(t *testing.T) {
 	w.expectEnd()
 	waittest.Until(t, "the answers are recorded", func() bool { return len(log.Records(false)) == 1 })
 	for _, o := range log.Records(false)[0].Outcomes {
-		if o.End != querylog.CutOff {
+		if o.End != querylog.CutOff || o.Reason != wording.PartialAnswer {
 			t.Errorf("doctor would not list %+v", o)
 		}
 	}

@@ -75,7 +75,7 @@ func (a *Answer) endPartial(dst []byte) ([]byte, bool, error) {
 		} else {
 			dst = a.appendBase(dhcpv6.AppendHeader(dst, dhcpv6.MessageLeasequeryDone, a.id))
 		}
-		a.phase = ended
+		a.phase, a.aborted = ended, refusal{dhcpv6.StatusSuccess, a.view.(partial.View).Reason()}
 		return a.announcePartial(dst), false, nil
 	}
 	dst, err := a.Abort(dst, dhcpv6.StatusQueryTerminated, a.view.(partial.View).Reason())
