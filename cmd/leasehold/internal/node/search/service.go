@@ -127,7 +127,7 @@ func (s *Service) view(ctx context.Context, out *adminv1.FindResponse) (view *st
 		// The node has started from a snapshot, and its cluster time continues from there. Only the wall clock shows how long the node was down.
 		now = max(now, binding.FromWall(time.Now()))
 		if m, at := s.node.Replayed(); m != nil {
-			now = at
+			now = max(now, at)
 		}
 		age = now.Sub(view.Clock())
 	}
