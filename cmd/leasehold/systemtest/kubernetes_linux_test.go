@@ -55,13 +55,13 @@ func TestKubernetesLastPod(t *testing.T) {
 	k := startKubernetes(t)
 	k.run(k.findBlock("tls cluster-ca"))
 	k.pushOnce()
-	k.await("leasehold query $1 --server $(kubectl get pods -l app.kubernetes.io/name=leasehold --field-selector spec.nodeName=m3 -o 'jsonpath={..podIP}')", pushedOnce)
+	k.await("leasehold query $1 --server $(kubectl get pods -l app.kubernetes.io/name=leasehold --field-selector spec.nodeName=m3 -o 'jsonpath={..podIPs[1].ip}')", pushedOnce)
 	k.run("ip link set m1 down; ip link set m2 down")
 	// A balancer finds the last machine by the service's health check.
 	k.await(`curl -fsS http://192.0.2.3:$(kubectl get service leasehold-fallback -o 'jsonpath={.spec.healthCheckNodePort}')`)
 	k.run("for i in 1 3; do ip route replace 2001:db8:547::$i via 2001:db8:ffff::3; done")
 	k.await("kubectl wait pods -l app.kubernetes.io/name=leasehold --field-selector spec.nodeName=m3 --for condition=ready=false")
-	const gets = `out=$(leasehold query $1 --partial --rounds 1 --timeout 20s --server $2 2>&1) || :; echo "$out"; `
+	const gets = `out=$(leasehold query $1 --partial --rounds 1 --server $2 2>&1) || :; echo "$out"; `
 	k.await(gets+`[[ $out != *"address $1"* ]]`, pushedOnce, "2001:db8:547::1")
 	k.await(gets+`[[ $out == *"address $1"* && $out == *"partial answer"* ]]`, pushedOnce, "2001:db8:547::1,2001:db8:547::3")
 	k.await("leasehold query $1 --udp --server 2001:db8:547::3", pushedOnce)
