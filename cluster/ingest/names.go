@@ -73,20 +73,25 @@ func (l *localSession) checkRoom() error {
 
 // replacedAgent returns the name of an agent that is absent, although all servers of the source's pairs have an agent; "" if there is none.
 // The name of a host remains when a pod is upgraded. The name of a server remains when that server is renamed: it is returned only if wasRenamed
-// is true for it. known are the agents in the store, and sessions those that are connected.
+// is true for it. A dhcpd counts a partner once for each of its addresses, so servers may be too many: a renamed server that has its host to itself
+// needs only one partner with an agent. known are the agents in the store, and sessions those that are connected.
 func replacedAgent(known []proof.Agent, sessions []*localSession, wasRenamed func(proof.Agent) bool) string {
 	servers, present := 0, 0
 	var absent []proof.Agent
+	hosts, names := map[string]bool{}, map[string]int{} // the hosts of the present agents; how many names each host has
 	for _, a := range known {
+		names[a.Host]++
 		switch i := slices.IndexFunc(sessions, func(l *localSession) bool { return l.agent() == a.Agent }); {
 		case i < 0:
 			absent = append(absent, a)
 		case a.Complete > 0: // it has sent all its leases
 			servers, present = max(servers, sessions[i].server.servers), present+1
+			hosts[a.Host] = true
 		}
 	}
 	for _, a := range absent {
-		if (a.Host == "" || wasRenamed(a)) && a.MayBeRenamed && servers > 1 && present >= servers {
+		hasOwnHost := a.Host != "" && names[a.Host] == 2 && len(hosts) > 1 // the old name and the new one
+		if (a.Host == "" || wasRenamed(a)) && a.MayBeRenamed && servers > 1 && (present >= servers || hasOwnHost) {
 			return a.Agent
 		}
 	}

@@ -31,3 +31,24 @@ func TestAHostIsReplacedOnlyWhenAllServersHaveAnAgent(t *testing.T) {
 		}
 	}
 }
+
+func TestARenamedServerNeedsNoCountOfItsPartners(t *testing.T) {
+	// Each word is a name and a host; + is connected. All count three servers, as do two dhcpd with two addresses each. O was on the host that asks.
+	for agents, want := range map[string]string{
+		"O1 N1+ B2+": "O", "O1 P2 N1+ Q2+": "O",
+		"O1 N1+": "", "O1 N1+ B2": "", "O1 N1+ B1+": "", "O1 P1 N1+ B2+": "", "O1 N1+ B1+ C2+ D2": "O", "P3 N1+ B2+": "",
+	} {
+		var known []proof.Agent
+		var sessions []*localSession
+		for word := range strings.FieldsSeq(agents) {
+			a := proof.Agent{Record: proof.Record{Agent: word[:1], Complete: 1}, MayBeRenamed: word[2:] != "+"}
+			a.Host = word[1:2]
+			if known = append(known, a); !a.MayBeRenamed {
+				sessions = append(sessions, &localSession{hello: a.Agent, server: serverName{servers: 3}})
+			}
+		}
+		if got := replacedAgent(known, sessions, func(a proof.Agent) bool { return a.Host == "1" }); got != want {
+			t.Errorf("%s: replaces %q, want %q", agents, got, want)
+		}
+	}
+}
