@@ -45,6 +45,7 @@ type follower struct {
 	leftOut        look.LeftOut           // the leases whose lines in the accepted file cannot be parsed
 	acceptedReadAt time.Time              // when the accepted file was first read
 	unwritten      error                  // the error from checkEvents; it is kept until dnsmasq writes the lease file again
+	cutAt          time.Time              // the modification time of a file that checkSpace has found cut
 
 	accepted        *content      // the contents that were accepted last
 	mayBeIncomplete bool          // whether the only accepted file so far was read while dnsmasq was still writing it
@@ -82,7 +83,7 @@ func (f *follower) run(ctx context.Context) (err error) {
 		if err := f.checkFile(ctx); err != nil {
 			return err
 		}
-		unwritten := f.checkFormer()
+		unwritten := cmp.Or(f.checkFormer(), f.source.readOnly(f.source.config.Leases, f.source.config.IPv4))
 		if err := f.resyncIfDue(ctx); err != nil {
 			return err
 		}
@@ -221,6 +222,10 @@ func (f *follower) checkFile(ctx context.Context) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		f.source.setProblem(leaseFile, openError(err))
+		return nil
+	}
+	if err := f.checkSpace(info); err != nil {
+		f.source.setProblem(leaseFile, err)
 		return nil
 	}
 	if f.candidate == nil && f.accepted != nil && (filewatch.Stamp{Info: f.accepted.info, Read: f.readAt}).Fits(info) {

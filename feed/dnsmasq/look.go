@@ -3,11 +3,13 @@ package dnsmasq
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -28,7 +30,7 @@ func (f *follower) takeLooks() {
 }
 
 // answerLooks answers the pending look requests. While dnsmasq writes the file, the requests keep waiting, for at most lookTimeout. began is the start
-// time of the latest read. unwritten is the error from checkFormer.
+// time of the latest read. unwritten is the reason, if any, why dnsmasq cannot be writing the file.
 func (f *follower) answerLooks(began time.Time, unwritten error) {
 	s := f.source
 	if unwritten == nil {
@@ -78,6 +80,20 @@ func (f *follower) checkEvents(now time.Time) error {
 		}
 	}
 	return nil
+}
+
+// retryTimeout is a little longer than dnsmasq waits after a failed write. So an older file was written whole.
+const retryTimeout = 70 * time.Second
+
+// checkSpace returns an error if a full disk may have cut the lease file. dnsmasq goes on serving then. Such a file is empty or ends with a block, which
+// may also be the end of a line.
+func (f *follower) checkSpace(info fs.FileInfo) error {
+	path, written := f.source.config.Leases, info.ModTime()
+	if info.Size()%filewatch.Block != 0 || time.Since(written) > retryTimeout || !written.Equal(f.cutAt) && !f.source.diskIsFull(path) {
+		return nil
+	}
+	f.cutAt = written
+	return fmt.Errorf("the disk of %s is or was full, so dnsmasq may give leases that the file lacks: free space, and do not restart dnsmasq", path)
 }
 
 // leaveOut records which leases cannot be sent, because their lines in the new lease file are unusable. It replaces the contents of f.leftOut.

@@ -4,8 +4,10 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
@@ -44,5 +46,39 @@ func TestFileThatWasReplacedBeforeTheStart(t *testing.T) {
 		l.expect("without a writer", false)
 		restarted.Store(true)
 		l.expect("dnsmasq has the file open", true)
+	})
+}
+
+func TestFileThatAFullDiskHasEmptied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var full atomic.Bool
+		l := newLooker(t, range4, line4(8), func(s *Source) { s.diskIsFull = func(string) bool { return full.Load() } })
+		expect := func(what string, want bool) {
+			t.Helper()
+			l.look()
+			<-time.After(2 * cutSettleTime) // on the fake clock
+			if _, proves := l.look(); proves != want || strings.Contains(l.Condition().Trouble, "was full") == want {
+				t.Errorf("%s: proves %v, trouble %q", what, proves, l.Condition().Trouble)
+			}
+		}
+		full.Store(true)
+		expect("the file is whole", true)
+		l.write(l.config.Leases, "")
+		errtest.Must(t, os.Chtimes(l.config.Leases, time.Time{}, time.Now()))
+		expect("emptied", false)
+		full.Store(false)
+		expect("dnsmasq has yet to try again", false)
+		full.Store(true)
+		<-time.After(retryTimeout)
+		expect("dnsmasq has not tried again, so it has no leases", true)
+	})
+}
+
+func TestFileSystemThatIsReadOnly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLooker(t, range4, line4(8), func(s *Source) { s.readOnly = func(string, bool) error { return syscall.EROFS } })
+		if _, proves := l.look(); proves || !strings.Contains(l.Condition().Trouble, "read-only") {
+			t.Errorf("proves %v, trouble %q", proves, l.Condition().Trouble)
+		}
 	})
 }

@@ -50,9 +50,11 @@ type bell interface {
 
 // Source follows the lease file and the events of dnsmasq. It is a feed.Reporter and a feed.Looker.
 type Source struct {
-	config    Config
-	newBell   func() bell
-	abandoned func(path string) bool // reports whether dnsmasq runs without having the file open; normally calls filewatch.Abandoned
+	config     Config
+	newBell    func() bell
+	abandoned  func(path string) bool // reports whether dnsmasq runs without having the file open; normally calls filewatch.Abandoned
+	diskIsFull func(path string) bool // normally filewatch.DiskIsFull
+	readOnly   func(path string, ipv4 bool) error
 
 	known         *leaseTable     // only the goroutine of Run uses it
 	file          fs.FileInfo     // the lease file that was accepted last; only the goroutine of Run uses it
@@ -114,7 +116,8 @@ func New(config Config) (*Source, error) {
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	s := &Source{config: config, reportedLines: map[string]bool{}, logLimit: loglimit.New()}
-	s.abandoned = func(path string) bool { return filewatch.Abandoned("dnsmasq", path) }
+	s.abandoned = func(path string) bool { return filewatch.Abandoned("dnsmasq", config.IPv4, path) }
+	s.diskIsFull, s.readOnly = filewatch.DiskIsFull, filewatch.ReadOnly()
 	s.former = &formerFiles{}
 	runtime.AddCleanup(s, (*formerFiles).close, s.former)
 	s.problems.Declare(leaseFile, unwrittenFile, confFile, eventSocket, stateFile, unsentLeases)

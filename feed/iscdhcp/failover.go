@@ -64,7 +64,8 @@ func (c *failoverConfig) statement(words []token) {
 	}
 }
 
-// nameServer derives the server's name from its first failover pair. So the name stays the same when a pair is added.
+// nameServer derives the server's name from its first failover pair. If that changes, the cluster finds the old name by the host. A partner with
+// several addresses counts as several servers.
 func (c *configReader) nameServer() feed.ServerName {
 	pairs := c.failover.pairs
 	if c.family != ipv4 || len(pairs) == 0 || pairs[0].role == "" {
@@ -159,7 +160,7 @@ func (f *follower) partner() (ingestv1.Partner, error) {
 func (f *follower) watchWriter() {
 	f.writes.Close()
 	var err error
-	if f.writes, err = filewatch.WatchWrites(fmt.Sprintf("/proc/self/fd/%d", f.file.Fd())); err != nil { // the file may have lost its name
+	if f.writes, err = filewatch.WatchWrites(pathOf(f.file)); err != nil {
 		f.source.config.Logger.Warn("cannot see when dhcpd stops; in a failover pair, stop this agent with its dhcpd", "error", err)
 	}
 }

@@ -54,6 +54,7 @@ type follower struct {
 	resyncMemory    uint64    // the feed.Statement.Memory of the last resync; 0: there was none
 	nextResync      time.Time // when the next scheduled resync is due
 	incompleteSince time.Time // since when the file is incomplete; zero: it is complete
+	writtenAt       time.Time // when checkWritten last found nothing wrong
 }
 
 // close closes dhcpd's lease file. A replaced file stays open for the next Run, which could not open it again by name.

@@ -13,7 +13,7 @@ import (
 )
 
 // Look reads the lease file to its end, and returns when its leases were sent: see feed.Looker. dhcpd writes a lease before it answers the client, so no
-// client has the lease of an incomplete last record yet.
+// client has the lease of an incomplete last record yet, unless the write has failed: see checkWritten.
 func (s *Source) Look(ctx context.Context, _ *ingestv1.Look) feed.Proof { return s.looks.Ask(ctx) }
 
 // prove returns the feed.Proof for a read of the lease file. began is when the read began, and err is the read's error.

@@ -51,6 +51,7 @@ type bell = filewatch.Bell
 type Source struct {
 	config  Config
 	newBell func() bell
+	machine *machine // nil: dhcpd is simulated
 
 	created     time.Time
 	memory      uint64       // the current feed.Statement.Memory; it changes when dhcpd may have lost leases
@@ -60,7 +61,8 @@ type Source struct {
 	skipped     string       // the last logged list of the skipped parts of the configuration
 	formerFiles []formerFile // lease files that were replaced; they stay open between two Runs
 
-	closed fs.FileInfo // the lease file's state when a writer closed it; nil if the file was written since
+	closed     fs.FileInfo // the lease file's state when a writer closed it; nil if the file was written since
+	standstill standstill
 
 	grants     grants      // the last active block of each IPv4 address
 	subOptions definitions // every sub-option that dhcpd's configuration has defined so far
@@ -80,16 +82,18 @@ type Source struct {
 
 // The problems that the source can have.
 var (
-	leaseFile    = problem.Problem{About: aboutLeaseFile, Code: problem.Unreachable, MissesLeases: true}
-	unreadFile   = problem.Problem{About: aboutLeaseFile, Code: problem.Lagging, MissesLeases: true} // the last read failed; see incompleteTimeout
-	replacedFile = problem.Problem{About: aboutLeaseFile, Code: problem.Notice}                      // see formerFile
-	confFile     = problem.Problem{About: "dhcpd's configuration, which has the links", Code: problem.Fault}
-	failoverPair = problem.Problem{About: "dhcpd's failover pair", Code: problem.Notice, MissesLeases: true} // only for IPv4
-	fixedHost    = problem.Problem{About: "hosts with a fixed address or prefix", Code: problem.Notice}
-	hostNames    = problem.Problem{About: "the names of hosts with a fixed address", Code: problem.Notice}
-	unsentLeases = problem.Problem{About: "records of dhcpd's lease file", Code: problem.Notice}
-	subOption    = problem.Problem{About: "sub-options of option 82", Code: problem.Notice}
-	cache        = problem.Problem{About: "dhcpd's cache of leases", Code: problem.Notice}
+	leaseFile     = problem.Problem{About: aboutLeaseFile, Code: problem.Unreachable, MissesLeases: true}
+	unreadFile    = problem.Problem{About: aboutLeaseFile, Code: problem.Lagging, MissesLeases: true} // the last read failed; see incompleteTimeout
+	unwrittenFile = problem.Problem{About: "dhcpd's newest leases", Code: problem.Fault, MissesLeases: true}
+	stillFile     = problem.Problem{About: "dhcpd's newest leases", Code: problem.Lagging, MissesLeases: true} // unwrittenFile, before it is reported
+	replacedFile  = problem.Problem{About: aboutLeaseFile, Code: problem.Notice}                               // see formerFile
+	confFile      = problem.Problem{About: "dhcpd's configuration, which has the links", Code: problem.Fault}
+	failoverPair  = problem.Problem{About: "dhcpd's failover pair", Code: problem.Notice, MissesLeases: true} // only for IPv4
+	fixedHost     = problem.Problem{About: "hosts with a fixed address or prefix", Code: problem.Notice}
+	hostNames     = problem.Problem{About: "the names of hosts with a fixed address", Code: problem.Notice}
+	unsentLeases  = problem.Problem{About: "records of dhcpd's lease file", Code: problem.Notice}
+	subOption     = problem.Problem{About: "sub-options of option 82", Code: problem.Notice}
+	cache         = problem.Problem{About: "dhcpd's cache of leases", Code: problem.Notice}
 )
 
 const aboutLeaseFile = "dhcpd's lease file"
@@ -133,8 +137,11 @@ func New(config Config) (*Source, error) {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	s := &Source{config: config, created: time.Now(), grants: grants{}, subOptions: definitions{}, logLimit: loglimit.New()}
 	s.names.lookup = net.DefaultResolver.LookupNetIP
-	s.problems.Declare(leaseFile, confFile, failoverPair, replacedFile, unsentLeases, fixedHost, hostNames, subOption, cache)
+	s.problems.Declare(leaseFile, unwrittenFile, confFile, failoverPair, replacedFile, unsentLeases, fixedHost, hostNames, subOption, cache)
 	s.newBell = func() bell { return filewatch.NewBell(config.Host, config.Leases, config.Logger) }
+	if config.Host == nil {
+		s.machine = &machine{filewatch.DiskIsFull, filewatch.HasWriter, filewatch.DhcpdRuns, filewatch.ReadOnly()}
+	}
 	return s, nil
 }
 
@@ -184,7 +191,7 @@ func (s *Source) reportBadRecord(e *RecordError) {
 // After an error with the files it retries, and Condition reports the error. Run returns only when ctx ends or the sink fails.
 func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 	b := s.newBell()
-	f := &follower{source: s, sink: sink}
+	f := &follower{source: s, sink: sink, writtenAt: time.Now()}
 	err := f.run(ctx, b)
 	if errors.Is(context.Cause(ctx), feed.ErrOtherFamily) { // the cluster has the other family for this source: the operator may replace the file
 		s.family.Store(0)
@@ -205,6 +212,9 @@ func (f *follower) step(ctx context.Context) feed.Proof {
 	}
 	f.reportReadResult(err)
 	f.announce(ctx, err)
+	if !f.checkWritten() {
+		return feed.Proof{}
+	}
 	return f.prove(ctx, began, err)
 }
 

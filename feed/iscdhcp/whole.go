@@ -119,7 +119,7 @@ func (w *completenessCheck) note(r record) {
 
 // lacks returns the reason why the file is incomplete, or nil if the file is complete. The splitter s must have read the file to its end.
 func (w *completenessCheck) lacks(s *splitter) error {
-	torn := len(s.pending) > 0 || s.long || len(bytes.TrimSpace(s.rest)) > 0
+	torn := s.torn()
 	switch {
 	case w.flaw != nil:
 		return w.flaw
@@ -133,6 +133,11 @@ func (w *completenessCheck) lacks(s *splitter) error {
 		return ErrCut
 	}
 	return nil
+}
+
+// torn reports whether the text that s has read ends inside a record.
+func (s *splitter) torn() bool {
+	return len(s.pending) > 0 || s.long || len(bytes.TrimSpace(s.rest)) > 0
 }
 
 // journal identifies the part of a lease file that was read, to detect that the file was overwritten.

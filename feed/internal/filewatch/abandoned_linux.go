@@ -1,27 +1,60 @@
 package filewatch
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
-// serverSocket matches a line of /proc/net/udp whose local port is 67.
-var serverSocket = regexp.MustCompile(`(?m)^ *\d+: [0-9A-F]{8}:0043 `)
-
-// Abandoned reports whether the program runs as a DHCPv4 server in this network namespace, while no process has the file open for writing. Kea and dnsmasq
-// keep their lease file open. So true means that the file was replaced, and that the server still writes the old file. The result is false if the check is
-// not permitted: only the file's owner, or a process with CAP_LEASE, may make it.
-func Abandoned(program, path string) bool {
-	sockets, _ := os.ReadFile("/proc/self/net/udp") // without it nothing shows a server
-	return serverSocket.Match(sockets) && hasNoWriter(path) && runsHere(program)
+// Abandoned reports whether the program runs as a DHCP server in this network namespace, while no process has the file open for writing. Kea and dnsmasq
+// keep their lease file open. So true means that the server writes another file, or none. The result is false if the check is
+// not permitted: see HasWriter.
+func Abandoned(program string, ipv4 bool, path string) bool {
+	has, known := HasWriter(path)
+	if has || !known {
+		return false
+	}
+	users := serverUsers(ipv4)
+	var file unix.Stat_t // the agent's unit may hide the process. The file's owner is the server too, unless that is root
+	return len(users) > 0 && (unix.Stat(path, &file) == nil && file.Uid != 0 && slices.Contains(users, fmt.Sprint(file.Uid)) || runsHere(program))
 }
 
-// runsHere reports whether a process with this name is in this network namespace. Port 67 alone proves nothing: a node or a relay may use it.
+// DhcpdRuns reports whether an ISC dhcpd of this family runs in this network namespace. It goes by sockets, because the agent's unit hides the processes
+// of other users. A node or a relay may have the server's port too, but dhcpd also has a raw socket for ICMP, in both families.
+func DhcpdRuns(ipv4 bool) bool {
+	pingers := socketUsers(readSockets("raw"), unix.IPPROTO_ICMP)
+	return len(pingers) > 0 && slices.ContainsFunc(serverUsers(ipv4), func(user string) bool { return slices.Contains(pingers, user) })
+}
+
+// serverUsers returns the users who have the port of a DHCP server open.
+func serverUsers(ipv4 bool) []string {
+	if ipv4 {
+		return socketUsers(readSockets("udp"), 67)
+	}
+	return socketUsers(readSockets("udp6"), 547)
+}
+
+func readSockets(table string) string {
+	text, _ := os.ReadFile("/proc/self/net/" + table) // without it nothing shows a server
+	return string(text)
+}
+
+// socketUsers returns the user ids of those sockets in a table of /proc/net that have this local port. The port of a raw socket is its protocol.
+func socketUsers(table string, port int) (users []string) {
+	suffix := fmt.Sprintf(":%04X", port)
+	for line := range strings.Lines(table) {
+		if f := strings.Fields(line); len(f) > 7 && strings.HasSuffix(f[1], suffix) {
+			users = append(users, f[7])
+		}
+	}
+	return users
+}
+
+// runsHere reports whether a process with this name is in this network namespace. The port alone proves nothing: a node or a relay may use it.
 func runsHere(program string) bool {
 	own, err := os.Stat("/proc/self/net/udp") // one inode for each namespace, and anybody may look at it
 	names, _ := filepath.Glob("/proc/[0-9]*/comm")
@@ -34,16 +67,23 @@ func runsHere(program string) bool {
 	})
 }
 
-// hasNoWriter reports whether no process has the file open for writing. It requests a read lease (fcntl(2)), which the kernel grants only while the file
+// HasWriter reports whether a process has the file open for writing. It requests a read lease (fcntl(2)), which the kernel grants only while the file
 // has no writer. So a server that has the file open is not affected. A server that opens the file between the two fcntl calls waits for the second one.
-// The kernel then sends SIGIO, which Go ignores.
-func hasNoWriter(path string) bool {
+// The kernel then sends SIGIO, which Go ignores. Only the file's owner, or a process with CAP_LEASE, gets an answer.
+func HasWriter(path string) (has, known bool) {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return false
+		return false, false
 	}
 	defer unix.Close(fd) // it was not written
 	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_RDLCK)
 	_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK) // fails if there is none
-	return err == nil
+	return err == unix.EAGAIN, err == nil || err == unix.EAGAIN
+}
+
+// DiskIsFull reports whether the file system of path has less than a hundredth of its space left. Some refuse writes before the last block, and root can
+// write beyond it. So this explains a sign of a failed write, and is none itself.
+func DiskIsFull(path string) bool {
+	var s unix.Statfs_t
+	return unix.Statfs(path, &s) == nil && s.Bavail*100 < s.Blocks
 }

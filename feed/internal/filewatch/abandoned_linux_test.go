@@ -14,12 +14,12 @@ func TestNoWriter(t *testing.T) {
 	server, err := os.Create(path)
 	errtest.Must(t, err)
 	defer server.Close()
-	if hasNoWriter(path) {
+	if has, known := HasWriter(path); !has || !known {
 		t.Error("the server has the file open")
 	}
 	errtest.Must(t, os.WriteFile(path+".new", nil, 0o600))
 	errtest.Must(t, os.Rename(path+".new", path))
-	if !hasNoWriter(path) {
+	if has, known := HasWriter(path); has || !known {
 		t.Error("the server has only the old file open")
 	}
 }
@@ -32,10 +32,15 @@ func TestRunsHere(t *testing.T) {
 	}
 }
 
-func TestServerSocket(t *testing.T) {
-	for line, want := range map[string]bool{" 12: 0B00090A:0043 00000000:0000 07": true, " 12: 0B00090A:C043 0100007F:0043 01": false} {
-		if serverSocket.MatchString("  sl  local_address\n"+line) != want {
-			t.Errorf("%q: want %v", line, want)
+func TestSocketUsers(t *testing.T) {
+	const table = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
+ 12: 0B00090A:0043 00000000:0000 07 00000000:00000000 00:00000000 00000000   104        0 7001
+ 13: 0B00090A:C043 0100007F:0043 01 00000000:00000000 00:00000000 00000000   105        0 7002
+ 14: 00000000000000000000000000000000:0223 00000000000000000000000000000000:0000 07 00000000:00000000 00:00000000 00000000 0 0 7003
+`
+	for port, want := range map[int]string{67: "104", 547: "0", 1: ""} {
+		if got := strings.Join(socketUsers(table, port), " "); got != want {
+			t.Errorf("port %d: users %q, want %q", port, got, want)
 		}
 	}
 }

@@ -14,6 +14,9 @@ const (
 	fineGrain   = 50 * time.Millisecond
 )
 
+// Block is the smallest block of a file system, in octets. A write that fills the disk ends at a multiple of it.
+const Block = 1024
+
 // Stamp describes a file that was read. The zero value fits no file.
 type Stamp struct {
 	Info fs.FileInfo

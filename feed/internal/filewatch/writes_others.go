@@ -24,4 +24,16 @@ func (*Writes) Close() {}
 func Boot(*host.Host) time.Time { return time.Time{} }
 
 // Abandoned returns false: only Linux reports whether a file has a writer.
-func Abandoned(_, _ string) bool { return false }
+func Abandoned(string, bool, string) bool { return false }
+
+// HasWriter knows nothing.
+func HasWriter(string) (has, known bool) { return false, false }
+
+// DhcpdRuns returns false: only Linux lists its sockets in files.
+func DhcpdRuns(bool) bool { return false }
+
+// DiskIsFull returns false.
+func DiskIsFull(string) bool { return false }
+
+// ReadOnly returns a check that finds nothing.
+func ReadOnly() func(path string, ipv4 bool) error { return func(string, bool) error { return nil } }

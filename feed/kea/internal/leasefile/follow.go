@@ -86,7 +86,13 @@ func NewFollower(config FollowConfig) *Follower {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	config.Family = cmp.Or(config.Family, new(scan.SourceFamily))
 	f := &Follower{Config: config, Disk: RealDisk{}, Clock: time.Now, Rows: TailRows, limit: loglimit.New()}
-	f.Abandoned = func(path string) bool { return filewatch.Abandoned("kea-dhcp4", path) }
+	f.Abandoned = func(path string) bool {
+		program, ipv4 := "kea-dhcp6", config.Family.Get() != scan.IPv6
+		if ipv4 {
+			program = "kea-dhcp4"
+		}
+		return config.Host == nil && filewatch.Abandoned(program, ipv4, path)
+	}
 	f.NewBell = func() Bell { return filewatch.NewBell(config.Host, config.Path, config.Logger) }
 	return f
 }
@@ -141,7 +147,7 @@ func (f *Follower) noteBadLine(e *scan.LineError) {
 // Read follows Kea's lease file; see input.Reader. It returns an error only when ctx ends or send fails.
 func (f *Follower) Read(ctx context.Context, requests <-chan struct{}, send input.Send) (err error) {
 	b := f.NewBell()
-	s := &FollowRun{Follower: f, Ctx: ctx, resyncDue: true, sendsEnds: true, abandoned: true, pause: resyncPause, Lines: scan.NewLines()}
+	s := &FollowRun{Follower: f, Ctx: ctx, resyncDue: true, sendsEnds: true, pause: resyncPause, Lines: scan.NewLines()}
 	s.parser.Family = f.Config.Family
 	if f.Config.Past != nil {
 		s.lastResync, s.replaced = f.Config.Past.lastResync, f.Config.Past.replaced
@@ -192,7 +198,7 @@ var replacedFile = problem.Problem{About: "the replaced lease file", Code: probl
 
 // abandonedFile is the problem that is reported while FollowRun.abandoned is true.
 var abandonedFile = replacedFile.With("a DHCP server runs, but does not have the lease file open, so the file does not prove that a lease is " +
-	"missing: if it was replaced while Kea ran, restart Kea")
+	"missing: if it was replaced while Kea ran, restart Kea. If Kea has logged that new leases will not persist, repair its disk first")
 
 // Look makes Read go to the end of the lease file at once. It returns true if Read has then passed on every whole line that Kea had written
 // before the call. It returns false during a resync, while the file is missing, and if Kea may write to another file.
@@ -205,13 +211,11 @@ func (s *FollowRun) isCurrent() bool {
 	return chainIsWhole && !s.resyncDue && !s.replaced && !s.abandoned
 }
 
-// checkAbandoned checks whether Kea runs without having the lease file open, which shows that the file was replaced before this run. After the first
-// "no" that check stops, because the run sees later replacements itself. It also sets s.lost if Kea keeps running after such a later replacement.
+// checkAbandoned checks whether Kea runs without having the lease file open. Either the file was replaced, or Kea could not open it again for LFC, and
+// serves without a file from then on. It also sets s.lost if Kea keeps running after a replacement that this run has seen.
 func (s *FollowRun) checkAbandoned() {
-	s.lost = s.lost || s.replaced && s.Config.Family.Get() != scan.IPv6 && s.Abandoned(s.Config.Path)
-	if s.abandoned && s.Tail != nil {
-		s.abandoned = s.Config.Family.Get() != scan.IPv6 && s.Abandoned(s.Config.Path)
-	}
+	s.abandoned = s.Abandoned(s.Config.Path)
+	s.lost = s.lost || s.replaced && s.abandoned
 }
 
 // noteReplaced stores or ends the problems replacedFile and abandonedFile.

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/waittest"
 )
 
-func TestFileThatWasReplacedBeforeTheStart(t *testing.T) {
+func TestFileThatKeaDoesNotHaveOpen(t *testing.T) {
 	const header = "address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_fwd,fqdn_rev,hostname,state,user_context,pool_id\n"
 	path := filepath.Join(t.TempDir(), "leases.csv")
 	errtest.Must(t, os.WriteFile(path, []byte(header), 0o600))
@@ -30,5 +30,9 @@ func TestFileThatWasReplacedBeforeTheStart(t *testing.T) {
 	restarted.Store(true)
 	if !f.Look(t.Context()) || len(f.Problems()) > 0 {
 		t.Errorf("no proof after Kea's restart: %v", f.Problems())
+	}
+	restarted.Store(false)
+	if f.Look(t.Context()) || !strings.Contains(f.Problems().Notice(), "will not persist") {
+		t.Errorf("Kea has closed its file for LFC, and cannot open it again: %v", f.Problems())
 	}
 }

@@ -34,7 +34,7 @@ type FollowRun struct {
 	aside      []fs.FileInfo // the older lease files (.1, .2, .completed) that the newest resync read
 	rotated    bool          // Kea has rotated its file since the newest resync
 	replaced   bool          // the file was replaced, not by Kea, and the new file has not grown yet: Kea may still write to the old file
-	abandoned  bool          // the file may have been replaced before this run began; checkAbandoned checks that
+	abandoned  bool          // Kea runs without having the file open
 	lost       bool          // Kea ran while the file was replaced, so Kea may have written leases to the old file
 	lastResync int64         // when the newest resync began, in seconds since 1970; 0: there was none
 	sendsEnds  bool          // whether resyncs also send ended leases; this is needed after a new memory, when the cluster keeps missing leases
@@ -214,7 +214,7 @@ func (s *FollowRun) addChange(rows *rowBatch, r *FileCursor, flush func() error)
 	}
 	if s.Tail.Broken == nil {
 		s.resyncDue = s.resyncDue || s.lost && s.replaced
-		s.replaced, s.abandoned = false, false
+		s.replaced = false
 	}
 	s.addCount(func(c *FollowCounts) { c.Lines++ })
 	if rows.add(row) {

@@ -1,0 +1,108 @@
+package iscdhcp
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
+	"github.com/leasehold/leasehold/feed/text"
+)
+
+// dhcpd goes on serving when it cannot write its lease file. This file tells that from a dhcpd that is idle or has stopped.
+
+// machine has the questions to the kernel; see package filewatch.
+type machine struct {
+	diskIsFull func(path string) bool
+	hasWriter  func(path string) (has, known bool)
+	dhcpdRuns  func(ipv4 bool) bool
+	readOnly   func(path string, ipv4 bool) error
+}
+
+// standstill is what a Source remembers of the end of the lease file.
+type standstill struct {
+	grown     fs.FileInfo // the file when it was first seen with its present size
+	attempted bool        // a write may have failed before that
+	since     time.Time   // when the file began to look like a failed write; zero if it does not
+	lacks     bool        // a write has failed. dhcpd does not repeat it, so this holds until dhcpd begins a new file
+}
+
+// writeTimeout is longer than a write that succeeds can look like one that has failed.
+const writeTimeout = 500 * time.Millisecond
+
+// checkWritten reports whether dhcpd writes its leases into the file that is read, as far as the agent can see. If not, it tells the operator why.
+func (f *follower) checkWritten() bool {
+	s := f.source
+	if f.file == nil || s.machine == nil {
+		s.problems.Put(stillFile)
+		s.setProblem(unwrittenFile, nil)
+		return true
+	}
+	err := cmp.Or(s.machine.readOnly(s.config.Leases, s.IPv4()), f.checkWrites(), f.checkWriter())
+	if err == nil {
+		f.writtenAt = time.Now()
+	}
+	s.problems.Put(stillFile.WithError(err))
+	if err == nil || time.Since(f.writtenAt) >= incompleteTimeout { // dhcpd closes its file while it writes the next one
+		s.setProblem(unwrittenFile, err)
+	}
+	return err == nil
+}
+
+// checkWrites finds a write that has failed. It leaves a part of a record, or it changes the file's time and not its size.
+func (f *follower) checkWrites() error {
+	info, err := f.file.File.Stat()
+	if err != nil {
+		return fmt.Errorf("look at lease file: %w", err)
+	}
+	s, path := &f.source.standstill, f.source.config.Leases
+	switch {
+	case s.grown == nil:
+		*s = standstill{grown: info, attempted: info.Size() > 0 && info.Size()%filewatch.Block == 0}
+	case !os.SameFile(s.grown, info):
+		*s = standstill{grown: info}
+	case s.grown.Size() != info.Size():
+		*s = standstill{grown: info, lacks: s.lacks}
+	}
+	torn := f.split.torn()
+	if !s.lacks && !torn && !s.attempted && info.ModTime().Equal(s.grown.ModTime()) {
+		s.since = time.Time{}
+		return nil
+	}
+	if s.since.IsZero() {
+		s.since = time.Now()
+	}
+	switch {
+	case s.lacks || f.source.machine.diskIsFull(path):
+		s.lacks = s.lacks || time.Since(s.since) >= writeTimeout
+		return fmt.Errorf("the disk of %s is or was full, so dhcpd may have given leases that the file lacks: free space. Do not restart dhcpd until "+
+			"this message is gone, after about an hour: it would lose them", path)
+	case !torn: // somebody has touched the file
+		*s = standstill{grown: info}
+	case f.whole && time.Since(s.since) >= incompleteTimeout && !f.stopped():
+		return fmt.Errorf("%s ends inside a record, so dhcpd may give leases that it cannot write: look for the reason in dhcpd's log", path)
+	}
+	return nil
+}
+
+// checkWriter finds a dhcpd that writes to none of the files that the agent has open. If dhcpd cannot put a new lease file in place, it deletes the
+// new file, and goes on writing to it.
+func (f *follower) checkWriter() error {
+	s := f.source
+	has, known := s.machine.hasWriter(pathOf(f.file))
+	if !known {
+		has = !f.stopped()
+	}
+	hasWriter := func(a formerFile) bool { has, _ := s.machine.hasWriter(pathOf(a.file)); return has }
+	if has || slices.ContainsFunc(s.formerFiles, hasWriter) || !s.machine.dhcpdRuns(s.IPv4()) {
+		return nil
+	}
+	return fmt.Errorf(`dhcpd runs, but does not have %s open, so it may give leases that the file lacks. If its log says "Can't backup lease database", `+
+		"let dhcpd own the file and its folder; in a container, mount the folder and not the file", s.config.Leases)
+}
+
+// pathOf returns a path of an open file, which may have lost its name.
+func pathOf(file *text.File) string { return fmt.Sprintf("/proc/self/fd/%d", file.Fd()) }
