@@ -71,7 +71,9 @@ func (s *Service) Links(ctx context.Context, _ *adminv1.LinksRequest) (*adminv1.
 		for c := view.Select(binding.Query{By: binding.ByLinkAddress, Links: []binding.LinkID{id}, Family: binding.AnyFamily}); c.Next(&client); {
 			l.Clients++
 		}
-		out.Links = append(out.Links, l)
+		if l.Clients > 0 || links.Configured(id) { // the store keeps a removed link as long as its ended leases
+			out.Links = append(out.Links, l)
+		}
 	}
 	return out, nil
 }

@@ -1,0 +1,166 @@
+package rules
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+)
+
+// This file decides between the reports of one source. A version of a lease is its client, transaction, lifetimes and relay data. A server holds
+// the stored version if that is its newest report. The stored version stays only while a server holds it, so when all servers have reported the
+// same one, that is stored, whatever their clocks showed. Stamps and times decide only while the servers disagree.
+//
+// The owner is a holder, unless it has only inherited the lease (Entry.Replaced). Another server is one if its claim has exactly the owner's
+// expiry. markHolders keeps that true, so a lease needs no more memory.
+
+// versionWins reports whether the lease e replaces the stored entry, which the same source has reported. Pass sameClient as true if both are of
+// one client and identity association.
+func (r *Rules) versionWins(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
+	order := int32(e.Stamp - old.Stamp)
+	if order > 0 || by.Overrides(old) || sameClient && isSameVersion(old, e) {
+		return true
+	}
+	if old.Ended() {
+		return leaseFollowsEnd(by, old, e, sameClient)
+	}
+	other, holds := r.findHolders(old, e)
+	switch {
+	case other.Source == 0:
+		// A server that may have lost data, as by the restoration of a backup, does not take its word back by a lease that is older in every way.
+		return order == 0 || old.Replaced || e.LastTransaction > old.LastTransaction || !by.IsOfOtherServer(old)
+	case order == 0: // without a holder's own order, nothing tells two transactions of one second apart
+		return holds || sameClient && e.Valid > old.Valid
+	}
+	return isNewChange(by, old, e)
+}
+
+// isNewChange reports whether e, whose stamp is the older one, has happened since the stored entry: then the clock of a granting server was
+// wrong. A resync cannot show that. It lists old leases, and these look new to an agent whose clock is behind.
+func isNewChange(by *source.Reporter, old, e *record.Entry) bool {
+	return e.LastTransaction > old.LastTransaction && !by.IsStillListing()
+}
+
+// leaseFollowsEnd reports whether the lease e, whose stamp is no newer than that of the ended lease, replaces the stored end.
+func leaseFollowsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool) bool {
+	switch {
+	case !by.IsOfOtherServer(end) || end.State == binding.Swept:
+		return true
+	case e.Stamp == end.Stamp: // of the same client, it is the ended lease. No server has reported an inferred deletion of that
+		return !sameClient || end.Inferred && end.State == binding.Deleted
+	case by.IsEndOfOtherAgent(end):
+		return isNewChange(by, end, e)
+	}
+	return e.LastTransaction > end.LastTransaction
+}
+
+// isSameVersion reports whether e, a report of the same client, has the version of the stored entry, and that is active.
+func isSameVersion(old, e *record.Entry) bool {
+	if old.Ended() || old.Stamp != e.Stamp || !sameGrant(old, e) || !bytes.Equal(old.Chain, e.Chain) {
+		return false
+	}
+	if !e.IPv4() || old.HasOlderOption82() || bytes.Equal(old.Options, e.Options) {
+		return true
+	}
+	stored := record.Lease4(nil, old.Options).RelayAgentInfo // dhcpd's partner gets none
+	return len(stored) == 0 || bytes.Equal(stored, record.Lease4(nil, e.Options).RelayAgentInfo)
+}
+
+// sameGrant is sameLifetimes for the lifetimes that the server has granted: in DHCPv4, Entry.Preferred has another use.
+func sameGrant(x, y *record.Entry) bool {
+	return x.Valid == y.Valid && (x.IPv4() || x.Preferred == y.Preferred)
+}
+
+// findHolders returns the claim of a holder of the stored version other than the server that has sent the report, or the zero Claim. holds says
+// whether that server is a holder itself.
+func (r *Rules) findHolders(old, report *record.Entry) (other record.Claim, holds bool) {
+	owner, reporter := old.OwnerClaim(), r.sources.RunningAgent(report.Source, report.Generation)
+	for x := range old.Claims {
+		if x.Source != old.Source || x.Expiry() != owner.Expiry() || old.Replaced && x.Generation == old.Generation {
+			continue
+		}
+		switch a := r.sources.RunningAgent(x.Source, x.Generation); {
+		case a == nil:
+		case a == reporter:
+			holds = true
+		case other.Source == 0 && !r.sources.HasDropped(&x, old):
+			other = x
+		}
+	}
+	return other, holds
+}
+
+// markHolders returns the claims with the expiries that say who holds the version of the lease owner. held is the expiry of the claims whose
+// servers do, or 0 if none does. The result is valid until the next call.
+func (r *Rules) markHolders(claims record.Claim, owner *record.Entry, held binding.Time) record.Claim {
+	own, marked := owner.OwnerClaim(), record.Claim{Further: r.marked[:0]}
+	for x := range claims.All {
+		if x.Source == owner.Source {
+			x.SetHolds(&own, x.Expiry() == held)
+		}
+		marked.Add(x, owner.Source)
+	}
+	return marked
+}
+
+// claimsAfterWin returns the other claims of the report e, which replaces or repeats the stored lease of the same client.
+func (r *Rules) claimsAfterWin(e, old *record.Entry) record.Claim {
+	claims := r.mergeClaims(e, old, old.OtherClaims)
+	if !r.Level.HeldVersions || claims.Source == 0 {
+		return claims
+	}
+	var held binding.Time
+	if old.Source == e.Source && !old.Replaced && isSameVersion(old, e) {
+		owner := old.OwnerClaim()
+		held = owner.Expiry()
+	}
+	return r.markHolders(claims, e, held)
+}
+
+// passToOtherHolder makes another holder the owner of the stored lease, if the losing report is the owner's own.
+func (r *Rules) passToOtherHolder(key record.EntryKey, stored, loser *record.Entry) {
+	owner := r.sources.RunningAgent(stored.Source, stored.Generation)
+	if owner == nil || owner != r.sources.RunningAgent(loser.Source, loser.Generation) {
+		return
+	}
+	if heir, _ := r.findHolders(stored, loser); heir.Source != 0 {
+		stored.Generation, stored.Replaced = heir.Generation, false
+		stored.OtherClaims = r.claimsExcept(&stored.OtherClaims, stored, loser).Clone()
+		r.table.Edit(key, func(e *record.Entry) {
+			e.Generation, e.Replaced, e.OtherClaims = stored.Generation, false, stored.OtherClaims
+		})
+	}
+}
+
+// keepLaterExpiry gives the report e, which has won, the time of the stored lease if e is no newer transaction. Of two copies the later expiry
+// counts, because either agent's clock may be ahead. And after a cut line, Kea stores a late update from its partner over a newer lease, which
+// the client still uses.
+func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
+	if int32(e.Stamp-old.Stamp) > 0 || old.Source != e.Source || !sameGrant(old, e) || !by.IsOfPair() {
+		return
+	}
+	if e.LastTransaction < old.LastTransaction+record.ExpiryRounding {
+		e.LastTransaction = old.LastTransaction
+	}
+}
+
+// endWinsByOrder reports whether a server's end needs no comparison of times, because that server has reported the stored version before.
+func (r *Rules) endWinsByOrder(by *source.Reporter, old *record.Entry) bool {
+	if !r.Level.HeldVersions || old.Source != by.Number || by.IsStillListing() { // a resync repeats old ends
+		return false
+	}
+	_, holds := r.findHolders(old, &record.Entry{Source: by.Number, Generation: by.Generation})
+	return holds
+}
+
+// asOtherVersion returns a report that has lost against the stored lease, with an expiry that does not make its server a holder.
+func (r *Rules) asOtherVersion(loser, stored *record.Entry) *record.Entry {
+	x, owner := loser.OwnerClaim(), stored.OwnerClaim()
+	if !r.Level.HeldVersions || loser.Source != stored.Source || x.Expiry() != owner.Expiry() {
+		return loser
+	}
+	other := *loser
+	other.LastTransaction, other.Valid = stored.LastTransaction, stored.Valid-1
+	return &other
+}
