@@ -99,7 +99,8 @@ func (n *Node) copyAlone() (c oldCopy) {
 		return c
 	case proven:
 		if n.cfg.MaxStaleness > n.readyStaleness() {
-			c.recent, limit = age <= n.cfg.MaxStaleness, max(limit, n.cfg.MaxStaleness)
+			// If a majority answers, other nodes are ready, and a router that got success would not ask them.
+			c.recent, limit = age <= n.cfg.MaxStaleness && n.isolated.Load(), max(limit, n.cfg.MaxStaleness)
 		}
 		c.machine, c.now, c.Age = n.sm, n.Now(), age
 	case m != nil:
