@@ -113,7 +113,7 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 	}
 	r.progress.noteEnd(from, end)
 	for row := range r.Merge.UnlistedLeases(from) {
-		if from == merge.Lister {
+		if from == merge.Lister && !r.convert.isExpired(row) { // Kea has reclaimed that one, perhaps only because its clock is ahead
 			r.askKea(row, input.NotListed)
 		}
 		if err := r.convert.send(ctx, row, now); err != nil {
