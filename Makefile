@@ -174,12 +174,12 @@ faults-history: test-tools
 	$(PASSED)
 
 # One thread runs a bubble fastest.
-SIMULATION   = GOMAXPROCS=1 GOGC=400 CGO_ENABLED=0 $(GO) test -vet=off -count=1 -v -timeout 0 ./cmd/leasehold/simtest
+SIMULATION   = GOMAXPROCS=1 GOGC=400 CGO_ENABLED=0 $(GO) test -vet=off -count=1 -v -timeout 0
 simulate: ## the whole system on a fake clock, with new seeds for SIMULATE of real time; LEASEHOLD_SEED repeats one
-	$(SIMULATION) -run '^TestNewSeeds$$' -simulate $(SIMULATE)
+	$(SIMULATION) -run '^TestNewSeeds$$' ./cmd/leasehold/simtest -simulate $(SIMULATE)
 
 simulate-days: ## the scenarios of the simulation that last a day and more
-	LEASEHOLD_LONG=1 $(SIMULATION) -run '^TestLongScenarios$$'
+	LEASEHOLD_LONG=1 $(SIMULATION) -run '^TestLongScenarios$$' ./cmd/leasehold/simtest
 
 # No part of make test-all: Debian replaces these packages, so the result can change without a commit.
 interop: DEBIAN += galera-4 wide-dhcpv6-relay dibbler-relay

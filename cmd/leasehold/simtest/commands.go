@@ -151,7 +151,10 @@ func (w *world) changeCut(begins bool, args []string) error {
 func (w *world) setClocks(machines, text string) error {
 	offset, err := time.ParseDuration(text)
 	w.with(func() { w.trouble = time.Now() })
-	return errors.Join(err, forEach(w.computers, strings.Split(machines, ","), func(c *computer) { c.offset.Store(int64(offset)) }))
+	return errors.Join(err, forEach(w.computers, strings.Split(machines, ","), func(c *computer) {
+		c.offset.Store(int64(offset))
+		w.with(func() { c.clockSet = time.Now() })
+	}))
 }
 
 // changeDisk takes ok, hung, full, or the time that each write takes.

@@ -48,6 +48,9 @@ type lease struct {
 	givenUp    bool // see noteGivenUp
 	wrongClock bool // a server with a wrong clock has granted or renewed it, or the lease of this address before it
 
+	readAhead  time.Duration // see noteClocks
+	shownUntil time.Time     // the latest end that a complete answer has given it
+
 	shown map[int]time.Time // by port: when a complete answer first had it; port 0 stands for an answer without one
 }
 

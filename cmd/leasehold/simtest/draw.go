@@ -134,7 +134,7 @@ func Draw(seed uint64, length time.Duration, without ...string) string {
 	steps := d.drawFaults(length, without)
 	if d.IntN(5) == 0 {
 		script = append(script, fmt.Sprint("set level ", fsm.MaxLevel-1))
-		for i := range steps { // the rules of an old level have the faults that the next one mends, so the others come after the upgrade
+		for i := range steps { // an old level has the faults that the next one mends, so the upgrade comes first
 			steps[i].at += time.Minute
 		}
 		steps = append(steps, step{10 * time.Second, []string{"upgrade node2", "wait 5s", "upgrade node1", "wait 5s", "upgrade node3"}})

@@ -39,7 +39,7 @@ func (w *world) hasDelivered(s *server, t, asked time.Time) bool {
 // hasDeliveredRelease reports whether every server that has had a lease has removed it, and its agent has delivered that. An agent that has
 // started later cannot tell a release from a loss (docs/internals/lease-ends.md, If a lease is missing in a resync).
 func (w *world) hasDeliveredRelease(l *lease, asked time.Time) bool {
-	if slices.ContainsFunc(w.nodes[:], func(n *node) bool { return asked.Sub(n.started) < delivery }) { // agents may still be catching up
+	if slices.ContainsFunc(w.nodes[:], func(n *node) bool { return asked.Sub(n.started) < settling }) { // agents may still be catching up
 		return false
 	}
 	for s, at := range l.removed {
@@ -58,7 +58,7 @@ func (w *world) hasHadTimeToAsk(f *follower, n *node) bool {
 }
 
 // noteGivenUp marks the leases whose newest renewal no server has that still counts. It is called when an operator has wiped a server, deleted
-// its files, or told the cluster that it is down.
+// its files, or told the cluster that it is down; and when such a server serves before the cluster has heard of its return.
 func (p *pair) noteGivenUp() {
 	for _, l := range p.leases {
 		l.givenUp = l.givenUp || !slices.ContainsFunc(p.servers[:], func(s *server) bool {
@@ -73,6 +73,12 @@ func (p *pair) excuseWrongLease(l *lease) excuse {
 	switch {
 	case l.givenUp: // docs/maintenance.md, Take one server of a pair down; docs/ipv4.md, The promise
 		return "no server that counts has the lease"
+	case l.wrongClock && !p.agreesOn(l): // docs/failures.md, Wrong clocks
+		return "the servers disagree about a lease that has the time of a wrong clock"
+	case time.Until(l.until) < p.world.settings.lifetime/10 && p.world.hasHadWrongNodeClock(): // the same
+		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
+	case time.Until(l.until) < l.readAhead && !p.agreesOn(l): // the same
+		return "an agent whose clock was ahead has read the lease first"
 	case time.Since(p.proven) > p.world.grace(): // docs/failures.md, Overdue leases
 		return "the grace time has passed"
 	}
@@ -81,7 +87,36 @@ func (p *pair) excuseWrongLease(l *lease) excuse {
 
 // excuseEndedLease returns why an answer may still have a lease that every server has removed.
 func (p *pair) excuseEndedLease(l *lease) excuse {
+	if slices.ContainsFunc(p.servers[:], func(s *server) bool { return s.computer.clockSet.After(l.began) }) { // docs/failures.md, Wrong clocks
+		return "Kea may have deleted the lease only because its clock was set"
+	}
 	return ""
+}
+
+// hasHadWrongNodeClock reports whether cluster time may still be correcting the error of a node's clock: at most a minute, by a tenth.
+func (w *world) hasHadWrongNodeClock() bool {
+	return slices.ContainsFunc(w.nodes[:], func(n *node) bool {
+		return n.computer.clockOffset() != 0 || time.Since(n.computer.clockSet) < 10*time.Minute+w.settings.lifetime
+	})
+}
+
+// noteClocks records by how much the clock of a server is ahead while the cluster does not have a lease's newest transaction.
+func (p *pair) noteClocks() {
+	for _, s := range p.servers {
+		for _, r := range s.records {
+			if l := r.lease; l.shownUntil.Add(roundingSlack).Before(l.until) {
+				l.readAhead = max(l.readAhead, s.computer.clockOffset())
+			}
+		}
+	}
+}
+
+// agreesOn reports whether both servers have the newest transaction of a lease, and their agents have delivered it.
+func (p *pair) agreesOn(l *lease) bool {
+	return !slices.ContainsFunc(p.servers[:], func(s *server) bool {
+		r := s.records[l.address]
+		return r.lease != l || !r.renewed.Equal(l.renewed) || s.hasRunOut(r) || !p.world.hasDelivered(s, r.written, time.Now().Add(-bulkPatience))
+	})
 }
 
 // grace returns for how long a lease is kept without news from its server: a day, or as long as a node gives partial answers.

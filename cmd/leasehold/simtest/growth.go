@@ -69,7 +69,7 @@ func (w *world) takeSample() sample {
 	return s
 }
 
-// measure takes a sample, and prints what has grown by more than a tenth over all samples before.
+// measure takes a sample, and prints what has grown by more than a fiftieth over all samples before.
 func (w *world) measure() (grown []string) {
 	now := w.takeSample()
 	w.t.Logf("sizes: %v", now)
@@ -78,7 +78,7 @@ func (w *world) measure() (grown []string) {
 		for _, earlier := range w.samples {
 			most = max(most, earlier[i].value)
 		}
-		if len(w.samples) > 0 && s.value > most+most/10+2 {
+		if len(w.samples) > 0 && s.value > most+most/50+5 {
 			grown = append(grown, fmt.Sprint(s.name, " has grown"))
 		}
 	}

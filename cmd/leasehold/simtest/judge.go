@@ -155,6 +155,9 @@ func (w *world) judgeLease(a *answer, l *lease) {
 		}
 		w.compare(a.String(), a.pair, l, a.leases, d)
 		if has && h.client == l.client {
+			if l.shownUntil.Before(h.until) {
+				l.shownUntil = h.until
+			}
 			if n.witness.note(l, h); l.shown[h.port].IsZero() {
 				l.shown[h.port] = time.Now()
 			}

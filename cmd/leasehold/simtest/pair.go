@@ -33,6 +33,7 @@ type record struct {
 	stamp   int64     // the last transaction in seconds since 1970, by the clock of the server that the client has talked to
 	renewed time.Time // the same instant by the true clock
 	since   time.Time // since when the server has had this lease at this port
+	written time.Time // when the server stored this record
 	ended   int64     // when the client released it, like stamp; 0: it has not
 }
 
@@ -66,7 +67,7 @@ type server struct {
 	contact       time.Time // when it last heard its partner
 	cleaned       time.Time
 	granted       int
-	inMaintenance bool
+	inMaintenance bool // the cluster may not know yet that it is back
 }
 
 func newServer(p *pair, index int, c *computer, path string) *server {
@@ -91,7 +92,7 @@ func (s *server) hasRunOut(r record) bool {
 func (p *pair) lifetime() int64 { return int64(p.world.settings.lifetime / time.Second) }
 
 func (s *server) start(p *process) {
-	s.process, s.state, s.inMaintenance, s.granted = p, starting, false, 0
+	s.process, s.state, s.granted = p, starting, 0
 	s.started, s.loaded, s.contact = time.Now(), time.Now(), time.Now()
 	s.pid++
 	if _, err := os.Stat(s.leaseFile()); s.pair.dhcpd || err != nil {
@@ -115,6 +116,7 @@ func (p *pair) isConnected() bool {
 
 // tick lets a second pass for both servers.
 func (p *pair) tick() {
+	p.noteClocks()
 	connected := p.isConnected()
 	if a, b := p.servers[0], p.servers[1]; connected && (a.state != paired || b.state != paired) {
 		p.synchronize()
@@ -130,6 +132,9 @@ func (p *pair) tick() {
 			s.setState(alone)
 		case silent >= heartbeat && s.state == paired:
 			s.setState(interrupted)
+		}
+		if s.inMaintenance && p.world.hasDelivered(s, s.started, time.Now()) {
+			s.inMaintenance = false
 		}
 		for _, r := range s.sortedRecords() {
 			if s.hasRunOut(r) {
@@ -212,7 +217,7 @@ func (s *server) store(r record) {
 		s.append(s.format(r, released))
 		return
 	}
-	if r.since = old.since; old.lease != l || old.port != r.port {
+	if r.since, r.written = old.since, time.Now(); old.lease != l || old.port != r.port {
 		r.since = time.Now()
 	}
 	if old.lease != l {
@@ -246,6 +251,9 @@ func (s *server) commit(r record) {
 	case s.state == paired:
 		s.partner().storeCopy(r)
 	}
+	if s.inMaintenance {
+		s.pair.noteGivenUp()
+	}
 }
 
 // renew grants or renews a lease at a port, and reports whether a server has answered.
@@ -258,6 +266,7 @@ func (p *pair) renew(l *lease, port int) bool {
 		l.givenUp, l.began = false, time.Now()
 		clear(l.shown)
 	}
+	l.readAhead = 0
 	l.port, l.renewed, l.until = port, time.Now(), time.Now().Add(p.world.settings.lifetime)
 	s.commit(record{lease: l, port: port, stamp: s.computer.now().Unix(), renewed: l.renewed})
 	return true

@@ -133,7 +133,13 @@ func (w *world) tallyRouter() (routes, subscriber tally) {
 
 func (w *world) showRouter() []string {
 	routes, subscriber := w.tallyRouter()
-	return []string{fmt.Sprintf("routes %v, subscriber %v", routes, subscriber)}
+	text := fmt.Sprint("routes ", routes)
+	w.with(func() {
+		if w.router.subscriber.process != nil {
+			text += fmt.Sprint(", subscriber ", subscriber)
+		}
+	})
+	return []string{text}
 }
 
 // calm waits until every node and the router have exactly the leases in use. All faults must have been mended before. A lease that a server

@@ -76,7 +76,7 @@ func playSeed(t *testing.T, seed uint64, without ...string) (r simtest.Result) {
 func TestFixedSeeds(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range uint64(slowtest.Size(3, 10)) {
-		playSeed(t, seed+1, "server-clock", "boot-clock")
+		playSeed(t, seed+1)
 	}
 }
 

@@ -61,6 +61,7 @@ type computer struct {
 	*machine
 	programs []*program // in the order of their start
 	booted   time.Time
+	clockSet time.Time    // when its clock was last set; guarded by world.mu
 	offset   atomic.Int64 // of its wall clock, in nanoseconds
 }
 

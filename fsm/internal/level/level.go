@@ -19,8 +19,9 @@ const (
 	Proofs
 	Pairs
 	Outages
+	Versions
 
-	Max = Outages
+	Max = Versions
 )
 
 // Switches says which rules are in force. The zero value has those of the level First.
@@ -54,6 +55,8 @@ type Switches struct {
 	ManyServers    bool // a source has room for 32 servers, and none that counts is forgotten for another
 	SignsPerServer bool // a lost or regained contact, and a new name, say something only about the server that they concern
 	DropsUnnamed   bool // a resync that could not name its agent leaves no agent to wait for
+
+	HeldVersions bool // a version of a lease stays only while a server holds it, so no clock keeps the cluster from agreeing with its servers
 }
 
 // TurnOn turns on the switches that came with exactly this level.
@@ -81,6 +84,8 @@ func (s *Switches) TurnOn(level uint32) {
 		s.ClaimsPerServer, s.Patrol, s.Coverage, s.EventsOnDemand = true, true, true, true
 	case Outages: // 12
 		s.AwaitsSources, s.ManyServers, s.SignsPerServer, s.DropsUnnamed = true, true, true, true
+	case Versions: // 13
+		s.HeldVersions = true
 	}
 }
 

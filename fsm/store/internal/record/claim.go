@@ -145,3 +145,13 @@ func (r Record) OtherExpiry(p Packed) (t binding.Time) {
 
 // OverwriteClaims replaces the other claims of an entry in place. x must have as many claims, and the same link name.
 func (p Packed) OverwriteClaims(x *Claim) { x.append(p.claims()[:0], p.firstClaim()[3]) }
+
+// SetHolds records whether the server with the claim x has the same version of the lease as its owner. Such a claim has exactly the owner's
+// expiry. Any other one differs, if only by a second.
+func (x *Claim) SetHolds(owner *Claim, holds bool) {
+	if holds {
+		x.expires = owner.expires
+	} else if x.expires == owner.expires {
+		x.expires--
+	}
+}

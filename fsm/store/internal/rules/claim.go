@@ -48,10 +48,13 @@ func (r *Rules) noteLoser(stored *table.Stored, e *record.Entry, sameLease bool)
 	if sameLease && stored.Entry.Reprieve() == record.Presumed { // a server has it
 		r.table.Edit(stored.Key(), (*record.Entry).EndReprieve)
 	}
+	if r.Level.HeldVersions {
+		r.passToOtherHolder(stored.Key(), &stored.Entry, e)
+	}
 	claims := stored.Entry.OtherClaims
 	switch {
 	case sameLease:
-		claims = r.mergeClaims(&stored.Entry, e, claims)
+		claims = r.mergeClaims(&stored.Entry, r.asOtherVersion(e, &stored.Entry), claims)
 	case r.Level.ClaimsPerServer:
 		claims = r.claimsExcept(&claims, &stored.Entry, e)
 	case !r.sources.IsOtherServer(&claims, e):

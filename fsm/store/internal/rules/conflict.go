@@ -42,11 +42,11 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 
 // takesEffect reports whether the reported lease e replaces the stored entry of its address. It changes nothing.
 func (r *Rules) takesEffect(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) bool {
-	repeated := bytes.Equal(stored.DUID, duid) && sameTransaction(&stored.Entry, e)
-	if repeated && r.stillRuns(&stored.Entry, e) {
+	sameDUID := bytes.Equal(stored.DUID, duid)
+	if sameDUID && sameTransaction(&stored.Entry, e) && r.stillRuns(&stored.Entry, e) {
 		return true
 	}
-	return r.leaseWins(by, &stored.Entry, e, repeated) || r.outlivesEnd(stored, duid, e)
+	return r.leaseWins(by, &stored.Entry, e, sameDUID) || r.outlivesEnd(stored, duid, e)
 }
 
 // ignoreOldLink handles an outdated report, which names a link that the client has left.
@@ -84,7 +84,7 @@ func (r *Rules) ignoreLoser(duid []byte, e *record.Entry, stored *table.Stored) 
 func (r *Rules) moveReportedLease(by *source.Reporter, place uint64, e *record.Entry, stored *table.Stored) {
 	old, duid := &stored.Entry, stored.DUID
 	by.NoteRepeated(old, e)
-	e.OtherClaims = r.mergeClaims(e, old, old.OtherClaims)
+	e.OtherClaims = r.claimsAfterWin(e, old)
 	r.endMoved(stored.Place, duid, old)
 	r.noteOverruled(by, stored, duid, e)
 	r.settleConflicts(e)
@@ -104,8 +104,12 @@ func (r *Rules) noteOverruled(by *source.Reporter, stored *table.Stored, duid []
 	}
 }
 
-// leaseWins reports whether the reported lease e wins against the stored entry. Pass repeated as true if both come from the same transaction.
-func (r *Rules) leaseWins(by *source.Reporter, old, e *record.Entry, repeated bool) bool {
+// leaseWins reports whether the reported lease e wins against the stored entry. Pass sameDUID as true if both are of one client.
+func (r *Rules) leaseWins(by *source.Reporter, old, e *record.Entry, sameDUID bool) bool {
+	if r.Level.HeldVersions && old.Source == e.Source {
+		return r.versionWins(by, old, e, sameDUID && sameIA(old, e))
+	}
+	repeated := sameDUID && sameTransaction(old, e)
 	if !repeated && r.returnsAtOnce(by, old, e) {
 		return true
 	}
@@ -136,7 +140,8 @@ func (r *Rules) reportWins(n binding.News, by *source.Reporter, old *record.Entr
 	n.Ended = old.Ended()
 	n.Swept = r.Level.SweptLeaseMayReturn && old.State == binding.Swept
 	n.Higher = by.Name > r.sources.At(old.Source).Name
-	if n.SameSource && by.IsLateUpdate(old, at, n.Expiry) {
+	isOlderExpiry := n.Expiry && by.IsOfPair() && !old.Ended() && at < old.Expiry()-record.HalfSecond // the partner has renewed it
+	if n.SameSource && (isOlderExpiry || r.isLateUpdate(by, old, at)) {
 		return false
 	}
 	if n.SameSource && by.IsOfOtherServer(old) {
@@ -146,21 +151,6 @@ func (r *Rules) reportWins(n binding.News, by *source.Reporter, old *record.Entr
 		}
 	}
 	return n.Wins()
-}
-
-// returnsAtOnce reports whether the lease e may have been granted right after the stored end, which the same source has reported. Servers write
-// whole seconds, so the lease may seem older than the end. Within one session, the order of the reports decides. This rule is needed if the agent
-// restarted between the two reports.
-//
-// With Level.Proofs, the rule also applies to the other server of a pair, because its agent may be the only one that reports the new lease. If that
-// report is in fact a late copy of the ended lease, the same agent will also report the end.
-func (r *Rules) returnsAtOnce(by *source.Reporter, old, e *record.Entry) bool {
-	endedBySource := old.Ended() && !old.Inferred && old.Source == e.Source
-	if !r.Level.KeepsRelays || !endedBySource {
-		return false
-	}
-	older := int32(e.Stamp-old.Stamp) < 0 || e.LastTransaction <= old.LastTransaction-1000-record.HalfSecond
-	return !older && (r.Level.Proofs || !by.IsEndOfOtherAgent(old))
 }
 
 // stillRuns reports whether a lease is stored as expired, although the report e from the same source says that it is still valid. It returns false

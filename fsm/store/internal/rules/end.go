@@ -42,7 +42,8 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, stored 
 	expiry := r.Level.ExpiryIsNoTransaction && c.Reason == binding.Expired
 	// A server that has got the lease by withdrawClaim may know only an older transaction.
 	inherited := r.Level.ClaimsPerServer && old.Replaced && ownLease && old.Generation == by.Generation
-	newEnough := inherited && !expiry || r.reportWins(binding.News{Event: binding.End, Expiry: expiry}, by, old, record.ClampTime(b.LastTransaction), false)
+	newEnough := !expiry && (inherited || r.endWinsByOrder(by, old)) ||
+		r.reportWins(binding.News{Event: binding.End, Expiry: expiry}, by, old, record.ClampTime(b.LastTransaction), false)
 	switch {
 	case namesClient && (!bytes.Equal(b.DUID, stored.DUID) || b.IAID != old.IAID):
 		return endIsForOtherLease

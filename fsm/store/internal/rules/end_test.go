@@ -71,14 +71,15 @@ func TestJudgeReportedEnd(t *testing.T) {
 		edit   func(*binding.Binding) // nil: the end has the client and the time of the lease
 		want   rules.ReportedEnd
 	}{
-		"released":                  {by: ownServer, want: rules.EndIsTransaction},
-		"declined":                  {by: ownServer, reason: binding.Declined, want: rules.EndIsTransaction},
-		"deleted":                   {by: ownServer, reason: binding.Deleted, want: rules.EndIsDeletion},
-		"expired":                   {by: ownServer, reason: binding.Expired, edit: atExpiry, want: rules.EndIsExpiry},
-		"an older version expired":  {by: ownServer, reason: binding.Expired, edit: newer, want: rules.EndIsTooOld},
-		"expired, at level 4":       {level: level.Sweeps, by: ownServer, reason: binding.Expired, want: rules.EndIsTransaction},
-		"older, at a single server": {single: true, by: ownServer, edit: older, want: rules.EndIsTransaction},
-		"a late update in a pair":   {by: ownServer, edit: older, want: rules.EndIsTooOld},
+		"released":                     {by: ownServer, want: rules.EndIsTransaction},
+		"declined":                     {by: ownServer, reason: binding.Declined, want: rules.EndIsTransaction},
+		"deleted":                      {by: ownServer, reason: binding.Deleted, want: rules.EndIsDeletion},
+		"expired":                      {by: ownServer, reason: binding.Expired, edit: atExpiry, want: rules.EndIsExpiry},
+		"an older version expired":     {by: ownServer, reason: binding.Expired, edit: newer, want: rules.EndIsTooOld},
+		"expired, at level 4":          {level: level.Sweeps, by: ownServer, reason: binding.Expired, want: rules.EndIsTransaction},
+		"older, at a single server":    {single: true, by: ownServer, edit: older, want: rules.EndIsTransaction},
+		"older, in a pair":             {by: ownServer, edit: older, want: rules.EndIsTransaction},
+		"older, in a pair at level 12": {level: level.Outages, by: ownServer, edit: older, want: rules.EndIsTooOld},
 
 		"released at the partner": {by: partnerServer, want: rules.EndIsTransaction},
 		"deleted at the partner":  {by: partnerServer, reason: binding.Deleted, want: rules.EndIsDeletion},

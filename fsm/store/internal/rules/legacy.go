@@ -120,3 +120,24 @@ func (r *Rules) moveFromLink(id binding.LinkID, anchored bool) {
 		}
 	}
 }
+
+// returnsAtOnce reports whether the lease e may have been granted right after the stored end, which the same source has reported. Servers write
+// whole seconds, so the lease may seem older than the end. Within one session, the order of the reports decides. This rule is needed if the agent
+// restarted between the two reports.
+//
+// With Level.Proofs, the rule also applies to the other server of a pair, because its agent may be the only one that reports the new lease. If that
+// report is in fact a late copy of the ended lease, the same agent will also report the end.
+// From format level 13 on, versionWins decides instead.
+func (r *Rules) returnsAtOnce(by *source.Reporter, old, e *record.Entry) bool {
+	endedBySource := old.Ended() && !old.Inferred && old.Source == e.Source
+	if !r.Level.KeepsRelays || !endedBySource {
+		return false
+	}
+	older := int32(e.Stamp-old.Stamp) < 0 || e.LastTransaction <= old.LastTransaction-1000-record.HalfSecond
+	return !older && (r.Level.Proofs || !by.IsEndOfOtherAgent(old))
+}
+
+// isLateUpdate is source.Reporter.IsLateUpdate below format level 13, where a server of a pair could not report an older version.
+func (r *Rules) isLateUpdate(by *source.Reporter, old *record.Entry, at binding.Time) bool {
+	return !r.Level.HeldVersions && by.IsLateUpdate(old, at)
+}

@@ -15,7 +15,7 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	if e.IPv4() {
 		r.keepOption82(duid, e, &old)
 	}
-	if !r.leaseWins(by, &old, e, sameTransaction(&old, e)) {
+	if !r.leaseWins(by, &old, e, true) {
 		stored := table.Stored{Place: place, DUID: duid, Entry: old.Clone()}
 		if old.Source == e.Source && sameIA(&old, e) {
 			r.noteOlderVersion(by, h, &stored.Entry, e)
@@ -31,11 +31,14 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 		return changed
 	}
 	by.NoteRepeated(&old, e)
+	if r.Level.HeldVersions {
+		r.keepLaterExpiry(by, &old, e)
+	}
 	if old.Generation != e.Generation || old.Source != e.Source || old.HasOtherClaims() {
-		e.OtherClaims = r.mergeClaims(e, &old, old.OtherClaims)
+		e.OtherClaims = r.claimsAfterWin(e, &old)
 	}
 	sameData := old.Source == e.Source && bytes.Equal(old.Chain, e.Chain) && bytes.Equal(old.LinkName, e.LinkName) && bytes.Equal(old.Options, e.Options)
-	if sameData && r.hasSameTimes(&old, e) {
+	if sameData && r.hasSameTimes(by, &old, e) {
 		r.noteSentAgain(h, duid, &old, e)
 		return unchanged
 	}
@@ -51,8 +54,11 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 }
 
 // hasSameTimes reports whether the report e only repeats the times of the stored lease. Relays need not be told of such a report.
-func (r *Rules) hasSameTimes(old, e *record.Entry) bool {
+func (r *Rules) hasSameTimes(by *source.Reporter, old, e *record.Entry) bool {
 	runsLonger := r.Level.ResyncsPerSession && e.LastTransaction > old.LastTransaction+record.ClockSlack // cluster time was behind at the first report, and has jumped since
+	if r.Level.HeldVersions && by.IsOfPair() {
+		runsLonger = e.LastTransaction != old.LastTransaction // see keepLaterExpiry
+	}
 	return old.Stamp == e.Stamp && sameLifetimes(old, e) && !runsLonger && old.Reprieve() != record.Presumed
 }
 
@@ -83,6 +89,9 @@ func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, old, e *r
 	by.NoteRepeated(old, e)
 	if hasClaims && r.sources.IsOtherServer(&owner, e) {
 		return // the other server keeps its claim
+	}
+	if heir, _ := r.findHolders(old, e); r.Level.HeldVersions && hasClaims && heir.Source != 0 {
+		return // noteLoser passes the lease to that server
 	}
 	shared := by.SharedGenerationAfter(old.Generation)
 	r.table.SetGeneration(h, shared)

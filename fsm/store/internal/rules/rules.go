@@ -21,6 +21,7 @@ type Rules struct {
 
 	options []byte                                        // buffer for the options of an IPv4 lease that keeps its option 82
 	further [record.MaxAgents * record.FurtherOctets]byte // buffer for the claims to one lease
+	marked  [record.MaxAgents * record.FurtherOctets]byte // a second one, for markHolders
 }
 
 // New returns the rules for a table of leases, and the sources that feed it.

@@ -94,3 +94,9 @@ func (s *Set) BeginProofs() {
 		}
 	}
 }
+
+// IsLateUpdate reports whether a server of a pair reports an older version of the active lease old. After a cut line, Kea
+// stores a late update from its partner over a newer lease. The client still uses the newer one. It is used below format level 13.
+func (by *Reporter) IsLateUpdate(old *record.Entry, at binding.Time) bool {
+	return by.IsOfPair() && !old.Ended() && at <= old.LastTransaction-record.HalfSecond
+}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
@@ -58,7 +57,7 @@ func (by *Reporter) IsOfOtherServer(old *record.Entry) bool {
 	switch {
 	case st == nil && !by.awaitsResync: // the source has no agents, so it is one server
 		return false
-	case st != nil && st.All && st.beganAfter(old):
+	case by.Overrides(old):
 		return false
 	case old.Ended() && !old.Inferred:
 		return old.Ender() != by.Session
@@ -80,13 +79,14 @@ func (by *Reporter) IsOfOtherServer(old *record.Entry) bool {
 	}
 }
 
-// IsLateUpdate reports whether a server of a pair reports an older version of the active lease old, or the expiry of one. After a cut line, Kea
-// stores a late update from its partner over a newer lease. The client still uses the newer one.
-func (by *Reporter) IsLateUpdate(old *record.Entry, at binding.Time, expiry bool) bool {
-	if len(by.Proof.agents) < 2 || old.Ended() || by.Resync != nil && by.Resync.All {
-		return false
-	}
-	return at <= old.LastTransaction-record.HalfSecond || expiry && at < old.Expiry()-record.HalfSecond
+// Overrides reports whether the reporter sends a complete list (All) that began after the entry old was reported.
+func (by *Reporter) Overrides(old *record.Entry) bool {
+	return by.Resync != nil && by.Resync.All && by.Resync.beganAfter(old)
+}
+
+// IsOfPair reports whether the reporter is one of several agents of its source.
+func (by *Reporter) IsOfPair() bool {
+	return len(by.Proof.agents) > 1 && (by.Resync == nil || !by.Resync.All)
 }
 
 // NoteRepeated records that the running resync has repeated a binding of an earlier generation.
