@@ -100,6 +100,11 @@ func faultKinds() map[string]func(drawing) fault {
 			server, agent, dhcp := d.server()
 			return fault{[]string{server}, []string{"stop " + dhcp + " " + agent, "maintenance " + dhcp}, []string{"start " + agent, "wait 5s", "start " + dhcp}}
 		},
+		"night-work": func(d drawing) fault { // all servers are in maintenance, and the nodes are restarted meanwhile
+			return fault{[]string{"server1", "server2", "node1", "node2"},
+				[]string{"stop dhcp1 dhcp2 agent1 agent2", "maintenance dhcp1", "maintenance dhcp2", "kill node1 node2", "wait 3m", "start node1 node2"},
+				[]string{"start agent1 agent2 dhcp1 dhcp2"}}
+		},
 		"node-clock": func(d drawing) fault {
 			n := d.node()
 			return fault{[]string{n + "'s clock"}, []string{"clock " + n + " " + d.clockError()}, []string{"clock " + n + " 0s"}}

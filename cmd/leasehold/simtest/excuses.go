@@ -59,8 +59,8 @@ func (w *world) hasHadTimeToAsk(f *follower, n *node) bool {
 
 // noteGivenUp marks the leases whose newest renewal no server has that still counts. It is called when an operator has wiped a server, deleted
 // its files, or told the cluster that it is down; and when such a server serves before the cluster has heard of its return.
-func (p *pair) noteGivenUp() {
-	for _, l := range p.leases {
+func (p *pair) noteGivenUp(leases ...*lease) {
+	for _, l := range leases {
 		l.givenUp = l.givenUp || !slices.ContainsFunc(p.servers[:], func(s *server) bool {
 			r := s.records[l.address]
 			return !s.inMaintenance && r.lease == l && r.renewed.Equal(l.renewed)
@@ -87,7 +87,7 @@ func (p *pair) excuseWrongLease(l *lease) excuse {
 
 // excuseEndedLease returns why an answer may still have a lease that every server has removed.
 func (p *pair) excuseEndedLease(l *lease) excuse {
-	if slices.ContainsFunc(p.servers[:], func(s *server) bool { return s.computer.clockSet.After(l.began) }) { // docs/failures.md, Wrong clocks
+	if slices.ContainsFunc(p.servers[:], func(s *server) bool { return s.computer.clockSet.Add(max(s.computer.clockOffset(), 0)).After(l.began) }) { // docs/failures.md, Wrong clocks
 		return "Kea may have deleted the lease only because its clock was set"
 	}
 	return ""

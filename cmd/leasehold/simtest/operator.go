@@ -69,7 +69,7 @@ func (w *world) transferLeadership(n *node) error {
 func (w *world) beginMaintenance(name string) (output []string, err error) {
 	err = w.forServers(name, func(s *server) { // also if the command seems to fail, it may take effect
 		s.inMaintenance = true
-		s.pair.noteGivenUp()
+		s.pair.noteGivenUp(s.pair.leases...)
 	})
 	for _, p := range w.pairs {
 		output = append(output, outcome(w.callAny(func(ctx context.Context, conn *grpc.ClientConn) error {

@@ -252,7 +252,7 @@ func (s *server) commit(r record) {
 		s.partner().storeCopy(r)
 	}
 	if s.inMaintenance {
-		s.pair.noteGivenUp()
+		s.pair.noteGivenUp(r.lease)
 	}
 }
 
@@ -293,7 +293,7 @@ func (s *server) wipe() {
 		s.append(s.format(r, released))
 	}
 	clear(s.records)
-	s.pair.noteGivenUp()
+	s.pair.noteGivenUp(s.pair.leases...)
 }
 
 // lose deletes the files of a stopped server.
@@ -304,5 +304,5 @@ func (s *server) lose() {
 	s.unsent = nil
 	clear(s.records)
 	s.notify()
-	s.pair.noteGivenUp()
+	s.pair.noteGivenUp(s.pair.leases...)
 }
