@@ -39,9 +39,6 @@ func (w *world) hasDelivered(s *server, t, asked time.Time) bool {
 // hasDeliveredRelease reports whether every server that has had a lease has removed it, and its agent has delivered that. An agent that has
 // started later cannot tell a release from a loss (docs/internals/lease-ends.md, If a lease is missing in a resync).
 func (w *world) hasDeliveredRelease(l *lease, asked time.Time) bool {
-	if slices.ContainsFunc(w.nodes[:], func(n *node) bool { return asked.Sub(n.started) < settling }) { // agents may still be catching up
-		return false
-	}
 	for s, at := range l.removed {
 		if at.IsZero() || !w.hasDelivered(s, at, asked) || !w.agents[s.index].worksSince(l.began.Add(-delivery)) {
 			return false
@@ -77,7 +74,7 @@ func (p *pair) excuseWrongLease(l *lease) excuse {
 		return "the servers disagree about a lease that has the time of a wrong clock"
 	case time.Until(l.until) < p.world.settings.lifetime/10 && p.world.hasHadWrongNodeClock(): // the same
 		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
-	case time.Until(l.until) < l.readAhead && !p.agreesOn(l): // the same
+	case time.Until(l.until) < l.readAhead+roundingSlack && l.readAhead > 0 && !p.agreesOn(l): // the same
 		return "an agent whose clock was ahead has read the lease first"
 	case time.Since(p.proven) > p.world.grace(): // docs/failures.md, Overdue leases
 		return "the grace time has passed"
@@ -89,6 +86,9 @@ func (p *pair) excuseWrongLease(l *lease) excuse {
 func (p *pair) excuseEndedLease(l *lease) excuse {
 	if slices.ContainsFunc(p.servers[:], func(s *server) bool { return s.computer.clockSet.Add(max(s.computer.clockOffset(), 0)).After(l.began) }) { // docs/failures.md, Wrong clocks
 		return "Kea may have deleted the lease only because its clock was set"
+	}
+	if slices.ContainsFunc(p.world.nodes[:], func(n *node) bool { return n.started.After(l.until) }) { // docs/internals/lease-ends.md
+		return "it was released while the cluster may have been down"
 	}
 	return ""
 }

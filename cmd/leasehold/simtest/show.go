@@ -148,7 +148,7 @@ func (w *world) calm() {
 	w.with(func() { w.churn = false })
 	pause(w.ctx, takeOver)
 	w.changeCustomers("join", 1) // a long outage of the servers may have left none
-	pause(w.ctx, settling) // so that the judges demand all that the servers have, before it is renewed
+	pause(w.ctx, settling)       // so that the judges demand all that the servers have, before it is renewed
 	for limit := time.Now().Add(2*w.settings.lifetime + routesPoll); !w.hasFailed(); pause(w.ctx, 7*time.Second) {
 		wrong := ""
 		for _, n := range w.nodes {

@@ -53,7 +53,7 @@ func (n *newestLease) check(ctx context.Context) error {
 		}
 		return err
 	})
-	if ends, some := n.row.RunsOut(); err != nil || found || some && ends <= time.Now().Unix() {
+	if ends, some := n.row.RunsOut(); err != nil || found || some && ends <= n.reader.keaTime(time.Now()) {
 		return err
 	}
 	return fmt.Errorf("%w: Kea no longer has %v, the newest lease that it had listed", errRestart, n.row.Prefix)

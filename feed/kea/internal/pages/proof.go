@@ -71,9 +71,9 @@ func (p *proof) list(ctx context.Context, send func(context.Context, input.Snaps
 }
 
 // keaTime converts a time to Kea's clock, in seconds since 1970.
-func (p *proof) keaTime(t time.Time) int64 {
-	skew, _ := p.control.Skew() // not measured over a unix socket: then the clock is ours
-	return t.Add(p.control.Config.Host.Offset() + skew).Unix()
+func (w *PageReader) keaTime(t time.Time) int64 {
+	skew, _ := w.control.Skew() // not measured over a unix socket: then the clock is ours
+	return t.Add(w.control.Config.Host.Offset() + skew).Unix()
 }
 
 // check looks for lost leases in the list that was just read. lacks says why Kea may have lost leases, and is empty if Kea has lost none. ended has the

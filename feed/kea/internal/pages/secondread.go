@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/netip"
 	"slices"
 	"time"
@@ -137,6 +138,9 @@ func (r *secondRead) sendIfChanged(ctx context.Context, before sentLeases, c inp
 	if len(c.Rows) == 0 || gone && r.sql {
 		return nil
 	}
+	if gone && int64(before[c.Rows[0].Prefix.Addr().As16()].until) <= r.keaTime(time.Now()) {
+		return nil // Kea has reclaimed the lease, perhaps only because its clock is ahead. The cluster ends it by its own
+	}
 	r.sent.add(c.Rows)
 	r.Config.Ledger.Note(c.Rows...)
 	if gone {
@@ -145,14 +149,15 @@ func (r *secondRead) sendIfChanged(ctx context.Context, before sentLeases, c inp
 	return r.send(ctx, c)
 }
 
-// sentLeases records what was sent for each address, in about 50 octets each. The address is enough as a key: it is never both an address lease and a prefix.
+// sentLeases records what was sent for each address, in about 60 octets each. The address is enough as a key: it is never both an address lease and a prefix.
 type sentLeases map[[16]byte]sentLease
 
 type sentLease struct {
-	hash uint64 // of the content and the last transaction
-	at   uint32 // the last transaction of a lease in force, in seconds since 1970
-	bits uint8
-	kind binding.Kind
+	hash  uint64 // of the content and the last transaction
+	at    uint32 // the last transaction of a lease in force, in seconds since 1970
+	until uint32 // when it runs out, in the same way
+	bits  uint8
+	kind  binding.Kind
 }
 
 // hashEnded is the hash of an ended lease. No lease in force has this hash.
@@ -162,6 +167,7 @@ func newSentLease(r *record.Row) sentLease {
 	l := sentLease{hash: hashEnded, bits: uint8(r.Prefix.Bits()), kind: r.Kind}
 	if r.Leased() {
 		l.hash, l.at = max(record.ContentOf(r)^uint64(r.Transaction()), hashEnded+1), uint32(r.Transaction())
+		l.until = uint32(min(r.Until(), math.MaxUint32))
 	}
 	return l
 }
