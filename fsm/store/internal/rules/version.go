@@ -18,8 +18,8 @@ import (
 // versionWins reports whether the lease e replaces the stored entry, which the same source has reported. Pass sameClient as true if both are of
 // one client and identity association.
 func (r *Rules) versionWins(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
-	order := int32(e.Stamp - old.Stamp)
-	if order > 0 || by.Overrides(old) || sameClient && isSameVersion(old, e) {
+	order, isLater := int32(e.Stamp-old.Stamp), e.LastTransaction > old.LastTransaction
+	if order > 0 && (isLater || old.Ended()) || by.Overrides(old) || sameClient && isSameVersion(old, e) {
 		return true
 	}
 	if old.Ended() {
@@ -29,17 +29,12 @@ func (r *Rules) versionWins(by *source.Reporter, old, e *record.Entry, sameClien
 	switch {
 	case other.Source == 0:
 		// A server that may have lost data, as by the restoration of a backup, does not take its word back by a lease that is older in every way.
-		return order == 0 || old.Replaced || e.LastTransaction > old.LastTransaction || !by.IsOfOtherServer(old)
+		return order >= 0 || isLater || old.Replaced || !by.IsOfOtherServer(old)
 	case order == 0: // without a holder's own order, nothing tells two transactions of one second apart
 		return holds || sameClient && e.Valid > old.Valid
 	}
-	return isNewChange(by, old, e)
-}
-
-// isNewChange reports whether e, whose stamp is the older one, has happened since the stored entry: then the clock of a granting server was
-// wrong. A resync cannot show that. It lists old leases, and these look new to an agent whose clock is behind.
-func isNewChange(by *source.Reporter, old, e *record.Entry) bool {
-	return e.LastTransaction > old.LastTransaction && !by.IsStillListing()
+	// If stamp and age contradict each other, a clock is wrong. A change has just happened, so it wins. A resync lists old leases, so it loses.
+	return (order > 0 || isLater) && !by.IsStillListing()
 }
 
 // leaseFollowsEnd reports whether the lease e, whose stamp is no newer than that of the ended lease, replaces the stored end.
@@ -49,8 +44,8 @@ func leaseFollowsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool)
 		return true
 	case e.Stamp == end.Stamp: // of the same client, it is the ended lease. No server has reported an inferred deletion of that
 		return !sameClient || end.Inferred && end.State == binding.Deleted
-	case by.IsEndOfOtherAgent(end):
-		return isNewChange(by, end, e)
+	case by.IsEndOfOtherAgent(end) && by.IsStillListing():
+		return false
 	}
 	return e.LastTransaction > end.LastTransaction
 }
@@ -133,14 +128,14 @@ func (r *Rules) passToOtherHolder(key record.EntryKey, stored, loser *record.Ent
 	}
 }
 
-// keepLaterExpiry gives the report e, which has won, the time of the stored lease if e is no newer transaction. Of two copies the later expiry
+// keepLaterExpiry gives the report e, which has won, the time of the stored lease, unless e is clearly later. Of two copies the later expiry
 // counts, because either agent's clock may be ahead. And after a cut line, Kea stores a late update from its partner over a newer lease, which
 // the client still uses.
 func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
-	if int32(e.Stamp-old.Stamp) > 0 || old.Source != e.Source || !sameGrant(old, e) || !by.IsOfPair() {
+	if old.Source != e.Source || !sameGrant(old, e) || !by.IsOfPair() {
 		return
 	}
-	if e.LastTransaction < old.LastTransaction+record.ExpiryRounding {
+	if e.LastTransaction < old.LastTransaction || e.Stamp == old.Stamp && e.LastTransaction < old.LastTransaction+record.ExpiryRounding {
 		e.LastTransaction = old.LastTransaction
 	}
 }

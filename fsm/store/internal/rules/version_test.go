@@ -99,12 +99,13 @@ func TestWhichVersionStaysWhileServersDisagree(t *testing.T) {
 		reports []report
 		want    version
 	}{
-		"an old port, by a clock that is behind":   {[]report{{0, moved, 0, false}, {1, old, -600, true}}, moved},
-		"an old client, by a clock that is behind": {[]report{{0, other, 0, false}, {1, old, -600, true}}, other},
-		"a late update at the last reporter":       {[]report{{0, moved, 0, false}, {1, moved, 0, false}, {1, old, 0, false}}, moved},
-		"a move in the second of a renewal":        {[]report{{1, old, 0, false}, {0, old, 0, false}, {0, sameSecond, 0, false}}, sameSecond},
-		"a held copy of that renewal":              {[]report{{0, old, 0, false}, {0, sameSecond, 0, false}, {1, old, 0, false}}, sameSecond},
-		"a move at a server whose clock is behind": {[]report{{0, old, 0, false}, {1, wrongClock, -600, false}}, wrongClock},
+		"an old port, by a clock that is behind":     {[]report{{0, moved, 0, false}, {1, old, -600, true}}, moved},
+		"an old client, by a clock that is behind":   {[]report{{0, other, 0, false}, {1, old, -600, true}}, other},
+		"a late update at the last reporter":         {[]report{{0, moved, 0, false}, {1, moved, 0, false}, {1, old, 0, false}}, moved},
+		"a move in the second of a renewal":          {[]report{{1, old, 0, false}, {0, old, 0, false}, {0, sameSecond, 0, false}}, sameSecond},
+		"a held copy of that renewal":                {[]report{{0, old, 0, false}, {0, sameSecond, 0, false}, {1, old, 0, false}}, sameSecond},
+		"an old lease after a move by a wrong clock": {[]report{{0, wrongClock, -600, false}, {1, old, 0, true}}, wrongClock},
+		"a move at a server whose clock is behind":   {[]report{{0, old, 0, false}, {1, wrongClock, -600, false}}, wrongClock},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newPairOfServers()
