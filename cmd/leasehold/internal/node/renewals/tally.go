@@ -34,7 +34,8 @@ func earlier(a, b binding.Time) binding.Time { return min(cmp.Or(a, b), cmp.Or(b
 
 // countClients counts the group's clients, and makes those usual that have been timely for long enough.
 func (g *Group) countClients() {
-	usualSince := toSeconds(g.horizon - g.usualAfter())
+	// Only a client that has repeated its interval is usual in less than a day: one early renewal does not show a lab.
+	usualSince, dayAgo := toSeconds(g.horizon-g.usualAfter()), toSeconds(g.horizon-day)
 	hasGap := g.Checked != 0 && g.horizon-g.Checked > max(cmp.Or(g.Interval, day), shortTime) // an absence may have gone unseen
 	for i := range g.clients {
 		c := &g.clients[i]
@@ -44,7 +45,7 @@ func (g *Group) countClients() {
 		if g.Newest = max(g.Newest, c.last.ms()); c.status == timely {
 			if g.Timely++; hasGap {
 				c.since, c.flags = c.last, c.flags&^newcomer
-			} else if c.is(renewed) && c.since <= usualSince && c.since < c.last {
+			} else if c.is(renewed) && c.since < c.last && (c.since <= dayAgo || c.since <= usualSince && c.is(regular)) {
 				c.badDaysLeft, c.flags = maxBadDays, c.flags&^doubtful
 			}
 		}

@@ -375,3 +375,14 @@ func TestHistoryKeepsItsSumsWhileItsBarsWiden(t *testing.T) {
 		t.Errorf("after the stall: %v, want 10 missed renewals", h)
 	}
 }
+
+func TestOneEarlyRenewalIsNoHabit(t *testing.T) {
+	n := newNetwork(t, 5*second)
+	l := n.addLink("kea", "bng-1", 20, 30*minute)
+	for _, pause := range []binding.Time{55 * second, 40 * minute} {
+		for _, c := range l.clients {
+			c.next = n.now
+		}
+		n.staySilent("in the first hour", pause)
+	}
+}
