@@ -116,7 +116,7 @@ func (c *FileChain) noteAbsence(last *FileCursor) error {
 	}
 	replaced, _, err := c.findBackups(last)
 	c.removed = c.removed || (!rotated && !replaced && err == nil)
-	return fmt.Errorf("look at lease file %s: %w", c.Path, fs.ErrNotExist)
+	return fmt.Errorf("look at lease file %s: %w. %s", c.Path, fs.ErrNotExist, unwrittenAdvice)
 }
 
 // addSuccessor adds the file that is now at c.Path to the chain, if that file directly follows last. It opens the new file before it checks. If last

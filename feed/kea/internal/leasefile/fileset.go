@@ -148,7 +148,7 @@ func openNames(d disk, names []string) ([]LeaseFile, error) {
 func openHint(err error) string {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return ` (is it the "name" of Kea's "lease-database"? With MySQL, PostgreSQL or "persist": false, Kea writes no lease file: ` + keaconfig.NoFile + ")"
+		return ` (is it the "name" of Kea's "lease-database"? With MySQL, PostgreSQL or "persist": false, Kea writes no lease file: ` + keaconfig.NoFile + "). " + unwrittenAdvice
 	case errors.Is(err, fs.ErrPermission):
 		return " (run the agent as Kea's user, _kea on Debian, or in its group)"
 	}

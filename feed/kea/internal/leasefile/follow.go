@@ -198,7 +198,11 @@ var replacedFile = problem.Problem{About: "the replaced lease file", Code: probl
 
 // abandonedFile is the problem that is reported while FollowRun.abandoned is true.
 var abandonedFile = replacedFile.With("a DHCP server runs, but does not have the lease file open, so the file does not prove that a lease is " +
-	"missing: if it was replaced while Kea ran, restart Kea. If Kea has logged that new leases will not persist, repair its disk first")
+	"missing: if it was replaced while Kea ran, restart Kea. " + unwrittenAdvice)
+
+// unwrittenAdvice is for a Kea that may serve without a file. An agent lists Kea's leases only from time to time, and at a reload.
+const unwrittenAdvice = "If Kea has logged that new leases will not persist, a restart loses leases: first repair its disk (space, inodes) " +
+	"and reload the agent, then restart one Kea at a time"
 
 // Look makes Read go to the end of the lease file at once. It returns true if Read has then passed on every whole line that Kea had written
 // before the call. It returns false during a resync, while the file is missing, and if Kea may write to another file.

@@ -36,3 +36,16 @@ func TestFileThatKeaDoesNotHaveOpen(t *testing.T) {
 		t.Errorf("Kea has closed its file for LFC, and cannot open it again: %v", f.Problems())
 	}
 }
+
+// Without inodes Kea cannot create its next file, and serves on.
+func TestMissingFileWarnsOfARestart(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "leases.csv")
+	f := NewFollower(FollowConfig{Path: path})
+	done := make(chan error)
+	go func() { done <- f.Read(t.Context(), nil, func(context.Context, input.Message) error { return nil }) }()
+	t.Cleanup(func() { <-done })
+	waittest.Until(t, "the problem", func() bool { return len(f.Problems()) > 0 })
+	if got := f.Problems()[0].Text; !strings.Contains(got, "a restart loses leases") {
+		t.Error(got)
+	}
+}
