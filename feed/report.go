@@ -84,7 +84,7 @@ func (a *Agent) report() *ingestv1.Report {
 		RefusedChanges: a.Totals().Refused, RefusedRecords: s.Condition.Refused, Trouble: clip(s.Condition.joinTexts(), maxTrouble),
 		Away:      &away,
 		PairState: clip(s.Condition.PairState, maxTrouble)}
-	out.Problems = s.Condition.problems()
+	out.Problems, out.ReadsChanges = s.Condition.problems(), s.Condition.ReadsChanges
 	if service := s.Condition.Service; service != nil {
 		out.Declined = service.Declined
 	}

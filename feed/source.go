@@ -60,6 +60,8 @@ type Condition struct {
 
 	PairState string // the server's state in its high-availability pair, in the server's own words; empty: no pair, or unknown
 
+	ReadsChanges bool // whether a source that can prove by lists is also set up to read its server's lease file or log
+
 	Service *Service // nil: nothing is known to keep the server from giving leases
 }
 

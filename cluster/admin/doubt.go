@@ -196,8 +196,10 @@ func reports(p *adminv1.Source, agent string) bool {
 // proofLimit returns what the way in which a source is fed cannot prove, or "".
 func proofLimit(status *proof.Status, p *adminv1.Source) string {
 	for _, a := range status.Agents {
+		// An agent that reads changes also polls for a while, as after its start or its server's. The advice below is not for it.
+		readsChanges := slices.ContainsFunc(p.GetAgents(), func(r *adminv1.Agent) bool { return r.GetInstance() == a.Agent && r.GetReadsChanges() })
 		switch {
-		case !reports(p, a.Agent):
+		case !reports(p, a.Agent), readsChanges:
 		case a.Polls && a.Database != 0:
 			return fmt.Sprintf("agent %s gets the leases of an SQL database by asking Kea for all of them. With --database (the key database) it would see each "+
 				"change at once, put no load on Kea, tell a deleted lease from a lost one, notice a failover, and let the history record the leases", a.Agent)

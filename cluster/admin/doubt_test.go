@@ -38,3 +38,10 @@ func TestAnAwaitedAgentIsListedWithoutAReport(t *testing.T) {
 		t.Errorf("listed %v, want only the agent that has been away for a minute", got)
 	}
 }
+
+func TestAnAgentThatReadsTheFileIsNotToldToReadIt(t *testing.T) {
+	if got := proofLimit(&proof.Status{Agents: []proof.Agent{{Record: proof.Record{Agent: "a", Polls: true, Partner: proof.Updated}}}},
+		&adminv1.Source{Ipv4: true, Agents: []*adminv1.Agent{{Instance: "a", Connected: true, ReadsChanges: true}}}); got != "" {
+		t.Error(got)
+	}
+}

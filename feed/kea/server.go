@@ -182,7 +182,7 @@ func (s *Server) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 // Condition returns the current state of the source and of Kea. It is safe for concurrent use.
 func (s *Server) Condition() feed.Condition {
 	s.kea.Clock.CheckLocalStep(s.kea.Now()) // the agent asks every few seconds, also while the sender waits for the cluster
-	c := feed.Condition{Refused: s.report.Refused.Load(), PairState: s.kea.PairState(), Service: s.sender.Service.Result()}
+	c := feed.Condition{Refused: s.report.Refused.Load(), PairState: s.kea.PairState(), Service: s.sender.Service.Result(), ReadsChanges: s.sender.Roles.Journal}
 	c.Skew, c.Measured = s.kea.Clock.Skew()
 	if setup := s.kea.Setup(); setup != nil {
 		c.Unstored = setup.Unstored

@@ -2343,6 +2343,7 @@ type Agent struct {
 	MaintenanceMs int64             `protobuf:"zigzag64,15,opt,name=maintenance_ms,json=maintenanceMs,proto3" json:"maintenance_ms,omitempty"`                                          // the cluster time since which its server is in maintenance; 0 if it is not
 	Host          string            `protobuf:"bytes,16,opt,name=host,proto3" json:"host,omitempty"`                                                                                    // the name of its host, if instance is the name of its server
 	Declined      map[string]uint64 `protobuf:"bytes,17,rep,name=declined,proto3" json:"declined,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // how many addresses in a link's pools are declined, by its first prefix; the 256 links with most
+	ReadsChanges  bool              `protobuf:"varint,18,opt,name=reads_changes,json=readsChanges,proto3" json:"reads_changes,omitempty"`                                               // whether it is set up to read Kea's lease file or the log of its database; false for an older agent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2494,6 +2495,13 @@ func (x *Agent) GetDeclined() map[string]uint64 {
 		return x.Declined
 	}
 	return nil
+}
+
+func (x *Agent) GetReadsChanges() bool {
+	if x != nil {
+		return x.ReadsChanges
+	}
+	return false
 }
 
 // Problem is one problem of an agent, with a code for programs and a text for operators.
@@ -3219,7 +3227,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\adeleted\x18\x15 \x01(\tR\adeleted\"9\n" +
 	"\vPoolOverlap\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
-	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xb5\x06\n" +
+	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xda\x06\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x1c\n" +
 	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\"\n" +
@@ -3238,7 +3246,8 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\funchanged_ms\x18\x0e \x01(\x04H\x03R\vunchangedMs\x88\x01\x01\x12%\n" +
 	"\x0emaintenance_ms\x18\x0f \x01(\x12R\rmaintenanceMs\x12\x12\n" +
 	"\x04host\x18\x10 \x01(\tR\x04host\x12C\n" +
-	"\bdeclined\x18\x11 \x03(\v2'.leasehold.admin.v1.Agent.DeclinedEntryR\bdeclined\x1a;\n" +
+	"\bdeclined\x18\x11 \x03(\v2'.leasehold.admin.v1.Agent.DeclinedEntryR\bdeclined\x12#\n" +
+	"\rreads_changes\x18\x12 \x01(\bR\freadsChanges\x1a;\n" +
 	"\rDeclinedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B\x10\n" +

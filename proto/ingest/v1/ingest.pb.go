@@ -1515,8 +1515,10 @@ type Report struct {
 	CertificateNotAfter int64      `protobuf:"zigzag64,13,opt,name=certificate_not_after,json=certificateNotAfter,proto3" json:"certificate_not_after,omitempty"` // when the agent's certificate or its CA expires, seconds since 1970; 0: no certificate
 	CertificateLifetime uint32     `protobuf:"varint,14,opt,name=certificate_lifetime,json=certificateLifetime,proto3" json:"certificate_lifetime,omitempty"`     // total validity period of the agent's certificate, in seconds
 	// Time since the agent's first resync, if its source has sent nothing new since. Absent once it has.
-	UnchangedMs   *uint64     `protobuf:"varint,15,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
-	Declined      []*Declined `protobuf:"bytes,16,rep,name=declined,proto3" json:"declined,omitempty"` // the links with most declined addresses; at most 256
+	UnchangedMs *uint64     `protobuf:"varint,15,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
+	Declined    []*Declined `protobuf:"bytes,16,rep,name=declined,proto3" json:"declined,omitempty"` // the links with most declined addresses; at most 256
+	// Whether the agent is set up to read its server's lease file or the log of its database, although it may prove by lists for a while.
+	ReadsChanges  bool `protobuf:"varint,17,opt,name=reads_changes,json=readsChanges,proto3" json:"reads_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1661,6 +1663,13 @@ func (x *Report) GetDeclined() []*Declined {
 		return x.Declined
 	}
 	return nil
+}
+
+func (x *Report) GetReadsChanges() bool {
+	if x != nil {
+		return x.ReadsChanges
+	}
+	return false
 }
 
 // Declined counts the addresses in a link's pools that the DHCP server gives to nobody at present, because clients have declined them.
@@ -2254,7 +2263,7 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\bcomplete\x18\x06 \x01(\bR\bcomplete\x12\x14\n" +
 	"\x05title\x18\a \x01(\tR\x05title\x12%\n" +
 	"\x0eshared_network\x18\b \x01(\tR\rsharedNetwork\x12#\n" +
-	"\raddress_pools\x18\t \x03(\tR\faddressPools\"\xb8\x05\n" +
+	"\raddress_pools\x18\t \x03(\tR\faddressPools\"\xdd\x05\n" +
 	"\x06Report\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x19\n" +
 	"\bclock_ms\x18\x02 \x01(\x12R\aclockMs\x12\x1c\n" +
@@ -2273,7 +2282,8 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x15certificate_not_after\x18\r \x01(\x12R\x13certificateNotAfter\x121\n" +
 	"\x14certificate_lifetime\x18\x0e \x01(\rR\x13certificateLifetime\x12&\n" +
 	"\funchanged_ms\x18\x0f \x01(\x04H\x04R\vunchangedMs\x88\x01\x01\x129\n" +
-	"\bdeclined\x18\x10 \x03(\v2\x1d.leasehold.ingest.v1.DeclinedR\bdeclinedB\n" +
+	"\bdeclined\x18\x10 \x03(\v2\x1d.leasehold.ingest.v1.DeclinedR\bdeclined\x12#\n" +
+	"\rreads_changes\x18\x11 \x01(\bR\freadsChangesB\n" +
 	"\n" +
 	"\b_skew_msB\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
