@@ -76,7 +76,9 @@ func (a *activity) update(s *adminv1.Source, now time.Time) (fed bool) {
 	if refused != a.refused && refused > 0 {
 		a.refusedAt = now
 	}
-	a.refused = refused
+	if a.refused = refused; isMadeUpFor(s, now.Sub(a.refusedAt)) {
+		a.refusedAt = time.Time{}
+	}
 	if changed := now.Add(-time.Duration(quiet) * time.Millisecond); quiet < math.MaxUint32 && changed.Sub(a.changed) > changeTolerance {
 		if !a.changed.IsZero() {
 			a.pauses = min(a.pauses+1, averagedPauses)
@@ -85,6 +87,18 @@ func (a *activity) update(s *adminv1.Source, now time.Time) (fed bool) {
 		a.changed = changed
 	}
 	return true
+}
+
+// isMadeUpFor reports whether the records that agents could not read, the last of them some time ago, have left no lease missing: these agents
+// have made a resync since, and the source has a proof that leaves nothing out. No proof covers changes that the cluster has refused.
+func isMadeUpFor(s *adminv1.Source, ago time.Duration) bool {
+	for _, a := range s.GetAgents() {
+		resynced := a.ResyncAgeMs != nil && a.GetResyncAgeMs()+a.GetReportAgeMs() < uint64(max(ago, 0).Milliseconds())
+		if a.GetRefusedChanges() > 0 || a.GetRefusedRecords() > 0 && !resynced {
+			return false
+		}
+	}
+	return s.GetCompleteMs() > 0 && s.GetIncomplete() == ""
 }
 
 // neverChanged reports whether all connected agents of a source have sent nothing new since their first resync. If so, ms is how long that has
