@@ -63,8 +63,20 @@ func hasReason(n *adminv1.NodeStatus, kinds ...notready.Kind) bool {
 	return notready.Has(n.GetReasons(), kinds...)
 }
 
+// Leader returns the name of the leader, or "" if none is known. If the node that was asked hears no leader, it is the member that says that
+// it leads and is ready.
+func Leader(status *adminv1.StatusResponse) string {
+	leader, term := status.GetLeader(), status.GetTerm()
+	for _, n := range status.GetNodes() {
+		if status.GetLeader() == "" && n.GetState() == "leader" && n.GetReady() && n.GetTerm() >= term {
+			leader, term = n.GetName(), n.GetTerm()
+		}
+	}
+	return leader
+}
+
 func noQuorum(o *adminv1.Overview) []*Finding {
-	if o.GetStatus().GetLeader() != "" || o.GetStatus().GetFounding() != nil {
+	if Leader(o.GetStatus()) != "" || o.GetStatus().GetFounding() != nil {
 		return nil
 	}
 	var silent []string
@@ -89,6 +101,9 @@ func noQuorum(o *adminv1.Overview) []*Finding {
 	f := &Finding{Title: "The cluster has no leader", Evidence: evidence, Cure: cureNoQuorum}
 	if 2*len(silent) > voters { // these may go on by themselves
 		f.Title = "The nodes that answer have no majority"
+		if o.GetNode() != "" {
+			f.Evidence += ". That is what " + o.GetNode() + " sees: the others may run, and have a leader"
+		}
 	}
 	if len(nodeRevoked(o)) > 0 {
 		f.Evidence += ". Certificates of nodes are revoked"

@@ -38,7 +38,7 @@ func nodeRules() []Rule {
 	}, {
 		ID: PeerBlocked, About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: peerBlocked, HiddenBy: []string{NoQuorum, NodeDown},
 		Means:  "A node runs, but another node does not reach one of its ports.",
-		Effect: "None now. After a change of leader, agents or relays at one of these nodes may get no answers.",
+		Effect: "A node that does not reach the leader gives relays no answer for free IPv4 addresses, and no complete DHCPv4 bulk answer. Between other nodes there is no effect until the leader changes.",
 		Cure:   "Open the ports 5470 and 5471 (TCP) and 5472 (TCP and UDP) between all nodes, in both directions.",
 	}, {
 		ID: Disk, About: Node, Severity: Warning, Alert: 10 * time.Minute, Find: diskFullOrSlow,
@@ -108,7 +108,7 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 			f.Cure, f.Commands = "Look whether it runs. If it does, the network or a firewall cuts it off. On "+n.GetName()+":", []string{"systemctl status leasehold", "leasehold doctor"}
 		case isStarting(o, n) && !hasReason(n, notready.Diverged, notready.Removed, notready.Waiting, notready.Isolated):
 			continue
-		case hasReason(n, notready.NoLeader) && o.GetStatus().GetLeader() != "":
+		case hasReason(n, notready.NoLeader) && Leader(o.GetStatus()) != "":
 			f.Title, f.Cure = n.GetName()+" does not hear the leader", fmt.Sprintf("Open its port %s (TCP) to all nodes.", port)
 		case hasReason(n, notready.Waiting):
 			f.Cure, f.Commands = "Start the agents: the leader waits until they have reported which leases were renewed.", []string{"leasehold sources"}
@@ -129,10 +129,19 @@ func peerBlocked(o *adminv1.Overview) (out []*Finding) {
 				from = append(from, f.GetName())
 			}
 		}
-		if len(from) > 0 {
-			out = append(out, &Finding{Subject: n.GetName(), Title: fmt.Sprintf("%s cannot reach %s", strings.Join(from, " and "), n.GetName()),
-				Evidence: fmt.Sprintf("no answer from %s, although the node is heard in the gossip", n.GetGrpcAddress())})
+		if len(from) == 0 {
+			continue
 		}
+		who := strings.Join(from, " and ")
+		f := &Finding{Subject: n.GetName(), Title: fmt.Sprintf("%s cannot reach %s", who, n.GetName()),
+			Evidence: fmt.Sprintf("no answer from %s, although the node is heard in the gossip", n.GetGrpcAddress()),
+			Effect:   "None now. After a change of leader, agents or relays at one of these nodes may get no answers."}
+		if n.GetName() == Leader(o.GetStatus()) && slices.ContainsFunc(o.GetSources().GetSources(), (*adminv1.Source).GetIpv4) {
+			f.Size = sizeUnknown
+			f.Effect = fmt.Sprintf("DHCPv4 proofs come from the leader, %s. So relays that ask %s get no answer for free IPv4 addresses, and their DHCPv4 bulk queries end in doubt. "+
+				"Leases in force are answered.", n.GetName(), who)
+		}
+		out = append(out, f)
 	}
 	return out
 }

@@ -35,8 +35,8 @@ func CheckRedundancy(status *adminv1.StatusResponse) error {
 	cuts, cutOff := findCuts(able)
 	causes = append(causes, cuts...)
 	switch {
-	case status.GetLeader() == "":
-		return errors.New("it has no leader")
+	case Leader(status) == "":
+		return errors.New("no leader is known")
 	case len(able)-cutOff-1 > voters/2:
 		return nil
 	case len(causes) == 0:

@@ -9,7 +9,10 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-const sizeNoCustomer = "No customer is known to be affected."
+const (
+	sizeNoCustomer = "No customer is known to be affected."
+	sizeUnknown    = "The number of customers is not known."
+)
 
 // addSize fills in the fields Customers and Size of a finding, which say how many customers may be affected. It keeps values that the rule has set.
 func addSize(o *adminv1.Overview, f *Finding) {
@@ -30,7 +33,7 @@ func addSize(o *adminv1.Overview, f *Finding) {
 	case f.GetSeverity() != Critical && (f.GetAbout() == Node || f.GetId() == "clock" || clusterWarning):
 		f.Size = sizeNoCustomer
 	default:
-		f.Size = "The number of customers is not known."
+		f.Size = sizeUnknown
 	}
 }
 

@@ -166,9 +166,9 @@ func sourceRules() []Rule {
 		Cure:   "Look whether the DHCP server runs and still gives leases, and whether the agent reads the right file.",
 	}, {
 		ID: SourceLagging, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourceLagging, HiddenBy: []string{NoQuorum},
-		Means:  "An agent's changes have waited for more than a minute, or changes or records were refused in the last ten minutes.",
+		Means:  "An agent's changes have waited for more than a minute, or changes or records were refused in the last ten minutes. For records it ends with a resync that leaves no lease out.",
 		Effect: "Relays miss these leases.",
-		Cure:   "The agent's log names what was refused, and why. On the agent's machine:", Commands: []string{"journalctl -u leasehold-feed -p warning"},
+		Cure:   `The agent's log names each record after "cannot use", and each change after "was refused". On the agent's machine:`, Commands: []string{"journalctl -u leasehold-feed -p warning"},
 	}, {
 		ID: SourceNoRelayData, About: Source, Severity: Warning, Alert: time.Hour, Find: findAgentProblems("The DHCP server of %s stores no relay data", ingestv1.ProblemNoRelayData),
 		Means:  "Kea does not record through which relay a client came.",

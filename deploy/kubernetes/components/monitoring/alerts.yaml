@@ -198,7 +198,7 @@ spec:
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-lagging\"})"
           for: 300s
           annotations:
-            summary: "{{ $labels.subject }}: An agent's changes have waited for more than a minute, or changes or records were refused in the last ten minutes."
+            summary: "{{ $labels.subject }}: An agent's changes have waited for more than a minute, or changes or records were refused in the last ten minutes. For records it ends with a resync that leaves no lease out."
             description: "Relays miss these leases. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-lagging."
         - alert: LeaseholdSourceNoRelayData
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-no-relay-data\"})"
@@ -271,7 +271,7 @@ spec:
           for: 300s
           annotations:
             summary: "{{ $labels.subject }}: A node runs, but another node does not reach one of its ports."
-            description: "None now. After a change of leader, agents or relays at one of these nodes may get no answers. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#peer-blocked."
+            description: "A node that does not reach the leader gives relays no answer for free IPv4 addresses, and no complete DHCPv4 bulk answer. Between other nodes there is no effect until the leader changes. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#peer-blocked."
         - alert: LeaseholdDisk
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"disk\"})"
           for: 600s

@@ -36,6 +36,7 @@ func Command() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			r.Leader = diagnose.Leader(r)
 			if r.GetLeader() == "" && r.GetFounding() == nil { // also with --json: the exit status only says whether a node has answered
 				why := "no node that was asked knows a leader. The cluster has one only while a majority of its voters run and reach each other"
 				if call.Flag.OwnNode() && localNodeRemoved(cmd.Context()) {
@@ -161,6 +162,9 @@ func printStatus(w io.Writer, r *adminv1.StatusResponse) error {
 	leader := r.GetLeader()
 	if leader == "" {
 		leader = "none"
+		if slices.ContainsFunc(r.GetNodes(), func(n *adminv1.NodeStatus) bool { return n.GetReady() || n.GetState() == "unreachable" }) {
+			leader = "unknown" // a ready node may follow one, and a silent one may lead
+		}
 	}
 	terminal.Fprintf(w, "cluster %s  leader %s  term %d  server DUID %s\n\n", orDash(r.GetClusterId()), leader, r.GetTerm(), orDash(fmt.Sprintf("%x", r.GetServerDuid())))
 	head := []string{"NODE", "STATE", "VOTER", "APPLIED", "FRESH", "BINDINGS", "VERSION", "READY"}

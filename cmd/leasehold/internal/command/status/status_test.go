@@ -105,3 +105,12 @@ func TestStatusAsksOnWhereNobodySpeaks(t *testing.T) {
 		t.Errorf("a command fails, although one node answers: %v", err)
 	}
 }
+
+func TestStatusDoesNotDenyALeaderThatItCannotSee(t *testing.T) {
+	var out strings.Builder
+	errtest.Must(t, printStatus(&out, &adminv1.StatusResponse{Nodes: []*adminv1.NodeStatus{
+		{Name: "n1", State: "unreachable"}, {Name: "n2", State: "follower", Ready: true}, {Name: "n3", State: "candidate"}}}))
+	if got := out.String(); !strings.Contains(got, "leader unknown") || strings.Contains(got, "has no leader") {
+		t.Error(got)
+	}
+}
