@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/internal/leader"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/partial"
 )
 
 // Config is the configuration of a node. Start from DefaultConfig, and add the node's name, addresses and data directory.
@@ -75,6 +77,11 @@ func DefaultConfig() Config {
 // probeInterval returns ProbeInterval or its default. With the default, probes give up on a leader shortly before it would step down.
 func (c *Config) probeInterval() time.Duration { return cmp.Or(c.ProbeInterval, c.LeaderLease/6) }
 
+// freshFor returns for how long after its last confirmation a node is ready.
+func (c *Config) freshFor() time.Duration {
+	return partial.FreshLimit(c.MaxStaleness, 2*(c.HeartbeatTimeout+c.ElectionTimeout)+c.ProofInterval)
+}
+
 // check returns everything that is wrong with the configuration that Open was given.
 func (c *Config) check() error {
 	var errs []error
@@ -119,7 +126,7 @@ func (c *Config) check() error {
 	if c.SnapshotThreshold == 0 || c.SnapshotBytes <= 0 || c.MaintainLimit == 0 || c.MaxAppendEntries < 1 || c.MaxAppendEntries > 1024 {
 		bad("snapshot threshold, snapshot bytes and maintain limit must be above 0, max append entries 1 to 1024")
 	}
-	if c.MaxEntry <= 0 || int64(c.MaxEntry)+entryOverhead > c.MaxInFlight {
+	if c.MaxEntry <= 0 || int64(c.MaxEntry)+leader.EntryOverhead > c.MaxInFlight {
 		bad("want 0 < max entry (%d octets) < max in flight (%d octets)", c.MaxEntry, c.MaxInFlight)
 	}
 	if len(errs) > 0 {

@@ -1,7 +1,7 @@
 // Package cluster runs one node of a Leasehold cluster: a Raft server (hashicorp/raft) whose state machine holds the leases (bindings). It
 // adds the parts that the Raft library does not provide: creating a cluster or finding the one to join, adding and removing members,
 // proposals, up-to-date reads, the cluster's clock, readiness, handing over leadership, snapshots, restoring a backup, and recovering a
-// cluster that has lost its quorum. Package internal/storage manages the data directory, and internal/raftlogger logs Raft's messages.
+// cluster that has lost its quorum. A Node only joins its parts, which are the packages below internal.
 //
 // Open makes a Node, and Node.Run runs it. These rules always hold:
 //

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/replica"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -13,12 +14,12 @@ import (
 // what happens when the proposer's thread is held up just there.
 func (n *Node) QueueUnchecked(entry []byte) raft.ApplyFuture {
 	fsm.Seal(entry, n.Now())
-	return n.raft.Load().Apply(entry, 10*time.Second)
+	return n.replica.Raft().Apply(entry, 10*time.Second)
 }
 
 // Barrier commits an entry, after all that Raft has taken before.
 func (n *Node) Barrier() error {
-	r := n.raft.Load()
+	r := n.replica.Raft()
 	if r == nil {
 		return ErrNotRunning
 	}
@@ -26,26 +27,28 @@ func (n *Node) Barrier() error {
 }
 
 // LastIndex is the index of the last entry in the node's log, committed or not.
-func (n *Node) LastIndex() uint64 { return n.raft.Load().LastIndex() }
+func (n *Node) LastIndex() uint64 { return n.replica.Raft().LastIndex() }
 
 // Patience is how long the node's Raft waits without news before it stands for election, and then for votes before it stands again.
 func (n *Node) Patience() (heartbeat, election time.Duration) {
-	c := n.raft.Load().ReloadableConfig()
+	c := n.replica.Raft().ReloadableConfig()
 	return c.HeartbeatTimeout, c.ElectionTimeout
 }
 
 // CommittedIn is what the node as leader of a term tells its followers: how far the log is committed.
-func (n *Node) CommittedIn(term uint64) func() uint64 { return committedIn(n.raft.Load(), term) }
+func (n *Node) CommittedIn(term uint64) func() uint64 {
+	return replica.CommittedIn(n.replica.Raft(), term)
+}
 
 // FirstIndex is the index of the first entry that is left of the node's log.
 func (n *Node) FirstIndex() (uint64, error) {
-	log, _, _ := n.storage.Stores()
+	log, _, _ := n.replica.Storage().Stores()
 	return log.FirstIndex()
 }
 
 // KeepsLog reports whether the node, as leader, keeps its log for a server that catches up.
 func (n *Node) KeepsLog() bool {
-	_, keeps := n.link.Needed()
+	_, keeps := n.replica.Link().Needed()
 	return keeps
 }
 
@@ -57,7 +60,7 @@ func (n *Node) HoldNextTerm(release <-chan struct{}) (held <-chan struct{}) {
 		close(holds)
 		<-release
 	})
-	n.raft.Load().RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
+	n.replica.Raft().RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		if _, ok := o.Data.(raft.PeerObservation); ok { // Raft's main loop tells that, which waits for this
 			hold()
 		}
@@ -67,13 +70,20 @@ func (n *Node) HoldNextTerm(release <-chan struct{}) (held <-chan struct{}) {
 }
 
 // HandsOver reports whether the node is handing over leadership.
-func (n *Node) HandsOver() bool { return n.handingOver.Load() }
+func (n *Node) HandsOver() bool { return n.replica.HandingOver() }
 
 // AwaitsRaft reports whether the node is stopping and waits until Raft has answered all requests.
-func (n *Node) AwaitsRaft() bool { return n.stopping.Load() && n.asked.open.Load() > 0 }
+func (n *Node) AwaitsRaft() bool { return n.replica.Stopping() && n.replica.Requests().Open() > 0 }
 
 // StaysOut reports whether the node believes that it was removed for good.
-func (n *Node) StaysOut() bool { return n.removed.Load() }
+func (n *Node) StaysOut() bool { return n.replica.Removed() }
 
 // HearsStop reports whether the node has heard that the member at a Raft address stops.
-func (n *Node) HearsStop(raftAddress string) bool { return n.leaves(raft.ServerAddress(raftAddress)) }
+func (n *Node) HearsStop(raftAddress string) bool {
+	for _, p := range n.replica.Gossiped() {
+		if p.RaftAddress == raftAddress {
+			return p.Stopping
+		}
+	}
+	return false
+}

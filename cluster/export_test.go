@@ -18,7 +18,7 @@ import (
 )
 
 // BreakDisk closes the log under the node, so that its next write fails like that of a broken disk.
-func (n *Node) BreakDisk() error { return n.storage.Close() }
+func (n *Node) BreakDisk() error { return n.replica.Storage().Close() }
 
 // BreakOffRecovery does a recovery up to where Raft's files have been rewritten and the identity has not.
 func BreakOffRecovery(t testing.TB, r Recovery) {

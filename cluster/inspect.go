@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/contract"
 	"github.com/leasehold/leasehold/cluster/internal/storage"
 )
 
@@ -83,9 +84,9 @@ func inspect(id Identity, st *storage.Storage) (i Inspection, err error) {
 func offlineMembers(servers []raft.Server) []Member {
 	out := make([]Member, len(servers))
 	for i, s := range servers {
-		p := placeOf(s.Address)
-		out[i] = Member{ID: string(s.ID), Name: p.name, RaftAddress: p.raft, GRPCAddress: p.grpc, Voter: s.Suffrage == raft.Voter}
+		p := contract.PlaceOf(s.Address)
+		out[i] = Member{ID: string(s.ID), Name: p.Name, RaftAddress: p.Raft, GRPCAddress: p.GRPC, Voter: s.Suffrage == raft.Voter}
 	}
-	sortMembers(out)
+	contract.SortMembers(out)
 	return out
 }

@@ -1,8 +1,8 @@
 package cluster_test
 
 import (
-	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/internal/roster"
 	"github.com/leasehold/leasehold/cluster/rpc"
 )
 
-var _ cluster.MemberAsker = (*rpc.Peers)(nil)
+var _ roster.MemberAsker = (*rpc.Peers)(nil)

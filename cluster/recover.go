@@ -13,6 +13,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/contract"
+	"github.com/leasehold/leasehold/cluster/internal/documents"
 	"github.com/leasehold/leasehold/cluster/internal/storage"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -80,7 +82,7 @@ func Recover(ctx context.Context, r Recovery, logger *slog.Logger) (_ Recovered,
 		return Recovered{}, fmt.Errorf("recover: %w: a copy of the state before the recovery is in %q", err, plan.Backup)
 	}
 	return Recovered{OldID: plan.OldID, NewID: plan.NewID, Backup: plan.Backup, LastIndex: last, HistorySince: machine.succession.HistorySince,
-		Members: offlineMembers(plan.Servers()), Documents: machine.documents()}, nil
+		Members: offlineMembers(plan.Servers()), Documents: documents.AllOf(machine)}, nil
 }
 
 // begin plans a recovery, copies the node's files, and saves the plan.
@@ -194,13 +196,6 @@ type recoveredMachine struct {
 	succession fsm.Succession // the result of Succeed for the newest snapshot
 }
 
-func (l *recoveredMachine) documents() (all [fsm.DocumentKinds]fsm.Document) {
-	for kind := range fsm.DocumentKinds {
-		all[kind] = l.Document(kind)
-	}
-	return all
-}
-
 // Snapshot returns the state from which a recovered or restored cluster continues.
 func (l *recoveredMachine) Snapshot() (raft.FSMSnapshot, error) {
 	var err error
@@ -213,13 +208,13 @@ func (l *recoveredMachine) Snapshot() (raft.FSMSnapshot, error) {
 // newPlan plans a recovery that makes this node the one voter of a cluster of its own, under a new id.
 func newPlan(r Recovery, i Inspection) (*storage.RecoveryPlan, error) {
 	self := JoinRequest{ID: i.NodeID, Name: r.Name, RaftAddress: r.RaftAddress, GRPCAddress: r.GRPCAddress}
-	if err := self.check(); err != nil {
+	if err := contract.CheckRequest(self); err != nil {
 		return nil, err
 	}
 	if err := r.everyOther(i); err != nil {
 		return nil, err
 	}
-	p := &storage.RecoveryPlan{OldID: i.NodeID, NewID: uuid.NewString(), Address: string(self.place().address())}
+	p := &storage.RecoveryPlan{OldID: i.NodeID, NewID: uuid.NewString(), Address: string(contract.PlaceOfRequest(self).Address())}
 	for _, m := range i.Members {
 		if m.ID != i.NodeID {
 			p.Lost = append(p.Lost, storage.LostMember{ID: m.ID, Name: m.Name, GRPCAddress: m.GRPCAddress})
@@ -233,7 +228,7 @@ func newPlan(r Recovery, i Inspection) (*storage.RecoveryPlan, error) {
 func (r *Recovery) everyOther(i Inspection) error {
 	lost := map[string]bool{}
 	for _, name := range r.Lost {
-		m, err := lookup(i.Members, name)
+		m, err := contract.Lookup(i.Members, name)
 		switch {
 		case err != nil:
 			return fmt.Errorf("lost %s: %w", name, err)

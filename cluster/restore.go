@@ -12,6 +12,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
+	"github.com/leasehold/leasehold/cluster/internal/contract"
+	"github.com/leasehold/leasehold/cluster/internal/documents"
 	"github.com/leasehold/leasehold/cluster/internal/storage"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -50,7 +52,7 @@ type Restored struct {
 func Restore(ctx context.Context, r Restoration, from io.Reader, logger *slog.Logger) (_ Restored, err error) {
 	id := Identity{NodeID: uuid.NewString(), ClusterID: uuid.NewString(), HasLog: true}
 	self := JoinRequest{ID: id.NodeID, Name: r.Name, RaftAddress: r.RaftAddress, GRPCAddress: r.GRPCAddress}
-	if err := self.check(); err != nil {
+	if err := contract.CheckRequest(self); err != nil {
 		return Restored{}, fmt.Errorf("restore: %w", err)
 	}
 	if err := checkEmpty(r.DataDir); err != nil {
@@ -61,7 +63,7 @@ func Restore(ctx context.Context, r Restoration, from io.Reader, logger *slog.Lo
 		return Restored{}, fmt.Errorf("restore: %w: nothing was written", err)
 	}
 	done := Restored{NodeID: id.NodeID, ClusterID: id.ClusterID, SavedCluster: machine.Settings().ClusterID, Level: machine.Level(), Saved: machine.Clock()}
-	servers := []raft.Server{{ID: raft.ServerID(id.NodeID), Address: self.place().address(), Suffrage: raft.Voter}}
+	servers := []raft.Server{{ID: raft.ServerID(id.NodeID), Address: contract.PlaceOfRequest(self).Address(), Suffrage: raft.Voter}}
 	state, err := machine.Snapshot()
 	if err != nil {
 		return Restored{}, fmt.Errorf("restore: %w: nothing was written", err)
@@ -74,7 +76,7 @@ func Restore(ctx context.Context, r Restoration, from io.Reader, logger *slog.Lo
 	v := machine.View()
 	defer v.Release()
 	done.Index, done.HistorySince = machine.succession.Index, machine.succession.HistorySince
-	done.Bindings, done.Members, done.Documents = v.Len(), offlineMembers(servers), machine.documents()
+	done.Bindings, done.Members, done.Documents = v.Len(), offlineMembers(servers), documents.AllOf(machine)
 	return done, nil
 }
 

@@ -26,7 +26,13 @@ var snapshotVersions = [MaxLevel + 1]uint16{
 }
 
 // switches returns the rules of the active format level.
-func (f *FSM) switches() level.Switches { return level.At(f.Level()) }
+func (f *FSM) switches() level.Switches { return SwitchesAt(f.Level()) }
+
+// Switches says by name what a format level allows. Ask it instead of comparing the number of a level.
+type Switches = level.Switches
+
+// SwitchesAt returns the switches of a format level. Level 0 has those of the first.
+func SwitchesAt(number uint32) Switches { return level.At(number) }
 
 // Level returns the active format level: the highest level that a log entry has set.
 func (f *FSM) Level() uint32 { return f.level.Load() }

@@ -34,7 +34,7 @@ func TestReplayCountsAsLogSinceSnapshot(t *testing.T) {
 		t.Errorf("octets written: %d, want 1000", got)
 	}
 	again := &Storage{bolt: st.bolt}
-	errtest.Must(t, again.open(dir, slog.New(slog.DiscardHandler), func(error) {}))
+	errtest.Must(t, again.open(dir, Options{Logger: slog.New(slog.DiscardHandler), Failed: func(error) {}}))
 	var l raft.Log
 	for range 3 { // replayed, then read again for a follower
 		for i := range uint64(10) {

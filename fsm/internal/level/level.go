@@ -57,6 +57,12 @@ type Switches struct {
 	DropsUnnamed   bool // a resync that could not name its agent leaves no agent to wait for
 
 	HeldVersions bool // a version of a lease stays only while a server holds it, so no clock keeps the cluster from agreeing with its servers
+
+	// These change no rule. They say what every node of a cluster at this level understands.
+	PackedEntries   bool // log entries may be compressed
+	IndexOnRaftPort bool // nodes answer requests for read indexes on Raft's port
+	Probes          bool // nodes answer probes on Raft's port
+	ChecksForwarded bool // the leader checks who has made a forwarded call
 }
 
 // TurnOn turns on the switches that came with exactly this level.
@@ -72,14 +78,15 @@ func (s *Switches) TurnOn(level uint32) {
 		s.ExpiryIsNoTransaction = true
 	case Sessions: // 6
 		s.ResyncsPerSession, s.LinkByEvidence, s.RemembersLastTick = true, true, true
+		s.PackedEntries, s.IndexOnRaftPort = true, true
 	case Bounds: // 7
 		s.BoundedWork, s.SecondClaim, s.KeepsRelays = true, true, true
 	case Documents: // 8
-		s.Documents = true
+		s.Documents, s.Probes = true, true
 	case IPv4: // 9
 		s.IPv4 = true
 	case Proofs: // 10
-		s.Proofs, s.Contests = true, true
+		s.Proofs, s.Contests, s.ChecksForwarded = true, true, true
 	case Pairs: // 11
 		s.ClaimsPerServer, s.Patrol, s.Coverage, s.EventsOnDemand = true, true, true, true
 	case Outages: // 12
