@@ -35,51 +35,59 @@ type State interface {
 	Now() binding.Time
 }
 
-// viewAlone calls Node.ViewAlone if the state has that method, and otherwise returns nil.
-func viewAlone(s State) View {
-	if n, ok := s.(Node); ok {
-		return n.ViewAlone()
-	}
-	return nil
+// Source gives queries their views.
+type Source struct {
+	state State
+	node  Node
 }
 
-// IsAlone reports whether the state is that of a node which gives partial answers.
-func IsAlone(s State) bool {
-	v := viewAlone(s)
+// NewSource returns the Source of a state. A state that is no Node never gives partial answers.
+func NewSource(state State) Source {
+	if node, ok := state.(Node); ok {
+		return Source{state, node}
+	}
+	return Source{state, neverAlone{}}
+}
+
+type neverAlone struct{}
+
+func (neverAlone) ViewAlone() View                 { return nil }
+func (neverAlone) ExpectsLeases(binding.View) bool { return false }
+
+// IsAlone reports whether the node gives partial answers.
+func (s Source) IsAlone() bool {
+	v := s.node.ViewAlone()
 	if v != nil {
 		v.Release()
 	}
 	return v != nil
 }
 
-// ExpectsLeases calls Node.ExpectsLeases if the state has that method, and otherwise returns false.
-func ExpectsLeases(s State, v binding.View) bool {
-	n, ok := s.(Node)
-	return ok && n.ExpectsLeases(v)
-}
+// ExpectsLeases calls Node.ExpectsLeases.
+func (s Source) ExpectsLeases(v binding.View) bool { return s.node.ExpectsLeases(v) }
 
-// BestView returns a view that is up to date or, from a node that is cut off, a View. The error is that of State.View.
-func BestView(ctx context.Context, s State) (binding.View, error) {
-	if alone := viewAlone(s); alone != nil {
-		return alone, nil
+// BestView returns the view for an answer, which the caller must release. If the answer is partial, alone is the same view; otherwise it is
+// nil. The error is that of State.View.
+func (s Source) BestView(ctx context.Context) (view binding.View, alone View, err error) {
+	if alone = s.node.ViewAlone(); alone != nil {
+		return alone, alone, nil
 	}
-	v, err := s.View(ctx)
-	alone := viewAlone(s) // the node may have found that out while the query waited for a leader
-	if alone == nil {
-		return v, err
+	view, err = s.state.View(ctx)
+	if alone = s.node.ViewAlone(); alone == nil { // the node may have become alone while the query waited for a leader
+		return view, nil, err
 	}
 	if err == nil {
-		v.Release()
+		view.Release()
 	}
-	return alone, nil
+	return alone, alone, nil
 }
 
-// Now returns the cluster time for an answer from a view of BestView.
-func Now(s State, v binding.View) binding.Time {
-	if alone, ok := v.(View); ok {
+// Now returns the cluster time for an answer. alone is the result of BestView.
+func (s Source) Now(alone View) binding.Time {
+	if alone != nil {
 		return alone.Now()
 	}
-	return s.Now()
+	return s.state.Now()
 }
 
 // Status says whether a node that cannot prove that it is up to date gives partial answers. It is zero for any other node.

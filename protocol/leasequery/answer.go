@@ -47,6 +47,7 @@ type Answer struct {
 	refused     *refusal
 	aborted     refusal // the status that Abort sent
 	view        binding.View
+	alone       partial.View // the same view, if the node gives partial answers; else nil
 	now         binding.Time // the time from which lifetimes are counted
 	selection   binding.Query
 	around      netip.Addr     // in a query by address: the address that a binding must equal or contain
@@ -114,7 +115,7 @@ func (a *Answer) ReadClock() { a.ticks = 0 }
 // tick reads the clock for the lifetimes in the answer, at every clockEvery-th call.
 func (a *Answer) tick() {
 	if a.ticks--; a.ticks < 0 && !a.base {
-		a.now, a.ticks = partial.Now(a.engine.state, a.view), clockEvery-1
+		a.now, a.ticks = a.engine.source.Now(a.alone), clockEvery-1
 	}
 }
 
@@ -330,6 +331,6 @@ func (a *Answer) Close() {
 	a.engine.config.Metrics.told(a.kind, a.clients, a.bindings)
 	if a.view != nil {
 		a.view.Release()
-		a.view, a.cursor = nil, nil
+		a.view, a.alone, a.cursor = nil, nil, nil
 	}
 }

@@ -19,41 +19,35 @@ var errAlone = errors.New("this node is not in touch with a leader")
 // agentsInterval is how often a query looks whether the agents have delivered what they kept during an outage.
 const agentsInterval = 50 * time.Millisecond
 
-// viewFor returns the view for an answer of Begin.
-func (e *Engine) viewFor(ctx context.Context, q *query) (binding.View, error) {
+// viewFor returns the view for an answer of Begin: see partial.Source.BestView.
+func (e *Engine) viewFor(ctx context.Context, q *query) (binding.View, partial.View, error) {
 	for {
-		view, err := partial.BestView(ctx, e.state)
+		view, alone, err := e.source.BestView(ctx)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		if isPartial(view) && (q.span.hasStart || q.span.hasEnd) { // its ends may be those of leases that are in use again
+		if alone != nil && (q.span.hasStart || q.span.hasEnd) { // its ends may be those of leases that are in use again
 			view.Release()
-			return nil, errAlone
+			return nil, nil, errAlone
 		}
-		if !partial.ExpectsLeases(e.state, view) {
-			return view, nil
+		if !e.source.ExpectsLeases(view) {
+			return view, alone, nil
 		}
 		view.Release()
 		select {
 		case <-time.After(agentsInterval):
 		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+			return nil, nil, context.Cause(ctx)
 		}
 	}
 }
 
 // viewForSubscription returns the view at which a subscription begins. A node that is cut off refuses without a wait.
 func (e *Engine) viewForSubscription(ctx context.Context) (binding.View, error) {
-	if partial.IsAlone(e.state) {
+	if e.source.IsAlone() {
 		return nil, errAlone
 	}
 	return e.state.View(ctx)
-}
-
-// isPartial reports whether the view may lack leases.
-func isPartial(view binding.View) bool {
-	_, alone := view.(partial.View)
-	return alone
 }
 
 // Partial reports whether the answer comes from a node that is cut off, and so ends with QueryTerminated after its leases (but see
@@ -63,22 +57,22 @@ func (a *Answer) Partial() bool { return a.partial }
 // announcePartial appends the status Success with the text of a partial answer. In the first message, it lets a requestor that knows this text
 // ask another node at once.
 func (a *Answer) announcePartial(dst []byte) []byte {
-	dst, _ = dhcpv6.StatusCode{Status: dhcpv6.StatusSuccess, Text: a.view.(partial.View).Reason()}.AppendBinary(dst) // the text is short
+	dst, _ = dhcpv6.StatusCode{Status: dhcpv6.StatusSuccess, Text: a.alone.Reason()}.AppendBinary(dst) // the text is short
 	return dst
 }
 
 // endPartial appends the last message of a partial answer.
 func (a *Answer) endPartial(dst []byte) ([]byte, bool, error) {
-	if a.view.(partial.View).Recent() {
+	if a.alone.Recent() {
 		if a.phase == unsent {
 			dst = a.appendReply(dst)
 		} else {
 			dst = a.appendBase(dhcpv6.AppendHeader(dst, dhcpv6.MessageLeasequeryDone, a.id))
 		}
-		a.phase, a.aborted = ended, refusal{dhcpv6.StatusSuccess, a.view.(partial.View).Reason()}
+		a.phase, a.aborted = ended, refusal{dhcpv6.StatusSuccess, a.alone.Reason()}
 		return a.announcePartial(dst), false, nil
 	}
-	dst, err := a.Abort(dst, dhcpv6.StatusQueryTerminated, a.view.(partial.View).Reason())
+	dst, err := a.Abort(dst, dhcpv6.StatusQueryTerminated, a.alone.Reason())
 	a.failed = false
 	return dst, false, err
 }

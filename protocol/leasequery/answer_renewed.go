@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -49,12 +48,12 @@ func (a *Answer) readNewest(entries []binding.Entry) bool {
 	if a.base || a.span != nil || a.over != TCP || a.now <= a.view.Clock()+freshFor {
 		return false
 	}
-	if _, alone := a.view.(partial.View); alone { // there is nothing newer, and its leases do not run out
+	if a.alone != nil { // there is nothing newer, and its leases do not run out
 		return false
 	}
 	c := &a.current.client
-	h, ok := a.engine.state.(History)
-	if !ok || !a.ranOut(entries) {
+	h := a.engine.history
+	if h == nil || !a.ranOut(entries) {
 		return false
 	}
 	if a.outdated = a.engine.stale(h, false); a.outdated {
@@ -100,8 +99,8 @@ func (a *Answer) refresh() bool {
 		e := &p.entries[i]
 		return e.State == binding.Active && binding.Remaining(e.Valid, e.LastTransaction, a.now) == 0
 	}
-	h, ok := a.engine.state.(History)
-	if !ok || p.exit || !slices.ContainsFunc(p.shown, ranOut) {
+	h := a.engine.history
+	if h == nil || p.exit || !slices.ContainsFunc(p.shown, ranOut) {
 		return true
 	}
 	if a.outdated = a.engine.stale(h, false); a.outdated {

@@ -14,6 +14,7 @@ import (
 type Batch struct {
 	engine     *Engine
 	view       binding.View // nil if the batch is closed or Open failed
+	alone      partial.View // the same view, if the node gives partial answers; else nil
 	now        binding.Time
 	partial    bool // whether the view may lack leases
 	serverDUID []byte
@@ -44,23 +45,20 @@ func (e *Engine) NewBatch() *Batch { return &Batch{engine: e} }
 // Alone is true. Open returns an error if this node cannot prove that it is up to date, or if ctx ends. After such an error, the Batch can still build refusals
 // for queries that are malformed or not allowed.
 func (b *Batch) Open(ctx context.Context) error {
-	view, err := partial.BestView(ctx, b.engine.state)
+	view, alone, err := b.engine.source.BestView(ctx)
 	b.serverDUID = b.engine.state.ServerDUID()
 	if err != nil {
 		b.stale = &DiscardError{Reason: DiscardNotFresh, Err: err}
 		return err
 	}
-	b.view, b.now = view, partial.Now(b.engine.state, view)
-	b.partial = b.Alone() || partial.ExpectsLeases(b.engine.state, view)
+	b.view, b.alone, b.now = view, alone, b.engine.source.Now(alone)
+	b.partial = b.Alone() || b.engine.source.ExpectsLeases(view)
 	return nil
 }
 
 // Alone reports whether the open view is that of a node that is cut off. Such a view may be old, and queries that find no lease in it get
 // no reply.
-func (b *Batch) Alone() bool {
-	_, alone := b.view.(partial.View)
-	return alone
-}
+func (b *Batch) Alone() bool { return b.alone != nil }
 
 // Expect announces a LEASEQUERY that the caller will soon give to Answer. The message may be malformed. The next call of Answer prefetches
 // the bindings for all announced queries of type QUERY_BY_ADDRESS into the CPU caches. This is faster, because an answer spends most of its
@@ -129,7 +127,7 @@ func (b *Batch) begin(r Request, kind dhcpv6.QueryType) {
 	*a = Answer{
 		engine: b.engine, over: UDP, kind: kind, id: r.Message.TransactionID,
 		clientID: append(a.clientID[:0], client...), serverDUID: b.serverDUID, envelope: r.Envelope,
-		view: b.view, now: b.now, ticks: clockEvery, partial: b.partial,
+		view: b.view, alone: b.alone, now: b.now, ticks: clockEvery, partial: b.partial,
 		clientLinks: a.clientLinks[:0], spare: a.spare,
 		current: clientMessages{
 			client: binding.Client{Entries: a.current.client.Entries[:0]}, parts: a.current.parts, shown: a.current.shown[:0], trailer: a.current.trailer[:0],
@@ -165,7 +163,7 @@ func (b *Batch) Close() {
 	b.expected = b.expected[:0]
 	if b.view != nil {
 		b.view.Release()
-		b.view = nil
+		b.view, b.alone = nil, nil
 	}
 	// The next batch may come much later. Keep the buffers, but no pointer into the view: it would keep old state in memory.
 	a := &b.answer

@@ -48,8 +48,8 @@ const unbounded = math.MaxUint64
 // Dispatch reads the changes since its last call, and wakes the subscriptions that they may concern: see Subscription.WakeWith. It returns
 // how many it has woken. Call it after each change (see Changed), and about once a second even if nothing changes.
 func (e *Engine) Dispatch() (woken int) {
-	h, ok := e.state.(History)
-	if !ok {
+	h := e.history
+	if h == nil {
 		return 0
 	}
 	d := &e.dispatcher

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -32,6 +31,7 @@ type Config struct {
 type Engine struct {
 	config Config
 	state  State
+	optional
 	past   past            // old changes, shared by the subscriptions that catch up
 	relays relaysOfChanges // the relay-ids of changes, shared by subscriptions by relay-id
 
@@ -48,7 +48,7 @@ func New(config Config, state State) *Engine {
 	if config.Logger == nil {
 		config.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Engine{config: config, state: state, relays: relaysOfChanges{seed: maphash.MakeSeed()}, mayLack: &DiscardError{Reason: DiscardNotFresh}}
+	return &Engine{config: config, state: state, optional: findOptional(state), relays: relaysOfChanges{seed: maphash.MakeSeed()}, mayLack: &DiscardError{Reason: DiscardNotFresh}}
 }
 
 // State returns the state that the engine answers from.
@@ -76,13 +76,14 @@ func (e *Engine) Begin(ctx context.Context, r Request) (*Answer, error) {
 	if refused != nil && !a.base {
 		return a.refuse(refused), nil
 	}
-	view, err := e.viewFor(ctx, &q)
+	view, alone, err := e.viewFor(ctx, &q)
 	a.serverDUID = e.state.ServerDUID() // a node that has just started may have received it only now
 	if err != nil {
 		return a.withoutView(ctx, refused, err)
 	}
-	a.view, a.now, a.baseAt, a.dated = view, partial.Now(e.state, view), view.Clock(), true
-	if a.partial = isPartial(view); a.partial {
+	a.view, a.alone, a.partial = view, alone, alone != nil
+	a.now, a.baseAt, a.dated = e.source.Now(alone), view.Clock(), true
+	if a.partial {
 		a.baseAt = a.now // the view's may be hours ago, and no requestor continues from an answer that was cut off
 	} else if a.base {
 		a.now = view.Clock() // lifetimes are counted from the base time in the message

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/partial"
 )
 
 // History is a State that also provides a stream of changes. Subscriptions (RFC 7653) need this stream. The View method of a History
@@ -37,15 +36,15 @@ func (e *Engine) stale(h History, catchingUp bool) bool {
 		bound = defaultStaleness
 	}
 	age, ok := h.Fresh()
-	return !ok || !catchingUp && (age > bound || partial.IsAlone(h))
+	return !ok || !catchingUp && (age > bound || e.source.IsAlone())
 }
 
 // Newest returns a view of this node's newest state. Use it when the view of a running answer has become old. The caller must release the
 // returned view. ok is false if the state does not implement History, or if the node has not proved within Config.MaxStaleness that it is
 // up to date.
 func (e *Engine) Newest() (_ binding.View, ok bool) {
-	h, ok := e.state.(History)
-	if !ok || e.stale(h, false) {
+	h := e.history
+	if h == nil || e.stale(h, false) {
 		return nil, false
 	}
 	return h.Latest(), true
@@ -61,11 +60,10 @@ func clockOf(h History) binding.Time {
 // clock is clockOf for a message that is made without a view. It returns false when this node does not know the time: its state has no
 // history, or nothing was applied yet.
 func (e *Engine) clock() (at binding.Time, ok bool) {
-	h, ok := e.state.(History)
-	if !ok {
+	if e.history == nil {
 		return 0, false
 	}
-	at = clockOf(h)
+	at = clockOf(e.history)
 	return at, at != 0
 }
 
@@ -73,8 +71,8 @@ func (e *Engine) clock() (at binding.Time, ok bool) {
 // many subscriptions. Each subscription finds the changes when its Next method is called. The channel is nil if the state does not
 // implement History.
 func (e *Engine) Changed() <-chan struct{} {
-	if h, ok := e.state.(History); ok {
-		return h.Feed().Changed()
+	if e.history != nil {
+		return e.history.Feed().Changed()
 	}
 	return nil
 }

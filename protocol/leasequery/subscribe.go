@@ -26,11 +26,10 @@ func (e *Engine) Subscribe(ctx context.Context, r Request) (*Subscription, error
 	client, _ := r.Message.Options.First(dhcpv6.OptionClientID)
 	s := &Subscription{whole: wholeClient, answer: Answer{engine: e, over: TCP, base: true, id: r.Message.TransactionID,
 		clientID: slices.Clone(client), serverDUID: e.state.ServerDUID()}}
-	history, ok := e.state.(History)
-	if !ok {
+	if e.history == nil {
 		return s.refuse(refuse(dhcpv6.StatusNotSupported, "this server has no history of changes")), nil
 	}
-	s.history = history
+	s.history = e.history
 	q, refused := parseActive(r.Message)
 	s.answer.kind = q.kind
 	if refused == nil {
@@ -172,7 +171,7 @@ func (s *Subscription) start(view binding.History, q *query) {
 		s.lose(lostAtStart, "changes before base time %d are no longer kept", baseTimeAbove(view.HistorySince()))
 	case from > now+ahead:
 		s.lose(lostAhead, "the start time is %d s in the future", (from-now)/1000)
-	case from <= policyChanged(s.history):
+	case from <= s.answer.engine.policyChanged():
 		s.lose(lostSight, "the policy has changed since the start time")
 	case s.linkAddress.IsValid() && from <= reselected(view):
 		s.lose(lostLinks, "the link-address %v may have selected other links at the start time", s.linkAddress)
@@ -181,15 +180,6 @@ func (s *Subscription) start(view binding.History, q *query) {
 		s.position = min(binding.ChangesFrom(from), s.position)
 		s.seen = min(from, now)
 	}
-}
-
-// policyChanged returns when the cluster's policy last changed; 0 if the state does not know. A requestor that was away then may have had
-// other rights, and no change of a binding reports that.
-func policyChanged(h History) binding.Time {
-	if p, ok := h.(interface{ PolicyChanged() binding.Time }); ok {
-		return p.PolicyChanged()
-	}
-	return 0
 }
 
 // reselected returns when a link-address last began or ceased to select a link with clients; 0 if the view does not know.

@@ -66,14 +66,14 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 	if a.status.Reason != "" {
 		return a, nil
 	}
-	view, evidence, err := a.provenView(ctx)
+	view, alone, evidence, err := a.provenView(ctx)
 	if err != nil {
 		a.status = notFresh()
 		return a, context.Cause(ctx)
 	}
-	a.view, a.judge, a.proof, a.began = view4(view), judgeOf(e.State(), view), evidence.set, evidence.at
-	a.now, a.sight = partial.Now(e.State(), view), sight{to: r.Requestor.Restricted, view: view}
-	if a.alone, _ = view.(partial.View); a.alone != nil {
+	a.view, a.judge, a.proof, a.began = view4(view), judgeOf(e, view), evidence.set, evidence.at
+	a.alone, a.now, a.sight = alone, e.Source().Now(alone), sight{to: r.Requestor.Restricted, view: view}
+	if alone != nil {
 		a.began = a.now
 	} else if a.query.shown.has(dhcpv4.OptionBaseTime) { // a requestor asks for later changes with this time: it must not be after the view's
 		a.now = view.Clock()
@@ -91,19 +91,20 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 	return a, nil
 }
 
-// provenView returns a view that has everything which the agents have found in a look after the query came.
-func (a *Answer) provenView(ctx context.Context) (binding.View, evidence, error) {
-	state := a.engine.State()
-	view, err := partial.BestView(ctx, state)
-	if _, alone := view.(partial.View); err != nil || alone || judgeOf(state, view) == nil {
-		return view, evidence{at: state.Now()}, err
+// provenView returns a view that has everything which the agents have found in a look after the query came. Its second result is that of
+// partial.Source.BestView.
+func (a *Answer) provenView(ctx context.Context) (binding.View, partial.View, evidence, error) {
+	source := a.engine.Source()
+	view, alone, err := source.BestView(ctx)
+	if err != nil || alone != nil || judgeOf(a.engine, view) == nil {
+		return view, alone, evidence{at: a.engine.State().Now()}, err
 	}
 	view.Release()
 	asking, cancel := context.WithTimeout(ctx, 2*proofWait)
 	defer cancel()
-	e, _ := gather(asking, state, []proof.Key{a.query.key()}, proofWait) // without a proof the answer ends with QueryTerminated
-	view, err = partial.BestView(ctx, state)
-	return view, e, err
+	e, _ := gather(asking, a.engine, []proof.Key{a.query.key()}, proofWait) // without a proof the answer ends with QueryTerminated
+	view, alone, err = source.BestView(ctx)
+	return view, alone, e, err
 }
 
 // lastDoubt returns why an answer that has sent all its leases cannot end with success, which means that there are no more (RFC 6926 8.2).
@@ -129,7 +130,7 @@ func (a *Answer) lastDoubt() Refusal {
 
 // ReadClock makes the next messages count from the present time, unless they have a base-time.
 func (a *Answer) ReadClock() {
-	now := partial.Now(a.engine.State(), a.view)
+	now := a.engine.Source().Now(a.alone)
 	if a.late = now > a.began+freshFor; !a.query.shown.has(dhcpv4.OptionBaseTime) {
 		a.now = now
 	}

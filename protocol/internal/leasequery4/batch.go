@@ -8,7 +8,6 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
-	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -17,9 +16,10 @@ import (
 // Batch answers queries over UDP (RFC 4388, RFC 6148): all that came together from one view, without an allocation for a query. Use it
 // again and again: Open, any number of Answer, Close. Only one goroutine at a time may use it.
 type Batch struct {
-	state    leasequery.State
+	engine   *leasequery.Engine
 	view     binding.View4 // nil when there is none
 	judge    proof.Judge   // the view, if negative answers need a proof; else nil
+	alone    bool
 	now      binding.Time
 	evidence evidence
 	query    query
@@ -45,7 +45,7 @@ type Result struct {
 }
 
 // NewBatch makes a closed Batch.
-func NewBatch(e *leasequery.Engine) *Batch { return &Batch{state: e.State()} }
+func NewBatch(e *leasequery.Engine) *Batch { return &Batch{engine: e} }
 
 // Key returns what the agents must look for to answer a query whose Result was Unproven.
 func (b *Batch) Key(m *dhcpv4.Message) proof.Key {
@@ -56,16 +56,17 @@ func (b *Batch) Key(m *dhcpv4.Message) proof.Key {
 // Prove asks the agents for a look, on behalf of queries whose Result was Unproven. Call it before Open. It waits for a slow agent no longer
 // than wait. After an error, queries that find no lease get silence.
 func (b *Batch) Prove(ctx context.Context, keys []proof.Key, wait time.Duration) (err error) {
-	b.evidence, err = gather(ctx, b.state, keys, wait)
+	b.evidence, err = gather(ctx, b.engine, keys, wait)
 	return err
 }
 
 // Open gets the view for the next answers, with everything that was acknowledged before the call. After an error, which is that of
 // leasequery.State, queries get silence.
 func (b *Batch) Open(ctx context.Context) error {
-	view, err := partial.BestView(ctx, b.state)
+	source := b.engine.Source()
+	view, alone, err := source.BestView(ctx)
 	if err == nil {
-		b.view, b.judge, b.now = view4(view), judgeOf(b.state, view), partial.Now(b.state, view)
+		b.view, b.alone, b.judge, b.now = view4(view), alone != nil, judgeOf(b.engine, view), source.Now(alone)
 		if b.evidence.set != nil && !b.Alone() {
 			b.now = b.evidence.at
 		}
@@ -74,17 +75,14 @@ func (b *Batch) Open(ctx context.Context) error {
 }
 
 // Alone reports whether the open view is that of a node that is cut off. Queries that find no lease in it get silence.
-func (b *Batch) Alone() bool {
-	_, alone := b.view.(partial.View)
-	return alone
-}
+func (b *Batch) Alone() bool { return b.alone }
 
 // Close releases the view.
 func (b *Batch) Close() {
 	if b.view != nil {
 		b.view.Release()
 	}
-	b.view, b.judge, b.sight, b.evidence = nil, nil, sight{}, evidence{}
+	b.view, b.alone, b.judge, b.sight, b.evidence = nil, false, nil, sight{}, evidence{}
 	b.walk.forget()
 }
 

@@ -24,9 +24,9 @@ type evidence struct {
 }
 
 // gather asks the agents for a look. If that fails, the evidence proves nothing.
-func gather(ctx context.Context, state leasequery.State, keys []proof.Key, wait time.Duration) (evidence, error) {
-	e := evidence{set: new(proof.Set), at: state.Now()}
-	set, err := state.(proof.Prover).AwaitProof(ctx, keys, wait)
+func gather(ctx context.Context, engine *leasequery.Engine, keys []proof.Key, wait time.Duration) (evidence, error) {
+	e := evidence{set: new(proof.Set), at: engine.State().Now()}
+	set, err := engine.Prover().AwaitProof(ctx, keys, wait)
 	if err == nil {
 		e.set = set
 	}
@@ -34,9 +34,8 @@ func gather(ctx context.Context, state leasequery.State, keys []proof.Key, wait 
 }
 
 // judgeOf returns the view as a judge of proofs, or nil if its negative answers need none.
-func judgeOf(state leasequery.State, view binding.View) proof.Judge {
-	_, proves := state.(proof.Prover)
-	if j, ok := view.(proof.Judge); ok && proves && j.TakesProofs() {
+func judgeOf(e *leasequery.Engine, view binding.View) proof.Judge {
+	if j, ok := view.(proof.Judge); ok && e.Prover() != nil && j.TakesProofs() {
 		return j
 	}
 	return nil
