@@ -77,18 +77,9 @@ func (s *Service) watch(p *sendProgress, ended <-chan error) error {
 // view returns the state to list. If consistent is true, it includes every acknowledged change; otherwise it is this node's current state.
 func (s *Service) view(ctx context.Context, consistent bool) (*store.View, error) {
 	if !consistent {
-		return s.servedView(), nil
+		return s.optional.ServedView(), nil
 	}
-	v, err := s.node.View(ctx)
-	if err != nil {
-		return nil, err
-	}
-	view, ok := v.(*store.View)
-	if !ok {
-		v.Release()
-		return nil, fmt.Errorf("unexpected type of view: %T", v)
-	}
-	return view, nil
+	return s.optional.StoreView(ctx)
 }
 
 // ethernet is the hardware type of a MAC address.

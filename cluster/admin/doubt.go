@@ -22,7 +22,7 @@ func instant(t binding.Time) string { return time.UnixMilli(int64(t)).UTC().Form
 
 // addDoubt describes for operators how complete each source is. The sources must have their agents' reports.
 func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceState) {
-	v, now := s.servedView(), s.servedTime()
+	v, now := s.optional.ServedView(), s.servedTime()
 	defer v.Release()
 	if v.TakesProofs() {
 		out.GraceMs = new(uint64(v.Grace().Milliseconds()))
@@ -160,10 +160,10 @@ func staleLeases(agents []proof.Agent) string {
 
 // deletedLeases returns which servers have deleted leases that a partner still has, or "".
 func (s *Service) deletedLeases(source string, agents []proof.Agent) string {
-	if s.optional.deletionCounter == nil || len(agents) < 2 {
+	if len(agents) < 2 {
 		return ""
 	}
-	counts := s.optional.deletionCounter.Deletions(source)
+	counts := s.optional.Deletions(source)
 	var texts []string
 	for _, a := range agents {
 		if n := counts[a.Agent]; n > 0 {

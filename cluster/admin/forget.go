@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/store"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -35,11 +34,11 @@ func (s *Service) forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv
 	if !known {
 		return nil, status.Errorf(codes.NotFound, "no source called %q has sent anything. If `leasehold sources` shows it, it disappears ten minutes after its agent has stopped", name)
 	}
-	levels := s.optional.leveler
-	if levels == nil || levels.Level() < fsm.StatementLevel {
+	allows := s.optional.allows()
+	if !allows.ResyncsPerSession {
 		return nil, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d: not all nodes run this version yet", fsm.StatementLevel)
 	}
-	what, err := s.selection(r, levels.Level())
+	what, err := s.selection(r, allows)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +48,7 @@ func (s *Service) forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv
 	if agent := s.feeding(name, what); agent != "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "agent %s feeds source %s: stop it first, or its leases come back", agent, name)
 	}
-	if levels.Level() < fsm.PassLevel && len(s.sources.Sources()) > 1 {
+	if !allows.SecondClaim && len(s.sources.Sources()) > 1 {
 		return nil, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d, so leases would end that other sources still have: "+
 			"upgrade all nodes first", fsm.PassLevel)
 	}
@@ -57,14 +56,14 @@ func (s *Service) forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv
 		return nil, status.Errorf(codes.FailedPrecondition, "source %s is still sending its leases for the first time, and may have some of these too: "+
 			"try again when `leasehold sources` shows its full statement", other)
 	}
-	if n := s.optional.newsAwaiter; n != nil && n.AwaitsNews() {
+	if s.optional.AwaitsNews() {
 		return nil, status.Error(codes.Unavailable, "the new leader does not end leases yet: try again in a few minutes")
 	}
 	entry, err := fsm.AppendForget(nil, name, what)
 	if err != nil {
 		return nil, err
 	}
-	after, passedBefore, conflicts := before, s.passed(name), s.sources.Conflicts()
+	after, passedBefore, conflicts := before, s.optional.Passed(name), s.sources.Conflicts()
 	for {
 		if err := s.propose(ctx, entry); err != nil {
 			return nil, fmt.Errorf("forget leases of source %s: %w", name, err)
@@ -75,14 +74,12 @@ func (s *Service) forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv
 		entry = fsm.AppendTick(nil, forgetStep)
 		ctx = context.WithoutCancel(ctx) // the leases end even if the caller has gone, so the agents must be asked as well
 	}
-	if r := s.optional.restarter; r != nil {
-		r.RequestResync(losersAgainst(name, conflicts)...)
-	}
+	s.optional.RequestResync(losersAgainst(name, conflicts)...)
 	// Otherwise the problems of a removed agent would be shown for ten more minutes. With Missing, the agents still feed the source.
-	if r := s.optional.forgetter; r != nil && !what.Missing {
-		r.Forgot(name, what.Agent)
+	if !what.Missing {
+		s.optional.Forgot(name, what.Agent)
 	}
-	all := s.passed(name)
+	all := s.optional.Passed(name)
 	passed := all.Sources + all.Agents - passedBefore.Sources - passedBefore.Agents
 	ended := before.Bindings - min(before.Bindings, after.Bindings+all.Sources-passedBefore.Sources)
 	s.log.Info("forgot leases of a source, as requested", "source", name, "agent", what.Agent, "missing", what.Missing, "ended", ended, "passed", passed)
@@ -101,11 +98,7 @@ func losersAgainst(name string, conflicts store.Conflicts) []string {
 }
 
 func (s *Service) propose(ctx context.Context, entry []byte) error {
-	p := s.optional.proposer
-	if p == nil {
-		return cluster.ErrNotLeader
-	}
-	pending, err := p.Propose(ctx, entry)
+	pending, err := s.optional.Propose(ctx, entry)
 	if err == nil {
 		_, err = pending.Wait(ctx)
 	}
@@ -119,14 +112,6 @@ func (s *Service) source(name string) (fsm.SourceState, bool) {
 		return fsm.SourceState{}, false
 	}
 	return all[i], true
-}
-
-// passed returns how many bindings of a source have been handed over to other sources or agents so far.
-func (s *Service) passed(source string) store.Passed {
-	if m := s.optional.passCounter; m != nil {
-		return m.Passed(source)
-	}
-	return store.Passed{}
 }
 
 // arriving returns another source whose first resync is in progress, or "" if there is none. That source may be the new name of the server

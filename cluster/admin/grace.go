@@ -25,7 +25,7 @@ func (s *Service) SetGrace(ctx context.Context, r *adminv1.SetGraceRequest) (*ad
 }
 
 func (s *Service) setGrace(ctx context.Context, grace time.Duration) error {
-	if levels := s.optional.leveler; levels == nil || levels.Level() < fsm.ProofLevel {
+	if !s.optional.allows().Proofs {
 		return status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d: not all nodes run this version yet", fsm.ProofLevel)
 	}
 	entry, err := fsm.AppendGrace(nil, grace)

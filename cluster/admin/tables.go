@@ -52,7 +52,7 @@ func (s *Service) listSources(ctx context.Context, forwarded bool) *adminv1.Sour
 // Links lists all links with their prefixes, relays, pools and numbers of clients.
 func (s *Service) Links(ctx context.Context, _ *adminv1.LinksRequest) (*adminv1.LinksResponse, error) {
 	s.catchUp(ctx)
-	view := s.servedView()
+	view := s.optional.ServedView()
 	defer view.Release()
 	links := view.Links()
 	out := &adminv1.LinksResponse{}

@@ -65,12 +65,11 @@ func (s *Service) FollowAgents(ctx context.Context) {
 // abandoned returns the sources that have leases and had agents, of which none is connected, with the names of these agents; nil if this node
 // does not lead.
 func (s *Service) abandoned() map[string][]string {
-	m := s.optional.viewer
-	if leader, known := forward.Leader(s.node); m == nil || !known || leader != "" {
+	if leader, known := forward.Leader(s.node); !s.seesStore || !known || leader != "" {
 		return nil
 	}
 	out := map[string][]string{}
-	v := m.View()
+	v := s.view()
 	defer v.Release()
 	for _, x := range s.sessions.Sources() {
 		// Commands, and perhaps other feeders, connect only briefly. Some send resyncs as agents do, but their epochs show that they are not

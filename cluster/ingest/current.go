@@ -11,7 +11,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// After an outage the leader waits until the agents have reported which leases were renewed meanwhile (cluster.Deps.Feeds). An agent
+// After an outage the leader waits until the agents have reported which leases were renewed meanwhile (cluster.Deps.Feeders). An agent
 // proves that by a look. Of one that answers no Look, or below format level 10, the leader assumes it when the agent has sent nothing for
 // quietTime, or when its newest change happened less than recentChange ago: a busy server always has something to send.
 //
@@ -164,12 +164,18 @@ func (s *localSessions) has(source string) bool {
 // After an outage, the leader waits for agents to connect. During this wait, the result "current" is false until all known agents of the
 // source have a session. The reason is that only one DHCP server of a pair may know of a renewal.
 func (s *Service) Feeds(source string) (connected, current bool) {
+	return s.Feeders(source, s.awaitsAgents())
+}
+
+// Feeders implements cluster.Deps.Feeders. It is like Feeds, but is told whether the leader still waits for agents to connect.
+func (s *Service) Feeders(source string, awaitsAgents bool) (connected, current bool) {
 	s.local.mu.Lock()
 	defer s.local.mu.Unlock()
 	now := time.Now()
-	current = !s.awaitsAgents() || s.complete(source)
+	current = !awaitsAgents || s.complete(source)
 	for l := range s.local.all[source] {
-		if connected = true; l.looks.takes && s.level() >= fsm.ProofLevel && ingestv1.OfAgent(l.session.Epoch) {
+		connected = true
+		if l.looks.takes && s.allows().Proofs && ingestv1.OfAgent(l.session.Epoch) {
 			current = current && l.looks.proven().Complete >= l.since
 		} else {
 			current = current && l.progress.current(now) && !s.stating(l.session)
@@ -180,44 +186,24 @@ func (s *Service) Feeds(source string) (connected, current bool) {
 
 // complete reports whether each agent that has sent a resync of the source has a session. The caller holds s.local.mu.
 func (s *Service) complete(source string) bool {
-	m := s.optional.viewer
-	if m == nil {
-		return true
-	}
 	here := map[string]bool{}
 	for l := range s.local.all[source] {
 		here[l.agent()] = true
 	}
-	v := m.View()
+	v := s.view()
 	defer v.Release()
 	return !slices.ContainsFunc(v.Agents(source), func(agent string) bool { return !here[agent] })
 }
 
 // stating reports whether the feeder is in the middle of a resync. A resync whose agent died before its end does not count.
 func (s *Service) stating(session fsm.Session) bool {
-	m := s.optional.viewer
-	if m == nil {
-		return false
-	}
-	v := m.View()
+	v := s.view()
 	defer v.Release()
 	return v.Stating(session.Source, session.Epoch, openLong)
 }
 
 // fedLately reports whether the cluster took a batch of the source less than s.gap ago, by cluster time.
 func (s *Service) fedLately(source string) bool {
-	m := s.optional.clock
-	return m != nil && m.Clock().Sub(s.source(source).LastBatch) < s.gap
-}
-
-// awaitsNews reports whether the leader must not end leases yet: see cluster.Node.AwaitsNews. That method of Node is optional.
-func (s *Service) awaitsNews() bool {
-	n := s.optional.newsAwaiter
-	return n != nil && n.AwaitsNews()
-}
-
-// awaitsAgents reports whether agents may still connect after an outage: see cluster.Node.AwaitsAgents. That method of Node is optional.
-func (s *Service) awaitsAgents() bool {
-	n := s.optional.agentAwaiter
-	return n != nil && n.AwaitsAgents()
+	last := s.lastEntry()
+	return last != 0 && last.Sub(s.source(source).LastBatch) < s.gap
 }

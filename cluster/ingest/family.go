@@ -15,14 +15,6 @@ import (
 // A source has one address family. A session of the other family is refused as a whole, not change by change: otherwise its resync would be
 // empty, and would end all leases of the source.
 
-// family returns the family of a source's leases and links, or binding.AnyFamily if it has none or Sessions lacks the method Family.
-func (s *Service) family(source string) binding.Family {
-	if m := s.optional.familyFinder; m != nil {
-		return m.Family(source)
-	}
-	return binding.AnyFamily
-}
-
 // greet records the family in a feeder's Hello. An IPv4 agent is accepted even if the cluster cannot store IPv4 yet; the Welcome reports that.
 func (l *localSession) greet(f ingestv1.Family) error {
 	l.family = binding.AnyFamily
@@ -59,7 +51,7 @@ func (l *localSession) checkFamily(changes []fsm.Change) error {
 			}
 		}
 	}
-	if l.family == binding.IPv4 && l.service.level() < fsm.IPv4Level {
+	if l.family == binding.IPv4 && !l.service.allows().IPv4 {
 		return l.refuseSession(ingestv1.RefusalNeedsUpgrade, ingestv1.NeedsUpgrade)
 	}
 	return nil

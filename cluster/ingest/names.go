@@ -6,7 +6,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/proof"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -23,16 +22,16 @@ type serverName struct {
 // begin of a resync.
 func (l *localSession) chooseName(hello *ingestv1.Hello) {
 	s := l.service
-	if hello.GetServer() == "" || l.hello == "" || s.optional.viewer == nil || !ingestv1.OfAgent(l.session.Epoch) {
+	if hello.GetServer() == "" || l.hello == "" || !s.seesStore || !ingestv1.OfAgent(l.session.Epoch) {
 		return
 	}
-	v := s.optional.viewer.View()
+	v := s.view()
 	defer v.Release()
 	l.server = serverName{name: clip(hello.GetServer(), maxInstance), servers: int(hello.GetServers())}
 	if status, _ := v.Completeness(l.session.Source); l.nameIsTaken(status.Agents) {
 		l.server.name = l.hello
 	}
-	if former := v.AgentOfSession(l.session.Source, l.session.Epoch); s.level() >= fsm.PairLevel && (former == "" || former == l.server.name) {
+	if former := v.AgentOfSession(l.session.Source, l.session.Epoch); s.allows().ClaimsPerServer && (former == "" || former == l.server.name) {
 		l.server.host, l.hello, l.instance = l.hello, l.server.name, &l.server.name
 	}
 }
@@ -53,17 +52,16 @@ func (l *localSession) awaitsName() bool { return l.server.name != "" && l.serve
 
 // follows reports whether this session may be the absent agent a under a new name: it has the same host, and began after a's last proof.
 func (l *localSession) follows(a proof.Agent) bool {
-	return l.service.level() >= fsm.AwaitLevel && l.server.host == a.Host && l.since >= a.Complete
+	return l.service.allows().SignsPerServer && l.server.host == a.Host && l.since >= a.Complete
 }
 
 // checkRoom refuses an agent that its source has no room for, and shows that to operators. The state machine would refuse it too, but only
 // after its batches are in the log.
 func (l *localSession) checkRoom() error {
-	checker := l.service.optional.roomChecker
-	if checker == nil || l.hello == "" || !ingestv1.OfAgent(l.session.Epoch) {
+	if l.hello == "" || !ingestv1.OfAgent(l.session.Epoch) {
 		return nil
 	}
-	err := checker.CheckRoom(l.session.Source, store.Statement{Epoch: l.session.Epoch, Agent: l.hello, Host: l.server.host})
+	err := l.service.checkRoom(l.session.Source, store.Statement{Epoch: l.session.Epoch, Agent: l.hello, Host: l.server.host})
 	if err == nil {
 		return nil
 	}

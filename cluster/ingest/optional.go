@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// Node and Sessions are released, so they cannot get more methods. The service finds the following methods by type assertion instead. Each has
-// its own interface, because another implementation may have only some of them.
+// Node and Sessions are released, so they cannot get more methods. New looks for the following ones once. Each has its own interface,
+// because another implementation may have only some of them.
 type (
 	viewer      interface{ View() *store.View }
 	clock       interface{ Clock() binding.Time }
@@ -40,30 +40,63 @@ var (
 	_ agentAwaiter = (*cluster.Node)(nil)
 )
 
-// optional has the optional methods of the service's Node and Sessions. A field is nil if the implementation lacks the method.
+// optional has those methods. Where one is missing, it has a stand-in that knows nothing and objects to nothing.
 type optional struct {
-	viewer       viewer
-	clock        clock
-	leveler      leveler
-	poolTaker    poolTaker
-	familyFinder familyFinder
-	comparer     comparer
-	roomChecker  roomChecker
-	nodeClock    nodeClock
-	newsAwaiter  newsAwaiter
-	agentAwaiter agentAwaiter
+	view         func() *store.View
+	seesStore    bool                // false: view shows an empty store
+	lastEntry    func() binding.Time // the time of the newest log entry
+	now          func() binding.Time // cluster time, or an earlier time
+	level        func() uint32
+	takesPools   func() bool                        // whether links are stored with their pools
+	family       func(source string) binding.Family // of a source's leases and links; binding.AnyFamily if it has none
+	checkRoom    func(source string, st store.Statement) error
+	comparer     comparer    // may be nil
+	awaitsNews   func() bool // see cluster.Node.AwaitsNews
+	awaitsAgents func() bool // see cluster.Node.AwaitsAgents
 }
 
-func findOptional(node Node, sessions Sessions) (o optional) {
-	o.viewer, _ = sessions.(viewer)
-	o.clock, _ = sessions.(clock)
-	o.leveler, _ = sessions.(leveler)
-	o.poolTaker, _ = sessions.(poolTaker)
-	o.familyFinder, _ = sessions.(familyFinder)
+func findOptional(node Node, sessions Sessions) optional {
+	no := func() bool { return false }
+	o := optional{
+		lastEntry:  func() binding.Time { return 0 },
+		level:      func() uint32 { return 0 },
+		family:     func(string) binding.Family { return binding.AnyFamily },
+		checkRoom:  func(string, store.Statement) error { return nil },
+		takesPools: no, awaitsNews: no, awaitsAgents: no,
+	}
+	if x, ok := sessions.(viewer); ok {
+		o.view, o.seesStore = x.View, true
+	} else {
+		o.view = store.New().View
+	}
+	if x, ok := sessions.(clock); ok {
+		o.lastEntry = x.Clock
+	}
+	o.now = o.lastEntry
+	if x, ok := node.(nodeClock); ok {
+		o.now = x.Now
+	}
+	if x, ok := sessions.(leveler); ok {
+		o.level = x.Level
+	}
+	if x, ok := sessions.(poolTaker); ok {
+		o.takesPools = x.TakesPools
+	}
+	if x, ok := sessions.(familyFinder); ok {
+		o.family = x.Family
+	}
+	if x, ok := sessions.(roomChecker); ok {
+		o.checkRoom = x.CheckRoom
+	}
+	if x, ok := node.(newsAwaiter); ok {
+		o.awaitsNews = x.AwaitsNews
+	}
+	if x, ok := node.(agentAwaiter); ok {
+		o.awaitsAgents = x.AwaitsAgents
+	}
 	o.comparer, _ = sessions.(comparer)
-	o.roomChecker, _ = sessions.(roomChecker)
-	o.nodeClock, _ = node.(nodeClock)
-	o.newsAwaiter, _ = node.(newsAwaiter)
-	o.agentAwaiter, _ = node.(agentAwaiter)
 	return o
 }
+
+// allows returns what the cluster's format level allows to be proposed.
+func (o *optional) allows() fsm.Switches { return fsm.SwitchesAt(o.level()) }

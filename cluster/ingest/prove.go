@@ -52,8 +52,7 @@ func (s *Service) AwaitProof(ctx context.Context, keys []proof.Key, wait time.Du
 // Prove serves AwaitProof on the leader. A node that has lost its leadership without knowing it gives no wrong proof: an agent answers only
 // when everything that it has found is committed.
 func (s *Service) Prove(ctx context.Context, r *ingestv1.ProveRequest) (*ingestv1.ProveResponse, error) {
-	m := s.optional.viewer
-	if m == nil || !s.node.IsLeader() {
+	if !s.seesStore || !s.node.IsLeader() {
 		return nil, cluster.ErrNotLeader
 	}
 	keys := keysFromWire(r.GetLook().GetKeys())
@@ -62,7 +61,7 @@ func (s *Service) Prove(ctx context.Context, r *ingestv1.ProveRequest) (*ingestv
 	}
 	wait := min(time.Duration(r.GetWaitMs())*time.Millisecond, maxWait)
 	var asked []request
-	v := m.View()
+	v := s.view()
 	for _, l := range s.local.provers() {
 		if !l.ipv4.Load() {
 			continue
@@ -80,7 +79,7 @@ func (s *Service) Prove(ctx context.Context, r *ingestv1.ProveRequest) (*ingestv
 	for _, a := range asked {
 		out.Proofs = append(out.Proofs, &ingestv1.AgentProof{Source: a.session.session.Source, Agent: a.session.agent(), Looked: a.answer()})
 	}
-	v = m.View()
+	v = s.view()
 	defer v.Release()
 	out.Index = v.Index()
 	return out, nil
@@ -161,7 +160,7 @@ func (s *Service) keepComplete(ctx context.Context) {
 			return
 		}
 		sessions := s.local.provers()
-		if len(sessions) == 0 || s.level() < fsm.ProofLevel || s.optional.viewer == nil {
+		if len(sessions) == 0 || !s.allows().Proofs || !s.seesStore {
 			continue
 		}
 		s.requestResyncs(sessions)
@@ -186,10 +185,10 @@ func (s *Service) keepComplete(ctx context.Context) {
 
 // requestResyncs asks those agents for a resync whose name or claims the store lacks.
 func (s *Service) requestResyncs(sessions []*localSession) {
-	if s.level() < fsm.PairLevel {
+	if !s.allows().ClaimsPerServer {
 		return
 	}
-	v := s.optional.viewer.View()
+	v := s.view()
 	defer v.Release()
 	for _, l := range sessions {
 		status, _ := v.Completeness(l.session.Source)
@@ -208,7 +207,7 @@ func (s *Service) requestResyncs(sessions []*localSession) {
 
 // records returns the newest proof of each agent. If several sessions have one name, the oldest of their proofs counts.
 func (s *Service) records(sessions []*localSession) (records []proof.Record) {
-	v := s.optional.viewer.View()
+	v := s.view()
 	defer v.Release()
 	numbers, connected := map[string]uint16{}, map[string][]*localSession{}
 	for _, x := range v.Sources() {
@@ -229,11 +228,11 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 		}
 		r.Source, r.Agent, r.Sole = numbers[l.session.Source], l.agent(), len(connected[l.session.Source]) == 1
 		r.Runs = ingestv1.OfAgent(l.session.Epoch)
-		if s.level() >= fsm.PairLevel {
+		if s.allows().ClaimsPerServer {
 			status, _ := v.Completeness(l.session.Source)
 			r.Replaces = replacedAgent(status.Agents, connected[l.session.Source], l.follows)
-		} else if r.Database, r.Contact = 0, 0; r.Partner == proof.Updated || r.Partner == proof.Down {
-			r.Partner = proof.Shared
+		} else {
+			r = withoutPairs(r)
 		}
 		looking[r.Source] = l.looks.takes
 		if other, twice := oldest[name{r.Source, r.Agent}]; !twice || r.Complete < other.Complete {

@@ -15,7 +15,6 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -48,31 +47,6 @@ type Sessions interface {
 	Sources() []fsm.SourceState
 }
 
-// takesPools reports whether the links that feeders send are stored with their pools. That method of Sessions is optional.
-func (s *Service) takesPools() bool {
-	m := s.optional.poolTaker
-	return m != nil && m.TakesPools()
-}
-
-// level is the cluster's format level, which decides what may be proposed; 0 if the implementation of Sessions does not know it.
-func (s *Service) level() uint32 {
-	if m := s.optional.leveler; m != nil {
-		return m.Level()
-	}
-	return 0
-}
-
-// now returns the cluster time, or an earlier time; 0 if neither Node nor Sessions knows it.
-func (s *Service) now() binding.Time {
-	switch {
-	case s.optional.nodeClock != nil:
-		return s.optional.nodeClock.Now()
-	case s.optional.clock != nil:
-		return s.optional.clock.Clock()
-	}
-	return 0
-}
-
 // Dialer provides gRPC connections to other nodes. *rpc.Pool implements it.
 type Dialer interface {
 	// Conn returns a connection to a node's gRPC address. The dialer owns the connection: the caller must not close it.
@@ -85,19 +59,19 @@ type Service struct {
 	ingestv1.UnimplementedProofsServer
 	node     Node
 	sessions Sessions
-	optional optional
-	dialer   Dialer
-	log      *slog.Logger
-	metrics  *Metrics
-	reports  *reports
-	local    localSessions
-	first    firstSession
-	doubt    chan struct{} // has a value when the sources to vouch for may have changed
-	open     atomic.Int64
-	hold     time.Duration   // how long to wait for a leader: leaderHold
-	gap      time.Duration   // without a leader for this long, the changes that agents held are old: heldLong
-	running  context.Context // ends when Stop is called
-	stop     context.CancelCauseFunc
+	optional
+	dialer  Dialer
+	log     *slog.Logger
+	metrics *Metrics
+	reports *reports
+	local   localSessions
+	first   firstSession
+	doubt   chan struct{} // has a value when the sources to vouch for may have changed
+	open    atomic.Int64
+	hold    time.Duration   // how long to wait for a leader: leaderHold
+	gap     time.Duration   // without a leader for this long, the changes that agents held are old: heldLong
+	running context.Context // ends when Stop is called
+	stop    context.CancelCauseFunc
 }
 
 // New returns an ingest service for the node. If log is nil, nothing is logged. If metrics is nil, no metrics are exported.

@@ -103,7 +103,7 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 	others := s.local.begin(l)
 	defer l.reconsider()
 	defer s.local.end(l)
-	welcome := &ingestv1.Welcome{AppliedSequence: applied, MaxBytesInFlight: uint32(l.limit), TakesReports: true, TakesIpv4: s.level() >= fsm.IPv4Level,
+	welcome := &ingestv1.Welcome{AppliedSequence: applied, MaxBytesInFlight: uint32(l.limit), TakesReports: true, TakesIpv4: s.allows().IPv4,
 		MayHold: l.decideHolding(ctx, others)}
 	if err := stream.Send(&ingestv1.FeedResponse{Response: &ingestv1.FeedResponse_Welcome{Welcome: welcome}}); err != nil {
 		return err
@@ -236,8 +236,8 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, received time.Time) ([]by
 		return nil, status.Errorf(codes.InvalidArgument, "batch %d has both changes and a resync", s.Sequence)
 	case len(batch.GetChanges()) > 0:
 		held := int64(batch.GetHeldMs()) + time.Since(received).Milliseconds()
-		l.convert.pools, l.convert.packs = l.service.takesPools(), l.service.level() >= fsm.PackedLevel
-		l.convert.details = l.service.level() >= fsm.ProofLevel
+		l.convert.pools, l.convert.packs = l.service.takesPools(), l.service.allows().PackedEntries
+		l.convert.details = l.service.allows().Proofs
 		var changes []byte
 		if changes, err = join(batch.GetChanges()); err == nil {
 			if entry, err = l.convert.entry(s, changes, held); err == nil {
@@ -264,26 +264,26 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, received time.Time) ([]by
 
 // begin makes the log entry that begins a resync. It names the agent only if the cluster's format level can store that name.
 func (l *localSession) begin(s fsm.Session, b *ingestv1.ResyncBegin) ([]byte, error) {
-	if l.service.level() < fsm.StatementLevel {
+	if !l.service.allows().ResyncsPerSession {
 		return fsm.AppendResyncBegin(nil, s, b.GetLinks())
 	}
 	st := store.Statement{Agent: l.agent(), Memory: b.GetMemory(), Links: b.GetLinks(), All: b.GetAll(), Host: l.server.host}
-	if l.service.level() >= fsm.IPv4Level {
+	if l.service.allows().IPv4 {
 		// A command's resync must not end the doubt about a source whose agent is connected but cannot keep up.
 		st.Once, st.IPv4 = ingestv1.OfCommand(s.Epoch) && !l.service.local.hasAgent(s.Source), l.family == binding.IPv4
 	}
-	st.Copy = b.GetCopy() && l.service.level() >= fsm.ProofLevel
+	st.Copy = b.GetCopy() && l.service.allows().Proofs
 	return fsm.AppendStatementBegin(nil, s, st)
 }
 
 // end makes the log entry that ends a resync.
 func (l *localSession) end(s fsm.Session, b *ingestv1.ResyncEnd) ([]byte, error) {
-	if l.service.level() < fsm.StatementLevel {
+	if !l.service.allows().ResyncsPerSession {
 		return fsm.AppendResyncEnd(nil, s)
 	}
-	dated := b.DataAge != nil && l.service.level() >= fsm.IPv4Level
+	dated := b.DataAge != nil && l.service.allows().IPv4
 	end := store.StatementEnd{Now: b.GetNow(), Dated: dated, DataAge: b.GetDataAge()}
-	if l.service.level() >= fsm.ProofLevel {
+	if l.service.allows().Proofs {
 		end.LongestLease, end.Lost = b.GetLongestLease(), b.GetLost()
 	}
 	return fsm.AppendStatementEndWith(nil, s, end)

@@ -158,8 +158,8 @@ func (n *Process) assembleNode(gossipLimit *connlimit.Limiter) (*fsm.FSM, error)
 	c.GRPCAddress = cmp.Or(n.cfg.GRPC.Advertise, n.listeners.GRPC.Addr().String())
 	deps := cluster.Deps{Logger: n.log.With("part", "cluster"), Clock: clock, Listener: n.listeners.Raft, TLS: n.security.credentials, Peers: n.peers,
 		Names: &n.names, Host: n.env.Host, Wall: n.env.Host.Now, AssumeDocuments: n.assumeDocuments,
-		Policy: func() string { return *n.nodePolicy.digest.Load() },
-		Feeds:  func(source string) (connected, current bool) { return n.ingest.Feeds(source) }} // n.ingest is set before the node runs
+		Policy:  func() string { return *n.nodePolicy.digest.Load() },
+		Feeders: func(source string, awaitsAgents bool) (bool, bool) { return n.ingest.Feeders(source, awaitsAgents) }} // n.ingest is set before the node runs
 	if usesGossip(&n.cfg) {
 		encryption, err := gossipEncryption(&n.cfg)
 		if err != nil {

@@ -33,7 +33,7 @@ func (s *Service) askToKeepEvents(ctx context.Context) error {
 func (s *Service) KeepEvents(ctx context.Context, _ *adminv1.KeepEventsRequest) (*adminv1.KeepEventsResponse, error) {
 	starting, cancel := context.WithTimeout(ctx, leaderHold)
 	defer cancel()
-	for at := s.Machine.Applied(); s.Machine.Level() == fsm.FirstLevel; at = s.Machine.Applied() { // a new cluster is ready just before its level rises
+	for at := s.Machine.Applied(); fsm.SwitchesAt(s.Machine.Level()) == (fsm.Switches{}); at = s.Machine.Applied() { // a new cluster is ready just before its level rises
 		if s.Machine.Wait(starting, at+1) != nil {
 			return nil, status.Error(codes.Unavailable, "the cluster is new, and one of its members has never answered: start or remove that node")
 		}

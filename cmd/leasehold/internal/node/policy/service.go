@@ -117,7 +117,7 @@ func (s *Service) plan(ctx context.Context, d fsm.Document, r *adminv1.ChangePol
 	if err != nil {
 		return nil, next, status.Error(codes.InvalidArgument, err.Error())
 	}
-	if next.HasIPv4Keys() && s.Level() < fsm.IPv4Level {
+	if next.HasIPv4Keys() && !fsm.SwitchesAt(s.Level()).IPv4 {
 		return nil, next, status.Errorf(codes.FailedPrecondition, "nothing was changed: sensitive_options_ipv4 and the query types mac and all need "+
 			"format level %d: upgrade all nodes (`leasehold status` shows their versions)", fsm.IPv4Level)
 	}

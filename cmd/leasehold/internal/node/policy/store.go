@@ -63,14 +63,11 @@ func (s *Store) StoreFirst(ctx context.Context, node *cluster.Node, level func()
 	if len(policydoc.Diff(config.Policy{}, s.first)) == 0 {
 		return
 	}
-	needed := fsm.DocumentLevel
-	if s.first.HasIPv4Keys() {
-		needed = fsm.IPv4Level
-	}
 	tick := time.NewTicker(storeFirstInterval)
 	defer tick.Stop()
 	for node.Document(fsm.DocumentPolicy).Version == 0 {
-		if node.IsLeader() && level() >= needed {
+		allows := fsm.SwitchesAt(level())
+		if node.IsLeader() && allows.Documents && (allows.IPv4 || !s.first.HasIPv4Keys()) {
 			_, err := node.ChangeDocument(ctx, fsm.DocumentPolicy, "cluster.first_policy of "+node.Name(), func(old fsm.Document) ([]byte, error) {
 				if old.Version > 0 {
 					return nil, nil

@@ -28,7 +28,7 @@ func (s *Service) Lists(role, name string) bool {
 
 // BeforeForward fetches the leader's list if the cluster may still have nodes of version 0.3.0, which trust every forwarded call.
 func (s *Service) BeforeForward(ctx context.Context, leader grpc.ClientConnInterface) error {
-	if s.level() > fsm.IPv4Level {
+	if fsm.SwitchesAt(s.level()).ChecksForwarded {
 		return nil
 	}
 	if err := s.fetchList(ctx, leader); err != nil && status.Code(err) != codes.Unimplemented { // still older nodes have no list

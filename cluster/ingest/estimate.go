@@ -1,21 +1,16 @@
 package ingest
 
 import (
-	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/store"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // Where there is no proof by a look, the leader estimates whether a feeder is up to date: it has a session, has completed a resync, and keeps
 // up with its server. The estimate serves feeders that answer no Look, and format level 9, at which the leader vouches for IPv4 sources
-// (fsm/store/internal/source/vouch.go).
+// (legacy.go).
 const (
-	vouchEvery  = store.VouchFor / 5
 	reportLasts = 3 * time.Second // an IPv4 agent reports every second; without that it may be frozen, or cut off
 	maxLag      = 2 * time.Second // an agent keeps up if its oldest unacknowledged change has waited at most this long
 	firstLag    = maxLag / 20     // the limit for a session's first report: the agent may hold changes from the time without a leader
@@ -53,11 +48,7 @@ func (l *localSession) heard(r *ingestv1.Report, at time.Time) {
 
 // hasBegun reports whether the session's epoch has begun a resync. The resync in an agent's report may belong to an earlier epoch.
 func (l *localSession) hasBegun() bool {
-	m := l.service.optional.viewer
-	if m == nil {
-		return false
-	}
-	v := m.View()
+	v := l.service.view()
 	defer v.Release()
 	return v.HasBegun(l.session.Source, l.session.Epoch)
 }
@@ -98,63 +89,6 @@ func (l *localSession) seemsComplete(now time.Time) bool {
 		return l.upToDate(now)
 	}
 	return !l.assurance.away.Load() && l.progress.current(now) && !l.service.stating(l.session)
-}
-
-// vouch proposes which IPv4 sources are up to date, again and again and whenever that changes, until ctx ends. Only a leader has sessions.
-// Without IPv4 sources it proposes nothing.
-func (s *Service) vouch(ctx context.Context) {
-	ticker := time.NewTicker(vouchEvery)
-	defer ticker.Stop()
-	var last []uint16
-	for {
-		again := false
-		select {
-		case <-ticker.C:
-			again = true
-		case <-s.doubt:
-		case <-ctx.Done():
-			return
-		}
-		sources := s.upToDate()
-		if s.level() >= fsm.ProofLevel || slices.Equal(sources, last) && (len(sources) == 0 || !again) {
-			continue
-		}
-		last = sources
-		if _, err := s.node.Propose(ctx, fsm.AppendVouch(nil, sources)); err != nil { // the previous vouch then expires
-			s.log.Debug("cannot vouch for the IPv4 sources", "error", err)
-		}
-	}
-}
-
-// upToDate returns the numbers of the IPv4 sources that have a session which is up to date, in order.
-func (s *Service) upToDate() (numbers []uint16) {
-	names := s.local.upToDate(time.Now())
-	m := s.optional.viewer
-	if len(names) == 0 || m == nil || s.level() != fsm.IPv4Level {
-		return nil
-	}
-	v := m.View()
-	defer v.Release()
-	for _, x := range v.Sources() {
-		if names[x.Name] {
-			numbers = append(numbers, x.Number)
-		}
-	}
-	return numbers
-}
-
-func (s *localSessions) upToDate(now time.Time) map[string]bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	names := map[string]bool{}
-	for name, sessions := range s.all {
-		for l := range sessions {
-			if l.ipv4.Load() && !ingestv1.OfCommand(l.session.Epoch) && l.upToDate(now) {
-				names[name] = true
-			}
-		}
-	}
-	return names
 }
 
 // hasAgent reports whether an agent of the source has a session here.
