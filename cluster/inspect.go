@@ -48,7 +48,8 @@ func Inspect(dir string, logger *slog.Logger) (_ Inspection, err error) {
 func inspect(id Identity, st *storage.Storage) (i Inspection, err error) {
 	i = Inspection{NodeID: id.NodeID, ClusterID: id.ClusterID}
 	log, stable, snapshots := st.Stores()
-	if i.Term, err = stable.GetUint64([]byte("CurrentTerm")); err != nil && err.Error() != "not found" { // as Raft itself checks it
+	i.Term, err = stable.GetUint64([]byte("CurrentTerm"))
+	if err != nil && err.Error() != "not found" { // as Raft itself checks it
 		return i, fmt.Errorf("read term: %w", err)
 	}
 	var servers []raft.Server

@@ -199,7 +199,8 @@ type recoveredMachine struct {
 // Snapshot returns the state from which a recovered or restored cluster continues.
 func (l *recoveredMachine) Snapshot() (raft.FSMSnapshot, error) {
 	var err error
-	if l.succession, err = l.Succeed(binding.FromWall(time.Now()), l.clusterID); err != nil {
+	l.succession, err = l.Succeed(binding.FromWall(time.Now()), l.clusterID)
+	if err != nil {
 		return nil, fmt.Errorf("take over the state: %w", err)
 	}
 	return l.FSM.Snapshot()

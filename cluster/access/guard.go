@@ -132,7 +132,8 @@ func (g *Guard) write(c *call, r audit.Record) {
 		if !r.Refused || c.who.Role != "" { // all refusals of a caller without a role share one line
 			like = append(like, r.Who.Role, r.Who.Name, string(r.Action), r.On)
 		}
-		if r.Times = g.repeated.take(strings.Join(like, "\x00"), time.Now(), whenFull); r.Times == 0 {
+		r.Times = g.repeated.take(strings.Join(like, "\x00"), time.Now(), whenFull)
+		if r.Times == 0 {
 			return
 		}
 	}

@@ -92,7 +92,8 @@ func listQuery(v *store.View, r *adminv1.ListBindingsRequest) (q binding.Query, 
 		if err != nil {
 			return q, false, fmt.Errorf("%w: link: %w", cluster.ErrInvalid, err)
 		}
-		if q.Links = v.SelectLinks(nil, a); len(q.Links) == 0 {
+		q.Links = v.SelectLinks(nil, a)
+		if len(q.Links) == 0 {
 			return q, false, nil
 		}
 	}
@@ -122,7 +123,8 @@ func listQuery(v *store.View, r *adminv1.ListBindingsRequest) (q binding.Query, 
 	if !isAddr {
 		return q, false, fmt.Errorf("%w: address of %d octets, want 16 or 4", cluster.ErrInvalid, len(r.GetAddress()))
 	}
-	if q.Key, _, ok = v.FindAddress(a); !ok {
+	q.Key, _, ok = v.FindAddress(a)
+	if !ok {
 		q.Key, _, ok = v.FindDelegated(a)
 	}
 	return q, ok, nil
@@ -213,7 +215,8 @@ func (l *lister) add(e *binding.Entry, link string) error {
 	} else {
 		b.Address = e.Prefix.Addr().String()
 	}
-	if b.Ipv4 = Lease4(l.client.DUID, e); b.Ipv4 != nil {
+	b.Ipv4 = Lease4(l.client.DUID, e)
+	if b.Ipv4 != nil {
 		b.Duid = nil
 	}
 	l.batch.Bindings = append(l.batch.Bindings, b)

@@ -38,7 +38,8 @@ func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceStat
 		if proves {
 			p.CompleteMs, p.Overdue, p.OverdueUntilMs, p.ProofLimit = int64(status.Complete), status.Overdue, int64(status.OverdueUntil), proofLimit(&status, p)
 			addServers(p, &status, now)
-			if p.Incomplete, since = incomplete(&x, &status, p, now); since != 0 {
+			p.Incomplete, since = incomplete(&x, &status, p, now)
+			if since != 0 {
 				p.OverdueElsewhere = status.OverdueElsewhere
 			}
 			p.Unwatched, p.Stale, p.Deleted = unwatched(status.Agents), staleLeases(status.Agents), s.deletedLeases(x.Name, status.Agents)

@@ -104,7 +104,8 @@ func (r *reports) miss(abandoned map[string][]string) {
 			a = &absence{since: now, earlier: !r.leads}
 			r.absent[source] = a
 		}
-		if a.agents = agents; !a.told && now.Sub(a.since) >= agentGrace {
+		a.agents = agents
+		if !a.told && now.Sub(a.since) >= agentGrace {
 			a.told = true
 			r.log.Warn("a source needs attention", "source", source, "reason", NoAgent, "trouble", a.text(source))
 		}

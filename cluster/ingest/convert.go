@@ -88,7 +88,8 @@ func parseLevel(i int, r *ingestv1.RelayLevel) (l binding.Level, bad *changeErro
 		return l, newChangeError(fmt.Sprintf("relays[%d].hop_count", i), "%d, want at most 255", r.GetHopCount())
 	}
 	l = binding.Level{HopCount: uint8(r.GetHopCount()), Options: r.GetOptions()}
-	if l.Link, bad = parseAddress("link_address", r.GetLinkAddress()); bad == nil {
+	l.Link, bad = parseAddress("link_address", r.GetLinkAddress())
+	if bad == nil {
 		l.Peer, bad = parseAddress("peer_address", r.GetPeerAddress())
 	}
 	if bad != nil {
@@ -167,7 +168,8 @@ func defineLink(in *ingestv1.Link) (*binding.Link, *changeError) {
 	}
 	for i, s := range in.GetPools() {
 		var err error
-		if l.Pools, err = binding.AppendPool(l.Pools, s); err != nil {
+		l.Pools, err = binding.AppendPool(l.Pools, s)
+		if err != nil {
 			return nil, newChangeError(fmt.Sprintf("define_link.pools[%d]", i), "link %q: %w", l.Label, err)
 		}
 	}

@@ -76,7 +76,8 @@ func (c *converter) entry(s fsm.Session, in []byte, held int64) ([]byte, error) 
 		return nil, fmt.Errorf("%w: 0 changes, want 1 to %d", binding.ErrInvalid, fsm.MaxChanges)
 	}
 	var err error
-	if c.scratch, err = fsm.AppendChanges(c.scratch[:0], s, c.changes); err != nil {
+	c.scratch, err = fsm.AppendChanges(c.scratch[:0], s, c.changes)
+	if err != nil {
 		return nil, c.findInvalidChange(err)
 	}
 	if !c.packs {

@@ -81,13 +81,16 @@ func invalidField(c *binding.Change) string {
 	if c.Event == binding.End {
 		return "reason"
 	}
-	if sound.Valid = b.Valid; sound.Validate() != nil {
+	sound.Valid = b.Valid
+	if sound.Validate() != nil {
 		return "valid"
 	}
-	if sound.LinkName = b.LinkName; sound.Validate() != nil {
+	sound.LinkName = b.LinkName
+	if sound.Validate() != nil {
 		return "link_name"
 	}
-	if sound.Options = b.Options; sound.Validate() != nil {
+	sound.Options = b.Options
+	if sound.Validate() != nil {
 		return "options"
 	}
 	return "relays"

@@ -171,7 +171,8 @@ func (r *reports) forget() {
 func (r *reports) end(s *localSession) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s.gone = true; s.instance == nil {
+	s.gone = true
+	if s.instance == nil {
 		return
 	}
 	if k := r.newest[reporter{s.session.Source, *s.instance}]; k != nil && k.session == s {

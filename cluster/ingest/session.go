@@ -191,7 +191,8 @@ func (l *localSession) propose(ctx context.Context) error {
 			return err
 		}
 		a.recent = l.progress.happens
-		if a.pending, err = l.service.node.Propose(ctx, entry); err != nil {
+		a.pending, err = l.service.node.Propose(ctx, entry)
+		if err != nil {
 			return fmt.Errorf("propose batch %d: %w", a.sequence, err)
 		}
 		select {

@@ -228,7 +228,8 @@ func (g *Gossip) listConfig(ctx context.Context) (*memberlist.Config, error) {
 		conf.ProbeInterval, conf.ProbeTimeout = g.cfg.ProbeInterval, g.cfg.ProbeInterval/2
 	}
 	var err error
-	if conf.BindAddr, conf.BindPort, err = splitHostPort(g.cfg.Bind); err != nil {
+	conf.BindAddr, conf.BindPort, err = splitHostPort(g.cfg.Bind)
+	if err != nil {
 		return nil, fmt.Errorf("gossip address: %w", err)
 	}
 	conf.AdvertisePort = conf.BindPort

@@ -78,7 +78,8 @@ func Load(cfg Config) (*Credentials, error) {
 		usages = append(usages, x509.ExtKeyUsageServerAuth)
 	}
 	c := &Credentials{begun: time.Now(), log: cfg.Logger, metrics: cfg.Metrics, told: cfg.Refused, revoked: cfg.Revoked, open: newOpenConns()}
-	if c.relays = cfg.RelayAuthorities; c.relays == nil {
+	c.relays = cfg.RelayAuthorities
+	if c.relays == nil {
 		c.relays = func() []*x509.Certificate { return nil }
 	}
 	c.rules.Store(&rules{mode: cfg.Mode, cluster: cfg.Cluster, grants: cfg.Grants})
@@ -92,7 +93,8 @@ func Load(cfg Config) (*Credentials, error) {
 		}
 	}
 	var err error
-	if c.store, err = keyfile.Open(files); err != nil {
+	c.store, err = keyfile.Open(files)
+	if err != nil {
 		return nil, err
 	}
 	if c.log == nil {

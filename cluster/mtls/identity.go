@@ -69,13 +69,15 @@ func ParseIdentity(u *url.URL) (Identity, error) {
 		return bad("want " + Scheme + "://CLUSTER/ROLE/NAME")
 	}
 	i := Identity{Cluster: cluster, Role: Role(role)}
-	if i.Name, err = url.PathUnescape(name); err != nil || i.Name == "" {
+	i.Name, err = url.PathUnescape(name)
+	if err != nil || i.Name == "" {
 		return bad("no name")
 	}
 	switch i.Role {
 	case Node, Operator, Reader, Support:
 	case Feeder:
-		if i.Sources = u.Query()["source"]; len(i.Sources) == 0 {
+		i.Sources = u.Query()["source"]
+		if len(i.Sources) == 0 {
 			i.Sources = []string{i.Name}
 		}
 	default:

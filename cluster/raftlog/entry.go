@@ -56,7 +56,8 @@ func cutTrailer(l *raft.Log) (t trailer, found bool, err error) {
 	}
 	t.conf = binary.BigEndian.Uint32(body[n+extentSize:])
 	t.extent, err = parseExtent(body[n : n+extentSize])
-	if l.Extensions = body[:n:n]; n == 0 {
+	l.Extensions = body[:n:n]
+	if n == 0 {
 		l.Extensions = nil
 	}
 	return t, true, err

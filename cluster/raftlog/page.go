@@ -107,7 +107,8 @@ func readAt(from io.ReaderAt, b []byte, at int64) error {
 // parse verifies that the elements of a page of raft.db describe contents without gaps that take from least to most octets.
 func (p *page) parse(least, most int64) error {
 	flags := binary.NativeEndian.Uint16(p.head[8:])
-	if p.leaf = flags == flagLeaf; !p.leaf && flags != flagBranch {
+	p.leaf = flags == flagLeaf
+	if !p.leaf && flags != flagBranch {
 		return fmt.Errorf("page %d: neither branch nor leaf: flags %#x", p.id, flags)
 	}
 	p.count = int(binary.NativeEndian.Uint16(p.head[10:]))
@@ -119,7 +120,8 @@ func (p *page) parse(least, most int64) error {
 		return fmt.Errorf("page %d: %d elements do not fit into %d octets", p.id, p.count, most)
 	}
 	var err error
-	if p.elements, err = p.read(pageHeader, size-pageHeader); err != nil {
+	p.elements, err = p.read(pageHeader, size-pageHeader)
+	if err != nil {
 		return err
 	}
 	for i := range p.count {

@@ -24,7 +24,8 @@ func (t *Transport) after(index uint64, id raft.ServerID, addr raft.ServerAddres
 	if term == nil {
 		return resp
 	}
-	if req.PrevLogTerm, ok = (*term)(index, req.Term); !ok {
+	req.PrevLogTerm, ok = (*term)(index, req.Term)
+	if !ok {
 		return resp
 	}
 	req.PrevLogEntry = index

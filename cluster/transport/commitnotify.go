@@ -82,7 +82,8 @@ func (c *CommitNotifier) Follow(id raft.ServerID, addr raft.ServerAddress, reach
 		f = &follower{addr: addr}
 		c.followers[id] = f
 	}
-	if f.wants = math.MaxUint64; idle {
+	f.wants = math.MaxUint64
+	if idle {
 		f.wants = index
 	}
 	if !f.busy && f.known < index {
@@ -139,7 +140,8 @@ func (c *CommitNotifier) send(id raft.ServerID, f *follower, index uint64) {
 		}
 		return
 	}
-	if f.known = index; min(c.committed(), f.wants) > index {
+	f.known = index
+	if min(c.committed(), f.wants) > index {
 		c.Notify()
 	}
 }

@@ -104,7 +104,8 @@ func (l *Layer) answerIndexes(c net.Conn, r IndexRequest) {
 
 // readAsker reads what follows the preamble of a connection for read indexes: the asking node's id and its cluster's.
 func readAsker(c io.Reader) (r IndexRequest, err error) {
-	if r.NodeID, err = readName(c); err == nil {
+	r.NodeID, err = readName(c)
+	if err == nil {
 		r.ClusterID, err = readName(c)
 	}
 	return r, err
@@ -220,7 +221,8 @@ func (l *indexLine) ask(r IndexRequest) (a IndexAnswer, err error) {
 func (l *indexLine) readAnswer() error {
 	for l.open > 0 {
 		n, err := io.ReadFull(l.conn, l.in[l.got:])
-		if l.got += n; err != nil {
+		l.got += n
+		if err != nil {
 			return err
 		}
 		l.got, l.heard = 0, time.Now()

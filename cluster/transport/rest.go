@@ -22,7 +22,8 @@ func (t *Transport) RestFor(d time.Duration) { t.rest.limit = d }
 func (t *Transport) Stored(index uint64) {
 	t.rest.mu.Lock()
 	defer t.rest.mu.Unlock()
-	if t.rest.last = index; t.rest.grown != nil {
+	t.rest.last = index
+	if t.rest.grown != nil {
 		close(t.rest.grown)
 		t.rest.grown = nil
 	}

@@ -117,7 +117,8 @@ func (c *TermClock) Ticked(ctx context.Context, r fsm.Result) {
 	if j == nil || r.Clock < j.to {
 		return
 	}
-	if j.ended += r.Counts.Expired; r.More {
+	j.ended += r.Counts.Expired
+	if r.More {
 		return
 	}
 	c.jump.Store(nil)

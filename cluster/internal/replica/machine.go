@@ -30,7 +30,8 @@ func (g *guardedMachine) begin(from *storage.SnapshotReader) error {
 	defer from.Close() // no error is lost: the state machine has closed it already, and reported damage
 	begun := time.Now()
 	g.replica.log.Info("restoring the newest snapshot", "file", from.Name())
-	if g.unread = g.Machine.Restore(from); g.unread != nil {
+	g.unread = g.Machine.Restore(from)
+	if g.unread != nil {
 		return g.unread
 	}
 	took := time.Since(begun)

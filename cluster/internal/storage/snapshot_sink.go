@@ -37,7 +37,8 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 	}
 	n, err := s.SnapshotSink.Write(b)
 	s.store.written.Add(uint64(n))
-	if s.step += n; err != nil || s.step < snapshotStep {
+	s.step += n
+	if err != nil || s.step < snapshotStep {
 		return n, err
 	}
 	if err := s.state.Sync(); err != nil {
@@ -90,7 +91,8 @@ func (s *snapshotSink) uncount() {
 // closeState closes the snapshot's own handle of its file; Raft may cancel a snapshot twice.
 func (s *snapshotSink) closeState() error {
 	state := s.state
-	if s.state = nil; state == nil {
+	s.state = nil
+	if state == nil {
 		return nil
 	}
 	return state.Close()

@@ -103,7 +103,8 @@ func (s *Storage) open(dir string, o Options) error {
 	s.log = &logStore{LogStore: s.bolt, disk: disk, rest: time.Sleep}
 	s.stable = &stableStore{StableStore: &voteStore{StableStore: s.bolt}, disk: disk}
 	var err error
-	if s.cached, err = raft.NewLogCache(logCacheEntries, s.log); err != nil {
+	s.cached, err = raft.NewLogCache(logCacheEntries, s.log)
+	if err != nil {
 		return fmt.Errorf("make log cache: %w", err)
 	}
 	if err := removeUnfinished(filepath.Join(dir, snapshotsDir), logger); err != nil {
