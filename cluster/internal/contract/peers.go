@@ -27,10 +27,10 @@ type Peers interface {
 // that the leader's term is still current. So the leader does not need to ask other voters.
 type WitnessPeers interface {
 	Peers
-	// ReadIndexFor is like ReadIndex, but also identifies the requesting node, in the Reader argument. If the result "proven" is false, the
+	// ReadIndexFor is like ReadIndex, but also identifies the requesting node, in the Reader argument. If the result "confirmed" is false, the
 	// requesting node must check its own term after the answer arrives. The index is then valid only if the node's term is not newer than
 	// ri.Term.
-	ReadIndexFor(ctx context.Context, addr, clusterID string, by Reader) (ri ReadIndex, proven bool, err error)
+	ReadIndexFor(ctx context.Context, addr, clusterID string, by Reader) (ri ReadIndex, confirmed bool, err error)
 }
 
 // Reader identifies a node that asks the leader for a read index.
@@ -74,13 +74,13 @@ type Description struct {
 	NodeID          string
 	Name            string
 	ClusterID       string // the id of the node's cluster; empty before the node is in one
-	State           string // the node's role: see Node.State
+	State           string // the node's role: see cluster.Node.State
 	Voter           bool
 	AppliedIndex    uint64
-	Fresh           time.Duration // how long ago the node last proved that it was up to date; negative: never
+	Fresh           time.Duration // how long ago the node was last confirmed to be up to date; negative: never
 	Bindings        uint64
 	Ready           bool
-	Reasons         []string // why the node is not ready: see Node.Reasons
+	Reasons         []string // why the node is not ready: see cluster.Node.Reasons
 	Version         string
 	StateHash       string // hash of the active leases and the links, in hexadecimal; empty unless requested
 	BootstrapExpect int
@@ -97,7 +97,7 @@ type Description struct {
 	Policy          string                    // hash of the node's policy for requestors; empty if the node runs an older version
 	Documents       [fsm.DocumentKinds]uint64 // for each kind of fsm.Document (such as the policy), the version that is active on the node
 	Term            uint64                    // the node's Raft term; 0 if the node runs an older version
-	AwaitsVote      bool                      // see Node.AwaitsVote
+	AwaitsVote      bool                      // see cluster.Node.AwaitsVote
 	Unreached       []string                  // ids of the voters that are alive by gossip, and whose Raft port the node has not reached for about 10 s
 }
 

@@ -56,8 +56,8 @@ func (v *Voter) ProbeLeaders(ctx context.Context) {
 // errClosed is the sign of a leader whose process has ended.
 var errClosed = errors.New("its connection has ended, and it takes no other")
 
-// closings counts the losses by errClosed in one term. A last message of a dead leader can come late, and ends such a loss. The next
-// refusal must then still count; but only a few times, or a firewall would keep the node busy.
+// closings counts how often errClosed was the reason for a loss in one term. A late message of a dead leader cancels the loss, so the next
+// refused connection must bring it back. That happens only a few times, or a firewall would keep the node busy.
 type closings struct {
 	term  uint64
 	count int

@@ -52,8 +52,10 @@ func (t *term) hasReached(s stage) bool { return t != nil && t.stage.Load() >= s
 // The term is ready only after its first entry is applied. The state machine does not get Raft's own entries at the beginning of a term, so
 // it would never reach a read index that was taken before.
 func (t *term) run(ctx context.Context, duty func(context.Context)) {
-	// If the log has a time, the leader can go on from it while it keeps asking. A new cluster has none.
-	for ctx.Err() == nil && t.awaits().what == theClock && !t.findTime(ctx) && t.sm.Clock() == 0 {
+	for ctx.Err() == nil && t.awaits().what == theClock {
+		if t.findTime(ctx) || t.sm.Clock() > 0 { // the leader can go on from the time of the last entry, while keepClock asks again
+			break
+		}
 		routine.Pause(ctx, routine.RetryPause)
 	}
 	t.stage.Store(stamping)

@@ -28,7 +28,7 @@ func (c *Confirmer) ServeReadIndex(ctx context.Context, clusterID string) (contr
 // ServeReadIndexFor is like ServeReadIndex, but its Reader argument identifies the requesting node. Unless Reader.Idle is set, the leader
 // afterwards notifies that node of each commit immediately.
 //
-// If the requesting node and the leader together are a majority of the voters, the leader asks no other voter, and the result confirmed is
+// If the requesting node and the leader together are a majority of the voters, the leader asks no other voter, and "confirmed" is
 // false. The index is then valid only if the requesting node is not in a newer term when the answer arrives. This check is as safe as a
 // confirmation by other voters, because the requesting node checks its term after the call began (see confirmIndex).
 func (c *Confirmer) ServeReadIndexFor(ctx context.Context, clusterID string, by contract.Reader) (ri contract.ReadIndex, confirmed bool, err error) {

@@ -79,7 +79,7 @@ func (rep *Replica) Candidacy() Candidacy {
 	return Candidacy{listed: true, index: rep.raft.Load().LastIndex()}
 }
 
-// ConfirmMembership saves the cluster's id once the node is proven to be a member: the membership listed it before and after the read, and the
+// ConfirmMembership saves the cluster's id once the node is known to be a member: the membership listed it before and after the read, and the
 // leader's read index shows that the membership is committed. It returns an error if the log belongs to another cluster.
 func (rep *Replica) ConfirmMembership(c Candidacy, ri contract.ReadIndex) error {
 	id, known := rep.sm.Settings().ClusterID, rep.ClusterID()

@@ -68,7 +68,7 @@ type Replica struct {
 	hasState atomic.Bool
 	removed  atomic.Bool
 
-	// Run sets these once, before it sets voting or raft. So whoever has seen raft may read them.
+	// Run sets these before it sets raft. So whoever has seen raft may read them.
 	storage *storage.Storage
 	link    *transport.Transport
 	asker   transport.IndexAsker

@@ -169,8 +169,8 @@ func (rep *Replica) MayLead() bool {
 	return heard.IsZero() || rep.sm.Applied()+backlog >= r.LastIndex() || time.Since(heard) > 2*(rep.cfg.HeartbeatTimeout+rep.cfg.ElectionTimeout)
 }
 
-// mostCommits is the index up to which Raft may hear that the log is committed: so far that its queue for the state machine does not fill. It is 0 while
-// the newest snapshot is restored.
+// mostCommits returns the highest commit index that Raft may hear of now. A higher one could fill its queue for the state machine, and block its
+// main loop. It is 0 while the newest snapshot is restored.
 func (rep *Replica) mostCommits() uint64 {
 	r := rep.raft.Load()
 	if r == nil {
