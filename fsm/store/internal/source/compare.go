@@ -67,7 +67,7 @@ func (src *Source) compareAgain(c comparison) {
 	src.comparing = again
 }
 
-// compareAll stores the comparisons of the sweep that has just ended.
+// compareAll turns the counts of the sweep that has just ended into a Comparison for each agent: how many leases its resync lacked, and whose.
 func (src *Source) compareAll() {
 	for _, c := range src.comparing {
 		src.compare(c)

@@ -66,9 +66,8 @@ func (a *Agent) coveredBy(p proof.Partner, database uint64) bool {
 	return a.coverable() && p.Covers() && (unnamed || database == a.Database)
 }
 
-// coverable reports whether a partner's proof may count for this agent's server. It returns false if, at the agent's last look, the server worked
-// alone or had no connection to its partner. When the connection returns, late updates can overwrite newer leases. Only the server's own lease file
-// shows that.
+// coverable reports whether a partner's look may stand in for this agent's. It may not if this agent's server was last seen without its partner.
+// When the two meet again, late updates can overwrite newer leases, and only this server's own lease file shows that.
 func (a *Agent) coverable() bool { return a.informed() || a.Complete == 0 }
 
 func (c *completeness) agent(name string) *Agent {

@@ -56,8 +56,10 @@ func (f Forget) selects(of *resync) bool {
 	return (!f.Missing || of.lost) && (f.Agent == "" || of.Agent == f.Agent)
 }
 
-// forgetProofs updates the agents, proofs and contests of a source after an operator's Forget. hadLost says whether the source was in doubt after a
-// loss, or the request has selected leases. If it is false, Forget.Missing declares that a partner without an agent is gone.
+// forgetProofs makes a source stop waiting for what an operator's Forget names, and drops the contests that go with it.
+//
+// Forget.Missing has two meanings. With hadLost (the source was in doubt after a loss, or the request has selected leases), it accepts that
+// loss. Without, it says that a partner which has no agent is gone.
 func (s *Set) forgetProofs(src *Source, what Forget, hadLost bool) {
 	c := &src.Proof
 	wholeSource := what.Agent == "" || len(c.agents) == 1 && c.agent(what.Agent) != nil

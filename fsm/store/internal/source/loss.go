@@ -51,9 +51,9 @@ func (src *Source) noteFound(old, e *record.Entry) {
 	}
 }
 
-// reviewLoss begins a new check of a loss, if missing leases have come back unchanged and none in an older version. It replaces Trust.LostUntil by a
-// suspicion, and begins a sweep. The sweep decides whether the restored data is as new as the cluster's data was. It ignores leases that were
-// granted after the loss, because the cluster has received those.
+// reviewLoss checks again whether a server has lost data, because its data may have been restored. The sign of that is missing leases that have
+// come back unchanged, and none in an older version. The doubt (Trust.LostUntil) then becomes a suspicion, which a new sweep confirms or drops.
+// That sweep ignores leases that were granted after the loss: the cluster has received those.
 func (src *Source) reviewLoss() {
 	if x := &src.Proof.suspicion; x.until == 0 && x.kept.any && !x.older {
 		x.until, src.Trust.LostUntil = src.Trust.LostUntil, 0

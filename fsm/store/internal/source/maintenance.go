@@ -87,9 +87,9 @@ func (c *completeness) wasHeard(resting *Agent, r *proof.Record) bool {
 	return isPartner && r.Contact > resting.maintenance && !slices.ContainsFunc(c.agents, lacksContact)
 }
 
-// notePartnerDown acts when the look r is the first to show that an operator has declared a server's partners down. It changes the agents with the
-// state Apart to Updated, so that this server's looks count for them (see coverable). They may have reported Apart only because their own server
-// stopped. If one reports Apart again, its server may be back, and its own looks are needed again.
+// notePartnerDown lets a server's looks count for its partners, once an operator has declared them down. It acts only on the first look r that
+// shows this. A partner's last look may have said Apart merely because its server stopped, so that state becomes Updated (see coverable). If the
+// partner says Apart again, its server may be back, and its own looks are needed again.
 func (c *completeness) notePartnerDown(r *proof.Record) {
 	if own := c.agent(r.Agent); r.Partner != proof.Down || own != nil && own.Partner == proof.Down {
 		return
