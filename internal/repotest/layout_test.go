@@ -81,6 +81,8 @@ func forbidden(dir, other string) string {
 		return "only tests reach into the parts of another package"
 	case in(dir, storeParts) && in(other, "fsm/store") && !strings.HasSuffix(dir, "test") && !isStoreArrow(filepath.Base(dir), filepath.Base(other)):
 		return "in the store, imports go from rules to table and source, from table to btree, and from all to record"
+	case in(dir, nodeParts) && (other == "cluster" || in(other, nodeParts) && !isNodeArrow(filepath.Base(dir), filepath.Base(other))):
+		return "the parts of a node import each other only along the arrows of cluster/DESIGN.md, and none imports the Node"
 	case in(dir, "cluster") && in(other, "protocol"), in(dir, "fsm") && in(other, "protocol"):
 		return "cluster and fsm never import protocol"
 	case in(dir, "protocol") && (in(other, "cluster") || in(other, "proto")):
@@ -103,6 +105,23 @@ const storeParts = "fsm/store/internal"
 // isStoreArrow reports whether one part of the store may import another.
 func isStoreArrow(from, to string) bool {
 	return to == "record" || slices.Contains(map[string][]string{"rules": {"table", "source"}, "table": {"btree"}}[from], to)
+}
+
+const nodeParts = "cluster/internal"
+
+// isNodeArrow reports whether one part of a node may import another.
+func isNodeArrow(from, to string) bool {
+	return to == "routine" || slices.Contains(map[string][]string{
+		"contract":    {"storage"},
+		"replica":     {"contract", "storage", "raftlogger"},
+		"survey":      {"contract", "replica"},
+		"election":    {"contract", "replica"},
+		"roster":      {"contract", "replica", "survey", "storage"},
+		"clustertime": {"contract", "replica", "survey"},
+		"read":        {"contract", "replica", "survey", "documents"},
+		"leader":      {"contract", "replica", "survey", "documents", "clustertime"},
+		"serving":     {"contract", "replica", "survey", "documents", "clustertime", "read", "storage"},
+	}[from], to)
 }
 
 // forbiddenOutside tells why a package in dir may not import a package from elsewhere, or "".
@@ -145,6 +164,7 @@ func TestImportRulesCanFail(t *testing.T) {
 		{"feed/kea", "cluster"}, {"feed/kea", "protocol/requestor"}, {"feed/upstream", "protocol/bulk"}, {"protocol/bulk", "proto/admin/v1"}, {"cluster", "cmd/leasehold/config"}, {"proto/admin/v1", "fsm/binding"},
 		{"feed/feedtest", "cmd/leasehold/config"}, {keaInternal + "push", keaInternal + "keatest"}, {"fsm", "internal/test/fieldtest"},
 		{storeParts + "/rules", storeParts + "/btree"}, {storeParts + "/source", storeParts + "/table"}, {storeParts + "/table", storeParts + "/source"},
+		{nodeParts + "/serving", "cluster"}, {nodeParts + "/replica", nodeParts + "/leader"}, {nodeParts + "/read", nodeParts + "/serving"},
 	} {
 		if forbidden(tc[0], tc[1]) == "" {
 			t.Errorf("%s may import %s", tc[0], tc[1])
@@ -193,6 +213,21 @@ func TestStateMachineReadsNoClock(t *testing.T) {
 			}
 			return true
 		})
+	}
+}
+
+// TestLevelsAreAskedByName: code asks fsm.SwitchesAt what a format level allows.
+func TestLevelsAreAskedByName(t *testing.T) {
+	isLevel := func(e ast.Expr) bool {
+		s, ok := e.(*ast.SelectorExpr)
+		return ok && isSelector(s, "fsm", s.Sel.Name) && strings.HasSuffix(s.Sel.Name, "Level")
+	}
+	for _, f := range parseTree(t) {
+		for n := range ast.Preorder(f.ast) {
+			if b, ok := n.(*ast.BinaryExpr); ok && !f.test && (isLevel(b.X) || isLevel(b.Y)) {
+				t.Errorf("%s uses the number of a format level", f.fset.Position(b.Pos()))
+			}
+		}
 	}
 }
 
