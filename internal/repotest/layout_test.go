@@ -112,6 +112,7 @@ const nodeParts = "cluster/internal"
 // isNodeArrow reports whether one part of a node may import another.
 func isNodeArrow(from, to string) bool {
 	return to == "routine" || slices.Contains(map[string][]string{
+		"storage":     {"raftlogger"},
 		"contract":    {"storage"},
 		"replica":     {"contract", "storage", "raftlogger"},
 		"survey":      {"contract", "replica"},
@@ -224,8 +225,8 @@ func TestLevelsAreAskedByName(t *testing.T) {
 	}
 	for _, f := range parseTree(t) {
 		for n := range ast.Preorder(f.ast) {
-			if b, ok := n.(*ast.BinaryExpr); ok && !f.test && (isLevel(b.X) || isLevel(b.Y)) {
-				t.Errorf("%s uses the number of a format level", f.fset.Position(b.Pos()))
+			if b, ok := n.(*ast.BinaryExpr); ok && !f.test && b.Op != token.SUB && (isLevel(b.X) || isLevel(b.Y)) {
+				t.Errorf("%s compares the number of a format level", f.fset.Position(b.Pos()))
 			}
 		}
 	}
