@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
+	"math/bits"
 	"net/netip"
 	"slices"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/link"
 	"github.com/leasehold/leasehold/fsm/store"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
 // maxPaths is the maximum number of relayPaths in a census, and limits its memory. Leases on further paths count in the totals, but for no relay.
@@ -163,8 +165,33 @@ func (w *walker) countClient(c *binding.Client) {
 	}
 	if newest != nil {
 		w.clients++
-		group.Count(renewals.Lease{ID: xxhash.Sum64(c.DUID), Last: newest.LastTransaction, Valid: newest.Valid, Delegated: newest.Kind == binding.PD})
+		group.Count(renewals.Lease{ID: xxhash.Sum64(c.DUID), Line: hashLine(newest), Last: newest.LastTransaction, Valid: newest.Valid,
+			Delegated: newest.Kind == binding.PD})
 	}
+}
+
+// hashLine returns a hash of what clientinfo.Path.Line shows for a lease, or 0 if that is nothing. It allocates nothing.
+func hashLine(e *binding.Entry) uint64 {
+	var port, remote []byte
+	if a := e.Prefix.Addr(); a.Is4() {
+		info := binding.ReadLease4(a, nil, e.Options).RelayAgentInfo
+		port, remote = binding.SubOption(info, binding.SubOptionCircuitID), binding.SubOption(info, binding.SubOptionRemoteID)
+	}
+	for level := range e.Chain.Levels { // the last is nearest to the client
+		for code, value := range binding.Options(level.Options) {
+			switch {
+			case len(value) == 0:
+			case code == uint16(dhcpv6.OptionInterfaceID):
+				port = value
+			case code == uint16(dhcpv6.OptionRemoteID):
+				remote = value
+			}
+		}
+	}
+	if len(port)+len(remote) == 0 {
+		return 0
+	}
+	return xxhash.Sum64(port) ^ bits.RotateLeft64(xxhash.Sum64(remote), 1)
 }
 
 // mattersMore reports whether the lease a says more than b about whether their client is online: see renewals.Lease.

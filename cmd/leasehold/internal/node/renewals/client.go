@@ -18,6 +18,7 @@ const (
 // Lease is the lease by which a client is judged: its newest delegated prefix, or else its newest address.
 type Lease struct {
 	ID        uint64       // a hash that is the same for a client at all places
+	Line      uint64       // a hash of what names the subscriber's line; 0: nothing does
 	Last      binding.Time // the client's last transaction
 	Valid     uint32       // in seconds; not infinite
 	Delegated bool
@@ -56,6 +57,7 @@ const (
 // clientState is what a group knows of one client. It is only in memory, and there may be millions.
 type clientState struct {
 	id          uint32 // among a million clients, one in 4,000 shares it with another, and so may be taken for moved
+	line        uint32 // see Lease.Line
 	last, valid seconds
 	ends        seconds // when the client's own lease ends. The server's lasts longer if replies are lost
 	since       seconds // since when it is timely without a break
@@ -92,7 +94,7 @@ func (g *Group) follow(c *clientState, last, valid seconds) (isNew bool) {
 		}
 		c.pause, c.interval, c.retries, c.flags = 0, 0, 0, c.flags&^regular
 	case pause > 0 && !c.noteRetry(pause):
-		c.learnInterval(pause, g.mayRebind(c.last.ms()))
+		c.learnInterval(pause, g.mayRebind(c))
 	}
 	if c.last, c.valid = last, valid; pause.ms() >= minInterval {
 		c.flags |= renewed
@@ -108,8 +110,8 @@ func hidesMore(first, second seconds) bool { return first/2 > second }
 
 // judge sets the status of a client that has a lease.
 func (g *Group) judge(c *clientState) {
-	lateAt := c.last.ms() + g.lateAfter(c.valid)
-	if g.mayRebind(c.last.ms()) {
+	lateAt := c.last.ms() + g.lateAfter(c)
+	if g.mayRebind(c) {
 		lateAt = c.last.ms() + reboundAfter(c.valid)
 	}
 	switch {

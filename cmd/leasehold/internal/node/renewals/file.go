@@ -101,7 +101,7 @@ func (g *Group) addRemembered(missing []*clientState, known uint64, before *tall
 		g.remembered = 0
 	}
 	g.Usual, g.Clients = max(g.Usual, g.remembered), max(g.Clients, g.remembered)
-	if g.remembered > 0 && g.Stalled && isMany(before.Retrying, before.Missing) && g.horizon-g.resumed < g.lateAfter(g.Valid) {
+	if g.remembered > 0 && g.Stalled && isMany(before.Retrying, before.Missing) && g.horizon-g.resumed < g.lateAfter(&clientState{valid: g.Valid}) {
 		g.tally = *before // a client that has given up is not late yet
 		return true
 	}

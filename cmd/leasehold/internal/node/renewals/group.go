@@ -93,7 +93,7 @@ func (g *Group) Count(l Lease) {
 		g.prefixless++
 		return
 	}
-	c.flags |= present
+	c.line, c.flags = cmp.Or(uint32(l.Line), c.line), c.flags|present
 	if g.follow(c, max(last, c.last), valid) {
 		g.came++
 	} else if c.status == late || c.status == moved {

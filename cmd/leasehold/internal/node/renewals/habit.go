@@ -32,22 +32,25 @@ func reboundAfter(valid seconds) binding.Time { return valid.ms() * 29 / 32 }
 // slack returns how long a renewal may take to come.
 func slack(interval binding.Time) binding.Time { return interval/8 + minSlack }
 
-// dueAfter returns how long after its last transaction a lease should be renewed. A lease with another lifetime than the habit's gets the
-// longest interval that is likely: its server may set T1 in seconds, or as a part of the lifetime, or not at all.
-func (h habit) dueAfter(valid seconds) binding.Time {
+// dueAfter returns how long after its last transaction a client should renew. Until it has repeated an interval of its own, the habit counts.
+// A lease with another lifetime than the habit's then gets the longest interval that is likely: its server may set T1 in seconds, or as a part
+// of the lifetime, or not at all.
+func (h habit) dueAfter(c *clientState) binding.Time {
 	switch {
+	case c.is(regular):
+		return c.interval.ms()
 	case h.Interval == 0:
-		return reboundAfter(valid)
-	case isSameLifetime(valid, h.Valid):
+		return reboundAfter(c.valid)
+	case isSameLifetime(c.valid, h.Valid):
 		return h.Interval
 	}
-	return max(h.Interval, valid.ms()/2, binding.Time(float64(h.Interval)*float64(valid)/float64(h.Valid)))
+	return max(cmp.Or(c.interval.ms(), h.Interval), c.valid.ms()/2, binding.Time(float64(h.Interval)*float64(c.valid)/float64(h.Valid)))
 }
 
-// lateAfter returns how long after its last transaction a lease is late.
-func (h habit) lateAfter(valid seconds) binding.Time {
-	due := h.dueAfter(valid)
-	return min(due+slack(due), reboundAfter(valid))
+// lateAfter returns how long after its last transaction a client is late.
+func (h habit) lateAfter(c *clientState) binding.Time {
+	due := h.dueAfter(c)
+	return min(due+slack(due), reboundAfter(c.valid))
 }
 
 // learnInterval takes in the pause before a transaction. Only a timer repeats its pause: a restart or an outage does not. disturbed says that

@@ -65,21 +65,28 @@ func move(from, to placed) {
 	}
 }
 
-// dropReplaced returns the missing clients without one for each newcomer that came after it was last heard. That is how a customer with a new
-// device looks, and also the ordinary coming and going. During a finding the newcomer must have become usual, or guests would end it.
+// dropReplaced returns the missing clients without one for each newcomer that came on its line after it was last heard. That is how a customer
+// with a new device looks. Leases that name no line count as one line. During a finding the newcomer must have become usual, or guests would
+// end it.
 func (g *Group) dropReplaced(missing []*clientState) []*clientState {
 	slices.SortFunc(missing, func(a, b *clientState) int { return cmp.Compare(a.last, b.last) })
-	var arrivals []seconds
+	arrivals := map[uint32][]seconds{} // by line
 	for i := 0; i < len(g.clients) && len(missing) > 0; i++ {
 		if c := &g.clients[i]; c.status == timely && c.is(newcomer) && (!g.Stalled || c.isUsual()) && c.since > missing[0].last {
-			arrivals = append(arrivals, c.since)
+			arrivals[c.line] = append(arrivals[c.line], c.since)
 		}
 	}
-	slices.Sort(arrivals)
-	for _, at := range arrivals {
-		if len(missing) > 0 && at > missing[0].last {
-			missing = missing[1:]
+	for _, times := range arrivals {
+		slices.Sort(times)
+	}
+	lost := missing[:0]
+	for _, c := range missing {
+		times := arrivals[c.line]
+		if i, _ := slices.BinarySearch(times, c.last+1); i < len(times) {
+			arrivals[c.line] = times[i+1:]
+		} else {
+			lost = append(lost, c)
 		}
 	}
-	return missing
+	return lost
 }

@@ -106,3 +106,22 @@ func TestRoamingGuestsAreNotRememberedAfterARestart(t *testing.T) {
 	n.move(10, from, n.addLink("kea", "bng-2", 0, hour))
 	n.staySilent("after they have gone home", 12*hour)
 }
+
+func TestNewcomersReplaceOnlyClientsOfTheirLine(t *testing.T) {
+	n, l := newLink(t, "kea", 60, hour)
+	for i, c := range l.clients {
+		c.line = uint64(i + 1)
+	}
+	n.advance()
+	exchange := func(clients []*client, linesAway uint64) {
+		for _, c := range clients {
+			c.leave()
+			l.clients = append(l.clients, &client{id: n.newID(), line: c.line + linesAway, next: n.now + minute, timer: 1})
+		}
+	}
+	exchange(l.clients[:30], 0)
+	n.staySilent("with new devices on the same lines", 2*day)
+	exchange(l.clients[30:60], 100)
+	n.skip(hour)
+	n.wantMissing("with newcomers on other lines", l, 30, 90)
+}

@@ -23,7 +23,7 @@ const (
 
 // client is a simulated DHCP client.
 type client struct {
-	id         uint64
+	id, line   uint64
 	last, next binding.Time // its last transaction, and its next attempt
 	heard      binding.Time // its last transaction that got a reply
 	valid      uint32       // 0: it has no lease
@@ -143,7 +143,7 @@ func (n *network) advance() {
 				group = n.tracker.GroupAt(l.Place, n)
 			}
 			clients++
-			group.Count(Lease{ID: c.id, Last: last, Valid: c.valid})
+			group.Count(Lease{ID: c.id, Line: c.line, Last: last, Valid: c.valid})
 		}
 	}
 	n.tracker.FinishCount(n.now, clients, n)

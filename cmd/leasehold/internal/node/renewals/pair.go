@@ -37,20 +37,20 @@ func (g *Group) noteServers(lacksOne bool) {
 	g.Lacked.Until = g.horizon
 }
 
-// mayRebind reports whether a client with this last transaction may renew in vain, so that it is late only if it does not rebind. That is so if
+// mayRebind reports whether a client may renew in vain, so that it is late only if it does not rebind. That is so if
 // a server of its pair was down when its renewal was due, or when it got its lease. A reload excuses few clients.
-func (g *Group) mayRebind(last binding.Time) bool {
-	return g.Lacked.Until >= g.horizon || g.Lacked.Until >= last && g.meetsOutage(last, 0)
+func (g *Group) mayRebind(c *clientState) bool {
+	return g.Lacked.Until >= g.horizon || g.Lacked.Until >= c.last.ms() && g.meetsOutage(c, c.last.ms(), 0)
 }
 
 // retriesAfterFailover reports whether a client may still get a reply by rebinding: Kea stores the renewals that it does not answer. Short
 // outages do not count, because each failed update of the partner looks like one.
 func (g *Group) retriesAfterFailover(c *clientState) bool {
-	return g.meetsOutage(c.answered(), slack(g.Interval)) && c.last.ms() < c.answered()+reboundAfter(c.valid)
+	return g.meetsOutage(c, c.answered(), slack(g.dueAfter(c))) && c.last.ms() < c.answered()+reboundAfter(c.valid)
 }
 
-// meetsOutage reports whether a transaction, or the renewal after it, fell into an outage of a server that has lasted at least so long.
-func (g *Group) meetsOutage(last, least binding.Time) bool {
-	meets := func(s span) bool { return s.length() >= least && (s.contains(last) || s.contains(last+g.Interval)) }
+// meetsOutage reports whether a client's transaction, or the renewal after it, fell into an outage of a server that has lasted at least so long.
+func (g *Group) meetsOutage(c *clientState, last, least binding.Time) bool {
+	meets := func(s span) bool { return s.length() >= least && (s.contains(last) || s.contains(last+g.dueAfter(c))) }
 	return meets(g.Lacked) || meets(g.LackedBefore)
 }

@@ -198,7 +198,7 @@ func describeStall(s suspect, l *loss, other *adminv1.RenewalStall) *adminv1.Ren
 	}
 	for i, names := range [...]*[]string{&out.Sources, &out.Relays, &out.Links} {
 		for _, m := range l.hit {
-			if out.IntervalMs = max(out.IntervalMs, int64(m.Interval)); m.suspects[i].name != "" {
+			if out.IntervalMs = max(out.IntervalMs, int64(cmp.Or(m.DueAfter, m.Interval))); m.suspects[i].name != "" {
 				*names = append(*names, m.suspects[i].name)
 			}
 		}

@@ -147,3 +147,27 @@ func TestUnseenSourceIsReportedWhenItsLeasesRunOut(t *testing.T) {
 	n.advance()
 	n.wantMissing("when the agent is back", l, 60, 60)
 }
+
+func TestEachClientIsLateByItsOwnInterval(t *testing.T) {
+	for _, tc := range []struct{ routers, modems, before binding.Time }{
+		{hour, 8 * hour, 2 * day},
+		{2 * minute, 260 * second, 150 * second}, // half of the routers have renewed only once
+	} {
+		n := newNetwork(t, tc.routers/60)
+		routers, modems := n.addLink("kea", "cmts", 40, tc.routers), n.addLink("kea", "cmts", 60, tc.modems)
+		modems.Place = routers.Place
+		for i, c := range routers.clients {
+			c.next = n.now + binding.Time(i)*tc.routers/80
+		}
+		for _, c := range modems.clients {
+			c.next = n.now + n.within(tc.routers/20)
+		}
+		n.staySilent("before the fault", tc.before)
+		for routers.reaches = 0; n.shareOffline(n.links[:1]) < 0.1; {
+			n.advance()
+		}
+		if s := n.report().GetStalls(); len(s) != 1 || binding.Time(s[0].GetIntervalMs()) != tc.routers/2 {
+			t.Errorf("%v: %v when a tenth is offline, want one stall with the routers' interval", tc, s)
+		}
+	}
+}

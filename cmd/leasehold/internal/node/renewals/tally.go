@@ -23,6 +23,7 @@ type tally struct {
 	Offline  uint64 `json:"offline,omitzero"`
 
 	Due          binding.Time `json:"due,omitzero"`           // the median of when the missing clients should have renewed, or lost their lease
+	DueAfter     binding.Time `json:"due_after,omitzero"`     // the interval of the client with that median; 0: not known
 	Renewed      uint64       `json:"renewed,omitzero"`       // timely clients with a transaction since Due
 	FirstDue     binding.Time `json:"first_due,omitzero"`     // without single clients that left long before the others
 	FirstOffline binding.Time `json:"first_offline,omitzero"` // the same
@@ -34,7 +35,8 @@ func earlier(a, b binding.Time) binding.Time { return min(cmp.Or(a, b), cmp.Or(b
 
 // countClients counts the group's clients, and makes those usual that have been timely for long enough.
 func (g *Group) countClients() {
-	// Only a client that has repeated its interval is usual in less than a day: one early renewal does not show a lab.
+	// Only a client that has repeated its interval, or whose lease leaves it no choice, is usual in less than a day:
+	// one early renewal does not show a lab.
 	usualSince, dayAgo := toSeconds(g.horizon-g.usualAfter()), toSeconds(g.horizon-day)
 	hasGap := g.Checked != 0 && g.horizon-g.Checked > max(cmp.Or(g.Interval, day), shortTime) // an absence may have gone unseen
 	for i := range g.clients {
@@ -45,7 +47,7 @@ func (g *Group) countClients() {
 		if g.Newest = max(g.Newest, c.last.ms()); c.status == timely {
 			if g.Timely++; hasGap {
 				c.since, c.flags = c.last, c.flags&^newcomer
-			} else if c.is(renewed) && c.since < c.last && (c.since <= dayAgo || c.since <= usualSince && c.is(regular)) {
+			} else if c.is(renewed) && c.since < c.last && (c.since <= dayAgo || c.since <= usualSince && (c.is(regular) || c.valid.ms() < shortTime)) {
 				c.badDaysLeft, c.flags = maxBadDays, c.flags&^doubtful
 			}
 		}
@@ -60,7 +62,7 @@ func (g *Group) countClients() {
 
 // dueAt returns when a missing client should have renewed, or when it lost its lease if that was earlier.
 func (g *Group) dueAt(c *clientState) binding.Time {
-	return min(c.answered()+g.dueAfter(c.valid), c.ends.ms())
+	return min(c.answered()+g.dueAfter(c), c.ends.ms())
 }
 
 func (g *Group) sortByDue(clients []*clientState) {
@@ -73,14 +75,15 @@ func (g *Group) countMissing(missing []*clientState, now binding.Time) {
 		return
 	}
 	g.sortByDue(missing)
-	g.Missing, g.Due = uint64(len(missing)), g.dueAt(missing[len(missing)/2])
+	median := missing[len(missing)/2]
+	g.Missing, g.Due, g.DueAfter = uint64(len(missing)), g.dueAt(median), median.interval.ms()
 	for _, c := range missing {
 		ends, certainAt := c.ends.ms(), c.last.ms()+reboundAfter(c.valid)
 		switch {
 		case c.retries >= minRetries:
 			g.Retrying, certainAt = g.Retrying+1, 0
 		case c.wasDeleted():
-			g.Deleted, certainAt = g.Deleted+1, ends+min(slack(g.dueAfter(c.valid)), shortTime)
+			g.Deleted, certainAt = g.Deleted+1, ends+min(slack(g.dueAfter(c)), shortTime)
 		case c.is(doubtful):
 			certainAt = never
 		}
@@ -92,7 +95,7 @@ func (g *Group) countMissing(missing []*clientState, now binding.Time) {
 		} else {
 			g.NextOffline = earlier(g.NextOffline, ends)
 		}
-		if due := g.dueAt(c); due >= g.Due-g.dueAfter(c.valid) {
+		if due := g.dueAt(c); due >= g.Due-g.dueAfter(c) {
 			g.FirstDue, g.FirstOffline = earlier(g.FirstDue, due), earlier(g.FirstOffline, ends)
 		}
 	}
