@@ -106,7 +106,8 @@ func agent(r ingest.Report, now time.Time) *adminv1.Agent {
 	skew := x.GetClockMs() - r.Received.UnixMilli()
 	out := &adminv1.Agent{Instance: x.GetInstance(), Connected: r.Connected, ReportAgeMs: uint64(max(0, now.Sub(r.Received).Milliseconds())),
 		LagMs: x.GetLagMs(), ChangeAgeMs: x.ChangeAgeMs, ResyncAgeMs: x.ResyncAgeMs, RefusedChanges: x.GetRefusedChanges(),
-		RefusedRecords: x.GetRefusedRecords(), AgentSkewMs: skew, Trouble: x.GetTrouble(), UnchangedMs: x.UnchangedMs, ReadsChanges: x.GetReadsChanges()}
+		RefusedRecords: x.GetRefusedRecords(), AgentSkewMs: skew, Trouble: x.GetTrouble(), UnchangedMs: x.UnchangedMs, ReadsChanges: x.GetReadsChanges(),
+		PairState: x.GetPairState()}
 	for _, p := range x.GetProblems() {
 		out.Problems = append(out.Problems, &adminv1.Problem{Code: p.GetCode(), Text: p.GetText(), Link: p.GetLink()})
 	}

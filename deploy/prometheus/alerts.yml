@@ -56,6 +56,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: The disk of the lease file that Kea's agent follows has less than 1 MiB free."
           description: "A server that cannot write a lease neither gives nor renews it. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#server-disk-full."
+      - alert: LeaseholdPairNotServing
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pair-not-serving\"})"
+        for: 60s
+        annotations:
+          summary: "{{ $labels.subject }}: A Kea has not heard its partner for max-response-delay, and does not serve the partner's clients. By default it first waits until more than ten of them have had no answer (max-unacked-clients)."
+          description: "If the partner is down, new customers get no lease, and the others go offline when theirs end. With load-balancing, that is half of them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pair-not-serving."
       - alert: LeaseholdSubnetGone
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"subnet-gone\"})"
         for: 60s
@@ -164,6 +170,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: Leases have run out, and the cluster keeps them because no agent has shown that they were not renewed."
           description: "Routers keep their routes until the grace time ends, and then remove them. A prefix that another customer has got meanwhile keeps its old route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-overdue."
+      - alert: LeaseholdSourceUnproven
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unproven\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.subject }}: Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent. It is a warning when an agent has been away for two minutes."
+          description: "Relays that ask now may miss its newest leases. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unproven."
       - alert: LeaseholdSourceUnstored
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unstored\"})"
         for: 300s
@@ -224,6 +236,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: A source has 32 agents, which is the limit, and the cluster refuses another."
           description: "Relays miss the leases that only this agent's server has. Its DHCPv4 leases may be called free. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#agent-refused."
+      - alert: LeaseholdServerInMaintenance
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"server-in-maintenance\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.subject }}: An operator has said that a DHCP server is down, with `leasehold sources maintenance`. It is a warning if all servers of a source are in maintenance."
+          description: "The cluster does not wait for its agent. If the server gives leases nevertheless, relays may miss them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#server-in-maintenance."
       - alert: LeaseholdLeasesNoRelayData
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-no-relay-data\"})"
         for: 3600s

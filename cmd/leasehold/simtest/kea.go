@@ -160,8 +160,12 @@ func (s *server) keaStatus() object {
 	if s.state == paired {
 		partner = state
 	}
+	scopes := []string{} // in hot-standby, all clients are those of the primary
+	if s.state == alone || s.index == 0 && s.state != starting {
+		scopes = append(scopes, s.pair.servers[0].computer.name)
+	}
 	return object{"pid": s.pid, "uptime": seconds(s.started), "reload": seconds(s.loaded), "sockets": object{"status": "ready"},
-		"high-availability": []object{{"ha-servers": object{"local": object{"state": state},
+		"high-availability": []object{{"ha-mode": "hot-standby", "ha-servers": object{"local": object{"state": state, "scopes": scopes},
 			"remote": object{"age": seconds(s.contact), "last-state": partner, "communication-interrupted": s.state == alone}}}}}
 }
 

@@ -2344,6 +2344,7 @@ type Agent struct {
 	Host          string            `protobuf:"bytes,16,opt,name=host,proto3" json:"host,omitempty"`                                                                                    // the name of its host, if instance is the name of its server
 	Declined      map[string]uint64 `protobuf:"bytes,17,rep,name=declined,proto3" json:"declined,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // how many addresses in a link's pools are declined, by its first prefix; the 256 links with most
 	ReadsChanges  bool              `protobuf:"varint,18,opt,name=reads_changes,json=readsChanges,proto3" json:"reads_changes,omitempty"`                                               // whether it is set up to read Kea's lease file or the log of its database; false for an older agent
+	PairState     string            `protobuf:"bytes,19,opt,name=pair_state,json=pairState,proto3" json:"pair_state,omitempty"`                                                         // its server's state in a pair, in Kea's words, such as "partner-down"; empty: no pair, or not known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2504,11 +2505,19 @@ func (x *Agent) GetReadsChanges() bool {
 	return false
 }
 
+func (x *Agent) GetPairState() string {
+	if x != nil {
+		return x.PairState
+	}
+	return ""
+}
+
 // Problem is one problem of an agent, with a code for programs and a text for operators.
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The type of problem. An agent reports "unreadable", "no-relay-data", "unstored", "no-socket", "disk-full", "pool-exhausted",
-	// "subnet-gone" or "notice". The leader detects "no-agent", "lost-leases", "shared-name", "same-agent", "slow-looks" and "pair-cut".
+	// "subnet-gone", "not-serving" or "notice". The leader detects "no-agent", "lost-leases", "shared-name", "same-agent", "slow-looks"
+	// and "pair-cut".
 	Code          string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // description for operators
 	Link          string `protobuf:"bytes,3,opt,name=link,proto3" json:"link,omitempty"` // the first prefix of the link that has the problem; empty: the whole server, or not known
@@ -3227,7 +3236,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\adeleted\x18\x15 \x01(\tR\adeleted\"9\n" +
 	"\vPoolOverlap\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
-	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xda\x06\n" +
+	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xf9\x06\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x1c\n" +
 	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\"\n" +
@@ -3247,7 +3256,9 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x0emaintenance_ms\x18\x0f \x01(\x12R\rmaintenanceMs\x12\x12\n" +
 	"\x04host\x18\x10 \x01(\tR\x04host\x12C\n" +
 	"\bdeclined\x18\x11 \x03(\v2'.leasehold.admin.v1.Agent.DeclinedEntryR\bdeclined\x12#\n" +
-	"\rreads_changes\x18\x12 \x01(\bR\freadsChanges\x1a;\n" +
+	"\rreads_changes\x18\x12 \x01(\bR\freadsChanges\x12\x1d\n" +
+	"\n" +
+	"pair_state\x18\x13 \x01(\tR\tpairState\x1a;\n" +
 	"\rDeclinedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B\x10\n" +

@@ -21,6 +21,7 @@ const (
 	SourceLostLeases  = "source-lost-leases"
 	SourcesDisagree   = "sources-disagree"
 	ServerNoSocket    = "server-no-socket"
+	PairNotServing    = "pair-not-serving"
 	ServerDiskFull    = "server-disk-full"
 	PoolExhausted     = "pool-exhausted"
 	PoolFull          = "pool-full"

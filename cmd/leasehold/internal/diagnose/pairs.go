@@ -32,7 +32,7 @@ func pairRules() []Rule {
 		Effect: "Relays miss the leases that only this agent's server has. Its DHCPv4 leases may be called free.",
 		Cure:   "Use another source name for this server and its partner.",
 	}, {
-		ID: "server-in-maintenance", About: Source, Severity: Note, Find: serverInMaintenance,
+		ID: "server-in-maintenance", About: Source, Severity: Note, Alert: 2 * time.Minute, Find: serverInMaintenance,
 		Means:  "An operator has said that a DHCP server is down, with `leasehold sources maintenance`. It is a warning if all servers of a source are in maintenance.",
 		Effect: "The cluster does not wait for its agent. If the server gives leases nevertheless, relays may miss them.",
 		Cure: "When the server returns, start its agent first. If it is gone for good, run `leasehold sources retire SOURCE SERVER`. " +

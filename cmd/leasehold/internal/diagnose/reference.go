@@ -33,6 +33,8 @@ func Reference() string {
 		switch b.WriteString("\n"); {
 		case r.byRouter():
 			fmt.Fprintf(&b, "- Alert: `%s`, after %s, from the metrics of `leasehold routes`\n", r.AlertName(), Span(r.Alert))
+		case r.Alerts() && r.Severity == Note:
+			fmt.Fprintf(&b, "- Alert: `%s`, after %s as a warning\n", r.AlertName(), Span(r.Alert))
 		case r.Alerts():
 			fmt.Fprintf(&b, "- Alert: `%s`, after %s\n", r.AlertName(), Span(r.Alert))
 		case r.Find == nil:

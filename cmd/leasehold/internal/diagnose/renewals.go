@@ -123,13 +123,13 @@ func raiseCauses(o *adminv1.Overview, findings []*Finding) {
 	r := o.GetRelays().GetRenewals()
 	for _, s := range r.GetStalls() {
 		if s.GetAbout() == Source && s.GetOfflineMs() <= r.GetCountedMs() {
-			raise(s, formatThousands(s.GetOffline())+" of its customers are offline.", ServerNoSocket, ServerDiskFull, SourceUnreadable)
+			raise(s, formatThousands(s.GetOffline())+" of its customers are offline.", ServerNoSocket, ServerDiskFull, PairNotServing, SourceUnreadable)
 		}
 	}
 	for _, s := range r.GetUnseen() {
 		size := fmt.Sprintf("The leases of %s of %s customers have run out. They are offline, unless the DHCP server still works.",
 			formatThousands(s.GetLate()), formatThousands(s.GetClients()))
-		raise(s, size, ServerNoSocket, ServerDiskFull, SourceUnreadable, SourceUnfed, LeasesOverdue, SourceInDoubt)
+		raise(s, size, ServerNoSocket, ServerDiskFull, PairNotServing, SourceUnreadable, SourceUnfed, LeasesOverdue, SourceInDoubt)
 	}
 }
 

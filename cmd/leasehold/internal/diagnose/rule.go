@@ -34,7 +34,7 @@ type Rule struct {
 	ID       string
 	About    string
 	Severity string
-	Alert    time.Duration // how long a finding lasts before its alert fires
+	Alert    time.Duration // how long a finding lasts before its alert fires. A note has one only if it can become a warning
 	Unless   string        // optional PromQL, by cluster: the alert does not fire while this has a value
 	Means    string        // when the rule finds something, for the list of all rules
 	Effect   string        // on customers
@@ -46,7 +46,9 @@ type Rule struct {
 }
 
 // Alerts reports whether nodes or routers export the rule's findings for an alert.
-func (r *Rule) Alerts() bool { return r.Find != nil && r.Severity != Note || r.byRouter() }
+func (r *Rule) Alerts() bool {
+	return r.Find != nil && (r.Severity != Note || r.Alert > 0) || r.byRouter()
+}
 
 // Rules is the table of all rules, in the order in which findings of one severity are shown.
 func Rules() []Rule {

@@ -29,6 +29,13 @@ func serverRules() []Rule {
 		Cure: "Make room on that disk, but delete no lease file. If Kea then still logs that it failed to write, restart it. " +
 			"Kea may write leases that it has refused meanwhile: they count until they run out. Half a line stays until Kea's next cleanup (lfc-interval).",
 	}, {
+		ID: PairNotServing, About: Source, Severity: Warning, Alert: time.Minute, Find: pairNotServing,
+		Means: "A Kea has not heard its partner for max-response-delay, and does not serve the partner's clients. " +
+			"By default it first waits until more than ten of them have had no answer (max-unacked-clients).",
+		Effect: "If the partner is down, new customers get no lease, and the others go offline when theirs end. With load-balancing, that is half of them.",
+		Cure: "If the partner runs, repair the connection between the two. Otherwise start it, or send `ha-maintenance-start` to the Kea that runs. " +
+			"If that is in partner-down already (auto-failover is off), send it `ha-scopes`. See Hand the clients of a Kea over in docs/maintenance.md.",
+	}, {
 		ID: SubnetGone, About: Link, Severity: Warning, Alert: time.Minute,
 		Find:   findServerProblems(ingestv1.ProblemSubnetGone, "", "The DHCP server of %s no longer has the subnet %s"),
 		Means:  "Kea has leases in force of a subnet that is not in its configuration, and no other subnet has their link.",
@@ -76,6 +83,29 @@ func findServerProblems(code, sourceTitle, linkTitle string) func(*adminv1.Overv
 	}
 }
 
+func pairNotServing(o *adminv1.Overview) []*Finding {
+	all := findServerProblems(ingestv1.ProblemNotServing, "A server of the pair %s has not taken over its partner's clients", "")(o)
+	return slices.DeleteFunc(all, func(f *Finding) bool {
+		return slices.ContainsFunc(o.GetSources().GetSources(), func(s *adminv1.Source) bool { return s.GetName() == f.GetSubject() && allServe(s) })
+	})
+}
+
+// allServe reports whether all servers of a pair are seen to serve their own clients. Then only the connection between them has failed, and a
+// server that took over could give one address to two clients.
+func allServe(s *adminv1.Source) bool {
+	serving := 0
+	for _, a := range s.GetAgents() {
+		switch state := a.GetPairState(); {
+		case state == "backup":
+		case a.GetConnected() && slices.Contains([]string{"hot-standby", "load-balancing", "communication-recovery", "partner-down", "partner-in-maintenance"}, state):
+			serving++
+		default:
+			return false
+		}
+	}
+	return serving > 1
+}
+
 func poolExhausted(o *adminv1.Overview) []*Finding {
 	all := findServerProblems(ingestv1.ProblemPoolExhausted, "", "The DHCP server of %s turns clients away on the link %s")(o)
 	return slices.DeleteFunc(all, func(f *Finding) bool { // pool-full says more
@@ -87,7 +117,7 @@ func poolExhausted(o *adminv1.Overview) []*Finding {
 
 // turnsClientsAway reports whether a rule is about a DHCP server that gives no leases.
 func turnsClientsAway(id string) bool {
-	return slices.Contains([]string{ServerNoSocket, ServerDiskFull, SubnetGone, PoolExhausted, PoolFull}, id)
+	return slices.Contains([]string{ServerNoSocket, ServerDiskFull, PairNotServing, SubnetGone, PoolExhausted, PoolFull}, id)
 }
 
 // stepFailedByServer returns a failed step if a DHCP server of the relay turns its clients away, and the finding about that is not silenced.

@@ -12,6 +12,7 @@ import (
 
 func TestServerThatGivesNoLeasesFailsTheFirstStep(t *testing.T) {
 	const exhausted = `problems {code: "pool-exhausted" link: "10.0.0.0/24"}`
+	const standby = `connected: true pair_state: "hot-standby" problems {code: "not-serving"}`
 	relay := &adminv1.Relay{Sources: []string{"k"}, Links: []*adminv1.LinkCount{{Prefix: "10.0.0.0/24"}}}
 	for _, tc := range []struct{ agent, relays, findings, step string }{
 		{`connected: true problems {code: "no-socket"}`, ``, "server-no-socket k", ServerNoSocket},
@@ -22,6 +23,12 @@ func TestServerThatGivesNoLeasesFailsTheFirstStep(t *testing.T) {
 		{`connected: true ` + exhausted, `counts {link_pools {prefix: "10.0.0.0/24" used: 1}}`, "pool-full 10.0.0.0/24", ""},
 		{`connected: true problems {code: "pool-exhausted"}`, ``, "pool-exhausted k", PoolExhausted},
 		{`connected: true maintenance_ms: 1 problems {code: "no-socket"}`, ``, "server-in-maintenance k", ""},
+		{standby, ``, "pair-not-serving k", PairNotServing},
+		{standby + `} agents {maintenance_ms: 1`, ``, "pair-not-serving k server-in-maintenance k", PairNotServing},
+		{standby + `} agents {pair_state: "hot-standby"`, ``, "pair-not-serving k", PairNotServing},
+		{standby + `} agents {connected: true`, ``, "pair-not-serving k", PairNotServing},
+		{standby + `} agents {connected: true pair_state: "backup"`, ``, "pair-not-serving k", PairNotServing},
+		{standby + `} agents {connected: true pair_state: "hot-standby"`, ``, "", ""},
 		{`problems {code: "no-socket"}`, ``, "", ""},
 	} {
 		var o adminv1.Overview
@@ -49,6 +56,8 @@ func TestUnwatchedServersBecomeAWarning(t *testing.T) {
 		errtest.Must(t, prototext.Unmarshal([]byte(`sources {sources {name: "k" `+source+`}}`), &o))
 		if got := Find(&o); len(got) != 1 || (got[0].GetSeverity() == Warning) != warns {
 			t.Errorf("%s: %v, want one finding; a warning: %t", source, got, warns)
+		} else if !strings.Contains(AlertRules(), got[0].GetId()+`\"}`) {
+			t.Errorf("%s has no alert", got[0].GetId())
 		}
 	}
 }

@@ -132,7 +132,7 @@ func sourceRules() []Rule {
 		Effect: "Routers keep their routes until the grace time ends, and then remove them. A prefix that another customer has got meanwhile keeps its old route.",
 		Cure:   "If the source's agent is away, start it. If that takes longer, lengthen the time with `leasehold sources grace`. On the agent's machine:", Commands: atAgent,
 	}, {
-		ID: SourceUnproven, About: Source, Severity: Note, Find: sourceUnproven, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable, SourceInDoubt, LeasesOverdue},
+		ID: SourceUnproven, About: Source, Severity: Note, Alert: 2 * time.Minute, Find: sourceUnproven, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable, SourceInDoubt, LeasesOverdue},
 		Means:  "Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent. It is a warning when an agent has been away for two minutes.",
 		Effect: "Relays that ask now may miss its newest leases.",
 		Cure:   "If this lasts, look at the agent, and at its way to the nodes.", Commands: []string{"leasehold sources"},

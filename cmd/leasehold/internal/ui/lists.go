@@ -45,6 +45,8 @@ func (s *Server) sourcesPage(r *request) *page {
 				name += " (in maintenance)"
 			case !a.GetConnected() && measured:
 				name += " (gone)"
+			case a.GetPairState() != "":
+				name += " (" + a.GetPairState() + ")"
 			}
 			agents, lag = append(agents, name), max(lag, a.GetLagMs())
 		}

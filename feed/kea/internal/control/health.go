@@ -41,6 +41,7 @@ func (s timeRange) After(other timeRange) bool { return s.earliest.After(other.l
 type HARelationship struct {
 	State       string // of this server
 	Interrupted bool   // its partner does not answer it
+	Unserved    bool   // that has lasted for max-response-delay, and it does not serve all clients of the pair; false if it does not say
 }
 
 // Loads returns a number that changes when Kea starts or reloads its configuration; 0 if Kea does not report that.
@@ -148,8 +149,12 @@ func (c *Control) askStatus(ctx context.Context) (Health, error) {
 			Errors []string
 		}
 		HA []struct {
+			Mode    string `json:"ha-mode"`
 			Servers struct {
-				Local  struct{ State string }
+				Local struct {
+					State  string
+					Scopes []string // the servers whose clients it serves; nil: it does not say
+				}
 				Remote struct {
 					Interrupted bool   `json:"communication-interrupted"` // since max-response-delay, 60 s by default
 					Age         int64  `json:"age"`                       // seconds since the partner's last state came
@@ -178,7 +183,12 @@ func (c *Control) askStatus(ctx context.Context) (Health, error) {
 		} else if heard.Before(h.Contact) {
 			h.Contact = heard
 		}
-		h.Pairs = append(h.Pairs, HARelationship{p.Servers.Local.State, p.Servers.Remote.Interrupted || p.Servers.Remote.LastState == "unavailable"})
+		local, remote, scopes := p.Servers.Local, p.Servers.Remote, 1 // a standby has no clients of its own
+		if p.Mode == "load-balancing" {
+			scopes = 2
+		}
+		h.Pairs = append(h.Pairs, HARelationship{State: local.State, Interrupted: remote.Interrupted || remote.LastState == "unavailable",
+			Unserved: remote.Interrupted && local.Scopes != nil && len(local.Scopes) < scopes})
 	}
 	return h, nil
 }

@@ -3,6 +3,7 @@ package status
 import (
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
@@ -25,6 +26,7 @@ type agentObject struct {
 	Trouble        string  `json:"trouble"`
 	Host           string  `json:"host,omitempty"`
 	MaintenanceMS  int64   `json:"maintenance_ms,omitempty"` // since 1970
+	PairState      string  `json:"pair_state,omitempty"`
 }
 
 func agentsJSON(s *adminv1.Source) []agentObject {
@@ -33,7 +35,7 @@ func agentsJSON(s *adminv1.Source) []agentObject {
 		out = append(out, agentObject{Instance: a.GetInstance(), Connected: a.GetConnected(), ReportAgeMS: a.GetReportAgeMs(), LagMS: a.GetLagMs(),
 			ChangeAgeMS: a.ChangeAgeMs, ResyncAgeMS: a.ResyncAgeMs, RefusedChanges: a.GetRefusedChanges(),
 			RefusedRecords: a.GetRefusedRecords(), AgentSkewMS: a.GetAgentSkewMs(), ServerSkewMS: a.ServerSkewMs, Trouble: a.GetTrouble(),
-			Host: a.GetHost(), MaintenanceMS: a.GetMaintenanceMs()})
+			Host: a.GetHost(), MaintenanceMS: a.GetMaintenanceMs(), PairState: a.GetPairState()})
 	}
 	return out
 }
@@ -41,7 +43,7 @@ func agentsJSON(s *adminv1.Source) []agentObject {
 // printAgents prints the agents' reports as a second table, if there are any.
 func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 	var rows [][]string
-	missing := false
+	missing, paired := false, false
 	for _, s := range r.GetSources() {
 		missing = missing || len(s.GetAgents()) == 0
 		for _, a := range s.GetAgents() {
@@ -51,20 +53,30 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 				state = "not known"
 			}
 			if unknown || a.GetMaintenanceMs() != 0 && !a.GetConnected() { // there is no report from this agent
-				rows = append(rows, []string{s.GetName(), a.GetInstance(), state, "-", "-", "-", "-", "-", "-", "-"})
+				rows = append(rows, []string{s.GetName(), a.GetInstance(), state, "-", "-", "-", "-", "-", "-", "-", "-"})
 				continue
 			}
 			if mayStillReconnect(a, r.GetLeadingMs()) {
 				missing, state = true, "not back yet"
 			}
+			pair := "-"
+			if a.GetConnected() && a.GetPairState() != "" {
+				pair, paired = a.GetPairState(), true
+			}
 			rows = append(rows, []string{s.GetName(), a.GetInstance(), state, formatDuration(a.GetLagMs()), formatEventAge(a.ChangeAgeMs, a), formatEventAge(a.ResyncAgeMs, a),
-				fmt.Sprintf("%d+%d", a.GetRefusedChanges(), a.GetRefusedRecords()), formatSkew(&a.AgentSkewMs), formatSkew(a.ServerSkewMs), orDash(a.GetTrouble())})
+				fmt.Sprintf("%d+%d", a.GetRefusedChanges(), a.GetRefusedRecords()), formatSkew(&a.AgentSkewMs), formatSkew(a.ServerSkewMs), pair, orDash(a.GetTrouble())})
 		}
 	}
 	if len(rows) > 0 {
 		fmt.Fprintln(w)
-		err := cli.PrintTable(w, []string{"SOURCE", "AGENT", "STATE", "LAG", "LAST CHANGE", "LAST RESYNC", "REFUSED", "SKEW", "SERVER SKEW", "TROUBLE"}, rows)
-		if err != nil {
+		head := []string{"SOURCE", "AGENT", "STATE", "LAG", "LAST CHANGE", "LAST RESYNC", "REFUSED", "SKEW", "SERVER SKEW", "PAIR", "TROUBLE"}
+		if at := slices.Index(head, "PAIR"); !paired {
+			head = slices.Delete(head, at, at+1)
+			for i, row := range rows {
+				rows[i] = slices.Delete(row, at, at+1)
+			}
+		}
+		if err := cli.PrintTable(w, head, rows); err != nil {
 			return err
 		}
 	}

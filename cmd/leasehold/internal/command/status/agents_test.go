@@ -85,3 +85,13 @@ func TestAgentsAsJSON(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestAgentsShowTheStateOfTheirPair(t *testing.T) {
+	r := someAgents()
+	agents := r.GetSources()[1].GetAgents()
+	agents[0].PairState, agents[1].PairState = "partner-down", "hot-standby" // the second is gone, so its state is old
+	var b bytes.Buffer
+	if err := printAgents(&b, r); err != nil || !regexp.MustCompile(`PAIR +TROUBLE\n.* partner-down +-\n.* - +- +connect: `).Match(b.Bytes()) {
+		t.Errorf("%v, %s", err, &b)
+	}
+}

@@ -27,7 +27,7 @@ func SourcesCommand() *cobra.Command {
 			"LAG is the age of the oldest change that the cluster has not acknowledged. REFUSED counts the changes that the cluster\n" +
 			"refused and, after the plus, the DHCP server's records that could not be read: the agent's log names them. SKEW is the\n" +
 			"clock of the agent's machine minus the leader's, SERVER SKEW that of the DHCP server: leases are right in any case.\n" +
-			"TROUBLE says what does not work.\n\n" +
+			"PAIR is a Kea's state in its pair, if it has one. TROUBLE says what does not work.\n\n" +
 			"If there are IPv4 sources, IN DOUBT says why nodes do not answer queries for a source's free addresses. A line below\n" +
 			"the table counts the overdue leases of a source: see `leasehold sources grace`.",
 		Args: cobra.NoArgs,
