@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/contract"
 	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/cluster/internal/storage"
+	"github.com/leasehold/leasehold/internal/notfresh"
 )
 
 // KeepContact asks for a confirmation again and again, and draws the conclusions from each attempt, until ctx ends.
@@ -54,6 +55,7 @@ func (g *Gate) noteConfirmation() {
 // noteFailure finds out why the node got no confirmation. Short failures are elections, so it looks further only after two heartbeat timeouts.
 func (g *Gate) noteFailure(ctx context.Context, err error) {
 	g.leaderHoldsReads.Store(errors.Is(err, contract.ErrNotFresh))
+	g.isBehind.Store(notfresh.Of(err) == notfresh.Behind)
 	if g.replica.Instant()-max(g.reads.ConfirmedAt(), g.replica.Began()) < 2*g.cfg.HeartbeatTimeout {
 		return
 	}

@@ -68,6 +68,7 @@ type Gate struct {
 	// What the last attempts to get a confirmation have shown.
 	isolated         atomic.Bool
 	leaderHoldsReads atomic.Bool
+	isBehind         atomic.Bool                           // the last attempt got a read index, but the node had not applied it in time
 	revoked          atomic.Pointer[storage.CertificateID] // the own certificate, if nodes have refused it since the last confirmation
 
 	// The start alone.

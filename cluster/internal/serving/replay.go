@@ -17,8 +17,8 @@ import (
 // Raft applies nothing without a leader. So a node that starts alone reads its snapshot and its whole log into a second state machine. An entry
 // that was never committed is still a true report of a DHCP server. Nothing of that state reaches Raft's, or the disk.
 
-// failedElections is for how many elections a starting node may get nothing from a leader, although a majority answers it, before it reads its
-// own log. That happens if only the port of Raft is closed, or large packets are lost.
+// failedElections is for how many elections a starting node may get no nearer to being up to date, although a majority answers it, before it
+// reads its own log. That happens if only the port of Raft is closed, or large packets are lost.
 const failedElections = 5
 
 // Why a node cannot answer from its own log, although it can read it.
@@ -35,14 +35,18 @@ func (g *Gate) WatchStart(ctx context.Context) {
 	while, end := context.WithCancel(ctx)
 	var replaying sync.WaitGroup
 	var begin sync.Once
-	var progress uint64
+	var applied, received uint64
+	ownLog := g.replica.Raft().LastIndex()
 	for moved := time.Now(); routine.Pause(ctx, g.cfg.ProofInterval); {
 		if _, confirmed := g.reads.Fresh(); confirmed {
 			break
 		}
-		if now := g.sm.Applied() + g.replica.Storage().SnapshotProgress(); now != progress || g.replica.Installing() {
-			progress, moved = now, time.Now()
+		// A node that only follows a leader which confirms no reads applies entries too, and gets no nearer to an answer.
+		replays := g.sm.Applied() != applied && (applied < ownLog || g.isBehind.Load())
+		if now := g.replica.Storage().SnapshotProgress(); replays || now != received || g.replica.Installing() {
+			received, moved = now, time.Now()
 		}
+		applied = g.sm.Applied()
 		isStuck := time.Since(moved) > failedElections*(g.cfg.HeartbeatTimeout+g.cfg.ElectionTimeout)
 		if (isStuck || g.isolated.Load()) && g.mayReplay() {
 			begin.Do(func() { replaying.Go(func() { g.startAlone(while) }) })
