@@ -3,12 +3,16 @@ package leader
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/leasehold/leasehold/cluster/internal/clustertime"
+	"github.com/leasehold/leasehold/cluster/internal/contract"
 	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm"
@@ -85,15 +89,37 @@ func (t *term) findTime(ctx context.Context) bool {
 
 // keepClock finds the time if the term still awaits it, and then keeps the clock near the voters' wall clocks.
 func (t *term) keepClock(ctx context.Context) {
+	began := time.Now()
 	for interval := t.cfg.ProofInterval; ; interval = clustertime.SlewInterval {
 		if t.awaits().what != theClock {
 			t.clock.Slew(ctx)
 		} else if !t.findTime(ctx) {
 			interval = t.cfg.ProofInterval
+			if time.Since(began) > clockPatience {
+				t.giveWay(ctx)
+				began = time.Now()
+			}
 		}
 		if !routine.Pause(ctx, interval) {
 			return
 		}
+	}
+}
+
+// clockPatience is how long a leader tries to find the time before it lets another voter try.
+const clockPatience = 10 * time.Second
+
+// giveWay hands leadership to any other voter. A leader that reaches the others by Raft but not by gRPC never finds the time, and would keep
+// them from answering.
+func (t *term) giveWay(ctx context.Context) {
+	others := slices.DeleteFunc(t.replica.Members(), func(m contract.Member) bool { return !m.Voter || m.ID == t.replica.ID() })
+	if len(others) == 0 {
+		return
+	}
+	next := others[rand.IntN(len(others))]
+	t.log.Warn("too few voters answer by gRPC to tell the time; handing over leadership", "to", next.Name)
+	if err := t.replica.HandOver(ctx, next); err != nil && ctx.Err() == nil {
+		t.log.Warn("cannot hand over leadership yet; retrying", "error", err)
 	}
 }
 
