@@ -21,8 +21,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
-          check-latest: true
+          go-version-file: go.mod
           cache: false
       - name: Build the images # first, so that SHA256SUMS has them
         shell: bash

@@ -16,5 +16,5 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: stable
+          go-version-file: go.mod # the release that users get, and the oldest that builds
       - run: go run golang.org/x/vuln/cmd/govulncheck@latest ./...

@@ -1,7 +1,7 @@
 // The path is below cmd/leasehold, so that the tests may use its internal packages. go.work says where those are.
 module github.com/leasehold/leasehold/cmd/leasehold/browsertest
 
-go 1.26.0
+go 1.26.8
 
 require (
 	github.com/chromedp/cdproto v0.161.4
