@@ -3,11 +3,16 @@ package browsertest
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chromedp/chromedp"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
@@ -87,6 +92,7 @@ func TestPage(t *testing.T) {
 	s.tour("healthy", lists)
 	s.tour("healthy", parts)
 	s.showsTroubleWithoutReload()
+	s.staysAndLeadsOn()
 	s.tour("trouble", lists)
 	s.tour("trouble", map[string]string{"relay": parts["relay"], "client": parts["client"], "nobody": parts["nobody"]})
 	s.needsNoQuorum()
@@ -187,6 +193,55 @@ func (s *scene) showsTroubleWithoutReload() {
 	s.await("a killed node", ".finding", "node3 does not answer")
 	s.refuseRelay() // for the pages that follow
 	errtest.Must(s.t, s.is(`window.notReloaded === true`))
+}
+
+// staysAndLeadsOn follows the pages' own addresses, so that it also meets a page that is new. It takes one address of each kind, which is a
+// path with the names of its parameters, and leaves the page open through a refresh.
+func (s *scene) staysAndLeadsOn() {
+	const (
+		status    = `performance.getEntriesByType("navigation")[0].responseStatus`
+		refreshes = `performance.getEntriesByType("resource").filter(e => e.initiatorType == "fetch")`
+		// about is what a page is about, without the figures that change.
+		about = `document.querySelector("h1").innerText.replace(/\d+/g, "") + " " + document.querySelector("#footer a[href*=json]").href`
+	)
+	queue, seen := []string{"", parts["client"], parts["search"]}, map[string]bool{}
+	for ; len(queue) > 0; queue = queue[1:] {
+		page, err := url.Parse(queue[0])
+		errtest.Must(s.t, err)
+		kind := fmt.Sprint(page.Path, slices.Sorted(maps.Keys(page.Query())), page.Query().Get("format"))
+		if seen[kind] {
+			continue
+		}
+		if seen[kind] = true; page.Query().Has("format") { // no page, but a file
+			ok, err := run(s.browser, chromedp.Evaluate[bool](fmt.Sprintf(`fetch(%q).then(r => r.ok)`, s.base+queue[0]), chromedp.EvalAwaitPromise))
+			if !ok {
+				s.t.Errorf("%s cannot be fetched: %v", queue[0], err)
+			}
+			continue
+		}
+		until(s.t, queue[0]+" stays through a refresh", func() error { // again if the cluster has changed the headline meanwhile
+			s.open(queue[0])
+			errtest.Must(s.t, s.is(`!!(window.before = `+about+`)`))
+			if s.is(`!!document.body.dataset.live`) == nil {
+				until(s.t, queue[0]+" is refreshed", func() error { return s.is(refreshes + `.length > 1`) }) // the second begins when the first is shown
+			}
+			if err := s.is(status + ` == 200 && ` + refreshes + `.every(e => e.responseStatus == 200)`); err != nil {
+				s.t.Fatalf("%s: %v", queue[0], err)
+			}
+			return s.is(`window.before == ` + about)
+		})
+		addresses, err := run(s.browser, chromedp.Evaluate[[]string](`[...document.links].map(a => a.href)`))
+		errtest.Must(s.t, err)
+		for _, address := range addresses {
+			if next, ours := strings.CutPrefix(address, s.base); ours {
+				queue = append(queue, next)
+			}
+		}
+	}
+	s.t.Logf("followed %q", slices.Sorted(maps.Keys(seen)))
+	if !seen["link[prefix]"] || !seen["relay[name]"] || !seen["rule[id]"] {
+		s.t.Error("no address leads to a link, a relay or a rule")
+	}
 }
 
 // refuseRelay asks what the relay may not, until the page shows that. A refusal no longer counts when a node has been silent since: the relay

@@ -114,14 +114,20 @@ func (r *request) at() string { return typed.Trim(r.query.Get("at")) }
 // root returns the way up to the overview, from a missing page such as relays/x. Links are relative, because a proxy may add a prefix.
 func (r *request) root() string { return strings.Repeat("../", strings.Count(r.path, "/")) }
 
-// href returns the URL of this page with some query parameters changed. pairs has names and values in turn. An empty value removes the parameter.
-func (r *request) href(pairs ...string) string {
+// subject returns the parameters that say what the page is about: all that were given, without the format and the number of the page.
+func (r *request) subject() url.Values {
 	query := url.Values{}
-	for _, key := range []string{"q", "at", "name", "duid", "link", "filter", "id"} {
-		if v := r.query.Get(key); v != "" {
+	for key := range r.query {
+		if v := r.query.Get(key); v != "" && key != "format" && key != "page" {
 			query.Set(key, v)
 		}
 	}
+	return query
+}
+
+// href returns the URL of this page with some query parameters changed. pairs has names and values in turn. An empty value removes the parameter.
+func (r *request) href(pairs ...string) string {
+	query := r.subject()
 	for i := 0; i < len(pairs); i += 2 {
 		if query.Set(pairs[i], pairs[i+1]); pairs[i+1] == "" {
 			query.Del(pairs[i])

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -162,7 +163,7 @@ const pageRows = 100
 // pager says which rows of a list are shown.
 type pager struct {
 	Filter, Shown, Previous, Next string
-	Query                         string // the search that has produced the list
+	Subject                       url.Values // the other parameters of the page, which the form of the filter must keep
 }
 
 // addList adds t as the page's main list. It applies the request's filter, and keeps only the rows for the requested page number.
@@ -181,7 +182,8 @@ func (p *page) addList(r *request, t *table) {
 	at, _ := strconv.Atoi(r.query.Get("page"))
 	at = min(max(at, 1), max(len(t.Rows)-1, 0)/pageRows+1)
 	from, to := (at-1)*pageRows, min(at*pageRows, len(t.Rows))
-	t.Pager = &pager{Query: r.query.Get("q"), Filter: r.query.Get("filter"), Shown: fmt.Sprintf("%s to %s of %s", formatNumber(min(from+1, to)), formatNumber(to), formatNumber(len(t.Rows)))}
+	t.Pager = &pager{Subject: r.subject(), Filter: r.query.Get("filter"), Shown: fmt.Sprintf("%s to %s of %s", formatNumber(min(from+1, to)), formatNumber(to), formatNumber(len(t.Rows)))}
+	t.Pager.Subject.Del("filter")
 	if at > 1 {
 		t.Pager.Previous = r.href("page", strconv.Itoa(at-1))
 	}

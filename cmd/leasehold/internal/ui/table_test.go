@@ -19,6 +19,7 @@ func TestLongListsAreFilteredAndCut(t *testing.T) {
 		"page=2&filter=BNG-1":  "100 rows from bng-189; 101 to 200 of 1,111; ./relays?filter=BNG-1&page=1; ./relays?filter=BNG-1&page=3",
 		"page=9999999999999":   "50 rows from bng-2000; 2,001 to 2,050 of 2,050; ./relays?page=20; ",
 		"page=-1&filter=-2049": "1 rows from bng-2049; 1 to 1 of 1; ; ",
+		"new=x&format=html":    "100 rows from bng-0; 1 to 100 of 2,050; ; ./relays?new=x&page=2",
 		"page=3&format=csv":    "2050 rows from bng-0",
 	} {
 		values, _ := url.ParseQuery(query)
