@@ -21,10 +21,12 @@ func Advice(rows []Row) string {
 func sizingTable(rows []Row) string {
 	memory, _ := series(rows, "growth.bindings.memory")
 	disk, _ := series(rows, "growth.bindings.disk")
-	if len(memory) == 0 || len(disk) == 0 {
+	snapshot, _ := series(rows, "growth.bindings.snapshot")
+	if len(memory) == 0 || len(disk) == 0 || len(snapshot) == 0 {
 		return ""
 	}
-	costs := growth.Costs{Memory: growth.Fit(memory), Disk: growth.Fit(disk), Renewal: findRow(rows, "renewals").Processor / benchNodes, Message: findRow(rows, "bulk.octets").Value}
+	costs := growth.Costs{Memory: growth.Fit(memory), Disk: growth.Fit(disk), Snapshot: growth.Fit(snapshot),
+		Renewal: findRow(rows, "renewals").Processor / benchNodes, Message: findRow(rows, "bulk.octets").Value}
 	costs.Day = growth.Day{Customers: findRow(rows, "day.customers").Value, PeakMB: findRow(rows, "day.node.peak").Value,
 		WritesGB: findRow(rows, "day.disk").Value + findRow(rows, "day.hourly").Value}
 	var b strings.Builder

@@ -120,7 +120,7 @@ func TestAdvice(t *testing.T) {
 		row("latency.p50", "", 0.4, "ms", 0, ""),
 	}
 	for _, n := range []float64{1e6, 4e6, 1e7} {
-		for _, key := range []string{"growth.bindings.memory", "growth.bindings.disk"} {
+		for _, key := range []string{"growth.bindings.memory", "growth.bindings.disk", "growth.bindings.snapshot"} {
 			r := row(key, "memory of a node", 50+260*n/1e6, "MB", 0, "")
 			r.At = n
 			rows = append(rows, r)
@@ -128,14 +128,14 @@ func TestAdvice(t *testing.T) {
 	}
 	got := Advice(rows)
 	for _, want := range []string{
-		"|bindings|1 million|4 million|10 million|\n|---|---|---|---|\n|memory of a node, MB|310|1090|2650|\n", "|5 million|4 GB|10 GB|2|1000 Mbit/s|",
+		"|bindings|1 million|4 million|10 million|\n|---|---|---|---|\n|memory of a node, MB|310|1090|2650|\n", "|5 million|4 GB|40 GB|2|1000 Mbit/s|",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
 	}
 	day := []Row{{Key: "day.customers", Value: 500_000}, {Key: "day.node.peak", Value: 465}, {Key: "day.disk", Value: 20}, {Key: "day.hourly", Value: 10}}
-	if got, want := Advice(append(day, rows...)), "|5 million|8 GB|10 GB|2|1000 Mbit/s|300 GB|"; !strings.Contains(got, want) {
+	if got, want := Advice(append(day, rows...)), "|5 million|8 GB|40 GB|2|1000 Mbit/s|300 GB|"; !strings.Contains(got, want) {
 		t.Errorf("no %q in\n%s", want, got)
 	}
 	if day[0].Value = 5000; Advice(append(day, rows...)) != Advice(rows) {
