@@ -14,8 +14,8 @@ homepage: https://github.com/leasehold/leasehold
 license: Apache-2.0
 umask: 0o022
 overrides: # the units reload with /bin/kill
-  deb: { depends: [systemd, procps] }
-  rpm: { depends: [systemd, /usr/bin/kill] }
+  deb: { depends: [systemd, procps], recommends: [logrotate] }
+  rpm: { depends: [systemd, /usr/bin/kill], recommends: [logrotate] }
 
 contents:
   - { src: "${STAGE}/leasehold", dst: /usr/bin/leasehold, expand: true, file_info: { mode: 0755 } }
@@ -30,6 +30,7 @@ contents:
   - { src: deploy/package/feed-group.conf, dst: /usr/lib/systemd/system/leasehold-feed.service.d/group.conf, file_info: *file }
   - { src: deploy/package/feed-kea.conf, dst: /usr/lib/systemd/system/leasehold-feed.service.d/kea.conf, file_info: *file, packager: rpm }
   - { src: deploy/package/sysusers.conf, dst: /usr/lib/sysusers.d/leasehold.conf, file_info: *file }
+  - { src: deploy/package/logrotate, dst: /etc/logrotate.d/leasehold, type: config|noreplace, file_info: *file }
   # Not a configuration file to dpkg and rpm: dpkg would ask what to do about one that was there before the package, as on a node that was
   # set up by hand. The script copies it to where there is none.
   - { src: deploy/package/leasehold.yaml, dst: /usr/share/leasehold/leasehold.yaml, file_info: *file }
