@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/chore"
 	"github.com/leasehold/leasehold/internal/safejson"
 )
 
@@ -21,7 +23,7 @@ const pipePatience = 50 * time.Millisecond
 
 // Log writes audit records. Create it with Open. It is safe for concurrent use. A nil *Log discards all records.
 type Log struct {
-	own   slog.Handler // writes to the node's ordinary log
+	own   *slog.Logger // the node's ordinary log
 	lines slog.Handler // writes to the audit file; nil if there is no file
 	file  *file
 }
@@ -32,7 +34,7 @@ func Open(path string, log *slog.Logger) (*Log, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	l := &Log{own: log.Handler()}
+	l := &Log{own: log}
 	if path == "" {
 		return l, nil
 	}
@@ -57,17 +59,22 @@ func (l *Log) Write(r Record) {
 	}
 	ctx, line := context.Background(), r.line(time.Now())
 	if l.lines != nil {
+		var reopening error // then the record goes to the moved file
+		if l.file.moved() {
+			reopening = l.Reopen()
+		}
 		err := l.lines.Handle(ctx, line)
+		chore.Note(l.own, "write the audit log", cmp.Or(err, reopening))
 		if err == nil {
 			return
 		}
 		line.AddAttrs(slog.String("not_in_file", err.Error()))
 	}
-	_ = l.own.Handle(ctx, line) // an error of the ordinary log cannot be reported anywhere
+	_ = l.own.Handler().Handle(ctx, line) // an error of the ordinary log cannot be reported anywhere
 }
 
-// Reopen opens the audit file again. Call Reopen after a program such as logrotate has moved the file. If opening fails, the
-// previous file stays in use.
+// Reopen opens the audit file again. Write does that by itself after a program such as logrotate has moved the file. If opening
+// fails, the previous file stays in use.
 func (l *Log) Reopen() error {
 	if l == nil || l.file == nil {
 		return nil
@@ -107,6 +114,18 @@ func (f *file) open(flags int) error {
 		}
 	}
 	return nil
+}
+
+// moved reports whether the path no longer leads to the open file.
+func (f *file) moved() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	open, err := f.to.Stat()
+	if err != nil { // it is closed
+		return false
+	}
+	named, err := os.Stat(f.path)
+	return err != nil || !os.SameFile(open, named)
 }
 
 func (f *file) close() error {

@@ -79,8 +79,8 @@ func TestFileIsReopenedAndAppendedTo(t *testing.T) {
 	}
 	defer l.Close()
 	l.Write(audit.Record{Action: audit.Feed})
-	if a, b := len(read(t, path+".1")), len(read(t, path)); a != 2 || b != 2 {
-		t.Errorf("%d lines before and %d after, want 2 and 2", a, b)
+	if a, b := len(read(t, path+".1")), len(read(t, path)); a != 1 || b != 3 {
+		t.Errorf("%d lines before and %d after, want 1 and 3", a, b)
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/time/rate"
+
+	"github.com/leasehold/leasehold/internal/chore"
 )
 
 // Config holds the gossip settings of a node.
@@ -133,6 +135,8 @@ func (g *Gossip) Addr() string {
 	return g.addr
 }
 
+const choreGossip = "take part in the gossip"
+
 // partWait is the delay before gossip restarts without the nodes of another cluster. More such nodes may be detected meanwhile.
 const partWait = time.Second
 
@@ -141,6 +145,7 @@ const partWait = time.Second
 func (g *Gossip) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if err := g.takePart(ctx); err != nil {
+			chore.Note(g.cfg.Logger, choreGossip, err)
 			return err
 		}
 	}
@@ -159,6 +164,7 @@ func (g *Gossip) takePart(ctx context.Context) (err error) {
 		return fmt.Errorf("start gossip on %s: %w", g.cfg.Bind, err)
 	}
 	g.cfg.Bind = net.JoinHostPort(conf.BindAddr, strconv.Itoa(conf.BindPort)) // keep the port for a restart: other nodes know it
+	chore.Note(g.cfg.Logger, choreGossip, nil)
 	local := list.LocalNode()
 	g.mu.Lock()
 	g.addr = local.Address()
@@ -175,15 +181,24 @@ func (g *Gossip) takePart(ctx context.Context) (err error) {
 		}
 		err = errors.Join(err, g.directory.save())
 	}()
-	var part <-chan time.Time
+	var part, saveAgain <-chan time.Time
+	save := func() {
+		err := g.directory.save()
+		if chore.Note(g.cfg.Logger, "save the known peers", err) {
+			g.cfg.Logger.Warn("cannot save the known peers; retrying", "error", err)
+		}
+		if err != nil {
+			saveAgain = time.After(g.cfg.RejoinInterval)
+		}
+	}
 	for {
 		select {
 		case <-g.update:
 			g.sendUpdate(list)
 		case <-g.directory.dirty:
-			if err := g.directory.save(); err != nil {
-				g.cfg.Logger.Warn("cannot save the known peers; retrying when they change", "error", err)
-			}
+			save()
+		case <-saveAgain:
+			save()
 		case <-g.directory.told:
 			if err := g.directory.tell(list); err != nil {
 				g.cfg.Logger.Debug("cannot report another cluster to the other nodes", "error", err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/chore"
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
@@ -187,5 +188,6 @@ func (c *Credentials) reload() (changed bool, err error) {
 		c.EndRevoked()
 		c.open.recheck()
 	}
+	chore.Note(c.log, "load the TLS files of the cluster", err)
 	return changed, err
 }

@@ -288,8 +288,14 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"disk\"})"
         for: 600s
         annotations:
-          summary: "{{ $labels.subject }}: The disk has no room for two more snapshots, or more than one write in twenty took over 100 ms."
+          summary: "{{ $labels.subject }}: A node cannot take snapshots, or its disk has no room for two more, or more than one write in twenty took over 100 ms."
           description: "A node whose disk is full stops. A slow disk delays new leases, and can cause elections. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#disk."
+      - alert: LeaseholdNodeTaskFailing
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-task-failing\"})"
+        for: 1800s
+        annotations:
+          summary: "{{ $labels.subject }}: A node cannot do something that it repeats in the background: save one of its files, write the audit log, load changed certificates or keys, or take part in the gossip."
+          description: "The node answers on. A restart may fail, or lose what was not saved. Audit records that cannot be written go to the node's log. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-task-failing."
       - alert: LeaseholdClock
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"clock\"})"
         for: 900s

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/chore"
 	"github.com/leasehold/leasehold/internal/keyfile"
 )
 
@@ -114,6 +115,7 @@ func (c *Credentials) Reload() error {
 // reload is like Reload, and also reports whether the files have changed since they were last read. It counts each change in the metrics.
 func (c *Credentials) reload() (changed bool, err error) {
 	changed, err = c.store.Reload()
+	chore.Note(c.log, "load the TLS files for relays", err)
 	switch {
 	case !changed:
 	case err != nil:

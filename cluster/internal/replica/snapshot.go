@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -74,6 +75,7 @@ func (rep *Replica) SnapshotByBytes(ctx context.Context) {
 		due, err := rep.storage.SnapshotDue(rep.cfg.SnapshotBytes)
 		if err != nil {
 			rep.log.Warn("cannot find out whether a snapshot is due; retrying", "error", err)
+			rep.storage.SnapshotFailed(err)
 		}
 		if !due {
 			wait = time.Second
@@ -83,6 +85,9 @@ func (rep *Replica) SnapshotByBytes(ctx context.Context) {
 		if err := routine.Await(ctx, rep.raft.Load().Snapshot().Error); err == nil {
 			wait = time.Second
 		} else if ctx.Err() == nil {
+			if wait > time.Second && !errors.Is(err, raft.ErrNothingNewToSnapshot) { // it has failed before
+				rep.storage.SnapshotFailed(err)
+			}
 			wait = min(2*wait, longestSnapshotWait)
 			rep.log.Debug("cannot take a snapshot yet; retrying", "error", err, "wait", wait)
 		}

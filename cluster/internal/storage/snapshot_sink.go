@@ -31,11 +31,16 @@ const (
 )
 
 // Write writes a piece of the snapshot to the node's disk. It fails when the node stops, so that nothing waits for the rest.
-func (s *snapshotSink) Write(b []byte) (int, error) {
+func (s *snapshotSink) Write(b []byte) (n int, err error) {
 	if s.store.ending.Load() {
 		return 0, ErrStopping
 	}
-	n, err := s.SnapshotSink.Write(b)
+	defer func() {
+		if err != nil {
+			s.store.note(err)
+		}
+	}()
+	n, err = s.SnapshotSink.Write(b)
 	s.store.written.Add(uint64(n))
 	s.step += n
 	if err != nil || s.step < snapshotStep {
@@ -52,11 +57,12 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 }
 
 // Close finishes the files of a snapshot, and records in the Raft log's file that there is one. Raft calls it a second time; that does nothing.
-func (s *snapshotSink) Close() error {
+func (s *snapshotSink) Close() (err error) {
 	if s.closed {
 		return nil
 	}
 	s.closed = true
+	defer func() { s.store.note(err) }()
 	if err := errors.Join(s.SnapshotSink.Close(), s.closeState()); err != nil {
 		s.uncount()
 		return errors.Join(fmt.Errorf("finish snapshot in %q: %w", s.store.dir, err), s.store.remove(s.ID()))

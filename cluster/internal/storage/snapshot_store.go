@@ -21,6 +21,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
 	"github.com/leasehold/leasehold/internal/atomicfile"
+	"github.com/leasehold/leasehold/internal/chore"
 )
 
 // The files of a snapshot: Raft's two, and ours.
@@ -43,6 +44,7 @@ type snapshotStore struct {
 	logger  *slog.Logger
 	damaged atomic.Bool           // the newest snapshot was damaged while the node ran: it takes another
 	failed  atomic.Pointer[error] // the error about that damage
+	owed    atomic.Bool           // the last attempt to take a snapshot has failed: the node tries again
 	rest    func(time.Duration)
 	hurry   atomic.Bool // the node is about to stop, and writes a snapshot as fast as it can
 	ending  atomic.Bool // the node stops, and waits for no snapshot
@@ -213,6 +215,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 		if err != nil {
 			s.storage.log.bytes.Add(counted)
 			s.covering.Add(-counted)
+			s.note(err)
 		}
 	}()
 	sink, err := s.SnapshotStore.Create(version, index, term, c, cIndex, tr)
@@ -229,6 +232,15 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	}
 	return &snapshotSink{SnapshotSink: sink, store: s, index: index, term: term, counted: counted, state: state, begun: time.Now()}, nil
 }
+
+// note records how an attempt to take or receive a snapshot has ended. Raft logs the failures.
+func (s *snapshotStore) note(err error) {
+	s.owed.Store(err != nil)
+	chore.Note(s.logger, chore.Snapshot, err)
+}
+
+// SnapshotFailed records the failure of a snapshot, also one that the store cannot see. Another is due until one succeeds.
+func (s *Storage) SnapshotFailed(err error) { s.snapshots.note(err) }
 
 // seal writes the checksum of a snapshot's meta.json beside it.
 func (s *snapshotStore) seal(dir string) error {

@@ -175,6 +175,9 @@ func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	if s.snapshots.damaged.Load() {
 		return true, nil // memory has what the disk no longer has
 	}
+	if s.snapshots.owed.Load() {
+		return true, nil
+	}
 	if grown >= most || grown < minSnapshotLog {
 		return grown >= most, nil
 	}

@@ -3,6 +3,7 @@ package systemtest
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -17,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
@@ -162,6 +164,31 @@ func TestNoFindingInARollingRestart(t *testing.T) {
 		restart(t, n, false)
 		untilSaid(t, c, 0, ", delay ", "relays")
 	}
+}
+
+// TestFailingBackgroundWorkIsFound puts a file where a folder must be, which stops even root.
+func TestFailingBackgroundWorkIsFound(t *testing.T) {
+	t.Parallel()
+	logs := t.TempDir()
+	c := startCluster(t, 1, "audit.file="+filepath.Join(logs, "audit.log"))
+	cfg, _, err := config.Load(c.Nodes[0].Config, nil)
+	errtest.Must(t, err)
+	folders, desk := []string{logs, filepath.Join(cfg.DataDir, "snapshots")}, patient{t: t, cluster: c.GRPC()}
+	save := func() {
+		clitest.Run(t, "snapshot", "save", filepath.Join(t.TempDir(), "snapshot"), "--cluster", c.GRPC()[0])
+	}
+	for _, folder := range folders {
+		errtest.Must(t, errors.Join(os.RemoveAll(folder), os.WriteFile(folder, nil, 0o600)))
+	}
+	save()
+	desk.await(true, "warning disk node1", "cannot take snapshots", "not a directory")
+	desk.await(true, "warning node-task-failing node1", "cannot write the audit log", "not a directory")
+	for _, folder := range folders {
+		errtest.Must(t, errors.Join(os.Remove(folder), os.Mkdir(folder, 0o700)))
+	}
+	desk.await(false, "cannot take snapshots") // the node tries again by itself
+	save()
+	desk.await(false, "node-task-failing")
 }
 
 func TestDoctorOnAMachine(t *testing.T) {

@@ -641,6 +641,9 @@ type NodeFacts struct {
 	Backup        *BackupFacts      `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`                                                                                   // status of the backups; absent if backups are not set up on the node's machine
 	Unresolved    map[string]string `protobuf:"bytes,22,rep,name=unresolved,proto3" json:"unresolved,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by member: why the node cannot resolve a host name in its addresses
 	Partial       *PartialAnswers   `protobuf:"bytes,23,opt,name=partial,proto3" json:"partial,omitempty"`                                                                                 // absent if the node runs an older version
+	SnapshotError string            `protobuf:"bytes,24,opt,name=snapshot_error,json=snapshotError,proto3" json:"snapshot_error,omitempty"`                                                // why the last attempt to take a snapshot failed; empty if it did not fail
+	Failing       map[string]string `protobuf:"bytes,25,rep,name=failing,proto3" json:"failing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`       // the node's other work in the background whose last attempt failed, in words, with the error
+	NewTerms      *uint64           `protobuf:"varint,26,opt,name=new_terms,json=newTerms,proto3,oneof" json:"new_terms,omitempty"`                                                        // by how much Raft's term rose while leader_losses was counted; absent if the node runs an older version
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -820,6 +823,27 @@ func (x *NodeFacts) GetPartial() *PartialAnswers {
 		return x.Partial
 	}
 	return nil
+}
+
+func (x *NodeFacts) GetSnapshotError() string {
+	if x != nil {
+		return x.SnapshotError
+	}
+	return ""
+}
+
+func (x *NodeFacts) GetFailing() map[string]string {
+	if x != nil {
+		return x.Failing
+	}
+	return nil
+}
+
+func (x *NodeFacts) GetNewTerms() uint64 {
+	if x != nil && x.NewTerms != nil {
+		return *x.NewTerms
+	}
+	return 0
 }
 
 // PartialAnswers says what relays get from a node that cannot prove that it is up to date. It is empty for any other node.
@@ -1085,7 +1109,7 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bsilenced\x18\v \x01(\tR\bsilenced\x12\x1c\n" +
 	"\tcustomers\x18\f \x01(\x04R\tcustomers\x12\x12\n" +
 	"\x04size\x18\r \x01(\tR\x04size\"\x11\n" +
-	"\x0fGetFactsRequest\"\x81\a\n" +
+	"\x0fGetFactsRequest\"\xda\b\n" +
 	"\tNodeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tuptime_ms\x18\x02 \x01(\x04R\buptimeMs\x12 \n" +
@@ -1111,12 +1135,20 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\n" +
 	"unresolved\x18\x16 \x03(\v2-.leasehold.admin.v1.NodeFacts.UnresolvedEntryR\n" +
 	"unresolved\x12<\n" +
-	"\apartial\x18\x17 \x01(\v2\".leasehold.admin.v1.PartialAnswersR\apartial\x1a=\n" +
+	"\apartial\x18\x17 \x01(\v2\".leasehold.admin.v1.PartialAnswersR\apartial\x12%\n" +
+	"\x0esnapshot_error\x18\x18 \x01(\tR\rsnapshotError\x12D\n" +
+	"\afailing\x18\x19 \x03(\v2*.leasehold.admin.v1.NodeFacts.FailingEntryR\afailing\x12 \n" +
+	"\tnew_terms\x18\x1a \x01(\x04H\x01R\bnewTerms\x88\x01\x01\x1a=\n" +
 	"\x0fUnresolvedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
+	"\fFailingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\f\n" +
 	"\n" +
-	"_disk_free\"Z\n" +
+	"_disk_freeB\f\n" +
+	"\n" +
+	"_new_terms\"Z\n" +
 	"\x0ePartialAnswers\x12\x17\n" +
 	"\aleft_ms\x18\x01 \x01(\x04R\x06leftMs\x12\x18\n" +
 	"\arefusal\x18\x02 \x01(\tR\arefusal\x12\x15\n" +
@@ -1150,7 +1182,7 @@ func file_admin_v1_monitor_proto_rawDescGZIP() []byte {
 	return file_admin_v1_monitor_proto_rawDescData
 }
 
-var file_admin_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_admin_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_admin_v1_monitor_proto_goTypes = []any{
 	(*GetOverviewRequest)(nil), // 0: leasehold.admin.v1.GetOverviewRequest
 	(*Overview)(nil),           // 1: leasehold.admin.v1.Overview
@@ -1164,37 +1196,39 @@ var file_admin_v1_monitor_proto_goTypes = []any{
 	(*BackupFacts)(nil),        // 9: leasehold.admin.v1.BackupFacts
 	(*SourceActivity)(nil),     // 10: leasehold.admin.v1.SourceActivity
 	nil,                        // 11: leasehold.admin.v1.NodeFacts.UnresolvedEntry
-	(*StatusResponse)(nil),     // 12: leasehold.admin.v1.StatusResponse
-	(*SourcesResponse)(nil),    // 13: leasehold.admin.v1.SourcesResponse
-	(*RelayReport)(nil),        // 14: leasehold.admin.v1.RelayReport
-	(*Archive)(nil),            // 15: leasehold.admin.v1.Archive
-	(*CertificateEnd)(nil),     // 16: leasehold.admin.v1.CertificateEnd
+	nil,                        // 12: leasehold.admin.v1.NodeFacts.FailingEntry
+	(*StatusResponse)(nil),     // 13: leasehold.admin.v1.StatusResponse
+	(*SourcesResponse)(nil),    // 14: leasehold.admin.v1.SourcesResponse
+	(*RelayReport)(nil),        // 15: leasehold.admin.v1.RelayReport
+	(*Archive)(nil),            // 16: leasehold.admin.v1.Archive
+	(*CertificateEnd)(nil),     // 17: leasehold.admin.v1.CertificateEnd
 }
 var file_admin_v1_monitor_proto_depIdxs = []int32{
-	12, // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
+	13, // 0: leasehold.admin.v1.Overview.status:type_name -> leasehold.admin.v1.StatusResponse
 	7,  // 1: leasehold.admin.v1.Overview.facts:type_name -> leasehold.admin.v1.NodeFacts
-	13, // 2: leasehold.admin.v1.Overview.sources:type_name -> leasehold.admin.v1.SourcesResponse
+	14, // 2: leasehold.admin.v1.Overview.sources:type_name -> leasehold.admin.v1.SourcesResponse
 	10, // 3: leasehold.admin.v1.Overview.activity:type_name -> leasehold.admin.v1.SourceActivity
 	5,  // 4: leasehold.admin.v1.Overview.findings:type_name -> leasehold.admin.v1.Finding
 	2,  // 5: leasehold.admin.v1.Overview.history:type_name -> leasehold.admin.v1.History
-	14, // 6: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
-	15, // 7: leasehold.admin.v1.Overview.archives:type_name -> leasehold.admin.v1.Archive
+	15, // 6: leasehold.admin.v1.Overview.relays:type_name -> leasehold.admin.v1.RelayReport
+	16, // 7: leasehold.admin.v1.Overview.archives:type_name -> leasehold.admin.v1.Archive
 	3,  // 8: leasehold.admin.v1.History.samples:type_name -> leasehold.admin.v1.Sample
 	4,  // 9: leasehold.admin.v1.History.events:type_name -> leasehold.admin.v1.Event
-	16, // 10: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
-	15, // 11: leasehold.admin.v1.NodeFacts.archives:type_name -> leasehold.admin.v1.Archive
+	17, // 10: leasehold.admin.v1.NodeFacts.certificates:type_name -> leasehold.admin.v1.CertificateEnd
+	16, // 11: leasehold.admin.v1.NodeFacts.archives:type_name -> leasehold.admin.v1.Archive
 	9,  // 12: leasehold.admin.v1.NodeFacts.backup:type_name -> leasehold.admin.v1.BackupFacts
 	11, // 13: leasehold.admin.v1.NodeFacts.unresolved:type_name -> leasehold.admin.v1.NodeFacts.UnresolvedEntry
 	8,  // 14: leasehold.admin.v1.NodeFacts.partial:type_name -> leasehold.admin.v1.PartialAnswers
-	0,  // 15: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
-	6,  // 16: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
-	1,  // 17: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
-	7,  // 18: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
-	17, // [17:19] is the sub-list for method output_type
-	15, // [15:17] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	12, // 15: leasehold.admin.v1.NodeFacts.failing:type_name -> leasehold.admin.v1.NodeFacts.FailingEntry
+	0,  // 16: leasehold.admin.v1.Monitor.GetOverview:input_type -> leasehold.admin.v1.GetOverviewRequest
+	6,  // 17: leasehold.admin.v1.Monitor.GetFacts:input_type -> leasehold.admin.v1.GetFactsRequest
+	1,  // 18: leasehold.admin.v1.Monitor.GetOverview:output_type -> leasehold.admin.v1.Overview
+	7,  // 19: leasehold.admin.v1.Monitor.GetFacts:output_type -> leasehold.admin.v1.NodeFacts
+	18, // [18:20] is the sub-list for method output_type
+	16, // [16:18] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_monitor_proto_init() }
@@ -1213,7 +1247,7 @@ func file_admin_v1_monitor_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_monitor_proto_rawDesc), len(file_admin_v1_monitor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

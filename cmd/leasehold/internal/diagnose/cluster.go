@@ -167,16 +167,24 @@ func unresolvedNames(o *adminv1.Overview) []*Finding {
 const unstableLeaderLosses = 4
 
 func leaderUnstable(o *adminv1.Overview) []*Finding {
-	var counts []string
+	var counts, names []string
+	elections := false // whether they explain the losses; a node that only loses contact begins no term
 	for _, n := range o.GetFacts() {
 		if n.GetLeaderLosses() >= unstableLeaderLosses {
+			names, elections = append(names, n.GetName()), elections || n.NewTerms == nil || n.GetNewTerms() >= unstableLeaderLosses
 			counts = append(counts, fmt.Sprintf("%s %d times", n.GetName(), n.GetLeaderLosses()))
 		}
 	}
 	if len(counts) == 0 {
 		return nil
 	}
-	return []*Finding{{Title: "The cluster loses its leader again and again", Evidence: "in 15 minutes: " + strings.Join(counts, ", ")}}
+	f := &Finding{Title: "The cluster loses its leader again and again", Evidence: "in 15 minutes: " + strings.Join(counts, ", ")}
+	if who := strings.Join(names, " and "); !elections {
+		f.Title = "The contact between the leader and " + who + " breaks again and again"
+		f.Effect = "Each time, relays that ask " + who + " wait, or get partial answers."
+		f.Cure = "Look for lost packets on the line of " + who + ", and for a busy machine."
+	}
+	return []*Finding{f}
 }
 
 // describeDifferences returns a text that lists each node with its value. It returns "" if all nodes have the same value. It skips nodes with

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -42,9 +43,14 @@ func nodeRules() []Rule {
 		Cure:   "Open the ports 5470 and 5471 (TCP) and 5472 (TCP and UDP) between all nodes, in both directions.",
 	}, {
 		ID: Disk, About: Node, Severity: Warning, Alert: 10 * time.Minute, Find: diskFullOrSlow,
-		Means:  "The disk has no room for two more snapshots, or more than one write in twenty took over 100 ms.",
+		Means:  "A node cannot take snapshots, or its disk has no room for two more, or more than one write in twenty took over 100 ms.",
 		Effect: "A node whose disk is full stops. A slow disk delays new leases, and can cause elections.",
 		Cure:   "Make room in the node's data directory, or move it to a disk of its own.",
+	}, {
+		ID: "node-task-failing", About: Node, Severity: Warning, Alert: 30 * time.Minute, Find: failingTasks,
+		Means:  "A node cannot do something that it repeats in the background: save one of its files, write the audit log, load changed certificates or keys, or take part in the gossip.",
+		Effect: "The node answers on. A restart may fail, or lose what was not saved. Audit records that cannot be written go to the node's log.",
+		Cure:   "Remove the cause that the error names. The node tries again by itself within 10 minutes, and the audit log with its next record.",
 	}, {
 		ID: "clock", About: Node, Severity: Warning, Alert: 15 * time.Minute, Find: clockSkew,
 		Means:  "The clock of a node, an agent or a DHCP server is more than a minute off.",
@@ -154,12 +160,30 @@ const (
 func diskFullOrSlow(o *adminv1.Overview) (out []*Finding) {
 	for _, n := range o.GetFacts() {
 		switch needed := 2 * max(n.GetSnapshotSize(), minSnapshotSize); {
+		case n.GetSnapshotError() != "":
+			out = append(out, &Finding{Subject: n.GetName(), Title: n.GetName() + " cannot take snapshots", Evidence: n.GetSnapshotError(),
+				Effect: "Its log grows until the disk is full, and the node may not start again.",
+				Cure:   "Do not restart the node. Look at the room, the inodes (df -i) and the permissions of its data directory. It tries again each minute."})
 		case n.DiskFree != nil && n.GetDiskFree() < needed:
 			out = append(out, &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " is nearly full",
 				Evidence: fmt.Sprintf("%d MiB are free; two snapshots need %d MiB", n.GetDiskFree()>>20, needed>>20)})
 		case milliseconds(n.GetUptimeMs()) > slowWriteGrace && n.GetSlowWrites() > max(n.GetWrites()/20, 10):
 			out = append(out, &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " is slow",
 				Evidence: fmt.Sprintf("%d of %d writes took more than 100 ms", n.GetSlowWrites(), n.GetWrites())})
+		}
+	}
+	return out
+}
+
+func failingTasks(o *adminv1.Overview) (out []*Finding) {
+	for _, n := range o.GetFacts() {
+		var why []string
+		tasks := slices.Sorted(maps.Keys(n.GetFailing()))
+		for _, task := range tasks {
+			why = append(why, n.GetFailing()[task])
+		}
+		if len(tasks) > 0 {
+			out = append(out, &Finding{Subject: n.GetName(), Title: n.GetName() + " cannot " + strings.Join(tasks, ", nor "), Evidence: strings.Join(why, "; ")})
 		}
 	}
 	return out

@@ -27,6 +27,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/search"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/chore"
 	"github.com/leasehold/leasehold/internal/connlimit"
 	"github.com/leasehold/leasehold/internal/dnscache"
 	"github.com/leasehold/leasehold/internal/host"
@@ -49,6 +50,8 @@ type Process struct {
 	registry  *prometheus.Registry
 	origin    *configOrigin
 	log       *slog.Logger
+	plainLog  *slog.Logger // as the caller gave it, without chores
+	chores    *chore.Record
 	security  security
 	listeners Listeners
 	budget    fileBudget
@@ -109,11 +112,13 @@ func Assemble(cfg config.Config, env Environment, log *slog.Logger) (_ *Process,
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	daemon.RegisterLogMetric(registry, log)
+	chores, plainLog := new(chore.Record), log
+	log = chores.Attach(log)
 	credentials, err := loadCredentials(cfg.TLS, registry, log)
 	if err != nil {
 		return nil, err
 	}
-	n := &Process{cfg: cfg, env: env, registry: registry, log: log, names: dnscache.Cache{Host: env.Host}, raftMetrics: NewRaftMetrics(registry), tls: credentials,
+	n := &Process{cfg: cfg, env: env, registry: registry, log: log, plainLog: plainLog, chores: chores, names: dnscache.Cache{Host: env.Host}, raftMetrics: NewRaftMetrics(registry), tls: credentials,
 		systemd: daemon.SystemdNotifier{Log: log}}
 	requestors, err := n.nodePolicy.loadInitial(&cfg)
 	if err != nil {
@@ -200,7 +205,7 @@ func (n *Process) halt(err error) {
 		hint = "start the newer version that the other nodes run, and keep data_dir"
 	}
 	n.log.Error("cannot apply an entry of the log; stopping ("+hint+")", "error", err)
-	daemon.FlushLog(n.log)
+	daemon.FlushLog(n.plainLog)
 	os.Exit(1)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/certificate"
+	"github.com/leasehold/leasehold/internal/chore"
 	"github.com/leasehold/leasehold/internal/wording"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -45,6 +46,9 @@ func (n *Process) ownFacts() *adminv1.NodeFacts {
 	}
 	f.Changes, f.Archives = n.machine.Changed(), n.events.Archives.Merge()
 	f.Answers, f.Failures = n.queries.Totals()
+	f.NewTerms, f.Failing = new(n.node.Term()), n.chores.Failing()
+	f.SnapshotError = f.Failing[chore.Snapshot]
+	delete(f.Failing, chore.Snapshot)
 	f.Unresolved = map[string]string{}
 	for _, m := range n.node.Members() {
 		if err := cmp.Or(n.names.Failure(m.RaftAddress), n.names.Failure(m.GRPCAddress)); err != nil && m.ID != n.node.ID() {

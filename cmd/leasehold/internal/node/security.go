@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/revoke"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/chore"
 	"github.com/leasehold/leasehold/internal/revocation"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -116,15 +117,12 @@ func (n *Process) watchGossipKeys(ctx context.Context) {
 	}
 	tick := time.NewTicker(gossipKeysInterval)
 	defer tick.Stop()
-	failed := false
 	for {
 		select {
 		case <-tick.C:
-			err := n.setEncryption(n.currentCfg.Load())
-			if err != nil && !failed {
+			if err := n.setEncryption(n.currentCfg.Load()); chore.Note(n.log, "load the gossip keys", err) {
 				n.log.Error("cannot use the changed gossip keys; using the previous ones", "error", err)
 			}
-			failed = err != nil
 		case <-ctx.Done():
 			return
 		}

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/internal/atomicfile"
+	"github.com/leasehold/leasehold/internal/chore"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -33,9 +34,10 @@ type Archives struct {
 	path string
 	log  *slog.Logger
 
-	mu    sync.Mutex
-	all   []*adminv1.Archive // the newest first. The slice is replaced, never modified
-	saved time.Time
+	mu     sync.Mutex
+	all    []*adminv1.Archive // the newest first. The slice is replaced, never modified
+	saved  time.Time          // of the last attempt
+	failed bool
 }
 
 // OpenArchives reads the reports that a node has saved in its data directory.
@@ -63,14 +65,14 @@ func (a *Archives) Merge(reports ...*adminv1.Archive) []*adminv1.Archive {
 		seen[x.GetName()] = true
 		return older || len(seen) > maxArchives
 	})
-	if !slices.Equal(all, a.all) && (len(all) != len(a.all) || time.Since(a.saved) > time.Minute || slices.ContainsFunc(all, func(x *adminv1.Archive) bool {
+	if a.failed && time.Since(a.saved) > time.Minute || !slices.Equal(all, a.all) && (len(all) != len(a.all) || time.Since(a.saved) > time.Minute || slices.ContainsFunc(all, func(x *adminv1.Archive) bool {
 		return x.GetForgotten() && !slices.Contains(a.all, x)
 	})) {
 		raw, err := protojson.Marshal(&adminv1.NodeFacts{Archives: all})
 		if a.saved = time.Now(); err == nil {
 			err = atomicfile.Write(a.path, raw, 0o640)
 		}
-		if err != nil {
+		if a.failed = err != nil; chore.Note(a.log, "save which archives have run", err) {
 			a.log.Warn("cannot save which archives have run", "error", err)
 		}
 	}

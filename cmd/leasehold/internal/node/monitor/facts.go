@@ -16,8 +16,8 @@ const countWindow = 15 * time.Minute
 
 // totals is one sample of a node's counters. The counters run from the start of the node.
 type totals struct {
-	at                                    time.Time
-	writes, slowWrites, losses, conflicts uint64
+	at                                           time.Time
+	writes, slowWrites, losses, conflicts, terms uint64
 }
 
 // ownFacts is what a monitor remembers of its own node.
@@ -38,13 +38,14 @@ func (o *ownFacts) setUnreachable(members []string) {
 func (o *ownFacts) applyWindow(f *adminv1.NodeFacts, ready bool, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	t := totals{now, f.GetWrites(), f.GetSlowWrites(), f.GetLeaderLosses(), f.GetConflicts()}
+	t := totals{now, f.GetWrites(), f.GetSlowWrites(), f.GetLeaderLosses(), f.GetConflicts(), f.GetNewTerms()}
 	o.earlier = slices.DeleteFunc(o.earlier, func(e totals) bool { return !ready || now.Sub(e.at) > countWindow })
 	if len(o.earlier) == 0 || now.Sub(o.earlier[len(o.earlier)-1].at) >= gatherInterval {
 		o.earlier = append(o.earlier, t)
 	}
 	first := o.earlier[0]
 	f.Writes, f.SlowWrites, f.LeaderLosses = t.writes-first.writes, t.slowWrites-first.slowWrites, t.losses-first.losses
+	f.NewTerms = new(t.terms - min(first.terms, t.terms))
 	f.Conflicts, f.Unreachable = t.conflicts-min(first.conflicts, t.conflicts), o.unreachable
 }
 

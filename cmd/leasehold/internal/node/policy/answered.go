@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/leasehold/leasehold/internal/atomicfile"
+	"github.com/leasehold/leasehold/internal/chore"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/querylog"
@@ -54,17 +55,17 @@ func NewAnswered(dataDir string, queries *querylog.Log, log *slog.Logger) *Answe
 func (a *Answered) Run(ctx context.Context) {
 	tick := time.NewTicker(saveInterval)
 	defer tick.Stop()
-	for saved := digestOf(a.earlier); ctx.Err() == nil; {
+	for saved, failed := digestOf(a.earlier), false; ctx.Err() == nil; {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 		}
-		if now := digestOf(a.listRequestors(true)); now != saved {
+		if now := digestOf(a.listRequestors(true)); now != saved || failed {
 			raw, err := protojson.Marshal(a.listRequestors(false))
 			if err == nil {
 				err = atomicfile.Write(a.path, raw, 0o640)
 			}
-			if saved = now; err != nil {
+			if saved, failed = now, err != nil; chore.Note(a.log, "save which requestors were answered", err) {
 				a.log.Warn("cannot save which requestors were answered", "error", err)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/atomicfile"
+	"github.com/leasehold/leasehold/internal/chore"
 	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
@@ -71,7 +72,7 @@ func (s *Service) keepOutstanding(ctx context.Context) {
 	}
 	tick := time.NewTicker(outstandingInterval)
 	defer tick.Stop()
-	for ready, failuresBefore := s.config.Node.Ready(), uint64(0); ctx.Err() == nil; {
+	for ready, failuresBefore, failed := s.config.Node.Ready(), uint64(0), false; ctx.Err() == nil; {
 		select {
 		case <-ready:
 			ready = nil
@@ -79,9 +80,10 @@ func (s *Service) keepOutstanding(ctx context.Context) {
 		case <-tick.C:
 		case <-ctx.Done():
 		}
-		if _, failures := queries.Totals(); s.resolved.Swap(false) || failures != failuresBefore {
+		if _, failures := queries.Totals(); s.resolved.Swap(false) || failures != failuresBefore || failed {
 			failuresBefore = failures
-			if saved, err = saveOutstanding(path, queries, saved); err != nil {
+			saved, err = saveOutstanding(path, queries, saved)
+			if failed = err != nil; chore.Note(s.config.Log, "save which relays must ask again", err) {
 				s.config.Log.Warn("cannot save which relays must ask again; a restart forgets them", "file", path, "error", err)
 			}
 		}

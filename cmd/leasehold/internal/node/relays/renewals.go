@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/link"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/atomicfile"
+	"github.com/leasehold/leasehold/internal/chore"
 	"github.com/leasehold/leasehold/internal/proof"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -226,7 +227,8 @@ func (s *Service) keepRenewals(ctx context.Context) {
 		if s.config.Node.DiskStalled() != nil || s.counter.renewals.IsEmpty() {
 			continue
 		}
-		if err := atomicfile.StreamSynced(filepath.Join(s.config.DataDir, renewalsFile), 0o600, s.counter.renewals.Save); err != nil {
+		err := atomicfile.StreamSynced(filepath.Join(s.config.DataDir, renewalsFile), 0o600, s.counter.renewals.Save)
+		if chore.Note(s.config.Log, "save when clients usually renew", err) {
 			s.config.Log.Warn("cannot save when clients usually renew; after a restart this node learns it again", "error", err)
 		}
 	}

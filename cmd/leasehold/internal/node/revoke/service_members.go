@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/cluster/mtls"
+	"github.com/leasehold/leasehold/internal/chore"
 	"github.com/leasehold/leasehold/internal/revocation"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
@@ -108,6 +109,7 @@ func (s *Service) FetchWhileBehind(ctx context.Context) {
 	tick := time.NewTicker(fetchInterval)
 	defer tick.Stop()
 	for {
+		s.take(s.store.Current()) // in case it could not be saved
 		if len(s.node.Reasons()) > 0 {
 			var asking sync.WaitGroup
 			for _, m := range s.node.Members() {
@@ -137,8 +139,13 @@ func (s *Service) fetchList(ctx context.Context, conn grpc.ClientConnInterface) 
 	if err != nil || r.GetClusterId() != s.node.ClusterID() {
 		return err
 	}
-	if err := s.store.Take(revocation.Copy{Version: r.GetVersion(), ChangedMS: r.GetChangedMs(), Entries: revocation.FromWire(r.GetRevocations()...)}); err != nil {
+	s.take(revocation.Copy{Version: r.GetVersion(), ChangedMS: r.GetChangedMs(), Entries: revocation.FromWire(r.GetRevocations()...)})
+	return nil
+}
+
+// take puts a list in force if it is newer, and saves the list in force unless it is saved.
+func (s *Service) take(list revocation.Copy) {
+	if err := s.store.Take(list); chore.Note(s.log, "save the revocation list", err) {
 		s.log.Error("cannot save the revocation list; it applies now, but is lost at restart", "error", err)
 	}
-	return nil
 }
