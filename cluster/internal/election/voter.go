@@ -79,10 +79,8 @@ func (v *Voter) watchLeader(ctx context.Context, r *raft.Raft, first <-chan time
 	}
 }
 
-// firstElection is how long a node that has just started, and has restored its state, still waits for a leader. Raft has run for at least
-// LeaderLease by then, and a running leader contacts the node at least once in that time; if that message is lost, the other voters refuse.
-// If all nodes have just started, there is no leader. Then they stand for election one after the other, in the order of the membership, so
-// that they do not take votes from each other.
+// firstElection returns how long a starting node waits before it stands for election. It waits until Raft has run for LeaderLease, in which a
+// living leader would have called. It adds a delay by its place in the membership, so that nodes which start together do not split the vote.
 func (v *Voter) firstElection() time.Duration {
 	servers, _, err := v.replica.Configuration()
 	if err != nil {

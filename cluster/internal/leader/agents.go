@@ -85,7 +85,8 @@ func (w *agentWait) explain(names string) string {
 // endedUpTo returns the time up to which the previous leader should have ended all expired leases.
 func (w *agentWait) endedUpTo() binding.Time { return w.lastEnded.Add(-endedWithin) }
 
-// knownUpTo returns until when the cluster knew which leases of a source were renewed: its agent may have failed before the cluster.
+// knownUpTo returns the time up to which the cluster has a source's renewals. That is at most its last batch, because its agent may have
+// failed before the cluster did.
 func (w *agentWait) knownUpTo(source string) binding.Time { return min(w.lastEnded, w.fed[source]) }
 
 // endingBy counts, by source, the leases that ticks would end by the given time although their clients may have renewed them. A lease that

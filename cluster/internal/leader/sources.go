@@ -68,7 +68,8 @@ func (s *sources) revived() map[string]uint64 {
 	return out
 }
 
-// isFedByProgram reports whether a source's feeder is neither an agent nor a command. It may keep running, but proves nothing.
+// isFedByProgram reports whether somebody else's program feeds the source. Unlike a command, it may connect again after an outage. Unlike an
+// agent, it cannot prove that it has sent everything.
 func isFedByProgram(s fsm.SourceState, status proof.Status) bool {
 	return !hasAgent(status) && slices.ContainsFunc(s.Epochs, func(e fsm.EpochState) bool { return !ingestv1.OfCommand(e.Epoch) && !ingestv1.OfAgent(e.Epoch) })
 }

@@ -51,10 +51,8 @@ func (l *Leader) newTerm(number uint64) *term {
 // hasReached returns false for a nil term.
 func (t *term) hasReached(s stage) bool { return t != nil && t.stage.Load() >= s }
 
-// run does the work of the term until ctx ends.
-//
-// The term is ready only after its first entry is applied. The state machine does not get Raft's own entries at the beginning of a term, so
-// it would never reach a read index that was taken before.
+// run does the work of the term until ctx ends. It commits an entry before it confirms reads. Until then the commit index points to one of
+// Raft's own entries, which the state machine never sees, so a read would hang.
 func (t *term) run(ctx context.Context, duty func(context.Context)) {
 	for ctx.Err() == nil && t.awaits().what == theClock {
 		if t.findTime(ctx) || t.sm.Clock() > 0 { // the leader can go on from the time of the last entry, while keepClock asks again

@@ -105,8 +105,8 @@ func (c *Confirmer) confirmIndex(ctx context.Context) (contract.ReadIndex, error
 // voterPatience is how long a voter may take to confirm the leader's term before others are asked too.
 const voterPatience = 5 * time.Millisecond
 
-// askMajority asks only as many voters for their terms as are a majority together with this node. If one of them does not confirm the term soon, it
-// asks the others too, and the next round begins with another voter. Each voter gives one answer. The caller calls end.
+// askMajority asks just enough voters for their terms to make a majority with this node. If one fails or is slow, it asks the rest, and the
+// next round begins with another voter. The caller calls end.
 func (c *Confirmer) askMajority(ctx context.Context, voters []raft.Server, term uint64) (answers <-chan voterTerm, end func()) {
 	out := make(chan voterTerm, len(voters))
 	others := slices.DeleteFunc(slices.Clone(voters), func(s raft.Server) bool { return string(s.ID) == c.replica.ID() })

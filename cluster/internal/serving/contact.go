@@ -112,8 +112,8 @@ func (g *Gate) isRevoked() bool {
 	return g.tls.OwnRevoked() || refused != nil && *refused == storage.IDOf(g.tls.Certificate())
 }
 
-// saveRevoked records that other nodes refuse the certificate own or, with nil, that they no longer do. Their refusals end when they go away,
-// so the data directory keeps the record.
+// saveRevoked records on the disk that other nodes refuse this node's certificate; nil clears the record. After a restart, those nodes may not
+// be there to refuse it again.
 func (g *Gate) saveRevoked(own *storage.CertificateID) {
 	if before := g.revoked.Swap(own); before == own || before != nil && own != nil && *before == *own {
 		return

@@ -117,8 +117,8 @@ func (g *Gate) replayLog(ctx context.Context) (m *fsm.FSM, err error) {
 	return m, nil
 }
 
-// ageOf returns how long ago the newest entry of the log was written, which was before the node's start. So a wall clock that is behind costs
-// only the time for which the node was down.
+// ageOf returns the age of the log's newest entry by the wall clock, but at least the time since the node's start. So a clock that is behind
+// can hide only the time before the start.
 func (g *Gate) ageOf(entry binding.Time) time.Duration {
 	return max(g.time.Wall().Sub(entry), g.replica.Instant())
 }
