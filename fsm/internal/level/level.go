@@ -57,6 +57,7 @@ type Switches struct {
 	DropsUnnamed   bool // a resync that could not name its agent leaves no agent to wait for
 
 	HeldVersions bool // a version of a lease stays only while a server holds it, so no clock keeps the cluster from agreeing with its servers
+	LossWhenSeen bool // a partner may have every lease from before the look that shows the loss of contact
 
 	// These change no rule. They say what every node of a cluster at this level understands.
 	PackedEntries   bool // log entries may be compressed
@@ -92,7 +93,7 @@ func (s *Switches) TurnOn(level uint32) {
 	case Outages: // 12
 		s.AwaitsSources, s.ManyServers, s.SignsPerServer, s.DropsUnnamed = true, true, true, true
 	case Versions: // 13
-		s.HeldVersions = true
+		s.HeldVersions, s.LossWhenSeen = true, true
 	}
 }
 

@@ -54,7 +54,7 @@ func (r *Rules) noteLoser(stored *table.Stored, e *record.Entry, sameLease bool)
 	claims := stored.Entry.OtherClaims
 	switch {
 	case sameLease:
-		claims = r.mergeClaims(&stored.Entry, r.asOtherVersion(e, &stored.Entry), claims)
+		claims = r.claimsAfterLoss(&stored.Entry, e)
 	case r.Level.ClaimsPerServer:
 		claims = r.claimsExcept(&claims, &stored.Entry, e)
 	case !r.sources.IsOtherServer(&claims, e):
@@ -82,6 +82,7 @@ func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, del
 		r.table.Edit(key, func(e *record.Entry) {
 			e.Generation, e.Replaced = heir.Generation, true
 			e.OtherClaims = r.claimsExcept(&old.OtherClaims, e, deletion)
+			r.noteInherited(e, heir, isPresumed)
 			if isPresumed && r.Clock < e.Expiry() {
 				e.Reprieved, e.Until = true, r.Clock
 			}

@@ -12,14 +12,15 @@ import (
 // the stored version if that is its newest report. The stored version stays only while a server holds it, so when all servers have reported the
 // same one, that is stored, whatever their clocks showed. Stamps and times decide only while the servers disagree.
 //
-// The owner is a holder, unless it has only inherited the lease (Entry.Replaced). Another server is one if its claim has exactly the owner's
-// expiry. markHolders keeps that true, so a lease needs no more memory.
+// A server with a claim is a holder if the claim has exactly the owner's expiry. The owner is one, unless it has inherited a version that it
+// never reported: then it keeps its own claim beside the lease. So a lease needs no more memory.
 
 // versionWins reports whether the lease e replaces the stored entry, which the same source has reported. Pass sameClient as true if both are of
 // one client and identity association.
 func (r *Rules) versionWins(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
 	order, isLater := int32(e.Stamp-old.Stamp), e.LastTransaction > old.LastTransaction
-	if order > 0 && (isLater || old.Ended()) || by.Overrides(old) || sameClient && isSameVersion(old, e) {
+	isEarlier := e.LastTransaction < old.LastTransaction-record.ExpiryRounding
+	if order > 0 && (!isEarlier || old.Ended()) || by.Overrides(old) || sameClient && isSameVersion(old, e) {
 		return true
 	}
 	if old.Ended() {
@@ -29,12 +30,14 @@ func (r *Rules) versionWins(by *source.Reporter, old, e *record.Entry, sameClien
 	switch {
 	case other.Source == 0:
 		// A server that may have lost data, as by the restoration of a backup, does not take its word back by a lease that is older in every way.
-		return order >= 0 || isLater || old.Replaced || !by.IsOfOtherServer(old)
+		return order >= 0 || isLater || isInherited(old) || !by.IsOfOtherServer(old)
 	case order == 0: // without a holder's own order, nothing tells two transactions of one second apart
 		return holds || sameClient && e.Valid > old.Valid
 	}
-	// If stamp and age contradict each other, a clock is wrong. A change has just happened, so it wins. A resync lists old leases, so it loses.
-	return (order > 0 || isLater) && !by.IsStillListing()
+	// If stamp and age contradict each other, a clock is wrong. A change has just happened, so it wins. A resync lists old leases, so it loses,
+	// unless the holder is only a second agent of the same database.
+	sameData := r.sources.RunningAgent(other.Source, other.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
+	return (order > 0 || isLater) && (sameData || !by.IsStillListing())
 }
 
 // leaseFollowsEnd reports whether the lease e, whose stamp is no newer than that of the ended lease, replaces the stored end.
@@ -44,10 +47,10 @@ func leaseFollowsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool)
 		return true
 	case e.Stamp == end.Stamp: // of the same client, it is the ended lease. No server has reported an inferred deletion of that
 		return !sameClient || end.Inferred && end.State == binding.Deleted
-	case by.IsEndOfOtherAgent(end) && by.IsStillListing():
-		return false
+	case by.IsEndOfOtherAgent(end):
+		return e.LastTransaction > end.LastTransaction && !by.IsStillListing()
 	}
-	return e.LastTransaction > end.LastTransaction
+	return e.LastTransaction > end.LastTransaction || !sameClient // this may be the server of the end, which now has another lease
 }
 
 // isSameVersion reports whether e, a report of the same client, has the version of the stored entry, and that is active.
@@ -72,7 +75,7 @@ func sameGrant(x, y *record.Entry) bool {
 func (r *Rules) findHolders(old, report *record.Entry) (other record.Claim, holds bool) {
 	owner, reporter := old.OwnerClaim(), r.sources.RunningAgent(report.Source, report.Generation)
 	for x := range old.Claims {
-		if x.Source != old.Source || x.Expiry() != owner.Expiry() || old.Replaced && x.Generation == old.Generation {
+		if x.Source != old.Source || x.Expiry() != owner.Expiry() || x.Generation == old.Generation && isInherited(old) {
 			continue
 		}
 		switch a := r.sources.RunningAgent(x.Source, x.Generation); {
@@ -86,13 +89,34 @@ func (r *Rules) findHolders(old, report *record.Entry) (other record.Claim, hold
 	return other, holds
 }
 
-// markHolders returns the claims with the expiries that say who holds the version of the lease owner. held is the expiry of the claims whose
-// servers do, or 0 if none does. The result is valid until the next call.
-func (r *Rules) markHolders(claims record.Claim, owner *record.Entry, held binding.Time) record.Claim {
+// isInherited reports whether the owner of a lease has never reported its version.
+func isInherited(e *record.Entry) bool {
+	for x := range e.OtherClaims.All {
+		if x.Source == e.Source && x.Generation == e.Generation {
+			return true
+		}
+	}
+	return false
+}
+
+// noteInherited is called when the lease e has passed to the server with the claim heir. That server may have another version, or none.
+func (r *Rules) noteInherited(e *record.Entry, heir record.Claim, isPresumed bool) {
+	if own := e.OwnerClaim(); r.Level.HeldVersions && (isPresumed || heir.Expiry() != own.Expiry()) {
+		heir.SetHolds(&own, false)
+		e.OtherClaims.Add(heir, e.Source)
+	}
+}
+
+// markHolders returns the claims, with the expiries that say whose servers hold the version of the lease owner. The result is valid until the next
+// call.
+func (r *Rules) markHolders(claims record.Claim, owner *record.Entry, holds func(record.Claim) bool) record.Claim {
+	if !r.Level.HeldVersions {
+		return claims
+	}
 	own, marked := owner.OwnerClaim(), record.Claim{Further: r.marked[:0]}
 	for x := range claims.All {
 		if x.Source == owner.Source {
-			x.SetHolds(&own, x.Expiry() == held)
+			x.SetHolds(&own, holds(x))
 		}
 		marked.Add(x, owner.Source)
 	}
@@ -101,16 +125,18 @@ func (r *Rules) markHolders(claims record.Claim, owner *record.Entry, held bindi
 
 // claimsAfterWin returns the other claims of the report e, which replaces or repeats the stored lease of the same client.
 func (r *Rules) claimsAfterWin(e, old *record.Entry) record.Claim {
-	claims := r.mergeClaims(e, old, old.OtherClaims)
-	if !r.Level.HeldVersions || claims.Source == 0 {
-		return claims
-	}
-	var held binding.Time
-	if old.Source == e.Source && !old.Replaced && isSameVersion(old, e) {
-		owner := old.OwnerClaim()
-		held = owner.Expiry()
-	}
-	return r.markHolders(claims, e, held)
+	held, isCopy := old.OwnerClaim(), old.Source == e.Source && isSameVersion(old, e)
+	return r.markHolders(r.mergeClaims(e, old, old.OtherClaims), e, func(x record.Claim) bool {
+		return isCopy && x.Expiry() == held.Expiry() && (x.Generation != old.Generation || !isInherited(old))
+	})
+}
+
+// claimsAfterLoss returns the other claims of the stored lease, after an older report e of the same lease has lost against it.
+func (r *Rules) claimsAfterLoss(stored, e *record.Entry) record.Claim {
+	held := stored.OwnerClaim()
+	return r.markHolders(r.mergeClaims(stored, e, stored.OtherClaims), stored, func(x record.Claim) bool {
+		return x.Expiry() == held.Expiry() && (x.Source != e.Source || x.Generation != e.Generation)
+	})
 }
 
 // passToOtherHolder makes another holder the owner of the stored lease, if the losing report is the owner's own.
@@ -147,15 +173,4 @@ func (r *Rules) endWinsByOrder(by *source.Reporter, old *record.Entry) bool {
 	}
 	_, holds := r.findHolders(old, &record.Entry{Source: by.Number, Generation: by.Generation})
 	return holds
-}
-
-// asOtherVersion returns a report that has lost against the stored lease, with an expiry that does not make its server a holder.
-func (r *Rules) asOtherVersion(loser, stored *record.Entry) *record.Entry {
-	x, owner := loser.OwnerClaim(), stored.OwnerClaim()
-	if !r.Level.HeldVersions || loser.Source != stored.Source || x.Expiry() != owner.Expiry() {
-		return loser
-	}
-	other := *loser
-	other.LastTransaction, other.Valid = stored.LastTransaction, stored.Valid-1
-	return &other
 }

@@ -11,13 +11,14 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
 
-// version is a lease of prefix 1, which lasts a week. second is its stamp, counted from the start of the test.
+// version is a lease of prefix 1. second is its stamp, counted from the start of the test.
 type version struct{ client, port, second int }
 
 // pairOfServers is a store whose source has two agents.
 type pairOfServers struct {
 	*storetest.Driver
 	start binding.Time
+	valid uint32 // of all leases
 }
 
 var servers = [2]store.Statement{ownServer.Statement, partnerServer.Statement}
@@ -28,14 +29,14 @@ func newPairOfServers() pairOfServers {
 		s.State6("x", st)
 	}
 	s.LookAfter(1000, "a", "b")
-	return pairOfServers{s, s.Now}
+	return pairOfServers{s, s.Now, 7 * 86400}
 }
 
 // report returns what an agent sends for v, if its clock is ahead of the granting server's by some seconds.
 func (s pairOfServers) report(v version, ahead int) binding.Change {
 	c := storetest.Grant6(1, s.start+binding.Time(v.second)*1000)
 	b := &c.Binding
-	b.DUID, b.Valid, b.LastTransaction = []byte{0, 3, byte(v.client)}, 7*86400, min(b.LastTransaction-binding.Time(ahead)*1000, s.Now)
+	b.DUID, b.Valid, b.LastTransaction = []byte{0, 3, byte(v.client)}, s.valid, min(b.LastTransaction-binding.Time(ahead)*1000, s.Now)
 	b.Chain = binding.AppendChain(nil, netip.Addr{}, []binding.Level{{Link: netip.MustParseAddr("2001:db8::1"), Peer: netip.AddrFrom16([16]byte{0xfe, 0x80, 15: byte(v.port)})}})
 	return c
 }
@@ -64,6 +65,7 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		s := newPairOfServers()
+		s.valid = rapid.SampledFrom([]uint32{s.valid, binding.Infinity}).Draw(t, "lifetime")
 		var has [2]version
 		for range 40 {
 			s.Now += binding.Time(rapid.SampledFrom([]int{0, 300, 5000}).Draw(t, "wait"))
@@ -71,7 +73,7 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 			v := rapid.OneOf(versions, rapid.Just(has[1-i])).Draw(t, "version")
 			switch c := s.report(v, offsets.Draw(t, "clock")); {
 			case v == (version{}):
-				s.send(i, s.EndOf(s.report(has[i], 0), binding.Deleted))
+				s.send(i, s.EndOf(s.report(has[i], 0), rapid.SampledFrom([]binding.State{binding.Deleted, binding.Released}).Draw(t, "end")))
 			case rapid.Bool().Draw(t, "in a resync"):
 				s.State6("x", servers[i], c)
 			default:
@@ -102,6 +104,7 @@ func TestWhichVersionStaysWhileServersDisagree(t *testing.T) {
 		"an old port, by a clock that is behind":     {[]report{{0, moved, 0, false}, {1, old, -600, true}}, moved},
 		"an old client, by a clock that is behind":   {[]report{{0, other, 0, false}, {1, old, -600, true}}, other},
 		"a late update at the last reporter":         {[]report{{0, moved, 0, false}, {1, moved, 0, false}, {1, old, 0, false}}, moved},
+		"a resync after a late update":               {[]report{{0, moved, 0, false}, {0, old, 0, false}, {1, moved, 0, true}}, moved},
 		"a move in the second of a renewal":          {[]report{{1, old, 0, false}, {0, old, 0, false}, {0, sameSecond, 0, false}}, sameSecond},
 		"a held copy of that renewal":                {[]report{{0, old, 0, false}, {0, sameSecond, 0, false}, {1, old, 0, false}}, sameSecond},
 		"an old lease after a move by a wrong clock": {[]report{{0, wrongClock, -600, false}, {1, old, 0, true}}, wrongClock},
@@ -140,5 +143,27 @@ func TestLateUpdateDoesNotShortenALease(t *testing.T) {
 	s.send(0, s.report(late, 0))
 	if e, _ := s.stored(renewed); e.LastTransaction != s.start {
 		t.Errorf("the lease ends %v early", s.start.Sub(e.LastTransaction))
+	}
+}
+
+func TestDeletionLeavesThePartnersVersion(t *testing.T) {
+	s, moved, old := newPairOfServers(), version{1, 2, 0}, version{1, 1, -60}
+	s.send(0, s.report(moved, 0))
+	s.send(1, s.report(moved, 0))
+	s.send(1, s.EndOf(s.report(moved, 0), binding.Deleted))
+	s.send(1, s.report(old, 0))
+	if _, is := s.stored(moved); !is {
+		t.Error("an older version has replaced the one that the partner has")
+	}
+}
+
+func TestEndBlocksNoLeaseThatBothServersHave(t *testing.T) {
+	s, ended, older := newPairOfServers(), version{1, 1, 0}, version{2, 1, -60}
+	s.send(0, s.report(ended, 0))
+	s.send(1, s.report(older, 0))
+	s.send(0, s.EndOf(s.report(ended, 0), binding.Released))
+	s.State6("x", storetest.Run("a", 9), s.report(older, 0))
+	if _, is := s.stored(older); !is {
+		t.Error("the store lacks the lease")
 	}
 }

@@ -48,7 +48,7 @@ type Agent struct {
 	needsResync bool
 	hadUpdates  bool // whether its server has ever worked in a pair. A backup server of Kea never does
 
-	contactLost binding.Time // its newest look before its server last lost contact with a partner; from format level 12 on
+	contactLost binding.Time // its first look after its server last lost contact with a partner; at format level 12, the look before
 }
 
 // informed reports whether, at the last look, the agent's server was receiving its partners' leases or had been told that they are down.
@@ -176,6 +176,9 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.Clock))
 	if s.Level.SignsPerServer && a.Partner == proof.Updated && r.Partner != proof.Updated {
 		a.contactLost = a.Complete
+		if s.Level.LossWhenSeen { // the look before may be long ago, as after an outage of the cluster, and the partner has the leases since
+			a.contactLost = r.Complete
+		}
 	}
 	a.hadUpdates = a.hadUpdates || r.Partner == proof.Updated
 	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
