@@ -24,6 +24,7 @@ func AppendPacked(dst, entry []byte) []byte {
 	dst = append(dst, entry[:entryHeader]...)
 	payload := entry[entryHeader:]
 	dst = slices.Grow(dst, s2.MaxEncodedLen(len(payload)))
+	//lint:ignore SA1019 stored logs and older nodes have S2, and its successor is another format
 	packed := s2.Encode(dst[len(dst):cap(dst)], payload)
 	if len(packed) >= len(payload) {
 		return append(dst, payload...)

@@ -98,6 +98,7 @@ func TestStateKeepsNothingOfUnpackedEntries(t *testing.T) {
 			plain.Apply(l)
 			other := *l
 			if l.Type == raft.LogCommand {
+				//lint:ignore SA1019 stored logs and older nodes have S2, and its successor is another format
 				other.Data = append(bytes.Clone(l.Data[:entryHeader]), s2.Encode(nil, l.Data[entryHeader:])...)
 				other.Data[offFlags] |= flagPacked
 				reseal(other.Data)
