@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/shell"
+	"github.com/leasehold/leasehold/internal/wording"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -168,7 +169,7 @@ func (s *Service) deletedLeases(source string, agents []proof.Agent) string {
 	var texts []string
 	for _, a := range agents {
 		if n := counts[a.Agent]; n > 0 {
-			texts = append(texts, fmt.Sprintf("%s has deleted at least %s that its partner still has", a.Agent, binding.FormatCount(n, "lease", "leases")))
+			texts = append(texts, a.Agent+wording.HasDeleted+binding.FormatCount(n, "lease", "leases")+" that its partner still has")
 		}
 	}
 	return strings.Join(texts, "; ")

@@ -163,7 +163,7 @@ groups:
         for: 120s
         annotations:
           summary: "{{ $labels.subject }}: A DHCPv4 server may have leases that the cluster does not have: no agent looks at it, leases were left out, or it has lost data that no agent had read."
-          description: "Queries for its addresses get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-in-doubt."
+          description: "Queries for its addresses may get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-in-doubt."
       - alert: LeaseholdLeasesOverdue
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-overdue\"})"
         for: 120s
@@ -222,7 +222,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"sources-disagree\"})"
         for: 300s
         annotations:
-          summary: "{{ $labels.subject }}: Two sources gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone."
+          summary: "{{ $labels.subject }}: Two DHCP servers gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone."
           description: "A prefix may be routed to the wrong customer. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#sources-disagree."
       - alert: LeaseholdPartnerUnwatched
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"partner-unwatched\"})"
@@ -230,6 +230,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: One server of a pair runs, and the cluster waits for no agent there: it has never had one, or was declared to be down."
           description: "A new DHCPv4 lease of that server may be called free for some seconds. A lease that the other server deletes ends, although it may be in use. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#partner-unwatched."
+      - alert: LeaseholdLeasesDeleted
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-deleted\"})"
+        for: 120s
+        annotations:
+          summary: "{{ $labels.subject }}: One server of a pair has deleted leases that its partner still has, as after a wipe, or after releases while the partner was down. It is a warning while that partner is away or in maintenance."
+          description: "These leases are still answered. While the partner is down, their addresses can be given twice. If the partner loses its data too, they end at once. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-deleted."
       - alert: LeaseholdAgentRefused
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"agent-refused\"})"
         for: 60s

@@ -37,3 +37,6 @@ const (
 
 // NameAt stands between a server's name and one of its addresses, where a failed attempt names the server.
 const NameAt = " at "
+
+// HasDeleted follows the name of a server in the field deleted of a source, whose parts are joined by "; ".
+const HasDeleted = " has deleted at least "

@@ -23,7 +23,8 @@ cluster:
   # A new leader trusts the wall clocks of the voters only if a majority of them are within this time of their median.
   clock_max_step: 1m
   # After an outage, the leases that a program of your own feeds are overdue until it is back, at most for this long. After a restore
-  # in which leases have run out, no node answers relays until their agents are back, at most for this long.
+  # in which leases have run out, no node answers relays until their agents are back, at most for this long. For a source with an
+  # agent, that holds only if the grace time of these leases is over too; otherwise the wait is short.
   # Set the same value on all nodes.
   await_agents: 5m
   # TLS on the cluster's own ports: Raft, gRPC and HTTP (docs/security.md). Both sides show a certificate, and the role in it says

@@ -109,6 +109,8 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 		switch {
 		case why == "" || hasReason(n, notready.Draining) || slices.Contains(o.GetStopping(), n.GetName()):
 			continue
+		case n.GetState() == stateUnreachable && n.GetName() == o.GetStatus().GetLeader() && len(blockedFrom(o, n)) > 0:
+			continue // it leads Raft and gossips, so it runs: peerBlocked reports it
 		case n.GetState() == stateUnreachable:
 			f.Title, f.Evidence = n.GetName()+" does not answer", n.GetGrpcAddress()+": "+terminal.WithoutAddress(n.GetGrpcAddress(), why)
 			f.Cure, f.Commands = "Look whether it runs. If it does, the network or a firewall cuts it off. On "+n.GetName()+":", []string{"systemctl status leasehold", "leasehold doctor"}
@@ -127,14 +129,19 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 	return out
 }
 
+// blockedFrom returns the names of the nodes that hear n in the gossip, and get no answer from its gRPC port.
+func blockedFrom(o *adminv1.Overview, n *adminv1.NodeStatus) (from []string) {
+	for _, f := range o.GetFacts() {
+		if slices.Contains(f.GetUnreachable(), n.GetName()) {
+			from = append(from, f.GetName())
+		}
+	}
+	return from
+}
+
 func peerBlocked(o *adminv1.Overview) (out []*Finding) {
 	for _, n := range o.GetStatus().GetNodes() {
-		var from []string
-		for _, f := range o.GetFacts() {
-			if slices.Contains(f.GetUnreachable(), n.GetName()) {
-				from = append(from, f.GetName())
-			}
-		}
+		from := blockedFrom(o, n)
 		if len(from) == 0 {
 			continue
 		}

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/ingest"
+	"github.com/leasehold/leasehold/internal/wording"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 func pairRules() []Rule {
@@ -22,10 +24,10 @@ func pairRules() []Rule {
 		Effect: "Queries for these addresses and their clients get no answer. Bulk answers leave them out.",
 		Cure:   "Wait until these leases run out. Only if no client uses them, delete them at that server (Kea: lease4-del): that frees their addresses. If the other server was wiped, restart it: it then copies them.",
 	}, {
-		ID: "leases-deleted", About: Source, Severity: Note, Find: leasesDeleted,
-		Means:  "One server of a pair has deleted leases that its partner still has, as after a wipe, or after releases while the partner was down.",
-		Effect: "These leases are still answered. If the partner loses its data too, they end at once.",
-		Cure:   "If clients still use them, copy them from the partner: restart the server that has deleted them, or use `ha-sync` at a backup server. Otherwise wait until they run out.",
+		ID: "leases-deleted", About: Source, Severity: Note, Alert: 2 * time.Minute, Find: leasesDeleted,
+		Means:  "One server of a pair has deleted leases that its partner still has, as after a wipe, or after releases while the partner was down. It is a warning while that partner is away or in maintenance.",
+		Effect: "These leases are still answered. While the partner is down, their addresses can be given twice. If the partner loses its data too, they end at once.",
+		Cure:   "If clients still use them, copy them from the partner, which must run: restart the server that has deleted them, or use `ha-sync` at a backup server. Otherwise wait until they run out.",
 	}, {
 		ID: "agent-refused", About: Source, Severity: Critical, Alert: time.Minute, Find: agentRefused,
 		Means:  "A source has 32 agents, which is the limit, and the cluster refuses another.",
@@ -51,11 +53,31 @@ func partnerUnwatched(o *adminv1.Overview) (out []*Finding) {
 
 func leasesDeleted(o *adminv1.Overview) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
-		if s.GetDeleted() != "" {
-			out = append(out, &Finding{Subject: s.GetName(), Title: "A server of " + s.GetName() + " lacks leases of its partner", Evidence: s.GetDeleted()})
+		if s.GetDeleted() == "" {
+			continue
 		}
+		f := &Finding{Subject: s.GetName(), Title: "A server of " + s.GetName() + " lacks leases of its partner", Evidence: s.GetDeleted()}
+		if away := absentHolder(s); away != "" && o.GetSources().GetAgentsMissing() == "" { // without the leader, all agents seem away
+			f.Severity, f.Title = Warning, f.GetTitle()+", and "+away+" is away or in maintenance"
+			f.Effect = "The server that has deleted these leases takes their addresses for free, so they can be given twice."
+			f.Cure = "First bring " + away + " back, with its agent and its leases. If clients still use them, then restart the server that has deleted them: it copies them from its partner."
+		}
+		out = append(out, f)
 	}
 	return out
+}
+
+// absentHolder returns the name of a server that is not seen to run, and whose partner has deleted leases, or "".
+func absentHolder(s *adminv1.Source) string {
+	for _, a := range s.GetAgents() {
+		away := !a.GetConnected() || a.GetMaintenanceMs() != 0 || agentProblem(a, ingestv1.ProblemUnreadable) != nil
+		if away && slices.ContainsFunc(s.GetAgents(), func(partner *adminv1.Agent) bool {
+			return partner != a && strings.Contains("; "+s.GetDeleted(), "; "+partner.GetInstance()+wording.HasDeleted)
+		}) {
+			return a.GetInstance()
+		}
+	}
+	return ""
 }
 
 func agentRefused(o *adminv1.Overview) (out []*Finding) {

@@ -61,3 +61,34 @@ func TestUnwatchedServersBecomeAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestFindingsAboutAPairThatDiffers(t *testing.T) {
+	pair := func(a, b string) string {
+		return `sources {sources {name: "k" ipv4: true deleted: "b has deleted at least 4 leases" agents {instance: "a" ` + a + `} agents {instance: "b" ` + b + `}}}`
+	}
+	const (
+		runs       = `connected: true`
+		unreadable = runs + ` problems {code: "unreadable"}`
+		warning    = "warning leases-deleted: A server of k lacks leases of its partner, and a is away"
+	)
+	for _, tc := range []struct{ facts, want string }{
+		{pair(runs, runs), "note leases-deleted"},
+		{pair(runs, ``), "note leases-deleted"},
+		{pair(``, runs), warning},
+		{strings.Replace(pair(``, ``), "{", `{agents_missing: "no leader" `, 1), "note leases-deleted"},
+		{pair(runs+` maintenance_ms: 1`, runs), warning},
+		{pair(unreadable, runs), warning},
+		{pair(unreadable, runs), "its addresses may get no answer"},
+		{`facts {conflicts: 4}`, "sources-disagree: Two DHCP servers give"},
+	} {
+		var o adminv1.Overview
+		errtest.Must(t, prototext.Unmarshal([]byte(tc.facts), &o))
+		got := ""
+		for _, f := range Find(&o) {
+			got += f.GetSeverity() + " " + f.GetId() + ": " + f.GetTitle() + "; " + f.GetEffect() + "\n"
+		}
+		if !strings.Contains(got, tc.want) {
+			t.Errorf("%s\nhas %q, want %q", tc.facts, got, tc.want)
+		}
+	}
+}

@@ -16,7 +16,7 @@ import (
 const effectMissedLeases = "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time."
 
 // effectMissedLeasesIPv4 is the Effect text of findings about a DHCPv4 source whose leases do not reach the cluster.
-const effectMissedLeasesIPv4 = "Queries for its addresses get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out."
+const effectMissedLeasesIPv4 = "Queries for its addresses may get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out."
 
 // doubtGrace is how long an IPv4 source may be in doubt before this causes a finding. "In doubt" means that the cluster may lack some of its
 // leases. That happens for a moment after each election, and while the source's agent restarts.
@@ -183,7 +183,7 @@ func sourceRules() []Rule {
 			"An agent that asks Kea for its leases also counts those as missing that were deleted from an SQL database; with --database it sees the difference.",
 	}, {
 		ID: SourcesDisagree, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourcesDisagree,
-		Means:  "Two sources gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone.",
+		Means:  "Two DHCP servers gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone.",
 		Effect: "A prefix may be routed to the wrong customer.",
 		Cure:   "See What TROUBLE says in docs/messages.md. See Sources that disagree in docs/troubleshooting.md.", Commands: []string{"leasehold sources", "leasehold bindings --conflicts"},
 	}, {
@@ -303,7 +303,7 @@ func sourcesDisagree(o *adminv1.Overview) []*Finding {
 		conflicts = max(conflicts, n.GetConflicts())
 	}
 	if conflicts > 0 {
-		out = append(out, &Finding{About: Cluster, Subject: "conflicts", Customers: conflicts, Title: "Two sources give the same addresses to different clients", Evidence: fmt.Sprintf("%d leases in 15 minutes", conflicts)})
+		out = append(out, &Finding{About: Cluster, Subject: "conflicts", Customers: conflicts, Title: "Two DHCP servers give the same addresses to different clients", Evidence: fmt.Sprintf("%d leases in 15 minutes", conflicts)})
 	}
 	return out
 }
