@@ -27,13 +27,19 @@ const (
 // excuse is a reason that the manual gives for a wrong or missing answer. Empty: there is none.
 type excuse string
 
-// hasDelivered reports whether the agent of a server has had the time and the lines to deliver, by the instant asked, what the server did at t.
+// hasDelivered reports whether the agent of a server has had the time, the lines and a cluster to deliver, by the instant asked, what the server did at t.
 func (w *world) hasDelivered(s *server, t, asked time.Time) bool {
 	agent := w.agents[s.index]
 	cutOff := slices.ContainsFunc(w.nodes[:], func(n *node) bool {
 		return !n.computer.off && !w.network.isWhole(agent.computer.machine, n.computer.machine, grpcPort)
 	})
-	return asked.Sub(t) > delivery && agent.worksSince(asked.Add(-delivery)) && asked.Sub(w.trouble) > settling && !cutOff
+	working := 0
+	for _, n := range w.nodes {
+		if n.worksSince(asked.Add(-delivery)) {
+			working++
+		}
+	}
+	return asked.Sub(t) > delivery && agent.worksSince(asked.Add(-delivery)) && working > len(w.nodes)/2 && asked.Sub(w.trouble) > settling && !cutOff
 }
 
 // hasDeliveredRelease reports whether every server that has had a lease has removed it, and its agent has delivered that. An agent that has
