@@ -56,8 +56,9 @@ type Switches struct {
 	SignsPerServer bool // a lost or regained contact, and a new name, say something only about the server that they concern
 	DropsUnnamed   bool // a resync that could not name its agent leaves no agent to wait for
 
-	HeldVersions bool // a version of a lease stays only while a server holds it, so no clock keeps the cluster from agreeing with its servers
-	LossWhenSeen bool // a partner may have every lease from before the look that shows the loss of contact
+	HeldVersions   bool // a version of a lease stays only while a server holds it, so no clock keeps the cluster from agreeing with its servers
+	LossWhenSeen   bool // a partner may have every lease from before the look that shows the loss of contact
+	SparesReplaced bool // a lease that one server has deleted does not end because it has expired by the other's clock
 
 	// These change no rule. They say what every node of a cluster at this level understands.
 	PackedEntries   bool // log entries may be compressed
@@ -93,7 +94,7 @@ func (s *Switches) TurnOn(level uint32) {
 	case Outages: // 12
 		s.AwaitsSources, s.ManyServers, s.SignsPerServer, s.DropsUnnamed = true, true, true, true
 	case Versions: // 13
-		s.HeldVersions, s.LossWhenSeen = true, true
+		s.HeldVersions, s.LossWhenSeen, s.SparesReplaced = true, true, true
 	}
 }
 

@@ -60,7 +60,10 @@ func (s *Set) HasDropped(x *record.Claim, e *record.Entry) bool {
 // data as the agent except, which may be nil.
 func (s *Set) Claimant(x *record.Claim, e *record.Entry, except *Agent) *Agent {
 	a := s.RunningAgent(x.Source, x.Generation)
-	if a == nil || a.InMaintenance() || a.ReadsDataOf(except) || s.HasDropped(x, e) {
+	if a == nil || a.InMaintenance() || a.ReadsDataOf(except) {
+		return nil
+	}
+	if s.HasDropped(x, e) && !s.At(x.Source).lostByClock(x.Generation, e.Stamp, e.Valid) {
 		return nil
 	}
 	if x.Expiry() <= s.Clock && (e.IPv4() || x.Expiry() <= a.Complete) { // otherwise it may have renewed the lease, and DHCPv6 cannot be silent

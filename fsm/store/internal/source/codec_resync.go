@@ -12,12 +12,13 @@ import (
 //
 //	resyncs      2   how many; then each, in the order of their begins:
 //	  generation 1
-//	  flags      1   1 links, 2 all, 4 open, 8 lost, 16 once, 32 IPv4, 64 copy
+//	  flags      1   1 links, 2 all, 4 open, 8 lost, 16 once, 32 IPv4, 64 copy, 128 lost at
 //	  epoch      8
 //	  memory     8
 //	  began      8
 //	  last       8
 //	  agent          1 octet of length, then the name
+//	  lost at        with flag 128 (from format level 13): 4 octets
 //	  proofs         of an open one: 2 octets of how many, then each as below
 //	sweep rules  2   how many, then each as below
 //
@@ -31,6 +32,7 @@ const (
 	resyncOnce
 	resyncIPv4
 	resyncCopy
+	resyncLostAt
 )
 
 const (
@@ -57,12 +59,15 @@ func (s *Set) AppendResyncs(b []byte) []byte {
 		b = binary.LittleEndian.AppendUint16(b, uint16(len(src.resyncs)))
 		for i := range src.resyncs {
 			st := &src.resyncs[i]
-			b = append(b, st.gen, flagsOf(st.Links, st.All, st.Open, st.lost, st.Once, st.IPv4, st.Copy))
+			b = append(b, st.gen, flagsOf(st.Links, st.All, st.Open, st.lost, st.Once, st.IPv4, st.Copy, st.lostAt != 0))
 			b = binary.LittleEndian.AppendUint64(b, st.Epoch)
 			b = binary.LittleEndian.AppendUint64(b, st.Memory)
 			b = binary.LittleEndian.AppendUint64(b, uint64(st.began))
 			b = binary.LittleEndian.AppendUint64(b, st.lastChange)
 			b = append(append(b, byte(len(st.Agent))), st.Agent...)
+			if st.lostAt != 0 {
+				b = binary.LittleEndian.AppendUint32(b, st.lostAt)
+			}
 			if st.Open {
 				b = appendSweepRules(b, func(gen int) sweepRule { return sweepRule{proof: st.repeated[gen]} })
 			}
@@ -147,6 +152,9 @@ func (r *snapshotReader) resync() resync {
 		ResyncBegin: ResyncBegin{Links: flags&resyncLinks != 0, All: flags&resyncAll != 0, Once: flags&resyncOnce != 0, IPv4: flags&resyncIPv4 != 0,
 			Copy: flags&resyncCopy != 0, Epoch: binary.LittleEndian.Uint64(h[2:]), Memory: binary.LittleEndian.Uint64(h[10:])}}
 	st.Agent = string(r.take(int(h[34])))
+	if flags&resyncLostAt != 0 {
+		st.lostAt = binary.LittleEndian.Uint32(r.take(4))
+	}
 	if st.Open {
 		st.repeated = new([256]repeats)
 		r.sweepRules(func(gen uint8, x sweepRule) { st.repeated[gen] = x.proof })

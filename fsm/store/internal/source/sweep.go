@@ -19,11 +19,20 @@ type sweepRule struct {
 // ends reports whether the sweep ends a binding with this stamp and valid lifetime. It keeps a binding that has expired by the server's clock,
 // because that clock may have been set forward. Such a binding expires by cluster time.
 func (x *sweepRule) ends(stamp, valid uint32) bool {
+	return !hasExpiredBy(x.now, stamp, valid) && (x.all || x.proof.covers(stamp))
+}
+
+// hasExpiredBy reports whether a binding has expired when its server's clock shows now, which is 0 if unknown.
+func hasExpiredBy(now, stamp, valid uint32) bool {
 	const rounding = 10 // seconds: how exactly an agent knows its server's clock
-	if x.now != 0 && stamp != 0 && valid != binding.Infinity && int64(int32(x.now-stamp))+rounding >= int64(valid) {
-		return false
-	}
-	return x.all || x.proof.covers(stamp)
+	return now != 0 && stamp != 0 && valid != binding.Infinity && int64(int32(now-stamp))+rounding >= int64(valid)
+}
+
+// lostByClock reports whether a missing binding had expired by its server's clock when it went missing. That clock may have been ahead, so
+// the loss is no sign that the lease has ended.
+func (src *Source) lostByClock(gen uint8, stamp, valid uint32) bool {
+	of := src.resyncOf(gen)
+	return of != nil && hasExpiredBy(of.lostAt, stamp, valid)
 }
 
 // setSweepRules decides, at the end of the resync st, about the bindings that existed at its begin and were not reported since. The first matching
@@ -56,6 +65,9 @@ func (s *Set) setSweepRules(src *Source, st *resync, now uint32) {
 				*x = sweepRule{proof: seen, now: now}
 			}
 			if of != nil && !of.Open && of.Agent == st.Agent {
+				if s.Level.SparesReplaced && !of.lost {
+					of.lostAt = now
+				}
 				of.lost = true
 			}
 		}
@@ -92,7 +104,7 @@ func (src *Source) StateAfterSweep(gen uint8, stamp, valid uint32, replaced bool
 	switch {
 	case src.sweepEnds(gen, stamp, valid):
 		return binding.Swept
-	case replaced && src.Lacks(gen):
+	case replaced && src.Lacks(gen) && !src.lostByClock(gen, stamp, valid):
 		return binding.Expired
 	}
 	return binding.Active
