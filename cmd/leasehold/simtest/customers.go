@@ -47,6 +47,7 @@ type lease struct {
 	removed    map[*server]time.Time
 	givenUp    bool // see noteGivenUp
 	wrongClock bool // a server with a wrong clock has granted or renewed it, or the lease of this address before it
+	unseenLoss bool // its server has last renewed it alone, perhaps before its agent saw that the partner was lost
 
 	readAhead  time.Duration // see noteClocks
 	shownUntil time.Time     // the latest end that a complete answer has given it

@@ -16,8 +16,10 @@ const (
 	// settling is how long an agent or a router may stay with a node that has stopped answering without closing the connection: it waits 30 s
 	// for each (docs/internals/agents.md, docs/routes.md).
 	settling = 75 * time.Second
-	// linkDelivery is how long an agent may take to see that Kea has a new subnet: it asks Kea every 10 s (docs/kea.md).
-	linkDelivery = 10*time.Second + delivery
+	// askPause is how often an agent asks Kea for its subnets and its partner (docs/kea.md).
+	askPause = 10 * time.Second
+	// linkDelivery is how long an agent may take to bring a new subnet of Kea into every complete answer.
+	linkDelivery = askPause + delivery
 	// longestRefusal is how long a node may wait for a leader before it gives partial answers (docs/failures.md, Partial answers).
 	longestRefusal = 20 * time.Second
 	// roundingSlack is by how much a lease may end early, because servers and answers have whole seconds.
@@ -95,6 +97,9 @@ func (p *pair) excuseEndedLease(l *lease) excuse {
 	}
 	if slices.ContainsFunc(p.world.nodes[:], func(n *node) bool { return n.started.After(l.until) }) { // docs/internals/lease-ends.md
 		return "it was released while the cluster may have been down"
+	}
+	if l.unseenLoss && slices.ContainsFunc(p.servers[:], func(s *server) bool { return !p.world.hasDelivered(s, l.until, time.Now()) }) { // the same
+		return "the absent server may have the lease too"
 	}
 	return ""
 }

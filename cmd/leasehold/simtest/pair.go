@@ -58,6 +58,7 @@ type server struct {
 
 	process       *process
 	state         serverState
+	stateSince    time.Time
 	records       map[netip.Addr]record
 	unsent        []record // dhcpd tells its partner later
 	file          *os.File
@@ -184,7 +185,7 @@ func (p *pair) synchronize() {
 
 func (s *server) setState(state serverState) {
 	if s.state != state {
-		if s.state = state; s.pair.dhcpd {
+		if s.state, s.stateSince = state, time.Now(); s.pair.dhcpd {
 			s.append(s.formatFailoverState())
 		}
 	}
@@ -245,6 +246,9 @@ func (p *pair) serverFor(l *lease) *server {
 // commit stores a transaction at the server that the client has talked to, and passes it on.
 func (s *server) commit(r record) {
 	r.lease.wrongClock = r.lease.wrongClock || s.computer.clockOffset() != 0
+	if r.ended == 0 {
+		r.lease.unseenLoss = s.state == alone && time.Since(s.stateSince) < askPause
+	}
 	switch s.store(r); {
 	case s.pair.dhcpd:
 		s.unsent = append(s.unsent, r)
