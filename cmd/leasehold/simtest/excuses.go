@@ -80,7 +80,7 @@ func (p *pair) excuseWrongLease(l *lease) excuse {
 		return "no server that counts has the lease"
 	case l.wrongClock && !p.agreesOn(l): // docs/failures.md, Wrong clocks
 		return "the servers disagree about a lease that has the time of a wrong clock"
-	case time.Until(l.until) < p.world.settings.lifetime/10 && p.world.hasHadWrongNodeClock(): // the same
+	case p.world.mayEndEarly(l.until): // the same
 		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
 	case time.Until(l.until) < l.readAhead+roundingSlack && l.readAhead > 0 && !p.agreesOn(l): // the same
 		return "an agent whose clock was ahead has read the lease first"
@@ -102,6 +102,12 @@ func (p *pair) excuseEndedLease(l *lease) excuse {
 		return "the absent server may have the lease too"
 	}
 	return ""
+}
+
+// mayEndEarly reports whether a node may already have ended a lease that lasts until t, because cluster time has followed a wrong clock
+// (docs/failures.md, Wrong clocks).
+func (w *world) mayEndEarly(t time.Time) bool {
+	return !t.IsZero() && time.Until(t) < w.settings.lifetime/10 && w.hasHadWrongNodeClock()
 }
 
 // hasHadWrongNodeClock reports whether cluster time may still be correcting the error of a node's clock: at most a minute, by a tenth.

@@ -143,9 +143,10 @@ func (w *world) judgeLease(a *answer, l *lease) {
 	h, has := a.leases[l.address]
 	switch {
 	case a.ending == none:
-		if a.only.IsValid() && own.why != "" && !n.answers.IsZero() && a.asked.Sub(n.answers) > longestRefusal {
+		if a.only.IsValid() && own.why != "" && a.pair.excuseWrongLease(l) == "" && !n.answers.IsZero() && a.asked.Sub(n.answers) > longestRefusal {
 			w.judgeSilence(a, l)
 		}
+	case a.ending == partial && !has && w.mayEndEarly(n.witness[l].until): // the node may not know of the last renewal
 	case a.ending == partial || a.only.IsValid() && has: // a lease over UDP may come from a node without a majority
 		w.compare(a.String(), a.pair, l, a.leases, own)
 	default:
