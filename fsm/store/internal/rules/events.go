@@ -126,7 +126,8 @@ func (r *Rules) emitChange(by *source.Reporter, place uint64, duid []byte, old, 
 	if r.Events == nil {
 		return
 	}
-	confirmed := old.Replaced && !e.Replaced || old.Reprieve() == record.RanOut && !e.Reprieved
+	isOldCopy := r.Level.HeldVersions && e.LastTransaction <= old.LastTransaction // the client may have released the lease since
+	confirmed := old.Replaced && !e.Replaced && !isOldCopy || old.Reprieve() == record.RanOut && !e.Reprieved
 	if r.Level.Coverage && confirmed {
 		r.emitWithTimes(leaseevent.Doubt, leaseevent.Settled, 0, duid, old, 0, e.LastTransaction)
 	} else {

@@ -145,6 +145,20 @@ func TestReturnOfAPartnerTakesNoProofAway(t *testing.T) {
 	r.want("b is back", "unseen source 0", "begin", "unseen deleted 5 20", "end released", "end deleted")
 }
 
+// Kea's synchronization deletes nothing, so a partner returns with a lease that the client has renewed and released meanwhile.
+func TestOlderCopyOfAPartnerSettlesNoDeletion(t *testing.T) {
+	t0 := storetest.NewProving().Now
+	s, a, b := storetest.NewPair(storetest.Grant6(1, t0))
+	s.SetLevel(level.Versions)
+	r := newEventReader(t, s)
+	s.LookAlone(5, proof.Apart, "a")
+	renewal := storetest.Grant6(1, s.Now)
+	s.Send("x", a.Epoch, renewal, s.EndOf(renewal, binding.Deleted))
+	r.want("after the release", "unseen source 0", "renew", "unseen deleted 5 25")
+	s.Send("x", b.Epoch, storetest.Grant6(1, t0))
+	r.want("b is back", "renew")
+}
+
 // The copy of a lease at the partner of an ISC dhcpd has no line.
 func TestLineFromAServerThatWasUnseenIsLate(t *testing.T) {
 	t0 := storetest.NewProving().Now
