@@ -44,10 +44,11 @@ type lease struct {
 	leaves   bool // the customer renews no more
 	released bool
 	// removed says for each server that has had the lease when it removed the lease because of a release; zero: it has not.
-	removed    map[*server]time.Time
-	givenUp    bool // see noteGivenUp
-	wrongClock bool // a server with a wrong clock has granted or renewed it, or the lease of this address before it
-	unseenLoss bool // its server has last renewed it alone, perhaps before its agent saw that the partner was lost
+	removed      map[*server]time.Time
+	givenUp      bool    // see noteGivenUp
+	wrongClock   bool    // a server with a wrong clock has granted or renewed it, or the lease of this address before it
+	unseenLoss   bool    // its server has last renewed it alone, perhaps before its agent saw that the partner was lost
+	grantedAgain *server // it has granted the lease while it was alone, although only its partner had it
 
 	readAhead  time.Duration // see noteClocks
 	shownUntil time.Time     // the latest end that a complete answer has given it

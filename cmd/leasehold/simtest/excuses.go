@@ -84,10 +84,18 @@ func (p *pair) excuseWrongLease(l *lease) excuse {
 		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
 	case time.Until(l.until) < l.readAhead+roundingSlack && l.readAhead > 0 && !p.agreesOn(l): // the same
 		return "an agent whose clock was ahead has read the lease first"
+	case p.isOnlyGrantedAgain(l): // docs/internals/lease-ends.md
+		return "one server has deleted the lease, and the cluster cannot know yet that the other has granted it too"
 	case time.Since(p.proven) > p.world.grace(): // docs/failures.md, Overdue leases
 		return "the grace time has passed"
 	}
 	return ""
+}
+
+// isOnlyGrantedAgain reports whether a lease is left only at a server that has granted it again, and whose agent has not delivered that.
+func (p *pair) isOnlyGrantedAgain(l *lease) bool {
+	s := l.grantedAgain
+	return s != nil && s.partner().records[l.address].lease != l && !p.world.hasDelivered(s, s.records[l.address].since, time.Now().Add(-bulkPatience))
 }
 
 // excuseEndedLease returns why an answer may still have a lease that every server has removed.

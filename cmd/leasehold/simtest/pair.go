@@ -270,6 +270,9 @@ func (p *pair) renew(l *lease, port int) bool {
 		l.givenUp, l.began = false, time.Now()
 		clear(l.shown)
 	}
+	if s.state == alone && s.records[l.address].lease != l && s.partner().records[l.address].lease == l {
+		l.grantedAgain = s
+	}
 	l.readAhead = 0
 	l.port, l.renewed, l.until = port, time.Now(), time.Now().Add(p.world.settings.lifetime)
 	s.commit(record{lease: l, port: port, stamp: s.computer.now().Unix(), renewed: l.renewed})
