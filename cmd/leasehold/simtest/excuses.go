@@ -82,7 +82,7 @@ func (p *pair) excuseWrongLease(l *lease) excuse {
 		return "the servers disagree about a lease that has the time of a wrong clock"
 	case p.world.mayEndEarly(l.until): // the same
 		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
-	case time.Until(l.until) < l.readAhead+roundingSlack && l.readAhead > 0 && !p.agreesOn(l): // the same
+	case p.wasReadAhead(l): // the same
 		return "an agent whose clock was ahead has read the lease first"
 	case p.isOnlyGrantedAgain(l): // docs/internals/lease-ends.md
 		return "one server has deleted the lease, and the cluster cannot know yet that the other has granted it too"
@@ -90,6 +90,11 @@ func (p *pair) excuseWrongLease(l *lease) excuse {
 		return "the grace time has passed"
 	}
 	return ""
+}
+
+// wasReadAhead reports whether a lease may have ended early, because only agents whose clocks were ahead have read its newest transaction.
+func (p *pair) wasReadAhead(l *lease) bool {
+	return l.readAhead > 0 && time.Until(l.until) < l.readAhead+roundingSlack && !p.agreesOn(l)
 }
 
 // isOnlyGrantedAgain reports whether a lease is left only at a server that has granted it again, and whose agent has not delivered that.

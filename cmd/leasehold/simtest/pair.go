@@ -266,7 +266,7 @@ func (p *pair) renew(l *lease, port int) bool {
 	if s == nil {
 		return false
 	}
-	if l.givenUp {
+	if l.givenUp || p.wasReadAhead(l) { // the cluster may have ended it, so it is like a new lease
 		l.givenUp, l.began = false, time.Now()
 		clear(l.shown)
 	}
