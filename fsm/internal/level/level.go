@@ -58,7 +58,7 @@ type Switches struct {
 
 	HeldVersions   bool // a version of a lease stays only while a server holds it, so no clock keeps the cluster from agreeing with its servers
 	LossWhenSeen   bool // a partner may have every lease from before the look that shows the loss of contact
-	SparesReplaced bool // a lease that one server has deleted does not end because it has expired by the other's clock
+	SparesReplaced bool // a missing lease does not end once it has expired by its server's clock, also if a partner has deleted it
 
 	// These change no rule. They say what every node of a cluster at this level understands.
 	PackedEntries   bool // log entries may be compressed

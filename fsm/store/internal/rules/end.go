@@ -103,7 +103,7 @@ func (r *Rules) endMoved(place uint64, duid []byte, old *record.Entry) {
 type dueLease uint8
 
 const (
-	dueAwaitsPartner dueLease = iota // it is presumed, and its agent has not looked yet
+	dueAwaitsPartner dueLease = iota // it is presumed, and its agent has not looked yet, or its server's clock may have ended it
 	dueDeleted                       // it was presumed, and its agent has not found it
 	dueOverdue                       // it has run out, and may have been renewed
 	dueExpired
@@ -113,7 +113,7 @@ const (
 // judgeDue decides whether a lease that is due ends or stays, and why. It changes nothing.
 func (r *Rules) judgeDue(place uint64, duid []byte, e *record.Entry) dueLease {
 	switch {
-	case e.Reprieve() == record.Presumed && r.awaitsLook(e):
+	case e.Reprieve() == record.Presumed && (r.awaitsLook(e) || r.sources.At(e.Source).LostByClock(e.Generation, e.Stamp, e.Valid)):
 		return dueAwaitsPartner
 	case e.Reprieve() == record.Presumed:
 		return dueDeleted

@@ -1,8 +1,11 @@
 package rules_test
 
 import (
+	"fmt"
 	"testing"
 
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
@@ -51,5 +54,42 @@ func TestWhatAMissingLeaseMeans(t *testing.T) {
 				t.Errorf("after another statement %s are there, want %s", got, tc.want)
 			}
 		})
+	}
+}
+
+// TestLeaseThatAClockHasEnded: server b drops a lease, because its clock is ahead. That is no sign of a release, also after the clock is corrected.
+func TestLeaseThatAClockHasEnded(t *testing.T) {
+	for _, tc := range []struct {
+		name                  string
+		reportedByB, aDeletes bool
+		laterMemory           uint64
+	}{
+		{"a lacks it", true, false, 2},
+		{"a has deleted it", true, true, 3},
+		{"b is only presumed to have had it", false, true, 3},
+	} {
+		for ahead, want := range map[uint32]uint64{0: 0, 3600: 1} {
+			s, a, b := storetest.NewPair()
+			s.SetLevel(level.Versions)
+			s.LookAfter(10_000, "a")
+			lease := storetest.Grant6(1, s.Now)
+			lease.Binding.Valid = 600
+			if tc.reportedByB {
+				s.Send("x", b.Epoch, lease)
+			}
+			if tc.aDeletes {
+				s.Send("x", a.Epoch, lease, s.EndOf(lease, binding.Deleted))
+			}
+			for _, clock := range []uint32{ahead, 0} {
+				s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", b)
+				s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", b.Epoch, uint32(s.Now/1000)+clock)
+				s.LookAfter(30_000, "a", "b")
+				s.Restart(t)
+				b.Memory = tc.laterMemory
+			}
+			s.WantLeases(t, fmt.Sprintf("%s, b's clock was %d s ahead", tc.name, ahead), want)
+			s.LookAfter(600_000, "a", "b")
+			s.WantLeases(t, tc.name+", and it has run out", 0)
+		}
 	}
 }

@@ -63,7 +63,7 @@ func (s *Set) Claimant(x *record.Claim, e *record.Entry, except *Agent) *Agent {
 	if a == nil || a.InMaintenance() || a.ReadsDataOf(except) {
 		return nil
 	}
-	if s.HasDropped(x, e) && !s.At(x.Source).lostByClock(x.Generation, e.Stamp, e.Valid) {
+	if s.HasDropped(x, e) && !s.At(x.Source).LostByClock(x.Generation, e.Stamp, e.Valid) {
 		return nil
 	}
 	if x.Expiry() <= s.Clock && (e.IPv4() || x.Expiry() <= a.Complete) { // otherwise it may have renewed the lease, and DHCPv6 cannot be silent

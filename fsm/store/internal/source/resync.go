@@ -37,7 +37,7 @@ type resync struct {
 	lastChange uint64        // the number of the store's last change when it began
 	Open       bool          // between its begin and its end
 	lost       bool          // a later resync of the same agent omitted the remaining bindings of this one, but did not prove that they ended
-	lostAt     uint32        // the server's clock at the end of that later resync, as in a stamp; 0 if unknown
+	lostAt     uint32        // the server's clock, as in a stamp, when later resyncs omitted them: see noteClock. 0 if unknown
 	repeated   *[256]repeats // while it is open: the bindings that it has repeated, by their previous generation
 }
 

@@ -13,7 +13,7 @@ type sweepRule struct {
 	forget bool    // they end at an operator's request
 	merge  bool    // bindings that stay move to the generation of several agents: see MakeRoom
 	proof  repeats // if all is false, a binding ends only if proof.covers returns true
-	now    uint32  // the server's clock at the end of the resync, as in a stamp; 0 if unknown
+	now    uint32  // the server's clock, as in a stamp: see noteClock. 0 if unknown
 }
 
 // ends reports whether the sweep ends a binding with this stamp and valid lifetime. It keeps a binding that has expired by the server's clock,
@@ -28,9 +28,21 @@ func hasExpiredBy(now, stamp, valid uint32) bool {
 	return now != 0 && stamp != 0 && valid != binding.Infinity && int64(int32(now-stamp))+rounding >= int64(valid)
 }
 
-// lostByClock reports whether a missing binding had expired by its server's clock when it went missing. That clock may have been ahead, so
-// the loss is no sign that the lease has ended.
-func (src *Source) lostByClock(gen uint8, stamp, valid uint32) bool {
+// noteClock takes the server's clock at the end of a resync that omits the remaining bindings of x. It returns the latest time that this clock
+// has shown at such an end, because a clock that is corrected brings back no lease that it has ended. x may be nil.
+func (s *Set) noteClock(x *resync, now uint32) uint32 {
+	if x == nil || !s.Level.SparesReplaced {
+		return now
+	}
+	if now != 0 && (x.lostAt == 0 || int32(now-x.lostAt) > 0) {
+		x.lostAt = now
+	}
+	return x.lostAt
+}
+
+// LostByClock reports whether a missing binding has expired by its server's clock. That clock may have been ahead, so the loss is no sign that
+// the lease has ended.
+func (src *Source) LostByClock(gen uint8, stamp, valid uint32) bool {
 	of := src.resyncOf(gen)
 	return of != nil && hasExpiredBy(of.lostAt, stamp, valid)
 }
@@ -56,18 +68,15 @@ func (s *Set) setSweepRules(src *Source, st *resync, now uint32) {
 		case st.All:
 			*x = sweepRule{all: true}
 		case of != nil && of.Memory == st.Memory && st.Memory != 0 && !of.lost:
-			if !x.all {
-				*x = sweepRule{all: true, now: now}
+			if latest := s.noteClock(of, now); !x.all {
+				*x = sweepRule{all: true, now: latest}
 			}
 		case of != nil && of.isOfOtherAgent(st.Agent), of == nil && slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.isOfOtherAgent(st.Agent) }):
 		default:
-			if seen.any && st.Memory == 0 && !x.all {
-				*x = sweepRule{proof: seen, now: now}
+			if latest := s.noteClock(of, now); seen.any && st.Memory == 0 && !x.all {
+				*x = sweepRule{proof: seen, now: latest}
 			}
 			if of != nil && !of.Open && of.Agent == st.Agent {
-				if s.Level.SparesReplaced && !of.lost {
-					of.lostAt = now
-				}
 				of.lost = true
 			}
 		}
@@ -104,7 +113,7 @@ func (src *Source) StateAfterSweep(gen uint8, stamp, valid uint32, replaced bool
 	switch {
 	case src.sweepEnds(gen, stamp, valid):
 		return binding.Swept
-	case replaced && src.Lacks(gen) && !src.lostByClock(gen, stamp, valid):
+	case replaced && src.Lacks(gen) && !src.LostByClock(gen, stamp, valid):
 		return binding.Expired
 	}
 	return binding.Active
