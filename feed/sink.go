@@ -54,6 +54,7 @@ type (
 		BeginStatement(ctx context.Context, s Statement) error
 	}
 	dataAgeSink interface{ DataSince(oldest int64) }
+	expirySink  interface{ ExpiredUntil(expiry int64) }
 	clockSink   interface{ ClockSetForward() }
 	failureSink interface{ sourceFailed() }
 )
@@ -61,6 +62,7 @@ type (
 var (
 	_ resyncSink     = (*sink)(nil)
 	_ dataAgeSink    = (*sink)(nil)
+	_ expirySink     = (*sink)(nil)
 	_ clockSink      = (*sink)(nil)
 	_ failureSink    = (*sink)(nil)
 	_ unhurried.Sink = (*sink)(nil)
@@ -91,11 +93,12 @@ type sink struct {
 	urgent     bool // whether the current batch has more than renewals
 	sent       sentLeases
 
-	resync      Statement // the description of the newest resync
-	oldest      *int64    // time of the server's oldest transaction, from DataSince; nil if unknown
-	familyErr   error     // set if the source has sent a change of the other family; the current resync must then not end
-	resyncing   bool
-	trustsClock bool // whether the current resync relies on the clocks; if a clock is set meanwhile, the resync fails with errClockSet
+	resync       Statement // the description of the newest resync
+	oldest       *int64    // time of the server's oldest transaction, from DataSince; nil if unknown
+	expiredUntil int64     // from ExpiredUntil; 0 if unknown
+	familyErr    error     // set if the source has sent a change of the other family; the current resync must then not end
+	resyncing    bool
+	trustsClock  bool // whether the current resync relies on the clocks; if a clock is set meanwhile, the resync fails with errClockSet
 }
 
 // Expect begins the progress stage that counts acknowledged leases, with their expected number.
@@ -124,7 +127,8 @@ func (s *sink) EndResync(ctx context.Context) error {
 	}
 	now, oldest := s.now(), s.oldest
 	s.oldest, s.resyncing = nil, false
-	return s.window.push(ctx, &batch{content: resyncEnd, body: mem.SliceBuffer(s.resync.encodeEnd(now, oldest)), taken: now, tally: tally{resyncs: 1}})
+	body := s.resync.encodeEnd(now, oldest, s.expiredUntil)
+	return s.window.push(ctx, &batch{content: resyncEnd, body: mem.SliceBuffer(body), taken: now, tally: tally{resyncs: 1}})
 }
 
 // Now returns when the current batch was begun.

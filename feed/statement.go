@@ -102,6 +102,18 @@ func DataSince(sink Sink, oldest int64) {
 // DataSince stores the time for the end of the next resync.
 func (s *sink) DataSince(oldest int64) { s.oldest = &oldest }
 
+// ExpiredUntil gives the sink the latest expiry of a lease that the server has ended by its clock, in seconds since 1970 on that clock. If this
+// time is still to come, the clock has been ahead, perhaps while no agent ran. Then resyncs end no missing lease that runs out before this time:
+// see Statement.Clock. ExpiredUntil does nothing if the sink has no method of that name.
+func ExpiredUntil(sink Sink, expiry int64) {
+	if to, ok := sink.(expirySink); ok {
+		to.ExpiredUntil(expiry)
+	}
+}
+
+// ExpiredUntil stores the time for the ends of all further resyncs.
+func (s *sink) ExpiredUntil(expiry int64) { s.expiredUntil = max(s.expiredUntil, expiry) }
+
 // ClockSetForward notifies the sink that the DHCP server's clock was set forward. The call is needed only if the server runs on another
 // machine: the sink watches this machine's clock itself. After the call, resyncs do not end missing leases until all leases from before the
 // clock change have expired. ClockSetForward does nothing if the sink has no method of that name.
@@ -182,11 +194,12 @@ func (c *clockCheck) doubtful() bool {
 	return c.uptime() < c.until
 }
 
-// encodeEnd encodes the message ResyncEnd for the time now. oldest is from DataSince, or nil if unknown.
-func (st *Statement) encodeEnd(now time.Time, oldest *int64) (body []byte) {
+// encodeEnd encodes the message ResyncEnd for the time now. oldest is from DataSince, or nil if unknown. expiredUntil is from
+// ExpiredUntil, or 0.
+func (st *Statement) encodeEnd(now time.Time, oldest *int64, expiredUntil int64) (body []byte) {
 	if st.Clock && !st.All {
 		body = protowire.AppendTag(body, fieldEndNow, protowire.Fixed32Type)
-		body = protowire.AppendFixed32(body, uint32(now.Add(st.Skew).Unix()))
+		body = protowire.AppendFixed32(body, uint32(max(now.Add(st.Skew).Unix(), expiredUntil)))
 	}
 	if oldest != nil {
 		age := int64(0)

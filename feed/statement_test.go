@@ -15,16 +15,19 @@ import (
 func TestEndTellsTheServersClock(t *testing.T) {
 	for _, tc := range []struct {
 		Statement
-		want uint32
+		expiredUntil int64
+		want         uint32
 	}{
-		{Statement{}, 0},
-		{Statement{Clock: true}, 1_795_000_000},
-		{Statement{Clock: true, Skew: -time.Hour}, 1_794_996_400},
-		{Statement{Clock: true, All: true}, 0},
+		{Statement{}, 0, 0},
+		{Statement{Clock: true}, 1_794_000_000, 1_795_000_000},
+		{Statement{Clock: true}, 1_795_000_600, 1_795_000_600},
+		{Statement{Clock: true, Skew: -time.Hour}, 0, 1_794_996_400},
+		{Statement{Clock: true, All: true}, 0, 0},
 	} {
 		w := newWindow(1 << 20)
 		s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: func() time.Time { return time.Unix(1_795_000_000, 0) }, onChanges: func(time.Time) {}, family: new(sourceFamily)}
 		ended := new(ingestv1.ResyncEnd)
+		ExpiredUntil(s, tc.expiredUntil)
 		err := errors.Join(s.BeginStatement(t.Context(), tc.Statement), s.EndResync(t.Context()), proto.Unmarshal(w.pending[1].body.ReadOnlyData(), ended))
 		if err != nil || ended.GetNow() != tc.want {
 			t.Errorf("%+v: the server's clock is %d, want %d: %v", tc.Statement, ended.GetNow(), tc.want, err)

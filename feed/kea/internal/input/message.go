@@ -59,6 +59,7 @@ type Removed Snapshot
 type End struct {
 	CompleteUntil time.Time // of a Lister: the list has every lease that Kea gave before this time
 	Oldest        int64     // of a Journal: see feed.DataSince
+	ExpiredUntil  int64     // of a Journal that sends no reclaimed leases in its resyncs: see feed.ExpiredUntil
 }
 
 // Gap reports that a Journal may lack changes, for example because of an unreadable line.

@@ -38,6 +38,7 @@ type FileIndex struct {
 	now      int64
 	Totals   Totals
 	oldest   int64           // the oldest transaction of all lines, in seconds since 1970; 0 if there is none
+	expired  int64           // the latest record.Row.ExpiredAt of all lines
 	First    *scan.LineError // the first line that is left out, also of those that were reported already
 	Unread   record.Unread   // the leases of the lines that are left out, unless a later line has the same address
 	report   func(*scan.LineError)
@@ -110,7 +111,7 @@ func (s *FileIndex) indexLine(i int, line []byte, err error) {
 	}
 	r := &s.Parser.Row
 	s.Unread.Remove(r)
-	s.Totals.Newest = max(s.Totals.Newest, r.Transaction())
+	s.Totals.Newest, s.expired = max(s.Totals.Newest, r.Transaction()), max(s.expired, r.ExpiredAt(s.now))
 	if at := r.Transaction(); at > 0 && (s.oldest == 0 || at < s.oldest) {
 		s.oldest = at
 	}

@@ -42,7 +42,7 @@ func (s *FollowRun) makeResync() (err error) {
 		return t.next.Broken
 	}
 	s.sendsEnds, s.lost = false, s.lost && s.replaced
-	return s.Out(input.End{Oldest: t.index.oldest})
+	return s.Out(input.End{Oldest: t.index.oldest, ExpiredUntil: t.index.expired})
 }
 
 func (s *FollowRun) openResync() (*resync, error) {

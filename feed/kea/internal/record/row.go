@@ -67,6 +67,15 @@ func (r *Row) Expired() bool {
 	return r.State == StateReclaimed && (r.Valid > 0 || r.Preferred > 0 || r.IPv4())
 }
 
+// ExpiredAt returns the expiry of a lease that Kea has reclaimed because it ran out: Kea's clock has shown that time. For other rows it returns 0,
+// and also for a lease that was given after now, so that the result is never more than a lifetime ahead. All times are seconds since 1970.
+func (r *Row) ExpiredAt(now int64) int64 {
+	if r.State != StateReclaimed || r.Valid == 0 || r.Valid == binding.Infinity || r.Transaction() > now {
+		return 0
+	}
+	return r.Expire
+}
+
 // RunsOut returns when the lease expires; ok is false if it never does.
 func (r *Row) RunsOut() (seconds int64, ok bool) { return r.Expire, r.Valid != binding.Infinity }
 

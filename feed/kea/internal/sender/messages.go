@@ -112,6 +112,7 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 		r.Kea.Unread.EndResync()
 	}
 	r.progress.noteEnd(from, end)
+	feed.ExpiredUntil(r.sink, end.ExpiredUntil)
 	for row := range r.Merge.UnlistedLeases(from) {
 		if from == merge.Lister && !r.convert.isExpired(row) { // Kea has reclaimed that one, perhaps only because its clock is ahead
 			r.askKea(row, input.NotListed)
@@ -146,6 +147,15 @@ func (r *Run) checkClock() {
 	}
 }
 
+// noteExpired tells the sink how far Kea's clock has run, by the leases that Kea has reclaimed.
+func (r *Run) noteExpired(rows []record.Row) {
+	now, latest := r.Kea.Now().Add(r.Kea.Clock.Correction()).Unix(), int64(0)
+	for i := range rows {
+		latest = max(latest, rows[i].ExpiredAt(now))
+	}
+	feed.ExpiredUntil(r.sink, latest)
+}
+
 // handleGap requests a list, because the Journal may lack changes.
 func (r *Run) handleGap(ctx context.Context, gap input.Gap) error {
 	r.Kea.NoteUnread(gap.Unread, gap.Reason)
@@ -164,6 +174,7 @@ func (r *Run) handleGap(ctx context.Context, gap input.Gap) error {
 }
 
 func (r *Run) sendChanges(ctx context.Context, changes input.Changes, now time.Time) error {
+	r.noteExpired(changes.Rows)
 	for i := range changes.Rows {
 		row := &changes.Rows[i]
 		if row.Leased() {
@@ -186,6 +197,7 @@ func (r *Run) sendChanges(ctx context.Context, changes input.Changes, now time.T
 }
 
 func (r *Run) sendSnapshot(ctx context.Context, from merge.Role, s input.Snapshot) error {
+	r.noteExpired(s.Rows)
 	if !r.Merge.AcceptSnapshot(from, s.Asked) {
 		return nil
 	}
