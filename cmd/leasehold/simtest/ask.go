@@ -26,7 +26,7 @@ const (
 type holder struct {
 	client int
 	port   int       // 0: the answer does not say
-	until  time.Time // when the lease runs out; only in DHCPv4
+	until  time.Time // when the lease runs out
 }
 
 // ending is how an answer ends.
@@ -87,6 +87,17 @@ func (w *world) askForever(n *node, random *rand.Rand) {
 	}
 }
 
+// askAfterStart is a router that has waited for a node: it asks again and again until it has a complete answer, so it gets the very first one.
+func (w *world) askAfterStart(n *node) {
+	var on *link
+	w.with(func() { on = w.links[0] })
+	for began := time.Now(); pause(w.ctx, 100*time.Millisecond) && time.Since(began) < bulkPatience; {
+		if w.judge(w.askBulk6(w.operator, n, on)).ending == complete {
+			return
+		}
+	}
+}
+
 // applyClient puts the prefixes of a client into a table, and takes out those that have ended.
 func applyClient(leases map[netip.Addr]holder, c *requestor.Client) {
 	h := holder{client: clientOf(c.DUID)}
@@ -95,6 +106,7 @@ func applyClient(leases map[netip.Addr]holder, c *requestor.Client) {
 	}
 	for _, p := range c.Prefixes {
 		if old := leases[p.Prefix.Addr()]; p.Valid > 0 {
+			h.until = time.Now().Add(time.Duration(p.Valid) * time.Second)
 			leases[p.Prefix.Addr()] = h
 		} else if old.client == h.client && (h.port == 0 || h.port == old.port) {
 			delete(leases, p.Prefix.Addr())

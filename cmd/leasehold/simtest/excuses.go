@@ -22,6 +22,8 @@ const (
 	linkDelivery = askPause + delivery
 	// longestRefusal is how long a node may wait for a leader before it gives partial answers (docs/failures.md, Partial answers).
 	longestRefusal = 20 * time.Second
+	// catchingUp is how long working nodes may take to elect a leader and to give complete DHCPv6 answers, whatever the agents do (docs/failures.md).
+	catchingUp = 30 * time.Second
 	// roundingSlack is by how much a lease may end early, because servers and answers have whole seconds.
 	roundingSlack = 3 * time.Second
 )
@@ -31,17 +33,38 @@ type excuse string
 
 // hasDelivered reports whether the agent of a server has had the time, the lines and a cluster to deliver, by the instant asked, what the server did at t.
 func (w *world) hasDelivered(s *server, t, asked time.Time) bool {
+	return w.hasOffered(s, t, asked) && len(w.nodesWorkingSince(asked.Add(-delivery))) > len(w.nodes)/2
+}
+
+// hasOffered is hasDelivered without the cluster. It is enough for a complete answer, because after an outage that waits for the agents
+// (docs/failures.md, After the outage).
+func (w *world) hasOffered(s *server, t, asked time.Time) bool {
 	agent := w.agents[s.index]
 	cutOff := slices.ContainsFunc(w.nodes[:], func(n *node) bool {
 		return !n.computer.off && !w.network.isWhole(agent.computer.machine, n.computer.machine, grpcPort)
 	})
-	working := 0
-	for _, n := range w.nodes {
-		if n.worksSince(asked.Add(-delivery)) {
-			working++
+	return asked.Sub(t) > delivery && agent.worksSince(asked.Add(-delivery)) && asked.Sub(w.trouble) > settling && !cutOff
+}
+
+// nodesWorkingSince returns the nodes that have run without a break since t.
+func (w *world) nodesWorkingSince(t time.Time) []*node {
+	return slices.DeleteFunc(slices.Clone(w.nodes[:]), func(n *node) bool { return !n.worksSince(t) })
+}
+
+// hasHadTimeToCatchUp reports whether a node has belonged, for long enough, to a majority whose lines and disks work.
+func (w *world) hasHadTimeToCatchUp(n *node, asked time.Time) bool {
+	working := w.nodesWorkingSince(asked.Add(-catchingUp))
+	for _, a := range w.nodes {
+		if *a.disk.Load() != (disk{delay: wellDisk}) {
+			return false
+		}
+		for _, b := range working {
+			if !a.computer.off && !(w.network.isWhole(a.computer.machine, b.computer.machine, raftPort) && w.network.isWhole(a.computer.machine, b.computer.machine, grpcPort)) {
+				return false
+			}
 		}
 	}
-	return asked.Sub(t) > delivery && agent.worksSince(asked.Add(-delivery)) && working > len(w.nodes)/2 && asked.Sub(w.trouble) > settling && !cutOff
+	return slices.Contains(working, n) && len(working) > len(w.nodes)/2 && asked.Sub(w.trouble) > catchingUp
 }
 
 // hasDeliveredRelease reports whether every server that has had a lease has removed it, and its agent has delivered that. An agent that has

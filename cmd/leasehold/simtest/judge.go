@@ -47,7 +47,9 @@ func (seen witness) note(l *lease, h holder) {
 	if !ok || s.first.Before(l.began) {
 		s = sighting{first: time.Now()}
 	}
-	s.client, s.port, s.until = h.client, max(s.port, h.port), h.until
+	if s.client, s.port = h.client, max(s.port, h.port); l.address.Is4() { // a DHCPv6 lease must also be shown while it is overdue
+		s.until = h.until
+	}
 	seen[l] = s
 }
 
@@ -80,7 +82,7 @@ func (w *world) demandOfCluster(p *pair, l *lease, asked time.Time) (d demand) {
 		}
 	}
 	for _, s := range p.servers {
-		if r := s.records[l.address]; r.lease == l && !s.hasRunOut(r) && w.hasDelivered(s, r.since, asked) {
+		if r := s.records[l.address]; r.lease == l && !s.hasRunOut(r) && w.hasOffered(s, r.since, asked) {
 			d.raise(r.port, s.computer.name+" has the lease, and its agent has had time to deliver it")
 		}
 	}
@@ -124,6 +126,7 @@ func (w *world) judge(a *answer) *answer {
 	w.verdict.counts[fmt.Sprint(a.pair.source, " ", kind, " ", a.ending)]++
 	if a.link != nil {
 		w.judgeRefusal(a)
+		w.judgeIncomplete(a)
 	}
 	for _, l := range a.pair.leases {
 		if a.covers(l) && l.isJudged(a.asked) {
@@ -203,6 +206,18 @@ func (w *world) judgeRefusal(a *answer) {
 		n.refuses = time.Now()
 	case a.asked.Sub(n.refuses) > longestRefusal:
 		w.convict("refusal", "%s has given routers nothing for %v: %v", n.name, time.Since(n.refuses).Round(time.Second), a.err)
+	}
+}
+
+// judgeIncomplete convicts a node of a working majority that goes on giving no complete DHCPv6 answers. One such query may have met an election.
+func (w *world) judgeIncomplete(a *answer) {
+	switch n := a.node; {
+	case a.ending == complete || !w.hasHadTimeToCatchUp(n, a.asked):
+		n.incomplete = time.Time{}
+	case n.incomplete.IsZero():
+		n.incomplete = time.Now()
+	case a.asked.Sub(n.incomplete) > longestRefusal:
+		w.convict("incomplete", "%s has given no complete answer for %v, although a majority works: %v", n.name, time.Since(n.incomplete).Round(time.Second), a.err)
 	}
 }
 

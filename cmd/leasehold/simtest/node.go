@@ -20,6 +20,7 @@ import (
 type node struct {
 	*program
 	dataDir  string
+	runs     int    // how often it was started
 	copies   int    // how often dataDir was copied
 	maxLevel uint32 // 0: the newest
 	disk     atomic.Pointer[disk]
@@ -28,6 +29,7 @@ type node struct {
 	// Guarded by world.mu:
 	answers      time.Time // since when it has answered every DHCPv6 bulk query; zero: it has not answered the last one
 	refuses      time.Time // since when it has answered none, without an excuse
+	incomplete   time.Time // since when it has given no complete answer, without an excuse
 	lastComplete time.Time
 	silences     [2][]time.Time // by family: the recent queries over UDP that it should have answered
 }
@@ -91,6 +93,9 @@ func (w *world) openNode(n *node, p *process) func(context.Context) error {
 	assembled, err := nodeprocess.Assemble(cfg, nodeprocess.Environment{Version: "simulated", Host: h, Listen: listen, MaxLevel: n.maxLevel},
 		w.log.With("at", n.name))
 	must(err)
+	if n.runs++; n.runs > 1 {
+		w.running.Go(func() { w.askAfterStart(n) })
+	}
 	return func(ctx context.Context) error {
 		err := assembled.Run(ctx, nil, func() <-chan os.Signal { return nil })
 		if errors.Is(err, syscall.ENOSPC) { // docs/failures.md: a node whose disk is full stops
