@@ -125,9 +125,9 @@ func (s *sink) EndResync(ctx context.Context) error {
 	if s.trustsClock && s.clock.doubtful() {
 		return errClockSet
 	}
-	now, oldest := s.now(), s.oldest
-	s.oldest, s.resyncing = nil, false
-	body := s.resync.encodeEnd(now, oldest, s.expiredUntil)
+	now := s.now()
+	body := s.resync.encodeEnd(now, s.oldest, s.expiredUntil)
+	s.oldest, s.expiredUntil, s.resyncing = nil, 0, false
 	return s.window.push(ctx, &batch{content: resyncEnd, body: mem.SliceBuffer(body), taken: now, tally: tally{resyncs: 1}})
 }
 

@@ -68,3 +68,37 @@ func TestDeletedWhileAClockIsAhead(t *testing.T) {
 		h.Holds(2)
 	}
 }
+
+// TestKeasClockWasAheadBeforeTheAgentStarted: Kea has dropped the lease 1. Its other leases show whether its clock can have been the cause.
+func TestKeasClockWasAheadBeforeTheAgentStarted(t *testing.T) {
+	const now = keatest.SomeCLTT
+	lease := func(n int, valid uint32, state uint8) record.Row {
+		r := keatest.Numbered(n, now)
+		r.Valid, r.Expire, r.State = valid, now+int64(valid), state
+		return r
+	}
+	for name, tc := range map[string]struct {
+		listed []record.Row
+		want   int64
+	}{
+		"a lease in force runs out soon": {[]record.Row{lease(2, 600, record.StateDefault), lease(3, 86400, record.StateDefault)}, 0},
+		"a lease was reclaimed early":    {[]record.Row{lease(2, 600, record.StateReclaimed), lease(3, 900, record.StateDefault)}, now + 600},
+		"only long leases are left":      {[]record.Row{lease(3, 86400, record.StateDefault)}, now + 86400 - 3600},
+	} {
+		h, sink := keatest.NewHand(t, false), &expirySink{Sink: leasetest.NewSink(time.Unix(now, 0))}
+		h.Running = keatest.Sender(h.Server).NewRun(t.Context(), sink)
+		h.Say(merge.Lister, &input.Begin{Memory: 1})
+		h.Say(merge.Lister, input.Snapshot{Rows: tc.listed, Asked: h.Tick()})
+		h.Say(merge.Lister, input.End{})
+		if got := sink.until; max(got, now) != max(tc.want, now) {
+			t.Errorf("%s: leases may be dropped up to %d s from now, want %d", name, got-now, max(tc.want-now, 0))
+		}
+	}
+}
+
+type expirySink struct {
+	*leasetest.Sink
+	until int64
+}
+
+func (s *expirySink) ExpiredUntil(expiry int64) { s.until = expiry }

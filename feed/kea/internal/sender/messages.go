@@ -112,7 +112,7 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 		r.Kea.Unread.EndResync()
 	}
 	r.progress.noteEnd(from, end)
-	feed.ExpiredUntil(r.sink, end.ExpiredUntil)
+	r.expiry.reclaimed = max(r.expiry.reclaimed, end.ExpiredUntil)
 	for row := range r.Merge.UnlistedLeases(from) {
 		if from == merge.Lister && !r.convert.isExpired(row) { // Kea has reclaimed that one, perhaps only because its clock is ahead
 			r.askKea(row, input.NotListed)
@@ -137,23 +137,18 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 	if r.age.known {
 		feed.DataSince(r.sink, r.age.oldest)
 	}
+	feed.ExpiredUntil(r.sink, r.expiry.take())
 	return r.sink.EndResync(ctx)
 }
+
+// keaNow returns Kea's time, in seconds since 1970.
+func (r *Run) keaNow() int64 { return r.Kea.Now().Add(r.Kea.Clock.Correction()).Unix() }
 
 // checkClock notifies the sink if Kea's clock was set since the last call.
 func (r *Run) checkClock() {
 	if r.Kea.Clock.CheckKeaStep() {
 		feed.ClockSetForward(r.sink)
 	}
-}
-
-// noteExpired tells the sink how far Kea's clock has run, by the leases that Kea has reclaimed.
-func (r *Run) noteExpired(rows []record.Row) {
-	now, latest := r.Kea.Now().Add(r.Kea.Clock.Correction()).Unix(), int64(0)
-	for i := range rows {
-		latest = max(latest, rows[i].ExpiredAt(now))
-	}
-	feed.ExpiredUntil(r.sink, latest)
 }
 
 // handleGap requests a list, because the Journal may lack changes.
@@ -174,7 +169,7 @@ func (r *Run) handleGap(ctx context.Context, gap input.Gap) error {
 }
 
 func (r *Run) sendChanges(ctx context.Context, changes input.Changes, now time.Time) error {
-	r.noteExpired(changes.Rows)
+	r.expiry.note(changes.Rows, r.keaNow())
 	for i := range changes.Rows {
 		row := &changes.Rows[i]
 		if row.Leased() {
@@ -197,7 +192,7 @@ func (r *Run) sendChanges(ctx context.Context, changes input.Changes, now time.T
 }
 
 func (r *Run) sendSnapshot(ctx context.Context, from merge.Role, s input.Snapshot) error {
-	r.noteExpired(s.Rows)
+	r.expiry.note(s.Rows, r.keaNow())
 	if !r.Merge.AcceptSnapshot(from, s.Asked) {
 		return nil
 	}
