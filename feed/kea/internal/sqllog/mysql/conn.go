@@ -58,7 +58,7 @@ func (c *Conn) open(ctx context.Context) (err error) {
 		return err
 	}
 	if c.first.readOnly {
-		return errors.New("the server is read-only, so it may be behind the server that Kea writes to: name that one in the URL")
+		return errors.New("the server is read-only, so it may be behind the server that Kea writes to: name that one in the URL. If it is Kea's own, let it write again: SET GLOBAL read_only = 0")
 	}
 	if c.first.server.Cluster {
 		_, err = c.link.query(ctx, "SET wsrep_sync_wait = 1")
