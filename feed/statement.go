@@ -47,7 +47,8 @@ type Statement struct {
 	// LongestLease is the longest finite lease time that the server's configuration allows, in seconds; 0 if unknown. After a loss of data the
 	// source is in doubt for at least this long. Without it the cluster knows only the times of the leases that it has got.
 	LongestLease uint32
-	// Lost means that a DHCPv4 server may have given leases which it no longer has, and which were never sent. The source is then in doubt.
+	// Lost means that the server may have given or renewed leases which it no longer has, and which were never sent. A DHCPv4 source is then in
+	// doubt. The missing leases of a DHCPv6 source stay for one more lifetime.
 	Lost bool
 }
 
@@ -102,16 +103,16 @@ func DataSince(sink Sink, oldest int64) {
 // DataSince stores the time for the end of the next resync.
 func (s *sink) DataSince(oldest int64) { s.oldest = &oldest }
 
-// ExpiredUntil gives the sink the latest expiry of a lease that the server has ended by its clock, in seconds since 1970 on that clock. If this
-// time is still to come, the clock has been ahead, perhaps while no agent ran. Then resyncs end no missing lease that runs out before this time:
-// see Statement.Clock. ExpiredUntil does nothing if the sink has no method of that name.
+// ExpiredUntil tells the sink that the server may have dropped leases as expired, if they run out before this time. The time is in seconds since
+// 1970 on the server's clock. If it is still to come, that clock may have been ahead, perhaps while no agent ran. The next resync that ends then
+// ends no missing lease that runs out earlier: see Statement.Clock. ExpiredUntil does nothing if the sink has no method of that name.
 func ExpiredUntil(sink Sink, expiry int64) {
 	if to, ok := sink.(expirySink); ok {
 		to.ExpiredUntil(expiry)
 	}
 }
 
-// ExpiredUntil stores the time for the ends of all further resyncs.
+// ExpiredUntil stores the latest such time for the end of the next resync.
 func (s *sink) ExpiredUntil(expiry int64) { s.expiredUntil = max(s.expiredUntil, expiry) }
 
 // ClockSetForward notifies the sink that the DHCP server's clock was set forward. The call is needed only if the server runs on another

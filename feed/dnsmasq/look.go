@@ -37,6 +37,9 @@ func (f *follower) answerLooks(began time.Time, unwritten error) {
 		unwritten = f.checkEvents(began)
 	}
 	s.setProblem(unwrittenFile, unwritten)
+	if s.lossWatch.CheckLost(unwritten != nil, s.config.IPv4) {
+		s.former.lost, f.resyncDue = true, true
+	}
 	switch {
 	case len(f.looks) == 0:
 	case s.problems.Has(leaseFile) || s.problems.Has(unwrittenFile):

@@ -16,7 +16,7 @@ const maxFormer = 3
 type formerFiles struct {
 	watches   []*filewatch.Writes
 	written   *filewatch.Writes // the watch of the old file that dnsmasq has written to and still has open; nil if there is no such file
-	lost      bool              // whether dnsmasq has written leases to an old file; the first resync after dnsmasq closes that file reports the loss and clears this
+	lost      bool              // whether dnsmasq has given leases that the file lacks; the first resync after dnsmasq stops reports the loss and clears this
 	abandoned bool              // whether to check that dnsmasq has the current file open; no watch covers a file that was replaced before this Run
 }
 

@@ -55,6 +55,7 @@ type Source struct {
 	abandoned  func(path string) bool // reports whether dnsmasq runs without having the file open; normally calls filewatch.Abandoned
 	diskIsFull func(path string) bool // normally filewatch.DiskIsFull
 	readOnly   func(path string, ipv4 bool) error
+	lossWatch  filewatch.LossWatch
 
 	known         *leaseTable     // only the goroutine of Run uses it
 	file          fs.FileInfo     // the lease file that was accepted last; only the goroutine of Run uses it
@@ -118,7 +119,7 @@ func New(config Config) (*Source, error) {
 	s := &Source{config: config, reportedLines: map[string]bool{}, logLimit: loglimit.New()}
 	s.abandoned = func(path string) bool { return filewatch.Abandoned("dnsmasq", config.IPv4, path) }
 	s.diskIsFull, s.readOnly = filewatch.DiskIsFull, filewatch.ReadOnly()
-	s.former = &formerFiles{}
+	s.lossWatch.Sockets, s.former = filewatch.ServerSockets, &formerFiles{}
 	runtime.AddCleanup(s, (*formerFiles).close, s.former)
 	s.problems.Declare(leaseFile, unwrittenFile, confFile, eventSocket, stateFile, unsentLeases)
 	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }

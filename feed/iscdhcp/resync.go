@@ -36,7 +36,8 @@ func (f *follower) resync(ctx context.Context) error {
 	}
 	f.earlier, f.source.marks = nil, f.marks
 	f.dropExpired(last)
-	if err := f.beginResync(ctx, feed.Statement{Memory: f.source.memory, Clock: true, Skew: f.source.config.Host.Offset(), Family: f.source.familyNow()}); err != nil {
+	st := feed.Statement{Memory: f.source.memory, Clock: true, Skew: f.source.config.Host.Offset(), Family: f.source.familyNow(), Lost: f.source.lost}
+	if err := f.beginResync(ctx, st); err != nil {
 		return err
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(last), netip.Prefix.Compare) {
@@ -50,6 +51,7 @@ func (f *follower) resync(ctx context.Context) error {
 	if err := f.sink.EndResync(ctx); err != nil {
 		return f.keepSinkError(err)
 	}
+	f.source.lost = false
 	f.resyncDue, f.hasResynced, f.resyncMemory, f.nextResync = false, true, f.source.memory, time.Now().Add(f.source.config.Resync)
 	f.source.count(func(t *Totals) { t.Statements++ })
 	return nil

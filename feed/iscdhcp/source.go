@@ -63,6 +63,8 @@ type Source struct {
 
 	closed     fs.FileInfo // the lease file's state when a writer closed it; nil if the file was written since
 	standstill standstill
+	lossWatch  filewatch.LossWatch
+	lost       bool // dhcpd has lost leases that its file lacks, and no resync has reported that yet
 
 	grants     grants      // the last active block of each IPv4 address
 	subOptions definitions // every sub-option that dhcpd's configuration has defined so far
@@ -141,6 +143,7 @@ func New(config Config) (*Source, error) {
 	s.newBell = func() bell { return filewatch.NewBell(config.Host, config.Leases, config.Logger) }
 	if config.Host == nil {
 		s.machine = &machine{filewatch.DiskIsFull, filewatch.HasWriter, filewatch.DhcpdRuns, filewatch.ReadOnly()}
+		s.lossWatch.Sockets = filewatch.ServerSockets
 	}
 	return s, nil
 }

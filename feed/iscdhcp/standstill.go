@@ -42,6 +42,9 @@ func (f *follower) checkWritten() bool {
 		return true
 	}
 	err := cmp.Or(s.machine.readOnly(s.config.Leases, s.IPv4()), f.checkWrites(), f.checkWriter())
+	if s.lossWatch.CheckLost(err != nil, s.IPv4()) {
+		s.lost, f.resyncDue = true, true
+	}
 	if err == nil {
 		f.writtenAt = time.Now()
 	}

@@ -26,16 +26,27 @@ func Abandoned(program string, ipv4 bool, path string) bool {
 // DhcpdRuns reports whether an ISC dhcpd of this family runs in this network namespace. It goes by sockets, because the agent's unit hides the processes
 // of other users. A node or a relay may have the server's port too, but dhcpd also has a raw socket for ICMP, in both families.
 func DhcpdRuns(ipv4 bool) bool {
-	pingers := socketUsers(readSockets("raw"), unix.IPPROTO_ICMP)
+	pingers := findSockets(readSockets("raw"), unix.IPPROTO_ICMP, columnUser)
 	return len(pingers) > 0 && slices.ContainsFunc(serverUsers(ipv4), func(user string) bool { return slices.Contains(pingers, user) })
 }
 
+// Columns of the tables of sockets in /proc/net.
+const (
+	columnUser  = 7
+	columnInode = 9
+)
+
 // serverUsers returns the users who have the port of a DHCP server open.
-func serverUsers(ipv4 bool) []string {
+func serverUsers(ipv4 bool) []string { return findServerSockets(ipv4, columnUser) }
+
+// ServerSockets returns a name for each socket in this network namespace that has the port of a DHCP server. A server that starts again has others.
+func ServerSockets(ipv4 bool) []string { return findServerSockets(ipv4, columnInode) }
+
+func findServerSockets(ipv4 bool, column int) []string {
 	if ipv4 {
-		return socketUsers(readSockets("udp"), 67)
+		return findSockets(readSockets("udp"), 67, column)
 	}
-	return socketUsers(readSockets("udp6"), 547)
+	return findSockets(readSockets("udp6"), 547, column)
 }
 
 func readSockets(table string) string {
@@ -43,15 +54,15 @@ func readSockets(table string) string {
 	return string(text)
 }
 
-// socketUsers returns the user ids of those sockets in a table of /proc/net that have this local port. The port of a raw socket is its protocol.
-func socketUsers(table string, port int) (users []string) {
+// findSockets returns a column of those sockets in a table of /proc/net that have this local port. The port of a raw socket is its protocol.
+func findSockets(table string, port, column int) (values []string) {
 	suffix := fmt.Sprintf(":%04X", port)
 	for line := range strings.Lines(table) {
-		if f := strings.Fields(line); len(f) > 7 && strings.HasSuffix(f[1], suffix) {
-			users = append(users, f[7])
+		if f := strings.Fields(line); len(f) > column && strings.HasSuffix(f[1], suffix) {
+			values = append(values, f[column])
 		}
 	}
-	return users
+	return values
 }
 
 // runsHere reports whether a process with this name is in this network namespace. The port alone proves nothing: a node or a relay may use it.

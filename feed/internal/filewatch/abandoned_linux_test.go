@@ -32,15 +32,15 @@ func TestRunsHere(t *testing.T) {
 	}
 }
 
-func TestSocketUsers(t *testing.T) {
+func TestFindSockets(t *testing.T) {
 	const table = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
  12: 0B00090A:0043 00000000:0000 07 00000000:00000000 00:00000000 00000000   104        0 7001
  13: 0B00090A:C043 0100007F:0043 01 00000000:00000000 00:00000000 00000000   105        0 7002
  14: 00000000000000000000000000000000:0223 00000000000000000000000000000000:0000 07 00000000:00000000 00:00000000 00000000 0 0 7003
 `
-	for port, want := range map[int]string{67: "104", 547: "0", 1: ""} {
-		if got := strings.Join(socketUsers(table, port), " "); got != want {
-			t.Errorf("port %d: users %q, want %q", port, got, want)
+	for port, want := range map[int]string{67: "104 7001", 547: "0 7003", 1: ""} {
+		if got := strings.Join(append(findSockets(table, port, columnUser), findSockets(table, port, columnInode)...), " "); got != want {
+			t.Errorf("port %d: user and inode %q, want %q", port, got, want)
 		}
 	}
 }

@@ -32,6 +32,9 @@ func HasWriter(string) (has, known bool) { return false, false }
 // DhcpdRuns returns false: only Linux lists its sockets in files.
 func DhcpdRuns(bool) bool { return false }
 
+// ServerSockets finds none, for the same reason.
+func ServerSockets(bool) []string { return nil }
+
 // DiskIsFull returns false.
 func DiskIsFull(string) bool { return false }
 

@@ -651,7 +651,7 @@ type ResyncEnd struct {
 	// The longest finite lease time that the server's configuration allows, in seconds; 0 if unknown. After a loss of data, a lease
 	// that the cluster never received may be in use for this long.
 	LongestLease uint32 `protobuf:"varint,3,opt,name=longest_lease,json=longestLease,proto3" json:"longest_lease,omitempty"`
-	// The feeder knows that a DHCPv4 server may have given leases which it no longer has, and which were never sent.
+	// The feeder knows that the server may have given or renewed leases which it no longer has, and which were never sent.
 	Lost          bool `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -61,8 +62,9 @@ type Follower struct {
 	Clock     func() time.Time
 	NewBell   func() Bell
 	Abandoned func(path string) bool // see filewatch.Abandoned
-	Rows      int                    // the most rows in a message
-	limit     *rate.Limiter          // limits the log lines about bad lines
+	LossWatch filewatch.LossWatch
+	Rows      int           // the most rows in a message
+	limit     *rate.Limiter // limits the log lines about bad lines
 
 	problems  problem.Set
 	looks     look.Requests[bool]
@@ -92,6 +94,9 @@ func NewFollower(config FollowConfig) *Follower {
 			program = "kea-dhcp4"
 		}
 		return config.Host == nil && filewatch.Abandoned(program, ipv4, path)
+	}
+	if config.Host == nil {
+		f.LossWatch.Sockets = filewatch.ServerSockets
 	}
 	f.NewBell = func() Bell { return filewatch.NewBell(config.Host, config.Path, config.Logger) }
 	return f
@@ -216,10 +221,15 @@ func (s *FollowRun) isCurrent() bool {
 }
 
 // checkAbandoned checks whether Kea runs without having the lease file open. Either the file was replaced, or Kea could not open it again for LFC, and
-// serves without a file from then on. It also sets s.lost if Kea keeps running after a replacement that this run has seen.
-func (s *FollowRun) checkAbandoned() {
+// serves without a file from then on. It also sets s.lost if Kea keeps running after a replacement that this run has seen, or stops without a
+// file. readErr is the result of the last read.
+func (s *FollowRun) checkAbandoned(readErr error) {
 	s.abandoned = s.Abandoned(s.Config.Path)
 	s.lost = s.lost || s.replaced && s.abandoned
+	isGone := s.memory != 0 && errors.Is(readErr, fs.ErrNotExist)
+	if s.LossWatch.CheckLost(s.abandoned || isGone, s.Config.Family.Get() != scan.IPv6) {
+		s.lost, s.resyncDue = true, true
+	}
 }
 
 // noteReplaced stores or ends the problems replacedFile and abandonedFile.

@@ -65,8 +65,9 @@ func (s *FollowRun) step() error {
 			return err
 		}
 	}
-	s.noteReadError(errors.Join(s.resyncErr, readErr))
-	s.checkAbandoned()
+	err := errors.Join(s.resyncErr, readErr)
+	s.noteReadError(err)
+	s.checkAbandoned(err)
 	s.noteReplaced()
 	round.End(readErr == nil && s.isCurrent())
 	return nil

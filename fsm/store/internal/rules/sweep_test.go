@@ -93,3 +93,20 @@ func TestLeaseThatAClockHasEnded(t *testing.T) {
 		}
 	}
 }
+
+// TestReportedLossOfADHCPv6Server: the client may have renewed its lease while the server did not write its file.
+func TestReportedLossOfADHCPv6Server(t *testing.T) {
+	for lost, want := range map[bool]uint64{false: 0, true: 1} {
+		s, a := storetest.NewProving(), storetest.Run("a", 1)
+		s.SetLevel(level.Versions)
+		s.State6("x", a, storetest.Grant6(1, s.Now))
+		s.LookAfter(0, "a")
+		s.LookAfter(60_000)
+		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a)
+		s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", a.Epoch, store.StatementEnd{Lost: lost})
+		s.LookAfter(15_000, "a")
+		s.WantLeases(t, fmt.Sprint("within a lifetime, lost ", lost), want)
+		s.LookAfter(15_000, "a")
+		s.WantLeases(t, "later", 0)
+	}
+}

@@ -80,8 +80,12 @@ func (src *Source) judgedUpTo(agent string) (t binding.Time) {
 func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.Time) {
 	t, since := &src.Trust, max(cmp.Or(src.Proof.complete, src.Trust.Vouched), src.LastResync)
 	until := s.Clock.Add(time.Duration(t.longest) * time.Second)
-	if end.Lost && src.Family == binding.IPv4 {
+	switch {
+	case end.Lost && src.Family == binding.IPv4:
 		t.LostUntil = until
+		return
+	case end.Lost && s.Level.KeepsLost:
+		src.Proof.lostAt = s.Clock
 		return
 	}
 	if st.All || since == 0 || since == record.Never || s.wasWatched(src, st, since) {

@@ -116,7 +116,7 @@ type ResyncEnd struct {
 	DataAge uint32 // minimum age of the server's lease data, in seconds
 
 	LongestLease uint32 // the longest finite lease time of the server's configuration, in seconds; 0: not known. From format level 10 on
-	Lost         bool   // whether the agent knows that a DHCPv4 server has lost leases that were never sent. From format level 10 on
+	Lost         bool   // whether the agent knows that the server has lost leases that were never sent. From format level 10 on; in DHCPv6 from 13
 }
 
 // hasOpenResync reports whether a resync of the source is open. An unfinished resync does not count once the same agent has ended a later one.
@@ -242,7 +242,7 @@ func (s *Set) judgeResync(src *Source, st *resync, end ResyncEnd) {
 		s.contests.removeBefore(src.Number, st.began)
 	}
 	src.reviewLoss()
-	if s.Level.ClaimsPerServer && src.wasWiped(st) {
+	if s.Level.ClaimsPerServer && src.wasWiped(st) || s.Level.KeepsLost && end.Lost && st.Memory != 0 {
 		src.separateMemory(st)
 	}
 	judged := src.judgedUpTo(st.Agent)

@@ -1,0 +1,37 @@
+package filewatch
+
+import (
+	"slices"
+	"time"
+)
+
+// lastingFor is longer than a lease file looks unwritten while its server replaces it.
+const lastingFor = 3 * time.Second
+
+// LossWatch notices that a DHCP server has stopped while it did not write its lease file. Its newest leases were only in its memory, so they are
+// lost. The zero value notices nothing.
+type LossWatch struct {
+	Sockets func(ipv4 bool) []string // see ServerSockets
+
+	since   time.Time // since when the file is not written; zero: it is
+	sockets []string  // those of the server in that time
+}
+
+// CheckLost takes whether the lease file looks unwritten now. It returns true, once, if the server that has not written it is gone. Call it at
+// each look at the file.
+func (w *LossWatch) CheckLost(unwritten, ipv4 bool) bool {
+	if w.Sockets == nil || w.since.IsZero() && !unwritten {
+		return false
+	}
+	now := w.Sockets(ipv4)
+	gone := slices.ContainsFunc(w.sockets, func(socket string) bool { return !slices.Contains(now, socket) })
+	lost := gone && time.Since(w.since) >= lastingFor
+	switch {
+	case !unwritten:
+		w.since, now = time.Time{}, nil
+	case gone || w.since.IsZero():
+		w.since = time.Now()
+	}
+	w.sockets = now
+	return lost
+}
