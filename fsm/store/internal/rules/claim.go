@@ -125,11 +125,11 @@ func (r *Rules) clientHasLeft(x *record.Claim, e *record.Entry) bool {
 	return r.Level.ClaimsPerServer && x.Source != e.Source && e.LastTransaction > r.sources.At(x.Source).ProvenUntil() && otherTransaction
 }
 
-// awaitsLook reports whether the presumed lease e (see record.Presumed) must still wait for its agent to look at the server. Without a grace time,
-// no lease waits.
-func (r *Rules) awaitsLook(e *record.Entry) bool {
+// staysPresumed reports whether the presumed lease e (see record.Presumed) must still wait for its agent to look at the server, or may be missing
+// there only because of the server's clock. Without a grace time, no lease waits for a look.
+func (r *Rules) staysPresumed(e *record.Entry) bool {
 	a := r.sources.RunningAgent(e.Source, e.Generation)
-	return a != nil && a.Complete < e.Until && r.sources.Grace > 0
+	return a != nil && (a.Complete < e.Until && r.sources.Grace > 0 || r.sources.At(e.Source).LostByClock(e.Generation, e.Stamp, e.Valid))
 }
 
 // keepPresumed keeps a presumed lease, and sets when a tick checks it again. Waiting for a resync would not be enough, because an agent makes none

@@ -113,7 +113,7 @@ const (
 // judgeDue decides whether a lease that is due ends or stays, and why. It changes nothing.
 func (r *Rules) judgeDue(place uint64, duid []byte, e *record.Entry) dueLease {
 	switch {
-	case e.Reprieve() == record.Presumed && (r.awaitsLook(e) || r.sources.At(e.Source).LostByClock(e.Generation, e.Stamp, e.Valid)):
+	case e.Reprieve() == record.Presumed && r.staysPresumed(e):
 		return dueAwaitsPartner
 	case e.Reprieve() == record.Presumed:
 		return dueDeleted
