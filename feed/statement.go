@@ -48,7 +48,7 @@ type Statement struct {
 	// source is in doubt for at least this long. Without it the cluster knows only the times of the leases that it has got.
 	LongestLease uint32
 	// Lost means that the server may have given or renewed leases which it no longer has, and which were never sent. A DHCPv4 source is then in
-	// doubt. The missing leases of a DHCPv6 source stay for one more lifetime.
+	// doubt. The leases of a DHCPv6 source stay for at least one more lifetime.
 	Lost bool
 }
 
@@ -103,9 +103,9 @@ func DataSince(sink Sink, oldest int64) {
 // DataSince stores the time for the end of the next resync.
 func (s *sink) DataSince(oldest int64) { s.oldest = &oldest }
 
-// ExpiredUntil tells the sink that the server may have dropped leases as expired, if they run out before this time. The time is in seconds since
-// 1970 on the server's clock. If it is still to come, that clock may have been ahead, perhaps while no agent ran. The next resync that ends then
-// ends no missing lease that runs out earlier: see Statement.Clock. ExpiredUntil does nothing if the sink has no method of that name.
+// ExpiredUntil gives the sink the expiry of a lease that the server has dropped as expired, in seconds since 1970 on the server's clock. If this
+// time is still to come, that clock has been ahead, perhaps while no agent ran. The next resync then ends no missing lease that runs out before
+// this time: see Statement.Clock. ExpiredUntil does nothing if the sink has no method of that name.
 func ExpiredUntil(sink Sink, expiry int64) {
 	if to, ok := sink.(expirySink); ok {
 		to.ExpiredUntil(expiry)

@@ -37,7 +37,8 @@ func (f *follower) answerLooks(began time.Time, unwritten error) {
 		unwritten = f.checkEvents(began)
 	}
 	s.setProblem(unwrittenFile, unwritten)
-	if s.lossWatch.CheckLost(unwritten != nil, s.config.IPv4) {
+	hasBrokenOff := f.accepted != nil && s.problems.Has(leaseFile) // as when the disk is full
+	if s.lossWatch.CheckLost(unwritten != nil || hasBrokenOff, s.config.IPv4) {
 		s.former.lost, f.resyncDue = true, true
 	}
 	switch {

@@ -6,7 +6,7 @@ import (
 )
 
 // lastingFor is longer than a lease file looks unwritten while its server replaces it.
-const lastingFor = 3 * time.Second
+const lastingFor = 2 * time.Second
 
 // LossWatch notices that a DHCP server has stopped while it did not write its lease file. Its newest leases were only in its memory, so they are
 // lost. The zero value notices nothing.
@@ -14,6 +14,7 @@ type LossWatch struct {
 	Sockets func(ipv4 bool) []string // see ServerSockets
 
 	since   time.Time // since when the file is not written; zero: it is
+	lasts   bool      // it has looked unwritten for lastingFor
 	sockets []string  // those of the server in that time
 }
 
@@ -25,12 +26,14 @@ func (w *LossWatch) CheckLost(unwritten, ipv4 bool) bool {
 	}
 	now := w.Sockets(ipv4)
 	gone := slices.ContainsFunc(w.sockets, func(socket string) bool { return !slices.Contains(now, socket) })
-	lost := gone && time.Since(w.since) >= lastingFor
+	lost := gone && w.lasts
 	switch {
 	case !unwritten:
-		w.since, now = time.Time{}, nil
+		w.since, w.lasts, now = time.Time{}, false, nil
 	case gone || w.since.IsZero():
-		w.since = time.Now()
+		w.since, w.lasts = time.Now(), false
+	default:
+		w.lasts = time.Since(w.since) >= lastingFor
 	}
 	w.sockets = now
 	return lost

@@ -16,6 +16,7 @@ func TestLossWatch(t *testing.T) {
 		"a restart with a good file":        {"a a a a - b", 0},
 		"the server writes its file again":  {"a! a! a! a! a a - b", 0},
 		"it stops while it replaces a file": {"a a! - b", 0},
+		"it restarts just after that":       {"a! a! b", 0},
 		"it opens more sockets":             {"a! a! a! a! ab", 0},
 		"it is in another namespace":        {"-! -! -! -! -", 0},
 		"it stops":                          {"a! a! a! a! -! -! b b", 1},

@@ -58,7 +58,7 @@ type Switches struct {
 
 	HeldVersions   bool // a version of a lease stays only while a server holds it, so no clock keeps the cluster from agreeing with its servers
 	LossWhenSeen   bool // a partner may have every lease from before the look that shows the loss of contact
-	KeepsLost      bool // a resync that reports a loss ends no missing lease; in DHCPv6 these stay for one more lifetime
+	KeepsLost      bool // a resync that reports a loss ends no missing lease; after a loss, all older DHCPv6 leases stay for a lifetime
 	SparesReplaced bool // a missing lease does not end once it has expired by its server's clock, also if a partner has deleted it
 
 	// These change no rule. They say what every node of a cluster at this level understands.

@@ -66,6 +66,7 @@ type End struct {
 type Gap struct {
 	Reason    string        // for the log
 	Unread    record.Unread // the leases that could not be read
+	Lost      bool          // Kea itself no longer has these changes, unless its HA partner gives them back
 	Rewritten bool          // the Journal was overwritten, so the next Changes may be older than the earlier ones
 }
 

@@ -221,15 +221,20 @@ func (s *FollowRun) isCurrent() bool {
 }
 
 // checkAbandoned checks whether Kea runs without having the lease file open. Either the file was replaced, or Kea could not open it again for LFC, and
-// serves without a file from then on. It also sets s.lost if Kea keeps running after a replacement that this run has seen, or stops without a
-// file. readErr is the result of the last read.
-func (s *FollowRun) checkAbandoned(readErr error) {
+// serves without a file from then on. It also sets s.lost if Kea keeps running after a replacement that this run has seen.
+func (s *FollowRun) checkAbandoned() {
 	s.abandoned = s.Abandoned(s.Config.Path)
 	s.lost = s.lost || s.replaced && s.abandoned
+}
+
+// reportLoss sends a gap if Kea has stopped while it had no lease file. readErr is the result of the last read.
+func (s *FollowRun) reportLoss(readErr error) error {
 	isGone := s.memory != 0 && errors.Is(readErr, fs.ErrNotExist)
-	if s.LossWatch.CheckLost(s.abandoned || isGone, s.Config.Family.Get() != scan.IPv6) {
-		s.lost, s.resyncDue = true, true
+	if !s.LossWatch.CheckLost(s.abandoned || isGone, s.Config.Family.Get() != scan.IPv6) {
+		return nil
 	}
+	s.resyncDue = true
+	return s.Out(input.Gap{Reason: s.Config.Path + ": Kea has stopped while it did not write this file", Lost: true})
 }
 
 // noteReplaced stores or ends the problems replacedFile and abandonedFile.

@@ -67,7 +67,10 @@ func (s *FollowRun) step() error {
 	}
 	err := errors.Join(s.resyncErr, readErr)
 	s.noteReadError(err)
-	s.checkAbandoned(err)
+	s.checkAbandoned()
+	if err := s.reportLoss(err); err != nil {
+		return err
+	}
 	s.noteReplaced()
 	round.End(readErr == nil && s.isCurrent())
 	return nil

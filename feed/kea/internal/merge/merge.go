@@ -31,6 +31,7 @@ type Merge struct {
 	authority      Role   // the input whose resyncs end missing leases
 	memory         uint64 // the feed.Statement.Memory of the latest resync that had a memory
 	sql            bool   // Kea's leases are in an SQL database, which may lose the newest ones (input.Begin.SQL)
+	lost           bool   // Kea has lost changes (input.Gap.Lost), and no complete resync has reported that yet
 	lostWhenRepair uint64 // the number of lost pushes when a resync was last requested for them
 }
 
@@ -41,6 +42,7 @@ type runState struct {
 	mayBeStale       bool      // a row of the open resync may be older than a report that was forgotten
 	overwritten      bool      // Kea has overwritten a lease with an older one (input.Begin.Overwritten), and no complete resync has reported that yet
 	reportsLoss      bool      // the open resync reports the overwritten lease as a loss
+	coversLoss       bool      // the open resync has begun after NoteLoss
 	journalGrew      bool      // the Journal has sent a change since the last scheduled resync
 	lastRepairResync time.Time
 	lastReread       time.Time // when ResyncForOlderLease last requested a resync
@@ -120,7 +122,7 @@ func (m *Merge) PlanResync(from Role, b *input.Begin, pair Pair) Plan {
 	p.NewMemory = p.Memory != m.memory && (p.Memory != 0 || !b.SQL)
 	if p.Begin = p.NewMemory || !b.Partial; p.Begin {
 		m.reportsLoss = m.overwritten && pair.Configured // without a partner, a lease goes back only if somebody has set the clock or changed it
-		p.Lost = b.Lost || m.reportsLoss
+		p.Lost, m.coversLoss = b.Lost || m.reportsLoss || m.lost && !pair.Configured, m.lost
 	}
 	return p
 }
@@ -140,6 +142,9 @@ func (m *Merge) BeginResync(p Plan) (open bool) {
 	m.open, m.firstRead, m.mayBeStale, m.keepSince = p.from, m.now, false, m.now.Add(-partnerLag)
 	return true
 }
+
+// NoteLoss notes an input.Gap with Lost. The next resync reports it.
+func (m *Merge) NoteLoss() { m.lost, m.coversLoss = true, false }
 
 // AbandonResync gives up the open resync, if there is one. Its End will end no lease.
 func (m *Merge) AbandonResync() { m.open, m.keepSince = Nobody, time.Time{} }
@@ -213,7 +218,7 @@ func (m *Merge) EndResync(from Role) (ended bool, next Role) {
 	case m.mayBeStale:
 		next = from
 	}
-	m.overwritten = m.overwritten && !m.reportsLoss
+	m.overwritten, m.lost = m.overwritten && !m.reportsLoss, m.lost && !m.coversLoss
 	m.AbandonResync()
 	return true, next
 }

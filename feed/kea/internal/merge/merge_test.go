@@ -49,6 +49,11 @@ func onSchedule(paired bool) step {
 
 func change(m *Merge) string { return fmt.Sprint(m.AcceptChange(new(leaseRow('a', someCLTT)))) }
 
+func noteLoss(m *Merge) string {
+	m.NoteLoss()
+	return ""
+}
+
 func loss(second int64, lost uint64, stalled bool) step {
 	return func(m *Merge) string {
 		isNew, due, wait := m.ResyncAfterLoss(time.Unix(someCLTT+second, 0), lost, stalled)
@@ -88,6 +93,10 @@ func TestWhichResyncCountsAndWhenOneIsDue(t *testing.T) {
 		"an overwritten lease is reported until a resync ends": {bothRoles, []row{
 			{begin(Journal, input.Begin{Overwritten: true}, paired), "memory 0 compare"}, {begin(Lister, first, paired), "memory 1 new begin lost open"},
 			{begin(Lister, first, paired), "memory 1 begin lost open"}, {end(Lister), "ended true, next nobody"}, {begin(Lister, first, paired), "memory 1 begin open"}}},
+		"a loss is reported until a later resync ends": {bothRoles, []row{
+			{begin(Lister, first, Pair{}), "memory 1 new begin open"}, {noteLoss, ""}, {end(Lister), "ended true, next nobody"},
+			{begin(Lister, first, Pair{}), "memory 1 begin lost open"}, {end(Lister), "ended true, next nobody"}, {begin(Lister, first, Pair{}), "memory 1 begin open"}}},
+		"a partner makes up for a loss": {journalOnly, []row{{noteLoss, ""}, {begin(Journal, first, paired), "memory 1 new begin open"}}},
 		"the schedule skips the idle journal of a pair": {journalOnly, []row{
 			{onSchedule(false), "journal"}, {onSchedule(true), "nobody"}, {change, "true"}, {onSchedule(true), "journal"}, {onSchedule(true), "nobody"}}},
 		"the schedule requests a list":        {bothRoles, []row{{onSchedule(true), "lister"}}},

@@ -69,7 +69,7 @@ func TestDeletedWhileAClockIsAhead(t *testing.T) {
 	}
 }
 
-// TestKeasClockWasAheadBeforeTheAgentStarted: Kea has dropped the lease 1. Its other leases show whether its clock can have been the cause.
+// TestKeasClockWasAheadBeforeTheAgentStarted: a reclaimed lease that has not run out yet shows it.
 func TestKeasClockWasAheadBeforeTheAgentStarted(t *testing.T) {
 	const now = keatest.SomeCLTT
 	lease := func(n int, valid uint32, state uint8) record.Row {
@@ -81,17 +81,16 @@ func TestKeasClockWasAheadBeforeTheAgentStarted(t *testing.T) {
 		listed []record.Row
 		want   int64
 	}{
-		"a lease in force runs out soon": {[]record.Row{lease(2, 600, record.StateDefault), lease(3, 86400, record.StateDefault)}, 0},
-		"a lease was reclaimed early":    {[]record.Row{lease(2, 600, record.StateReclaimed), lease(3, 900, record.StateDefault)}, now + 600},
-		"only long leases are left":      {[]record.Row{lease(3, 86400, record.StateDefault)}, now + 86400 - 3600},
+		"no lease was reclaimed":      {[]record.Row{lease(2, 600, record.StateDefault), lease(3, 86400, record.StateDefault)}, 0},
+		"a lease was reclaimed early": {[]record.Row{lease(2, 600, record.StateReclaimed), lease(3, 900, record.StateDefault)}, now + 600},
 	} {
 		h, sink := keatest.NewHand(t, false), &expirySink{Sink: leasetest.NewSink(time.Unix(now, 0))}
 		h.Running = keatest.Sender(h.Server).NewRun(t.Context(), sink)
 		h.Say(merge.Lister, &input.Begin{Memory: 1})
 		h.Say(merge.Lister, input.Snapshot{Rows: tc.listed, Asked: h.Tick()})
 		h.Say(merge.Lister, input.End{})
-		if got := sink.until; max(got, now) != max(tc.want, now) {
-			t.Errorf("%s: leases may be dropped up to %d s from now, want %d", name, got-now, max(tc.want-now, 0))
+		if sink.until != tc.want {
+			t.Errorf("%s: leases may be dropped up to %d, want %d", name, sink.until, tc.want)
 		}
 	}
 }
@@ -101,4 +100,4 @@ type expirySink struct {
 	until int64
 }
 
-func (s *expirySink) ExpiredUntil(expiry int64) { s.until = expiry }
+func (s *expirySink) ExpiredUntil(expiry int64) { s.until = max(s.until, expiry) }

@@ -112,7 +112,7 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 		r.Kea.Unread.EndResync()
 	}
 	r.progress.noteEnd(from, end)
-	r.expiry.reclaimed = max(r.expiry.reclaimed, end.ExpiredUntil)
+	feed.ExpiredUntil(r.sink, end.ExpiredUntil)
 	for row := range r.Merge.UnlistedLeases(from) {
 		if from == merge.Lister && !r.convert.isExpired(row) { // Kea has reclaimed that one, perhaps only because its clock is ahead
 			r.askKea(row, input.NotListed)
@@ -137,12 +137,17 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 	if r.age.known {
 		feed.DataSince(r.sink, r.age.oldest)
 	}
-	feed.ExpiredUntil(r.sink, r.expiry.take())
 	return r.sink.EndResync(ctx)
 }
 
-// keaNow returns Kea's time, in seconds since 1970.
-func (r *Run) keaNow() int64 { return r.Kea.Now().Add(r.Kea.Clock.Correction()).Unix() }
+// noteExpired tells the sink the latest expiry of the reclaimed leases among the rows.
+func (r *Run) noteExpired(rows []record.Row) {
+	now, latest := r.Kea.Now().Add(r.Kea.Clock.Correction()).Unix(), int64(0)
+	for i := range rows {
+		latest = max(latest, rows[i].ExpiredAt(now))
+	}
+	feed.ExpiredUntil(r.sink, latest)
+}
 
 // checkClock notifies the sink if Kea's clock was set since the last call.
 func (r *Run) checkClock() {
@@ -155,6 +160,9 @@ func (r *Run) checkClock() {
 func (r *Run) handleGap(ctx context.Context, gap input.Gap) error {
 	r.Kea.NoteUnread(gap.Unread, gap.Reason)
 	r.Report.Gaps.Add(1)
+	if gap.Lost {
+		r.Merge.NoteLoss()
+	}
 	if r.Roles.Lister {
 		r.Kea.Log.Warn("the lease file may be incomplete; reading the leases from Kea's command API", "reason", gap.Reason)
 		r.requestResync(merge.Lister)
@@ -169,7 +177,7 @@ func (r *Run) handleGap(ctx context.Context, gap input.Gap) error {
 }
 
 func (r *Run) sendChanges(ctx context.Context, changes input.Changes, now time.Time) error {
-	r.expiry.note(changes.Rows, r.keaNow())
+	r.noteExpired(changes.Rows)
 	for i := range changes.Rows {
 		row := &changes.Rows[i]
 		if row.Leased() {
@@ -192,7 +200,7 @@ func (r *Run) sendChanges(ctx context.Context, changes input.Changes, now time.T
 }
 
 func (r *Run) sendSnapshot(ctx context.Context, from merge.Role, s input.Snapshot) error {
-	r.expiry.note(s.Rows, r.keaNow())
+	r.noteExpired(s.Rows)
 	if !r.Merge.AcceptSnapshot(from, s.Asked) {
 		return nil
 	}

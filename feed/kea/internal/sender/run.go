@@ -40,7 +40,6 @@ type Run struct {
 	lostAtBegin           uint64 // the number of lost pushes when the open resync began
 	progress              progress
 	age                   dataAge
-	expiry                expiryTrace
 }
 
 // NewRun creates the inputs of a run that ends with ctx, and makes it the current run. It starts nothing.

@@ -28,7 +28,7 @@ func (r *Rules) lacksProof(e *record.Entry, t binding.Time) bool {
 		return false
 	case r.sources.MayHaveRenewed(src, e, t):
 		return true
-	case max(r.Clock, e.Expiry()) < src.KeepsLostUntil(e.Generation, e.Valid): // the server may have lost the renewal
+	case max(r.Clock, e.Expiry()) < src.KeepsLostUntil(&r.Level, e.Generation, e.LastTransaction, e.Valid): // the server may have lost the renewal
 		return true
 	}
 	return e.HasOtherClaims() && !r.clientHasLeft(&e.OtherClaims, e) && r.sources.MayHaveRenewed(r.sources.At(e.OtherClaims.Source), e, t)
@@ -43,7 +43,7 @@ func (r *Rules) keepOverdue(key record.EntryKey, old record.Entry) {
 	}
 	if !src.AwaitProofPast(old.Expiry()) { // the source is complete, so the lease has a reason of its own
 		e.Until = min(e.Until, r.Clock+recheckAfter)
-		if lost := src.KeepsLostUntil(old.Generation, old.Valid); lost > r.Clock {
+		if lost := src.KeepsLostUntil(&r.Level, old.Generation, old.LastTransaction, old.Valid); lost > r.Clock {
 			e.Until = min(e.Until, lost)
 		}
 		inDoubt := e

@@ -62,11 +62,13 @@ func TestLeaseThatAClockHasEnded(t *testing.T) {
 	for _, tc := range []struct {
 		name                  string
 		reportedByB, aDeletes bool
+		retired               bool
 		laterMemory           uint64
 	}{
-		{"a lacks it", true, false, 2},
-		{"a has deleted it", true, true, 3},
-		{"b is only presumed to have had it", false, true, 3},
+		{"a lacks it", true, false, false, 2},
+		{"a has deleted it", true, true, false, 3},
+		{"b is only presumed to have had it", false, true, false, 3},
+		{"the same, and b is retired later", false, true, true, 3},
 	} {
 		for ahead, want := range map[uint32]uint64{0: 0, 3600: 1} {
 			s, a, b := storetest.NewPair()
@@ -88,6 +90,10 @@ func TestLeaseThatAClockHasEnded(t *testing.T) {
 				b.Memory = tc.laterMemory
 			}
 			s.WantLeases(t, fmt.Sprintf("%s, b's clock was %d s ahead", tc.name, ahead), want)
+			if tc.retired {
+				s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Keep: true})
+				s.LookAfter(60_000)
+			}
 			s.LookAfter(600_000, "a", "b")
 			s.WantLeases(t, tc.name+", and it has run out", 0)
 		}
@@ -96,17 +102,53 @@ func TestLeaseThatAClockHasEnded(t *testing.T) {
 
 // TestReportedLossOfADHCPv6Server: the client may have renewed its lease while the server did not write its file.
 func TestReportedLossOfADHCPv6Server(t *testing.T) {
-	for lost, want := range map[bool]uint64{false: 0, true: 1} {
+	for lost, want := range map[bool]uint64{false: 0, true: 2} {
 		s, a := storetest.NewProving(), storetest.Run("a", 1)
 		s.SetLevel(level.Versions)
 		s.State6("x", a, storetest.Grant6(1, s.Now))
 		s.LookAfter(0, "a")
 		s.LookAfter(60_000)
+		listed := storetest.Grant6(2, s.Now-15_000) // the file has an old version of it
 		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a)
+		s.Send("x", a.Epoch, listed)
 		s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", a.Epoch, store.StatementEnd{Lost: lost})
 		s.LookAfter(15_000, "a")
 		s.WantLeases(t, fmt.Sprint("within a lifetime, lost ", lost), want)
 		s.LookAfter(15_000, "a")
 		s.WantLeases(t, "later", 0)
+	}
+}
+
+// TestLeasesMissingAfterTheAgentsRestart: the server has kept its memory, but nobody has watched its clock. Lease n lasts for n times 10 minutes.
+func TestLeasesMissingAfterTheAgentsRestart(t *testing.T) {
+	for _, tc := range []struct {
+		name               string
+		unchanged, renewed []int
+		want               uint64
+	}{
+		{"an unchanged lease runs out soon after the missing ones", []int{4, 20}, nil, 2},
+		{"only a long lease is unchanged", []int{20}, []int{1}, 5},
+		{"no lease is unchanged", nil, []int{1}, 5},
+		{"and only two are missing", nil, []int{1, 2, 3}, 3},
+	} {
+		s, a := storetest.NewProving(), storetest.Run("a", 1)
+		s.SetLevel(level.Versions)
+		grant := func(at binding.Time, clients ...int) (leases []binding.Change) {
+			for _, n := range clients {
+				leases = append(leases, storetest.Grant6(n, at))
+				leases[len(leases)-1].Binding.Valid = uint32(600 * n)
+			}
+			return leases
+		}
+		began := s.Now
+		s.State6("x", a, grant(began, 1, 2, 3, 4, 20)...)
+		s.LookAfter(60_000)
+		a.Epoch = storetest.Run("a", 2).Epoch
+		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a)
+		s.Send("x", a.Epoch, append(grant(began, tc.unchanged...), grant(s.Now, tc.renewed...)...)...)
+		s.Restart(t)
+		s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a.Epoch, uint32(s.Now/1000))
+		s.Settle()
+		s.WantLeases(t, tc.name, tc.want)
 	}
 }

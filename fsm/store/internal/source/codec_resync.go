@@ -23,7 +23,7 @@ import (
 //	sweep rules  2   how many, then each as below
 //
 // A proof is a value of the type repeats. Proofs and sweep rules have one format: generation 1, flags 1 (1 any, 2 went back, 4 existed before,
-// 8 all, 16 forget, 32 merge), stamp 4, now 4. In a proof, now and the flags from 8 on are 0.
+// 8 all, 16 forget, 32 merge), stamp 4, now 4. In a proof, now is the first expiry, and the flags from 8 on are 0.
 const (
 	resyncLinks = 1 << iota
 	resyncAll
@@ -69,7 +69,7 @@ func (s *Set) AppendResyncs(b []byte) []byte {
 				b = binary.LittleEndian.AppendUint32(b, st.lostAt)
 			}
 			if st.Open {
-				b = appendSweepRules(b, func(gen int) sweepRule { return sweepRule{proof: st.repeated[gen]} })
+				b = appendSweepRules(b, func(gen int) sweepRule { return sweepRule{proof: st.repeated[gen], now: st.repeated[gen].firstExpiry} })
 			}
 		}
 		b = appendSweepRules(b, func(gen int) sweepRule {
@@ -157,7 +157,10 @@ func (r *snapshotReader) resync() resync {
 	}
 	if st.Open {
 		st.repeated = new([256]repeats)
-		r.sweepRules(func(gen uint8, x sweepRule) { st.repeated[gen] = x.proof })
+		r.sweepRules(func(gen uint8, x sweepRule) {
+			st.repeated[gen] = x.proof
+			st.repeated[gen].firstExpiry = x.now
+		})
 	}
 	return st
 }

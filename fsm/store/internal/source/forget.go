@@ -67,7 +67,9 @@ func (s *Set) forgetProofs(src *Source, what Forget, hadLost bool) {
 	case what == (Forget{}):
 		*c = completeness{Overdue: c.Overdue}
 	case what.Missing:
-		c.suspicion = (suspicion{})
+		if c.suspicion = (suspicion{}); s.Level.KeepsLost && wholeSource {
+			c.lostAt = 0
+		}
 		if !hadLost && len(c.agents) > 0 && c.lacksPartner(c.agents[0].Partner) {
 			s.declarePartnerGone(c)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/internal/proof"
 )
@@ -104,10 +105,10 @@ func (s *Set) noteCut(src *Source, r *proof.Record) {
 	}
 }
 
-// KeepsLostUntil returns when a missing lease runs out if its client renewed it just before the server lost its data. It returns 0 for any
-// other lease.
-func (src *Source) KeepsLostUntil(gen uint8, valid uint32) binding.Time {
-	if src.Proof.lostAt == 0 || !src.Lacks(gen) {
+// KeepsLostUntil returns when a lease runs out if its client renewed it just before the server lost its data. That concerns missing leases and,
+// from format level 13 on, all whose last known transaction is older than the loss. It returns 0 for any other lease.
+func (src *Source) KeepsLostUntil(at *level.Switches, gen uint8, transaction binding.Time, valid uint32) binding.Time {
+	if src.Proof.lostAt == 0 || !src.Lacks(gen) && !(at.KeepsLost && transaction < src.Proof.lostAt) {
 		return 0
 	}
 	return src.Proof.lostAt + binding.Time(valid)*1000
@@ -160,7 +161,7 @@ func (v *View) GraceUntil(p record.Packed, e *binding.Entry) binding.Time {
 	if ends && (waits(e.Source) || p.HasOtherClaims() && waits(p.FirstClaimSource())) {
 		return expiry + v.sources[e.Source-1].GraceTime(v.Grace)
 	}
-	if lost := v.sources[e.Source-1].KeepsLostUntil(p.Generation(), e.Valid); ends && lost > expiry {
+	if lost := v.sources[e.Source-1].KeepsLostUntil(&v.Level, p.Generation(), e.LastTransaction, e.Valid); ends && lost > expiry {
 		return min(lost, expiry+v.Grace)
 	}
 	return 0

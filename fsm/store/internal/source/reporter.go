@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
@@ -14,12 +15,14 @@ type Reporter struct {
 	Generation    uint8   // the generation that its reports get
 	Session       uint32  // the session in 32 bits, for ends to store
 	awaitsResync  bool    // whether it has made no resync yet, although the source's agents make them
+	notesExpiry   bool    // see repeats.firstExpiry
 	comparesHosts bool    // see mayReplace
 }
 
 // ReporterOf returns the session of a source with this epoch.
 func (s *Set) ReporterOf(src *Source, epoch uint64) Reporter {
-	by := Reporter{Source: src, Generation: src.DefaultGeneration, Session: sessionOf(epoch), comparesHosts: s.Level.SignsPerServer}
+	by := Reporter{Source: src, Generation: src.DefaultGeneration, Session: sessionOf(epoch), comparesHosts: s.Level.SignsPerServer,
+		notesExpiry: s.Level.SparesReplaced}
 	if !s.Level.ResyncsPerSession {
 		return by
 	}
@@ -113,6 +116,9 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 		// others. This does not apply to an earlier session, which would have made a resync at any restart of the server.
 		if of := by.resyncOf(old.Generation); of != nil && of.Epoch == by.Resync.Epoch && of.mayHaveBegunBefore(old) {
 			return
+		}
+		if by.notesExpiry && old.Valid != binding.Infinity {
+			p.firstExpiry = earlierStamp(p.firstExpiry, old.Stamp+old.Valid)
 		}
 		if !p.any || int32(old.Stamp-p.stamp) > 0 {
 			p.any, p.stamp = true, old.Stamp

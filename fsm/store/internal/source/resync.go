@@ -48,6 +48,7 @@ type repeats struct {
 	wentBack      bool   // the resync had an older version of a known lease: so the server may also have lost other leases of that time
 	existedBefore bool   // whether the generation had bindings when the resync began
 	stamp         uint32 // seconds modulo 2^32
+	firstExpiry   uint32 // the earliest expiry of those that it repeated unchanged, like a stamp; 0: none. From format level 13 on
 }
 
 // covers reports whether the resync proves that an omitted lease with this stamp has ended: the server certainly had the lease, and has
@@ -111,7 +112,7 @@ func (src *Source) renewGenerations(done map[uint64]bool) {
 
 // ResyncEnd holds information about the DHCP server. A source sends this information at the end of a resync.
 type ResyncEnd struct {
-	Now     uint32 // the server's clock, in seconds modulo 2^32; 0: not known
+	Now     uint32 // the latest time that the server's clock has shown, in seconds modulo 2^32; 0: not known
 	Dated   bool   // whether DataAge is known; from format level 9 on
 	DataAge uint32 // minimum age of the server's lease data, in seconds
 

@@ -22,31 +22,6 @@ func (x *sweepRule) ends(stamp, valid uint32) bool {
 	return !hasExpiredBy(x.now, stamp, valid) && (x.all || x.proof.covers(stamp))
 }
 
-// hasExpiredBy reports whether a binding has expired when its server's clock shows now, which is 0 if unknown.
-func hasExpiredBy(now, stamp, valid uint32) bool {
-	const rounding = 10 // seconds: how exactly an agent knows its server's clock
-	return now != 0 && stamp != 0 && valid != binding.Infinity && int64(int32(now-stamp))+rounding >= int64(valid)
-}
-
-// noteClock takes the server's clock at the end of a resync that omits the remaining bindings of x. It returns the latest time that this clock
-// has shown at such an end, because a clock that is corrected brings back no lease that it has ended. x may be nil.
-func (s *Set) noteClock(x *resync, now uint32) uint32 {
-	if x == nil || !s.Level.SparesReplaced {
-		return now
-	}
-	if now != 0 && (x.lostAt == 0 || int32(now-x.lostAt) > 0) {
-		x.lostAt = now
-	}
-	return x.lostAt
-}
-
-// LostByClock reports whether a missing binding has expired by its server's clock. That clock may have been ahead, so the loss is no sign that
-// the lease has ended.
-func (src *Source) LostByClock(gen uint8, stamp, valid uint32) bool {
-	of := src.resyncOf(gen)
-	return of != nil && hasExpiredBy(of.lostAt, stamp, valid)
-}
-
 // setSweepRules decides, at the end of the resync st, about the bindings that existed at its begin and were not reported since. The first matching
 // rule applies. If the binding was reported last
 //
@@ -68,12 +43,17 @@ func (s *Set) setSweepRules(src *Source, st *resync, now uint32) {
 		case st.All:
 			*x = sweepRule{all: true}
 		case of != nil && of.Memory == st.Memory && st.Memory != 0 && !of.lost:
-			if latest := s.noteClock(of, now); !x.all {
+			reached := now
+			if s.Level.SparesReplaced && of.Epoch != st.Epoch {
+				reached = furthestUnseen(st, int(n), now)
+			}
+			if latest := s.noteClock(of, reached); !x.all {
 				*x = sweepRule{all: true, now: latest}
 			}
 		case of != nil && of.isOfOtherAgent(st.Agent), of == nil && slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.isOfOtherAgent(st.Agent) }):
 		default:
 			if latest := s.noteClock(of, now); seen.any && st.Memory == 0 && !x.all {
+				seen.firstExpiry = 0 // a snapshot of the rule has no room for it
 				*x = sweepRule{proof: seen, now: latest}
 			}
 			if of != nil && !of.Open && of.Agent == st.Agent {
