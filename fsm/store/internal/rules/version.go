@@ -29,8 +29,10 @@ func (r *Rules) versionWins(by *source.Reporter, old, e *record.Entry, sameClien
 	other, holds := r.findHolders(old, e)
 	switch {
 	case other.Source == 0:
-		// A server that may have lost data, as by the restoration of a backup, does not take its word back by a lease that is older in every way.
-		return order >= 0 || isLater || isInherited(old) || !by.IsOfOtherServer(old)
+		// A lone server that may have lost data, as by the restoration of a backup, does not take its word back by listing a lease that is older in
+		// every way. In a pair, neither server has the stored version any more, and a clock that was behind looks the same.
+		mayBeBackup := by.IsOfOtherServer(old) && by.IsStillListing() && !by.HasPartner()
+		return order >= 0 || isLater || isInherited(old) || !mayBeBackup
 	case order == 0: // without a holder's own order, nothing tells two transactions of one second apart
 		return holds || sameClient && e.Valid > old.Valid
 	}
@@ -43,7 +45,7 @@ func (r *Rules) versionWins(by *source.Reporter, old, e *record.Entry, sameClien
 // leaseFollowsEnd reports whether the lease e, whose stamp is no newer than that of the ended lease, replaces the stored end.
 func leaseFollowsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool) bool {
 	switch {
-	case !by.IsOfOtherServer(end) || end.State == binding.Swept:
+	case !by.IsOfOtherServer(end) || end.State == binding.Swept || by.HasPartner() && (end.Inferred || by.IsEndOfOwnAgent(end)):
 		return true
 	case e.Stamp == end.Stamp: // of the same client, it is the ended lease. No server has reported an inferred deletion of that
 		return !sameClient || end.Inferred && end.State == binding.Deleted
@@ -82,7 +84,7 @@ func (r *Rules) findHolders(old, report *record.Entry) (other record.Claim, hold
 		case a == nil:
 		case a == reporter:
 			holds = true
-		case other.Source == 0 && !r.sources.HasDropped(&x, old):
+		case other.Source == 0 && !a.InMaintenance() && !r.sources.HasDropped(&x, old):
 			other = x
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // version is a lease of prefix 1. second is its stamp, counted from the start of the test.
@@ -18,7 +19,8 @@ type version struct{ client, port, second int }
 type pairOfServers struct {
 	*storetest.Driver
 	start binding.Time
-	valid uint32 // of all leases
+	valid uint32             // of all leases
+	runs  [2]store.Statement // of each agent
 }
 
 var servers = [2]store.Statement{ownServer.Statement, partnerServer.Statement}
@@ -29,7 +31,7 @@ func newPairOfServers() pairOfServers {
 		s.State6("x", st)
 	}
 	s.LookAfter(1000, "a", "b")
-	return pairOfServers{s, s.Now, 7 * 86400}
+	return pairOfServers{s, s.Now, 7 * 86400, servers}
 }
 
 // report returns what an agent sends for v, if its clock is ahead of the granting server's by some seconds.
@@ -41,7 +43,7 @@ func (s pairOfServers) report(v version, ahead int) binding.Change {
 	return c
 }
 
-func (s pairOfServers) send(server int, c binding.Change) { s.Send("x", servers[server].Epoch, c) }
+func (s pairOfServers) send(server int, c binding.Change) { s.Send("x", s.runs[server].Epoch, c) }
 
 // stored returns the lease of prefix 1, and whether it has the client and the port of v.
 func (s pairOfServers) stored(v version) (e binding.Entry, is bool) {
@@ -67,18 +69,27 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 		s := newPairOfServers()
 		s.valid = rapid.SampledFrom([]uint32{s.valid, binding.Infinity}).Draw(t, "lifetime")
 		var has [2]version
-		for range 40 {
+		for step := range uint64(40) {
 			s.Now += binding.Time(rapid.SampledFrom([]int{0, 300, 5000}).Draw(t, "wait"))
 			i := rapid.IntRange(0, 1).Draw(t, "server")
 			v := rapid.OneOf(versions, rapid.Just(has[1-i])).Draw(t, "version")
+			restart := rapid.SampledFrom([]string{"", "", "agent", "server"}).Draw(t, "restart")
+			if run := storetest.Run(servers[i].Agent, 10+step); restart == "server" {
+				s.runs[i] = run
+			} else if restart == "agent" {
+				s.runs[i].Epoch = run.Epoch
+			}
 			switch c := s.report(v, offsets.Draw(t, "clock")); {
+			case v == (version{}) && restart != "":
+				s.State6("x", s.runs[i])
 			case v == (version{}):
 				s.send(i, s.EndOf(s.report(has[i], 0), rapid.SampledFrom([]binding.State{binding.Deleted, binding.Released}).Draw(t, "end")))
-			case rapid.Bool().Draw(t, "in a resync"):
-				s.State6("x", servers[i], c)
+			case restart != "" || rapid.Bool().Draw(t, "in a resync"):
+				s.State6("x", s.runs[i], c)
 			default:
 				s.send(i, c)
 			}
+			s.Looked("x", servers[i].Agent, proof.Updated)
 			if has[i] = v; has[0] == has[1] && v != (version{}) {
 				if e, is := s.stored(v); !is {
 					t.Fatalf("both servers have %+v, but the store has not: %+v", v, e)
@@ -165,5 +176,16 @@ func TestEndBlocksNoLeaseThatBothServersHave(t *testing.T) {
 	s.State6("x", storetest.Run("a", 9), s.report(older, 0))
 	if _, is := s.stored(older); !is {
 		t.Error("the store lacks the lease")
+	}
+}
+
+func TestServerInMaintenanceHoldsNoVersion(t *testing.T) {
+	s, ahead, moved := newPairOfServers(), version{1, 1, 600}, version{1, 2, 0}
+	s.send(0, s.report(ahead, 0))
+	s.send(1, s.report(ahead, 0))
+	s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Agent: "b", Maintenance: true})
+	s.send(0, s.report(moved, 5))
+	if _, is := s.stored(moved); !is {
+		t.Error("the move at the only server that counts is ignored")
 	}
 }

@@ -159,6 +159,24 @@ func (by *Reporter) IsEndOfOtherAgent(end *record.Entry) bool {
 	})
 }
 
+// IsEndOfOwnAgent reports whether it is known that the reporter's agent has reported the end, in any of its sessions.
+func (by *Reporter) IsEndOfOwnAgent(end *record.Entry) bool {
+	return by.Resync != nil && slices.ContainsFunc(by.resyncs, func(x resync) bool {
+		return sessionOf(x.Epoch) == end.Ender() && x.Agent == by.Resync.Agent
+	})
+}
+
+// HasPartner reports whether the reporter is an agent whose source has another server that counts, and that has its own data.
+func (by *Reporter) HasPartner() bool {
+	if by.Resync == nil || by.Resync.All {
+		return false
+	}
+	own := by.Proof.agent(by.Resync.Agent)
+	return own != nil && slices.ContainsFunc(by.Proof.agents, func(a Agent) bool {
+		return a.Runs && a.Agent != own.Agent && !a.InMaintenance() && !own.ReadsDataOf(&a)
+	})
+}
+
 // Special values of record.Entry.Ender, for a lease that cannot be attributed to one server. The ids of real servers begin at firstServer.
 const (
 	unknownServer uint32 = iota
