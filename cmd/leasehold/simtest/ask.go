@@ -87,7 +87,8 @@ func (w *world) askForever(n *node, random *rand.Rand) {
 	}
 }
 
-// askAfterStart is a router that has waited for a node: it asks again and again until it has a complete answer, so it gets the very first one.
+// askAfterStart is a router that has waited for a node: it asks ten times a second, so it gets the very first complete answer. It gives up
+// after some seconds, because askForever goes on.
 func (w *world) askAfterStart(n *node) {
 	var on *link
 	w.with(func() { on = w.links[0] })

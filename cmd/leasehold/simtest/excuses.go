@@ -51,27 +51,30 @@ func (w *world) nodesWorkingSince(t time.Time) []*node {
 	return slices.DeleteFunc(slices.Clone(w.nodes[:]), func(n *node) bool { return !n.worksSince(t) })
 }
 
-// hasHadTimeToCatchUp reports whether a node has belonged, for long enough, to a majority whose lines and disks work.
+// hasHadTimeToCatchUp reports whether a node has belonged, for long enough, to a majority whose disks work, and whose nodes hear the same others.
 func (w *world) hasHadTimeToCatchUp(n *node, asked time.Time) bool {
-	working := w.nodesWorkingSince(asked.Add(-catchingUp))
-	for _, a := range w.nodes {
-		if *a.disk.Load() != (disk{delay: wellDisk}) {
+	well := slices.DeleteFunc(w.nodesWorkingSince(asked.Add(-catchingUp)), func(m *node) bool {
+		return *m.disk.Load() != disk{delay: wellDisk} || !w.connectsNodes(n, m)
+	})
+	for _, other := range w.nodes {
+		hears := func(m *node) bool { return w.connectsNodes(m, other) }
+		if slices.ContainsFunc(well, hears) && slices.ContainsFunc(well, func(m *node) bool { return !hears(m) }) {
 			return false
 		}
-		for _, b := range working {
-			if !a.computer.off && !(w.network.isWhole(a.computer.machine, b.computer.machine, raftPort) && w.network.isWhole(a.computer.machine, b.computer.machine, grpcPort)) {
-				return false
-			}
-		}
 	}
-	return slices.Contains(working, n) && len(working) > len(w.nodes)/2 && asked.Sub(w.trouble) > catchingUp
+	return slices.Contains(well, n) && len(well) > len(w.nodes)/2 && asked.Sub(w.trouble) > catchingUp
+}
+
+func (w *world) connectsNodes(a, b *node) bool {
+	x, y := a.computer.machine, b.computer.machine
+	return a == b || w.network.isWhole(x, y, raftPort) && w.network.isWhole(x, y, grpcPort)
 }
 
 // hasDeliveredRelease reports whether every server that has had a lease has removed it, and its agent has delivered that. An agent that has
 // started later cannot tell a release from a loss (docs/internals/lease-ends.md, If a lease is missing in a resync).
 func (w *world) hasDeliveredRelease(l *lease, asked time.Time) bool {
 	for s, at := range l.removed {
-		if at.IsZero() || !w.hasDelivered(s, at, asked) || !w.agents[s.index].worksSince(l.began.Add(-delivery)) {
+		if at.IsZero() || !w.hasDelivered(s, at, asked) || !w.agents[s.index].worksSince(at.Add(-delivery)) {
 			return false
 		}
 	}
@@ -89,6 +92,7 @@ func (w *world) hasHadTimeToAsk(f *follower, n *node) bool {
 // its files, or told the cluster that it is down; and when such a server serves before the cluster has heard of its return.
 func (p *pair) noteGivenUp(leases ...*lease) {
 	for _, l := range leases {
+		l.mayBeDeleted = l.mayBeDeleted || slices.ContainsFunc(p.servers[:], func(s *server) bool { return s.inMaintenance })
 		l.givenUp = l.givenUp || !slices.ContainsFunc(p.servers[:], func(s *server) bool {
 			r := s.records[l.address]
 			return !s.inMaintenance && r.lease == l && r.renewed.Equal(l.renewed)
@@ -96,23 +100,32 @@ func (p *pair) noteGivenUp(leases ...*lease) {
 	}
 }
 
-// excuseWrongLease returns why an answer may lack a lease in use, or have it at a former port.
+// excuseWrongLease returns why an answer may have a lease in use at a former port, or a former lease of its address.
 func (p *pair) excuseWrongLease(l *lease) excuse {
 	switch {
 	case l.givenUp: // docs/maintenance.md, Take one server of a pair down; docs/ipv4.md, The promise
 		return "no server that counts has the lease"
 	case l.wrongClock && !p.agreesOn(l): // docs/failures.md, Wrong clocks
 		return "the servers disagree about a lease that has the time of a wrong clock"
-	case p.world.mayEndEarly(l.until): // the same
-		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
 	case p.wasReadAhead(l): // the same
 		return "an agent whose clock was ahead has read the lease first"
 	case p.isOnlyGrantedAgain(l): // docs/internals/lease-ends.md
 		return "one server has deleted the lease, and the cluster cannot know yet that the other has granted it too"
-	case time.Since(p.proven) > p.world.grace(): // docs/failures.md, Overdue leases
-		return "the grace time has passed"
 	}
 	return ""
+}
+
+// excuseLostLease returns why an answer may lack a lease in use.
+func (p *pair) excuseLostLease(l *lease) excuse {
+	switch {
+	case p.world.mayEndEarly(l.until): // docs/failures.md, Wrong clocks
+		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
+	case !p.ipv4 && time.Since(p.proven) > p.world.grace(): // docs/failures.md, Overdue leases
+		return "the grace time has passed"
+	case l.givenUp && !l.mayBeDeleted && !l.wrongClock && time.Until(l.shownUntil) > roundingSlack: // docs/failures.md: a server loses its database
+		return ""
+	}
+	return p.excuseWrongLease(l)
 }
 
 // wasReadAhead reports whether a lease may have ended early, because only agents whose clocks were ahead have read its newest transaction.
@@ -128,10 +141,12 @@ func (p *pair) isOnlyGrantedAgain(l *lease) bool {
 
 // excuseEndedLease returns why an answer may still have a lease that every server has removed.
 func (p *pair) excuseEndedLease(l *lease) excuse {
-	if slices.ContainsFunc(p.servers[:], func(s *server) bool { return s.computer.clockSet.Add(max(s.computer.clockOffset(), 0)).After(l.began) }) { // docs/failures.md, Wrong clocks
+	if !p.dhcpd && slices.ContainsFunc(p.servers[:], func(s *server) bool {
+		return s.computer.clockSet.Add(max(s.computer.clockOffset(), 0) + roundingSlack).After(l.began)
+	}) { // docs/failures.md, Wrong clocks
 		return "Kea may have deleted the lease only because its clock was set"
 	}
-	if slices.ContainsFunc(p.world.nodes[:], func(n *node) bool { return n.started.After(l.until) }) { // docs/internals/lease-ends.md
+	if len(p.world.nodesWorkingSince(l.until)) <= len(p.world.nodes)/2 { // docs/internals/lease-ends.md
 		return "it was released while the cluster may have been down"
 	}
 	if l.unseenLoss && slices.ContainsFunc(p.servers[:], func(s *server) bool { return !p.world.hasDelivered(s, l.until, time.Now()) }) { // the same

@@ -99,8 +99,8 @@ func (w *world) compare(who string, p *pair, l *lease, leases map[netip.Addr]hol
 	switch h, has := leases[l.address]; {
 	case d.why == "":
 	case !has:
-		w.convictUnless(p.excuseWrongLease(l), "lost lease", "%s lacks %v, although %s", who, l, d.why)
-	case h.client != l.client || h.port < d.port && (h.port != 0 || !p.dhcpd):
+		w.convictUnless(p.excuseLostLease(l), "lost lease", "%s lacks %v, although %s", who, l, d.why)
+	case h.client != l.client || h.port < d.port && (h.port != 0 || !p.dhcpd || !l.shown[l.port].IsZero()):
 		w.convictUnless(p.excuseWrongLease(l), "wrong port", "%s has client %d at port %d for %v, although %s", who, h.client, h.port, l, d.why)
 	}
 }
@@ -146,11 +146,11 @@ func (w *world) judgeLease(a *answer, l *lease) {
 	h, has := a.leases[l.address]
 	switch {
 	case a.ending == none:
-		if a.only.IsValid() && own.why != "" && a.pair.excuseWrongLease(l) == "" && !n.answers.IsZero() && a.asked.Sub(n.answers) > longestRefusal {
+		if a.only.IsValid() && own.why != "" && a.pair.excuseLostLease(l) == "" && !n.answers.IsZero() && a.asked.Sub(n.answers) > longestRefusal {
 			w.judgeSilence(a, l)
 		}
 	case a.ending == partial && !has && w.mayEndEarly(n.witness[l].until): // the node may not know of the last renewal
-	case a.ending == partial || a.only.IsValid() && has: // a lease over UDP may come from a node without a majority
+	case a.ending == partial || a.only.IsValid() && has && !w.hasHadTimeToCatchUp(n, a.asked): // a lease over UDP may come from a node without a majority
 		w.compare(a.String(), a.pair, l, a.leases, own)
 	default:
 		d := w.demandOfCluster(a.pair, l, a.asked)

@@ -37,6 +37,11 @@ type record struct {
 	ended   int64     // when the client released it, like stamp; 0: it has not
 }
 
+// isOlderThan reports whether the record exists, and is of an earlier transaction than other.
+func (r record) isOlderThan(other record) bool {
+	return r.lease != nil && r.renewed.Before(other.renewed)
+}
+
 // serverState is a server's view of its pair.
 type serverState int
 
@@ -140,6 +145,7 @@ func (p *pair) tick() {
 		for _, r := range s.sortedRecords() {
 			if s.hasRunOut(r) {
 				delete(s.records, r.lease.address)
+				r.lease.wrongClock = r.lease.wrongClock || r.lease.inUse() && s.partner().records[r.lease.address].isOlderThan(r)
 				s.append(s.format(r, expired))
 			}
 		}
@@ -297,6 +303,7 @@ func (s *server) wipe() {
 		return
 	}
 	for _, r := range s.sortedRecords() {
+		r.lease.mayBeDeleted = true
 		s.append(s.format(r, released))
 	}
 	clear(s.records)
