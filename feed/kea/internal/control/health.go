@@ -26,16 +26,24 @@ type Health struct {
 }
 
 // timeRange has the earliest and the latest possible time of an event.
-type timeRange struct{ earliest, latest time.Time }
+type timeRange struct {
+	earliest, latest time.Time
+	ahead            bool // Kea gave a negative age, because its clock was set back to before the event. The range then only identifies the event
+}
 
 // TimeRangeOf returns when an event was, whose age Kea has given in whole seconds.
 func TimeRangeOf(asked, received time.Time, seconds int64) timeRange {
 	ago := time.Duration(seconds) * time.Second
-	return timeRange{asked.Add(-ago - time.Second), received.Add(-ago)}
+	return timeRange{asked.Add(-ago - time.Second), received.Add(-ago), seconds < 0}
 }
 
 // After reports whether s was certainly later than other.
 func (s timeRange) After(other timeRange) bool { return s.earliest.After(other.latest) }
+
+// replaces reports whether s is a newer event than before. If before lies ahead, a newer event seems to be earlier.
+func (s timeRange) replaces(before timeRange) bool {
+	return s.After(before) || before.ahead && before.After(s)
+}
 
 // HARelationship is one relationship of the HA hook.
 type HARelationship struct {
@@ -171,7 +179,7 @@ func (c *Control) askStatus(ctx context.Context) (Health, error) {
 		h.SocketErrors = content.Sockets.Errors
 	}
 	if content.PID != nil && content.Uptime != nil && content.Reload != nil {
-		up, loaded := min(max(*content.Uptime, 0), maxSeconds), min(max(*content.Reload, 0), maxSeconds)
+		up, loaded := min(max(*content.Uptime, -maxSeconds), maxSeconds), min(max(*content.Reload, -maxSeconds), maxSeconds)
 		h.Process, h.Pid = true, *content.PID
 		h.Started, h.Reloaded = TimeRangeOf(r.asked, r.received, up), TimeRangeOf(r.asked, r.received, loaded)
 		h.reloads = c.reloads.note(h.Pid, r.asked, r.received, loaded)

@@ -153,3 +153,23 @@ func TestUnservedClients(t *testing.T) {
 		}
 	}
 }
+
+// TestClockSetBackBeforeTheStart: Kea's ages are negative. That is one change, and a later start or reload is still seen.
+func TestClockSetBackBeforeTheStart(t *testing.T) {
+	kea := &keatest.StatusKea{}
+	server := httptest.NewServer(kea)
+	defer server.Close()
+	v := control.NewMonitor(keatest.NewControl(t, control.ControlConfig{URL: server.URL}))
+	const unclear = "Kea was restarted, or its clock was set"
+	began := time.Now()
+	for i, step := range []struct {
+		up, reload int64
+		news       string
+	}{{100, 100, ""}, {-3500, -3500, unclear}, {-3500, -3500, ""}, {-3500, 0, "Kea reloaded its configuration"}, {0, 0, unclear}} {
+		passed := keatest.Uptime(began)
+		kea.Status.Store(fmt.Sprintf(`{"pid":1,"uptime":%d,"reload":%d}`, step.up+passed, step.reload+passed))
+		if news, err := v.Check(t.Context()); err != nil || news != step.news {
+			t.Errorf("step %d: news %q, want %q; error %v", i, news, step.news, err)
+		}
+	}
+}

@@ -15,6 +15,7 @@ type Memory struct {
 	doubted bool      // Kea's database has lost leases since Kea loaded them
 	loaded  uint64    // the last result of the function load that Begin and Reloaded are given
 	asked   time.Time // when load was called
+	seen    time.Time // when the first resync after Kea's newest load began
 }
 
 // Begin sets the Memory, Since and Loaded of b for a Kea with the fresh status h. The memory changes when Kea has loaded its leases again, at a start
@@ -41,6 +42,12 @@ func (m *Memory) Begin(b *input.Begin, h Health, load func() uint64) (known bool
 	b.Memory, b.Since, b.Loaded = m.number, h.Reloaded.earliest, h.Reloaded.latest.Add(late)
 	if h.restartedSince(m.of) {
 		b.Since, b.Loaded = h.Started.earliest, h.Started.latest.Add(late)
+	}
+	if !same {
+		m.seen = time.Now()
+	}
+	if limit := m.seen.Add(late); b.Loaded.After(limit) { // Kea's clock was set back
+		b.Loaded = limit
 	}
 	if m.doubted && !known {
 		b.Loaded = time.Now() // nobody knows when it lost its leases
@@ -71,10 +78,10 @@ func (m *Memory) Doubt() { m.number, m.doubted = 0, true }
 func (m *Memory) Doubted() bool { return m.doubted }
 
 func (h *Health) restartedSince(before Health) bool {
-	return h.Process && before.Process && (h.Pid != before.Pid || h.Started.After(before.Started))
+	return h.Process && before.Process && (h.Pid != before.Pid || h.Started.replaces(before.Started))
 }
 
 // loadedSince reports whether Kea has loaded its leases again, by a restart or a reload, between the older status before and h.
 func (h *Health) loadedSince(before Health) bool {
-	return h.restartedSince(before) || h.Process && before.Process && (h.reloads != before.reloads || h.Reloaded.After(before.Reloaded))
+	return h.restartedSince(before) || h.Process && before.Process && (h.reloads != before.reloads || h.Reloaded.replaces(before.Reloaded))
 }

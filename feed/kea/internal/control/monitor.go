@@ -35,6 +35,8 @@ func (v *Monitor) Check(ctx context.Context) (change string, err error) {
 func (v *Monitor) Compare(h Health) (change string) {
 	switch {
 	case !v.seen:
+	case h.restartedSince(v.Last) && h.Pid == v.Last.Pid: // in a container, a new Kea has the same pid
+		change = "Kea was restarted, or its clock was set"
 	case h.restartedSince(v.Last):
 		change = "Kea was restarted"
 	case h.loadedSince(v.Last):
@@ -64,6 +66,7 @@ type reloadCounter struct {
 	pid    int64
 	latest time.Time // the latest possible time of the last counted reload, according to all answers so far
 	noted  time.Time // when the last answer came
+	last   timeRange // of the last answer
 }
 
 // note records a status in which Kea says how many seconds ago it read its configuration. It returns the number of reloads seen so far.
@@ -73,14 +76,14 @@ func (c *reloadCounter) note(pid int64, asked, received time.Time, seconds int64
 	defer c.mu.Unlock()
 	c.latest = c.latest.Add(max(0, received.Sub(c.noted)) / driftDivisor)
 	switch {
-	case pid != c.pid || reloaded.earliest.After(c.latest):
+	case pid != c.pid || reloaded.earliest.After(c.latest) || c.last.ahead && reloaded.replaces(c.last):
 		c.count++
 		c.latest = reloaded.latest
 	case asked.Before(c.noted): // another goroutine asked at the same time: this answer may be from before the counted reload
 	case reloaded.latest.Before(c.latest):
 		c.latest = reloaded.latest
 	}
-	if c.pid = pid; received.After(c.noted) {
+	if c.pid, c.last = pid, reloaded; received.After(c.noted) {
 		c.noted = received
 	}
 	return c.count
