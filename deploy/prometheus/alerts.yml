@@ -54,7 +54,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"server-disk-full\"})"
         for: 60s
         annotations:
-          summary: "{{ $labels.subject }}: The disk of the lease file that Kea's agent follows has less than 1 MiB free."
+          summary: "{{ $labels.subject }}: The disk of the lease file that Kea's agent follows has less than 1 MiB free, or no free inodes."
           description: "A server that cannot write a lease neither gives nor renews it. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#server-disk-full."
       - alert: LeaseholdPairNotServing
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pair-not-serving\"})"

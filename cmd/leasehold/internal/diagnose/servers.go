@@ -24,9 +24,11 @@ func serverRules() []Rule {
 	}, {
 		ID: ServerDiskFull, About: Source, Severity: Warning, Alert: time.Minute,
 		Find:   findServerProblems(ingestv1.ProblemDiskFull, "The disk of the DHCP server of %s is full", ""),
-		Means:  "The disk of the lease file that Kea's agent follows has less than 1 MiB free.",
+		Means:  "The disk of the lease file that Kea's agent follows has less than 1 MiB free, or no free inodes.",
 		Effect: "A server that cannot write a lease neither gives nor renews it.",
-		Cure: "Make room on that disk, but delete no lease file. If Kea then still logs that it failed to write, restart it. " +
+		Cure: "Make room on that disk (`df`, `df -i`), but delete no lease file. " +
+			"If Kea has logged that new leases will not persist, a restart loses leases: reload the agent, wait for its resync, and then restart one Kea at a time. " +
+			"Otherwise restart Kea only if it still logs that it failed to write. " +
 			"Kea may write leases that it has refused meanwhile: they count until they run out. Half a line stays until Kea's next cleanup (lfc-interval).",
 	}, {
 		ID: PairNotServing, About: Source, Severity: Warning, Alert: time.Minute, Find: pairNotServing,

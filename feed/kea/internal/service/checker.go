@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -70,11 +71,19 @@ func (c *Checker) Check(ctx context.Context) {
 // minFreeSpace is the free space, in octets, below which a disk counts as full. Some file systems refuse writes before they count zero.
 const minFreeSpace = 1 << 20
 
-// findFullDisk returns a problem if the disk of the lease file is full. Kea counts no failed writes.
+// findFullDisk returns a problem if the disk of the lease file is full. Kea counts no failed writes. If the file is missing, its folder counts.
 func findFullDisk(leaseFile string) []*ingestv1.Problem {
 	var s unix.Statfs_t
-	if leaseFile == "" || unix.Statfs(leaseFile, &s) != nil || s.Blocks == 0 {
+	if leaseFile == "" || unix.Statfs(leaseFile, &s) != nil && unix.Statfs(filepath.Dir(leaseFile), &s) != nil || s.Blocks == 0 {
 		return nil
+	}
+	return judgeDisk(leaseFile, &s)
+}
+
+// judgeDisk returns a problem if the disk s lacks inodes or space.
+func judgeDisk(leaseFile string, s *unix.Statfs_t) []*ingestv1.Problem {
+	if s.Files > 0 && s.Ffree == 0 { // some file systems count no inodes
+		return []*ingestv1.Problem{{Code: ingestv1.ProblemDiskFull, Text: fmt.Sprintf("the disk of Kea's lease file %s has no free inodes", leaseFile)}}
 	}
 	free := uint64(max(s.Bavail, 0)) * uint64(s.Bsize)
 	if free >= minFreeSpace {
