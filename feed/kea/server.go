@@ -132,7 +132,7 @@ func (s *Server) newJournal() input.Journal {
 		}
 	}
 	return leasefile.NewInput(leasefile.NewFollower(leasefile.FollowConfig{Path: keaconfig.BehindLinks(s.kea.LeaseFile), Logger: s.kea.Log,
-		Report: countRefused, Past: &s.filePast, Family: s.kea.Family, Host: s.config.Host}), s.kea, s.sender.Roles)
+		Report: countRefused, Past: &s.filePast, Family: s.kea.Family, Host: s.config.Host, Lister: s.sender.Roles.Lister}), s.kea, s.sender.Roles)
 }
 
 func (s *Server) newPageReader() input.Lister {

@@ -74,6 +74,7 @@ func (RealDisk) Siblings(beginning string) (names []string, err error) {
 // is complete, because Kea closes it first.
 func OpenSet(ctx context.Context, d disk, path string) ([]LeaseFile, error) {
 	names := [...]string{path + ".completed", path + ".2", path + ".1", path}
+	onlyRotated := true // every attempt has found a rotated file, and no current one
 	for range openAttempts {
 		files, err := openNames(d, names[:])
 		if err != nil {
@@ -96,12 +97,16 @@ func OpenSet(ctx context.Context, d disk, path string) ([]LeaseFile, error) {
 		case same && current != nil:
 			return withoutNil(files), nil
 		}
+		onlyRotated = onlyRotated && same
 		if err := CloseFiles(files); err != nil {
 			return nil, err
 		}
 		if err := retry.PauseFor(ctx, openPause); err != nil {
 			return nil, err
 		}
+	}
+	if onlyRotated {
+		return nil, fmt.Errorf("open lease file %s: %w: Kea has renamed it for a cleanup, and has made no new one. %s", path, fs.ErrNotExist, unwrittenAdvice)
 	}
 	return nil, fmt.Errorf("open lease file %s: %w", path, ErrRotating)
 }

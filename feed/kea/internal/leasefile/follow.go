@@ -38,6 +38,7 @@ type FollowConfig struct {
 	Family *scan.SourceFamily    // nil: that of the first file
 	Past   *Past                 // what the previous run knew; nil: each run starts without it
 	Host   *host.Host            // nil: this machine
+	Lister bool                  // whether Kea can list its leases in place of a file that cannot be read
 }
 
 // Follower reads Kea's lease file: first its contents, and then each line that Kea appends.
@@ -184,7 +185,7 @@ func (f *Follower) Read(ctx context.Context, requests <-chan struct{}, send inpu
 		case err != nil:
 			return err
 		case why == doorbell.Rung:
-			s.resyncDue = true
+			s.resyncDue, s.nextList = true, time.Time{}
 		case why == doorbell.Changed && s.resyncDue:
 			s.retrySoon()
 		}

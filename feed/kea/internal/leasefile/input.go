@@ -63,7 +63,8 @@ func (in *Input) Problems() problem.List {
 		return slices.DeleteFunc(in.watcher.Problems.List(), func(p problem.Problem) bool { return p.Code == problem.Fault })
 	}
 	l := in.follower.Problems()
-	if in.Evidence != nil {
+	// A file that cannot be read lacks Kea's leases too, but the advice for a dead file would be wrong: a restart may lose leases.
+	if in.Evidence != nil && !slices.ContainsFunc(l, func(p problem.Problem) bool { return p.About == unreadable.About }) {
 		l = l.Add(deadFile.With(in.Evidence.trouble()))
 	}
 	return l.Add(in.watcher.Problems.List()...)

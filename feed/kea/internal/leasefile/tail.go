@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -27,7 +28,8 @@ type FollowRun struct {
 	nextAttempt time.Time
 	lastAttempt time.Time
 	pause       time.Duration
-	resyncErr   error // why the last attempt failed
+	resyncErr   error     // why the last attempt failed
+	nextList    time.Time // when requestList may ask again; zero: at once
 
 	memory     uint64        // the feed.Statement.Memory of the newest resync; 0 before the first resync
 	compacted  bool          // whether the files of the newest resync included one that LFC had compacted
@@ -67,12 +69,28 @@ func (s *FollowRun) step() error {
 	}
 	err := errors.Join(s.resyncErr, readErr)
 	s.noteReadError(err)
+	if err := s.requestList(err); err != nil {
+		return err
+	}
 	s.checkAbandoned()
 	if err := s.reportLoss(err); err != nil {
 		return err
 	}
 	s.noteReplaced()
 	round.End(readErr == nil && s.isCurrent())
+	return nil
+}
+
+// requestList asks for Kea's list while the file cannot be read, at once and then every minute. Otherwise a list follows only a resync of the
+// file, and none can be made.
+func (s *FollowRun) requestList(readErr error) error {
+	switch now := s.Clock(); {
+	case readErr == nil:
+		s.nextList = time.Time{}
+	case s.Config.Lister && !now.Before(s.nextList):
+		s.nextList = now.Add(control.DefaultPoll)
+		return s.Out(input.ListNeeded{})
+	}
 	return nil
 }
 
