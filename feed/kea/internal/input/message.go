@@ -31,13 +31,19 @@ type Begin struct {
 	// SQL means that Kea's leases are in an SQL database, which may lose the newest ones while Kea keeps running, or that Kea has lost some in
 	// this way. So a lease that Kea does not find may be lost, and need not have ended.
 	SQL bool
-	// Overwritten means that the lease file has a running IPv4 lease, and after it an older lease of the same address. Kea has only the older.
-	Overwritten bool
+	// Overwritten has each running IPv4 lease after which the lease file has an older lease of the same address. Kea has only the older.
+	Overwritten []LeaseID
 
 	Database uint64 // of a Journal that reads an SQL database itself: see feed.Proof. It replaces Setup.Database
 
 	Loads    uint64 // control.Health.Loads from before the links were read; 0: Kea does not report it
 	Informed bool   // Kea gets the leases of its HA partner, if it has one
+}
+
+// LeaseID names one version of an IPv4 lease.
+type LeaseID struct {
+	Address     [4]byte
+	Transaction uint32 // seconds since 1970
 }
 
 // Snapshot has leases as they were at the time Asked or later: a part of the lease file, or a page.

@@ -2,9 +2,11 @@ package leasefile
 
 import (
 	"errors"
+	"hash/crc32"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/internal/shared"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -143,35 +145,54 @@ func (s *FileIndex) indexLine(i int, line []byte, err error) {
 // runningLease describes a lease in the file that has not expired.
 type runningLease struct {
 	transaction uint32 // seconds since 1970
+	valid       uint32 // seconds
+	client      uint32 // see clientOf
 	overwritten bool   // a later line has an older lease
 }
 
+// clientOf returns a checksum of the client of an IPv4 lease, which needs less memory than its identifiers.
+func clientOf(r *record.Row) uint32 {
+	return crc32.Update(crc32.ChecksumIEEE(r.DUID), crc32.IEEETable, r.ClientID)
+}
+
+// rebindsAt returns when a client that could not renew its lease asks any server, by the default of RFC 2131.
+func (l runningLease) rebindsAt() int64 { return int64(l.transaction) + int64(l.valid)*7/8 }
+
+// maxPartnerSkew is how many seconds the clock of Kea's HA partner may be ahead. Beyond that the two exchange no leases.
+const maxPartnerSkew = 60
+
 // noteOrder notes whether a line replaces a running IPv4 lease by an older one. This happens after Kea's connection to its HA partner was cut: Kea stores the
 // partner's late updates even over newer leases. A difference of one second is ignored, because Kea's threads may write such lines out of order.
+//
+// A renewal after Kea's clock was set back looks the same. So an older lease of the same client does not count if the newer one is dated in the
+// future, or if the older one still runs, and lasts until the client must have asked again.
 func (s *FileIndex) noteOrder(r *record.Row) {
 	if s.leased == nil || !r.IPv4() {
 		return
 	}
 	key := r.Prefix.Addr().As4()
-	switch newest := s.leased[key]; {
-	case r.Transaction()+1 < int64(newest.transaction) && (r.Leased() || newest.overwritten):
-		newest.overwritten = true
+	newest, client := s.leased[key], clientOf(r)
+	sameClient := r.Leased() && client == newest.client
+	clockWasAhead := sameClient && int64(newest.transaction) > s.now+maxPartnerSkew
+	switch {
+	case r.Transaction()+1 < int64(newest.transaction) && (r.Leased() || newest.overwritten) && !clockWasAhead:
+		newest.overwritten = !sameClient || r.Until() <= max(s.now, newest.rebindsAt())
 		s.leased[key] = newest
 	case r.Leased() && r.Until() > s.now:
-		s.leased[key] = runningLease{transaction: uint32(r.Transaction())}
+		s.leased[key] = runningLease{transaction: uint32(r.Transaction()), valid: r.Valid, client: client}
 	default:
 		delete(s.leased, key)
 	}
 }
 
-// hasOverwritten reports whether an older lease has replaced any running IPv4 lease in the file, as recorded by noteOrder.
-func (s *FileIndex) hasOverwritten() bool {
-	for _, l := range s.leased {
+// findOverwritten returns the running IPv4 leases that an older lease has replaced in the file, as recorded by noteOrder.
+func (s *FileIndex) findOverwritten() (found []input.LeaseID) {
+	for address, l := range s.leased {
 		if l.overwritten {
-			return true
+			found = append(found, input.LeaseID{Address: address, Transaction: l.transaction})
 		}
 	}
-	return false
+	return found
 }
 
 // reclaimsReleased reports whether the DHCPv4 line r only reclaims a lease that was already released. The index then keeps the line of the release,

@@ -14,24 +14,36 @@ func TestLateUpdateOverwritesARunningLease(t *testing.T) {
 	}
 	deleted, reclaimed := lease(990), lease(850)
 	deleted.Valid, deleted.Expire, reclaimed.State = 0, 990, record.StateReclaimed
+	other := func(r record.Row) record.Row {
+		r.DUID = []byte{2, 0, 0, 0, 0, 2}
+		return r
+	}
 	for name, c := range map[string]struct {
 		rows []record.Row
 		want bool
 	}{
-		"renewals":                    {[]record.Row{lease(950), lease(990)}, false},
-		"threads":                     {[]record.Row{lease(990), lease(989)}, false},
-		"a late update":               {[]record.Row{lease(990), lease(950)}, true},
-		"which Kea reclaims":          {[]record.Row{lease(990), lease(850), reclaimed}, true},
-		"and a renewal":               {[]record.Row{lease(990), lease(950), lease(995)}, false},
-		"after a release":             {[]record.Row{lease(990), deleted, lease(950)}, false},
-		"of a lease that has run out": {[]record.Row{lease(890), lease(850)}, false},
+		"renewals":                     {[]record.Row{lease(950), lease(990)}, false},
+		"threads":                      {[]record.Row{lease(990), lease(989)}, false},
+		"a late update":                {[]record.Row{lease(990), lease(950)}, true},
+		"which Kea reclaims":           {[]record.Row{lease(990), lease(850), reclaimed}, true},
+		"and a renewal":                {[]record.Row{lease(990), lease(950), lease(995)}, false},
+		"a clock that was a day ahead": {[]record.Row{lease(now + 86400), lease(950)}, false},
+		"and the next client":          {[]record.Row{lease(now + 86400), lease(850), reclaimed, other(lease(990))}, false},
+		"another client in its place":  {[]record.Row{lease(now + 86400), other(lease(990))}, true},
+		"a partner's clock":            {[]record.Row{lease(now + 30), lease(950)}, true},
+		"a small step of the clock":    {[]record.Row{lease(990), lease(982)}, false},
+		"two small steps":              {[]record.Row{lease(990), lease(982), lease(974)}, true},
+		"another client just before":   {[]record.Row{lease(990), other(lease(982))}, true},
+		"Kea's lease has just run out": {[]record.Row{lease(905), lease(897)}, true},
+		"after a release":              {[]record.Row{lease(990), deleted, lease(950)}, false},
+		"of a lease that has run out":  {[]record.Row{lease(890), lease(850)}, false},
 	} {
 		s := NewFileIndex(nil)
 		s.now, s.leased = now, map[[4]byte]runningLease{}
 		for _, r := range c.rows {
 			s.noteOrder(&r)
 		}
-		if got := s.hasOverwritten(); got != c.want {
+		if got := len(s.findOverwritten()) > 0; got != c.want {
 			t.Errorf("%s: overwritten = %v", name, got)
 		}
 	}

@@ -24,7 +24,7 @@ func (t *resync) newBegin() *input.Begin {
 		t.restorePast(t.next.Files[0])
 	}
 	compacted := slices.ContainsFunc(t.older, func(f LeaseFile) bool { return !strings.HasSuffix(f.Name(), ".1") })
-	b := &input.Begin{Partial: t.compacted && !compacted, Since: t.Clock(), Lost: t.lost, Overwritten: t.index.hasOverwritten()}
+	b := &input.Begin{Partial: t.compacted && !compacted, Since: t.Clock(), Lost: t.lost, Overwritten: t.index.findOverwritten()}
 	if t.Tail != nil && t.Tail.Broken != nil && !t.Tail.Broken.at.IsZero() {
 		b.Since = t.Tail.Broken.at // lines appended since then were sent, although Kea may have lost leases: see input.Begin
 	}

@@ -114,7 +114,7 @@ func (m *Merge) PlanResync(from Role, b *input.Begin, pair Pair) Plan {
 		p.Memory, p.Since = pair.SpareMemory, m.now
 	}
 	m.loaded, m.lateUpdates = record.Later(b.Loaded, m.loaded), pair.Configured && !b.SQL && !pair.BothPush
-	m.sql, m.overwritten = b.SQL, m.overwritten || b.Overwritten
+	m.sql, m.overwritten = b.SQL, m.overwritten || len(b.Overwritten) > 0
 	if from != m.authority {
 		p.CompareTimes = m.open == Nobody
 		return p
@@ -145,6 +145,9 @@ func (m *Merge) BeginResync(p Plan) (open bool) {
 
 // NoteLoss notes an input.Gap with Lost. The next resync reports it.
 func (m *Merge) NoteLoss() { m.lost, m.coversLoss = true, false }
+
+// ReportsOverwritten reports whether the newest resync of this run reports input.Begin.Overwritten as a loss.
+func (m *Merge) ReportsOverwritten() bool { return m.reportsLoss }
 
 // AbandonResync gives up the open resync, if there is one. Its End will end no lease.
 func (m *Merge) AbandonResync() { m.open, m.keepSince = Nobody, time.Time{} }

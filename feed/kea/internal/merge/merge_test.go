@@ -91,7 +91,7 @@ func TestWhichResyncCountsAndWhenOneIsDue(t *testing.T) {
 			{begin(Lister, first, Pair{BothPush: true, SpareMemory: 9}), "memory 9 new begin open"},
 			{begin(Lister, first, Pair{BothPush: true, Informed: true, SpareMemory: 8}), "memory 1 new begin open"}}},
 		"an overwritten lease is reported until a resync ends": {bothRoles, []row{
-			{begin(Journal, input.Begin{Overwritten: true}, paired), "memory 0 compare"}, {begin(Lister, first, paired), "memory 1 new begin lost open"},
+			{begin(Journal, input.Begin{Overwritten: []input.LeaseID{{}}}, paired), "memory 0 compare"}, {begin(Lister, first, paired), "memory 1 new begin lost open"},
 			{begin(Lister, first, paired), "memory 1 begin lost open"}, {end(Lister), "ended true, next nobody"}, {begin(Lister, first, paired), "memory 1 begin open"}}},
 		"a loss is reported until a later resync ends": {bothRoles, []row{
 			{begin(Lister, first, Pair{}), "memory 1 new begin open"}, {noteLoss, ""}, {end(Lister), "ended true, next nobody"},

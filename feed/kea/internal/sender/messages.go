@@ -51,6 +51,7 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 		r.Kea.NoteSetup(b.Setup)
 	}
 	r.progress.noteBegin(from, b)
+	b.Overwritten = r.overwritten.dropReported(b.Overwritten)
 	r.checkClock()
 	plan := r.Merge.PlanResync(from, b, merge.Pair{Configured: r.progress.setup.Partner, Informed: r.Kea.Control.Informed(),
 		BothPush: r.Pusher.HasTwoSenders(), SpareMemory: feed.NewMemory()})
@@ -137,7 +138,14 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 	if r.age.known {
 		feed.DataSince(r.sink, r.age.oldest)
 	}
-	return r.sink.EndResync(ctx)
+	if err := r.sink.EndResync(ctx); err != nil || !r.Merge.ReportsOverwritten() {
+		return err
+	}
+	receipt, err := r.sink.Receipt(ctx)
+	if err == nil {
+		r.overwritten.noteSent(receipt)
+	}
+	return err
 }
 
 // noteExpired tells the sink the latest expiry of the reclaimed leases among the rows.

@@ -44,9 +44,10 @@ type Sender struct {
 	Service *service.Checker
 
 	// Only the goroutine of the current run uses these fields.
-	Merge   *merge.Merge
-	pending []pendingPush   // sent and not acknowledged, in order
-	subnets map[string]bool // the subnet ids seen so far in links or leases
+	Merge       *merge.Merge
+	pending     []pendingPush   // sent and not acknowledged, in order
+	subnets     map[string]bool // the subnet ids seen so far in links or leases
+	overwritten overwrittenLeases
 
 	strays    strays.Counter
 	repaired  atomic.Uint64 // the number of lost pushes when the last complete resync began
