@@ -260,7 +260,7 @@ func (f *follower) handleRecord(r record, each func(*lease) error) error {
 			continue
 		}
 		if l.v4 != nil {
-			f.source.grants.classify(l, !f.hasResynced)
+			f.source.grants.classify(l, !f.hasResynced, f.dhcpdTime().Unix())
 		}
 		if err := each(l); err != nil {
 			return err

@@ -11,11 +11,44 @@ import (
 // pair divides its addresses. Only the previous block shows which of these has happened.
 type grants map[netip.Addr]grant
 
+// ownGrant is what the blocks of an address have shown about the last grant that this server of a failover pair has made itself.
+type ownGrant struct {
+	unacknowledged int64 // its cltt, if the partner has not answered it
+	crossedBy      int64 // the starts of an update that the partner sent before it knew of the grant
+	futureCltt     int64 // its cltt, if that was seen in the future
+}
+
+// clockSlack is by how many seconds a block may be newer than the batch in which it is read.
+const clockSlack = 2
+
+// isReplaced takes the next active block. It reports whether the block has a newer grant of the partner, although its cltt is after its starts.
+//
+// dhcpd stores each update of its partner, and keeps its own cltt and option 82. If cltt is the later time, then either the update came late, or
+// one of the two clocks was wrong. The order of the messages tells which: a late update arrives before the partner acknowledges this server's
+// grant, and the acknowledgement makes tsfp equal to tstp. A cltt in the future says nothing about the order, also after that time has come.
+func (o *ownGrant) isReplaced(l *lease, now int64) bool {
+	v, waited := l.v4, o.unacknowledged == l.cltt
+	if o.unacknowledged = 0; v.atsfp == 0 {
+		o.unacknowledged = l.cltt
+	}
+	if v.tsfp == 0 || v.starts <= 0 || l.cltt <= v.starts {
+		return false
+	}
+	if waited {
+		o.crossedBy = v.starts
+	}
+	if l.cltt > now+clockSlack {
+		o.futureCltt = l.cltt
+	}
+	return l.cltt == o.futureCltt || v.tsfp != v.tstp && v.starts != o.crossedBy
+}
+
 type grant struct {
 	starts, ends int64
 	earlierEnd   int64  // the end of an earlier lease whose block came after this one
 	promised     int64  // the end that the client was given, if dhcpd has lost it: see followedBy
 	client       string // the client key from binding.AppendDUID4; empty for a client without a hardware address
+	own          ownGrant
 }
 
 // classify decides whether the next block of dhcpd -4 ends a lease early. If so, l.status becomes the reason, and l.ends becomes the time
@@ -28,10 +61,13 @@ type grant struct {
 // When a client releases its lease, dhcpd sets the lease's end to the current time. When an operator changes the state (omshell), the end stays the same.
 // If the operator sets the state free or expired, the block looks like an expiry caused by a wrong clock. So classify leaves such a lease to the next
 // resync.
-func (g grants) classify(l *lease, first bool) {
+func (g grants) classify(l *lease, first bool, now int64) {
 	v := l.v4
 	before, known := g[v.Address]
 	if l.status == active {
+		if before.own.isReplaced(l, now) {
+			l.setTimes4(true)
+		}
 		g[v.Address] = before.followedBy(l)
 		return
 	}
@@ -80,10 +116,10 @@ func (g grants) classify(l *lease, first bool) {
 // keeps only its cltt. The client still has the newer lease.
 func (before grant) followedBy(l *lease) grant {
 	v := l.v4
-	next := grant{starts: v.starts, ends: l.ends, client: string(binding.AppendDUID4(nil, v.HardwareType, v.HardwareAddress, nil))}
+	next := grant{starts: v.starts, ends: l.ends, own: before.own, client: string(binding.AppendDUID4(nil, v.HardwareType, v.HardwareAddress, nil))}
 	switch {
 	case next.client != before.client || before.ends == never:
-	case next.starts < before.starts && l.transaction >= before.starts:
+	case next.starts < before.starts && l.cltt >= before.starts:
 		next.promised = max(before.ends, before.promised)
 	case next.starts == before.starts:
 		next.promised = before.promised

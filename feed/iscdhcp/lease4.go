@@ -16,6 +16,11 @@ type block4 struct {
 	binding.Lease4
 	starts     int64 // seconds since 1970; 0: the block has none
 	releasedAt int64 // when the client released the lease, in seconds since 1970; 0: unknown. grants.classify sets it
+
+	// In a failover pair, each update of a lease has a potential expiry. 0: the block has none.
+	tstp  int64 // that of this server's last update
+	tsfp  int64 // that of the partner's last update or acknowledgement
+	atsfp int64 // the same as tsfp, but 0 from this server's grant until the partner's next word
 }
 
 // hardwareTypes maps dhcpd's names of hardware types to htype.
@@ -74,6 +79,12 @@ func (r *reader4) take(words []token) (bad *lineError) {
 		r.ends, bad = parseTime(words[1:])
 	case "cltt":
 		r.cltt, bad = parseTime(words[1:])
+	case "tstp": // a lease can be used without these three
+		v.tstp, _ = parseTime(words[1:])
+	case "tsfp":
+		v.tsfp, _ = parseTime(words[1:])
+	case "atsfp":
+		v.atsfp, _ = parseTime(words[1:])
 	case "binding":
 		if r.status, r.hasStatus = statuses[string(last.keyword())]; last.is("bootp") || last.is("reserved") { // of older releases
 			r.status, r.hasStatus = active, true
@@ -145,10 +156,6 @@ func (r *reader4) subOption(name token, words []token) {
 }
 
 // finish computes the lease's times. It returns an error if the lease cannot be used.
-//
-// A server of a failover pair also writes the leases that its partner has granted. Such a copy has the right starts and ends. But cltt, option
-// 82 and names are missing, or date from the last time that this server served the client. So the copy is dated one second early, with the
-// same end. It then overrides all earlier transactions, but never the partner's own report.
 func (r *reader4) finish(address token) *lineError {
 	v := r.v4
 	if err := lease4.Trim(&v.Lease4); err != nil {
@@ -169,16 +176,25 @@ func (r *reader4) finish(address token) *lineError {
 	case !v.hasClient():
 		return newLineError(address, ErrMissing, "hardware or uid")
 	}
-	if r.cltt > 0 && r.cltt < v.starts {
-		v.RelayAgentInfo = nil // the client may have moved since
-	}
-	if r.cltt < v.starts {
-		r.transaction--
-	}
-	if r.valid = binding.Infinity; r.ends != never {
-		r.valid = min(max(lifetime(r.ends-r.transaction), 1), binding.Infinity-1)
-	}
+	r.setTimes4(r.cltt < v.starts)
 	return nil
+}
+
+// setTimes4 computes the transaction and the lifetime of an active lease. isCopy says that the failover partner has granted it.
+//
+// A server of a failover pair also writes the leases that its partner has granted. Such a copy has the right starts and ends. But cltt, option
+// 82 and names are missing, or date from the last time that this server served the client. So the copy is dated one second early, with the
+// same end. It then overrides all earlier transactions, but never the partner's own report.
+func (l *lease) setTimes4(isCopy bool) {
+	if isCopy {
+		l.transaction = l.v4.starts - 1
+	}
+	if isCopy && l.cltt > 0 {
+		l.v4.RelayAgentInfo = nil // the client may have moved since
+	}
+	if l.valid = binding.Infinity; l.ends != never {
+		l.valid = min(max(lifetime(l.ends-l.transaction), 1), binding.Infinity-1)
+	}
 }
 
 func (v *block4) hasClient() bool { return len(v.HardwareAddress) > 0 || len(v.ClientID) > 0 }
