@@ -33,6 +33,7 @@ type follower struct {
 	parser          *recordParser
 	whole           bool              // whether the file was found complete before; an incomplete last record then means that dhcpd is still writing
 	completeness    completenessCheck // checks the part that was read
+	cutShort        bool              // whether that part shows a failed write: see record.isCutShort
 	oldest          int64             // the oldest transaction that readAllLeases has found, in seconds since 1970; 0: none
 	marks           marks             // identifies two records of the part that was read, to recognize the file after an edit
 	earlier         *earlier          // the memory and the marks from before the file was overwritten; nil after the next resync
@@ -154,7 +155,7 @@ func (f *follower) startReading(file *text.File, info fs.FileInfo) {
 // missing leases. dhcpd records the end of a lease before it omits the lease. So a lease that is missing without a recorded end has one of three causes:
 // dhcpd has lost it, somebody has removed it, or it ended while the agent was not running.
 func (f *follower) rewind() {
-	f.at, f.reportedUpTo, f.resyncDue, f.whole = place{line: 1}, 0, true, false
+	f.at, f.reportedUpTo, f.resyncDue, f.whole, f.cutShort = place{line: 1}, 0, true, false, false
 	if f.earlier == nil {
 		f.earlier = &earlier{memory: f.source.memory, marks: f.source.marks}
 	}
@@ -241,6 +242,7 @@ func (f *follower) readRecords(whole bool, each func(*lease) error) error {
 func (f *follower) handleRecord(r record, each func(*lease) error) error {
 	f.source.count(func(t *Totals) { t.Records++ })
 	f.completeness.note(r)
+	f.cutShort = f.cutShort || r.isCutShort()
 	f.parser.parse(r)
 	f.marks.note(r, f.parser.leases)
 	f.earlier.find(r, f.parser.problems)

@@ -1,6 +1,7 @@
 package iscdhcp
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io/fs"
@@ -70,6 +71,7 @@ func (f *follower) checkWrites() error {
 	case s.grown.Size() != info.Size():
 		*s = standstill{grown: info, lacks: s.lacks}
 	}
+	s.lacks = s.lacks || f.cutShort
 	torn := f.split.torn()
 	if !s.lacks && !torn && !s.attempted && info.ModTime().Equal(s.grown.ModTime()) {
 		s.since = time.Time{}
@@ -81,8 +83,8 @@ func (f *follower) checkWrites() error {
 	switch {
 	case s.lacks || f.source.machine.diskIsFull(path):
 		s.lacks = s.lacks || time.Since(s.since) >= writeTimeout
-		return fmt.Errorf("the disk of %s is or was full, so dhcpd may have given leases that the file lacks: free space. Do not restart dhcpd until "+
-			"this message is gone, after about an hour: it would lose them", path)
+		return fmt.Errorf("the disk of %s is or was full, so dhcpd may have given leases that the file lacks: free space, and leave this agent running. "+
+			"Do not restart dhcpd until this message is gone, after about an hour: it would lose them", path)
 	case !torn: // somebody has touched the file
 		*s = standstill{grown: info}
 	case f.whole && time.Since(s.since) >= incompleteTimeout && !f.stopped():
@@ -91,8 +93,20 @@ func (f *follower) checkWrites() error {
 	return nil
 }
 
+// isCutShort reports whether a write has failed inside the record, and dhcpd has written later records. That tells an agent what happened before it
+// started. A full disk cuts a record at the end of a block; other damage may be anywhere.
+func (r record) isCutShort() bool {
+	for at := int(filewatch.Block - r.start.offset%filewatch.Block); at <= len(r.text); at += filewatch.Block {
+		// The splitter ends a torn record only at the next lease, so a failover state may come between.
+		if rest := r.text[at:]; r.err == ErrTorn && len(rest) == 0 || bytes.HasPrefix(rest, []byte("\nfailover peer ")) {
+			return true
+		}
+	}
+	return false
+}
+
 // checkWriter finds a dhcpd that writes to none of the files that the agent has open. If dhcpd cannot put a new lease file in place, it deletes the
-// new file, and goes on writing to it.
+// new file, and goes on writing to it. It never tries again, so only a restart helps.
 func (f *follower) checkWriter() error {
 	s := f.source
 	has, known := s.machine.hasWriter(pathOf(f.file))
@@ -104,7 +118,8 @@ func (f *follower) checkWriter() error {
 		return nil
 	}
 	return fmt.Errorf(`dhcpd runs, but does not have %s open, so it may give leases that the file lacks. If its log says "Can't backup lease database", `+
-		"let dhcpd own the file and its folder; in a container, mount the folder and not the file", s.config.Leases)
+		"let dhcpd own the file and its folder; in a container, mount the folder and not the file. Then restart dhcpd, which does not recover by itself. "+
+		"First save its newest leases: see docs/isc-dhcpd.md", s.config.Leases)
 }
 
 // pathOf returns a path of an open file, which may have lost its name.

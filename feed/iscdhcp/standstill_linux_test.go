@@ -85,6 +85,33 @@ func TestAFailedWriteCountsUntilTheNextFile(t *testing.T) {
 	}
 }
 
+func TestANewAgentFindsAFailedWrite(t *testing.T) {
+	for name, tc := range map[string]struct {
+		end            int // of the torn record
+		after, trouble string
+	}{
+		"at the end of a block":    {4096, "", "leave this agent running"},
+		"before a failover state":  {4096, "\nfailover peer \"pair\" state {\n  my state normal;\n}\n", "was full"},
+		"damaged at another place": {4090, "", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				torn := active4(9, "")[:40]
+				text := head + strings.Repeat("\n", tc.end-len(head+torn)) + torn + tc.after + active4(8, "")
+				s := &stillServer{follower4: follow4(t, text, "", at4("12:30:00"))}
+				s.open()
+				s.source.machine = &machine{func(string) bool { return false }, filewatch.HasWriter, func(bool) bool { return true }, filewatch.ReadOnly()}
+				s.expect("at the start", tc.trouble)
+				s.add(active4(9, ""))
+				s.expect("the torn lease is renewed", tc.trouble)
+				s.replace()
+				s.open()
+				s.expect("dhcpd has written all its leases", "")
+			})
+		})
+	}
+}
+
 func TestAFileThatStandsStillOnADiskWithRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStillServer(t)
@@ -119,6 +146,7 @@ func TestADhcpdWithoutItsFile(t *testing.T) {
 				t.Errorf("while dhcpd may be writing its next file: %+v, %+v", p, c)
 			}
 			s.expect("dhcpd runs", "does not have")
+			s.expect("the cure", "Then restart dhcpd")
 			s.runs = false
 			s.expect("dhcpd has stopped", "")
 		})
