@@ -30,6 +30,8 @@ func (l *localSession) chooseName(hello *ingestv1.Hello) {
 	l.server = serverName{name: clip(hello.GetServer(), maxInstance), servers: int(hello.GetServers())}
 	if status, _ := v.Completeness(l.session.Source); l.nameIsTaken(status.Agents) {
 		l.server.name = l.hello
+	} else if own := l.keptName(status.Agents); own != "" {
+		l.server.name = own
 	}
 	if former := v.AgentOfSession(l.session.Source, l.session.Epoch); s.allows().ClaimsPerServer && (former == "" || former == l.server.name) {
 		l.server.host, l.hello, l.instance = l.hello, l.server.name, &l.server.name
@@ -92,6 +94,16 @@ func replacedAgent(known []proof.Agent, sessions []*localSession, wasRenamed fun
 		if (a.Host == "" || wasRenamed(a)) && a.MayBeRenamed && servers > 1 && (present >= servers || hasOwnHost) {
 			return a.Agent
 		}
+	}
+	return ""
+}
+
+// keptName returns the name that the agent's host has had so far, if its server now asks for the name of a server on another host; otherwise "".
+// A dhcpd does so when the roles of its failover pair are swapped.
+func (l *localSession) keptName(known []proof.Agent) string {
+	taken := slices.ContainsFunc(known, func(a proof.Agent) bool { return a.Agent == l.server.name && a.Host != "" && a.Host != l.hello })
+	if i := slices.IndexFunc(known, func(a proof.Agent) bool { return a.Host == l.hello && !a.MayBeRenamed }); taken && i >= 0 {
+		return known[i].Agent
 	}
 	return ""
 }

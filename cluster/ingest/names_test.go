@@ -52,3 +52,15 @@ func TestARenamedServerNeedsNoCountOfItsPartners(t *testing.T) {
 		}
 	}
 }
+
+func TestServerCannotTakeItsPartnersName(t *testing.T) {
+	known := []proof.Agent{{Record: proof.Record{Agent: "primary"}, Host: "one"}, {Record: proof.Record{Agent: "secondary"}, Host: "two"}}
+	for _, tc := range []struct{ host, asks, want string }{
+		{"one", "secondary", "primary"}, {"one", "primary", ""}, {"one", "other", ""}, {"new", "secondary", ""},
+	} {
+		l := localSession{hello: tc.host, server: serverName{name: tc.asks}}
+		if got := l.keptName(known); got != tc.want {
+			t.Errorf("host %s asks for %s: keeps %q, want %q", tc.host, tc.asks, got, tc.want)
+		}
+	}
+}
