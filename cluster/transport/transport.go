@@ -65,7 +65,7 @@ func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // ErrHeld is returned to Raft when the transport does not send a leader's message, because the disk that stores the leader's log
 // does not respond. See Transport.Hold.
-var ErrHeld = errors.New("not sent: the disk with the log does not respond")
+var ErrHeld = errors.New("not sent: this leader cannot commit entries")
 
 // Hold sets a callback that blocks a leader's messages. While the callback returns true, the transport sends no entries and no
 // heartbeats, so that the other nodes elect a new leader. Raft writes its log on one goroutine and sends messages from other

@@ -68,6 +68,8 @@ type Replica struct {
 	hasState atomic.Bool
 	removed  atomic.Bool
 
+	commitWatch commitWatch
+
 	// Run sets these before it sets raft. So whoever has seen raft may read them.
 	storage *storage.Storage
 	link    *transport.Transport

@@ -50,7 +50,7 @@ func (rep *Replica) Run(ctx context.Context, hooks Hooks) (err error) {
 	}
 	layer.UseNames(rep.deps.Names)
 	tr := transport.New(layer, rep.raftLogger())
-	tr.Hold(func() bool { return rep.DiskStalled() != nil })
+	tr.Hold(func() bool { return rep.DiskStalled() != nil || rep.isStuck() })
 	tr.KnowTerm(rep.Term)
 	tr.KnowLog(func(index, leads uint64) (uint64, bool) {
 		term, ok := st.Term(index)

@@ -43,7 +43,11 @@ func (w *world) hasOffered(s *server, t, asked time.Time) bool {
 	cutOff := slices.ContainsFunc(w.nodes[:], func(n *node) bool {
 		return !n.computer.off && !w.network.isWhole(agent.computer.machine, n.computer.machine, grpcPort)
 	})
-	return asked.Sub(t) > delivery && agent.worksSince(asked.Add(-delivery)) && asked.Sub(w.trouble) > settling && !cutOff
+	working := w.nodesWorkingSince(time.Now())
+	canCommit := slices.ContainsFunc(working, func(a *node) bool { // otherwise each new leader needs 15 s to find that out (docs/failures.md)
+		return slices.ContainsFunc(working, func(b *node) bool { return a != b && w.connectsNodes(a, b) })
+	})
+	return asked.Sub(t) > delivery && agent.worksSince(asked.Add(-delivery)) && asked.Sub(w.trouble) > settling && !cutOff && canCommit
 }
 
 // nodesWorkingSince returns the nodes that have run without a break since t.
