@@ -37,7 +37,7 @@ func (s *server) formatFailoverState() string {
 }
 
 func (s *server) formatDhcpdLease(r record, e event) string {
-	ends, state, agent := r.stamp+s.pair.lifetime(), "active", ""
+	ends, state, agent, cltt := r.stamp+s.pair.lifetime(), "active", "", fmt.Sprintf("  cltt %s;\n", dhcpdTime(r.stamp))
 	switch {
 	case e == released:
 		ends, state = r.ended, "released"
@@ -45,7 +45,9 @@ func (s *server) formatDhcpdLease(r record, e event) string {
 		state = "expired"
 	case r.port != 0:
 		agent = fmt.Sprintf("  option agent.circuit-id \"%d\";\n", r.port)
+	default: // the client has talked to the partner
+		cltt = ""
 	}
-	return fmt.Sprintf("lease %v {\n  starts %s;\n  ends %s;\n  cltt %[2]s;\n  binding state %[4]s;\n  hardware ethernet %v;\n%s}\n",
-		r.lease.address, dhcpdTime(r.stamp), dhcpdTime(ends), state, net.HardwareAddr(macOf(r.lease.client)), agent)
+	return fmt.Sprintf("lease %v {\n  starts %s;\n  ends %s;\n%s  binding state %s;\n  hardware ethernet %v;\n%s}\n",
+		r.lease.address, dhcpdTime(r.stamp), dhcpdTime(ends), cltt, state, net.HardwareAddr(macOf(r.lease.client)), agent)
 }
