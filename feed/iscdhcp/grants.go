@@ -83,8 +83,9 @@ func (g grants) classify(l *lease, first bool, now int64) {
 	}
 	endedByOperator := l.status == deleted || l.ends == 0 || l.status == released && l.ends == before.ends || l.status == expired && l.ends < before.ends
 	// A failover pair also writes a block when it moves a free address to the other server. For a server that was down, that block is the only
-	// sign of a release.
-	onlyMoved := v.starts > l.ends && !(known && before.starts < l.ends && l.ends < before.ends)
+	// sign of a release. A release also ends before it starts if a clock was set back, but it keeps the start of its lease.
+	keepsStart := known && l.status == released && v.starts == before.starts
+	onlyMoved := v.starts > l.ends && !keepsStart && !(known && before.starts < l.ends && l.ends < before.ends)
 	switch {
 	case l.status == abandoned && known: // it names no client. Without a lease, a ping has found the address in use, perhaps by the partner's client
 		v.Lease4, l.transaction = binding.ReadLease4(v.Address, []byte(before.client), nil), before.starts

@@ -66,3 +66,11 @@ func TestAPartnersUpdateWithAnEarlierTime(t *testing.T) {
 		})
 	}
 }
+
+func TestAReleaseAfterTheClockWasSetBack(t *testing.T) {
+	f := follow4(t, head+leaseBlock("12:20:00", "14:20:00", "active", client4+" cltt 6 2026/12/26 12:20:00;"), "", at4("12:10:00"))
+	errtest.Must(t, f.write(leaseBlock("12:20:00", "12:10:00", "released", client4+" cltt 6 2026/12/26 12:20:00;"), os.O_APPEND))
+	if len(f.ends()) != 1 {
+		t.Errorf("ends %v, want the release", f.ends())
+	}
+}
