@@ -29,9 +29,9 @@ func (r *Rules) versionWins(by *source.Reporter, old, e *record.Entry, sameClien
 	other, holds := r.findHolders(old, e)
 	switch {
 	case other.Source == 0:
-		// A lone server that may have lost data, as by the restoration of a backup, does not take its word back by listing a lease that is older in
-		// every way. In a pair, neither server has the stored version any more, and a clock that was behind looks the same.
-		mayBeBackup := by.IsOfOtherServer(old) && by.IsStillListing() && !by.HasPartner()
+		// A server that may have lost data, as by the restoration of a backup, does not take its word back by listing a lease that is older in
+		// every way. But the last holder of a pair does: a clock that was behind looks the same, and the two servers may agree by now.
+		mayBeBackup := by.IsOfOtherServer(old) && by.IsStillListing() && !(holds && by.HasPartner())
 		return order >= 0 || isLater || isInherited(old) || !mayBeBackup
 	case order == 0: // without a holder's own order, nothing tells two transactions of one second apart
 		return holds || sameClient && e.Valid > old.Valid
@@ -160,10 +160,14 @@ func (r *Rules) passToOtherHolder(key record.EntryKey, stored, loser *record.Ent
 // counts, because either agent's clock may be ahead. And after a cut line, Kea stores a late update from its partner over a newer lease, which
 // the client still uses.
 func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
-	if old.Source != e.Source || !sameGrant(old, e) || !by.IsOfPair() {
-		return
-	}
-	if e.LastTransaction < old.LastTransaction || e.Stamp == old.Stamp && e.LastTransaction < old.LastTransaction+record.ExpiryRounding {
+	isOlder := e.LastTransaction < old.LastTransaction
+	switch {
+	case old.Source != e.Source || !by.IsOfPair():
+	case !sameGrant(old, e): // as with dhcpd's copy of its partner's lease, which is a second longer
+		if isOlder && e.Expiry() < old.Expiry() {
+			e.LastTransaction += min(old.LastTransaction-e.LastTransaction, old.Expiry()-e.Expiry())
+		}
+	case isOlder || e.Stamp == old.Stamp && e.LastTransaction < old.LastTransaction+record.ExpiryRounding:
 		e.LastTransaction = old.LastTransaction
 	}
 }

@@ -149,11 +149,15 @@ func TestLaterExpiryOfTwoCopiesCounts(t *testing.T) {
 }
 
 func TestLateUpdateDoesNotShortenALease(t *testing.T) {
-	s, renewed, late := newPairOfServers(), version{1, 1, 0}, version{1, 1, -60}
-	s.send(0, s.report(renewed, 0))
-	s.send(0, s.report(late, 0))
-	if e, _ := s.stored(renewed); e.LastTransaction != s.start {
-		t.Errorf("the lease ends %v early", s.start.Sub(e.LastTransaction))
+	for longer := range uint32(2) {
+		s, renewed := newPairOfServers(), version{1, 1, 0}
+		s.send(0, s.report(renewed, 0))
+		late := s.report(version{1, 1, -60}, 0)
+		late.Binding.Valid += longer
+		s.send(0, late)
+		if e, _ := s.stored(renewed); e.LastTransaction != s.start-binding.Time(longer)*1000 {
+			t.Errorf("with a lifetime that is %d s longer, the last transaction is %v earlier", longer, s.start.Sub(e.LastTransaction))
+		}
 	}
 }
 
@@ -187,5 +191,15 @@ func TestServerInMaintenanceHoldsNoVersion(t *testing.T) {
 	s.send(0, s.report(moved, 5))
 	if _, is := s.stored(moved); !is {
 		t.Error("the move at the only server that counts is ignored")
+	}
+}
+
+func TestPartnersOldLeaseDoesNotReplaceALostOne(t *testing.T) {
+	s, lost, old := newPairOfServers(), version{1, 1, 0}, version{2, 1, -60}
+	s.send(0, s.report(lost, 0))
+	s.State6("x", storetest.Run("a", 9))
+	s.State6("x", storetest.Run("b", 10), s.report(old, 0))
+	if _, is := s.stored(lost); !is {
+		t.Error("the store lacks the lease that its client still uses")
 	}
 }
