@@ -46,7 +46,7 @@ type lease struct {
 	// removed says for each server that has had the lease when it removed the lease because of a release; zero: it has not.
 	removed      map[*server]time.Time
 	givenUp      bool    // see noteGivenUp
-	mayBeDeleted bool    // an operator has wiped it at a server, or a server was in maintenance when it was given up
+	mayBeEnded   bool    // it was wiped at a server, a server was in maintenance when it was given up, or an older lease has come back
 	wrongClock   bool    // a server with a wrong clock has granted or renewed it or the lease before it, or dropped it while its partner has an older one
 	unseenLoss   bool    // its server has last renewed it alone, perhaps before its agent saw that the partner was lost
 	grantedAgain *server // it has granted the lease while it was alone, although only its partner had it

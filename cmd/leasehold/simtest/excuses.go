@@ -56,6 +56,7 @@ func (w *world) nodesWorkingSince(t time.Time) []*node {
 }
 
 // hasHadTimeToCatchUp reports whether a node has belonged, for long enough, to a majority whose disks work, and whose nodes hear the same others.
+// Behind a line that half works, a node may stay behind a leader that works (docs/failures.md, Partial answers).
 func (w *world) hasHadTimeToCatchUp(n *node, asked time.Time) bool {
 	well := slices.DeleteFunc(w.nodesWorkingSince(asked.Add(-catchingUp)), func(m *node) bool {
 		return *m.disk.Load() != disk{delay: wellDisk} || !w.connectsNodes(n, m)
@@ -66,7 +67,7 @@ func (w *world) hasHadTimeToCatchUp(n *node, asked time.Time) bool {
 			return false
 		}
 	}
-	return slices.Contains(well, n) && len(well) > len(w.nodes)/2 && asked.Sub(w.trouble) > catchingUp
+	return slices.Contains(well, n) && len(well) > len(w.nodes)/2 && asked.Sub(w.trouble) > catchingUp && !w.network.hasHalfLine()
 }
 
 func (w *world) connectsNodes(a, b *node) bool {
@@ -96,7 +97,7 @@ func (w *world) hasHadTimeToAsk(f *follower, n *node) bool {
 // its files, or told the cluster that it is down; and when such a server serves before the cluster has heard of its return.
 func (p *pair) noteGivenUp(leases ...*lease) {
 	for _, l := range leases {
-		l.mayBeDeleted = l.mayBeDeleted || slices.ContainsFunc(p.servers[:], func(s *server) bool { return s.inMaintenance })
+		l.mayBeEnded = l.mayBeEnded || slices.ContainsFunc(p.servers[:], func(s *server) bool { return s.inMaintenance })
 		l.givenUp = l.givenUp || !slices.ContainsFunc(p.servers[:], func(s *server) bool {
 			r := s.records[l.address]
 			return !s.inMaintenance && r.lease == l && r.renewed.Equal(l.renewed)
@@ -126,10 +127,19 @@ func (p *pair) excuseLostLease(l *lease) excuse {
 		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
 	case !p.ipv4 && time.Since(p.proven) > p.world.grace(): // docs/failures.md, Overdue leases
 		return "the grace time has passed"
-	case l.givenUp && !l.mayBeDeleted && !l.wrongClock && time.Until(l.shownUntil) > roundingSlack: // docs/failures.md: a server loses its database
+	case l.givenUp && !l.mayBeEnded && !l.wrongClock && time.Until(l.shownUntil) > roundingSlack: // docs/failures.md: a server loses its database
 		return ""
 	}
 	return p.excuseWrongLease(l)
+}
+
+// mayBeWithheld reports whether an IPv4 lease may have ended without its address being called free: one server has deleted it, and the agent of
+// the other has not delivered it (docs/internals/lease-ends.md).
+func (p *pair) mayBeWithheld(l *lease) bool {
+	return p.ipv4 && l.mayBeEnded && slices.ContainsFunc(p.servers[:], func(s *server) bool {
+		r := s.records[l.address]
+		return r.lease == l && !p.world.hasDelivered(s, r.since, time.Now().Add(-bulkPatience))
+	})
 }
 
 // wasReadAhead reports whether a lease may have ended early, because only agents whose clocks were ahead have read its newest transaction.

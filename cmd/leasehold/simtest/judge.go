@@ -100,7 +100,7 @@ func (w *world) compare(who string, p *pair, l *lease, leases map[netip.Addr]hol
 	case d.why == "":
 	case !has:
 		w.convictUnless(p.excuseLostLease(l), "lost lease", "%s lacks %v, although %s", who, l, d.why)
-	case h.client != l.client || h.port < d.port && (h.port != 0 || !p.dhcpd || !l.shown[l.port].IsZero()):
+	case h.client != l.client || h.port < d.port && (h.port != 0 || !p.dhcpd || !l.shown[l.port].IsZero() && !l.wrongClock && !l.givenUp):
 		w.convictUnless(p.excuseWrongLease(l), "wrong port", "%s has client %d at port %d for %v, although %s", who, h.client, h.port, l, d.why)
 	}
 }
@@ -145,6 +145,8 @@ func (w *world) judgeLease(a *answer, l *lease) {
 	n, own := a.node, a.node.witness.demandOf(l, a.asked)
 	h, has := a.leases[l.address]
 	switch {
+	case a.ending != complete && !has && a.pair.mayBeWithheld(l):
+		w.verdict.counts["excused: one server has deleted the IPv4 lease, and the other's agent has not reported it"]++
 	case a.ending == none:
 		if a.only.IsValid() && own.why != "" && a.pair.excuseLostLease(l) == "" && !n.answers.IsZero() && a.asked.Sub(n.answers) > longestRefusal {
 			w.judgeSilence(a, l)

@@ -105,6 +105,18 @@ func (n *network) isWhole(a, b *machine, port uint16) bool {
 	return n.connects(a, b, port, largestPacket+1)
 }
 
+// hasHalfLine reports whether a cut lets some packets pass.
+func (n *network) hasHalfLine() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, c := range n.cuts {
+		if c.oneWay || c.largeOnly || c.port != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // delay returns how long a packet takes that leaves now. It draws no random number, because the order of the callers differs from run to run.
 func (n *network) delay(from, to *machine) time.Duration {
 	least := n.latency

@@ -229,6 +229,9 @@ func (s *server) store(r record) {
 	}
 	if old.lease != l {
 		s.granted++
+		for _, newer := range s.pair.leases {
+			newer.mayBeEnded = newer.mayBeEnded || newer != l && newer.address == l.address && newer.givenUp
+		}
 	}
 	s.records[l.address], l.removed[s] = r, time.Time{}
 	s.append(s.format(r, active))
@@ -303,7 +306,7 @@ func (s *server) wipe() {
 		return
 	}
 	for _, r := range s.sortedRecords() {
-		r.lease.mayBeDeleted = true
+		r.lease.mayBeEnded = true
 		s.append(s.format(r, released))
 	}
 	clear(s.records)
