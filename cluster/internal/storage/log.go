@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,7 +32,7 @@ type logStore struct {
 	last     uint64                   // the newest entry at the start
 
 	needed     func() (index uint64, ok bool) // the first entry that a leader keeps for a server that is catching up; nil: it keeps none
-	shortening sync.Mutex                     // held from the call of needed until the entries before that are deleted
+	shortening chan struct{}                  // full from the call of needed until the entries before that are deleted. A mutex would stop a simulated clock
 }
 
 // GetLog has package raftlog read an entry for Raft. The first time that one from before the start is read, in order, it counts as written.
@@ -127,8 +126,8 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 	first, last = max(first, oldest), min(last, newest) // Raft asks from 0 when there is no entry
 	fromEnd := first > oldest || first > s.snapshotIndex()
 	if s.needed != nil && !fromEnd {
-		s.shortening.Lock()
-		defer s.shortening.Unlock()
+		s.shortening <- struct{}{}
+		defer func() { <-s.shortening }()
 		if needed, ok := s.needed(); ok {
 			last = min(last, needed-1) // the rest is deleted after the next snapshot
 		}

@@ -100,7 +100,7 @@ func (s *Storage) open(dir string, o Options) error {
 		}
 		return err
 	}}
-	s.log = &logStore{LogStore: s.bolt, disk: disk, rest: time.Sleep}
+	s.log = &logStore{LogStore: s.bolt, disk: disk, rest: time.Sleep, shortening: make(chan struct{}, 1)}
 	s.stable = &stableStore{StableStore: &voteStore{StableStore: s.bolt}, disk: disk}
 	var err error
 	s.cached, err = raft.NewLogCache(logCacheEntries, s.log)
@@ -150,8 +150,8 @@ func (s *Storage) Term(index uint64) (term uint64, ok bool) {
 
 // Reaches reports whether the node's log has an entry. It first waits for a running deletion of old entries, which may include this one.
 func (s *Storage) Reaches(index uint64) bool {
-	s.log.shortening.Lock()
-	defer s.log.shortening.Unlock()
+	s.log.shortening <- struct{}{}
+	defer func() { <-s.log.shortening }()
 	_, ok := s.Term(index)
 	return ok
 }
