@@ -153,7 +153,12 @@ func (w *world) setClocks(machines, text string) error {
 	w.with(func() { w.trouble = time.Now() })
 	return errors.Join(err, forEach(w.computers, strings.Split(machines, ","), func(c *computer) {
 		c.offset.Store(int64(offset))
-		w.with(func() { c.clockSet = time.Now() })
+		w.with(func() {
+			c.clockSet = time.Now()
+			for _, p := range w.pairs {
+				p.noteClocks()
+			}
+		})
 	}))
 }
 
