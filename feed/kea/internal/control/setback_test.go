@@ -34,7 +34,7 @@ func TestLoadIsNeverInTheFuture(t *testing.T) {
 			if b.Loaded.After(first.Add(time.Second)) {
 				t.Errorf("loaded %v after the first resync", b.Loaded.Sub(first))
 			}
-			time.Sleep(time.Minute)
+			<-time.After(time.Minute) // on the fake clock
 		}
 	})
 }

@@ -61,7 +61,7 @@ func TestUnreadableFileIsListed(t *testing.T) {
 			}
 			in := fileInput(f, keastate.Config{Control: new(control.Control)})
 			in.NoteListed(1)
-			time.Sleep(2 * leasefile.MaxLag) // after which a readable file without that lease counts as dead
+			<-time.After(2 * leasefile.MaxLag) // on the fake clock
 			if l := in.Problems(); len(l) != 1 || !strings.Contains(l[0].Text, c.trouble) {
 				t.Errorf("%s: problems %v", c.name, l)
 			}
