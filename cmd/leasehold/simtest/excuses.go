@@ -175,6 +175,12 @@ func (w *world) mayEndEarly(t time.Time) bool {
 	return !t.IsZero() && time.Until(t) < w.settings.lifetime/10 && w.hasHadWrongNodeClock()
 }
 
+// takesForRunOut reports whether a node that has started alone may take a lease that lasts until t for run out, because its clock is ahead
+// (docs/failures.md, Wrong clocks).
+func (n *node) takesForRunOut(t time.Time) bool {
+	return !t.IsZero() && n.lastComplete.Before(n.started) && time.Until(t) < n.computer.clockOffset()+roundingSlack
+}
+
 // hasHadWrongNodeClock reports whether cluster time may still be correcting the error of a node's clock: at most a minute, by a tenth.
 func (w *world) hasHadWrongNodeClock() bool {
 	return slices.ContainsFunc(w.nodes[:], func(n *node) bool {

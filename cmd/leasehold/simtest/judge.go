@@ -151,7 +151,7 @@ func (w *world) judgeLease(a *answer, l *lease) {
 		if a.only.IsValid() && own.why != "" && a.pair.excuseLostLease(l) == "" && !n.answers.IsZero() && a.asked.Sub(n.answers) > longestRefusal {
 			w.judgeSilence(a, l)
 		}
-	case a.ending == partial && !has && w.mayEndEarly(n.witness[l].until): // the node may not know of the last renewal
+	case a.ending == partial && !has && (w.mayEndEarly(n.witness[l].until) || n.takesForRunOut(n.witness[l].until)): // the node may not know of the last renewal
 	case a.ending == partial || a.only.IsValid() && has && !w.hasHadTimeToCatchUp(n, a.asked): // a lease over UDP may come from a node without a majority
 		w.compare(a.String(), a.pair, l, a.leases, own)
 	default:
