@@ -46,7 +46,7 @@ func (r *Rules) takesEffect(by *source.Reporter, duid []byte, e *record.Entry, s
 	if sameDUID && sameTransaction(&stored.Entry, e) && r.stillRuns(&stored.Entry, e) {
 		return true
 	}
-	return r.leaseWins(by, &stored.Entry, e, sameDUID) || r.outlivesEnd(stored, duid, e)
+	return r.leaseWins(by, duid, &stored.Entry, e, sameDUID) || r.outlivesEnd(stored, duid, e)
 }
 
 // ignoreOldLink handles an outdated report, which names a link that the client has left.
@@ -104,10 +104,10 @@ func (r *Rules) noteOverruled(by *source.Reporter, stored *table.Stored, duid []
 	}
 }
 
-// leaseWins reports whether the reported lease e wins against the stored entry. Pass sameDUID as true if both are of one client.
-func (r *Rules) leaseWins(by *source.Reporter, old, e *record.Entry, sameDUID bool) bool {
+// leaseWins reports whether the lease e, reported for the client duid, wins against the stored entry. Pass sameDUID as true if both are of one client.
+func (r *Rules) leaseWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameDUID bool) bool {
 	if r.Level.HeldVersions && old.Source == e.Source {
-		return r.versionWins(by, old, e, sameDUID && sameIA(old, e))
+		return r.versionWins(by, duid, old, e, sameDUID && sameIA(old, e))
 	}
 	repeated := sameDUID && sameTransaction(old, e)
 	if !repeated && r.returnsAtOnce(by, old, e) {

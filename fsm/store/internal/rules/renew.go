@@ -15,7 +15,7 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	if e.IPv4() {
 		r.keepOption82(duid, e, &old)
 	}
-	if !r.leaseWins(by, &old, e, true) {
+	if !r.leaseWins(by, duid, &old, e, true) {
 		stored := table.Stored{Place: place, DUID: duid, Entry: old.Clone()}
 		if old.Source == e.Source && sameIA(&old, e) {
 			r.noteOlderVersion(by, h, &stored.Entry, e)

@@ -15,9 +15,9 @@ import (
 // A server with a claim is a holder if the claim has exactly the owner's expiry. The owner is one, unless it has inherited a version that it
 // never reported: then it keeps its own claim beside the lease. So a lease needs no more memory.
 
-// versionWins reports whether the lease e replaces the stored entry, which the same source has reported. Pass sameClient as true if both are of
-// one client and identity association.
-func (r *Rules) versionWins(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
+// versionWins reports whether the lease e of the client duid replaces the stored entry, which the same source has reported. Pass sameClient as true
+// if both are of one client and identity association.
+func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameClient bool) bool {
 	order, isLater := int32(e.Stamp-old.Stamp), e.LastTransaction > old.LastTransaction
 	isEarlier := e.LastTransaction < old.LastTransaction-record.ExpiryRounding
 	if order > 0 && (!isEarlier || old.Ended()) || by.Overrides(old) || sameClient && isSameVersion(old, e) {
@@ -29,10 +29,12 @@ func (r *Rules) versionWins(by *source.Reporter, old, e *record.Entry, sameClien
 	other, holds := r.findHolders(old, e)
 	switch {
 	case other.Source == 0:
-		// A server that may have lost data, as by the restoration of a backup, does not take its word back by listing a lease that is older in
+		if order >= 0 || isLater || isInherited(old) || !by.IsOfOtherServer(old) {
+			return true
+		}
+		// The server may have lost data, as by the restoration of a backup, so it does not take its word back by listing a lease that is older in
 		// every way. But the last holder of a pair does: a clock that was behind looks the same, and the two servers may agree by now.
-		mayBeBackup := by.IsOfOtherServer(old) && by.IsStillListing() && !(holds && by.HasPartner())
-		return order >= 0 || isLater || isInherited(old) || !mayBeBackup
+		return (!by.IsStillListing() || holds && by.HasPartner()) && !r.wasReplacedBy(old, duid, e)
 	case order == 0: // without a holder's own order, nothing tells two transactions of one second apart
 		return holds || sameClient && e.Valid > old.Valid
 	}
@@ -40,6 +42,21 @@ func (r *Rules) versionWins(by *source.Reporter, old, e *record.Entry, sameClien
 	// unless the holder is only a second agent of the same database.
 	sameData := r.sources.RunningAgent(other.Source, other.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
 	return (order > 0 || isLater) && (sameData || !by.IsStillListing())
+}
+
+// wasReplacedBy reports whether the store has had the very lease e before the stored one, and their stamps are as far apart as their times. Then
+// no clock was wrong, and a server that goes back to e has lost data.
+func (r *Rules) wasReplacedBy(old *record.Entry, duid []byte, e *record.Entry) (found bool) {
+	address, later := e.Address(), binding.Time(int32(old.Stamp-e.Stamp))*1000
+	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
+		for end := range rec.All {
+			replaced := end.State() == binding.Reassigned || end.State() == binding.Moved
+			same := end.Holds(&address) && end.Stamp() == e.Stamp && bytes.Equal(rec.Chain(end), e.Chain)
+			found = found || replaced && same && isNear(end.LastTransaction()+later, old.LastTransaction, record.AgeSlack)
+		}
+		return !found
+	})
+	return found
 }
 
 // leaseFollowsEnd reports whether the lease e, whose stamp is no newer than that of the ended lease, replaces the stored end.

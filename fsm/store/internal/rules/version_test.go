@@ -1,6 +1,7 @@
 package rules_test
 
 import (
+	"maps"
 	"net/netip"
 	"testing"
 
@@ -69,6 +70,7 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 		s := newPairOfServers()
 		s.valid = rapid.SampledFrom([]uint32{s.valid, binding.Infinity}).Draw(t, "lifetime")
 		var has [2]version
+		wasStored, mayBeLoss := map[version]bool{}, map[version]bool{} // see TestServersThatGoBackToAReplacedLease
 		for step := range uint64(40) {
 			s.Now += binding.Time(rapid.SampledFrom([]int{0, 300, 5000}).Draw(t, "wait"))
 			i := rapid.IntRange(0, 1).Draw(t, "server")
@@ -78,6 +80,9 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 				s.runs[i] = run
 			} else if restart == "agent" {
 				s.runs[i].Epoch = run.Epoch
+			}
+			if restart != "" {
+				maps.Copy(mayBeLoss, wasStored)
 			}
 			switch c := s.report(v, offsets.Draw(t, "clock")); {
 			case v == (version{}) && restart != "":
@@ -90,10 +95,12 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 				s.send(i, c)
 			}
 			s.Looked("x", servers[i].Agent, proof.Updated)
-			if has[i] = v; has[0] == has[1] && v != (version{}) {
-				if e, is := s.stored(v); !is {
-					t.Fatalf("both servers have %+v, but the store has not: %+v", v, e)
-				}
+			e, is := s.stored(v)
+			if has[i] = v; has[0] == has[1] && v != (version{}) && !is && !mayBeLoss[v] {
+				t.Fatalf("both servers have %+v, but the store has not: %+v", v, e)
+			}
+			if is {
+				wasStored[v] = true
 			}
 		}
 	})
@@ -201,5 +208,20 @@ func TestPartnersOldLeaseDoesNotReplaceALostOne(t *testing.T) {
 	s.State6("x", storetest.Run("b", 10), s.report(old, 0))
 	if _, is := s.stored(lost); !is {
 		t.Error("the store lacks the lease that its client still uses")
+	}
+}
+
+// TestServersThatGoBackToAReplacedLease: b has replaced a's lease, loses its data, and gets that lease from a. With right clocks, the cluster
+// alone knows the last client. A stamp from the future proves nothing.
+func TestServersThatGoBackToAReplacedLease(t *testing.T) {
+	first := version{1, 1, -60}
+	for second, want := range map[version]version{{2, 1, 0}: {2, 1, 0}, {1, 2, 0}: {1, 2, 0}, {2, 1, 600}: first} {
+		s := newPairOfServers()
+		s.send(0, s.report(first, 0))
+		s.send(1, s.report(second, 0))
+		s.State6("x", storetest.Run("b", 9), s.report(first, 0))
+		if _, is := s.stored(want); !is {
+			t.Errorf("after %+v the store lacks %+v", second, want)
+		}
 	}
 }
