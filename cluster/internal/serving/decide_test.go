@@ -87,6 +87,8 @@ func TestTableOfFailures(t *testing.T) {
 		"two nodes of three, or all, as in a power cut": minority,
 		"the network between nodes, or a [site](sites.md)": append(minority, unaffected,
 			testCase{"a line that loses packets", []change{lastConfirmed(time.Minute)}, outcome{answer: Partial, reasons: "partial, stale"}}),
+		"the leader's line loses large packets": {unaffected,
+			{"the former leader", []change{lastConfirmed(time.Minute)}, outcome{answer: Partial, reasons: "partial, stale"}}},
 
 		// These are no facts about a node. The store decides what they mean for single leases.
 		"an agent, or its network":                  {unaffected},
