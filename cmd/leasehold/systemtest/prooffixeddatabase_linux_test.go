@@ -18,6 +18,8 @@ func TestFixedHistoriesWithDatabase(t *testing.T) {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
 			f := startFixedHistory(t, kind.name)
+			began := time.Now() // only a look in the log tells the cluster that two agents read one database; a look for a query does not
+			f.await(f.s, "both agents have looked", func() (netip.Addr, bool) { return f.s.free, f.showSource(f.s).CompleteMS > began.UnixMilli() })
 			f.returnWhileFrozen()
 			f.leaseWithOneAgent(f.last, f.first)
 			f.leaseWithOneAgent(f.first, f.last)
