@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -182,7 +183,8 @@ func (l *Leader) CommitIndex() (contract.ReadIndex, error) {
 	if r == nil {
 		return contract.ReadIndex{}, contract.ErrNotRunning
 	}
-	if err := l.replica.Divergence(); err != nil {
+	// Raft on a stalled disk never steps down. Voters that return after an outage would confirm its term, although it has taken no lease since.
+	if err := cmp.Or(l.replica.Divergence(), l.replica.DiskStalled()); err != nil {
 		return contract.ReadIndex{}, fmt.Errorf("%w: %w", contract.ErrNotLeader, err)
 	}
 	t := l.current.Load()
