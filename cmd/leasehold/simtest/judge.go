@@ -161,7 +161,7 @@ func (w *world) judgeLease(a *answer, l *lease) {
 		}
 		w.compare(a.String(), a.pair, l, a.leases, d)
 		if has && h.client == l.client {
-			if l.shownUntil.Before(h.until) {
+			if l.shownUntil.Before(h.until) && h.until.Before(l.until.Add(roundingSlack)) { // an overdue lease only looks renewed
 				l.shownUntil = h.until
 			}
 			if n.witness.note(l, h); l.shown[h.port].IsZero() {
