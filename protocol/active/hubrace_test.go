@@ -1,6 +1,7 @@
 package active
 
 import (
+	"bytes"
 	"runtime"
 	"sync/atomic"
 	"testing"
@@ -37,12 +38,12 @@ func TestAChangeDuringAWakeIsFollowedByAnother(t *testing.T) {
 }
 
 // Limits may change while subscriptions begin. The race detector sees whether a Join reads them unguarded, as long as nothing but the Hub's own
-// lock orders it behind Configure: so the test waits for the end of a goroutine only by counting.
+// lock orders it behind Configure: so the test waits for the end of a goroutine only by looking at the stacks.
 func TestLimitsChangeWhileSubscriptionsBegin(t *testing.T) {
 	h := NewHub(Config{}, (&feed{}).changed, nil)
-	before := runtime.NumGoroutine()
 	go h.Configure(Config{MaxSubscriptions: 1})
-	for runtime.NumGoroutine() > before {
+	createdHere := []byte(t.Name() + " in goroutine")
+	for stacks := make([]byte, 1<<20); bytes.Contains(stacks[:runtime.Stack(stacks, true)], createdHere); {
 		runtime.Gosched()
 	}
 	if why := h.Join(&member{}, &Share{}, 0); why != "" {
