@@ -82,3 +82,25 @@ func TestFileSystemThatIsReadOnly(t *testing.T) {
 		}
 	})
 }
+
+func TestRestartWhileTheFileIsNotWrittenIsALoss(t *testing.T) {
+	for socketAfter, want := range map[string]bool{"first": false, "second": true} {
+		synctest.Test(t, func(t *testing.T) {
+			var repaired atomic.Bool
+			l := newLooker(t, range4, line4(8), func(s *Source) {
+				s.abandoned = func(string) bool { return !repaired.Load() }
+				s.lossWatch.Sockets = func(bool) []string { return []string{map[bool]string{false: "first", true: socketAfter}[repaired.Load()]} }
+			})
+			for range 4 {
+				l.expect("without a writer", false)
+				<-time.After(time.Second) // on the fake clock
+			}
+			repaired.Store(true)
+			l.look()
+			l.expect("dnsmasq has the file open", true)
+			if got := l.sink.Seen().Begun.Lost; got != want {
+				t.Errorf("with the %s socket the resync reports a loss: %v", socketAfter, got)
+			}
+		})
+	}
+}
