@@ -63,8 +63,8 @@ func New(layer *Layer, logger hclog.Logger) *Transport {
 // (hashicorp/raft#695).
 func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// ErrHeld is returned to Raft when the transport does not send a leader's message, because the disk that stores the leader's log
-// does not respond. See Transport.Hold.
+// ErrHeld is returned to Raft when the transport does not send a leader's message, because that leader cannot commit entries.
+// See Transport.Hold.
 var ErrHeld = errors.New("not sent: this leader cannot commit entries")
 
 // Hold sets a callback that blocks a leader's messages. While the callback returns true, the transport sends no entries and no

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// commitPatience is the least time for which a leader may commit none of its entries. It is longer than the transport waits for an answer, so a
-// single broken connection costs no election.
+// commitPatience is how long a leader waits for a commit, at least, before it gives up. That is longer than the transport waits for an answer, so
+// a single broken connection costs no election.
 const commitPatience = 15 * time.Second
 
 // commitWatch is the place in the log at which a leader waits for a majority.
