@@ -89,7 +89,9 @@ func TestRestartWhileTheFileIsNotWrittenIsALoss(t *testing.T) {
 			var repaired atomic.Bool
 			l := newLooker(t, range4, line4(8), func(s *Source) {
 				s.abandoned = func(string) bool { return !repaired.Load() }
-				s.lossWatch.Sockets = func(bool) []string { return []string{map[bool]string{false: "first", true: socketAfter}[repaired.Load()]} }
+				s.lossWatch.Sockets = func(bool) []string {
+					return []string{map[bool]string{false: "first", true: socketAfter}[repaired.Load()]}
+				}
 			})
 			for range 4 {
 				l.expect("without a writer", false)
