@@ -9,6 +9,7 @@ import (
 	tls "crypto/tls"
 	x509 "crypto/x509"
 	hclog "github.com/hashicorp/go-hclog"
+	memberlist "github.com/hashicorp/memberlist"
 	raft "github.com/hashicorp/raft"
 	cluster "github.com/leasehold/leasehold/cluster"
 	access "github.com/leasehold/leasehold/cluster/access"
@@ -122,7 +123,11 @@ var (
 	_ = func(v *cluster.Deps) *cluster.Discovery { return &v.Discovery }
 	_ = func(v *cluster.Deps) any { return &v.Names }
 	_ = func(v *cluster.Deps) *func() time.Time { return &v.Wall }
+	_ = func(v *cluster.Deps) any { return &v.Host }
 	_ = func(v *cluster.Deps) *func(source string) (connected bool, current bool) { return &v.Feeds }
+	_ = func(v *cluster.Deps) *func(source string, awaitsAgents bool) (connected bool, current bool) {
+		return &v.Feeders
+	}
 	_ = func(v *cluster.Deps) *func() string { return &v.Policy }
 	_ = func(v *cluster.Deps) *func(raft.Transport) raft.Transport { return &v.Intercept }
 	_ = func(v *cluster.Deps) *func([2]fsm.Document) error { return &v.AssumeDocuments }
@@ -250,20 +255,24 @@ var (
 	_ func(*cluster.Node) string                                                                                               = (*cluster.Node).Name
 	_ func(*cluster.Node) binding.Time                                                                                         = (*cluster.Node).Now
 	_ func(*cluster.Node) []cluster.OtherCluster                                                                               = (*cluster.Node).OtherClusters
+	_                                                                                                                          = (*cluster.Node).PartialStatus
 	_ func(*cluster.Node, context.Context, []byte) (*cluster.Pending, error)                                                   = (*cluster.Node).Propose
 	_ func(*cluster.Node, context.Context) (cluster.ReadIndex, error)                                                          = (*cluster.Node).ReadIndex
 	_ func(*cluster.Node) <-chan struct{}                                                                                      = (*cluster.Node).ReadinessChanged
 	_ func(*cluster.Node) <-chan struct{}                                                                                      = (*cluster.Node).Ready
 	_ func(*cluster.Node) []string                                                                                             = (*cluster.Node).Reasons
 	_ func(*cluster.Node, context.Context, string) error                                                                       = (*cluster.Node).Remove
+	_ func(*cluster.Node) (*fsm.FSM, binding.Time)                                                                             = (*cluster.Node).Replayed
 	_ func(*cluster.Node, context.Context) error                                                                               = (*cluster.Node).Run
 	_ func(*cluster.Node, context.Context, string) (cluster.ReadIndex, error)                                                  = (*cluster.Node).ServeReadIndex
 	_ func(*cluster.Node, context.Context, string, cluster.Reader) (cluster.ReadIndex, bool, error)                            = (*cluster.Node).ServeReadIndexFor
 	_ func(*cluster.Node, string) (cluster.TermReport, error)                                                                  = (*cluster.Node).ServeTerm
+	_ func(*cluster.Node) *store.View                                                                                          = (*cluster.Node).ServedView
 	_ func(*cluster.Node) []byte                                                                                               = (*cluster.Node).ServerDUID
 	_ func(*cluster.Node, context.Context, bool) (io.ReadCloser, error)                                                        = (*cluster.Node).Snapshot
 	_ func(*cluster.Node) *store.View                                                                                          = (*cluster.Node).StaleView
 	_ func(*cluster.Node) string                                                                                               = (*cluster.Node).State
+	_ func(*cluster.Node, context.Context) (*store.View, error)                                                                = (*cluster.Node).StoreView
 	_ func(*cluster.Node) uint64                                                                                               = (*cluster.Node).Term
 	_ func(*cluster.Node, context.Context, string) (cluster.Member, error)                                                     = (*cluster.Node).TransferLeadership
 	_ func(*cluster.Node, context.Context) (binding.View, error)                                                               = (*cluster.Node).View
@@ -368,7 +377,7 @@ var (
 	_                      = cluster.WitnessPeers.ReadIndexFor
 	_                      = cluster.WitnessPeers.Term
 	_ cluster.WitnessPeers = (interface {
-		ReadIndexFor(ctx context.Context, addr string, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error)
+		ReadIndexFor(ctx context.Context, addr string, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, confirmed bool, err error)
 		cluster.Peers
 	})(nil)
 )
@@ -446,6 +455,7 @@ var (
 		View(ctx context.Context) (binding.View, error)
 		forward.Node
 	})(nil)
+	_ func(err error) string = admin.PlainReason
 	_ *admin.Reports
 	_               = admin.Reports.Reports
 	_ admin.Reports = (interface{ Reports() []ingest.Report })(nil)
@@ -602,6 +612,7 @@ var (
 	_                                                                                                 = func(v *ingest.Service) *ingestv1.UnimplementedProofsServer { return &v.UnimplementedProofsServer }
 	_                                                                                                 = (*ingest.Service).AwaitProof
 	_ func(*ingest.Service, ingestv1.Ingest_FeedServer) error                                         = (*ingest.Service).Feed
+	_ func(*ingest.Service, string, bool) (bool, bool)                                                = (*ingest.Service).Feeders
 	_ func(*ingest.Service, string) (bool, bool)                                                      = (*ingest.Service).Feeds
 	_ func(*ingest.Service, context.Context)                                                          = (*ingest.Service).FollowAgents
 	_ func(*ingest.Service, string, string)                                                           = (*ingest.Service).Forgot
@@ -637,6 +648,7 @@ var (
 	_ = func(v *membership.Config) *func(from net.Addr) { return &v.Clear }
 	_ = func(v *membership.Config) *[]byte { return &v.SecretKey }
 	_ = func(v *membership.Config) *func(net.Conn) { return &v.Accepted }
+	_ = func(v *membership.Config) *func() memberlist.NodeAwareTransport { return &v.Listen }
 	_ = membership.Dead
 	_ *membership.Encryption
 	_ = func(v *membership.Encryption) *[][]byte { return &v.Keys }
@@ -921,6 +933,7 @@ var (
 	_                                                                                                                                                                             = func(v *transport.Leader) *raft.ServerAddress { return &v.Address }
 	_                                                                                                                                                                             = func(v *transport.Leader) *uint64 { return &v.Term }
 	_                                                                                                                                                                             = func(v *transport.Leader) **mtls.Credentials { return &v.TLS }
+	_                                                                                                                                                                             = func(v *transport.Leader) any { return &v.Names }
 	_                                                                                                                                                                             = transport.MaxConns
 	_ func(layer *transport.Layer, logger hclog.Logger) *transport.Transport                                                                                                      = transport.New
 	_ func(l transport.Leader, committed func() uint64, intercept func(raft.Transport) raft.Transport, log *slog.Logger, raftLog hclog.Logger) (*transport.CommitNotifier, error) = transport.NewCommitNotifier
@@ -999,6 +1012,7 @@ var (
 	_ = func(v *feed.Condition) *string { return &v.OtherNotice }
 	_ = func(v *feed.Condition) *string { return &v.Unstored }
 	_ = func(v *feed.Condition) *string { return &v.PairState }
+	_ = func(v *feed.Condition) *bool { return &v.ReadsChanges }
 	_ = func(v *feed.Condition) **feed.Service { return &v.Service }
 	_ *feed.Config
 	_ = func(v *feed.Config) *string { return &v.Source }
@@ -1020,6 +1034,7 @@ var (
 	_ = func(v *feed.Config) *time.Duration { return &v.GiveUp }
 	_ = func(v *feed.Config) *func() uint64 { return &v.Epoch }
 	_ = func(v *feed.Config) *func() (end time.Time, lifetime time.Duration) { return &v.Certificate }
+	_ = func(v *feed.Config) any { return &v.Host }
 	_ *feed.Counts
 	_                                                                                  = func(v *feed.Counts) *uint64 { return &v.Changed }
 	_                                                                                  = func(v *feed.Counts) *uint64 { return &v.Unchanged }
@@ -1033,6 +1048,7 @@ var (
 	_ *error                                                                           = &feed.ErrNeedsUpgrade
 	_ *error                                                                           = &feed.ErrOtherFamily
 	_ *error                                                                           = &feed.ErrRefused
+	_ func(sink feed.Sink, expiry int64)                                               = feed.ExpiredUntil
 	_ func(c *ingestv1.Change) ingestv1.Family                                         = feed.FamilyOf
 	_ func(a netip.Addr) ingestv1.Family                                               = feed.FamilyOfAddress
 	_ func(ctx context.Context, source feed.Source, request *ingestv1.Look) feed.Proof = feed.Look
@@ -1246,6 +1262,7 @@ var (
 	_                           = func(v *iscdhcp.Config) *time.Duration { return &v.Resync }
 	_                           = func(v *iscdhcp.Config) **slog.Logger { return &v.Logger }
 	_                           = func(v *iscdhcp.Config) *func(*iscdhcp.RecordError) { return &v.Report }
+	_                           = func(v *iscdhcp.Config) any { return &v.Host }
 	_ time.Duration             = iscdhcp.DefaultResync
 	_ func() []iscdhcp.Variable = iscdhcp.DefaultVariables
 	_ *error                    = &iscdhcp.ErrAddress
@@ -1408,6 +1425,7 @@ var (
 	_ = func(v *kea.ControlConfig) *time.Duration { return &v.Timeout }
 	_ = func(v *kea.ControlConfig) **slog.Logger { return &v.Logger }
 	_ = func(v *kea.ControlConfig) *int { return &v.Longest }
+	_ = func(v *kea.ControlConfig) any { return &v.Host }
 	_ *kea.DatabaseConfig
 	_                                = func(v *kea.DatabaseConfig) *string { return &v.URL }
 	_                                = func(v *kea.DatabaseConfig) *string { return &v.PasswordFile }
@@ -1527,6 +1545,7 @@ var (
 	_ = func(v *kea.ServerConfig) *time.Duration { return &v.Resync }
 	_ = func(v *kea.ServerConfig) *int { return &v.Page }
 	_ = func(v *kea.ServerConfig) **slog.Logger { return &v.Logger }
+	_ = func(v *kea.ServerConfig) any { return &v.Host }
 	_ *kea.ServerTotals
 	_ = func(v *kea.ServerTotals) *uint64 { return &v.Requests }
 	_ = func(v *kea.ServerTotals) *uint64 { return &v.Unread }
@@ -1838,6 +1857,40 @@ var (
 	_ = func(v *fsm.Succession) *uint64 { return &v.Index }
 	_ = func(v *fsm.Succession) *uint64 { return &v.Term }
 	_ = func(v *fsm.Succession) *binding.Time { return &v.HistorySince }
+	_ *fsm.Switches
+	_                                  = func(v *fsm.Switches) *bool { return &v.RollingHash }
+	_                                  = func(v *fsm.Switches) *bool { return &v.EndKeepsLastTransaction }
+	_                                  = func(v *fsm.Switches) *bool { return &v.SweptLeaseMayReturn }
+	_                                  = func(v *fsm.Switches) *bool { return &v.ExpiryIsNoTransaction }
+	_                                  = func(v *fsm.Switches) *bool { return &v.ResyncsPerSession }
+	_                                  = func(v *fsm.Switches) *bool { return &v.LinkByEvidence }
+	_                                  = func(v *fsm.Switches) *bool { return &v.RemembersLastTick }
+	_                                  = func(v *fsm.Switches) *bool { return &v.BoundedWork }
+	_                                  = func(v *fsm.Switches) *bool { return &v.SecondClaim }
+	_                                  = func(v *fsm.Switches) *bool { return &v.KeepsRelays }
+	_                                  = func(v *fsm.Switches) *bool { return &v.Documents }
+	_                                  = func(v *fsm.Switches) *bool { return &v.IPv4 }
+	_                                  = func(v *fsm.Switches) *bool { return &v.Proofs }
+	_                                  = func(v *fsm.Switches) *bool { return &v.Contests }
+	_                                  = func(v *fsm.Switches) *bool { return &v.ClaimsPerServer }
+	_                                  = func(v *fsm.Switches) *bool { return &v.Patrol }
+	_                                  = func(v *fsm.Switches) *bool { return &v.Coverage }
+	_                                  = func(v *fsm.Switches) *bool { return &v.EventsOnDemand }
+	_                                  = func(v *fsm.Switches) *bool { return &v.AwaitsSources }
+	_                                  = func(v *fsm.Switches) *bool { return &v.ManyServers }
+	_                                  = func(v *fsm.Switches) *bool { return &v.SignsPerServer }
+	_                                  = func(v *fsm.Switches) *bool { return &v.DropsUnnamed }
+	_                                  = func(v *fsm.Switches) *bool { return &v.HeldVersions }
+	_                                  = func(v *fsm.Switches) *bool { return &v.LossWhenSeen }
+	_                                  = func(v *fsm.Switches) *bool { return &v.KeepsLost }
+	_                                  = func(v *fsm.Switches) *bool { return &v.SparesReplaced }
+	_                                  = func(v *fsm.Switches) *bool { return &v.PackedEntries }
+	_                                  = func(v *fsm.Switches) *bool { return &v.IndexOnRaftPort }
+	_                                  = func(v *fsm.Switches) *bool { return &v.Probes }
+	_                                  = func(v *fsm.Switches) *bool { return &v.ChecksForwarded }
+	_ func(*fsm.Switches, uint32)      = (*fsm.Switches).Raise
+	_ func(*fsm.Switches, uint32)      = (*fsm.Switches).TurnOn
+	_ func(number uint32) fsm.Switches = fsm.SwitchesAt
 	_ *fsm.Type
 	_                                             = func(v fsm.Type) uint8 { return (uint8)(v) }
 	_ func(fsm.Type) string                       = (fsm.Type).String
@@ -2620,6 +2673,8 @@ var (
 	_                                              = func(v *adminv1.Agent) *int64 { return &v.MaintenanceMs }
 	_                                              = func(v *adminv1.Agent) *string { return &v.Host }
 	_                                              = func(v *adminv1.Agent) *map[string]uint64 { return &v.Declined }
+	_                                              = func(v *adminv1.Agent) *bool { return &v.ReadsChanges }
+	_                                              = func(v *adminv1.Agent) *string { return &v.PairState }
 	_ func(*adminv1.Agent) ([]byte, []int)         = (*adminv1.Agent).Descriptor
 	_ func(*adminv1.Agent) int64                   = (*adminv1.Agent).GetAgentSkewMs
 	_ func(*adminv1.Agent) *adminv1.CertificateEnd = (*adminv1.Agent).GetCertificate
@@ -2630,7 +2685,9 @@ var (
 	_ func(*adminv1.Agent) string                  = (*adminv1.Agent).GetInstance
 	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetLagMs
 	_ func(*adminv1.Agent) int64                   = (*adminv1.Agent).GetMaintenanceMs
+	_ func(*adminv1.Agent) string                  = (*adminv1.Agent).GetPairState
 	_ func(*adminv1.Agent) []*adminv1.Problem      = (*adminv1.Agent).GetProblems
+	_ func(*adminv1.Agent) bool                    = (*adminv1.Agent).GetReadsChanges
 	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetRefusedChanges
 	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetRefusedRecords
 	_ func(*adminv1.Agent) uint64                  = (*adminv1.Agent).GetReportAgeMs
@@ -3641,6 +3698,10 @@ var (
 	_                                                    = func(v *adminv1.NodeFacts) *[]*adminv1.Archive { return &v.Archives }
 	_                                                    = func(v *adminv1.NodeFacts) **adminv1.BackupFacts { return &v.Backup }
 	_                                                    = func(v *adminv1.NodeFacts) *map[string]string { return &v.Unresolved }
+	_                                                    = func(v *adminv1.NodeFacts) **adminv1.PartialAnswers { return &v.Partial }
+	_                                                    = func(v *adminv1.NodeFacts) *string { return &v.SnapshotError }
+	_                                                    = func(v *adminv1.NodeFacts) *map[string]string { return &v.Failing }
+	_                                                    = func(v *adminv1.NodeFacts) **uint64 { return &v.NewTerms }
 	_ func(*adminv1.NodeFacts) ([]byte, []int)           = (*adminv1.NodeFacts).Descriptor
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetAnswers
 	_ func(*adminv1.NodeFacts) []*adminv1.Archive        = (*adminv1.NodeFacts).GetArchives
@@ -3649,14 +3710,18 @@ var (
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetChanges
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetConflicts
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetDiskFree
+	_ func(*adminv1.NodeFacts) map[string]string         = (*adminv1.NodeFacts).GetFailing
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetFailures
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetLeaderLosses
 	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetLimits
 	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetLoweredLimits
 	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetName
+	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetNewTerms
+	_ func(*adminv1.NodeFacts) *adminv1.PartialAnswers   = (*adminv1.NodeFacts).GetPartial
 	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetReloadError
 	_ func(*adminv1.NodeFacts) bool                      = (*adminv1.NodeFacts).GetRevoked
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetSlowWrites
+	_ func(*adminv1.NodeFacts) string                    = (*adminv1.NodeFacts).GetSnapshotError
 	_ func(*adminv1.NodeFacts) uint64                    = (*adminv1.NodeFacts).GetSnapshotSize
 	_ func(*adminv1.NodeFacts) []string                  = (*adminv1.NodeFacts).GetUnreachable
 	_ func(*adminv1.NodeFacts) map[string]string         = (*adminv1.NodeFacts).GetUnresolved
@@ -3758,6 +3823,18 @@ var (
 	_ func(*adminv1.Overview) protoreflect.Message      = (*adminv1.Overview).ProtoReflect
 	_ func(*adminv1.Overview)                           = (*adminv1.Overview).Reset
 	_ func(*adminv1.Overview) string                    = (*adminv1.Overview).String
+	_ *adminv1.PartialAnswers
+	_                                                    = func(v *adminv1.PartialAnswers) *uint64 { return &v.LeftMs }
+	_                                                    = func(v *adminv1.PartialAnswers) *string { return &v.Refusal }
+	_                                                    = func(v *adminv1.PartialAnswers) *uint64 { return &v.AgeMs }
+	_ func(*adminv1.PartialAnswers) ([]byte, []int)      = (*adminv1.PartialAnswers).Descriptor
+	_ func(*adminv1.PartialAnswers) uint64               = (*adminv1.PartialAnswers).GetAgeMs
+	_ func(*adminv1.PartialAnswers) uint64               = (*adminv1.PartialAnswers).GetLeftMs
+	_ func(*adminv1.PartialAnswers) string               = (*adminv1.PartialAnswers).GetRefusal
+	_ func(*adminv1.PartialAnswers)                      = (*adminv1.PartialAnswers).ProtoMessage
+	_ func(*adminv1.PartialAnswers) protoreflect.Message = (*adminv1.PartialAnswers).ProtoReflect
+	_ func(*adminv1.PartialAnswers)                      = (*adminv1.PartialAnswers).Reset
+	_ func(*adminv1.PartialAnswers) string               = (*adminv1.PartialAnswers).String
 	_ *adminv1.PlanRevocationRequest
 	_                                                                = func(v *adminv1.PlanRevocationRequest) **adminv1.RevocationTarget { return &v.Target }
 	_                                                                = func(v *adminv1.PlanRevocationRequest) *bool { return &v.Forwarded }
@@ -5203,6 +5280,7 @@ var (
 	_                                              = ingestv1.ProblemDiskFull
 	_                                              = ingestv1.ProblemNoRelayData
 	_                                              = ingestv1.ProblemNoSocket
+	_                                              = ingestv1.ProblemNotServing
 	_                                              = ingestv1.ProblemNotice
 	_                                              = ingestv1.ProblemPoolExhausted
 	_                                              = ingestv1.ProblemSubnetGone
@@ -5326,6 +5404,7 @@ var (
 	_                                             = func(v *ingestv1.Report) *uint32 { return &v.CertificateLifetime }
 	_                                             = func(v *ingestv1.Report) **uint64 { return &v.UnchangedMs }
 	_                                             = func(v *ingestv1.Report) *[]*ingestv1.Declined { return &v.Declined }
+	_                                             = func(v *ingestv1.Report) *bool { return &v.ReadsChanges }
 	_ func(*ingestv1.Report) ([]byte, []int)      = (*ingestv1.Report).Descriptor
 	_ func(*ingestv1.Report) bool                 = (*ingestv1.Report).GetAway
 	_ func(*ingestv1.Report) uint32               = (*ingestv1.Report).GetCertificateLifetime
@@ -5337,6 +5416,7 @@ var (
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetLagMs
 	_ func(*ingestv1.Report) string               = (*ingestv1.Report).GetPairState
 	_ func(*ingestv1.Report) []*ingestv1.Problem  = (*ingestv1.Report).GetProblems
+	_ func(*ingestv1.Report) bool                 = (*ingestv1.Report).GetReadsChanges
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetRefusedChanges
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetRefusedRecords
 	_ func(*ingestv1.Report) uint64               = (*ingestv1.Report).GetResyncAgeMs
@@ -5986,8 +6066,10 @@ var (
 	_ func(*leasequery.Engine) int                                                                    = (*leasequery.Engine).Dispatch
 	_ func(*leasequery.Engine) *leasequery.Batch                                                      = (*leasequery.Engine).NewBatch
 	_ func(*leasequery.Engine) (binding.View, bool)                                                   = (*leasequery.Engine).Newest
+	_                                                                                                 = (*leasequery.Engine).Prover
 	_ func(*leasequery.Engine, []byte, dhcpv6.Message, dhcpv6.Status, string) ([]byte, error)         = (*leasequery.Engine).Refuse
 	_ func(*leasequery.Engine, netip.Addr) netip.Addr                                                 = (*leasequery.Engine).ServerIDIPv4
+	_                                                                                                 = (*leasequery.Engine).Source
 	_ func(*leasequery.Engine) leasequery.State                                                       = (*leasequery.Engine).State
 	_ func(*leasequery.Engine, context.Context, leasequery.Request) (*leasequery.Subscription, error) = (*leasequery.Engine).Subscribe
 	_ *error                                                                                          = &leasequery.ErrClosed
@@ -6493,9 +6575,10 @@ var (
 	_ func(registry prometheus.Registerer) *udp.Metrics                                                                                 = udp.NewMetrics
 	_ func(ctx context.Context) (*net.IPConn, error)                                                                                    = udp.OpenRaw
 	_ *udp.Server
-	_ func(*udp.Server) <-chan struct{}                         = (*udp.Server).Ready
-	_ func(*udp.Server, udp.Config, *leasequery.Policy)         = (*udp.Server).Reconfigure
-	_ func(*udp.Server, context.Context, ...*net.UDPConn) error = (*udp.Server).Run
+	_ func(*udp.Server) <-chan struct{}                           = (*udp.Server).Ready
+	_ func(*udp.Server, udp.Config, *leasequery.Policy)           = (*udp.Server).Reconfigure
+	_ func(*udp.Server, context.Context, ...*net.UDPConn) error   = (*udp.Server).Run
+	_ func(*udp.Server, context.Context, ...net.PacketConn) error = (*udp.Server).Serve
 )
 
 // protocol/udp/datagram
@@ -6507,18 +6590,27 @@ var (
 	_ = func(v *datagram.Datagram) *uint32 { return &v.Interface }
 	_ = func(v *datagram.Datagram) *bool { return &v.Truncated }
 	_ *datagram.Endpoint
-	_                                                   = func(v *datagram.Endpoint) *netip.Addr { return &v.Addr }
-	_                                                   = func(v *datagram.Endpoint) *uint16 { return &v.Port }
-	_                                                   = func(v *datagram.Endpoint) *uint32 { return &v.Scope }
-	_                                                   = datagram.MaxOctets
-	_ func(conn *net.IPConn) (*datagram.Writer, error)  = datagram.NewRawWriter
-	_ func(conn *net.UDPConn) (*datagram.Reader, error) = datagram.NewReader
-	_ func(conn *net.UDPConn) (*datagram.Writer, error) = datagram.NewWriter
+	_                                                    = func(v *datagram.Endpoint) *netip.Addr { return &v.Addr }
+	_                                                    = func(v *datagram.Endpoint) *uint16 { return &v.Port }
+	_                                                    = func(v *datagram.Endpoint) *uint32 { return &v.Scope }
+	_                                                    = datagram.MaxOctets
+	_ func(conn net.PacketConn) *datagram.PortableReader = datagram.NewPortableReader
+	_ func(conn net.PacketConn) *datagram.PortableWriter = datagram.NewPortableWriter
+	_ func(conn *net.IPConn) (*datagram.Writer, error)   = datagram.NewRawWriter
+	_ func(conn *net.UDPConn) (*datagram.Reader, error)  = datagram.NewReader
+	_ func(conn *net.UDPConn) (*datagram.Writer, error)  = datagram.NewWriter
 	_ *datagram.Outgoing
 	_ = func(v *datagram.Outgoing) *[]byte { return &v.Octets }
 	_ = func(v *datagram.Outgoing) *datagram.Endpoint { return &v.To }
 	_ = func(v *datagram.Outgoing) *netip.Addr { return &v.Local }
 	_ = func(v *datagram.Outgoing) *uint32 { return &v.Interface }
+	_ *datagram.PortableReader
+	_ func(*datagram.PortableReader, int) datagram.Datagram = (*datagram.PortableReader).At
+	_ func(*datagram.PortableReader) uint32                 = (*datagram.PortableReader).Overflow
+	_ func(*datagram.PortableReader) (int, error)           = (*datagram.PortableReader).Read
+	_ *datagram.PortableWriter
+	_ func(*datagram.PortableWriter, datagram.Outgoing) bool = (*datagram.PortableWriter).Add
+	_ func(*datagram.PortableWriter) (int, int, int, error)  = (*datagram.PortableWriter).Flush
 	_ *datagram.Reader
 	_ func(*datagram.Reader, int) datagram.Datagram = (*datagram.Reader).At
 	_ func(*datagram.Reader) uint32                 = (*datagram.Reader).Overflow

@@ -16,12 +16,19 @@ import (
 const namedByReleases = `
 docs/containers.md docs/ingest.md docs/install.md docs/kea.md docs/limits.md docs/monitoring.md docs/performance.md docs/policy.md
 docs/reference/findings.md docs/routes.md docs/tls.md docs/ui.md
-See Lost quorum in docs/recovery.md
+docs/acceptance.md docs/failures.md docs/isc-dhcpd.md docs/kea-api.md docs/kea-database.md
+docs/details/ingest-api.md docs/details/policy.md docs/internals/lease-ends.md
+See Lost quorum and Damaged files in docs/recovery.md
 See A key is lost and Replace certificates in docs/security.md
 See Not recorded in docs/history.md
 See What an agent can prove in docs/ipv4.md
 See A node is not ready and Two clusters hear each other and Upgrade the nodes in docs/operations.md
 See What TROUBLE says and Sources that disagree and Wrong clocks in docs/operations.md
+See A node is not ready and What TROUBLE says in docs/messages.md
+See Sources that disagree and Wrong clocks in docs/troubleshooting.md
+See Hand the clients of a Kea over in docs/maintenance.md
+See Two clusters hear each other in docs/details/nodes.md
+See Upgrade the nodes in docs/upgrade.md
 `
 
 var (
