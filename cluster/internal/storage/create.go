@@ -24,7 +24,7 @@ func Create(dir string, id Identity, meta raft.SnapshotMeta, state raft.FSMSnaps
 }
 
 func create(dir string, id Identity, meta raft.SnapshotMeta, state raft.FSMSnapshot, logger *slog.Logger) (err error) {
-	if err := os.MkdirAll(dir, 0o750); err != nil {
+	if err := makeDir(dir); err != nil {
 		return fmt.Errorf("make data directory: %w", err)
 	}
 	s, err := Open(dir, Options{Logger: logger})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -19,6 +20,21 @@ func replaceFile(path string, b []byte) error {
 	}
 	_, err = f.Write(b)
 	return atomicfile.CommitSynced(f, path, err)
+}
+
+// makeDir is os.MkdirAll with a sync of each new name. Without that, a crash may take a new folder with all the synced files in it.
+func makeDir(dir string) error {
+	parent := filepath.Dir(filepath.Clean(dir))
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || parent == dir {
+		return err
+	}
+	if err := makeDir(parent); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o750); err != nil { // another node may have made it meanwhile
+		return err
+	}
+	return atomicfile.SyncDir(parent)
 }
 
 func copyFile(from, to string) (err error) {

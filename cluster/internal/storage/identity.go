@@ -84,7 +84,7 @@ func newIdentity(dir string) (Identity, error) {
 				filepath.Join(dir, name), filepath.Join(dir, identityFile), JoinAgainHint(dir))
 		}
 	}
-	if err := os.MkdirAll(dir, 0o750); err != nil {
+	if err := makeDir(dir); err != nil {
 		return Identity{}, fmt.Errorf("make data directory: %w", err)
 	}
 	id := Identity{NodeID: uuid.NewString()}

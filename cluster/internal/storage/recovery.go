@@ -122,6 +122,7 @@ func backup(dir, to string) error {
 		}
 	}
 	from := filepath.Join(dir, snapshotsDir)
+	folders := []string{dir, to}
 	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -131,6 +132,7 @@ func backup(dir, to string) error {
 			return err
 		}
 		if d.IsDir() {
+			folders = append(folders, filepath.Join(to, rel))
 			return os.Mkdir(filepath.Join(to, rel), 0o750)
 		}
 		if os.Link(path, filepath.Join(to, rel)) == nil {
@@ -141,5 +143,10 @@ func backup(dir, to string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("copy %q: %w", from, err)
 	}
-	return errors.Join(atomicfile.SyncDir(to), atomicfile.SyncDir(dir))
+	for _, folder := range folders {
+		if err := atomicfile.SyncDir(folder); err != nil {
+			return err
+		}
+	}
+	return nil
 }
