@@ -23,6 +23,7 @@ const (
 var snapshotVersions = [MaxLevel + 1]uint16{
 	level.First: 1, level.Hashes: 2, level.LastTransactions: 3, level.Sweeps: 3, level.Expiries: 3, level.Sessions: 4,
 	level.Bounds: 5, level.Documents: 6, level.IPv4: 7, level.Proofs: 8, level.Pairs: 9, level.Outages: 10, level.Versions: 10,
+	level.Restores: 10,
 }
 
 // switches returns the rules of the active format level.

@@ -20,8 +20,9 @@ const (
 	Pairs
 	Outages
 	Versions
+	Restores
 
-	Max = Versions
+	Max = Restores
 )
 
 // Switches says which rules are in force. The zero value has those of the level First.
@@ -61,6 +62,8 @@ type Switches struct {
 	KeepsLost      bool // a resync that reports a loss ends no missing lease; after a loss, all older DHCPv6 leases stay for a lifetime
 	SparesReplaced bool // a missing lease does not end once it has expired by its server's clock, also if a partner has deleted it
 
+	KeepsNewer bool // servers that have gone back to older data take no lease with them, even if they agree
+
 	// These change no rule. They say what every node of a cluster at this level understands.
 	PackedEntries   bool // log entries may be compressed
 	IndexOnRaftPort bool // nodes answer requests for read indexes on Raft's port
@@ -96,6 +99,8 @@ func (s *Switches) TurnOn(level uint32) {
 		s.AwaitsSources, s.ManyServers, s.SignsPerServer, s.DropsUnnamed = true, true, true, true
 	case Versions: // 13
 		s.HeldVersions, s.LossWhenSeen, s.KeepsLost, s.SparesReplaced = true, true, true, true
+	case Restores: // 14
+		s.KeepsNewer = true
 	}
 }
 

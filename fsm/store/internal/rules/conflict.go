@@ -25,7 +25,7 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 	case !wins && sameLease:
 		return r.ignoreOldLink(by, e, stored)
 	case !wins:
-		r.ignoreLoser(duid, e, stored)
+		r.ignoreLoser(by, duid, e, stored)
 		return ignored
 	case old.Ended():
 		r.beginLease(by, place, duid, e, nil)
@@ -63,6 +63,7 @@ func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *tabl
 // ignoreOlderReport handles a report that has lost against an active lease of the same client. It may still bring option 82.
 func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *table.Stored) outcome {
 	r.noteDispute(stored.DUID, e, stored.DUID, &stored.Entry)
+	r.disown(by, stored)
 	r.noteLoser(stored, e, sameIA(&stored.Entry, e))
 	if e.IPv4() {
 		return r.supplyOption82(by, stored, e)
@@ -72,10 +73,11 @@ func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *
 
 // ignoreLoser handles a reported lease that has lost against an end or another lease. The lease is not stored. But its client may still use it, so
 // it may be recorded as a dispute and as a contest.
-func (r *Rules) ignoreLoser(duid []byte, e *record.Entry, stored *table.Stored) {
+func (r *Rules) ignoreLoser(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) {
 	r.noteDispute(duid, e, stored.DUID, &stored.Entry)
 	r.sources.KeepClaimsAsContests(duid, e, nil)
 	if !stored.Entry.Ended() {
+		r.disown(by, stored)
 		r.noteLoser(stored, e, false)
 	}
 }
@@ -106,8 +108,12 @@ func (r *Rules) noteOverruled(by *source.Reporter, stored *table.Stored, duid []
 
 // leaseWins reports whether the lease e, reported for the client duid, wins against the stored entry. Pass sameDUID as true if both are of one client.
 func (r *Rules) leaseWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameDUID bool) bool {
-	if r.Level.HeldVersions && old.Source == e.Source {
-		return r.versionWins(by, duid, old, e, sameDUID && sameIA(old, e))
+	switch sameClient := sameDUID && sameIA(old, e); {
+	case old.Source != e.Source:
+	case r.Level.KeepsNewer:
+		return r.versionWins(by, duid, old, e, sameClient)
+	case r.Level.HeldVersions:
+		return r.heldVersionWins(by, duid, old, e, sameClient)
 	}
 	repeated := sameDUID && sameTransaction(old, e)
 	if !repeated && r.returnsAtOnce(by, old, e) {

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"bytes"
 	"maps"
 	"math"
 	"net/netip"
@@ -140,4 +141,47 @@ func (r *Rules) returnsAtOnce(by *source.Reporter, old, e *record.Entry) bool {
 // isLateUpdate is source.Reporter.IsLateUpdate below format level 13, where a server of a pair could not report an older version.
 func (r *Rules) isLateUpdate(by *source.Reporter, old *record.Entry, at binding.Time) bool {
 	return !r.Level.HeldVersions && by.IsLateUpdate(old, at)
+}
+
+// heldVersionWins is versionWins at format level 13, where the last holder of a pair may go back to an older lease.
+func (r *Rules) heldVersionWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameClient bool) bool {
+	order, isLater := int32(e.Stamp-old.Stamp), e.LastTransaction > old.LastTransaction
+	isEarlier := e.LastTransaction < old.LastTransaction-record.ExpiryRounding
+	if order > 0 && (!isEarlier || old.Ended()) || by.Overrides(old) || sameClient && isSameVersion(old, e) {
+		return true
+	}
+	if old.Ended() {
+		return leaseFollowsEnd(by, old, e, sameClient)
+	}
+	other, holds := r.findHolders(old, e)
+	switch {
+	case other.Source == 0:
+		if order >= 0 || isLater || isInherited(old) || !by.IsOfOtherServer(old) {
+			return true
+		}
+		// The server may have lost data, as by the restoration of a backup, so it does not take its word back by listing a lease that is older in
+		// every way. But the last holder of a pair does: a clock that was behind looks the same, and the two servers may agree by now.
+		return (!by.IsStillListing() || holds && by.HasPartner()) && !r.wasReplacedBy(old, duid, e)
+	case order == 0: // without a holder's own order, nothing tells two transactions of one second apart
+		return holds || sameClient && e.Valid > old.Valid
+	}
+	// If stamp and age contradict each other, a clock is wrong. A change has just happened, so it wins. A resync lists old leases, so it loses,
+	// unless the holder is only a second agent of the same database.
+	sameData := r.sources.RunningAgent(other.Source, other.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
+	return (order > 0 || isLater) && (sameData || !by.IsStillListing())
+}
+
+// wasReplacedBy reports whether the store has had the very lease e before the stored one, and their stamps are as far apart as their times. Then
+// no clock was wrong, and a server that goes back to e has lost data.
+func (r *Rules) wasReplacedBy(old *record.Entry, duid []byte, e *record.Entry) (found bool) {
+	address, later := e.Address(), binding.Time(int32(old.Stamp-e.Stamp))*1000
+	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
+		for end := range rec.All {
+			replaced := end.State() == binding.Reassigned || end.State() == binding.Moved
+			same := end.Holds(&address) && end.Stamp() == e.Stamp && bytes.Equal(rec.Chain(end), e.Chain)
+			found = found || replaced && same && isNear(end.LastTransaction()+later, old.LastTransaction, record.AgeSlack)
+		}
+		return !found
+	})
+	return found
 }

@@ -6,57 +6,129 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
 // This file decides between the reports of one source. A version of a lease is its client, transaction, lifetimes and relay data. A server holds
-// the stored version if that is its newest report. The stored version stays only while a server holds it, so when all servers have reported the
-// same one, that is stored, whatever their clocks showed. Stamps and times decide only while the servers disagree.
+// the stored version if that is its newest report. When all servers have reported the same version, that is stored, whatever their clocks
+// showed, unless they may have gone back to older data.
 //
 // A server with a claim is a holder if the claim has exactly the owner's expiry. The owner is one, unless it has inherited a version that it
 // never reported: then it keeps its own claim beside the lease. So a lease needs no more memory.
 
 // versionWins reports whether the lease e of the client duid replaces the stored entry, which the same source has reported. Pass sameClient as true
 // if both are of one client and identity association.
+//
+// The true lease is the one that the customer holds. The stamp is the granting server's time, and the age is that of the reporter's clock, so they
+// contradict each other only if a clock was wrong. The first row that applies decides:
+//
+//	the report                                       the stored lease            wins
+//	is newer by stamp and age, or repeats it         any                         the report
+//	any                                              has ended                   see followsEnd
+//	still runs                                       has no holder, has run out  the report
+//	may be old data, and was seen to end             any                         the stored lease, whatever the clocks say
+//	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
+//	is older by stamp and age                        any                         the stored lease
+//	any                                              has no other holder         the report
+//	any                                              has another holder          see winsAgainstHolder
 func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameClient bool) bool {
-	order, isLater := int32(e.Stamp-old.Stamp), e.LastTransaction > old.LastTransaction
-	isEarlier := e.LastTransaction < old.LastTransaction-record.ExpiryRounding
-	if order > 0 && (!isEarlier || old.Ended()) || by.Overrides(old) || sameClient && isSameVersion(old, e) {
+	order := compareVersions(e, old)
+	switch {
+	case order.isNewer(), sameClient && isSameVersion(old, e), by.Overrides(old):
 		return true
-	}
-	if old.Ended() {
-		return leaseFollowsEnd(by, old, e, sameClient)
+	case old.Ended():
+		return followsEnd(by, old, e, sameClient)
 	}
 	other, holds := r.findHolders(old, e)
+	isHeld := other.Source != 0
+	continuesData := hadInSameData(by, old) || isInherited(old)
+	isNoNews := by.IsStillListing() || order.byAge < -record.ExpiryRounding
+	mayBeOldData := isNoNews && (!continuesData || by.HasPartner()) // a server also stores the old copies of its partner
 	switch {
-	case other.Source == 0:
-		if order >= 0 || isLater || isInherited(old) || !by.IsOfOtherServer(old) {
-			return true
-		}
-		// The server may have lost data, as by the restoration of a backup, so it does not take its word back by listing a lease that is older in
-		// every way. But the last holder of a pair does: a clock that was behind looks the same, and the two servers may agree by now.
-		return (!by.IsStillListing() || holds && by.HasPartner()) && !r.wasReplacedBy(old, duid, e)
-	case order == 0: // without a holder's own order, nothing tells two transactions of one second apart
-		return holds || sameClient && e.Valid > old.Valid
+	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock:
+		return true
+	case mayBeOldData && r.hasSeenEndOf(duid, e, old, sameClient):
+		return false
+	case !isHeld && continuesData:
+		return true
+	case order.isOlder():
+		return false
+	case !isHeld:
+		return true
 	}
-	// If stamp and age contradict each other, a clock is wrong. A change has just happened, so it wins. A resync lists old leases, so it loses,
-	// unless the holder is only a second agent of the same database.
-	sameData := r.sources.RunningAgent(other.Source, other.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
-	return (order > 0 || isLater) && (sameData || !by.IsStillListing())
+	return r.winsAgainstHolder(by, old, e, other, holds, sameClient)
 }
 
-// wasReplacedBy reports whether the store has had the very lease e before the stored one, and their stamps are as far apart as their times. Then
-// no clock was wrong, and a server that goes back to e has lost data.
-func (r *Rules) wasReplacedBy(old *record.Entry, duid []byte, e *record.Entry) (found bool) {
-	address, later := e.Address(), binding.Time(int32(old.Stamp-e.Stamp))*1000
+// hadInSameData reports whether the reporter has held the stored version, and has lost no data since.
+func hadInSameData(by *source.Reporter, old *record.Entry) bool {
+	owner, held := old.OwnerClaim(), *old
+	for x := range old.Claims {
+		held.Generation = x.Generation
+		if x.Source == old.Source && x.Expiry() == owner.Expiry() && !by.IsOfOtherServer(&held) {
+			return true
+		}
+	}
+	return false
+}
+
+// versionOrder says whether a report is newer (above 0) or older (below 0) than the stored entry.
+type versionOrder struct {
+	byStamp int32        // in seconds
+	byAge   binding.Time // the difference of their times of last transaction
+}
+
+func compareVersions(e, old *record.Entry) versionOrder {
+	return versionOrder{int32(e.Stamp - old.Stamp), e.LastTransaction - old.LastTransaction}
+}
+
+func (o versionOrder) isNewer() bool { return o.byStamp > 0 && o.byAge >= -record.ExpiryRounding }
+func (o versionOrder) isOlder() bool { return o.byStamp < 0 && o.byAge <= 0 }
+
+// winsAgainstHolder decides while two servers disagree. holds says whether the reporter has held the stored version, too.
+//
+//	the report                        wins
+//	has the same stamp                if its server had the stored version before it, or if it lasts longer
+//	is a change                       always: it has just happened, and a clock is wrong
+//	is only listed                    if the holder is only a second agent of the same database
+func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, holder record.Claim, holds, sameClient bool) bool {
+	switch {
+	case e.Stamp == old.Stamp:
+		return holds || (sameClient && e.Valid > old.Valid)
+	case !by.IsStillListing():
+		return true
+	}
+	return r.sources.RunningAgent(holder.Source, holder.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
+}
+
+// hasSeenEndOf reports whether the store still has the end of the reported lease e, or of a renewal of it. old is the active lease of its address.
+func (r *Rules) hasSeenEndOf(duid []byte, e, old *record.Entry, sameClient bool) (found bool) {
+	if sameClient && bytes.Equal(e.Chain, old.Chain) { // the client has returned since
+		return false
+	}
+	address := e.Address()
 	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
 		for end := range rec.All {
-			replaced := end.State() == binding.Reassigned || end.State() == binding.Moved
-			same := end.Holds(&address) && end.Stamp() == e.Stamp && bytes.Equal(rec.Chain(end), e.Chain)
-			found = found || replaced && same && isNear(end.LastTransaction()+later, old.LastTransaction, record.AgeSlack)
+			isEnd := end.State() != binding.Active && end.Holds(&address)
+			isNoOlder := int32(end.Stamp()-e.Stamp) >= 0 || end.LastTransaction() >= e.LastTransaction
+			if isEnd && isNoOlder && bytes.Equal(rec.Chain(end), e.Chain) {
+				found = true
+			}
 		}
 		return !found
 	})
 	return found
+}
+
+// followsEnd reports whether the lease e replaces the stored end of its address. A release is the client's word, so older data does not undo it.
+// A deletion may be an operator's mistake, which a restore mends.
+func followsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool) bool {
+	switch order := compareVersions(e, end); {
+	case order.byStamp > 0:
+		return true
+	case end.State == binding.Released && sameClient && order.byAge <= 0 && by.IsOfOtherServer(end):
+		return false
+	}
+	return leaseFollowsEnd(by, end, e, sameClient)
 }
 
 // leaseFollowsEnd reports whether the lease e, whose stamp is no newer than that of the ended lease, replaces the stored end.
@@ -173,6 +245,18 @@ func (r *Rules) passToOtherHolder(key record.EntryKey, stored, loser *record.Ent
 	}
 }
 
+// disown is called when the owner of the stored lease has overwritten it with old data. Its next resync lacks the lease, and must not end it.
+func (r *Rules) disown(by *source.Reporter, stored *table.Stored) {
+	old := &stored.Entry
+	if !r.Level.KeepsNewer || old.Source != by.Number || by.IsOfOtherServer(old) || isInherited(old) {
+		return
+	}
+	if heir, _ := r.findHolders(old, old); heir.Source == 0 { // otherwise noteLoser passes the lease on
+		old.Generation = by.SharedGenerationAfter(old.Generation)
+		r.table.Edit(stored.Key(), func(e *record.Entry) { e.Generation = old.Generation })
+	}
+}
+
 // keepLaterExpiry gives the report e, which has won, the time of the stored lease, unless e is clearly later. Of two copies the later expiry
 // counts, because either agent's clock may be ahead. And after a cut line, Kea stores a late update from its partner over a newer lease, which
 // the client still uses.
@@ -189,11 +273,16 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 	}
 }
 
-// endWinsByOrder reports whether a server's end needs no comparison of times, because that server has reported the stored version before.
+// endWinsByOrder reports whether a server's end needs no comparison of times. That is so if it has reported the stored version before, or an
+// older one while no server has the stored one: Kea dates a deletion like the version that it had.
 func (r *Rules) endWinsByOrder(by *source.Reporter, old *record.Entry) bool {
 	if !r.Level.HeldVersions || old.Source != by.Number || by.IsStillListing() { // a resync repeats old ends
 		return false
 	}
-	_, holds := r.findHolders(old, &record.Entry{Source: by.Number, Generation: by.Generation})
-	return holds
+	other, holds := r.findHolders(old, &record.Entry{Source: by.Number, Generation: by.Generation})
+	if holds || other.Source != 0 || !r.Level.KeepsNewer {
+		return holds
+	}
+	reporter := r.sources.RunningAgent(by.Number, by.Generation)
+	return reporter != nil && r.hasClaim(reporter, old)
 }

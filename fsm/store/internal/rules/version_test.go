@@ -1,14 +1,15 @@
 package rules_test
 
 import (
-	"maps"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/proof"
 )
@@ -19,20 +20,32 @@ type version struct{ client, port, second int }
 // pairOfServers is a store whose source has two agents.
 type pairOfServers struct {
 	*storetest.Driver
-	start binding.Time
-	valid uint32             // of all leases
-	runs  [2]store.Statement // of each agent
+	start    binding.Time
+	valid    uint32             // of all leases
+	runs     [2]store.Statement // of each agent
+	database uint64             // not 0 if the servers share one
 }
 
 var servers = [2]store.Statement{ownServer.Statement, partnerServer.Statement}
 
-func newPairOfServers() pairOfServers {
-	s := newOneLease(0).Driver
-	for _, st := range servers {
-		s.State6("x", st)
+func newPairOfServers() pairOfServers { return newServers(2, false) }
+
+func newServers(count int, shareDatabase bool) pairOfServers {
+	d := newOneLease(0).Driver
+	s := pairOfServers{Driver: d, start: d.Now + 1000, valid: 7 * 86400, runs: servers}
+	partner := []proof.Partner{proof.None, proof.Updated}[count-1]
+	if shareDatabase {
+		partner, s.database = proof.Shared, 7
+		s.runs[1].Memory = s.runs[0].Memory
 	}
-	s.LookAfter(1000, "a", "b")
-	return pairOfServers{s, s.Now, 7 * 86400, servers}
+	var looks []proof.Record
+	for _, st := range s.runs[:count] {
+		s.State6("x", st)
+		looks = append(looks, proof.Record{Source: 1, Agent: st.Agent, Complete: s.start, Contact: s.start, Partner: partner, Database: s.database})
+	}
+	s.Now = s.start
+	s.Complete(storetest.Context(s.Store).Index+1, s.Now, looks)
+	return s
 }
 
 // report returns what an agent sends for v, if its clock is ahead of the granting server's by some seconds.
@@ -70,7 +83,7 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 		s := newPairOfServers()
 		s.valid = rapid.SampledFrom([]uint32{s.valid, binding.Infinity}).Draw(t, "lifetime")
 		var has [2]version
-		wasStored, mayBeLoss := map[version]bool{}, map[version]bool{} // see TestServersThatGoBackToAReplacedLease
+		wasStored, mayHaveLost := map[version]bool{}, false // the map has no stamps
 		for step := range uint64(40) {
 			s.Now += binding.Time(rapid.SampledFrom([]int{0, 300, 5000}).Draw(t, "wait"))
 			i := rapid.IntRange(0, 1).Draw(t, "server")
@@ -81,10 +94,14 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 			} else if restart == "agent" {
 				s.runs[i].Epoch = run.Epoch
 			}
-			if restart != "" {
-				maps.Copy(mayBeLoss, wasStored)
-			}
-			switch c := s.report(v, offsets.Draw(t, "clock")); {
+			c := s.report(v, offsets.Draw(t, "clock"))
+			// The only exceptions are what looks like older data: see TestWhoseLeaseIsTrue.
+			before, _ := storetest.Table(s.Store).FindAddress(new(record.AddressOf(c.Binding.Key())))
+			isNewer := c.Binding.Stamp > before.Entry.Stamp && c.Binding.LastTransaction >= before.Entry.LastTransaction
+			isOlder := c.Binding.Stamp < before.Entry.Stamp && c.Binding.LastTransaction <= before.Entry.LastTransaction
+			goesBack := !isNewer && wasStored[version{v.client, v.port, 0}]
+			mayHaveLost = mayHaveLost || restart != "" || goesBack
+			switch {
 			case v == (version{}) && restart != "":
 				s.State6("x", s.runs[i])
 			case v == (version{}):
@@ -96,51 +113,136 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 			}
 			s.Looked("x", servers[i].Agent, proof.Updated)
 			e, is := s.stored(v)
-			if has[i] = v; has[0] == has[1] && v != (version{}) && !is && !mayBeLoss[v] {
+			if has[i] = v; has[0] == has[1] && v != (version{}) && !is && !goesBack && !(isOlder && mayHaveLost) {
 				t.Fatalf("both servers have %+v, but the store has not: %+v", v, e)
 			}
 			if is {
-				wasStored[v] = true
+				wasStored[version{v.client, v.port, 0}] = true
 			}
 		}
 	})
 }
 
-func TestWhichVersionStaysWhileServersDisagree(t *testing.T) {
+// The ways in which a report comes.
+const (
+	seen     = iota // as a change
+	listed          // in a resync of the same data
+	reloaded        // in a resync of a server that has restarted, and may have other data
+	deleted         // as the deletion of that version
+	released        // as its release
+)
+
+// TestWhoseLeaseIsTrue is the table of cases for versionWins: what has happened, what the cluster sees of it, and which lease the customer holds.
+func TestWhoseLeaseIsTrue(t *testing.T) {
 	type report struct {
-		server int
+		server, way int
 		version
-		ahead  int // seconds
-		listed bool
+		ahead int // seconds, of the reporter's clock
 	}
-	old, moved, other := version{1, 1, -60}, version{1, 2, -5}, version{2, 1, -5}
-	sameSecond, wrongClock := version{1, 2, -60}, version{1, 2, -600}
-	for name, tc := range map[string]struct {
-		reports []report
-		want    version
+	const a, b = 0, 1
+	const single, pair, database = 1, 2, 4
+	var (
+		none        version
+		old         = version{1, 1, -60}
+		renewed     = version{1, 1, -30}
+		moved       = version{1, 2, -5}
+		other       = version{2, 1, -5}
+		movedAtOnce = version{1, 2, -60}
+		movedBehind = version{1, 2, -600} // just now, by a clock that is behind
+		otherBehind = version{2, 1, -600}
+		oldAhead    = version{1, 1, 540} // a minute ago, by a clock that is ahead
+	)
+	both := func(way int, v version, ahead int) []report { return []report{{a, way, v, ahead}, {b, way, v, ahead}} }
+	at := func(server, way int, v version, ahead int) []report { return []report{{server, way, v, ahead}} }
+	for _, tc := range []struct {
+		happened string
+		sources  int
+		reports  [][]report // a single server is a
+		holds    version
 	}{
-		"an old port, by a clock that is behind":     {[]report{{0, moved, 0, false}, {1, old, -600, true}}, moved},
-		"an old client, by a clock that is behind":   {[]report{{0, other, 0, false}, {1, old, -600, true}}, other},
-		"a late update at the last reporter":         {[]report{{0, moved, 0, false}, {1, moved, 0, false}, {1, old, 0, false}}, moved},
-		"a resync after a late update":               {[]report{{0, moved, 0, false}, {0, old, 0, false}, {1, moved, 0, true}}, moved},
-		"a move in the second of a renewal":          {[]report{{1, old, 0, false}, {0, old, 0, false}, {0, sameSecond, 0, false}}, sameSecond},
-		"a held copy of that renewal":                {[]report{{0, old, 0, false}, {0, sameSecond, 0, false}, {1, old, 0, false}}, sameSecond},
-		"an old lease after a move by a wrong clock": {[]report{{0, wrongClock, -600, false}, {1, old, 0, true}}, wrongClock},
-		"a move at a server whose clock is behind":   {[]report{{0, old, 0, false}, {1, wrongClock, -600, false}}, wrongClock},
+		// Right clocks, and no loss.
+		{"a move", single | pair | database, [][]report{both(seen, old, 0), both(seen, moved, 0)}, moved},
+		{"a move while no agent ran", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 0)}, moved},
+		{"a move in the second of a renewal", single | pair | database, [][]report{both(seen, old, 0), at(a, seen, movedAtOnce, 0)}, movedAtOnce},
+		{"a held copy of that renewal", pair | database, [][]report{at(a, seen, old, 0), at(a, seen, movedAtOnce, 0), at(b, seen, old, 0)}, movedAtOnce},
+		{"a late update at one server", pair, [][]report{both(seen, moved, 0), at(b, seen, old, 0)}, moved},
+		{"a resync after a late update", pair, [][]report{at(a, seen, moved, 0), at(a, seen, old, 0), at(b, listed, moved, 0)}, moved},
+		{"an operator enters the old lease again", single | database, [][]report{both(seen, old, 0), both(seen, moved, 0), both(seen, old, 0)}, old},
+
+		// Older data.
+		{"a restore after a move", single | pair | database, [][]report{both(seen, old, 0), both(seen, renewed, 0), both(seen, moved, 0), both(reloaded, old, 0)}, moved},
+		{"a restore after a change of hands", single | pair | database, [][]report{both(seen, old, 0), both(deleted, old, 0), both(seen, other, 0), both(reloaded, old, 0)}, other},
+		{"a restore of a lease that the cluster never had", single | pair | database, [][]report{both(seen, moved, 0), both(reloaded, old, 0)}, moved},
+		{"a second resync after a restore", single | pair | database, [][]report{both(seen, other, 0), both(reloaded, old, 0), both(listed, old, 0)}, other},
+		{"a restore of one server", pair, [][]report{both(seen, moved, 0), at(b, reloaded, old, 0)}, moved},
+		{"a primary is rebuilt from a stale standby", pair, [][]report{at(a, seen, other, 0), at(a, reloaded, none, 0), at(b, reloaded, old, 0), at(a, seen, old, 0)}, other},
+		{"a restore after a release", single | pair | database, [][]report{both(seen, old, 0), both(released, old, 0), both(reloaded, old, 0)}, none},
+		{"a restore after a wipe", pair, [][]report{both(seen, old, 0), both(deleted, old, 0), both(reloaded, old, 0)}, old},
+		{"a move after a restore", single | pair | database, [][]report{both(seen, renewed, 0), both(reloaded, old, 0), both(seen, moved, 0)}, moved},
+		{"Kea 2.2 gets a release after a restore", single | pair | database, [][]report{both(seen, renewed, 0), both(reloaded, old, 0), both(deleted, old, 0)}, none},
+
+		// Wrong clocks.
+		{"a standby boots behind, with an old port", pair, [][]report{at(a, seen, moved, 0), at(b, reloaded, old, -600)}, moved},
+		{"a standby boots behind, with an old client", pair, [][]report{at(a, seen, other, 0), at(b, reloaded, old, -600)}, other},
+		{"a move by a clock that is behind", single | pair | database, [][]report{both(seen, old, 0), at(a, seen, movedBehind, -600)}, movedBehind},
+		{"the same before a restart", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, movedBehind, -600)}, movedBehind},
+		{"the same, read when the clock is right again", single | pair | database, [][]report{both(seen, old, 0), both(listed, movedBehind, 0)}, movedBehind},
+		{"the partner lists the lease from before that move", pair, [][]report{at(a, seen, movedBehind, -600), at(b, listed, old, 0)}, movedBehind},
+		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
+		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
+
+		// Both.
+		{"machines are rolled back with their clocks", single | pair | database, [][]report{both(seen, old, 0), both(seen, moved, 0), both(reloaded, old, -60)}, moved},
+		{"a synchronization prefers the old lease, by its stamp", pair,
+			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(a, seen, old, 0), both(listed, old, 0)}, otherBehind},
+		{"a restore, or a clock that nobody saw behind: the clocks count as right", single | pair | database,
+			[][]report{both(seen, old, 0), both(reloaded, movedBehind, 0)}, old},
 	} {
-		t.Run(name, func(t *testing.T) {
-			s := newPairOfServers()
-			for _, r := range tc.reports {
-				if c := s.report(r.version, r.ahead); r.listed {
-					s.State6("x", servers[r.server], c)
-				} else {
-					s.send(r.server, c)
+		for kind, name := range map[int]string{single: "one server", pair: "a pair", database: "a database"} {
+			if tc.sources&kind == 0 {
+				continue
+			}
+			t.Run(tc.happened+"/"+name, func(t *testing.T) {
+				s := newServers(min(kind, 2), kind == database)
+				for i, r := range slices.Concat(tc.reports...) {
+					if kind != single || r.server == a {
+						s.play(r.server, r.way, r.version, r.ahead, uint64(10+i))
+					}
 				}
-			}
-			if _, is := s.stored(tc.want); !is {
-				t.Errorf("the store lacks %+v", tc.want)
-			}
-		})
+				for _, v := range []version{old, moved, other} {
+					want := v.client == tc.holds.client && v.port == tc.holds.port
+					if _, is := s.stored(v); is != want {
+						t.Errorf("the store has client %d at port %d: %v, want %v", v.client, v.port, is, want)
+					}
+				}
+			})
+		}
+	}
+}
+
+// play lets a server report v in one of the ways. A restarted server gets the epoch.
+func (s *pairOfServers) play(server, way int, v version, ahead int, epoch uint64) {
+	var changes []binding.Change
+	if v != (version{}) {
+		changes = append(changes, s.report(v, ahead))
+	}
+	switch way {
+	case seen:
+		s.send(server, changes[0])
+	case deleted:
+		end := s.EndOf(changes[0], binding.Deleted)
+		end.Binding.LastTransaction = changes[0].Binding.LastTransaction
+		s.send(server, end)
+	case released:
+		s.send(server, s.EndOf(changes[0], binding.Released))
+	case reloaded:
+		s.runs[server] = storetest.Run(servers[server].Agent, epoch)
+		if s.database != 0 && server == 1 {
+			s.runs[1].Memory = s.runs[0].Memory
+		}
+		fallthrough
+	case listed:
+		s.State6("x", s.runs[server], changes...)
 	}
 }
 
@@ -198,30 +300,5 @@ func TestServerInMaintenanceHoldsNoVersion(t *testing.T) {
 	s.send(0, s.report(moved, 5))
 	if _, is := s.stored(moved); !is {
 		t.Error("the move at the only server that counts is ignored")
-	}
-}
-
-func TestPartnersOldLeaseDoesNotReplaceALostOne(t *testing.T) {
-	s, lost, old := newPairOfServers(), version{1, 1, 0}, version{2, 1, -60}
-	s.send(0, s.report(lost, 0))
-	s.State6("x", storetest.Run("a", 9))
-	s.State6("x", storetest.Run("b", 10), s.report(old, 0))
-	if _, is := s.stored(lost); !is {
-		t.Error("the store lacks the lease that its client still uses")
-	}
-}
-
-// TestServersThatGoBackToAReplacedLease: b has replaced a's lease, loses its data, and gets that lease from a. With right clocks, the cluster
-// alone knows the last client. A stamp from the future proves nothing.
-func TestServersThatGoBackToAReplacedLease(t *testing.T) {
-	first := version{1, 1, -60}
-	for second, want := range map[version]version{{2, 1, 0}: {2, 1, 0}, {1, 2, 0}: {1, 2, 0}, {2, 1, 600}: first} {
-		s := newPairOfServers()
-		s.send(0, s.report(first, 0))
-		s.send(1, s.report(second, 0))
-		s.State6("x", storetest.Run("b", 9), s.report(first, 0))
-		if _, is := s.stored(want); !is {
-			t.Errorf("after %+v the store lacks %+v", second, want)
-		}
 	}
 }
