@@ -187,7 +187,8 @@ func (f *follower) subscribe(ctx context.Context, servers []string, only netip.A
 		q.Type, q.LinkAddress = dhcpv6.QueryByLinkAddress, only
 	}
 	client := f.client
-	client.FirstAnswer, client.MaxBackoff = maxRoundBackoff, time.Minute
+	client.FirstAnswer = maxRoundBackoff
+	client.MaxBackoff = maxRoundBackoff // after an outage, new customers have no route until the next attempt
 	client.Report = func(a requestor.Attempt) {
 		if !f.logged {
 			f.logged = true
