@@ -17,7 +17,8 @@ func (w *world) addServer(i int) {
 		p.servers[i] = newServer(p, i, c, filepath.Join(w.folder(c.name), p.source))
 		servers = append(servers, p.servers[i])
 	}
-	w.agents[i] = w.addProgram(fmt.Sprint("agent", i+1), c, func(p *process) func(context.Context) error { return w.openAgent(i, servers, p) })
+	w.agents[i] = &client{port: grpcPort}
+	w.agents[i].program = w.addProgram(fmt.Sprint("agent", i+1), c, func(p *process) func(context.Context) error { return w.openAgent(i, servers, p) })
 	dhcp := w.addProgram(fmt.Sprint("dhcp", i+1), c, func(p *process) func(context.Context) error {
 		var sockets []*listener
 		for _, s := range servers {
@@ -54,6 +55,11 @@ func (w *world) openAgent(i int, servers []*server, p *process) func(context.Con
 	}
 	cfg, _, err := config.ParseFeeder("feed.yaml", []byte(text), nil)
 	must(err)
+	w.with(func() {
+		for _, s := range servers {
+			s.noteAgentStart()
+		}
+	})
 	h := hostOf(w.agents[i].computer, p)
 	h.Watch = func(path string) (<-chan struct{}, func()) {
 		s, changed := servers[0], make(chan struct{}, 1)
@@ -65,5 +71,5 @@ func (w *world) openAgent(i int, servers []*server, p *process) func(context.Con
 	}
 	assembled, err := agent.AssembleFeeder(cfg, h, w.log.With("at", w.agents[i].name))
 	must(err)
-	return func(ctx context.Context) error { return assembled.Run(ctx, nil) }
+	return func(ctx context.Context) error { return assembled.Run(ctx, w.agents[i].hangup) }
 }

@@ -24,9 +24,10 @@ const (
 
 // holder is who an answer says has an address.
 type holder struct {
-	client int
-	port   int       // 0: the answer does not say
-	until  time.Time // when the lease runs out
+	client  int
+	port    int       // 0: the answer does not say
+	until   time.Time // when the lease runs out
+	overdue bool      // until is later than its last transaction allows
 }
 
 // ending is how an answer ends.
@@ -61,7 +62,6 @@ func (a *answer) covers(l *lease) bool {
 
 // askForever is a relay that no cut concerns. It asks a node in all ways, every few seconds.
 func (w *world) askForever(n *node, random *rand.Rand) {
-	relay := w.operator
 	for pause(w.ctx, time.Duration(random.Int64N(int64(2*w.settings.askEvery)))) {
 		var on *link
 		var addresses [2]netip.Addr
@@ -79,11 +79,34 @@ func (w *world) askForever(n *node, random *rand.Rand) {
 			}
 		})
 		if runs {
-			w.judge(w.askBulk6(relay, n, on))
-			w.judge(w.askUDP6(relay, n, addresses[0]))
-			w.judge(w.askBulk4(relay, n))
-			w.judge(w.askUDP4(relay, n, addresses[1]))
+			w.askInAllWays(n, on, addresses, random)
 		}
+	}
+}
+
+func (w *world) askInAllWays(n *node, on *link, addresses [2]netip.Addr, random *rand.Rand) {
+	relay := w.operator
+	if random.IntN(3) == 0 {
+		w.judge(w.askByRelayID(relay, n, on))
+	} else {
+		w.judge(w.askBulk6(relay, n, on))
+	}
+	w.judge(w.askUDP6(relay, n, addresses[0]))
+	w.judge(w.askBulk4(relay, n))
+	w.judge(w.askUDP4(relay, n, addresses[1]))
+	switch random.IntN(8) {
+	case 0, 1:
+		w.judge(w.askUDP4(relay, n, addressIPv4(poolSize)))
+	case 2:
+		a := w.askBulk6(w.guest.process, n, on)
+		w.with(func() { w.judgeGuest(a) })
+	}
+}
+
+// askAfterGrant is a CMTS that sees the first packet from a new IPv4 address, and asks a node at once.
+func (w *world) askAfterGrant(l *lease) {
+	if pause(w.ctx, time.Microsecond) {
+		w.judge(w.askUDP4(w.operator, w.nodes[l.client%len(w.nodes)], l.address))
 	}
 }
 
@@ -91,16 +114,42 @@ func (w *world) askForever(n *node, random *rand.Rand) {
 // after some seconds, because askForever goes on.
 func (w *world) askAfterStart(n *node) {
 	var on *link
-	w.with(func() { on = w.links[0] })
+	var since time.Time
+	var baseTime uint32
+	w.with(func() {
+		on = w.links[0]
+		since, baseTime = n.lastSeen, n.baseTime
+	})
 	for began := time.Now(); pause(w.ctx, 100*time.Millisecond) && time.Since(began) < bulkPatience; {
 		if w.judge(w.askBulk6(w.operator, n, on)).ending == complete {
+			w.catchUp(n, on, since, baseTime)
 			return
 		}
 	}
 }
 
+// catchUp is a subscriber that returns to its node, and asks for the changes that it has missed.
+func (w *world) catchUp(n *node, on *link, since time.Time, baseTime uint32) {
+	a := newAnswer(n, w.pairs[0])
+	a.link = on
+	ctx, cancel := context.WithTimeout(w.ctx, bulkPatience)
+	defer cancel()
+	relay := w.network.startProcess(w.router.routes.computer.machine) // at any other address, its end would be a finding
+	q := requestor.ActiveQuery{Query: requestor.Query{RelayData: true, StartTime: &baseTime}, NoTable: true}
+	a.err = requestor.Watch(ctx, []string{n.address(leasequeryPort)}, requestor.Config{ClientID: duidOf(0), Dial: relay.dial}, q, func(e *requestor.Event) error {
+		if e.Client != nil {
+			w.applyClient(a.leases, e.Client)
+		}
+		if e.Kind == requestor.EventCatchUpComplete {
+			w.with(func() { w.judgeCatchUp(a, since) })
+			cancel()
+		}
+		return nil
+	})
+}
+
 // applyClient puts the prefixes of a client into a table, and takes out those that have ended.
-func applyClient(leases map[netip.Addr]holder, c *requestor.Client) {
+func (w *world) applyClient(leases map[netip.Addr]holder, c *requestor.Client) {
 	h := holder{client: clientOf(c.DUID)}
 	if c.HasRelay {
 		h.port = holderAt(c.Relay.Levels[0].Peer).port
@@ -108,6 +157,7 @@ func applyClient(leases map[netip.Addr]holder, c *requestor.Client) {
 	for _, p := range c.Prefixes {
 		if old := leases[p.Prefix.Addr()]; p.Valid > 0 {
 			h.until = time.Now().Add(time.Duration(p.Valid) * time.Second)
+			h.overdue = time.Duration(p.Valid+c.LastTransaction)*time.Second > w.settings.lifetime+time.Second
 			leases[p.Prefix.Addr()] = h
 		} else if old.client == h.client && (h.port == 0 || h.port == old.port) {
 			delete(leases, p.Prefix.Addr())
@@ -117,6 +167,10 @@ func applyClient(leases map[netip.Addr]holder, c *requestor.Client) {
 
 func (w *world) askBulk6(relay *process, n *node, on *link) *answer {
 	return w.queryBulk6(relay, n, on, requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: on.relay(), RelayData: true})
+}
+
+func (w *world) askByRelayID(relay *process, n *node, on *link) *answer {
+	return w.queryBulk6(relay, n, on, requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: on.relayID(), RelayData: true})
 }
 
 // queryBulk6 sends a query that asks for all leases of a link.
@@ -131,7 +185,7 @@ func (w *world) queryBulk6(relay *process, n *node, on *link, q requestor.Query)
 	}
 	defer conn.Close()
 	a.err = conn.Query(ctx, q, func(c *requestor.Client) error {
-		applyClient(a.leases, c)
+		w.applyClient(a.leases, c)
 		return nil
 	})
 	if a.err == nil {

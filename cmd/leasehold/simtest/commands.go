@@ -15,10 +15,10 @@ var errUsage = errors.New("unknown command, or wrong arguments: see README.md")
 // runCommand runs one command of a script, and returns the lines that it prints.
 func (w *world) runCommand(name string, args []string) (output []string, err error) {
 	onPrograms := map[string]func(*program){
-		"start": w.start, "stop": w.stop, "kill": w.kill,
+		"start": w.start, "stop": w.stop, "kill": w.kill, "reload": w.reload,
 		"freeze": func(p *program) { w.freeze(p, true) }, "thaw": func(p *program) { w.freeze(p, false) },
 	}
-	onServers := map[string]func(*server){"wipe": (*server).wipe, "lose": (*server).lose}
+	onServers := map[string]func(*server){"wipe": (*server).wipe, "lose": (*server).lose, "backup": (*server).backUp, "restore": (*server).restore}
 	nodes, errNodes := w.findNodes(args)
 	switch {
 	case onPrograms[name] != nil:
@@ -39,6 +39,16 @@ func (w *world) runCommand(name string, args []string) (output []string, err err
 		return nil, w.changeDisk(args[0], args[1])
 	case name == "customers":
 		return nil, w.commandCustomers(args)
+	case name == "fault" && len(args) == 1:
+		w.with(func() { w.countEvent(args[0]) })
+		return nil, nil
+	case name == "policy":
+		return outcome(w.changePolicy()), nil
+	case name == "forget":
+		return outcome(w.forgetMissing()), nil
+	case name == "cure":
+		w.cureTerminated()
+		return nil, nil
 	case name == "calm":
 		w.calm()
 		return nil, nil
@@ -54,6 +64,10 @@ func (w *world) runCommand(name string, args []string) (output []string, err err
 		return w.showFindings(nodes[0]), nil
 	case name == "lead" && len(nodes) == 1:
 		return outcome(w.transferLeadership(nodes[0])), nil
+	case (name == "empty" || name == "remove") && len(nodes) == 1:
+		return outcome(w.replaceNode(nodes[0], name == "remove")), nil
+	case name == "recover" && len(nodes) == 1:
+		return outcome(w.recoverCluster(nodes[0])), nil
 	case name == "level" && len(nodes) == 1:
 		return w.showLevel(nodes[0]), nil
 	case name == "upgrade":
@@ -139,18 +153,31 @@ func (w *world) changeCut(begins bool, args []string) error {
 	if !begins && w.network.cuts[name] == nil {
 		return errors.New("there is no such cut")
 	}
-	w.with(func() { w.trouble = time.Now() })
-	w.network.change(func() {
-		if delete(w.network.cuts, name); begins {
-			w.network.cuts[name] = c
+	toNotice := failover
+	if kind != "" && begins {
+		toNotice = halfLineFailover
+	}
+	w.with(func() {
+		for _, a := range c.from {
+			for _, b := range c.to {
+				if c.port != gossipPort {
+					w.disturbLine(a, b, toNotice)
+					w.disturbLine(b, a, toNotice)
+				}
+			}
 		}
+		w.network.change(func() {
+			if delete(w.network.cuts, name); begins {
+				w.network.cuts[name] = c
+			}
+		})
+		w.noteHealth()
 	})
 	return err
 }
 
 func (w *world) setClocks(machines, text string) error {
 	offset, err := time.ParseDuration(text)
-	w.with(func() { w.trouble = time.Now() })
 	return errors.Join(err, forEach(w.computers, strings.Split(machines, ","), func(c *computer) {
 		c.offset.Store(int64(offset))
 		w.with(func() {

@@ -38,23 +38,28 @@ type lease struct {
 	client  int
 	port    int // the customer's ports are numbered from 1, in the order of the moves
 	began   time.Time
+	moved   time.Time // when it came to its port
 	renewed time.Time
 	until   time.Time // when it runs out, or was released
+	expires time.Time // the latest end that a server has given it
 
 	leaves   bool // the customer renews no more
 	released bool
 	// removed says for each server that has had the lease when it removed the lease because of a release; zero: it has not.
-	removed      map[*server]time.Time
-	givenUp      bool    // see noteGivenUp
-	mayBeEnded   bool    // it was wiped at a server, a server was in maintenance when it was given up, or an older lease has come back
-	wrongClock   bool    // a server with a wrong clock has granted or renewed it or the lease before it, or dropped it while its partner has an older one
-	unseenLoss   bool    // its server has last renewed it alone, perhaps before its agent saw that the partner was lost
-	grantedAgain *server // it has granted the lease while it was alone, although only its partner had it
+	removed map[*server]time.Time
 
-	readAhead  time.Duration // see noteClocks
-	shownUntil time.Time     // the latest end that a complete answer has given it
+	// What has happened to it, as far as excuses.go asks.
+	givenUp          time.Time     // since when no server that counts has its newest transaction; zero: one has
+	mayBeEnded       bool          // it was wiped at a server, or a server was in maintenance when it was given up
+	lapsed           bool          // it was in use past shownUntil
+	looksLost        bool          // a server has loaded its data after the release, and before the cluster had to have that
+	releasedInOutage bool          // no majority worked then
+	unseenLoss       bool          // its server has last renewed it alone, perhaps before its agent saw that the partner was lost
+	grantedAgain     *server       // it has granted the lease while it was alone, although only its partner had it
+	readAhead        time.Duration // see noteClocks
 
-	shown map[int]time.Time // by port: when a complete answer first had it; port 0 stands for an answer without one
+	shownUntil time.Time         // the latest end that the cluster has given it
+	known      map[int]time.Time // by port: when the cluster first had it, or had to; port 0 stands for none
 }
 
 func (l *lease) inUse() bool { return time.Now().Before(l.until) }
@@ -101,7 +106,7 @@ func (w *world) live() {
 func (p *pair) letCustomersAct() {
 	w := p.world
 	for _, l := range p.customers() {
-		if time.Since(l.renewed) >= w.settings.lifetime/2 && w.random.IntN(5) == 0 {
+		if time.Since(l.renewed) >= l.until.Sub(l.renewed)/2 && w.random.IntN(5) == 0 {
 			p.renew(l, l.port)
 		}
 	}
@@ -115,6 +120,12 @@ func (p *pair) letCustomersAct() {
 			changes = append(changes, "join", "join", "join", "join")
 		}
 		p.changeCustomer(changes[w.random.IntN(len(changes))])
+	}
+}
+
+func (p *pair) renewAll() {
+	for _, l := range p.customers() {
+		p.renew(l, l.port)
 	}
 }
 
@@ -133,7 +144,7 @@ func (p *pair) customers() (all []*lease) {
 func (p *pair) changeCustomer(change string) {
 	w := p.world
 	if change == "join" {
-		on, i := w.links[w.clients%len(w.links)], w.random.IntN(poolSize)
+		on, i := w.links[w.lastClient%len(w.links)], w.random.IntN(poolSize)
 		for n := range poolSize {
 			address := on.prefix((i + n) % poolSize)
 			if p.ipv4 {
@@ -167,18 +178,20 @@ func (p *pair) changeCustomer(change string) {
 
 // join gives an address to a new customer, if it is free.
 func (p *pair) join(on *link, address netip.Addr) bool {
-	l := &lease{address: address, link: on, client: p.world.clients + 1, began: time.Now(), removed: map[*server]time.Time{}, shown: map[int]time.Time{}}
+	l := &lease{address: address, link: on, client: p.world.lastClient + 1, began: time.Now(), removed: map[*server]time.Time{}, known: map[int]time.Time{}}
 	for _, other := range p.leases {
 		if other.address == address && other.inUse() {
 			return false
 		}
-		l.wrongClock = l.wrongClock || other.address == address && other.wrongClock
 	}
 	if !p.renew(l, 1) {
 		return false
 	}
-	p.world.clients++
-	p.leases = append(p.leases, l)
+	p.world.lastClient++
+	p.leases, p.byClient[l.client] = append(p.leases, l), l
+	if p.ipv4 {
+		p.world.running.Go(func() { p.world.askAfterGrant(l) })
+	}
 	return true
 }
 

@@ -28,26 +28,43 @@ func dhcpdTime(seconds int64) string {
 }
 
 func (s *server) formatFailoverState() string {
-	state := "communications-interrupted"
-	if s.state == paired {
+	state, partner := "communications-interrupted", "normal"
+	switch {
+	case s.state == paired:
 		state = "normal"
+	case s.state == recovering:
+		state, partner = "recover-wait", "partner-down"
+	case s.startedEmpty:
+		state, partner = "recover", "unknown-state"
+	case s.partner().state == recovering:
+		state, partner = "partner-down", "recover"
 	}
 	now := dhcpdTime(s.computer.now().Unix())
-	return fmt.Sprintf("\nfailover peer \"pair\" state {\n  my state %s at %s;\n  partner state normal at %[2]s;\n}\n", state, now)
+	return fmt.Sprintf("\nfailover peer \"pair\" state {\n  my state %s at %s;\n  partner state %s at %[2]s;\n}\n", state, now, partner)
 }
 
 func (s *server) formatDhcpdLease(r record, e event) string {
-	ends, state, agent, cltt := r.stamp+s.pair.lifetime(), "active", "", fmt.Sprintf("  cltt %s;\n", dhcpdTime(r.stamp))
-	switch {
-	case e == released:
+	b := s.blocks[r.lease.address]
+	ends, state := r.stamp+r.valid, "active"
+	switch e {
+	case released:
 		ends, state = r.ended, "released"
-	case e == expired:
+	case expired:
 		state = "expired"
-	case r.port != 0:
-		agent = fmt.Sprintf("  option agent.circuit-id \"%d\";\n", r.port)
-	default: // the client has talked to the partner
-		cltt = ""
 	}
-	return fmt.Sprintf("lease %v {\n  starts %s;\n  ends %s;\n%s  binding state %s;\n  hardware ethernet %v;\n%s}\n",
-		r.lease.address, dhcpdTime(r.stamp), dhcpdTime(ends), cltt, state, net.HardwareAddr(macOf(r.lease.client)), agent)
+	if e == released && b.atsfp != 0 { // both servers know of it
+		state, b.circuit = "free", 0
+	}
+	text := fmt.Sprintf("lease %v {\n", r.lease.address)
+	names := []string{"starts", "ends", "tstp", "tsfp", "atsfp", "cltt"}
+	for i, at := range []int64{r.stamp, ends, b.tstp, b.tsfp, b.atsfp, b.cltt} {
+		if at != 0 {
+			text += fmt.Sprintf("  %s %s;\n", names[i], dhcpdTime(at))
+		}
+	}
+	text += fmt.Sprintf("  binding state %s;\n  hardware ethernet %v;\n", state, net.HardwareAddr(macOf(r.lease.client)))
+	if b.circuit != 0 {
+		text += fmt.Sprintf("  option agent.circuit-id \"%d\";\n", b.circuit)
+	}
+	return text + "}\n"
 }

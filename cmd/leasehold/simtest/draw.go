@@ -27,6 +27,13 @@ func pick[T any](d drawing, from ...T) T { return from[d.IntN(len(from))] }
 
 func (d drawing) node() string { return fmt.Sprint("node", 1+d.IntN(3)) }
 
+// nodes returns all nodes, in any order.
+func (d drawing) nodes() []string {
+	nodes := []string{"node1", "node2", "node3"}
+	d.Shuffle(3, func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	return nodes
+}
+
 // server returns the names of a DHCP server's machine and of its programs.
 func (d drawing) server() (machine, agent, dhcp string) {
 	i := pick(d, "1", "2")
@@ -39,8 +46,7 @@ func (d drawing) clockError() string {
 
 // line returns the two ends of a line that may fail.
 func (d drawing) line() string {
-	nodes := []string{"node1", "node2", "node3"}
-	d.Shuffle(3, func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	nodes := d.nodes()
 	server, _, _ := d.server()
 	sites := strings.Join(d.sites[0], ",") + " " + strings.Join(d.sites[1], ",")
 	ends := strings.Fields(pick(d, sites, sites, nodes[0]+" "+nodes[1], nodes[0]+" "+nodes[1]+","+nodes[2], server+" node1,node2,node3",
@@ -68,7 +74,7 @@ func faultKinds() map[string]func(drawing) fault {
 		"freeze": func(d drawing) fault { return simple("freeze", "thaw", d.node()) },
 		"power": func(d drawing) fault {
 			server, _, _ := d.server()
-			return simple("power-off", "power-on", pick(d, d.node(), server, server, "router"))
+			return simple("power-off", "power-on", pick(d, d.node(), server, server))
 		},
 		"site": func(d drawing) fault { return simple("power-off", "power-on", d.sites[d.IntN(2)]...) },
 		"cut":  func(d drawing) fault { return cutOf(d.line()) },
@@ -95,6 +101,31 @@ func faultKinds() map[string]func(drawing) fault {
 			server, _, dhcp := d.server()
 			return fault{[]string{server}, pick(d, []string{"kill " + dhcp}, []string{"kill " + dhcp}, []string{"kill " + dhcp, "lose " + dhcp}), []string{"start " + dhcp}}
 		},
+		"reload": func(d drawing) fault {
+			return fault{begin: []string{"reload " + pick(d, "agent1", "agent2", "agent1 agent2")}}
+		},
+		"policy": func(d drawing) fault { return fault{begin: []string{"policy"}} },
+		"forget": func(d drawing) fault { return fault{begin: []string{"forget"}} },
+		"router": func(d drawing) fault { return simple("power-off", "power-on", "router") },
+		"replace": func(d drawing) fault {
+			n := d.node()
+			return fault{[]string{n}, []string{"kill " + n}, []string{pick(d, "empty ", "remove ") + n, "start " + n}}
+		},
+		"recover": func(d drawing) fault {
+			nodes := d.nodes()
+			survivor, lost := nodes[0], nodes[1]+" "+nodes[2]
+			return fault{nodes, []string{"kill " + lost}, []string{"stop " + survivor, "recover " + survivor, "start " + survivor, "wait 20s", "start " + lost}}
+		},
+		"restore": func(d drawing) fault {
+			server, agent, dhcp := d.server()
+			programs := pick(d, dhcp, dhcp+" "+agent)
+			return fault{[]string{server}, []string{"backup " + dhcp}, []string{"stop " + programs, "restore " + dhcp, "wait 5s", "start " + programs}}
+		},
+		"restore-both": func(d drawing) fault {
+			programs := pick(d, "dhcp1 dhcp2", "dhcp1 dhcp2 agent1 agent2")
+			return fault{[]string{"server1", "server2"}, []string{"backup dhcp1", "backup dhcp2"},
+				[]string{"stop " + programs, "restore dhcp1", "restore dhcp2", "wait 5s", "start " + programs}}
+		},
 		"wipe": func(d drawing) fault { return fault{begin: []string{"wipe dhcp2"}} },
 		"maintenance": func(d drawing) fault {
 			server, agent, dhcp := d.server()
@@ -111,12 +142,12 @@ func faultKinds() map[string]func(drawing) fault {
 		},
 		"server-clock": func(d drawing) fault {
 			server, _, _ := d.server()
-			return fault{[]string{server + "'s clock"}, []string{"clock " + server + " " + d.clockError()}, []string{"clock " + server + " 0s"}}
+			return fault{[]string{server + "'s clock"}, []string{"clock " + server + " " + d.clockError()}, []string{"clock " + server + " 0s", "wait 10s", "cure"}}
 		},
 		"boot-clock": func(d drawing) fault {
 			server, _, _ := d.server()
 			return fault{[]string{server, server + "'s clock"}, []string{"power-off " + server},
-				[]string{"clock " + server + " " + d.clockError(), "power-on " + server, "wait " + pick(d, "5s", "40s"), "clock " + server + " 0s"}}
+				[]string{"clock " + server + " " + d.clockError(), "power-on " + server, "wait " + pick(d, "5s", "40s"), "clock " + server + " 0s", "wait 10s", "cure"}}
 		},
 	}
 }
@@ -132,9 +163,9 @@ func Draw(seed uint64, length time.Duration, without ...string) string {
 	d := drawing{Rand: rand.New(rand.NewPCG(seed, 0))}
 	d.sites = pick(d, [2][]string{{"node1", "server1", "router"}, {"node2", "node3", "server2"}}, [2][]string{{"node1", "node2", "server1"}, {"node3", "server2", "router"}})
 	script := []string{fmt.Sprint("set seed ", seed), "set ipv4 " + pick(d, "dhcpd", "kea"), "set latency " + pick(d, "100us", "1ms", "5ms", "15ms"),
-		"set customers 30"}
-	if d.IntN(2) == 0 {
-		script = append(script, "set node raft.snapshot_threshold=256", "set node raft.trailing_logs=128")
+		"set customers " + pick(d, "4", "15", "30", "30", "100"), "set lifetime " + pick(d, "90s", "4m", "4m", "10m"), "set cleanup " + pick(d, "20s", "90s", "5m", "1h")}
+	if entries := pick(d, 0, 64, 256, 1024); entries > 0 {
+		script = append(script, fmt.Sprint("set node raft.snapshot_threshold=", entries), fmt.Sprint("set node raft.trailing_logs=", entries/2))
 	}
 	steps := d.drawFaults(length, without)
 	if d.IntN(5) == 0 {
@@ -167,13 +198,14 @@ func (d drawing) drawFaults(length time.Duration, without []string) (steps []ste
 	}
 	slices.Sort(kinds)
 	d.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
-	kinds = kinds[:min(len(kinds), 3+d.IntN(4))]
+	kinds = kinds[:min(len(kinds), 3+d.IntN(6))]
 	upTo := func(most time.Duration) time.Duration {
 		return time.Duration(1+d.Int64N(int64(most/time.Second))) * time.Second
 	}
-	gap, busyUntil := pick(d, time.Minute, 2*time.Minute, 4*time.Minute), map[string]time.Duration{}
+	gap, busyUntil := pick(d, 30*time.Second, time.Minute, 2*time.Minute), map[string]time.Duration{}
 	for at := upTo(gap); at < length; at += upTo(gap) {
-		f := all[pick(d, kinds...)](d)
+		kind := pick(d, kinds...)
+		f := all[kind](d)
 		if slices.ContainsFunc(f.needs, func(thing string) bool { return busyUntil[thing] >= at }) {
 			continue
 		}
@@ -181,7 +213,7 @@ func (d drawing) drawFaults(length time.Duration, without []string) (steps []ste
 		for _, thing := range f.needs {
 			busyUntil[thing] = end
 		}
-		steps = append(steps, step{at, f.begin}, step{end, f.end})
+		steps = append(steps, step{at, append([]string{"fault " + kind}, f.begin...)}, step{end, f.end})
 	}
 	return steps
 }

@@ -7,23 +7,40 @@ import (
 
 // This file has all that the judges let pass: the times that they allow, and their excuses. Each names the place where the manual states it.
 
+// docs/failures.md, How soon a change arrives.
+const (
+	// promptly is how long a change may take from a server to the cluster, and again from the cluster to a router.
+	promptly = 3 * time.Second
+	// writesOfAChange is for how many writes to a slow disk a change may wait in addition.
+	writesOfAChange = 10
+	// restart is how long the others may take to do without a node whose process has ended.
+	restart = 5 * time.Second
+	// failover is the same for a node that has fallen silent. It is also the time to find a majority that has returned.
+	failover = 20 * time.Second
+	// halfLineFailover is the same for a node that accepts connections: it is frozen, or its line half works.
+	halfLineFailover = time.Minute
+	// activeTimeout is how long a subscriber stays at a frozen node: ACTIVE_LQ_RCV_TIMEOUT of RFC 7653.
+	activeTimeout = 2 * time.Minute
+)
+
 const (
 	// maxStaleness is how old a complete answer may be: read.max_staleness (docs/reference/configuration.md), and a second for the query.
 	maxStaleness = 11 * time.Second
-	// delivery is how long an agent may take to bring a change into every complete answer: maxStaleness, and its pause between two attempts
-	// (docs/internals/agents.md, While the cluster is down).
-	delivery = maxStaleness + 4*time.Second
-	// settling is how long an agent or a router may stay with a node that has stopped answering without closing the connection: it waits 30 s
-	// for each (docs/internals/agents.md, docs/routes.md).
-	settling = 75 * time.Second
+	// offerTime is how long an agent may take to bring a change into every complete answer after an outage: maxStaleness, and its pause between two
+	// attempts (docs/failures.md, After the outage).
+	offerTime = maxStaleness + 4*time.Second
 	// askPause is how often an agent asks Kea for its subnets and its partner (docs/kea.md).
 	askPause = 10 * time.Second
 	// linkDelivery is how long an agent may take to bring a new subnet of Kea into every complete answer.
-	linkDelivery = askPause + delivery
+	linkDelivery = askPause + offerTime
 	// longestRefusal is how long a node may wait for a leader before it gives partial answers (docs/failures.md, Partial answers).
 	longestRefusal = 20 * time.Second
-	// catchingUp is how long working nodes may take to elect a leader and to give complete DHCPv6 answers, whatever the agents do (docs/failures.md).
-	catchingUp = 30 * time.Second
+	// slowestDisk is the longest time for a write with which a node counts as well (docs/requirements.md).
+	slowestDisk = 50 * time.Millisecond
+	// lateExpiry is by how much a lease may end late (docs/internals/lease-ends.md, Overdue leases).
+	lateExpiry = 20 * time.Second
+	// keptEnds is for how long nodes report ended leases: active.catch_up, less a keepalive (docs/internals/protocol.md, Subscriptions).
+	keptEnds = 9 * time.Minute
 	// roundingSlack is by how much a lease may end early, because servers and answers have whole seconds.
 	roundingSlack = 3 * time.Second
 )
@@ -31,140 +48,134 @@ const (
 // excuse is a reason that the manual gives for a wrong or missing answer. Empty: there is none.
 type excuse string
 
-// hasDelivered reports whether the agent of a server has had the time, the lines and a cluster to deliver, by the instant asked, what the server did at t.
-func (w *world) hasDelivered(s *server, t, asked time.Time) bool {
-	return w.hasOffered(s, t, asked) && len(w.nodesWorkingSince(asked.Add(-delivery))) > len(w.nodes)/2
-}
-
-// hasOffered is hasDelivered without the cluster. It is enough for a complete answer, because after an outage that waits for the agents
-// (docs/failures.md, After the outage).
+// hasOffered reports whether a complete answer must have what a server did at t, even if it is the first after an outage of the nodes'
+// processes: that answer waits for the agents (docs/failures.md, After the outage).
 func (w *world) hasOffered(s *server, t, asked time.Time) bool {
-	agent := w.agents[s.index]
-	cutOff := slices.ContainsFunc(w.nodes[:], func(n *node) bool {
-		return !n.computer.off && !w.network.isWhole(agent.computer.machine, n.computer.machine, grpcPort)
-	})
-	working := w.nodesWorkingSince(time.Now())
-	canCommit := slices.ContainsFunc(working, func(a *node) bool { // otherwise each new leader needs 15 s to find that out (docs/failures.md)
-		return slices.ContainsFunc(working, func(b *node) bool { return a != b && w.connectsNodes(a, b) })
-	})
-	return asked.Sub(t) > delivery && agent.worksSince(asked.Add(-delivery)) && asked.Sub(w.trouble) > settling && !cutOff && canCommit
+	worksNow := slices.ContainsFunc(w.majorities[:], func(m spell) bool { return m.covers(time.Now()) })
+	isQuiet := asked.Sub(w.nodeTrouble) > halfLineFailover
+	return worksNow && isQuiet && asked.Sub(t) > offerTime && w.agents[s.index].offering.covers(asked.Add(-failover))
 }
 
-// nodesWorkingSince returns the nodes that have run without a break since t.
-func (w *world) nodesWorkingSince(t time.Time) []*node {
-	return slices.DeleteFunc(slices.Clone(w.nodes[:]), func(n *node) bool { return !n.worksSince(t) })
-}
+// anyServer reports whether f is true for a server of the pair.
+func (p *pair) anyServer(f func(*server) bool) bool { return slices.ContainsFunc(p.servers[:], f) }
 
-// hasHadTimeToCatchUp reports whether a node has belonged, for long enough, to a majority whose disks work, and whose nodes hear the same others.
-// Behind a line that half works, a node may stay behind a leader that works (docs/failures.md, Partial answers).
-func (w *world) hasHadTimeToCatchUp(n *node, asked time.Time) bool {
-	well := slices.DeleteFunc(w.nodesWorkingSince(asked.Add(-catchingUp)), func(m *node) bool {
-		return *m.disk.Load() != disk{delay: wellDisk} || !w.connectsNodes(n, m)
-	})
-	for _, other := range w.nodes {
-		hears := func(m *node) bool { return w.connectsNodes(m, other) }
-		if slices.ContainsFunc(well, hears) && slices.ContainsFunc(well, func(m *node) bool { return !hears(m) }) {
-			return false
-		}
-	}
-	return slices.Contains(well, n) && len(well) > len(w.nodes)/2 && asked.Sub(w.trouble) > catchingUp && !w.network.hasHalfLine()
-}
-
-func (w *world) connectsNodes(a, b *node) bool {
-	x, y := a.computer.machine, b.computer.machine
-	return a == b || w.network.isWhole(x, y, raftPort) && w.network.isWhole(x, y, grpcPort)
-}
-
-// hasDeliveredRelease reports whether every server that has had a lease has removed it, and its agent has delivered that. An agent that has
-// started later cannot tell a release from a loss (docs/internals/lease-ends.md, If a lease is missing in a resync).
-func (w *world) hasDeliveredRelease(l *lease, asked time.Time) bool {
-	for s, at := range l.removed {
-		if at.IsZero() || !w.hasDelivered(s, at, asked) || !w.agents[s.index].worksSince(at.Add(-delivery)) {
-			return false
-		}
-	}
-	return true
-}
-
-// hasHadTimeToAsk reports whether a program on the router has reached a node that answers, for long enough.
-func (w *world) hasHadTimeToAsk(f *follower, n *node) bool {
-	long := time.Now().Add(-settling)
-	return f.worksSince(long) && n.worksSince(long) && !n.answers.IsZero() && n.answers.Before(long) && w.trouble.Before(long) &&
-		w.network.isWhole(f.computer.machine, n.computer.machine, leasequeryPort)
-}
-
-// noteGivenUp marks the leases whose newest renewal no server has that still counts. It is called when an operator has wiped a server, deleted
-// its files, or told the cluster that it is down; and when such a server serves before the cluster has heard of its return.
+// noteGivenUp marks the leases whose newest renewal no server has that still counts.
 func (p *pair) noteGivenUp(leases ...*lease) {
 	for _, l := range leases {
-		l.mayBeEnded = l.mayBeEnded || slices.ContainsFunc(p.servers[:], func(s *server) bool { return s.inMaintenance })
-		l.givenUp = l.givenUp || !slices.ContainsFunc(p.servers[:], func(s *server) bool {
-			r := s.records[l.address]
-			return !s.inMaintenance && r.lease == l && r.renewed.Equal(l.renewed)
-		})
+		if !l.inUse() || p.anyServer(func(s *server) bool { return !s.inMaintenance && s.hasNewest(l) }) {
+			continue
+		}
+		if l.givenUp.IsZero() {
+			l.givenUp = time.Now()
+		}
+		l.mayBeEnded = l.mayBeEnded || p.anyServer(func(s *server) bool { return s.inMaintenance })
 	}
 }
 
 // excuseWrongLease returns why an answer may have a lease in use at a former port, or a former lease of its address.
-func (p *pair) excuseWrongLease(l *lease) excuse {
+func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
+	if p.dhcpd && h.client == l.client && h.port == 0 && l.lapsed && !p.agreesOn(l) { // docs/isc-dhcpd.md, A failover pair
+		return "the lease has run out in the cluster, and only the partner of its dhcpd has reported it since"
+	}
+	if p.skewed[l.address] { // docs/failures.md, Wrong clocks
+		return "a wrong clock has dated a lease of the address, and the servers have not both had a renewal since"
+	}
+	return p.excuseLostLease(l)
+}
+
+// excuseLostLease returns why an answer may lack a lease in use.
+func (p *pair) excuseLostLease(l *lease) excuse {
+	w, isGivenUp := p.world, !l.givenUp.IsZero()
 	switch {
-	case l.givenUp: // docs/maintenance.md, Take one server of a pair down; docs/ipv4.md, The promise
-		return "no server that counts has the lease"
-	case l.wrongClock && !p.agreesOn(l): // docs/failures.md, Wrong clocks
-		return "the servers disagree about a lease that has the time of a wrong clock"
-	case p.wasReadAhead(l): // the same
-		return "an agent whose clock was ahead has read the lease first"
+	case w.mayEndEarly(l.until) || isGivenUp && w.mayEndEarly(l.shownUntil): // docs/failures.md, Wrong clocks
+		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
+	case !p.ipv4 && time.Since(p.proven) > w.grace(): // docs/failures.md, Overdue leases
+		return "the grace time has passed"
+	case isGivenUp && l.mayBeEnded: // docs/maintenance.md, Take one server of a pair down; docs/ipv4.md, The promise
+		return "an operator has deleted the lease, or has said that its server does not count"
+	case isGivenUp && time.Until(l.shownUntil) < roundingSlack: // docs/ipv4.md, The promise
+		return "the servers have lost the lease or its renewal before the cluster had it"
+	case p.wasReadAhead(l): // docs/failures.md, Wrong clocks
+		return "only an agent whose clock was ahead has read the lease"
 	case p.isOnlyGrantedAgain(l): // docs/internals/lease-ends.md
 		return "one server has deleted the lease, and the cluster cannot know yet that the other has granted it too"
 	}
 	return ""
 }
 
-// excuseLostLease returns why an answer may lack a lease in use.
-func (p *pair) excuseLostLease(l *lease) excuse {
-	switch {
-	case p.world.mayEndEarly(l.until): // docs/failures.md, Wrong clocks
-		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
-	case !p.ipv4 && time.Since(p.proven) > p.world.grace(): // docs/failures.md, Overdue leases
-		return "the grace time has passed"
-	case l.givenUp && !l.mayBeEnded && !l.wrongClock && time.Until(l.shownUntil) > roundingSlack: // docs/failures.md: a server loses its database
-		return ""
-	}
-	return p.excuseWrongLease(l)
+// promisesDoubt reports whether the cluster has said that a DHCPv4 server may have lost leases, since this lease was lost. It must then not say
+// "no" (docs/internals/proofs.md, A source in doubt).
+func (p *pair) promisesDoubt(l *lease, asked time.Time) bool {
+	return !l.givenUp.IsZero() && p.lossNoticed.After(l.givenUp) && p.lossNoticed.Before(asked) && !l.mayBeEnded && !p.world.mayEndEarly(l.until)
 }
 
 // mayBeWithheld reports whether an IPv4 lease may have ended without its address being called free: one server has deleted it, and the agent of
 // the other has not delivered it (docs/internals/lease-ends.md).
 func (p *pair) mayBeWithheld(l *lease) bool {
-	return p.ipv4 && l.mayBeEnded && slices.ContainsFunc(p.servers[:], func(s *server) bool {
+	return p.ipv4 && l.mayBeEnded && p.anyServer(func(s *server) bool {
 		r := s.records[l.address]
-		return r.lease == l && !p.world.hasDelivered(s, r.since, time.Now().Add(-bulkPatience))
+		return r.lease == l && !s.hasDelivered(r.since)
 	})
+}
+
+// hasDelivered reports whether even the slowest answer that ends now was asked for after the cluster had to have what the server did at t.
+func (s *server) hasDelivered(t time.Time) bool {
+	return t.Before(s.delivered) && time.Since(s.resumed) > bulkPatience && time.Since(t) > bulkPatience+promptly
 }
 
 // wasReadAhead reports whether a lease may have ended early, because only agents whose clocks were ahead have read its newest transaction.
 func (p *pair) wasReadAhead(l *lease) bool {
-	return l.readAhead > 0 && time.Until(l.until) < l.readAhead+roundingSlack && !p.agreesOn(l)
+	return l.readAhead > 0 && time.Until(l.until) < l.readAhead+roundingSlack
 }
 
 // isOnlyGrantedAgain reports whether a lease is left only at a server that has granted it again, and whose agent has not delivered that.
 func (p *pair) isOnlyGrantedAgain(l *lease) bool {
 	s := l.grantedAgain
-	return s != nil && s.partner().records[l.address].lease != l && !p.world.hasDelivered(s, s.records[l.address].since, time.Now().Add(-bulkPatience))
+	return s != nil && l.mayBeEnded && s.partner().records[l.address].lease != l && !s.hasDelivered(s.records[l.address].since)
 }
 
-// excuseEndedLease returns why an answer may still have a lease that every server has removed.
-func (p *pair) excuseEndedLease(l *lease) excuse {
-	if !p.dhcpd && slices.ContainsFunc(p.servers[:], func(s *server) bool {
-		return s.computer.clockSet.Add(max(s.computer.clockOffset(), 0) + roundingSlack).After(l.began)
-	}) { // docs/failures.md, Wrong clocks
+// excuseReleasedLease returns why an answer may still have a released lease that every server has removed.
+func (p *pair) excuseReleasedLease(l *lease) excuse {
+	switch {
+	case l.looksLost: // docs/internals/lease-ends.md, If a lease is missing in a resync
+		return "the release looks like a loss, because the server has loaded its data before the release was delivered"
+	case p.hadWrongClockSince(l.began) && !p.dhcpd: // docs/failures.md, Wrong clocks
 		return "Kea may have deleted the lease only because its clock was set"
-	}
-	if len(p.world.nodesWorkingSince(l.until)) <= len(p.world.nodes)/2 { // docs/internals/lease-ends.md
-		return "it was released while the cluster may have been down"
-	}
-	if l.unseenLoss && slices.ContainsFunc(p.servers[:], func(s *server) bool { return !p.world.hasDelivered(s, l.until, time.Now()) }) { // the same
+	case l.releasedInOutage && !p.ipv4, p.world.recovered.After(l.until): // docs/internals/lease-ends.md; docs/recovery.md
+		return "the lease was released while the cluster was down"
+	case p.anyServer(func(s *server) bool { return !s.hasDelivered(l.until) }) && l.unseenLoss: // docs/internals/lease-ends.md
 		return "the absent server may have the lease too"
+	}
+	return ""
+}
+
+// excuseExpiredLease returns why an answer may still have a lease that has run out, although both agents have looked since.
+func (p *pair) excuseExpiredLease(l *lease) excuse {
+	w := p.world
+	switch lifetimeAgo := time.Now().Add(-w.settings.lifetime - lateExpiry); {
+	case !p.ipv4 && p.lossReported.After(lifetimeAgo): // docs/internals/lease-ends.md, Overdue leases
+		return "a server has lost its data, so the lease may have been renewed"
+	case p.hadWrongClockSince(l.began): // docs/failures.md, Wrong clocks
+		return "a server's clock was wrong, so the lease may stay for one more lifetime"
+	case w.hasHadWrongNodeClock() && time.Since(l.expires) < w.settings.lifetime/10+lateExpiry+bulkPatience: // the same
+		return "cluster time runs up to a tenth slow while it follows the clocks of the nodes"
+	case p.anyServer(func(s *server) bool { return !s.proves() }): // docs/internals/lease-ends.md, Overdue leases
+		return "an agent cannot read its server, so the lease is overdue"
+	}
+	return ""
+}
+
+// hadWrongClockSince reports whether the clock of a server was wrong at some instant since t.
+func (p *pair) hadWrongClockSince(t time.Time) bool {
+	return p.anyServer(func(s *server) bool {
+		return s.computer.clockOffset() != 0 || s.computer.clockSet.Add(roundingSlack).After(t)
+	})
+}
+
+// excuseStaleRoute returns why a router may keep a lease that the cluster has ended (docs/details/routes.md, Routes that no lease confirms).
+func (w *world) excuseStaleRoute(f *follower, l *lease) excuse {
+	if f == w.router.routes && f.missedEnds.After(l.began) {
+		return "the cluster has forgotten the end of the lease, so its route stays until it would have run out"
 	}
 	return ""
 }
@@ -188,12 +199,17 @@ func (w *world) hasHadWrongNodeClock() bool {
 	})
 }
 
-// noteClocks records by how much the clock of a server is ahead while the cluster does not have a lease's newest transaction.
+// noteClocks records how much too old a server's copy of a lease looks by its clock, while the cluster does not have that transaction. It also
+// ends the excuse for a wrong stamp, when both servers have a right one.
 func (p *pair) noteClocks() {
 	for _, s := range p.servers {
-		for _, r := range s.records {
-			if l := r.lease; l.shownUntil.Add(roundingSlack).Before(l.until) {
-				l.readAhead = max(l.readAhead, s.computer.clockOffset())
+		for address, r := range s.records {
+			l, stampError := r.lease, time.Unix(r.stamp, 0).Sub(r.renewed.Truncate(time.Second))
+			if l.shownUntil.Add(roundingSlack).Before(l.until) && s.hasNewest(l) {
+				l.readAhead = max(l.readAhead, s.computer.clockOffset()-stampError)
+			}
+			if p.skewed[address] && stampError == 0 && p.agreesOn(l) {
+				delete(p.skewed, address)
 			}
 		}
 	}
@@ -201,10 +217,7 @@ func (p *pair) noteClocks() {
 
 // agreesOn reports whether both servers have the newest transaction of a lease, and their agents have delivered it.
 func (p *pair) agreesOn(l *lease) bool {
-	return !slices.ContainsFunc(p.servers[:], func(s *server) bool {
-		r := s.records[l.address]
-		return r.lease != l || !r.renewed.Equal(l.renewed) || s.hasRunOut(r) || !p.world.hasDelivered(s, r.written, time.Now().Add(-bulkPatience))
-	})
+	return !p.anyServer(func(s *server) bool { return !s.hasNewest(l) || !s.hasDelivered(s.records[l.address].written) })
 }
 
 // grace returns for how long a lease is kept without news from its server: a day, or as long as a node gives partial answers.
@@ -219,10 +232,63 @@ func (w *world) excuseRefusal(n *node) excuse {
 		return "the node starts, stops or is frozen"
 	case n.disk.Load().full: // docs/failures.md, a node's disk is full
 		return "the node's disk is full"
-	case time.Since(n.lastComplete) > w.settings.maxIsolation-time.Minute: // docs/failures.md, Partial answers
+	case n.lastComplete.IsZero(): // docs/failures.md, Partial answers
+		return "the node is new or recovered, and has not been up to date since"
+	case time.Since(n.lastComplete) > w.settings.maxIsolation-time.Minute: // the same
 		return "read.max_isolation has passed"
 	case n.lastComplete.Before(n.started) && time.Since(n.lastComplete)+n.computer.clockOffset() > w.settings.maxIsolation-time.Minute: // the same
 		return "read.max_isolation has passed by the clock of a node that has started alone"
 	}
 	return ""
+}
+
+// proves reports whether the agent of a server has been able to look at it, and to tell the cluster, during a whole query.
+func (s *server) proves() bool {
+	agent := s.pair.world.agents[s.index]
+	hasListed := s.state != stopped && time.Since(s.started) > askPause+bulkPatience
+	return agent.served.hasLasted(bulkPatience) && (s.pair.dhcpd || hasListed)
+}
+
+// excuseIncomplete returns why an answer may be partial, or missing. All reasons of DHCPv4 are in docs/internals/proofs.md, A source in doubt.
+func (w *world) excuseIncomplete(a *answer) excuse {
+	p, n := a.pair, a.node
+	switch {
+	case !n.upToDate.covers(a.asked): // docs/failures.md, Partial answers
+		return "the node has no working majority, or that is changing"
+	case !p.ipv4:
+		return ""
+	case slices.ContainsFunc(w.nodes[:], func(m *node) bool { return m.leads() && !w.reaches(n.program, m.program, grpcPort) }):
+		return "the node cannot ask the leader for a look"
+	case p.anyServer(func(s *server) bool { return !s.proves() && !s.isExempt() }):
+		return "an agent cannot look at its server"
+	case !p.anyServer((*server).proves):
+		return "no server counts"
+	case w.longestWrite() > wellDisk:
+		return "a slow disk makes looks late"
+	case p.anyServer(func(s *server) bool { return s.lost.After(s.delivered) }), time.Since(p.lossReported) < w.settings.lifetime+bulkPatience:
+		return "a server may have lost leases that no agent has read"
+	case p.isDisputed(a):
+		return "a server still has a lease that has ended at the other"
+	}
+	return ""
+}
+
+// isDisputed reports whether the query concerns a lease that has ended, although a server has not removed it before it ran out.
+func (p *pair) isDisputed(a *answer) bool {
+	return slices.ContainsFunc(p.leases, func(l *lease) bool {
+		if !a.covers(l) || l.inUse() || a.asked.Sub(l.expires) > lateExpiry {
+			return false
+		}
+		return !l.released || l.looksLost || !l.isRemovedEverywhere()
+	})
+}
+
+// isRemovedEverywhere reports whether every server that has had the lease has removed it after its release, and the cluster must know that.
+func (l *lease) isRemovedEverywhere() bool {
+	for s, at := range l.removed {
+		if at.IsZero() || !s.hasDelivered(at) {
+			return false
+		}
+	}
+	return true
 }

@@ -1,7 +1,11 @@
 package simtest
 
 import (
+	"errors"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -71,26 +75,81 @@ func (s *server) configure() {
 	}
 }
 
-// rewrite writes the lease file anew, without ended leases, in the steps of dhcpd or of kea-lfc.
-func (s *server) rewrite() {
-	path, all := s.leaseFile(), ""
+// cleanUp begins to write the lease file anew, without released leases.
+func (s *server) cleanUp() {
+	s.cleaned = time.Now()
+	if s.pair.dhcpd {
+		s.rewriteDhcpdFile()
+	} else if len(s.cleanupSteps) == 0 {
+		s.beginKeaCleanup()
+	}
+}
+
+func (s *server) rewriteDhcpdFile() {
+	all := dhcpdHeader
 	for _, r := range s.sortedRecords() {
 		all += s.format(r, active)
 	}
-	s.cleaned = time.Now()
-	defer s.openLeaseFile()
-	if s.pair.dhcpd {
-		replaceFile(path, dhcpdHeader+all+s.formatFailoverState())
-		return
+	replaceFile(s.leaseFile(), all+s.formatFailoverState())
+	s.openLeaseFile()
+}
+
+func (s *server) beginKeaFile() {
+	replaceFile(s.leaseFile(), s.keaHeader())
+	s.openLeaseFile()
+	s.flush()
+}
+
+// beginKeaCleanup rotates the file, unless an earlier cleanup was cut off, and plans the steps of kea-lfc.
+func (s *server) beginKeaCleanup() {
+	path := s.leaseFile()
+	isCompleted := readFile(path+".completed") != ""
+	if !isCompleted && readFile(path+".1") == "" {
+		must(os.Rename(path, path+".1"))
+		s.beginKeaFile()
 	}
-	if s.file == nil {
-		replaceFile(path, s.keaHeader())
-		return
+	s.cleanupSteps = []func(){
+		func() { replaceFile(path+".completed", s.keaHeader()+compact(readFile(path+".2")+readFile(path+".1"))) },
+		func() { must(os.RemoveAll(path + ".2")) },
+		func() { must(os.RemoveAll(path + ".1")) },
+		func() { must(os.Rename(path+".completed", path+".2")) },
 	}
-	must(os.Rename(path, path+".1"))
-	replaceFile(path, s.keaHeader())
-	replaceFile(path+".completed", s.keaHeader()+all)
-	must(os.RemoveAll(path + ".2"))
-	must(os.Remove(path + ".1"))
-	must(os.Rename(path+".completed", path+".2"))
+	if isCompleted {
+		s.cleanupSteps = s.cleanupSteps[1:]
+	}
+	s.pair.world.countEvent(keaCleanedUp)
+}
+
+// continueCleanup lets kea-lfc take one step. It is a process of its own, and outlives Kea.
+func (s *server) continueCleanup() {
+	if len(s.cleanupSteps) > 0 {
+		s.cleanupSteps[0]()
+		s.cleanupSteps = s.cleanupSteps[1:]
+		s.notify()
+	}
+}
+
+// compact returns the last row of each address in Kea's files, unless that is a deletion.
+func compact(files string) string {
+	last, validColumn := map[string]string{}, 0
+	for row := range strings.Lines(files) {
+		switch columns := strings.Split(row, ","); {
+		case columns[0] == "address":
+			validColumn = slices.Index(columns, "valid_lifetime")
+		case columns[validColumn] == "0":
+			delete(last, columns[0])
+		default:
+			last[columns[0]] = row
+		}
+	}
+	return strings.Join(slices.Sorted(maps.Values(last)), "")
+}
+
+// readFile returns "" for a file that does not exist.
+func readFile(path string) string {
+	text, err := os.ReadFile(path)
+	if !errors.Is(err, os.ErrNotExist) {
+		must(err)
+	}
+	return string(text)
 }

@@ -11,8 +11,6 @@ import (
 	"google.golang.org/grpc"
 
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
-	"github.com/leasehold/leasehold/protocol/dhcpv6"
-	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
 // turnOver lets links come and go. Each new link has a relay with a new address, which asks every node once.
@@ -23,7 +21,7 @@ func (w *world) turnOver() {
 		pause(w.ctx, linkDelivery)
 		relay := w.network.startProcess(w.network.addMachine("relay", 256+added.number))
 		for _, n := range w.nodes {
-			w.judge(w.queryBulk6(relay, n, added, requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: added.relayID(), RelayData: true}))
+			w.judge(w.askByRelayID(relay, n, added))
 		}
 	}
 }

@@ -8,31 +8,6 @@ import (
 	"time"
 )
 
-// verdict is what the judges have found. world.mu guards it.
-type verdict struct {
-	counts map[string]int    // of answers, excuses and faults, by their kinds
-	faults map[string]string // the first fault of each kind
-}
-
-// convict notes a broken promise.
-func (w *world) convict(kind, format string, args ...any) {
-	if w.ctx.Err() != nil { // the run is being taken down
-		return
-	}
-	if w.verdict.counts["fault: "+kind]++; w.verdict.faults[kind] == "" {
-		w.verdict.faults[kind] = fmt.Sprintf("at %v: ", time.Since(w.began).Round(time.Second)) + fmt.Sprintf(format, args...)
-	}
-}
-
-// convictUnless notes a broken promise, or counts its excuse if it has one.
-func (w *world) convictUnless(e excuse, kind, format string, args ...any) {
-	if e == "" {
-		w.convict(kind, format, args...)
-	} else {
-		w.verdict.counts["excused: "+string(e)]++
-	}
-}
-
 // sighting is the newest that one node or follower has shown of a lease.
 type sighting struct {
 	holder
@@ -74,19 +49,34 @@ func (seen witness) demandOf(l *lease, t time.Time) (d demand) {
 	return d
 }
 
-// demandOfCluster returns what a complete answer must say of a lease, if it was asked for at the instant asked.
-func (w *world) demandOfCluster(p *pair, l *lease, asked time.Time) (d demand) {
-	for port, at := range l.shown {
-		if asked.Sub(at) > maxStaleness {
-			d.raise(port, "a complete answer has had the lease")
+// demandOfCluster returns what a complete answer must say of a lease.
+func (w *world) demandOfCluster(a *answer, l *lease) (d demand) {
+	for port, at := range l.known {
+		if at.Before(a.newerThan()) {
+			d.raise(port, "the cluster has had the lease, or the time to get it")
 		}
 	}
-	for _, s := range p.servers {
-		if r := s.records[l.address]; r.lease == l && !s.hasRunOut(r) && w.hasOffered(s, r.since, asked) {
+	for _, s := range a.pair.servers {
+		if r := s.records[l.address]; r.lease == l && !r.since.Before(l.began) && !s.hasRunOut(r) && w.hasOffered(s, r.since, a.asked) {
 			d.raise(r.port, s.computer.name+" has the lease, and its agent has had time to deliver it")
 		}
 	}
 	return d
+}
+
+// newerThan returns an instant such that a complete answer must have all that the cluster had then.
+func (a *answer) newerThan() time.Time {
+	if a.node.upToDate.covers(a.asked) {
+		return a.asked
+	}
+	return a.asked.Add(-maxStaleness)
+}
+
+// noteKnown notes that the cluster has the lease at a port.
+func (l *lease) noteKnown(port int) {
+	if l.known[port].IsZero() {
+		l.known[port] = time.Now()
+	}
 }
 
 // isJudged reports whether the lease was in use during all of an answer.
@@ -100,8 +90,8 @@ func (w *world) compare(who string, p *pair, l *lease, leases map[netip.Addr]hol
 	case d.why == "":
 	case !has:
 		w.convictUnless(p.excuseLostLease(l), "lost lease", "%s lacks %v, although %s", who, l, d.why)
-	case h.client != l.client || h.port < d.port && (h.port != 0 || !p.dhcpd || !l.shown[l.port].IsZero() && !l.wrongClock && !l.givenUp):
-		w.convictUnless(p.excuseWrongLease(l), "wrong port", "%s has client %d at port %d for %v, although %s", who, h.client, h.port, l, d.why)
+	case h.client != l.client || h.port < d.port:
+		w.convictUnless(p.excuseWrongLease(l, h), "wrong port", "%s has client %d at port %d for %v, although %s", who, h.client, h.port, l, d.why)
 	}
 }
 
@@ -112,6 +102,17 @@ func (a *answer) String() string {
 	return fmt.Sprintf("%s's %s answer", a.node.name, a.ending)
 }
 
+// kind says in which way the relay has asked.
+func (a *answer) kind() string {
+	switch {
+	case a.only == addressIPv4(poolSize):
+		return a.pair.source + " UDP for a free address"
+	case a.only.IsValid():
+		return a.pair.source + " UDP"
+	}
+	return a.pair.source + " bulk"
+}
+
 // judge judges an answer of a node, and returns it.
 func (w *world) judge(a *answer) *answer {
 	w.mu.Lock()
@@ -119,15 +120,11 @@ func (w *world) judge(a *answer) *answer {
 	if a.link != nil && (!slices.Contains(w.links, a.link) || a.asked.Sub(a.link.added) < linkDelivery) {
 		return a
 	}
-	kind := "bulk"
-	if a.only.IsValid() {
-		kind = "UDP"
-	}
-	w.verdict.counts[fmt.Sprint(a.pair.source, " ", kind, " ", a.ending)]++
+	w.count(a.kind() + " " + string(a.ending))
 	if a.link != nil {
 		w.judgeRefusal(a)
-		w.judgeIncomplete(a)
 	}
+	w.judgeIncomplete(a)
 	for _, l := range a.pair.leases {
 		if a.covers(l) && l.isJudged(a.asked) {
 			w.judgeLease(a, l)
@@ -136,6 +133,10 @@ func (w *world) judge(a *answer) *answer {
 	if a.ending == complete && !a.only.IsValid() {
 		w.judgeEnded(a)
 	}
+	if a.ending == complete && a.link != nil && a.node.upToDate.covers(a.asked) {
+		w.judgeStaleRoutes(w.router.routes, a)
+		w.judgeStaleRoutes(w.router.subscriber, a)
+	}
 	maps.DeleteFunc(a.node.witness, func(l *lease, _ sighting) bool { return !l.inUse() })
 	return a
 }
@@ -143,155 +144,83 @@ func (w *world) judge(a *answer) *answer {
 // judgeLease judges what an answer says of a lease in use.
 func (w *world) judgeLease(a *answer, l *lease) {
 	n, own := a.node, a.node.witness.demandOf(l, a.asked)
-	h, has := a.leases[l.address]
+	_, has := a.leases[l.address]
+	mayBeAlone := a.only.IsValid() && has && !n.upToDate.covers(a.asked) // over UDP, a lease looks the same from any node
 	switch {
 	case a.ending != complete && !has && a.pair.mayBeWithheld(l):
-		w.verdict.counts["excused: one server has deleted the IPv4 lease, and the other's agent has not reported it"]++
+		w.countExcuse("one server has deleted the IPv4 lease, and the other's agent has not reported it")
 	case a.ending == none:
 		if a.only.IsValid() && own.why != "" && a.pair.excuseLostLease(l) == "" && !n.answers.IsZero() && a.asked.Sub(n.answers) > longestRefusal {
 			w.judgeSilence(a, l)
 		}
-	case a.ending == partial && !has && (w.mayEndEarly(n.witness[l].until) || n.takesForRunOut(n.witness[l].until)): // the node may not know of the last renewal
-	case a.ending == partial || a.only.IsValid() && has && !w.hasHadTimeToCatchUp(n, a.asked): // a lease over UDP may come from a node without a majority
+	case a.ending == partial && !has && (w.mayEndEarly(n.witness[l].until) || n.takesForRunOut(n.witness[l].until)):
+		w.countExcuse("a wrong clock of a node has ended the lease, whose last renewal the node lacks")
+	case a.ending == partial || mayBeAlone:
+		w.countCheck(a, l, own)
 		w.compare(a.String(), a.pair, l, a.leases, own)
 	default:
-		d := w.demandOfCluster(a.pair, l, a.asked)
-		if a.pair.ipv4 && !has {
-			d.raise(0, `in DHCPv4 a "no" needs the word of every server`)
+		w.judgeCompleteLease(a, l)
+	}
+	if h := a.leases[l.address]; h.client == l.client && (a.ending == complete && !mayBeAlone || n.upToDate.covers(a.asked)) {
+		if l.shownUntil.Before(h.until) && h.until.Before(l.until.Add(roundingSlack)) && !h.overdue {
+			l.shownUntil = h.until
 		}
-		w.compare(a.String(), a.pair, l, a.leases, d)
-		if has && h.client == l.client {
-			if l.shownUntil.Before(h.until) && h.until.Before(l.until.Add(roundingSlack)) { // an overdue lease only looks renewed
-				l.shownUntil = h.until
-			}
-			if n.witness.note(l, h); l.shown[h.port].IsZero() {
-				l.shown[h.port] = time.Now()
-			}
-		}
+		n.witness.note(l, h)
+		l.noteKnown(h.port)
 	}
 }
 
-// judgeSilence judges that a node, which answers over TCP, has kept silent over UDP about a lease that it has. One such query may have met an
-// election.
-func (w *world) judgeSilence(a *answer, l *lease) {
-	const often = 4
-	silences := &a.node.silences[slices.Index(w.pairs[:], a.pair)]
-	*silences = append(slices.DeleteFunc(*silences, func(t time.Time) bool { return time.Since(t) > time.Minute }), time.Now())
-	if len(*silences) >= often && time.Since(w.trouble) > settling {
-		w.convictUnless(w.excuseRefusal(a.node), "silence", "%s has kept silent over UDP %d times in a minute, last about %v", a.node.name, often, l)
+// judgeCompleteLease judges what a complete answer says of a lease in use.
+func (w *world) judgeCompleteLease(a *answer, l *lease) {
+	d := w.demandOfCluster(a, l)
+	ifMissing := d
+	if a.pair.ipv4 {
+		ifMissing.raise(0, `in DHCPv4 a "no" needs the word of every server`)
+	}
+	w.countCheck(a, l, ifMissing)
+	if _, has := a.leases[l.address]; !has {
+		if d = ifMissing; a.pair.promisesDoubt(l, a.asked) {
+			w.convict("no doubt", "%v lacks %v, although the cluster has noticed the loss", a, l)
+		}
+	}
+	w.compare(a.String(), a.pair, l, a.leases, d)
+}
+
+// countCheck counts what would happen if a bulk answer lacked the lease. That shows how sharp the judges are.
+func (w *world) countCheck(a *answer, l *lease, d demand) {
+	switch {
+	case a.only.IsValid():
+	case d.why == "":
+		w.count("checks of a lease that demand nothing")
+	case a.pair.excuseLostLease(l) != "":
+		w.count("checks of a lease that would excuse its loss")
+	default:
+		w.count("checks of a lease that would convict")
 	}
 }
 
-// judgeRefusal convicts a node that goes on giving routers nothing.
-func (w *world) judgeRefusal(a *answer) {
-	n := a.node
-	if a.ending == complete {
-		n.lastComplete = a.asked
-		for _, p := range w.pairs {
-			if slices.ContainsFunc(p.servers[:], func(s *server) bool { return w.hasDelivered(s, w.began, a.asked) }) {
-				p.proven = a.asked
-			}
+// judgeCatchUp judges the answer to a subscription that has asked for the changes since an instant.
+func (w *world) judgeCatchUp(a *answer, since time.Time) {
+	w.countEvent(caughtUp)
+	for _, l := range a.pair.leases {
+		if d := w.demandOfCluster(a, l); a.covers(l) && l.isJudged(a.asked) && l.moved.After(since) && d.port == l.port {
+			w.compare("the catch-up at "+a.node.name, a.pair, l, a.leases, d)
 		}
-	}
-	if a.ending != none {
-		if n.refuses = (time.Time{}); n.answers.IsZero() {
-			n.answers = time.Now()
-		}
-		return
-	}
-	n.answers = time.Time{}
-	switch e := w.excuseRefusal(n); {
-	case e != "":
-		n.refuses = time.Time{}
-		w.verdict.counts["excused: "+string(e)]++
-	case n.refuses.IsZero():
-		n.refuses = time.Now()
-	case a.asked.Sub(n.refuses) > longestRefusal:
-		w.convict("refusal", "%s has given routers nothing for %v: %v", n.name, time.Since(n.refuses).Round(time.Second), a.err)
-	}
-}
-
-// judgeIncomplete convicts a node of a working majority that goes on giving no complete DHCPv6 answers. One such query may have met an election.
-func (w *world) judgeIncomplete(a *answer) {
-	switch n := a.node; {
-	case a.ending == complete || !w.hasHadTimeToCatchUp(n, a.asked):
-		n.incomplete = time.Time{}
-	case n.incomplete.IsZero():
-		n.incomplete = time.Now()
-	case a.asked.Sub(n.incomplete) > longestRefusal:
-		w.convict("incomplete", "%s has given no complete answer for %v, although a majority works: %v", n.name, time.Since(n.incomplete).Round(time.Second), a.err)
 	}
 }
 
 // judgeEnded judges the leases of a complete answer that are not in use.
 func (w *world) judgeEnded(a *answer) {
+	p := a.pair
 	for address, h := range a.leases {
-		i := slices.IndexFunc(a.pair.leases, func(l *lease) bool { return l.address == address && l.client == h.client })
-		if i < 0 {
+		switch l := p.find(address, h.client); {
+		case l == nil:
 			w.convict("unknown lease", "%v gives %v to client %d, who has not had it", a, address, h.client)
-		} else if l := a.pair.leases[i]; l.released && w.hasDeliveredRelease(l, a.asked) {
-			w.convictUnless(a.pair.excuseEndedLease(l), "ended lease", "%v has %v, which was released %v ago, and which no server has", a, l,
-				time.Since(l.until).Round(time.Second))
+		case l.inUse() || !a.node.upToDate.covers(a.asked):
+		case !p.anyServer(func(s *server) bool { return !s.hasDelivered(l.expires.Add(lateExpiry)) }):
+			w.convictUnless(p.excuseExpiredLease(l), "expired lease", "%v has %v, which ran out %v ago", a, l, ago(l.expires))
+		case l.released && l.isRemovedEverywhere():
+			w.convictUnless(p.excuseReleasedLease(l), "ended lease", "%v has %v, which was released %v ago, and which no server has", a, l, ago(l.until))
 		}
 	}
-}
-
-// judgeFollower judges the table of a program on the router. It must keep what it has had. `leasehold routes` must also get what a node had at
-// its start, if it reaches that node.
-func (w *world) judgeFollower(f *follower) {
-	if f.process == nil {
-		return
-	}
-	p, now := w.pairs[0], time.Now()
-	for _, l := range p.leases {
-		if !l.isJudged(now) || f.link != nil && f.link != l.link {
-			continue
-		}
-		d := f.witness.demandOf(l, now)
-		for _, n := range w.nodes {
-			if f == w.router.routes && w.hasHadTimeToAsk(f, n) && n.witness.demandOf(l, f.started).why != "" {
-				d.raise(0, n.name+" had it when the router started")
-			}
-		}
-		w.compare(f.name, p, l, f.table, d)
-		if h, has := f.table[l.address]; has && h.client == l.client {
-			f.witness.note(l, h)
-		}
-	}
-	maps.DeleteFunc(f.witness, func(l *lease, _ sighting) bool { return !l.inUse() })
-}
-
-// tally says how a table differs from the leases in use.
-type tally struct{ inUse, right, moved, ended int }
-
-func (t tally) isExact() bool { return t.right == t.inUse && t.ended == 0 }
-
-func (t tally) String() string {
-	text := fmt.Sprintf("%d of %d", t.right, t.inUse)
-	if t.moved > 0 {
-		text += fmt.Sprintf(" (%d at a former port)", t.moved)
-	}
-	if t.ended > 0 {
-		text += fmt.Sprintf(" (%d ended)", t.ended)
-	}
-	return text
-}
-
-// tally compares a table with the leases in use on a link, or on all if on is nil.
-func (p *pair) tally(leases map[netip.Addr]holder, on *link) (t tally) {
-	for _, l := range p.leases {
-		if !l.inUse() || on != nil && on != l.link {
-			continue
-		}
-		t.inUse++
-		switch h := leases[l.address]; {
-		case h.client != l.client:
-		case h.port == l.port || h.port == 0 && p.dhcpd:
-			t.right++
-		default:
-			t.moved++
-		}
-	}
-	t.ended = len(leases) - t.right - t.moved
-	return t
 }

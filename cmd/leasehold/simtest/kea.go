@@ -156,9 +156,11 @@ func (s *server) answer(c keaCommand) (result int, arguments any) {
 
 func (s *server) keaStatus() object {
 	seconds := func(t time.Time) int { return int(time.Since(t) / time.Second) }
-	state, partner := map[serverState]string{starting: "waiting", paired: "hot-standby", interrupted: "hot-standby", alone: "partner-down"}[s.state], "unavailable"
+	state, partner := map[serverState]string{starting: "waiting", paired: "hot-standby", interrupted: "hot-standby", alone: "partner-down", terminated: "terminated"}[s.state], "unavailable"
 	if s.state == paired {
 		partner = state
+	} else if s.state == terminated || s.pair.isConnected() && s.pair.isTerminated() {
+		partner = "terminated"
 	}
 	scopes := []string{} // in hot-standby, all clients are those of the primary
 	if s.state == alone || s.index == 0 && s.state != starting {
@@ -166,7 +168,7 @@ func (s *server) keaStatus() object {
 	}
 	return object{"pid": s.pid, "uptime": seconds(s.started), "reload": seconds(s.loaded), "sockets": object{"status": "ready"},
 		"high-availability": []object{{"ha-mode": "hot-standby", "ha-servers": object{"local": object{"state": state, "scopes": scopes},
-			"remote": object{"age": seconds(s.contact), "last-state": partner, "communication-interrupted": s.state == alone}}}}}
+			"remote": object{"age": seconds(s.contact), "last-state": partner, "communication-interrupted": time.Since(s.contact) >= takeOver}}}}}
 }
 
 // keaStatistics returns the statistic with the name, or all of them.

@@ -105,12 +105,32 @@ func (n *network) isWhole(a, b *machine, port uint16) bool {
 	return n.connects(a, b, port, largestPacket+1)
 }
 
-// hasHalfLine reports whether a cut lets some packets pass.
-func (n *network) hasHalfLine() bool {
+// isOpen reports whether at least small packets pass between two machines at the port, in one direction or both.
+func (n *network) isOpen(a, b *machine, port uint16) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, c := range n.cuts {
-		if c.oneWay || c.largeOnly || c.port != 0 {
+	return !n.drops(a, b, port, 0) || !n.drops(b, a, port, 0)
+}
+
+// halfWorks reports whether a line loses some of the packets that nodes and their clients need, but not all packets.
+func (n *network) halfWorks(a, b *machine) bool {
+	ports := []uint16{raftPort, grpcPort, leasequeryPort}
+	return slices.ContainsFunc(ports, func(port uint16) bool { return !n.isWhole(a, b, port) }) &&
+		slices.ContainsFunc(ports, func(port uint16) bool { return n.isOpen(a, b, port) })
+}
+
+func (n *network) hasCut() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(n.cuts) > 0
+}
+
+// isConnected reports whether a process has a TCP connection to a machine.
+func (n *network) isConnected(p *process, to *machine) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for s := range n.streams {
+		if s.owner == p && s.peer.owner.machine == to {
 			return true
 		}
 	}

@@ -7,11 +7,14 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	nodeprocess "github.com/leasehold/leasehold/cmd/leasehold/internal/node"
 )
@@ -27,11 +30,21 @@ type node struct {
 	witness  witness
 
 	// Guarded by world.mu:
-	answers      time.Time // since when it has answered every DHCPv6 bulk query; zero: it has not answered the last one
-	refuses      time.Time // since when it has answered none, without an excuse
-	incomplete   time.Time // since when it has given no complete answer, without an excuse
-	lastComplete time.Time
-	silences     [2][]time.Time // by family: the recent queries over UDP that it should have answered
+	answers      time.Time              // since when it has answered every DHCPv6 bulk query; zero: it has not answered the last one
+	refuses      time.Time              // since when it has answered none, without an excuse
+	incomplete   map[string][]time.Time // by the kind of query: the last answers, if none was complete or had an excuse
+	lastComplete time.Time              // zero: it has given none from its present data
+	silences     [2][]time.Time         // by family: the recent queries over UDP that it should have answered
+
+	running    *cluster.Node // of its newest run
+	isNew      bool          // its data directory was emptied, and it has no vote yet
+	wasEmptied bool
+	upToDate   spell     // see mustBeUpToDate
+	unready    spell     // it is not ready, although it must be up to date
+	alone      spell     // it hears no other node
+	catchingUp time.Time // until then it may lag, because its line has changed
+	lastSeen   time.Time // when it was last seen ready
+	baseTime   uint32    // cluster time at lastSeen
 }
 
 // disk is the state of a node's disk.
@@ -47,7 +60,7 @@ func (n *node) address(port uint16) string { return netip.AddrPortFrom(n.compute
 
 func (w *world) addNode(i int) *node {
 	name := fmt.Sprint("node", i+1)
-	n := &node{dataDir: w.folder(name), maxLevel: w.settings.level, witness: witness{}}
+	n := &node{dataDir: w.folder(name), maxLevel: w.settings.level, witness: witness{}, incomplete: map[string][]time.Time{}}
 	n.disk.Store(&disk{delay: wellDisk})
 	n.program = w.addProgram(name, w.addComputer(name), func(p *process) func(context.Context) error { return w.openNode(n, p) })
 	n.killed = func() { // the next run gets the files as they are now; the old one goes on writing to its own
@@ -75,13 +88,17 @@ grpc: {listen: %q}
 http: {listen: %q}
 leasequery: {listen_ipv4: %q}
 active: {enabled: true, insecure: true}
-requestors: [{name: relays, prefixes: [127.77.0.0/16, "fd00::/64"]}]
+requestors: [{name: relays, prefixes: [127.77.0.0/17, "fd00::/64"]}]
 `
 
 func (w *world) openNode(n *node, p *process) func(context.Context) error {
 	text := fmt.Appendf(nil, nodeFile, n.name, n.dataDir, w.nodes[0].address(gossipPort), w.nodes[1].address(gossipPort), w.nodes[2].address(gossipPort),
 		n.address(raftPort), n.address(gossipPort), n.address(grpcPort), n.address(httpPort), n.address(ipv4Port))
-	cfg, _, err := config.Parse(n.name+".yaml", text, w.settings.node)
+	keys := slices.Clone(w.settings.node)
+	if n.wasEmptied {
+		keys = append(keys, "cluster.bootstrap_expect=0")
+	}
+	cfg, _, err := config.Parse(n.name+".yaml", text, keys)
 	must(err)
 	h := hostOf(n.computer, p)
 	h.Sync = func() error { return n.sync(w.ctx, p) }
@@ -93,6 +110,11 @@ func (w *world) openNode(n *node, p *process) func(context.Context) error {
 	assembled, err := nodeprocess.Assemble(cfg, nodeprocess.Environment{Version: "simulated", Host: h, Listen: listen, MaxLevel: n.maxLevel},
 		w.log.With("at", n.name))
 	must(err)
+	w.with(func() {
+		if n.running = assembled.Node(); n.hasSnapshot() {
+			w.countEvent(snapshotRead)
+		}
+	})
 	if n.runs++; n.runs > 1 {
 		w.running.Go(func() { w.askAfterStart(n) })
 	}
@@ -126,6 +148,28 @@ func (n *node) sync(ctx context.Context, p *process) error {
 }
 
 func (w *world) setDisk(n *node, d disk) {
-	n.disk.Store(&d)
-	w.with(func() { w.trouble = time.Now() })
+	w.with(func() {
+		w.troubleNode(n)
+		n.disk.Store(&d)
+		w.noteHealth()
+	})
+}
+
+func (n *node) hasSnapshot() bool {
+	all, _ := os.ReadDir(filepath.Join(n.dataDir, "snapshots")) // a new node has no such folder
+	return len(all) > 0
+}
+
+// empty deletes the data of a stopped node.
+func (n *node) empty() {
+	must(os.RemoveAll(n.dataDir))
+	must(os.Mkdir(n.dataDir, 0o700))
+	n.isNew, n.wasEmptied = true, true
+	n.forgetAnswers()
+}
+
+// forgetAnswers frees a node from showing what it has shown before.
+func (n *node) forgetAnswers() {
+	clear(n.witness)
+	n.lastComplete = time.Time{}
 }

@@ -6,13 +6,15 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // The timers of a pair.
 const (
-	heartbeat = 10 * time.Second // a server notices after this time that its partner does not answer
-	takeOver  = 20 * time.Second // Kea then serves alone; dhcpd does so at once
-	cleanUp   = time.Hour        // how often a server writes its lease file anew
+	heartbeat   = 10 * time.Second // a server notices after this time that its partner does not answer
+	takeOver    = 20 * time.Second // Kea then serves alone; dhcpd does so at once
+	largestSkew = time.Minute      // with clocks further apart, Kea ends the pairing, and dhcpd refuses a new connection
 )
 
 // pair is the model of two DHCP servers that share their leases: Kea 2.2 in hot-standby, or ISC dhcpd with failover. world.mu guards it.
@@ -24,6 +26,18 @@ type pair struct {
 	leases      []*lease  // those in use, and those that a node may still have
 	proven      time.Time // when an agent last had the time and the lines to deliver to a node with a majority
 	wanted      []*lease  // released leases whose addresses new customers ask for in the next second
+	byClient    map[int]*lease
+
+	skewed       map[netip.Addr]bool // the addresses with a transaction that a wrong clock has dated: see noteClocks
+	lossReported time.Time           // when the cluster last had to learn that a server may have lost leases
+	lossNoticed  time.Time           // when the cluster last said so
+	lostUntil    binding.Time        // until when it is then in doubt
+}
+
+func newPair(w *world, source string) *pair {
+	p := &pair{world: w, source: source, ipv4: source == "ipv4", proven: w.began, byClient: map[int]*lease{}, skewed: map[netip.Addr]bool{}}
+	p.dhcpd = p.ipv4 && w.settings.ipv4 == "dhcpd"
+	return p
 }
 
 // record is what a server knows of a lease.
@@ -31,15 +45,11 @@ type record struct {
 	lease   *lease
 	port    int       // 0: the record has no relay data
 	stamp   int64     // the last transaction in seconds since 1970, by the clock of the server that the client has talked to
+	valid   int64     // the lifetime in seconds
 	renewed time.Time // the same instant by the true clock
 	since   time.Time // since when the server has had this lease at this port
 	written time.Time // when the server stored this record
 	ended   int64     // when the client released it, like stamp; 0: it has not
-}
-
-// isOlderThan reports whether the record exists, and is of an earlier transaction than other.
-func (r record) isOlderThan(other record) bool {
-	return r.lease != nil && r.renewed.Before(other.renewed)
 }
 
 // serverState is a server's view of its pair.
@@ -48,9 +58,11 @@ type serverState int
 const (
 	stopped     serverState = iota
 	starting                // it has not heard its partner since its start
+	recovering              // dhcpd has started without a file, and waits for the MCLT
 	paired                  // it gets the partner's leases
 	interrupted             // it has lost its partner, and has not given up yet
 	alone
+	terminated // Kea has seen that the clocks differ. Only the primary serves, until both have restarted
 )
 
 // server is one server of a pair.
@@ -61,23 +73,34 @@ type server struct {
 	path     string // its files have names that begin so
 	watchers map[chan struct{}]bool
 
-	process       *process
-	state         serverState
-	stateSince    time.Time
-	records       map[netip.Addr]record
-	unsent        []record // dhcpd tells its partner later
-	file          *os.File
-	pid           int
-	started       time.Time
-	loaded        time.Time // when it last read its configuration
-	contact       time.Time // when it last heard its partner
-	cleaned       time.Time
-	granted       int
-	inMaintenance bool // the cluster may not know yet that it is back
+	process    *process
+	state      serverState
+	stateSince time.Time
+	data
+	backup       backup
+	flushed      flushed
+	cleanupSteps []func() // what kea-lfc has yet to do
+	startedEmpty bool
+	file         *os.File
+	pid          int
+	started      time.Time
+	loaded       time.Time // when it last read its configuration
+	contact      time.Time // when it last heard its partner
+	cleaned      time.Time
+	granted      int
+
+	// For the judges:
+	inMaintenance   bool      // the cluster may not know yet that it is back
+	exempted        time.Time // when the cluster confirmed the maintenance
+	delivered       time.Time // the cluster must have all that the server did before
+	resumed         time.Time // when delivered last moved after a break
+	reloaded        time.Time // when it last loaded its leases, as far as its agent can tell
+	lost            time.Time // when it last lost leases, or started after that
+	startsAfterLoss bool
 }
 
 func newServer(p *pair, index int, c *computer, path string) *server {
-	s := &server{pair: p, index: index, computer: c, path: path, watchers: map[chan struct{}]bool{}, records: map[netip.Addr]record{}}
+	s := &server{pair: p, index: index, computer: c, path: path, watchers: map[chan struct{}]bool{}, data: noData()}
 	s.configure()
 	return s
 }
@@ -91,19 +114,38 @@ func (s *server) sortedRecords() []record {
 
 // hasRunOut reports whether a record has expired by the server's clock.
 func (s *server) hasRunOut(r record) bool {
-	return r.stamp+s.pair.lifetime() <= s.computer.now().Unix()
+	return r.stamp+r.valid <= s.computer.now().Unix()
 }
 
-// lifetime is that of all leases, in seconds.
+// hasNewest reports whether the server has the newest transaction of a lease.
+func (s *server) hasNewest(l *lease) bool {
+	r := s.records[l.address]
+	return r.lease == l && r.renewed.Equal(l.renewed) && (r.port == l.port || r.port == 0) && !s.hasRunOut(r)
+}
+
+// isExempt reports whether the cluster has confirmed that the server does not count, and its agent has not run since.
+func (s *server) isExempt() bool {
+	return s.exempted.After(s.pair.world.agents[s.index].started) && time.Since(s.exempted) > bulkPatience
+}
+
+// lifetime is that of the servers' configurations, in seconds.
 func (p *pair) lifetime() int64 { return int64(p.world.settings.lifetime / time.Second) }
 
 func (s *server) start(p *process) {
 	s.process, s.state, s.granted = p, starting, 0
 	s.started, s.loaded, s.contact = time.Now(), time.Now(), time.Now()
 	s.pid++
-	if _, err := os.Stat(s.leaseFile()); s.pair.dhcpd || err != nil {
-		s.rewrite()
-	} else {
+	s.reloaded, s.cleaned = time.Now(), time.Now()
+	if s.startsAfterLoss {
+		s.lost, s.startsAfterLoss = time.Now(), false
+	}
+	s.startedEmpty = s.fileSize() == 0 || s.pair.dhcpd && s.startedEmpty // dhcpd stores the state recover
+	switch {
+	case s.pair.dhcpd:
+		s.rewriteDhcpdFile()
+	case s.startedEmpty:
+		s.beginKeaFile()
+	default:
 		s.openLeaseFile()
 	}
 }
@@ -123,35 +165,18 @@ func (p *pair) isConnected() bool {
 // tick lets a second pass for both servers.
 func (p *pair) tick() {
 	p.noteClocks()
-	connected := p.isConnected()
-	if a, b := p.servers[0], p.servers[1]; connected && (a.state != paired || b.state != paired) {
-		p.synchronize()
-	}
+	talks := p.talk()
 	for _, s := range p.servers {
-		switch silent := time.Since(s.contact); {
-		case s.state == stopped:
-			continue
-		case connected:
-			s.contact = time.Now()
-			s.sendUpdates()
-		case silent >= takeOver:
-			s.setState(alone)
-		case silent >= heartbeat && s.state == paired:
-			s.setState(interrupted)
+		if s.continueCleanup(); time.Since(s.flushed.at) >= writeBack {
+			s.flush()
 		}
-		if s.inMaintenance && p.world.hasDelivered(s, s.started, time.Now()) {
-			s.inMaintenance = false
+		if s.state != stopped {
+			s.tick(talks)
 		}
-		for _, r := range s.sortedRecords() {
-			if s.hasRunOut(r) {
-				delete(s.records, r.lease.address)
-				r.lease.wrongClock = r.lease.wrongClock || r.lease.inUse() && s.partner().records[r.lease.address].isOlderThan(r)
-				s.append(s.format(r, expired))
-			}
-		}
-		if time.Since(s.cleaned) >= cleanUp {
-			s.rewrite()
-		}
+	}
+	p.noteGivenUp(p.leases...)
+	for _, l := range p.customers() {
+		l.lapsed = l.lapsed || (time.Until(l.shownUntil) < roundingSlack && time.Since(l.began) > bulkPatience)
 	}
 	for _, l := range p.wanted {
 		if slices.Contains(p.world.links, l.link) {
@@ -162,15 +187,76 @@ func (p *pair) tick() {
 	p.forgetOldLeases()
 }
 
+// talk brings the servers together if they can hear each other, and reports whether they do.
+func (p *pair) talk() bool {
+	a, b := p.servers[0], p.servers[1]
+	isSkewed := (a.computer.clockOffset() - b.computer.clockOffset()).Abs() > largestSkew
+	arePaired := a.state == paired && b.state == paired
+	switch {
+	case !p.isConnected(), p.dhcpd && isSkewed && !arePaired:
+		return false
+	case p.dhcpd:
+		p.connectDhcpd()
+	case isSkewed:
+		if !p.isTerminated() {
+			p.world.countEvent(keaTerminated)
+		}
+		a.setState(terminated)
+		b.setState(terminated)
+	case !arePaired && !p.isTerminated():
+		p.synchronize()
+	}
+	return true
+}
+
+func (p *pair) isTerminated() bool {
+	return p.anyServer(func(s *server) bool { return s.state == terminated })
+}
+
+// tick lets a second pass for a running server.
+func (s *server) tick(hearsPartner bool) {
+	switch silent := time.Since(s.contact); {
+	case s.state == terminated:
+	case hearsPartner:
+		s.contact = time.Now()
+		s.sendUpdates()
+	case s.pair.dhcpd && s.startedEmpty: // it waits for its partner
+	case silent >= takeOver:
+		s.setState(alone)
+	case silent >= heartbeat && s.state == paired:
+		s.setState(interrupted)
+	}
+	if s.inMaintenance && s.hasDelivered(s.started) {
+		s.inMaintenance = false
+	}
+	for _, r := range s.sortedRecords() {
+		if s.hasRunOut(r) {
+			delete(s.records, r.lease.address)
+			s.append(s.format(r, expired))
+			s.dropCircuit(r.lease.address)
+			if time.Until(r.renewed.Add(seconds(r.valid))) > roundingSlack {
+				s.lost = time.Now()
+			}
+		}
+	}
+	if time.Since(s.cleaned) >= s.pair.world.settings.cleanup {
+		s.cleanUp()
+	}
+}
+
+func seconds(n int64) time.Duration { return time.Duration(n) * time.Second }
+
 // forgetOldLeases drops the leases that every node must have forgotten long ago.
 func (p *pair) forgetOldLeases() {
 	w := p.world
 	if w.settings.turnover > 0 { // only there does the model's own memory matter, and no lease is overdue
-		p.leases = slices.DeleteFunc(p.leases, func(l *lease) bool { return time.Since(l.until) > 3*w.settings.lifetime })
+		isOld := func(l *lease) bool { return time.Since(l.until) > 3*w.settings.lifetime }
+		p.leases = slices.DeleteFunc(p.leases, isOld)
+		maps.DeleteFunc(p.byClient, func(_ int, l *lease) bool { return isOld(l) })
 	}
 }
 
-// synchronize brings two servers together. A server fetches the leases of its partner, unless only it has served. That adds and updates, and
+// synchronize brings two Keas together. A server fetches the leases of its partner, unless only it has served. That adds and updates, and
 // deletes nothing.
 func (p *pair) synchronize() {
 	for _, s := range p.servers {
@@ -180,7 +266,7 @@ func (p *pair) synchronize() {
 		}
 		for _, r := range other.sortedRecords() {
 			if r.stamp > s.records[r.lease.address].stamp {
-				s.storeCopy(r)
+				s.store(r)
 			}
 		}
 	}
@@ -197,24 +283,6 @@ func (s *server) setState(state serverState) {
 	}
 }
 
-// sendUpdates tells dhcpd's partner what this server has done.
-func (s *server) sendUpdates() {
-	for _, r := range s.unsent {
-		if has := s.partner().records[r.lease.address]; r.stamp > has.stamp || r.ended != 0 && has.lease == r.lease {
-			s.partner().storeCopy(r)
-		}
-	}
-	s.unsent = nil
-}
-
-// storeCopy stores a record of the partner. dhcpd's failover protocol carries no option 82.
-func (s *server) storeCopy(r record) {
-	if s.pair.dhcpd {
-		r.port = 0
-	}
-	s.store(r)
-}
-
 func (s *server) store(r record) {
 	l, old := r.lease, s.records[r.lease.address]
 	s.pair.world.log.Info("record", "at", s.computer.name, "address", l.address, "client", l.client, "port", r.port, "stamp", r.stamp, "released", r.ended != 0)
@@ -222,16 +290,14 @@ func (s *server) store(r record) {
 		delete(s.records, l.address)
 		l.removed[s] = time.Now()
 		s.append(s.format(r, released))
+		s.dropCircuit(l.address)
 		return
 	}
-	if r.since, r.written = old.since, time.Now(); old.lease != l || old.port != r.port {
+	if r.since, r.written = old.since, time.Now(); old.lease != l || old.port != r.port || old.since.Before(l.began) {
 		r.since = time.Now()
 	}
 	if old.lease != l {
 		s.granted++
-		for _, newer := range s.pair.leases {
-			newer.mayBeEnded = newer.mayBeEnded || newer != l && newer.address == l.address && newer.givenUp
-		}
 	}
 	s.records[l.address], l.removed[s] = r, time.Time{}
 	s.append(s.format(r, active))
@@ -243,7 +309,9 @@ func (p *pair) serverFor(l *lease) *server {
 		s := p.servers[(l.client+i)%2]
 		serves := s.state == alone || s.state == paired && s.index == 0 && p.isConnected()
 		if p.dhcpd {
-			serves = s.state > starting
+			serves = s.state >= paired
+		} else if s.state == terminated {
+			serves = s.index == 0
 		}
 		if has, ok := s.records[l.address]; serves && (!ok || has.lease == l) {
 			return s
@@ -254,19 +322,19 @@ func (p *pair) serverFor(l *lease) *server {
 
 // commit stores a transaction at the server that the client has talked to, and passes it on.
 func (s *server) commit(r record) {
-	r.lease.wrongClock = r.lease.wrongClock || s.computer.clockOffset() != 0
+	if s.computer.clockOffset() != 0 {
+		s.pair.skewed[r.lease.address] = true
+	}
 	if r.ended == 0 {
-		r.lease.unseenLoss = s.state == alone && time.Since(s.stateSince) < askPause
+		r.lease.unseenLoss = s.state >= alone && time.Since(s.stateSince) < askPause
 	}
-	switch s.store(r); {
-	case s.pair.dhcpd:
-		s.unsent = append(s.unsent, r)
-	case s.state == paired:
-		s.partner().storeCopy(r)
+	if s.pair.dhcpd {
+		s.noteOwnTransaction(r)
 	}
-	if s.inMaintenance {
-		s.pair.noteGivenUp(r.lease)
+	if s.store(r); !s.pair.dhcpd && s.state == paired {
+		s.partner().store(r)
 	}
+	s.pair.noteGivenUp(r.lease)
 }
 
 // renew grants or renews a lease at a port, and reports whether a server has answered.
@@ -275,16 +343,24 @@ func (p *pair) renew(l *lease, port int) bool {
 	if s == nil {
 		return false
 	}
-	if l.givenUp || p.wasReadAhead(l) { // the cluster may have ended it, so it is like a new lease
-		l.givenUp, l.began = false, time.Now()
-		clear(l.shown)
+	if !l.givenUp.IsZero() || p.wasReadAhead(l) { // the cluster may have ended it, so it is like a new lease
+		l.givenUp, l.began = time.Time{}, time.Now()
+		clear(l.known)
 	}
 	if s.state == alone && s.records[l.address].lease != l && s.partner().records[l.address].lease == l {
 		l.grantedAgain = s
 	}
 	l.readAhead = 0
-	l.port, l.renewed, l.until = port, time.Now(), time.Now().Add(p.world.settings.lifetime)
-	s.commit(record{lease: l, port: port, stamp: s.computer.now().Unix(), renewed: l.renewed})
+	if port != l.port {
+		l.port, l.moved = port, time.Now()
+	}
+	valid := p.lifetime()
+	if p.dhcpd {
+		valid = s.longestGrant(l.address)
+	}
+	l.renewed, l.until = time.Now(), time.Now().Add(seconds(valid))
+	extend(&l.expires, seconds(valid))
+	s.commit(record{lease: l, port: port, stamp: s.computer.now().Unix(), valid: valid, renewed: l.renewed})
 	return true
 }
 
@@ -296,30 +372,7 @@ func (p *pair) release(l *lease) bool {
 	}
 	r := s.records[l.address]
 	l.released, l.until, r.ended = true, time.Now(), s.computer.now().Unix()
+	l.releasedInOutage = !slices.ContainsFunc(p.world.majorities[:], func(m spell) bool { return m.hasLasted(failover) })
 	s.commit(r)
 	return true
-}
-
-// wipe is lease6-wipe or lease4-wipe, which Kea does not pass on. dhcpd has no such command.
-func (s *server) wipe() {
-	if s.state == stopped || s.pair.dhcpd {
-		return
-	}
-	for _, r := range s.sortedRecords() {
-		r.lease.mayBeEnded = true
-		s.append(s.format(r, released))
-	}
-	clear(s.records)
-	s.pair.noteGivenUp(s.pair.leases...)
-}
-
-// lose deletes the files of a stopped server.
-func (s *server) lose() {
-	for _, suffix := range []string{"", ".2"} {
-		must(os.RemoveAll(s.leaseFile() + suffix))
-	}
-	s.unsent = nil
-	clear(s.records)
-	s.notify()
-	s.pair.noteGivenUp(s.pair.leases...)
 }

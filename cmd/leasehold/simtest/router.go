@@ -19,21 +19,26 @@ import (
 // router is a machine with two programs: `leasehold routes` on a table in memory, and a subscriber to the first link. Each start of one of them
 // begins with nothing, as after a reboot.
 type router struct {
-	world              *world
 	routes, subscriber *follower
+	answered           [3]spell // by node: it answers, and `leasehold routes` reaches it
 }
 
 // follower is a program that keeps leases as its own table. world.mu guards it.
 type follower struct {
-	*program
+	client
 	link    *link // nil: all links
 	table   map[netip.Addr]holder
 	witness witness
 	kernel  *kernel
+
+	current    time.Time            // it must have all that the cluster had before
+	stale      map[*lease]time.Time // its ended leases that the cluster lacks, and since when
+	missedEnds time.Time            // when it last came to a cluster that had forgotten ends
 }
 
 func (w *world) addRouter() *router {
-	c, r := w.addComputer("router"), &router{world: w, routes: &follower{}, subscriber: &follower{link: w.links[0]}}
+	c, r := w.addComputer("router"), &router{routes: &follower{}, subscriber: &follower{link: w.links[0]}}
+	r.routes.port, r.subscriber.port = leasequeryPort, leasequeryPort
 	var servers []string
 	for _, n := range w.nodes {
 		servers = append(servers, n.address(leasequeryPort))
@@ -53,9 +58,12 @@ func (w *world) addRouter() *router {
 		w.with(func() { leases = r.subscriber.reset() })
 		q := requestor.ActiveQuery{Query: requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: r.subscriber.link.relay(), RelayData: true}, Full: true}
 		return func(ctx context.Context) error {
-			return requestor.Watch(ctx, servers, requestor.Config{ClientID: duidOf(0), Dial: p.dial}, q, func(e *requestor.Event) error {
+			return requestor.Watch(ctx, servers, requestor.Config{ClientID: duidOf(0), Dial: p.dial, MaxBackoff: restart, FirstAnswer: restart}, q, func(e *requestor.Event) error {
+				if e.Kind == requestor.EventDataMissing {
+					w.with(func() { w.countEvent(dataMissing) })
+				}
 				if e.Client != nil {
-					w.with(func() { applyClient(leases, e.Client) })
+					w.with(func() { w.applyClient(leases, e.Client) })
 				}
 				return nil
 			})
@@ -67,6 +75,7 @@ func (w *world) addRouter() *router {
 // reset empties the follower, and returns its new table.
 func (f *follower) reset() map[netip.Addr]holder {
 	f.table, f.witness = map[netip.Addr]holder{}, witness{}
+	f.current, f.stale = time.Time{}, map[*lease]time.Time{}
 	return f.table
 }
 
@@ -74,16 +83,6 @@ func (r *router) noteLinksChanged() {
 	select {
 	case r.routes.kernel.changed <- struct{}{}:
 	default:
-	}
-}
-
-// watch lets the judges see the router's tables every second.
-func (r *router) watch() {
-	for w := r.world; pause(w.ctx, time.Second); {
-		w.with(func() {
-			w.judgeFollower(r.routes)
-			w.judgeFollower(r.subscriber)
-		})
 	}
 }
 

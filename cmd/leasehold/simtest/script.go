@@ -22,6 +22,7 @@ type settings struct {
 	seed      uint64        // of the customers and the relays
 	customers int           // in each family
 	lifetime  time.Duration // of all leases
+	cleanup   time.Duration // how often a server writes its lease file anew
 	latency   time.Duration
 	askEvery  time.Duration // how often a relay asks each node, on average
 	turnover  time.Duration // how often a link and a relay come, and another goes; 0: never
@@ -33,7 +34,7 @@ type settings struct {
 }
 
 func (s *settings) set(name, value string) (err error) {
-	durations := map[string]*time.Duration{"lifetime": &s.lifetime, "latency": &s.latency, "ask-every": &s.askEvery, "turnover": &s.turnover}
+	durations := map[string]*time.Duration{"lifetime": &s.lifetime, "cleanup": &s.cleanup, "latency": &s.latency, "ask-every": &s.askEvery, "turnover": &s.turnover}
 	switch d := durations[name]; {
 	case d != nil:
 		*d, err = time.ParseDuration(value)
@@ -70,7 +71,7 @@ type Result struct {
 // describes the commands.
 func Run(t *testing.T, script string) (r Result) {
 	t.Helper()
-	s := settings{customers: 20, lifetime: 4 * time.Minute, latency: time.Millisecond, askEvery: 3 * time.Second, ipv4: "dhcpd", maxIsolation: 24 * time.Hour}
+	s := settings{customers: 20, lifetime: 4 * time.Minute, cleanup: time.Hour, latency: time.Millisecond, askEvery: 3 * time.Second, ipv4: "dhcpd", maxIsolation: 24 * time.Hour}
 	for line := range strings.Lines(script) {
 		if words := strings.Fields(line); len(words) == 3 && words[0] == "set" {
 			if err := s.set(words[1], words[2]); err != nil {
@@ -111,7 +112,8 @@ func (w *world) begin() {
 	w.start(w.router.routes.program)
 	w.start(w.router.subscriber.program)
 	pause(w.ctx, 5*time.Second)
-	w.running.Go(w.router.watch)
+	w.with(w.pairs[1].renewAll) // the first lease of a dhcpd pair is short
+	w.running.Go(w.watch)
 	for i, n := range w.nodes {
 		w.with(func() { n.lastComplete = time.Now() })
 		w.running.Go(func() { w.askForever(n, rand.New(rand.NewPCG(w.settings.seed, uint64(i+1)))) })

@@ -148,9 +148,14 @@ func (w *world) calm() {
 	w.with(func() { w.churn = false })
 	pause(w.ctx, takeOver)
 	w.changeCustomers("join", 1) // a long outage of the servers may have left none
-	pause(w.ctx, settling)       // so that the judges demand all that the servers have, before it is renewed
+	pause(w.ctx, 2*failover)     // so that the judges demand all that the servers have, before it is renewed
 	for limit := time.Now().Add(2*w.settings.lifetime + routesPoll); !w.hasFailed(); pause(w.ctx, 7*time.Second) {
 		wrong := ""
+		w.with(func() {
+			if slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.isNew }) {
+				wrong = "a new node has no vote"
+			}
+		})
 		for _, n := range w.nodes {
 			if s := w.survey(n); !s.isPerfect() {
 				wrong = fmt.Sprintf("%s: %v", n.name, s)
@@ -170,3 +175,38 @@ func (w *world) calm() {
 
 // routesPoll is how often `leasehold routes` asks while it keeps routes that no server knows: the default of poll_interval.
 const routesPoll = 5 * time.Minute
+
+// tally says how a table differs from the leases in use.
+type tally struct{ inUse, right, moved, ended int }
+
+func (t tally) isExact() bool { return t.right == t.inUse && t.ended == 0 }
+
+func (t tally) String() string {
+	text := fmt.Sprintf("%d of %d", t.right, t.inUse)
+	if t.moved > 0 {
+		text += fmt.Sprintf(" (%d at a former port)", t.moved)
+	}
+	if t.ended > 0 {
+		text += fmt.Sprintf(" (%d ended)", t.ended)
+	}
+	return text
+}
+
+// tally compares a table with the leases in use on a link, or on all if on is nil.
+func (p *pair) tally(leases map[netip.Addr]holder, on *link) (t tally) {
+	for _, l := range p.leases {
+		if !l.inUse() || on != nil && on != l.link {
+			continue
+		}
+		t.inUse++
+		switch h := leases[l.address]; {
+		case h.client != l.client:
+		case h.port == l.port || h.port == 0 && p.dhcpd:
+			t.right++
+		default:
+			t.moved++
+		}
+	}
+	t.ended = len(leases) - t.right - t.moved
+	return t
+}

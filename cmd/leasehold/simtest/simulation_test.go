@@ -26,7 +26,10 @@ var (
 )
 
 // storm is for how long a seed has faults.
-const storm = 15 * time.Minute
+const storm = 10 * time.Minute
+
+// longRun is the real time in which every kind of event must happen.
+const longRun = 30 * time.Minute
 
 // playScenarios plays each file of a folder, and compares the output with what the file expects.
 func playScenarios(t *testing.T, folder string) {
@@ -95,5 +98,8 @@ func TestNewSeeds(t *testing.T) {
 	t.Logf("%d seeds, %v of simulated time", seeds, simulated.Round(time.Minute))
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%8d %s", counts[kind], kind)
+	}
+	if missing := simtest.MissingEvents(counts); len(missing) > 0 && *simulate >= longRun && *without == "" && seeds > 1 {
+		t.Errorf("these never happened: %s", strings.Join(missing, "; "))
 	}
 }

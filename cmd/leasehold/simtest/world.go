@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -41,19 +42,25 @@ type world struct {
 	computers map[string]*computer
 	programs  map[string]*program
 	nodes     [3]*node
-	agents    [2]*program
+	agents    [2]*client
 	router    *router
 	operator  *process
 	samples   []sample
 
-	mu      sync.Mutex // guards the model and the judges; it is never held across a wait
-	random  *rand.Rand
-	pairs   [2]*pair // DHCPv6, then DHCPv4
-	links   []*link
-	clients int       // how many there have been
-	churn   bool      // whether customers come, move and go by themselves
-	trouble time.Time // when a line, disk, clock, freeze or power supply last changed
-	verdict verdict
+	mu         sync.Mutex // guards the model and the judges; it is never held across a wait
+	random     *rand.Rand
+	pairs      [2]*pair // DHCPv6, then DHCPv4
+	links      []*link
+	lastClient int  // clients are numbered from 1
+	churn      bool // whether customers come, move and go by themselves
+	guest      guest
+	verdict    verdict
+
+	majorities  [3]spell            // by the node that is left out: the other two are well, and reach each other
+	electing    time.Time           // until then the nodes may be replacing their leader
+	nodeTrouble time.Time           // when the line, disk or power supply of a node last changed, or it was frozen or thawed
+	recovered   time.Time           // when the cluster was last recovered
+	states      map[uint64][32]byte // the hashes of the nodes' states, by the index of their newest entries
 }
 
 // computer is a machine with its programs and its clock.
@@ -74,6 +81,7 @@ type program struct {
 	computer *computer
 	// open prepares a run of the program. The result runs it until ctx ends.
 	open   func(*process) func(ctx context.Context) error
+	hangup chan os.Signal
 	killed func() // is called after a kill; may be nil
 
 	// Guarded by world.mu:
@@ -99,11 +107,13 @@ func newWorld(t *testing.T, s settings, dir string) *world {
 	w.verdict = verdict{counts: map[string]int{}, faults: map[string]string{}}
 	w.ctx, w.end = context.WithCancel(context.Background())
 	w.operator = w.network.startProcess(w.network.addMachine("operator", 100))
+	w.guest.process = w.network.startProcess(w.network.addMachine("guest", guestNumber))
+	w.states = map[uint64][32]byte{}
 	w.links = []*link{{number: 1}, {number: 2}}
 	for i := range w.nodes {
 		w.nodes[i] = w.addNode(i)
 	}
-	w.pairs = [2]*pair{{world: w, source: "ipv6", proven: w.began}, {world: w, source: "ipv4", proven: w.began, ipv4: true, dhcpd: s.ipv4 == "dhcpd"}}
+	w.pairs = [2]*pair{newPair(w, "ipv6"), newPair(w, "ipv4")}
 	for i := range w.agents {
 		w.addServer(i)
 	}
@@ -118,7 +128,7 @@ func (w *world) addComputer(name string) *computer {
 }
 
 func (w *world) addProgram(name string, c *computer, open func(*process) func(context.Context) error) *program {
-	p := &program{name: name, computer: c, open: open}
+	p := &program{name: name, computer: c, open: open, hangup: make(chan os.Signal, 1)}
 	w.programs[name], c.programs = p, append(c.programs, p)
 	return p
 }
@@ -160,6 +170,7 @@ func (w *world) start(p *program) {
 	serve := p.open(run)
 	w.with(func() {
 		p.process, p.cancel, p.done, p.hindered, p.started, p.since = run, cancel, done, false, time.Now(), time.Now()
+		w.noteHealth()
 	})
 	w.running.Go(func() {
 		defer close(done)
@@ -168,6 +179,7 @@ func (w *world) start(p *program) {
 		w.with(func() {
 			if p.process == run {
 				p.process = nil
+				w.noteHealth()
 			}
 			if err != nil && ctx.Err() == nil {
 				w.convict("ended", "%s has ended by itself: %v", p.name, err)
@@ -183,7 +195,9 @@ func (w *world) stop(p *program) {
 	var done chan struct{}
 	w.with(func() {
 		if p.process != nil {
+			w.disturbProgram(p, restart)
 			p.hindered, done = true, p.done
+			w.noteHealth()
 			p.cancel()
 		}
 	})
@@ -195,7 +209,12 @@ func (w *world) stop(p *program) {
 // kill is kill -9. The program's goroutines stop in order, but nobody hears of them.
 func (w *world) kill(p *program) {
 	var run *process
-	if w.with(func() { run, p.process = p.process, nil }); run == nil {
+	w.with(func() {
+		w.disturbProgram(p, restart)
+		run, p.process = p.process, nil
+		w.noteHealth()
+	})
+	if run == nil {
 		return
 	}
 	if run.kill(); p.killed != nil {
@@ -206,19 +225,39 @@ func (w *world) kill(p *program) {
 
 func (w *world) freeze(p *program, frozen bool) {
 	w.with(func() {
-		if p.process != nil && p.hindered != frozen {
-			p.process.setFrozen(frozen)
-			p.hindered, p.since, w.trouble = frozen, time.Now(), time.Now()
+		if p.process == nil || p.hindered == frozen {
+			return
 		}
+		if n := w.nodeOn(p.computer.machine); n != nil {
+			w.troubleNode(n)
+			w.disturbClient(&w.router.routes.client, n, activeTimeout)
+			w.disturbClient(&w.router.subscriber.client, n, activeTimeout)
+		}
+		p.process.setFrozen(frozen)
+		p.hindered, p.since = frozen, time.Now()
+		w.noteHealth()
 	})
+}
+
+// reload is SIGHUP. Only agents obey it.
+func (w *world) reload(p *program) {
+	select {
+	case p.hangup <- syscall.SIGHUP:
+	default:
+	}
 }
 
 func (w *world) setPower(c *computer, on bool) {
 	if c.off != on {
 		return
 	}
-	w.network.change(func() { c.off = !on })
-	w.with(func() { w.trouble, c.booted = time.Now(), time.Now() })
+	w.with(func() {
+		if n := w.nodeOn(c.machine); n != nil {
+			w.troubleNode(n)
+		}
+		c.booted = time.Now()
+		w.network.change(func() { c.off = !on })
+	})
 	for _, p := range c.programs {
 		if on {
 			w.start(p)
@@ -226,6 +265,15 @@ func (w *world) setPower(c *computer, on bool) {
 			w.kill(p)
 		}
 	}
+	w.with(func() {
+		for _, p := range w.pairs {
+			for _, s := range p.servers {
+				if s.computer == c && !on {
+					s.losePower()
+				}
+			}
+		}
+	})
 }
 
 // close ends all programs, and waits for them.

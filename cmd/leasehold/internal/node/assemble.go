@@ -99,6 +99,9 @@ type Environment struct {
 	MaxLevel uint32
 }
 
+// Node returns the Raft node of the process, so that the simulation can compare states.
+func (p *Process) Node() *cluster.Node { return p.node }
+
 // limitedMachine is a state machine that offers fewer format levels than it knows.
 type limitedMachine struct {
 	*fsm.FSM

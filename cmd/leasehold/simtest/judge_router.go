@@ -1,0 +1,75 @@
+package simtest
+
+import (
+	"maps"
+	"net/netip"
+	"time"
+)
+
+// judgeFollower judges the table of a program on the router. It must keep what it has had, and get each change of the cluster within seconds.
+// Without a majority, `leasehold routes` must still get what a node had at its start, if it reaches that node.
+func (w *world) judgeFollower(f *follower) {
+	if f.process == nil {
+		return
+	}
+	p, now := w.pairs[0], time.Now()
+	if due := w.dueBefore(&f.client); due.After(f.current) {
+		if !f.current.IsZero() && due.Sub(f.current) > keptEnds {
+			f.missedEnds = now
+		}
+		f.current = due
+	}
+	if f == w.router.subscriber && f.current.Before(w.recovered) { // docs/recovery.md, What relays notice
+		clear(f.witness)
+	}
+	for _, l := range p.leases {
+		if !l.isJudged(now) || !f.follows(l.link) {
+			continue
+		}
+		d := f.witness.demandOf(l, now)
+		for port, at := range l.known {
+			if at.Before(f.current) && l.link.added.Add(linkDelivery+routesPoll).Before(now) {
+				d.raise(port, "it reaches a working majority that has the lease")
+			}
+		}
+		for i, n := range w.nodes {
+			if f == w.router.routes && f.worksSince(now.Add(-halfLineFailover)) && w.router.answered[i].hasLasted(halfLineFailover) && n.witness.demandOf(l, f.started).why != "" {
+				d.raise(0, n.name+" had it when the router started")
+			}
+		}
+		w.compare(f.name, p, l, f.table, d)
+		if h, has := f.table[l.address]; has && h.client == l.client {
+			f.witness.note(l, h)
+		}
+	}
+	maps.DeleteFunc(f.witness, func(l *lease, _ sighting) bool { return !l.inUse() })
+}
+
+func (f *follower) follows(on *link) bool { return f.link == nil || f.link == on }
+
+// judgeStaleRoutes convicts a follower that keeps a lease which has ended, and which complete answers like a have lacked for some seconds.
+func (w *world) judgeStaleRoutes(f *follower, a *answer) {
+	for address, h := range f.table {
+		l := a.pair.find(address, h.client)
+		switch {
+		case l == nil:
+			w.convict("unknown lease", "%s gives %v to client %d, who has not had it", f.name, address, h.client)
+		case !a.covers(l):
+		case l.inUse() || a.leases[address].client == l.client || f.process == nil:
+			delete(f.stale, l)
+		case f.stale[l].IsZero():
+			f.stale[l] = time.Now()
+		case f.stale[l].Before(f.current):
+			w.convictUnless(w.excuseStaleRoute(f, l), "stale route", "%s has %v, which the cluster has lacked for %v", f.name, l, ago(f.stale[l]))
+		}
+	}
+	maps.DeleteFunc(f.stale, func(l *lease, _ time.Time) bool { return f.table[l.address].client != l.client })
+}
+
+// find returns a client's lease of an address, or nil.
+func (p *pair) find(address netip.Addr, client int) *lease {
+	if l := p.byClient[client]; l != nil && l.address == address {
+		return l
+	}
+	return nil
+}

@@ -1,0 +1,131 @@
+package simtest
+
+import (
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// This file has the ways in which a server loses leases.
+
+// writeBack is how often the kernel writes a file to the disk. Kea never asks for that; dhcpd does before each answer.
+const writeBack = 30 * time.Second
+
+// data is what a server loads from its files.
+type data struct {
+	records map[netip.Addr]record
+	blocks  map[netip.Addr]block // only dhcpd
+	unsent  []record             // dhcpd tells its partner later
+}
+
+func noData() data { return data{records: map[netip.Addr]record{}, blocks: map[netip.Addr]block{}} }
+
+func (d data) clone() data {
+	return data{maps.Clone(d.records), maps.Clone(d.blocks), slices.Clone(d.unsent)}
+}
+
+// backup is a copy of a server's lease files.
+type backup struct {
+	data
+	files map[string]string // by their paths
+}
+
+// flushed is the part of Kea's lease file that is on the disk.
+type flushed struct {
+	data
+	size int64
+	at   time.Time
+}
+
+func (s *server) leaseFiles() []string {
+	paths, err := filepath.Glob(s.leaseFile() + "*")
+	must(err)
+	return paths
+}
+
+func (s *server) fileSize() int64 {
+	info, err := os.Stat(s.leaseFile())
+	if err != nil { // an operator has deleted it
+		return 0
+	}
+	return info.Size()
+}
+
+func (s *server) flush() { s.flushed = flushed{s.clone(), s.fileSize(), time.Now()} }
+
+// losePower takes from Kea's file what is not on the disk, and ends kea-lfc.
+func (s *server) losePower() {
+	s.cleanupSteps = nil
+	if !s.pair.dhcpd && s.fileSize() > s.flushed.size {
+		must(os.Truncate(s.leaseFile(), s.flushed.size))
+		touch(s.leaseFile())
+		s.pair.world.countEvent(rowsLost)
+		s.goBackTo(s.flushed.data)
+	}
+}
+
+func (s *server) backUp() {
+	s.backup = backup{s.clone(), map[string]string{}}
+	for _, path := range s.leaseFiles() {
+		s.backup.files[path] = readFile(path)
+	}
+}
+
+// restore puts the backup of a stopped server in place.
+func (s *server) restore() { s.replaceFiles(s.backup) }
+
+// lose deletes the files of a stopped server.
+func (s *server) lose() { s.replaceFiles(backup{data: noData()}) }
+
+func (s *server) replaceFiles(b backup) {
+	s.cleanupSteps = nil
+	for _, path := range s.leaseFiles() {
+		if _, isReplaced := b.files[path]; !isReplaced {
+			must(os.Remove(path))
+		}
+	}
+	for path, text := range b.files {
+		replaceFile(path, text)
+	}
+	s.goBackTo(b.data)
+	s.notify()
+}
+
+func (s *server) goBackTo(old data) {
+	before := s.records
+	s.data = old.clone()
+	for address, r := range s.records {
+		if before[address] != r {
+			r.since, r.written = time.Now(), time.Now()
+			s.records[address], r.lease.removed[s] = r, time.Time{}
+		}
+	}
+	s.lost, s.reloaded, s.startsAfterLoss = time.Now(), time.Now(), true
+	s.flush()
+	s.pair.noteGivenUp(s.pair.leases...)
+}
+
+// wipe is lease6-wipe or lease4-wipe, which Kea does not pass on. dhcpd has no such command.
+func (s *server) wipe() {
+	if s.state == stopped || s.pair.dhcpd {
+		return
+	}
+	for _, r := range s.sortedRecords() {
+		r.lease.mayBeEnded = true
+		s.append(s.format(r, released))
+	}
+	clear(s.records)
+	s.pair.noteGivenUp(s.pair.leases...)
+}
+
+// noteAgentStart notes that a new agent cannot tell releases from a loss: at dhcpd, and at a Kea that has no lease unchanged
+// (docs/internals/lease-ends.md, If a lease is missing in a resync).
+func (s *server) noteAgentStart() {
+	isUnchanged := func(r record) bool { return r.written.Before(s.delivered) }
+	if s.pair.dhcpd || !slices.ContainsFunc(s.sortedRecords(), isUnchanged) {
+		s.reloaded = time.Now()
+	}
+}
