@@ -8,7 +8,7 @@
 //     the transaction number, and the first and last index. With the extent, Open detects that the end of the log was lost.
 //   - A "seal" of 8 octets after each value in "conf": a magic number, and the CRC-32C of key and value. The releases 0.1.0, 0.2.0 and 0.3.0
 //     also added seals to log entries; such entries are verified by their seals.
-//   - The key "Extent" in "conf". It holds the extent for a transaction that appends no entry, and is written one transaction in advance. The
+//   - The key "Extent" in "conf". It holds the extent for a transaction that appends no entry; a deletion writes it one transaction in advance. The
 //     key is ignored if another program has written to the file afterwards; values without a checksum reveal such a write.
 //   - The key "Snapshot" in "conf": the index and term of the newest snapshot that the node had.
 //

@@ -41,6 +41,7 @@ var (
 // the file.
 type Log struct {
 	store    *raftboltdb.BoltStore
+	db       *bbolt.DB // that of store
 	path     string
 	file     *os.File // opened for bbolt, which closes it
 	pageSize int
@@ -87,6 +88,9 @@ func open(path string, known bool) (*Log, error) {
 	})
 	if err != nil {
 		return nil, err
+	}
+	if l.db, err = databaseOf(l.store); err != nil {
+		return nil, errors.Join(err, l.Close())
 	}
 	if err := l.begin(found.spans); err != nil {
 		return nil, errors.Join(err, l.Close())

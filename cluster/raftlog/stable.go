@@ -12,10 +12,7 @@ import (
 // that term. This is safe.
 func (l *Log) Set(key, value []byte) error {
 	return l.write("write to", func(tx uint64) (spans, error) {
-		if err := l.announce(l.spans.extent(tx + 2)); err != nil {
-			return nil, err
-		}
-		return l.spans, l.put(key, value)
+		return l.spans, l.put(values{string(key): value, string(keyExtent): l.spans.extent(tx + 1).append(nil)})
 	})
 }
 

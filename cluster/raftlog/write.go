@@ -3,13 +3,17 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
 )
 
 // Each call of raft-boltdb that writes is one transaction of bbolt, and cannot do anything else in it. So the extent of the log goes into the
-// entries that are appended. Before every other write it is announced, in a transaction of its own.
+// entries that are appended. Before a deletion it is announced, in a transaction of its own. An election cannot wait for that, so put
+// stores a term or vote together with the extent.
 
 // StoreLog stores one entry of the Raft log on disk.
 func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
@@ -57,15 +61,34 @@ func (l *Log) DeleteRange(first, last uint64) error {
 }
 
 // announce stores the extent that the log has after this transaction, or after the next one.
-func (l *Log) announce(e extent) error { return l.put(keyExtent, e.append(nil)) }
+func (l *Log) announce(e extent) error { return l.put(values{string(keyExtent): e.append(nil)}) }
 
-// put stores a value in bucket conf, with its seal.
-func (l *Log) put(key, value []byte) error {
-	if err := l.store.Set(key, appendSeal(slices.Clip(value), key)); err != nil {
+// put stores values in bucket conf, with their seals, in one transaction.
+func (l *Log) put(all values) error {
+	err := l.db.Update(func(tx *bbolt.Tx) error {
+		for key, value := range all {
+			if err := tx.Bucket(bucketConf).Put([]byte(key), appendSeal(slices.Clip(value), []byte(key))); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
 		return err
 	}
-	l.conf[string(key)] = slices.Clone(value)
+	for key, value := range all {
+		l.conf[key] = slices.Clone(value)
+	}
 	return nil
+}
+
+// databaseOf returns the database that a store has opened. raft-boltdb neither hands it out nor takes one, and a file can be opened only once.
+func databaseOf(store *raftboltdb.BoltStore) (*bbolt.DB, error) {
+	field := reflect.ValueOf(store).Elem().FieldByName("conn")
+	if !field.IsValid() || field.Type() != reflect.TypeFor[*bbolt.DB]() {
+		return nil, errors.New("open raft log: the program was built with an unknown version of raft-boltdb")
+	}
+	return (*bbolt.DB)(field.UnsafePointer()), nil
 }
 
 // write runs a change of raft.db, and checks the ends of the log afterwards, because bbolt copies damaged pages without noticing. change

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
+
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
 // TestEachWriteLeavesItsExtent appends, with gaps too, deletes and votes in any order. After each step the newest record in the file is of the
@@ -62,4 +64,16 @@ func TestEachWriteLeavesItsExtent(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestVoteIsOneTransaction: each transaction costs two syncs, and an election waits for them at the candidate and again at the voter.
+func TestVoteIsOneTransaction(t *testing.T) {
+	l := openTest(t, filepath.Join(t.TempDir(), "raft.db"))
+	before, err := readMeta(l.file, l.pageSize)
+	errtest.Must(t, errors.Join(err, l.Set([]byte("Vote"), []byte("x"))))
+	after, err := readMeta(l.file, l.pageSize)
+	errtest.Must(t, err)
+	if got := after.tx - before.tx; got != 1 {
+		t.Errorf("%d transactions, want 1", got)
+	}
 }

@@ -18,7 +18,7 @@ type Host struct {
 	Booted time.Time
 	// Watch returns a channel that gets a value when the file at path has changed, until stop is called.
 	Watch func(path string) (changed <-chan struct{}, stop func())
-	// Sync is called before each write to the Raft log. It takes the disk's time, and returns the disk's error.
+	// Sync is called once for each fsync of the Raft log, before the write. It takes the disk's time, and returns the disk's error.
 	Sync func() error
 }
 
@@ -41,9 +41,12 @@ func (h *Host) Offset() time.Duration {
 // Now reads the machine's wall clock.
 func (h *Host) Now() time.Time { return time.Now().Add(h.Offset()) }
 
-// Write calls write, which writes to the disk and waits for it.
-func (h *Host) Write(write func() error) error {
-	if h != nil {
+// Write calls write, which writes to the disk and waits for that many syncs.
+func (h *Host) Write(syncs int, write func() error) error {
+	if h == nil {
+		return write()
+	}
+	for range syncs {
 		if err := h.Sync(); err != nil {
 			return err
 		}

@@ -95,7 +95,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	s.bytes.Add(int64(n))
 	s.written.Add(int64(n))
-	err := s.disk.do("write raft log", func() error { return s.LogStore.StoreLogs(logs) })
+	err := s.disk.do("write raft log", writeSyncs, func() error { return s.LogStore.StoreLogs(logs) })
 	if err == nil && s.stored != nil && len(logs) > 0 {
 		s.stored(logs[len(logs)-1].Index)
 	}
@@ -157,7 +157,7 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 func (s *logStore) deleteStep(first, last uint64) error {
 	begun := time.Now()
 	before, berr := s.LogStore.LastIndex()
-	err := s.disk.do("delete from raft log", func() error { return s.LogStore.DeleteRange(first, last) })
+	err := s.disk.do("delete from raft log", deleteSyncs, func() error { return s.LogStore.DeleteRange(first, last) })
 	after, aerr := s.LogStore.LastIndex()
 	if err := cmp.Or(err, berr, aerr); err != nil {
 		return err

@@ -73,7 +73,7 @@ func (s *snapshotSink) Close() (err error) {
 	st := s.store.storage
 	st.bolt.Advance(s.index)
 	st.log.noteSnapshot(s.index, s.term)
-	if err := st.log.disk.do("note snapshot", func() error { return st.bolt.SetSnapshot(s.index, s.term) }); err != nil {
+	if err := st.log.disk.do("note snapshot", writeSyncs, func() error { return st.bolt.SetSnapshot(s.index, s.term) }); err != nil {
 		return err
 	}
 	return st.dropStale(s.index, s.term)

@@ -106,14 +106,18 @@ type stableStore struct {
 
 // Set has package raftlog write a value of Raft's own, such as its vote, unless the node's disk has failed.
 func (s *stableStore) Set(key, v []byte) error {
-	return s.disk.do("write raft vote", func() error { return s.StableStore.Set(key, v) })
+	return s.disk.do("write raft vote", writeSyncs, func() error { return s.StableStore.Set(key, v) })
 }
 
 // SetUint64 has package raftlog write a number of Raft's own. When that fails for the term, Raft panics, in its main goroutine, where
 // nobody can catch it. The node is about to end in an orderly way then, and has logged why: so the goroutine ends here, with all that it has
 // deferred.
 func (s *stableStore) SetUint64(key []byte, v uint64) error {
-	err := s.disk.do("write raft term", func() error { return s.StableStore.SetUint64(key, v) })
+	// A candidate that hears of a leader stores its term again. So does a Raft that starts: that write tests the disk, and gives SyncTime.
+	if old, err := s.GetUint64(key); err == nil && old == v && s.started.Load() {
+		return nil
+	}
+	err := s.disk.do("write raft term", writeSyncs, func() error { return s.StableStore.SetUint64(key, v) })
 	if err != nil && string(key) == keyCurrentTerm && s.started.Load() {
 		runtime.Goexit()
 	}

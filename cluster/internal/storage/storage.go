@@ -41,7 +41,8 @@ type Storage struct {
 	bolt      *raftlog.Log
 	log       *logStore
 	cached    *raft.LogCache
-	stable    *stableStore
+	values    *stableStore
+	stable    *voteStore // on top of values
 	snapshots *snapshotStore
 }
 
@@ -101,7 +102,8 @@ func (s *Storage) open(dir string, o Options) error {
 		return err
 	}}
 	s.log = &logStore{LogStore: s.bolt, disk: disk, rest: time.Sleep, shortening: make(chan struct{}, 1)}
-	s.stable = &stableStore{StableStore: &voteStore{StableStore: s.bolt}, disk: disk}
+	s.values = &stableStore{StableStore: s.bolt, disk: disk}
+	s.stable = &voteStore{StableStore: s.values}
 	var err error
 	s.cached, err = raft.NewLogCache(logCacheEntries, s.log)
 	if err != nil {
@@ -224,7 +226,7 @@ func (s *Storage) newRaft(conf *raft.Config, machine raft.FSM, tr raft.Transport
 	}()
 	r, err = raft.NewRaft(conf, machine, s.cached, s.stable, s.snapshots, tr)
 	if err == nil {
-		s.stable.started.Store(true)
+		s.values.started.Store(true)
 		return r, nil
 	}
 	err = fmt.Errorf("start raft on %q: %w", s.dir, err)
