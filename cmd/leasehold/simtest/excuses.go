@@ -141,8 +141,10 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 		return "the release looks like a loss, because the server has loaded its data before the release was delivered"
 	case p.hadWrongClockSince(l.began) && !p.dhcpd: // docs/failures.md, Wrong clocks
 		return "Kea may have deleted the lease only because its clock was set"
-	case l.releasedInOutage && !p.ipv4, p.world.recovered.After(l.until): // docs/internals/lease-ends.md; docs/recovery.md
-		return "the lease was released while the cluster was down"
+	case p.world.recovered.After(l.until): // docs/recovery.md
+		return "a recovery may have lost the release"
+	case !p.ipv4 && p.anyServer(func(s *server) bool { return l.expires.Sub(s.resumed) < p.world.settings.lifetime/6+promptly }): // docs/internals/lease-ends.md
+		return "an agent was away until the released prefix was about to run out"
 	case p.anyServer(func(s *server) bool { return !s.hasDelivered(l.until) }) && l.unseenLoss: // docs/internals/lease-ends.md
 		return "the absent server may have the lease too"
 	}
@@ -174,8 +176,12 @@ func (p *pair) hadWrongClockSince(t time.Time) bool {
 
 // excuseStaleRoute returns why a router may keep a lease that the cluster has ended (docs/details/routes.md, Routes that no lease confirms).
 func (w *world) excuseStaleRoute(f *follower, l *lease) excuse {
-	if f == w.router.routes && f.missedEnds.After(l.began) {
+	switch {
+	case f != w.router.routes:
+	case f.missedEnds.After(l.began):
 		return "the cluster has forgotten the end of the lease, so its route stays until it would have run out"
+	case l.released && !l.isRemovedEverywhere() && time.Since(l.expires) < lateExpiry:
+		return "only a server's older copy has ended, so the route stays until the lease would have run out"
 	}
 	return ""
 }

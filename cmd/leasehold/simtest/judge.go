@@ -203,7 +203,7 @@ func (w *world) countCheck(a *answer, l *lease, d demand) {
 func (w *world) judgeCatchUp(a *answer, since time.Time) {
 	w.countEvent(caughtUp)
 	for _, l := range a.pair.leases {
-		if d := w.demandOfCluster(a, l); a.covers(l) && l.isJudged(a.asked) && l.moved.After(since) && d.port == l.port {
+		if d := w.demandOfCluster(a, l); a.covers(l) && l.isJudged(a.asked) && l.moved.After(since) && d.port == l.port && !a.pair.skewed[l.address] {
 			w.compare("the catch-up at "+a.node.name, a.pair, l, a.leases, d)
 		}
 	}

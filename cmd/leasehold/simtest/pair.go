@@ -372,7 +372,6 @@ func (p *pair) release(l *lease) bool {
 	}
 	r := s.records[l.address]
 	l.released, l.until, r.ended = true, time.Now(), s.computer.now().Unix()
-	l.releasedInOutage = !slices.ContainsFunc(p.world.majorities[:], func(m spell) bool { return m.hasLasted(failover) })
 	s.commit(r)
 	return true
 }

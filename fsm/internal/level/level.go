@@ -62,7 +62,8 @@ type Switches struct {
 	KeepsLost      bool // a resync that reports a loss ends no missing lease; after a loss, all older DHCPv6 leases stay for a lifetime
 	SparesReplaced bool // a missing lease does not end once it has expired by its server's clock, also if a partner has deleted it
 
-	KeepsNewer bool // servers that have gone back to older data take no lease with them, even if they agree
+	KeepsNewer       bool // servers that have gone back to older data take no lease with them, even if they agree
+	EndsPresumedSoon bool // a lease that only an absent partner may have is judged as soon as that agent is back
 
 	// These change no rule. They say what every node of a cluster at this level understands.
 	PackedEntries   bool // log entries may be compressed
@@ -101,6 +102,7 @@ func (s *Switches) TurnOn(level uint32) {
 		s.HeldVersions, s.LossWhenSeen, s.KeepsLost, s.SparesReplaced = true, true, true, true
 	case Restores: // 14
 		s.KeepsNewer = true
+		s.EndsPresumedSoon = true
 	}
 }
 

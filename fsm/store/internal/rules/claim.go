@@ -136,12 +136,27 @@ func (r *Rules) staysPresumed(e *record.Entry) bool {
 // after it has only lost its connection. Near its expiry the lease stops being presumed, so that the patrol can extend it.
 func (r *Rules) keepPresumed(key record.EntryKey, old *record.Entry) {
 	away := r.Clock - r.sources.RunningAgent(old.Source, old.Generation).Complete
+	until := r.Clock + min(max(away, source.MarkAfter), recheckAfter)
+	latest := extendFrom(old.Expiry(), old.Valid)
+	isNearExpiry := until >= latest
+	if r.Level.EndsPresumedSoon { // after an outage, an agent that seems to be away may look in the next moment
+		latest += (old.Expiry() - latest) / 2 // that leaves the time for a round of the patrol
+		until, isNearExpiry = min(until, latest), r.Clock >= latest
+	}
 	r.table.Edit(key, func(e *record.Entry) {
-		e.Until = r.Clock + min(max(away, source.MarkAfter), recheckAfter)
-		if e.Until >= extendFrom(e.Expiry(), e.Valid) {
+		if e.Until = until; isNearExpiry {
 			e.EndReprieve()
 		}
 	})
+}
+
+// isPresumedTooLong reports whether the agent for which the presumed lease e waits is back, long before a tick would check the lease again.
+func (r *Rules) isPresumedTooLong(e *record.Entry) bool {
+	if !r.Level.EndsPresumedSoon || e.Reprieve() != record.Presumed || e.Until <= r.Clock+source.MarkAfter {
+		return false
+	}
+	a := r.sources.RunningAgent(e.Source, e.Generation)
+	return a != nil && a.Complete >= r.Clock-source.MarkAfter
 }
 
 // outlivesEnd reports whether the reported lease e takes effect although a newer end is stored. It does if the end only means that another server

@@ -46,6 +46,9 @@ func (r *Rules) takesEffect(by *source.Reporter, duid []byte, e *record.Entry, s
 	if sameDUID && sameTransaction(&stored.Entry, e) && r.stillRuns(&stored.Entry, e) {
 		return true
 	}
+	if sameDUID && by.HasPartner() && r.isAtFormerPort(&stored.Entry, e) {
+		return false
+	}
 	return r.leaseWins(by, duid, &stored.Entry, e, sameDUID) || r.outlivesEnd(stored, duid, e)
 }
 

@@ -14,6 +14,7 @@ import (
 //
 //   - It extends a lease that is about to become overdue, so that subscribers get the new lifetime before the old one ends.
 //   - It finds an overdue lease that a newer lease contradicts. Overdue is a guess, and gives way to knowledge.
+//   - It finds a presumed lease whose agent is back.
 
 const (
 	// extendAhead is how many milliseconds before its expiry a lease may be extended. extendFrom limits this to a third of the lifetime, because
@@ -54,13 +55,16 @@ func (r *Rules) patrolLeases(limit int, c *Counts) {
 		if p.State() == binding.Active && !p.IPv4() {
 			r.inspectLease(&found, place, rec, p)
 		}
-		return len(found.over)+len(found.toggled) < limit && found.work < limit*sweepShare
+		return len(found.over)+len(found.toggled)+len(found.presumed) < limit && found.work < limit*sweepShare
 	})
 	if !more {
 		r.Patrol.At = record.EntryKey{}
 	}
 	for _, key := range found.toggled {
 		r.toggleExtension(key)
+	}
+	for _, key := range found.presumed {
+		r.table.Edit(key, func(e *record.Entry) { e.Until = r.Clock })
 	}
 	for _, x := range found.over {
 		end := r.endExpired
@@ -78,6 +82,7 @@ type patrolFindings struct {
 	anyOverdue bool              // whether any IPv6 lease is overdue
 	over       []overLease       // overdue leases that end
 	toggled    []record.EntryKey // leases whose extension begins or ends
+	presumed   []record.EntryKey // leases that the next look decides
 	work       int               // in entries read
 }
 
@@ -95,6 +100,11 @@ func (r *Rules) inspectLease(found *patrolFindings, place uint64, rec record.Rec
 				found.over = append(found.over, overLease{around.Key(), true})
 			}
 		})
+	}
+	if p.Reprieved() {
+		if e := rec.Unpack(p); r.isPresumedTooLong(&e) {
+			found.presumed = append(found.presumed, rec.KeyOf(place, p))
+		}
 	}
 	if r.Clock < extendFrom(p.Expiry(), p.Valid()) {
 		return

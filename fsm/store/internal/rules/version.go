@@ -42,12 +42,13 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	other, holds := r.findHolders(old, e)
 	isHeld := other.Source != 0
 	continuesData := hadInSameData(by, old) || isInherited(old)
-	isNoNews := by.IsStillListing() || order.byAge < -record.ExpiryRounding
+	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient)
+	isNoNews := by.IsStillListing() || order.isEarlier() || e.Stamp == endStamp
 	mayBeOldData := isNoNews && (!continuesData || by.HasPartner()) // a server also stores the old copies of its partner
 	switch {
 	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock:
 		return true
-	case mayBeOldData && r.hasSeenEndOf(duid, e, old, sameClient):
+	case mayBeOldData && hasEnded:
 		return false
 	case !isHeld && continuesData:
 		return true
@@ -81,8 +82,9 @@ func compareVersions(e, old *record.Entry) versionOrder {
 	return versionOrder{int32(e.Stamp - old.Stamp), e.LastTransaction - old.LastTransaction}
 }
 
-func (o versionOrder) isNewer() bool { return o.byStamp > 0 && o.byAge >= -record.ExpiryRounding }
-func (o versionOrder) isOlder() bool { return o.byStamp < 0 && o.byAge <= 0 }
+func (o versionOrder) isEarlier() bool { return o.byAge < -record.ExpiryRounding }
+func (o versionOrder) isNewer() bool   { return o.byStamp > 0 && !o.isEarlier() }
+func (o versionOrder) isOlder() bool   { return o.byStamp < 0 && o.byAge <= 0 }
 
 // winsAgainstHolder decides while two servers disagree. holds says whether the reporter has held the stored version, too.
 //
@@ -100,23 +102,34 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 	return r.sources.RunningAgent(holder.Source, holder.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
 }
 
-// hasSeenEndOf reports whether the store still has the end of the reported lease e, or of a renewal of it. old is the active lease of its address.
-func (r *Rules) hasSeenEndOf(duid []byte, e, old *record.Entry, sameClient bool) (found bool) {
-	if sameClient && bytes.Equal(e.Chain, old.Chain) { // the client has returned since
-		return false
+// findEndOf returns the stamp of the stored end of the reported lease e, or of a renewal of it. old is the newest entry of its address.
+func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool) (stamp uint32, found bool) {
+	if sameClient && bytes.Equal(e.Chain, old.Chain) { // the client is there, or has returned
+		return 0, false
 	}
-	address := e.Address()
+	address, records := e.Address(), 0
 	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
 		for end := range rec.All {
 			isEnd := end.State() != binding.Active && end.Holds(&address)
 			isNoOlder := int32(end.Stamp()-e.Stamp) >= 0 || end.LastTransaction() >= e.LastTransaction
 			if isEnd && isNoOlder && bytes.Equal(rec.Chain(end), e.Chain) {
-				found = true
+				stamp, found = end.Stamp(), true
 			}
 		}
-		return !found
+		records++
+		return !found && records < lookupCost // a client may have thousands of leases
 	})
-	return found
+	return stamp, found
+}
+
+// isAtFormerPort reports whether e is a late copy of a lease whose client has moved since, before the stored end. Such a copy must not outlive a
+// deletion, as other copies do.
+func (r *Rules) isAtFormerPort(end, e *record.Entry) bool {
+	if !r.Level.KeepsNewer || !end.Ended() || end.Source != e.Source || !sameIA(end, e) {
+		return false
+	}
+	hasMoved := len(e.Chain) > 0 && len(end.Chain) > 0 && !bytes.Equal(e.Chain, end.Chain)
+	return hasMoved && compareVersions(e, end).isOlder()
 }
 
 // followsEnd reports whether the lease e replaces the stored end of its address. A release is the client's word, so older data does not undo it.
@@ -261,12 +274,15 @@ func (r *Rules) disown(by *source.Reporter, stored *table.Stored) {
 // counts, because either agent's clock may be ahead. And after a cut line, Kea stores a late update from its partner over a newer lease, which
 // the client still uses.
 func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
-	isOlder := e.LastTransaction < old.LastTransaction
+	isOlder, isEarlier := e.LastTransaction < old.LastTransaction, compareVersions(e, old).isEarlier()
 	switch {
 	case old.Source != e.Source || !by.IsOfPair():
 	case !sameGrant(old, e): // as with dhcpd's copy of its partner's lease, which is a second longer
 		if isOlder && e.Expiry() < old.Expiry() {
 			e.LastTransaction += min(old.LastTransaction-e.LastTransaction, old.Expiry()-e.Expiry())
+		}
+		if r.Level.KeepsNewer && isEarlier && e.Expiry() < old.Expiry() {
+			e.Valid = old.Valid
 		}
 	case isOlder || e.Stamp == old.Stamp && e.LastTransaction < old.LastTransaction+record.ExpiryRounding:
 		e.LastTransaction = old.LastTransaction

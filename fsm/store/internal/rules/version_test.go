@@ -1,6 +1,7 @@
 package rules_test
 
 import (
+	"math/bits"
 	"net/netip"
 	"slices"
 	"testing"
@@ -188,6 +189,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"the same before a restart", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, movedBehind, -600)}, movedBehind},
 		{"the same, read when the clock is right again", single | pair | database, [][]report{both(seen, old, 0), both(listed, movedBehind, 0)}, movedBehind},
 		{"the partner lists the lease from before that move", pair, [][]report{at(a, seen, movedBehind, -600), at(b, listed, old, 0)}, movedBehind},
+		{"an agent catches up, and its clock is corrected meanwhile", pair,
+			[][]report{at(a, seen, old, 0), at(a, seen, other, 0), at(b, seen, old, -60), at(b, seen, other, 0)}, other},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 
@@ -267,6 +270,57 @@ func TestLateUpdateDoesNotShortenALease(t *testing.T) {
 		if e, _ := s.stored(renewed); e.LastTransaction != s.start-binding.Time(longer)*1000 {
 			t.Errorf("with a lifetime that is %d s longer, the last transaction is %v earlier", longer, s.start.Sub(e.LastTransaction))
 		}
+	}
+}
+
+func TestLateUpdateWithAShorterLifetimeDoesNotShortenALease(t *testing.T) {
+	s, renewed := newPairOfServers(), version{1, 1, 0}
+	s.send(0, s.report(renewed, 0))
+	late := s.report(version{1, 1, -60}, 0)
+	late.Binding.Valid /= 2
+	s.send(0, late)
+	if e, _ := s.stored(renewed); e.Valid != s.valid || e.LastTransaction != s.start {
+		t.Errorf("the lease is %+v", e)
+	}
+}
+
+// A customer moves and releases while the cluster is down. Each agent then sends the same three reports.
+func TestOrderOfCatchingUpDoesNotMatter(t *testing.T) {
+	for _, end := range []int{deleted, released} {
+		for order := range uint(1 << 6) { // each bit says which agent is next
+			if bits.OnesCount(order) != 3 {
+				continue
+			}
+			s := newPairOfServers()
+			s.valid = 40
+			renewed, moved := version{1, 1, 2}, version{1, 2, 6}
+			s.LookAfter(24_000)
+			var sent [2]int
+			for step := range 6 {
+				server := int(order >> step & 1)
+				s.play(server, []int{seen, seen, end}[sent[server]], []version{renewed, moved, moved}[sent[server]], 0, 0)
+				s.Settle()
+				sent[server]++
+				if _, is := s.stored(renewed); is && max(sent[0], sent[1]) > 1 {
+					t.Errorf("order %06b, end %d: after step %d the prefix is at its former port", order, end, step)
+				}
+			}
+			s.LookAfter(4000, "a", "b")
+			if _, is := s.stored(moved); is {
+				t.Errorf("order %06b, end %d: the released prefix stays", order, end)
+			}
+		}
+	}
+}
+
+func TestCopyAtAFormerPortOutlivesNoDeletion(t *testing.T) {
+	s, old, moved := newPairOfServers(), version{1, 1, -60}, version{1, 2, -5}
+	s.play(0, seen, moved, 0, 0)
+	s.play(0, deleted, moved, 0, 0)
+	s.LookAfter(4000, "a", "b")
+	s.play(1, seen, old, 0, 0)
+	if _, is := s.stored(old); is {
+		t.Error("the prefix is at its former port")
 	}
 }
 
