@@ -2,6 +2,9 @@ package transport
 
 import (
 	"errors"
+	"slices"
+	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -19,6 +22,13 @@ var ErrRestoring = errors.New("this node cannot lead before it has restored its 
 type Pacing struct {
 	Commits func() uint64 // returns the highest commit index that Raft may learn of; 0 while the newest snapshot is being restored
 	MayLead func() bool   // reports whether the node could work as leader; if not, the node requests no votes and refuses leadership transfers
+
+	// Writes reports whether the node waits for a disk that still works, and knows of no later term. Nil: never. See heartbeat.go.
+	Writes func(term uint64) bool
+	// Awaits reports whether this node still leads the term, and may wait for a server that does not answer. Nil: never. See heartbeat.go.
+	Awaits func(id raft.ServerID, term uint64) bool
+	// Patience is how long a heartbeat waits for Raft before Writes is asked.
+	Patience time.Duration
 }
 
 // paced is the transport that Raft uses. It applies Pacing to the messages.
@@ -27,8 +37,10 @@ type paced struct {
 	raft.WithPreVote
 	raft.WithClose
 	Pacing
-	layer *Layer
-	inbox chan raft.RPC
+	layer  *Layer
+	inbox  chan raft.RPC
+	known  uint64   // commit index of the last message without entries whose commit index was not lowered; only receive uses it
+	pulses sync.Map // by raft.ServerID: the result of pulse
 }
 
 // Pace returns the transport that the caller must give to Raft. This transport uses the callbacks in Pacing to slow Raft down while the
@@ -57,40 +69,62 @@ func (p *paced) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *r
 	return p.WithPreVote.RequestPreVote(id, addr, req, resp)
 }
 
-// receive hands messages to Raft until the layer is closed.
+// receive hands messages to Raft, in order, until the layer is closed.
 func (p *paced) receive(from <-chan raft.RPC) {
-	var known uint64 // commit index of the last message without entries whose commit index was not lowered; see complete
+	var waiting []raft.RPC // at most one for each connection
+	var late <-chan time.Time
+	timer := time.NewTimer(p.Patience)
+	defer timer.Stop()
 	for {
+		var inbox chan<- raft.RPC
+		var next raft.RPC
+		if len(waiting) > 0 {
+			inbox, next = p.inbox, waiting[0]
+		}
+		if p.Writes == nil || !slices.ContainsFunc(waiting, hasHeartbeat) {
+			late = nil
+		} else if late == nil {
+			timer.Reset(p.Patience)
+			late = timer.C
+		}
 		select {
 		case rpc := <-from:
-			switch req := rpc.Command.(type) {
-			case *raft.AppendEntriesRequest:
-				if fromDeposed(req) {
-					rpc.Respond(&raft.AppendEntriesResponse{}, ErrDeposed)
-					continue
-				}
-				req.LeaderCommitIndex = min(req.LeaderCommitIndex, shownLast(req), p.Commits())
-				if index := complete(req); index > 0 {
-					if index == known {
-						rpc = p.layer.markNeedless(rpc)
-					}
-					known = index
-				}
-			case *raft.TimeoutNowRequest: // Raft would stand for election without asking for pre-votes; leaders of older versions may choose this node
-				if !p.MayLead() {
-					rpc.Respond(&raft.TimeoutNowResponse{}, ErrRestoring)
-					continue
-				}
+			if p.admit(&rpc) {
+				waiting = append(waiting, rpc)
 			}
-			select {
-			case p.inbox <- rpc:
-			case <-p.layer.done:
-				return
-			}
+		case inbox <- next:
+			waiting = slices.Delete(waiting, 0, 1)
+		case <-late:
+			late = nil
+			waiting = slices.DeleteFunc(waiting, p.answerHeartbeat)
 		case <-p.layer.done:
 			return
 		}
 	}
+}
+
+// admit prepares a message for Raft, or refuses it and returns false.
+func (p *paced) admit(rpc *raft.RPC) bool {
+	switch req := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		if fromDeposed(req) {
+			rpc.Respond(&raft.AppendEntriesResponse{}, ErrDeposed)
+			return false
+		}
+		req.LeaderCommitIndex = min(req.LeaderCommitIndex, shownLast(req), p.Commits())
+		if index := complete(req); index > 0 {
+			if index == p.known {
+				*rpc = p.layer.markNeedless(*rpc)
+			}
+			p.known = index
+		}
+	case *raft.TimeoutNowRequest: // Raft would stand for election without asking for pre-votes; leaders of older versions may choose this node
+		if !p.MayLead() {
+			rpc.Respond(&raft.TimeoutNowResponse{}, ErrRestoring)
+			return false
+		}
+	}
+	return true
 }
 
 // shownLast returns the index of the newest entry that req proves to be the same on the leader and this node. The Raft protocol

@@ -62,21 +62,41 @@ func (v *Voter) watchLeader(ctx context.Context, r *raft.Raft, first <-chan time
 	})
 	r.RegisterObserver(o)
 	defer r.DeregisterObserver(o)
-	v.replica.Notify() // a leader may have come while nobody observed Raft
-	for hadLeader := false; ; {
-		if leader, _ := r.LeaderWithID(); !hadLeader && leader != "" {
-			hadLeader, first = true, nil
-			v.setTimeout(r, v.cfg.HeartbeatTimeout)
+	v.replica.Notify()                                // a leader may have come while nobody observed Raft
+	tick := time.NewTicker(v.cfg.ElectionTimeout / 2) // nothing signals a new term, or a slower disk
+	defer tick.Stop()
+	var silence time.Duration // after which the node stands; 0: not yet
+	led := r.CurrentTerm()    // the last term that is not known to have failed
+	for {
+		term := r.CurrentTerm()
+		if leader, _ := r.LeaderWithID(); leader != "" {
+			silence, first = v.cfg.HeartbeatTimeout, nil
+			led = term
+		}
+		if silence > 0 {
+			v.setTimeouts(r, silence, v.electionTimeout(term-led))
 		}
 		select {
 		case <-news:
 			v.replica.Notify()
 		case <-first:
-			v.setTimeout(r, v.cfg.LeaderLease) // the shortest that Raft allows; without a leader so far, it stands immediately
+			silence = v.cfg.LeaderLease // the shortest that Raft allows; without a leader so far, it stands immediately
+		case <-tick.C:
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+const (
+	electionSyncs = 8 // term and vote take two each, at the candidate and then at the voter
+	mostDoublings = 2
+)
+
+// electionTimeout returns the time for the next election, after so many terms without a leader. A node knows only its own disk. The voters' may be
+// slower, so elections that fail get more time.
+func (v *Voter) electionTimeout(failed uint64) time.Duration {
+	return v.cfg.ElectionTimeout<<min(failed, mostDoublings) + v.replica.TimeOfSyncs(electionSyncs)
 }
 
 // firstElection returns how long a starting node waits before it stands for election. It waits until Raft has run for LeaderLease, in which a
@@ -90,10 +110,10 @@ func (v *Voter) firstElection() time.Duration {
 	return max(0, v.cfg.LeaderLease-(v.replica.Instant()-v.replica.Began())) + time.Duration(rank)*v.cfg.LeaderLease/4
 }
 
-// setTimeout sets how long the node waits without a leader before it stands for election.
-func (v *Voter) setTimeout(r *raft.Raft, d time.Duration) {
+// setTimeouts sets how long the node waits without a leader before it stands for election, and then for the result.
+func (v *Voter) setTimeouts(r *raft.Raft, silence, election time.Duration) {
 	c := r.ReloadableConfig()
-	c.HeartbeatTimeout, c.ElectionTimeout = d, v.cfg.ElectionTimeout
+	c.HeartbeatTimeout, c.ElectionTimeout = silence, election
 	if err := r.ReloadConfig(c); err != nil {
 		v.log.Error("cannot set Raft's timeouts, so this node may never stand for election: restart it", "error", err)
 	}

@@ -119,6 +119,7 @@ func (rep *Replica) BeginMemberChange() (end func()) {
 
 // HandOver makes one attempt to transfer leadership. Raft accepts no entries meanwhile.
 func (rep *Replica) HandOver(ctx context.Context, m contract.Member) error {
+	rep.handOverTerm.Store(rep.Term())
 	rep.handingOver.Store(true)
 	rep.changed.Notify()
 	defer func() {

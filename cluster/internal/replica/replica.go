@@ -77,12 +77,13 @@ type Replica struct {
 	prober  transport.Prober
 	began   time.Duration
 
-	voting      atomic.Pointer[raft.Raft] // set as soon as Raft runs
-	raft        atomic.Pointer[raft.Raft] // the same, but set only when the newest snapshot is restored
-	leadership  chan bool
-	requests    *Requests
-	installing  atomic.Bool
-	handingOver atomic.Bool
+	voting       atomic.Pointer[raft.Raft] // set as soon as Raft runs
+	raft         atomic.Pointer[raft.Raft] // the same, but set only when the newest snapshot is restored
+	leadership   chan bool
+	requests     *Requests
+	installing   atomic.Bool
+	handingOver  atomic.Bool
+	handOverTerm atomic.Uint64 // the newest term in which HandOver was called
 
 	// Each of these is full while one caller does what the others must wait for.
 	changingMembers chan struct{}
@@ -180,13 +181,34 @@ func (rep *Replica) State() string {
 // on a busy machine one write can take longer than a short election timeout.
 const diskPatience = 2 * time.Second
 
-// DiskStalled returns an error while writes to the node's log wait, and none has ended for two election timeouts, at least 2 s. Raft hangs
-// in such a write, so its state is out of date. The node is then not ready, sends nothing as leader, and knows no leader.
+// longestWrite is the number of syncs in a deletion from the log.
+const longestWrite = 4
+
+// slowestSync limits how much patience a slow disk earns.
+const slowestSync = time.Second
+
+// SyncTime returns how long one sync of the node's log takes at present, or 0 before Raft has started.
+func (rep *Replica) SyncTime() time.Duration {
+	if rep.voting.Load() == nil {
+		return 0
+	}
+	return rep.storage.SyncTime()
+}
+
+// TimeOfSyncs returns what must be added to a time limit, so that the node's disk can make n syncs within it.
+func (rep *Replica) TimeOfSyncs(n int) time.Duration {
+	return time.Duration(n) * min(rep.SyncTime(), slowestSync)
+}
+
+// DiskStalled returns an error while writes to the node's log wait, and none has ended for two election timeouts, at least 2 s, beyond the
+// usual time of a write. Raft hangs in such a write, so its state is out of date. The node is then not ready, sends nothing as leader,
+// and knows no leader.
 func (rep *Replica) DiskStalled() error {
 	if rep.voting.Load() == nil { // the storage may not be open yet
 		return nil
 	}
-	if stalled := rep.storage.Stalled(); stalled > max(diskPatience, 2*rep.cfg.ElectionTimeout) {
+	patience := max(diskPatience, 2*rep.cfg.ElectionTimeout)
+	if stalled := rep.storage.Stalled(); stalled > patience && stalled > patience+rep.TimeOfSyncs(longestWrite) {
 		return fmt.Errorf("no write to the disk has ended for %v", stalled.Round(time.Second))
 	}
 	return nil

@@ -123,7 +123,8 @@ func (rep *Replica) startRaft(ctx context.Context, tr *transport.Transport, whil
 	rep.asker, _ = link.(transport.IndexAsker)
 	rep.prober, _ = link.(transport.Prober)
 	machine := &guardedMachine{Machine: rep.sm, replica: rep, restored: make(chan struct{})}
-	r, newest, err := rep.storage.StartRaft(conf, machine, tr.Pace(link, transport.Pacing{Commits: rep.mostCommits, MayLead: rep.MayLead}))
+	pacing := transport.Pacing{Commits: rep.mostCommits, MayLead: rep.MayLead, Writes: rep.writes, Awaits: rep.awaits, Patience: rep.cfg.LeaderLease / 12}
+	r, newest, err := rep.storage.StartRaft(conf, machine, tr.Pace(link, pacing))
 	if err != nil {
 		return nil, err
 	}
@@ -183,4 +184,17 @@ func (rep *Replica) mostCommits() uint64 {
 		}
 	}
 	return queued + commitStep*uint64(rep.cfg.MaxAppendEntries)
+}
+
+// writes is transport.Pacing.Writes.
+func (rep *Replica) writes(term uint64) bool {
+	r := rep.voting.Load()
+	return r != nil && r.CurrentTerm() <= term && rep.storage.Stalled() > 0 && rep.DiskStalled() == nil
+}
+
+// awaits is transport.Pacing.Awaits. A handover needs the goroutine that sends entries, even after it has timed out, and Raft takes no entries
+// until it has had it. So nothing waits in a term in which one was tried.
+func (rep *Replica) awaits(id raft.ServerID, term uint64) bool {
+	_, isMember := rep.Server(string(id))
+	return isMember && rep.Raft().State() == raft.Leader && rep.Term() == term && rep.handOverTerm.Load() != term
 }
