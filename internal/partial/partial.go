@@ -19,6 +19,9 @@ type View interface {
 	// Recent reports whether a DHCPv6 bulk answer ends with success, because the operator has set a long read.max_staleness for routers that
 	// drop an answer which ends otherwise. The answer is partial all the same.
 	Recent() bool
+	// CatchUp gives the node at most patience to become up to date, and reports whether it has. The view stays as it is. It returns at once
+	// if a wait is known to be in vain.
+	CatchUp(ctx context.Context, patience time.Duration) bool
 }
 
 // Node is a leasequery.State that knows when it may lack leases: *cluster.Node.
@@ -66,11 +69,23 @@ func (s Source) IsAlone() bool {
 // ExpectsLeases calls Node.ExpectsLeases.
 func (s Source) ExpectsLeases(v binding.View) bool { return s.node.ExpectsLeases(v) }
 
+// How long a query waits for a stale node to catch up. Some routers never read the status of a partial answer.
+const (
+	StreamPatience   = 1500 * time.Millisecond
+	DatagramPatience = 300 * time.Millisecond // partial answers over UDP are this late anyway
+)
+
 // BestView returns the view for an answer, which the caller must release. If the answer is partial, alone is the same view; otherwise it is
-// nil. The error is that of State.View.
-func (s Source) BestView(ctx context.Context) (view binding.View, alone View, err error) {
+// nil. The error is that of State.View. A stale node first gets patience to catch up, but at most a third of the time that ctx has left.
+func (s Source) BestView(ctx context.Context, patience time.Duration) (view binding.View, alone View, err error) {
 	if alone = s.node.ViewAlone(); alone != nil {
-		return alone, alone, nil
+		if deadline, ok := ctx.Deadline(); ok {
+			patience = min(patience, time.Until(deadline)/3)
+		}
+		if !alone.CatchUp(ctx, patience) {
+			return alone, alone, nil
+		}
+		alone.Release()
 	}
 	view, err = s.state.View(ctx)
 	if alone = s.node.ViewAlone(); alone == nil { // the node may have become alone while the query waited for a leader

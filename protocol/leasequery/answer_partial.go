@@ -22,7 +22,7 @@ const agentsInterval = 50 * time.Millisecond
 // viewFor returns the view for an answer of Begin: see partial.Source.BestView.
 func (e *Engine) viewFor(ctx context.Context, q *query) (binding.View, partial.View, error) {
 	for {
-		view, alone, err := e.source.BestView(ctx)
+		view, alone, err := e.source.BestView(ctx, partial.StreamPatience)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -45,7 +45,7 @@ func (e *Engine) NewBatch() *Batch { return &Batch{engine: e} }
 // Alone is true. Open returns an error if this node cannot prove that it is up to date, or if ctx ends. After such an error, the Batch can still build refusals
 // for queries that are malformed or not allowed.
 func (b *Batch) Open(ctx context.Context) error {
-	view, alone, err := b.engine.source.BestView(ctx)
+	view, alone, err := b.engine.source.BestView(ctx, partial.DatagramPatience)
 	b.serverDUID = b.engine.state.ServerDUID()
 	if err != nil {
 		b.stale = &DiscardError{Reason: DiscardNotFresh, Err: err}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/udp/datagram"
 )
@@ -20,7 +21,7 @@ const (
 	// time for two proofs within the default of Config.Hold.
 	turn = 50 * time.Millisecond
 	// aloneDelay is how late a node that is cut off answers, so that the answer of a ready node comes first.
-	aloneDelay = 300 * time.Millisecond
+	aloneDelay = partial.DatagramPatience
 )
 
 // answerer answers the queries that wait in one queue for UDP.

@@ -106,7 +106,8 @@ const stragglerWait = 50 * time.Millisecond
 func (k *Keeper) askClocks(ctx context.Context, servers []raft.Server, needsCarried bool) []survey.TermAnswer {
 	ctx, cancel := context.WithTimeout(ctx, k.cfg.HeartbeatTimeout)
 	defer cancel()
-	answers := k.survey.Terms(ctx, servers, contract.TermReport{Wall: k.wall(), Clock: k.Carried()})
+	answers, end := k.survey.Terms(ctx, servers, contract.TermReport{Wall: k.wall(), Clock: k.Carried()})
+	defer end()
 	var heard []survey.TermAnswer
 	var tooLate <-chan time.Time
 	for range servers {

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/contract"
+	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/cluster/internal/survey"
 	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm"
@@ -83,7 +84,7 @@ const leaderPatience = 10 * time.Millisecond
 // longer than the election takes.
 func (c *Confirmer) whileLeader(ctx context.Context, id raft.ServerID) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, survey.Timeout)
-	late := time.AfterFunc(leaderPatience, func() {
+	endWatch := routine.After(leaderPatience, func() {
 		for ctx.Err() == nil {
 			changed := c.replica.Changed()
 			if _, now := c.replica.Raft().LeaderWithID(); now != id {
@@ -96,7 +97,7 @@ func (c *Confirmer) whileLeader(ctx context.Context, id raft.ServerID) (context.
 		}
 	})
 	return ctx, func() {
-		late.Stop()
 		cancel()
+		endWatch()
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/internal/contract"
 	"github.com/leasehold/leasehold/cluster/internal/replica"
+	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/cluster/internal/survey"
 	"github.com/leasehold/leasehold/cluster/transport"
 )
@@ -89,8 +90,6 @@ func (c *Confirmer) confirmIndex(ctx context.Context) (contract.ReadIndex, error
 	if err != nil {
 		return contract.ReadIndex{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, survey.Timeout)
-	defer cancel()
 	answers, end := c.askMajority(ctx, voters, ri.Term)
 	defer end()
 	if err := confirmTerm(answers, len(voters), ri.Term); err != nil {
@@ -106,7 +105,7 @@ func (c *Confirmer) confirmIndex(ctx context.Context) (contract.ReadIndex, error
 const voterPatience = 5 * time.Millisecond
 
 // askMajority asks just enough voters for their terms to make a majority with this node. If one fails or is slow, it asks the rest, and the
-// next round begins with another voter. The caller calls end.
+// next round begins with another voter. The caller must call end, which gives up the open questions and waits for them.
 func (c *Confirmer) askMajority(ctx context.Context, voters []raft.Server, term uint64) (answers <-chan voterTerm, end func()) {
 	out := make(chan voterTerm, len(voters))
 	others := slices.DeleteFunc(slices.Clone(voters), func(s raft.Server) bool { return string(s.ID) == c.replica.ID() })
@@ -119,23 +118,29 @@ func (c *Confirmer) askMajority(ctx context.Context, voters []raft.Server, term 
 	begin := int(c.firstVoter.Load()) % len(others)
 	others = append(others[begin:], others[:begin]...)
 	enough := len(voters)/2 + 1 - len(out)
+	ctx, cancel := context.WithTimeout(ctx, survey.Timeout)
+	var asking sync.WaitGroup
 	askOthers := sync.OnceFunc(func() {
 		c.firstVoter.Add(1)
 		for _, s := range others[enough:] {
-			go func() { out <- c.askVoter(ctx, s) }()
+			asking.Go(func() { out <- c.askVoter(ctx, s) })
 		}
 	})
-	late := time.AfterFunc(voterPatience, askOthers)
+	endTimer := routine.After(voterPatience, askOthers)
 	for _, s := range others[:enough] {
-		go func() {
+		asking.Go(func() {
 			a := c.askVoter(ctx, s)
 			if a.err != nil || a.term != term {
 				askOthers()
 			}
 			out <- a
-		}()
+		})
 	}
-	return out, func() { late.Stop() }
+	return out, func() {
+		endTimer()
+		cancel()
+		asking.Wait()
+	}
 }
 
 // askVoter asks a voter for its term, without its clocks if possible.

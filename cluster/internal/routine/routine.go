@@ -21,6 +21,21 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
+// After calls f in a goroutine after d. The caller must call end, once: it prevents that call, or waits until it has returned.
+func After(d time.Duration, f func()) (end func()) {
+	var running sync.WaitGroup
+	running.Add(1)
+	timer := time.AfterFunc(d, func() {
+		defer running.Done()
+		f()
+	})
+	return func() {
+		if !timer.Stop() {
+			running.Wait()
+		}
+	}
+}
+
 // Await calls answer, which cannot be interrupted, and waits for it. If ctx ends first, Await returns its cause, and a goroutine goes on waiting.
 // So answer must return in any case, at the latest when the node stops.
 func Await(ctx context.Context, answer func() error) error {

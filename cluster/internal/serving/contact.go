@@ -84,7 +84,9 @@ func (g *Gate) checkIsolation(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	answers, reached := g.survey.Terms(ctx, voters, contract.TermReport{}), 0
+	answers, end := g.survey.Terms(ctx, voters, contract.TermReport{})
+	defer end()
+	reached := 0
 	for range voters {
 		if a := <-answers; a.Err == nil {
 			reached++
@@ -99,6 +101,7 @@ func (g *Gate) checkIsolation(ctx context.Context) {
 // setIsolated notes whether the node is cut off.
 func (g *Gate) setIsolated(is bool) {
 	if g.isolated.Swap(is) != is {
+		g.try.Store(nil)
 		g.replica.Notify()
 	}
 }

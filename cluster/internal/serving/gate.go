@@ -70,6 +70,7 @@ type Gate struct {
 	leaderHoldsReads atomic.Bool
 	isBehind         atomic.Bool                           // the last attempt got a read index, but the node had not applied it in time
 	revoked          atomic.Pointer[storage.CertificateID] // the own certificate, if nodes have refused it since the last confirmation
+	try              atomic.Pointer[try]                   // the newest, since the node became isolated or ceased to be
 
 	// The start alone.
 	replayed   atomic.Pointer[fsm.FSM]         // the state from the node's own log, until the first confirmation
@@ -162,7 +163,7 @@ func (g *Gate) ViewAlone() partial.View {
 	if d.Answer != Partial {
 		return nil
 	}
-	v := &aloneView{taken: time.Now(), status: d.Alone, recent: d.Recent}
+	v := &aloneView{gate: g, taken: time.Now(), status: d.Alone, recent: d.Recent}
 	if replayed != nil {
 		v.now, v.View = replayed.Clock().Add(d.Alone.Age), replayed.View()
 	} else {

@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 // aloneView is a partial.View. The node hears of no renewals, so its cursors show leases as overdue instead of letting them run out.
 type aloneView struct {
 	*store.View
+	gate   *Gate
 	now    binding.Time // at the instant taken
 	taken  time.Time
 	status partial.Status
@@ -22,6 +24,10 @@ type aloneView struct {
 func (v *aloneView) Now() binding.Time { return v.now.Add(time.Since(v.taken)) }
 
 func (v *aloneView) Recent() bool { return v.recent }
+
+func (v *aloneView) CatchUp(ctx context.Context, patience time.Duration) bool {
+	return v.gate.tryCatchUp(ctx, patience)
+}
 
 func (v *aloneView) Reason() string {
 	return fmt.Sprintf("%s: this server is not in touch with a leader, and its leases are %v old; ask another", wording.PartialAnswer, v.status.Age.Round(time.Second))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/contract"
@@ -52,17 +53,19 @@ type Described struct {
 // DescribeAll asks all members in parallel for their status. It skips those that do not answer, or answer with another node id.
 func (sv *Survey) DescribeAll(ctx context.Context, members []contract.Member) iter.Seq[Described] {
 	return func(yield func(Described) bool) {
+		var asking sync.WaitGroup
+		defer asking.Wait()
 		ctx, cancel := context.WithTimeout(ctx, Timeout)
 		defer cancel()
 		answers := make(chan Described, len(members))
 		for _, m := range members {
-			go func() {
+			asking.Go(func() {
 				d, err := sv.Describe(ctx, m)
 				if err != nil {
 					sv.log.Debug("member does not answer", "id", m.ID, "name", m.Name, "error", err)
 				}
 				answers <- Described{Member: m, Description: d}
-			}()
+			})
 		}
 		for range members {
 			if d := <-answers; d.NodeID != "" && !yield(d) {

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,17 +19,22 @@ type TermAnswer struct {
 }
 
 // Terms asks all servers at once for their terms and clocks. own is this node's answer. The channel delivers one answer for each server, at the
-// latest when ctx ends.
-func (sv *Survey) Terms(ctx context.Context, servers []raft.Server, own contract.TermReport) <-chan TermAnswer {
+// latest when ctx ends. The caller must call end, which gives up the open questions and waits for them.
+func (sv *Survey) Terms(ctx context.Context, servers []raft.Server, own contract.TermReport) (_ <-chan TermAnswer, end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var asking sync.WaitGroup
 	answers := make(chan TermAnswer, len(servers))
 	for _, s := range servers {
 		if string(s.ID) == sv.replica.ID() {
 			answers <- TermAnswer{TermReport: own, Server: s, At: sv.replica.Instant()}
 			continue
 		}
-		go func() { answers <- sv.Term(ctx, s) }()
+		asking.Go(func() { answers <- sv.Term(ctx, s) })
 	}
-	return answers
+	return answers, func() {
+		cancel()
+		asking.Wait()
+	}
 }
 
 // Term asks one node. Its clocks are taken to have been read halfway through the call.

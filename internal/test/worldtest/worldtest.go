@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -105,3 +106,6 @@ func (w *World) Feed(changes ...binding.Change) error {
 	w.Apply(store.Batch{Index: w.index, Clock: leasequerytest.Now, Source: "kea", Changes: changes})
 	return nil
 }
+
+// CatchUp implements partial.View.
+func (AloneView) CatchUp(context.Context, time.Duration) bool { return false }

@@ -95,7 +95,7 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 // partial.Source.BestView.
 func (a *Answer) provenView(ctx context.Context) (binding.View, partial.View, evidence, error) {
 	source := a.engine.Source()
-	view, alone, err := source.BestView(ctx)
+	view, alone, err := source.BestView(ctx, partial.StreamPatience)
 	if err != nil || alone != nil || judgeOf(a.engine, view) == nil {
 		return view, alone, evidence{at: a.engine.State().Now()}, err
 	}
@@ -103,7 +103,7 @@ func (a *Answer) provenView(ctx context.Context) (binding.View, partial.View, ev
 	asking, cancel := context.WithTimeout(ctx, 2*proofWait)
 	defer cancel()
 	e, _ := gather(asking, a.engine, []proof.Key{a.query.key()}, proofWait) // without a proof the answer ends with QueryTerminated
-	view, alone, err = source.BestView(ctx)
+	view, alone, err = source.BestView(ctx, partial.StreamPatience)
 	return view, alone, e, err
 }
 

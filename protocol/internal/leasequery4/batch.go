@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -64,7 +65,7 @@ func (b *Batch) Prove(ctx context.Context, keys []proof.Key, wait time.Duration)
 // leasequery.State, queries get silence.
 func (b *Batch) Open(ctx context.Context) error {
 	source := b.engine.Source()
-	view, alone, err := source.BestView(ctx)
+	view, alone, err := source.BestView(ctx, partial.DatagramPatience)
 	if err == nil {
 		b.view, b.alone, b.judge, b.now = view4(view), alone != nil, judgeOf(b.engine, view), source.Now(alone)
 		if b.evidence.set != nil && !b.Alone() {

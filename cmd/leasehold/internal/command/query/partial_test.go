@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/query"
@@ -32,6 +33,8 @@ type loneView struct{ binding.View }
 func (v loneView) Now() binding.Time { return v.Clock() }
 func (loneView) Reason() string      { return wording.PartialAnswer }
 func (loneView) Recent() bool        { return false }
+
+func (loneView) CatchUp(context.Context, time.Duration) bool { return false }
 
 func TestPartialAnswerIsPrintedOnRequest(t *testing.T) {
 	state := leasequerytest.New()
