@@ -171,7 +171,20 @@ func (n *Node) Term() uint64 { return n.replica.Term() }
 
 // ServeTerm answers another node's request for this node's term and clocks. It also works while the node restores its newest snapshot. Errors:
 // ErrNotRunning, ErrWrongCluster.
-func (n *Node) ServeTerm(clusterID string) (TermReport, error) { return n.time.Report(clusterID) }
+func (n *Node) ServeTerm(clusterID string) (TermReport, error) {
+	report, err := n.time.Report(clusterID)
+	if err == nil {
+		n.leader.NoteCall()
+	}
+	return report, err
+}
+
+// SyncTime returns how long one fsync of the node's log takes at present, or 0 if that is not known yet.
+func (n *Node) SyncTime() time.Duration { return n.replica.SyncTime() }
+
+// Standstill returns for how long the cluster has committed next to nothing, although leaders have confirmed this node. It is 0 in a
+// cluster that works.
+func (n *Node) Standstill() time.Duration { return n.gate.Standstill() }
 
 // DiskStalled returns an error while writes to the node's log wait, and none has ended for two election timeouts, at least 2 s. Raft hangs
 // in such a write, so its state is out of date. The node is then not ready, sends nothing as leader, and knows no leader.

@@ -35,7 +35,7 @@ func (n *Node) serve(ctx context.Context) error {
 	finishing.Go(func() { n.leader.FinishProposals(stopped) })
 	for _, loop := range []func(context.Context){
 		func(ctx context.Context) { n.leader.Run(ctx, n.roster.Promote) },
-		n.voter.Watch, n.voter.ProbeLeaders, n.voter.ProbeVoters,
+		n.voter.Watch, n.voter.ProbeLeaders, n.voter.ProbeVoters, n.leader.CallLeaders,
 		n.reads.Run, n.gate.KeepContact, n.gate.WatchStart,
 		n.roster.Run, n.documents.Run,
 		n.replica.SnapshotByBytes, n.replica.Discover, n.replica.FollowNames,

@@ -76,6 +76,9 @@ type Leader struct {
 	current atomic.Pointer[term] // nil while another node leads
 	queue   *queue
 	editing chan struct{} // full while a document is changed
+
+	calledAt atomic.Int64 // the instant of the last NoteCall
+	gaveWay  atomic.Int32 // how often watchCalls has handed over since then
 }
 
 // New returns a Leader. It starts nothing.

@@ -3,8 +3,6 @@ package leader
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,7 +10,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/leasehold/leasehold/cluster/internal/clustertime"
-	"github.com/leasehold/leasehold/cluster/internal/contract"
 	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm"
@@ -69,7 +66,7 @@ func (t *term) run(ctx context.Context, duty func(context.Context)) {
 	t.stage.Store(ready)
 	t.replica.Notify()
 	t.log.Info("node leads the cluster", "term", t.number)
-	for _, loop := range []func(context.Context){t.keepClock, t.keepList, t.maintain, duty, t.raiseLevel, t.keepCheckpoints} {
+	for _, loop := range []func(context.Context){t.keepClock, t.keepList, t.maintain, duty, t.raiseLevel, t.keepCheckpoints, t.watchCalls} {
 		work.Go(func() { loop(ctx) })
 	}
 	work.Wait()
@@ -94,7 +91,7 @@ func (t *term) keepClock(ctx context.Context) {
 		} else if !t.findTime(ctx) {
 			interval = t.cfg.ProofInterval
 			if time.Since(began) > clockPatience {
-				t.giveWay(ctx)
+				t.giveWay(ctx, "too few voters answer by gRPC to tell the time")
 				began = time.Now()
 			}
 		}
@@ -106,20 +103,6 @@ func (t *term) keepClock(ctx context.Context) {
 
 // clockPatience is how long a leader tries to find the time before it lets another voter try.
 const clockPatience = 10 * time.Second
-
-// giveWay hands leadership to any other voter. A leader that reaches the others by Raft but not by gRPC never finds the time, and would keep
-// them from answering.
-func (t *term) giveWay(ctx context.Context) {
-	others := slices.DeleteFunc(t.replica.Members(), func(m contract.Member) bool { return !m.Voter || m.ID == t.replica.ID() })
-	if len(others) == 0 {
-		return
-	}
-	next := others[rand.IntN(len(others))]
-	t.log.Warn("too few voters answer by gRPC to tell the time; handing over leadership", "to", next.Name)
-	if err := t.replica.HandOver(ctx, next); err != nil && ctx.Err() == nil {
-		t.log.Warn("cannot hand over leadership yet; retrying", "error", err)
-	}
-}
 
 // notifyCommits tells followers that have readers of each commit immediately, until ctx ends.
 func (t *term) notifyCommits(ctx context.Context) {

@@ -46,6 +46,7 @@ func (g *Gate) noteConfirmation() {
 	}
 	g.setIsolated(false)
 	g.time.Carry()
+	g.standstill.note(g.reads.ConfirmedAt(), g.sm.Applied())
 	if Decide(g.allFacts(), g.cfg.Limits).Reasons == 0 {
 		g.answering.open()
 		g.ready.open()

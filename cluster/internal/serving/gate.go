@@ -71,6 +71,7 @@ type Gate struct {
 	isBehind         atomic.Bool                           // the last attempt got a read index, but the node had not applied it in time
 	revoked          atomic.Pointer[storage.CertificateID] // the own certificate, if nodes have refused it since the last confirmation
 	try              atomic.Pointer[try]                   // the newest, since the node became isolated or ceased to be
+	standstill       standstill
 
 	// The start alone.
 	replayed   atomic.Pointer[fsm.FSM]         // the state from the node's own log, until the first confirmation

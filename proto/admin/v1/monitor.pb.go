@@ -644,6 +644,8 @@ type NodeFacts struct {
 	SnapshotError string            `protobuf:"bytes,24,opt,name=snapshot_error,json=snapshotError,proto3" json:"snapshot_error,omitempty"`                                                // why the last attempt to take a snapshot failed; empty if it did not fail
 	Failing       map[string]string `protobuf:"bytes,25,rep,name=failing,proto3" json:"failing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`       // the node's other work in the background whose last attempt failed, in words, with the error
 	NewTerms      *uint64           `protobuf:"varint,26,opt,name=new_terms,json=newTerms,proto3,oneof" json:"new_terms,omitempty"`                                                        // by how much Raft's term rose while leader_losses was counted; absent if the node runs an older version
+	SyncMs        uint64            `protobuf:"varint,27,opt,name=sync_ms,json=syncMs,proto3" json:"sync_ms,omitempty"`                                                                    // how long one fsync of the Raft log takes at present
+	StandstillMs  uint64            `protobuf:"varint,28,opt,name=standstill_ms,json=standstillMs,proto3" json:"standstill_ms,omitempty"`                                                  // for how long the cluster has committed next to nothing, although it had leaders
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -842,6 +844,20 @@ func (x *NodeFacts) GetFailing() map[string]string {
 func (x *NodeFacts) GetNewTerms() uint64 {
 	if x != nil && x.NewTerms != nil {
 		return *x.NewTerms
+	}
+	return 0
+}
+
+func (x *NodeFacts) GetSyncMs() uint64 {
+	if x != nil {
+		return x.SyncMs
+	}
+	return 0
+}
+
+func (x *NodeFacts) GetStandstillMs() uint64 {
+	if x != nil {
+		return x.StandstillMs
 	}
 	return 0
 }
@@ -1109,7 +1125,7 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\bsilenced\x18\v \x01(\tR\bsilenced\x12\x1c\n" +
 	"\tcustomers\x18\f \x01(\x04R\tcustomers\x12\x12\n" +
 	"\x04size\x18\r \x01(\tR\x04size\"\x11\n" +
-	"\x0fGetFactsRequest\"\xda\b\n" +
+	"\x0fGetFactsRequest\"\x98\t\n" +
 	"\tNodeFacts\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tuptime_ms\x18\x02 \x01(\x04R\buptimeMs\x12 \n" +
@@ -1138,7 +1154,9 @@ const file_admin_v1_monitor_proto_rawDesc = "" +
 	"\apartial\x18\x17 \x01(\v2\".leasehold.admin.v1.PartialAnswersR\apartial\x12%\n" +
 	"\x0esnapshot_error\x18\x18 \x01(\tR\rsnapshotError\x12D\n" +
 	"\afailing\x18\x19 \x03(\v2*.leasehold.admin.v1.NodeFacts.FailingEntryR\afailing\x12 \n" +
-	"\tnew_terms\x18\x1a \x01(\x04H\x01R\bnewTerms\x88\x01\x01\x1a=\n" +
+	"\tnew_terms\x18\x1a \x01(\x04H\x01R\bnewTerms\x88\x01\x01\x12\x17\n" +
+	"\async_ms\x18\x1b \x01(\x04R\x06syncMs\x12#\n" +
+	"\rstandstill_ms\x18\x1c \x01(\x04R\fstandstillMs\x1a=\n" +
 	"\x0fUnresolvedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

@@ -11,7 +11,7 @@ func backupRules() []Rule {
 	return []Rule{{
 		ID: "backup-old", About: Node, Severity: Warning, Alert: time.Hour, Find: backupOld,
 		Means:    "Backups are set up on a node, and its newest verified one is two periods old, or none has worked yet.",
-		Effect:   "None now. If all nodes are lost, the leases, the policy and the revocations can only be restored as they were then.",
+		Effect:   "If all nodes are lost, the leases, the policy and the revocations can only be restored as they were then.",
 		Cure:     "Look on that node why the timer makes no backups. To do without them there, disable it, and remove backup.json from the data directory.",
 		Commands: []string{"systemctl status leasehold-backup.timer leasehold-backup", "systemctl restart leasehold-backup"},
 	}}

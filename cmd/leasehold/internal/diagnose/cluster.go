@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +11,11 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-const cureNoQuorum = "Start the missing voters, or repair the network to them. If they are only cut off, they may have a leader: run doctor there. " +
+// cureMTU follows the advice to open ports: a line that loses only large packets looks like a closed port.
+const cureMTU = "If the ports are open, check whether large packets are lost (MTU)."
+
+const cureNoQuorum = "Start the missing voters, or repair the network to them. " + cureMTU +
+	" If the voters are only cut off, they may have a leader: run doctor there. " +
 	"Only if they are lost for good, see Lost quorum in docs/recovery.md."
 
 func clusterRules() []Rule {
@@ -22,6 +27,12 @@ func clusterRules() []Rule {
 		Cure:     cureNoQuorum,
 		Commands: []string{"leasehold status"},
 	}, {
+		ID: NothingStored, About: Cluster, Severity: Critical, Alert: 30 * time.Second, Find: nothingStored, HiddenBy: []string{NoQuorum},
+		Means:    "The cluster has a leader, but its log has stood still for 25 s. Or an agent's changes have waited for a minute, and no source has stored any meanwhile.",
+		Effect:   "New and moved customers are missing, also from answers that end with success. The agents keep the changes.",
+		Cure:     "Check whether the lines between the nodes, and from the agents, lose large packets (MTU). Then look at the nodes' disks, and at the leader's log.",
+		Commands: []string{"ping -M do -s 1452 NODE", "journalctl -u leasehold -p warning"},
+	}, {
 		ID: "not-founded", About: Cluster, Severity: Critical, Alert: 5 * time.Minute, Find: notFounded,
 		Unless: "leasehold_leader == 1",
 		Means:  "The node is in no cluster yet, and waits for others.",
@@ -30,16 +41,16 @@ func clusterRules() []Rule {
 	}, {
 		ID: "no-redundancy", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: noRedundancy,
 		Means:  "The cluster has two voters, a voter cannot reach the Raft port of another, or a node that the cluster needs has no vote yet. The last is a note in the first minute of that node.",
-		Effect: "None now. If a voter stops, new leases and complete answers stop. If its disk is lost too, the cluster must be recovered.",
+		Effect: "If a voter stops, new leases and complete answers stop. If its disk is lost too, the cluster must be recovered.",
 		Cure: "Stop no node now. If a node cannot reach another, check the firewalls, and the address that DNS gives for its name. " +
 			"A new node gets its vote at most 10 s after it has caught up. If there are only two nodes, add a third.", Commands: []string{"leasehold status"},
 	}, {
 		ID: "dns", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: unresolvedNames,
 		Means:  "DNS does not give a node the address of another member.",
-		Effect: "None while no address changes: nodes, agents and routers use the last one. An agent or a router that starts now finds no node by name.",
+		Effect: "Nodes, agents and routers use the last address that they know. An agent or a router that starts now finds no node by name.",
 		Cure:   "Repair DNS, or write the nodes' names into /etc/hosts.",
 	}, {
-		ID: "leader-unstable", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: leaderUnstable, HiddenBy: []string{NoQuorum},
+		ID: "leader-unstable", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: leaderUnstable, HiddenBy: []string{NoQuorum, NothingStored},
 		Means:  "A node has lost its leader, or as leader its majority, four times in 15 minutes. Planned restarts do not count.",
 		Effect: "Each election holds up answers for up to two seconds.",
 		Cure:   "Look for lost packets between the nodes, a busy machine or a slow disk. Between distant sites, raise raft.leader_lease, raft.heartbeat_timeout and raft.election_timeout.",
@@ -51,7 +62,7 @@ func clusterRules() []Rule {
 	}, {
 		ID: "other-cluster", About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: otherCluster,
 		Means:  "Nodes of another cluster are in this cluster's gossip.",
-		Effect: "None now. A new node may not know which cluster to join.",
+		Effect: "A new node may not know which cluster to join.",
 		Cure:   "Correct cluster.join or cluster.name. See Two clusters hear each other in docs/details/nodes.md.",
 	}}
 }
@@ -108,14 +119,56 @@ func noQuorum(o *adminv1.Overview) []*Finding {
 	if len(nodeRevoked(o)) > 0 {
 		f.Evidence += ". Certificates of nodes are revoked"
 		f.Cure = "Give the revoked nodes new certificates, and start the other voters. See A key is lost in docs/security.md."
+	} else if 2*len(silent) < voters && slices.ContainsFunc(o.GetFacts(), hasSlowSyncs) {
+		f.Evidence += ". That is a majority, but disks are slow"
+		f.Cure = cureSlowDisk
 	} else if 2*len(silent) < voters && len(unresolvedNames(o))+len(diskStalled(o)) == 0 {
-		f.Evidence += ". That is a majority, so their Raft ports are probably closed to each other"
+		f.Evidence += ". That is a majority, so their Raft ports are probably closed to each other, or large packets are lost"
 	}
 	nodes := o.GetStatus().GetNodes()
 	if !slices.ContainsFunc(nodes, func(n *adminv1.NodeStatus) bool { return n.GetReady() || hasReason(n, notready.Partial) }) {
 		f.Effect = "These nodes get no lease changes, and give relays no leases. A relay that restarts now, and reaches no other node, lacks all routes."
 	}
 	return []*Finding{withPartial(f, o, nodes...)}
+}
+
+// longStandstill is longer than it takes to replace one leader that commits nothing.
+const longStandstill = 25 * time.Second
+
+func nothingStored(o *adminv1.Overview) []*Finding {
+	evidence := cmp.Or(describeStandstill(o), describeWaitingChanges(o))
+	if evidence == "" {
+		return nil
+	}
+	return []*Finding{{Title: "The cluster stores no leases", Evidence: evidence}}
+}
+
+// describeStandstill returns "" unless a node has proof that the log stands still.
+func describeStandstill(o *adminv1.Overview) string {
+	for _, n := range o.GetFacts() {
+		if still := milliseconds(n.GetStandstillMs()); still > longStandstill {
+			return fmt.Sprintf("%s is in touch with a leader, and has got next to no entries for %s", n.GetName(), Span(still))
+		}
+	}
+	return ""
+}
+
+// describeWaitingChanges returns "" unless changes wait while no source stores any. The log may go on with the leader's own entries.
+func describeWaitingChanges(o *adminv1.Overview) (evidence string) {
+	if !slices.ContainsFunc(o.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool { return n.GetName() == o.GetNode() && n.GetReady() }) {
+		return "" // this node may lack the newest batches
+	}
+	for _, s := range o.GetSources().GetSources() {
+		if o.GetStatus().GetClockMs()-s.GetLastBatchMs() <= time.Minute.Milliseconds() {
+			return ""
+		}
+		for _, a := range s.GetAgents() {
+			if lag := milliseconds(a.GetLagMs()); a.GetConnected() && lag > time.Minute {
+				evidence = fmt.Sprintf("the changes of %s have waited for %s", s.GetName(), Span(lag))
+			}
+		}
+	}
+	return evidence
 }
 
 func notFounded(o *adminv1.Overview) []*Finding {

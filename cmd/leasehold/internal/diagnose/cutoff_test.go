@@ -22,8 +22,8 @@ func TestFindingsAboutANodeThatIsPartlyCutOff(t *testing.T) {
 	)
 	for facts, want := range map[string]string{
 		well + ipv4 + `facts {name: "n3" unreachable: "n1"}`:                                       sizeUnknown + " DHCPv4 proofs come from the leader, n1. So relays that ask n3 get no answer",
-		well + ipv4 + `facts {name: "n3" unreachable: "n2"}`:                                       "cannot reach n2: " + sizeNoCustomer + " None now.",
-		well + `facts {name: "n3" unreachable: "n1"}`:                                              "cannot reach n1: " + sizeNoCustomer + " None now.",
+		well + ipv4 + `facts {name: "n3" unreachable: "n2"}`:                                       "cannot reach n2: " + sizeNoCustomer + " After a change",
+		well + `facts {name: "n3" unreachable: "n1"}`:                                              "cannot reach n1: " + sizeNoCustomer + " After a change",
 		`status {term: 2 ` + leads + follows + deaf + `}`:                                          "n3 does not hear the leader",
 		`status {term: 3 ` + leads + follows + deaf + `}`:                                          "n3 is not ready",
 		`node: "n3" status {` + gone + gone + deaf + `}`:                                           "what n3 sees: the others may run",

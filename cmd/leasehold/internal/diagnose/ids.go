@@ -3,6 +3,7 @@ package diagnose
 // The ids of the rules that code outside the rule refers to. Operators use the ids in alerts and in findings.silence, so they never change.
 const (
 	NoQuorum          = "no-quorum"
+	NothingStored     = "nothing-stored"
 	NodeDown          = "node-down"
 	NodesDiffer       = "nodes-differ"
 	NodeRevoked       = "node-revoked"

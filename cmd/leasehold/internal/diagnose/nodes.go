@@ -16,7 +16,8 @@ import (
 
 const (
 	cureDiskStalled = "Look at the disk of the node's data directory, and for a backup that freezes it. The node goes on by itself when the disk does."
-	cureNodeDown    = "Look at the node's own machine. See A node is not ready in docs/messages.md."
+	cureNodeDown    = "Look at the node's own machine, and whether its line loses large packets (MTU). See A node is not ready in docs/messages.md."
+	cureSlowDisk    = "Find what else keeps the storage busy, or move the data directory to a faster disk."
 )
 
 func nodeRules() []Rule {
@@ -40,10 +41,10 @@ func nodeRules() []Rule {
 		ID: PeerBlocked, About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: peerBlocked, HiddenBy: []string{NoQuorum, NodeDown},
 		Means:  "A node runs, but another node does not reach one of its ports.",
 		Effect: "A node that does not reach the leader gives relays no answer for free IPv4 addresses, and no complete DHCPv4 bulk answer. Between other nodes there is no effect until the leader changes.",
-		Cure:   "Open the ports 5470 and 5471 (TCP) and 5472 (TCP and UDP) between all nodes, in both directions.",
+		Cure:   "Open the ports 5470 and 5471 (TCP) and 5472 (TCP and UDP) between all nodes, in both directions. " + cureMTU,
 	}, {
 		ID: Disk, About: Node, Severity: Warning, Alert: 10 * time.Minute, Find: diskFullOrSlow,
-		Means:  "A node cannot take snapshots, or its disk has no room for two more, or more than one write in twenty took over 100 ms.",
+		Means:  "A node cannot take snapshots, or its disk has no room for two more, or more than one write in twenty took over 100 ms, or an fsync takes 250 ms.",
 		Effect: "A node whose disk is full stops. A slow disk delays new leases, and can cause elections.",
 		Cure:   "Make room in the node's data directory, or move it to a disk of its own.",
 	}, {
@@ -54,13 +55,13 @@ func nodeRules() []Rule {
 	}, {
 		ID: "clock", About: Node, Severity: Warning, Alert: 15 * time.Minute, Find: clockSkew,
 		Means:  "The clock of a node, an agent or a DHCP server is more than a minute off.",
-		Effect: "None now: leases run by cluster time. Times in logs mislead, and certificates may be refused.",
+		Effect: "Leases run by cluster time. Times in logs mislead, and certificates may be refused.",
 		Cure:   "Check NTP on that machine. See Wrong clocks in docs/troubleshooting.md.", Commands: []string{"timedatectl"},
 	}, {
 		ID: "certificate", About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: expiringCertificates,
 		Means:  "A certificate of a node or an agent, or their authority, ends within 30 days and in the last quarter of its lifetime. Critical within 7 days.",
 		Effect: "When it has ended, new connections with it are refused: leases stop coming, or relays get no answers.",
-		Cure:   "Renew it and copy it; no restart is needed. See Replace certificates in docs/security.md.",
+		Cure:   "Renew it and copy it; no restart is needed. See Replace certificates in docs/details/certificates.md.",
 	}, {
 		ID: "node-config", About: Node, Severity: Warning, Alert: 30 * time.Minute, Find: nodeConfig,
 		Means:  "A node has refused its file at a reload, or has lowered a limit because it may not open enough files.",
@@ -113,11 +114,11 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 			continue // it leads Raft and gossips, so it runs: peerBlocked reports it
 		case n.GetState() == stateUnreachable:
 			f.Title, f.Evidence = n.GetName()+" does not answer", n.GetGrpcAddress()+": "+terminal.WithoutAddress(n.GetGrpcAddress(), why)
-			f.Cure, f.Commands = "Look whether it runs. If it does, the network or a firewall cuts it off. On "+n.GetName()+":", []string{"systemctl status leasehold", "leasehold doctor"}
+			f.Cure, f.Commands = "Look whether it runs. If it does, the network or a firewall cuts it off. "+cureMTU+" On "+n.GetName()+":", []string{"systemctl status leasehold", "leasehold doctor"}
 		case isStarting(o, n) && !hasReason(n, notready.Diverged, notready.Removed, notready.Waiting, notready.Isolated):
 			continue
 		case hasReason(n, notready.NoLeader) && Leader(o.GetStatus()) != "":
-			f.Title, f.Cure = n.GetName()+" does not hear the leader", fmt.Sprintf("Open its port %s (TCP) to all nodes.", port)
+			f.Title, f.Cure = n.GetName()+" does not hear the leader", fmt.Sprintf("Open its port %s (TCP) to all nodes. %s", port, cureMTU)
 		case hasReason(n, notready.Waiting):
 			f.Cure, f.Commands = "Start the agents: the leader waits until they have reported which leases were renewed.", []string{"leasehold sources"}
 		}
@@ -148,7 +149,7 @@ func peerBlocked(o *adminv1.Overview) (out []*Finding) {
 		who := strings.Join(from, " and ")
 		f := &Finding{Subject: n.GetName(), Title: fmt.Sprintf("%s cannot reach %s", who, n.GetName()),
 			Evidence: fmt.Sprintf("no answer from %s, although the node is heard in the gossip", n.GetGrpcAddress()),
-			Effect:   "None now. After a change of leader, agents or relays at one of these nodes may get no answers."}
+			Effect:   "After a change of leader, agents or relays at one of these nodes may get no answers."}
 		if n.GetName() == Leader(o.GetStatus()) && slices.ContainsFunc(o.GetSources().GetSources(), (*adminv1.Source).GetIpv4) {
 			f.Size = sizeUnknown
 			f.Effect = fmt.Sprintf("DHCPv4 proofs come from the leader, %s. So relays that ask %s get no answer for free IPv4 addresses, and their DHCPv4 bulk queries end in doubt. "+
@@ -160,9 +161,13 @@ func peerBlocked(o *adminv1.Overview) (out []*Finding) {
 }
 
 const (
-	minSnapshotSize = 32 << 20        // the minimum size, in octets, that is assumed for a snapshot and its log
-	slowWriteGrace  = 5 * time.Minute // how long after a node's start slow writes are not reported; they are normal while it catches up
+	minSnapshotSize = 32 << 20               // the minimum size, in octets, that is assumed for a snapshot and its log
+	slowWriteGrace  = 5 * time.Minute        // how long after a node's start slow writes are not reported; they are normal while it catches up
+	syncLimit       = 500 * time.Millisecond // docs/requirements.md
 )
+
+// hasSlowSyncs reports whether a node's disk comes near syncLimit.
+func hasSlowSyncs(n *adminv1.NodeFacts) bool { return milliseconds(n.GetSyncMs()) >= syncLimit/2 }
 
 func diskFullOrSlow(o *adminv1.Overview) (out []*Finding) {
 	for _, n := range o.GetFacts() {
@@ -174,6 +179,10 @@ func diskFullOrSlow(o *adminv1.Overview) (out []*Finding) {
 		case n.DiskFree != nil && n.GetDiskFree() < needed:
 			out = append(out, &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " is nearly full",
 				Evidence: fmt.Sprintf("%d MiB are free; two snapshots need %d MiB", n.GetDiskFree()>>20, needed>>20)})
+		case hasSlowSyncs(n):
+			out = append(out, &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " is slow", Cure: cureSlowDisk,
+				Evidence: fmt.Sprintf("an fsync takes %d ms; the limit is %d ms", n.GetSyncMs(), syncLimit.Milliseconds()),
+				Effect:   "New leases, answers and elections take longer. Beyond the limit, the cluster may have no leader."})
 		case milliseconds(n.GetUptimeMs()) > slowWriteGrace && n.GetSlowWrites() > max(n.GetWrites()/20, 10):
 			out = append(out, &Finding{Subject: n.GetName(), Title: "The disk of " + n.GetName() + " is slow",
 				Evidence: fmt.Sprintf("%d of %d writes took more than 100 ms", n.GetSlowWrites(), n.GetWrites())})

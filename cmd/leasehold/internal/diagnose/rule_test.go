@@ -54,6 +54,7 @@ func TestThresholds(t *testing.T) {
 		leader   = `nodes {name: "n1" state: "leader" voter: true ready: true} `
 		follower = `nodes {name: "n2" state: "follower" voter: true ready: true} `
 		gone     = `nodes {name: "n3" state: "unreachable" voter: true grpc_address: "[::3]:5470" reasons: "dial tcp [::3]:5470: connect: connection refused"} `
+		late     = `sources {sources {name: "k" agents {connected: true lag_ms: 61000}}}`
 		deaf     = `nodes {name: "n3" state: "candidate" voter: true raft_address: "[::3]:5471" reasons: "no leader: x"} `
 	)
 	for facts, want := range map[string]string{
@@ -88,6 +89,12 @@ func TestThresholds(t *testing.T) {
 		`facts {name: "n1" leader_losses: 4 new_terms: 0}`:                                                                                       "between the leader and n1 breaks",
 		`facts {name: "n1" leader_losses: 4 new_terms: 4}`:                                                                                       "The cluster loses its leader",
 		`facts {name: "n1" leader_losses: 4}`:                                                                                                    "The cluster loses its leader",
+		`facts {name: "n1" sync_ms: 249}`:                                                                                                        "",
+		`facts {name: "n1" sync_ms: 250}`:                                                                                                        "disk n1: The disk of n1 is slow; an fsync takes 250 ms",
+		`facts {name: "n1" standstill_ms: 17000}`:                                                                                                "",
+		`facts {name: "n1" standstill_ms: 26000 leader_losses: 4}`:                                                                               "critical nothing-stored",
+		`node: "n1" status {clock_ms: 61000 ` + leader + `} ` + late:                                                                             "critical nothing-stored",
+		`node: "n1" status {clock_ms: 59000 ` + leader + `} ` + late:                                                                             "warning source-lagging",
 		`facts {name: "n1" leader_losses: 3}`:                                                                                                    "",
 		`facts {name: "n1" certificates {not_after: 72000 lifetime: 86400}}`:                                                                     "",
 		`facts {name: "n1" certificates {not_after: 3600 lifetime: 86400}}`:                                                                      "critical certificate n1: A certificate of n1 ends in 60 min",

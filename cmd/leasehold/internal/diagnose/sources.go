@@ -158,14 +158,14 @@ func sourceRules() []Rule {
 		ID: "source-proves-less", About: Source, Severity: Note, Find: sourceProvesLess,
 		Means:  "The way in which a DHCP server is fed cannot prove at every moment that the cluster has all its leases.",
 		Effect: "With an old agent, a new lease may be called free for a moment. Otherwise some queries that find no lease get no answer.",
-		Cure:   "For a Kea with an SQL database, see docs/kea-database.md. Otherwise see What an agent can prove in docs/ipv4.md.",
+		Cure:   "For a Kea with an SQL database, see docs/kea-database.md. Otherwise see What an agent can prove in docs/internals/proofs.md.",
 	}, {
 		ID: SourceSilent, About: Source, Severity: Warning, Find: sourceSilent, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
 		Means:  "A source has sent no change for ten times its usual pause, or none since its agent started, and for at least findings.source_silence.",
 		Effect: "If the DHCP server has stopped or hears no clients, they get no leases. If it works, relays miss them.",
 		Cure:   "Look whether the DHCP server runs and still gives leases, and whether the agent reads the right file.",
 	}, {
-		ID: SourceLagging, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourceLagging, HiddenBy: []string{NoQuorum},
+		ID: SourceLagging, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourceLagging, HiddenBy: []string{NoQuorum, NothingStored},
 		Means:  "An agent's changes have waited for more than a minute, or changes or records were refused in the last ten minutes. For records it ends with a resync that leaves no lease out.",
 		Effect: "Relays miss these leases.",
 		Cure:   `The agent's log names each record after "cannot use", and each change after "was refused". On the agent's machine:`, Commands: []string{"journalctl -u leasehold-feed -p warning"},

@@ -64,6 +64,8 @@ func (m *Monitor) facts() *adminv1.NodeFacts {
 	f := m.deps.Own()
 	m.own.applyWindow(f, ready, time.Now())
 	f.Name, f.UptimeMs = m.deps.Node.Name(), uint64(time.Since(m.started).Milliseconds())
+	f.SyncMs = uint64(m.deps.Node.SyncTime().Milliseconds())
+	f.StandstillMs = uint64(m.deps.Node.Standstill().Milliseconds())
 	p := m.deps.Node.PartialStatus()
 	f.Partial = &adminv1.PartialAnswers{LeftMs: uint64(p.Left.Milliseconds()), Refusal: string(p.Refusal), AgeMs: uint64(p.Age.Milliseconds())}
 	if m.deps.Node.DiskStalled() != nil { // reading may hang, too

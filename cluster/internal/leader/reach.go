@@ -1,0 +1,86 @@
+package leader
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/cluster/internal/contract"
+	"github.com/leasehold/leasehold/cluster/internal/routine"
+	"github.com/leasehold/leasehold/cluster/internal/survey"
+	"github.com/leasehold/leasehold/cluster/membership"
+)
+
+// Leases reach the leader by gRPC, and Raft keeps a leader whose gRPC port is closed. A firewall may block only one direction, so the leader
+// cannot test that itself. Its followers call it, and it gives way if no call arrives.
+
+const (
+	callInterval = 3 * time.Second
+	callPatience = 15 * time.Second
+	callLevel    = 14 // nodes that know this format level call their leader
+	// mostDoublings limits how far callPatience grows. If all gRPC ports are closed, another leader is no better.
+	mostDoublings = 6
+)
+
+// CallLeaders calls each leader that this node follows by gRPC, again and again, until ctx ends.
+func (l *Leader) CallLeaders(ctx context.Context) {
+	for routine.Pause(ctx, callInterval) {
+		if _, id := l.replica.Raft().LeaderWithID(); id != "" && string(id) != l.replica.ID() {
+			calling, cancel := context.WithTimeout(ctx, survey.Timeout)
+			l.survey.Term(calling, raft.Server{ID: id}) // only its arrival matters
+			cancel()
+		}
+	}
+}
+
+// NoteCall records that another node has reached this one by gRPC.
+func (l *Leader) NoteCall() {
+	l.calledAt.Store(int64(l.replica.Instant()))
+	l.gaveWay.Store(0)
+}
+
+// watchCalls hands over leadership if no other node calls.
+func (t *term) watchCalls(ctx context.Context) {
+	since := t.replica.Instant()
+	for routine.Pause(ctx, callInterval) {
+		since = max(since, time.Duration(t.calledAt.Load()))
+		if t.replica.Instant()-since < callPatience<<min(t.gaveWay.Load(), mostDoublings) {
+			continue
+		}
+		if !t.hearsOlderNode(ctx) && t.giveWay(ctx, "no other node reaches the leader's gRPC port") {
+			t.gaveWay.Add(1)
+		}
+		since = t.replica.Instant()
+	}
+}
+
+// hearsOlderNode reports whether another member answers that is too old to call its leader.
+func (t *term) hearsOlderNode(ctx context.Context) bool {
+	for d := range t.survey.DescribeAll(ctx, t.replica.Members()) {
+		if d.NodeID != t.replica.ID() && d.MaxLevel < callLevel {
+			return true
+		}
+	}
+	return false
+}
+
+// giveWay hands leadership to any other voter, if possible to one that is alive by gossip. It reports whether the term has ended.
+func (t *term) giveWay(ctx context.Context, why string) bool {
+	others := slices.DeleteFunc(t.replica.Members(), func(m contract.Member) bool { return !m.Voter || m.ID == t.replica.ID() })
+	if len(others) == 0 {
+		return false
+	}
+	if alive := slices.DeleteFunc(slices.Clone(others), func(m contract.Member) bool { return m.Gossip != membership.Alive }); len(alive) > 0 {
+		others = alive
+	}
+	next := others[rand.IntN(len(others))]
+	t.log.Warn(why+"; handing over leadership", "to", next.Name)
+	if err := t.replica.HandOver(ctx, next); err != nil && ctx.Err() == nil {
+		t.log.Warn("cannot hand over leadership yet; retrying", "error", err)
+		return false
+	}
+	return true
+}
