@@ -24,7 +24,7 @@ type Config struct {
 
 	HeartbeatTimeout  time.Duration // a follower starts an election if it hears from no leader for 1 to 2 times this duration
 	ElectionTimeout   time.Duration // a candidate starts a new election if it has no result after 1 to 2 times this duration
-	LeaderLease       time.Duration // a leader steps down if it reaches no majority for this long; must exceed the longest disk stall
+	LeaderLease       time.Duration // a leader steps down if it reaches no majority for this long
 	ProbeInterval     time.Duration // how often a voter probes its leader; 0: a sixth of LeaderLease
 	ProbeMisses       int           // the leader counts as failed after this many unanswered probes in a row; 0 disables probes and early elections
 	SnapshotThreshold uint64        // a snapshot is taken after this many new log entries

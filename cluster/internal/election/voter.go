@@ -107,7 +107,8 @@ func (v *Voter) firstElection() time.Duration {
 		return v.cfg.LeaderLease // Raft has ended
 	}
 	rank := max(0, slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == v.replica.ID() }))
-	return max(0, v.cfg.LeaderLease-(v.replica.Instant()-v.replica.Began())) + time.Duration(rank)*v.cfg.LeaderLease/4
+	turn := v.cfg.LeaderLease/4 + v.replica.TimeOfSyncs(electionSyncs/2) // a candidate may store its term and vote before it asks
+	return max(0, v.cfg.LeaderLease-(v.replica.Instant()-v.replica.Began())) + time.Duration(rank)*turn
 }
 
 // setTimeouts sets how long the node waits without a leader before it stands for election, and then for the result.

@@ -56,7 +56,7 @@ raft:
   probe_interval: 0s
   probe_misses: 5
   # Without probes, followers notice the loss of a leader after one to three times heartbeat_timeout. An election without a winner is
-  # repeated after election_timeout. leader_lease must be a fifth longer than the slowest fsync.
+  # repeated after election_timeout. Slow disks, and elections that fail, get more time by themselves.
   heartbeat_timeout: 1s
   election_timeout: 1s
   leader_lease: 600ms

@@ -14,6 +14,12 @@ spec:
           annotations:
             summary: "{{ $labels.subject }}: No node that answers knows a leader."
             description: "These nodes get no lease changes, and give at most partial answers. A relay that restarts now, and reaches no other node, lacks the routes of new customers. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-quorum."
+        - alert: LeaseholdNothingStored
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"nothing-stored\"})"
+          for: 30s
+          annotations:
+            summary: "{{ $labels.subject }}: The cluster has a leader, but its log has stood still for 25 s. Or an agent's changes have waited for a minute, and no source has stored any meanwhile."
+            description: "New and moved customers are missing, also from answers that end with success. The agents keep the changes. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#nothing-stored."
         - alert: LeaseholdNotFounded
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"not-founded\"}) unless on (cluster) (leasehold_leader == 1)"
           for: 300s
@@ -25,13 +31,13 @@ spec:
           for: 300s
           annotations:
             summary: "{{ $labels.subject }}: The cluster has two voters, a voter cannot reach the Raft port of another, or a node that the cluster needs has no vote yet. The last is a note in the first minute of that node."
-            description: "None now. If a voter stops, new leases and complete answers stop. If its disk is lost too, the cluster must be recovered. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-redundancy."
+            description: "If a voter stops, new leases and complete answers stop. If its disk is lost too, the cluster must be recovered. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#no-redundancy."
         - alert: LeaseholdDns
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"dns\"})"
           for: 300s
           annotations:
             summary: "{{ $labels.subject }}: DNS does not give a node the address of another member."
-            description: "None while no address changes: nodes, agents and routers use the last one. An agent or a router that starts now finds no node by name. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#dns."
+            description: "Nodes, agents and routers use the last address that they know. An agent or a router that starts now finds no node by name. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#dns."
         - alert: LeaseholdLeaderUnstable
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leader-unstable\"})"
           for: 300s
@@ -49,7 +55,7 @@ spec:
           for: 1800s
           annotations:
             summary: "{{ $labels.subject }}: Nodes of another cluster are in this cluster's gossip."
-            description: "None now. A new node may not know which cluster to join. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#other-cluster."
+            description: "A new node may not know which cluster to join. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#other-cluster."
         - alert: LeaseholdServerNoSocket
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"server-no-socket\"})"
           for: 60s
@@ -300,7 +306,7 @@ spec:
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"disk\"})"
           for: 600s
           annotations:
-            summary: "{{ $labels.subject }}: A node cannot take snapshots, or its disk has no room for two more, or more than one write in twenty took over 100 ms."
+            summary: "{{ $labels.subject }}: A node cannot take snapshots, or its disk has no room for two more, or more than one write in twenty took over 100 ms, or an fsync takes 250 ms."
             description: "A node whose disk is full stops. A slow disk delays new leases, and can cause elections. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#disk."
         - alert: LeaseholdNodeTaskFailing
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-task-failing\"})"
@@ -313,7 +319,7 @@ spec:
           for: 900s
           annotations:
             summary: "{{ $labels.subject }}: The clock of a node, an agent or a DHCP server is more than a minute off."
-            description: "None now: leases run by cluster time. Times in logs mislead, and certificates may be refused. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#clock."
+            description: "Leases run by cluster time. Times in logs mislead, and certificates may be refused. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#clock."
         - alert: LeaseholdCertificate
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"certificate\"})"
           for: 300s
@@ -331,7 +337,7 @@ spec:
           for: 3600s
           annotations:
             summary: "{{ $labels.subject }}: Backups are set up on a node, and its newest verified one is two periods old, or none has worked yet."
-            description: "None now. If all nodes are lost, the leases, the policy and the revocations can only be restored as they were then. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#backup-old."
+            description: "If all nodes are lost, the leases, the policy and the revocations can only be restored as they were then. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#backup-old."
         - alert: LeaseholdArchiveBehind
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"archive-behind\"})"
           for: 300s
