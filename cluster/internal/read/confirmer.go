@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 // Machine is what reads need of the state machine.
 type Machine interface {
 	Wait(ctx context.Context, index uint64) error
+	Applied() uint64
 	Feed() *watch.Feed
 	Level() uint32
 }
@@ -58,6 +60,7 @@ type Confirmer struct {
 	firstVoter  atomic.Uint32 // selects the voter that the leader asks first
 	confirmedAt atomic.Int64  // the instant of the newest confirmation; negative: none
 	busyUntil   atomic.Int64  // the instant of the last read, plus idleAfter
+	goals       []goal        // those that Refresh has not reached yet, oldest first
 }
 
 // New returns a Confirmer whose CatchUp waits for at most hold. It starts nothing.
@@ -116,37 +119,68 @@ func (c *Confirmer) CatchUp(ctx context.Context) error {
 	return notfresh.With(cmp.Or(notfresh.Of(last), notfresh.NoLeader), fmt.Errorf("read: %w: %w", contract.ErrNotFresh, last))
 }
 
-// Refresh makes one attempt to get a confirmation. Unlike a read, it also waits until the newest documents, and no others, are in force.
+// Refresh makes one attempt to get a confirmation. Unlike a read, it also waits until the newest documents, and no others, are in force. A read
+// index that the node reaches too late for one call counts in a later one, so a node that stays some seconds behind is still confirmed.
+// Only one goroutine may call Refresh.
 func (c *Confirmer) Refresh(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, survey.Timeout)
 	defer cancel()
-	asked := c.replica.Instant()
-	if err := c.confirm(ctx); err != nil {
+	newest, err := c.askGoal(ctx)
+	if err != nil {
 		return err
 	}
+	c.goals = slices.DeleteFunc(c.goals, func(g goal) bool { return newest.asked-g.asked > goalLifetime })
+	c.goals = append(c.goals, newest)
+	for len(c.goals) > 1 && c.goals[1].Index <= c.sm.Applied() {
+		c.goals = slices.Delete(c.goals, 0, 1)
+	}
+	next := c.goals[0]
+	if err := c.reach(ctx, next); err != nil {
+		return err
+	}
+	c.goals = slices.Delete(c.goals, 0, 1)
 	if err := c.documents.Wait(ctx); err != nil {
 		return err
 	}
 	c.documents.DropAssumed()
-	c.confirmedSince(asked)
+	c.confirmedSince(next.asked)
 	return nil
 }
 
-// confirm asks for a read index and waits until it is applied here: then the node had, at the time of the call, everything
-// that was committed.
+// goalLifetime is how far a node may be behind and still count as in touch with the leader.
+const goalLifetime = 5 * time.Second
+
+// goal is a read index. A node that has applied it has everything that was committed when it asked.
+type goal struct {
+	contract.ReadIndex
+	asked  time.Duration
+	before replica.Candidacy
+}
+
+// confirm asks for a read index and waits until it is applied here.
 func (c *Confirmer) confirm(ctx context.Context) error {
-	before, asked := c.replica.Candidacy(), c.replica.Instant()
-	ri, err := c.ReadIndex(ctx)
+	g, err := c.askGoal(ctx)
 	if err != nil {
 		return err
 	}
-	if err := c.sm.Wait(ctx, ri.Index); err != nil {
-		return notfresh.With(notfresh.Behind, fmt.Errorf("wait for index %d: %w", ri.Index, err))
+	return c.reach(ctx, g)
+}
+
+func (c *Confirmer) askGoal(ctx context.Context) (g goal, err error) {
+	g = goal{before: c.replica.Candidacy(), asked: c.replica.Instant()}
+	g.ReadIndex, err = c.ReadIndex(ctx)
+	return g, err
+}
+
+// reach waits until a goal is applied here, and records the confirmation.
+func (c *Confirmer) reach(ctx context.Context, g goal) error {
+	if err := c.sm.Wait(ctx, g.Index); err != nil {
+		return notfresh.With(notfresh.Behind, fmt.Errorf("wait for index %d: %w", g.Index, err))
 	}
 	if c.documents.InForce() { // otherwise a node that was down would be ready before it enforces the newest documents
-		c.confirmedSince(asked)
+		c.confirmedSince(g.asked)
 	}
-	return c.replica.ConfirmMembership(before, ri)
+	return c.replica.ConfirmMembership(g.before, g.ReadIndex)
 }
 
 // Fresh returns the age of the newest confirmation. It returns false if there is none, or the node has diverged.
