@@ -15,6 +15,15 @@ func (n *Node) Propose(ctx context.Context, entry []byte) (*Pending, error) {
 	return n.leader.Propose(ctx, entry)
 }
 
+// Admit waits until the nodes have room for an entry with so many changes, so that reads never wait long for what is committed. Entries of a
+// backlog, such as a resync, take turns, and delay no others. The caller then calls Propose, and must call proposed once: with the proposal, or
+// with nil if there is none.
+//
+// Errors: ErrNotLeader, ErrNotRunning, or the error of ctx.
+func (n *Node) Admit(ctx context.Context, changes int, backlog bool) (proposed func(*Pending), err error) {
+	return n.leader.Admit(ctx, changes, backlog)
+}
+
 // IsLeader reports whether this node is the leader and accepts proposals.
 func (n *Node) IsLeader() bool { return n.leader.Accepting() == nil }
 

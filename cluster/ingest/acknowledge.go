@@ -3,6 +3,7 @@ package ingest
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -24,8 +25,10 @@ type pendingBatch struct {
 // acknowledge waits until the feeder's batches are applied, in order, and acknowledges them, until no more come. One acknowledgement
 // covers all batches that are done by then.
 func (l *localSession) acknowledge(ctx context.Context) error {
+	reassure := time.NewTicker(l.service.patience)
+	defer reassure.Stop()
 	for {
-		f, more, err := l.next(ctx)
+		f, more, err := l.next(ctx, reassure.C)
 		if err != nil {
 			return err
 		}
@@ -45,7 +48,7 @@ func (l *localSession) acknowledge(ctx context.Context) error {
 
 // next returns the next batch in flight. Before it blocks, it sends the pending acknowledgement. It also sends the requests for a look,
 // because only one goroutine may send on the stream.
-func (l *localSession) next(ctx context.Context) (f pendingBatch, more bool, err error) {
+func (l *localSession) next(ctx context.Context, reassure <-chan time.Time) (f pendingBatch, more bool, err error) {
 	for {
 		if err := l.sendLook(); err != nil {
 			return f, false, err
@@ -62,6 +65,8 @@ func (l *localSession) next(ctx context.Context) (f pendingBatch, more bool, err
 		case f, more = <-l.flights:
 			return f, more, nil
 		case <-l.looks.due:
+		case <-reassure:
+			l.reassure()
 		case <-ctx.Done():
 			return f, false, context.Cause(ctx)
 		}
@@ -80,7 +85,9 @@ func (f *pendingBatch) done() bool {
 // recordResult waits until a batch is applied, and adds its result to the next acknowledgement.
 func (l *localSession) recordResult(ctx context.Context, f pendingBatch) error {
 	result, err := f.pending.Wait(ctx)
+	l.taken.Add(-f.octets)
 	l.room.Release(f.octets)
+	l.waited = false
 	l.progress.unsettled.Add(-1)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -152,6 +159,7 @@ func (l *localSession) sendAck() error {
 		return nil
 	}
 	r := &ingestv1.FeedResponse_Ack{Ack: l.ack}
+	l.ackedSequence, l.ackedIndex = l.ack.Sequence, l.ack.Index
 	l.ack = nil
 	l.service.metrics.acks.Inc()
 	return l.stream.Send(&ingestv1.FeedResponse{Response: r})

@@ -1,6 +1,8 @@
 package ingest
 
 import (
+	"context"
+
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -24,6 +26,9 @@ type (
 	nodeClock    interface{ Now() binding.Time }
 	newsAwaiter  interface{ AwaitsNews() bool }
 	agentAwaiter interface{ AwaitsAgents() bool }
+	admitter     interface {
+		Admit(ctx context.Context, changes int, backlog bool) (proposed func(*cluster.Pending), err error)
+	}
 )
 
 var (
@@ -35,6 +40,7 @@ var (
 	_ roomChecker  = (*fsm.FSM)(nil)
 	_ comparer     = (*fsm.FSM)(nil)
 
+	_ admitter     = (*cluster.Node)(nil)
 	_ nodeClock    = (*cluster.Node)(nil)
 	_ newsAwaiter  = (*cluster.Node)(nil)
 	_ agentAwaiter = (*cluster.Node)(nil)
@@ -53,6 +59,7 @@ type optional struct {
 	comparer     comparer    // may be nil
 	awaitsNews   func() bool // see cluster.Node.AwaitsNews
 	awaitsAgents func() bool // see cluster.Node.AwaitsAgents
+	admit        func(ctx context.Context, changes int, backlog bool) (proposed func(*cluster.Pending), err error)
 }
 
 func findOptional(node Node, sessions Sessions) optional {
@@ -63,6 +70,9 @@ func findOptional(node Node, sessions Sessions) optional {
 		family:     func(string) binding.Family { return binding.AnyFamily },
 		checkRoom:  func(string, store.Statement) error { return nil },
 		takesPools: no, awaitsNews: no, awaitsAgents: no,
+		admit: func(context.Context, int, bool) (func(*cluster.Pending), error) {
+			return func(*cluster.Pending) {}, nil
+		},
 	}
 	if x, ok := sessions.(viewer); ok {
 		o.view, o.seesStore = x.View, true
@@ -93,6 +103,9 @@ func findOptional(node Node, sessions Sessions) optional {
 	}
 	if x, ok := node.(agentAwaiter); ok {
 		o.awaitsAgents = x.AwaitsAgents
+	}
+	if x, ok := node.(admitter); ok {
+		o.admit = x.Admit
 	}
 	o.comparer, _ = sessions.(comparer)
 	return o

@@ -60,18 +60,19 @@ type Service struct {
 	node     Node
 	sessions Sessions
 	optional
-	dialer  Dialer
-	log     *slog.Logger
-	metrics *Metrics
-	reports *reports
-	local   localSessions
-	first   firstSession
-	doubt   chan struct{} // has a value when the sources to vouch for may have changed
-	open    atomic.Int64
-	hold    time.Duration   // how long to wait for a leader: leaderHold
-	gap     time.Duration   // without a leader for this long, the changes that agents held are old: heldLong
-	running context.Context // ends when Stop is called
-	stop    context.CancelCauseFunc
+	dialer   Dialer
+	log      *slog.Logger
+	metrics  *Metrics
+	reports  *reports
+	local    localSessions
+	first    firstSession
+	doubt    chan struct{} // has a value when the sources to vouch for may have changed
+	open     atomic.Int64
+	hold     time.Duration   // how long to wait for a leader: leaderHold
+	patience time.Duration   // how often a session that waits for its turn is reassured: reassureEvery
+	gap      time.Duration   // without a leader for this long, the changes that agents held are old: heldLong
+	running  context.Context // ends when Stop is called
+	stop     context.CancelCauseFunc
 }
 
 // New returns an ingest service for the node. If log is nil, nothing is logged. If metrics is nil, no metrics are exported.
@@ -87,7 +88,8 @@ func New(node Node, sessions Sessions, dialer Dialer, log *slog.Logger, metrics 
 	reports := newReports(log, optional.comparer)
 	metrics.reports.Store(reports)
 	return &Service{node: node, sessions: sessions, optional: optional, dialer: dialer, log: log, metrics: metrics, reports: reports,
-		local: localSessions{all: map[string]map[*localSession]struct{}{}}, doubt: make(chan struct{}, 1), hold: leaderHold, gap: heldLong, running: running, stop: stop}
+		local: localSessions{all: map[string]map[*localSession]struct{}{}}, doubt: make(chan struct{}, 1), hold: leaderHold, gap: heldLong,
+		patience: reassureEvery, running: running, stop: stop}
 }
 
 // Stop ends all feeder sessions, including any that start later. The feeders then reconnect to another node.
@@ -206,7 +208,12 @@ func (s *Service) awaitSweep(ctx context.Context, source string) (fsm.SourceStat
 		if !x.Sweeping || s.awaitsNews() {
 			return x, nil
 		}
+		proposed, err := s.admit(ctx, s.sweepWork(), true)
+		if err != nil {
+			return x, err
+		}
 		tick, err := s.node.Propose(ctx, fsm.AppendTick(nil, sweepLimit))
+		proposed(tick)
 		if err != nil {
 			return x, err
 		}

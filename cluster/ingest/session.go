@@ -29,6 +29,7 @@ type localSession struct {
 	flights  chan pendingBatch   // closed when no more are proposed
 	limit    int64               // octets of batches that may be taken and not yet acknowledged
 	room     *semaphore.Weighted // how many of these octets are still free
+	taken    atomic.Int64        // and how many are not
 	convert  converter           // only the proposing goroutine uses it
 	refused  uint64              // bindings of a virtual network so far
 	hello    string              // the agent's name from the Hello; if empty, the first report gives it
@@ -40,6 +41,7 @@ type localSession struct {
 
 	family    binding.Family // of the Hello or of the first change; binding.AnyFamily until then. Only the proposing goroutine uses it
 	settled   bool           // whether the source was seen to have that family; likewise
+	resyncing bool           // whether a resync has begun in this session, and not ended; likewise
 	ipv4      atomic.Bool    // whether the session is known to be of an IPv4 source
 	assurance assurance
 	looks     looks
@@ -54,6 +56,10 @@ type localSession struct {
 
 	ack     *ingestv1.Ack // the next acknowledgement to send; nil if there is none
 	rewound bool          // whether the feeder was asked to rewind and has not yet
+
+	ackedSequence, ackedIndex uint64       // of the last acknowledgement, or of the Welcome
+	seenEntry                 binding.Time // the time of the newest log entry at the last call of reassure
+	waited                    bool         // whether a batch waited at that call, and none was applied since
 }
 
 // arrival is a batch that is to be proposed.
@@ -89,6 +95,7 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 		return notStartedError{fmt.Errorf("wait for other scripts of the source: %w", err)}
 	}
 	l := newLocalSession(s, stream, session, hello.GetInstance())
+	l.ackedSequence = applied
 	l.chooseName(hello)
 	if err := l.checkRoom(); err != nil {
 		return err
@@ -186,15 +193,11 @@ func (l *localSession) unknown() error {
 // propose proposes the received batches until there are no more, or one is invalid. Batches that were already proposed are still acknowledged.
 func (l *localSession) propose(ctx context.Context) error {
 	for a := range l.arrivals {
-		entry, err := l.entry(a.batch, a.received)
+		pending, err := l.proposeBatch(ctx, a)
 		if err != nil {
 			return err
 		}
-		a.recent = l.progress.happens
-		a.pending, err = l.service.node.Propose(ctx, entry)
-		if err != nil {
-			return fmt.Errorf("propose batch %d: %w", a.sequence, err)
-		}
+		a.pending, a.recent = pending, l.progress.happens
 		select {
 		case l.flights <- a.pendingBatch:
 		case <-ctx.Done():
@@ -214,6 +217,7 @@ func (l *localSession) enter(ctx context.Context, f *pendingBatch) error {
 	if err := l.room.Acquire(ctx, need); err != nil {
 		return fmt.Errorf("wait for room for batch %d: %w", f.sequence, context.Cause(ctx))
 	}
+	l.taken.Add(f.octets)
 	if f.sweep {
 		l.room.Release(need - f.octets)
 		f.before = l.service.source(l.session.Source).Bindings

@@ -33,6 +33,15 @@ type Pending struct {
 // Done returns a channel that is closed when the proposal has succeeded or failed, so that Wait does not block.
 func (p *Pending) Done() <-chan struct{} { return p.done }
 
+func (p *Pending) isDone() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
 // Wait blocks until the entry is committed by a majority and applied on this node, and returns the state machine's result. If Wait returns
 // ErrNotLeader or ErrBusy, the entry is certainly not in the log. If Wait returns ErrUnknown, the entry may or may not be in the log. Wait
 // also returns ErrUnknown when ctx ends first.

@@ -32,12 +32,14 @@ type term struct {
 	stage    atomic.Int32
 	awaited  atomic.Pointer[awaited]
 	notifier atomic.Pointer[transport.CommitNotifier] // nil until the term is ready
+
+	admission *admission
 }
 
 // newTerm returns a term that awaits the clock, unless this node has carried the time.
 func (l *Leader) newTerm(number uint64) *term {
 	clock, start, known := l.time.BeginTerm()
-	t := &term{Leader: l, number: number, clock: clock}
+	t := &term{Leader: l, number: number, clock: clock, admission: newAdmission()}
 	t.awaited.Store(&awaited{what: theClock})
 	if known {
 		t.begin(start)
@@ -66,7 +68,7 @@ func (t *term) run(ctx context.Context, duty func(context.Context)) {
 	t.stage.Store(ready)
 	t.replica.Notify()
 	t.log.Info("node leads the cluster", "term", t.number)
-	for _, loop := range []func(context.Context){t.keepClock, t.keepList, t.maintain, duty, t.raiseLevel, t.keepCheckpoints, t.watchCalls} {
+	for _, loop := range []func(context.Context){t.keepClock, t.keepList, t.maintain, duty, t.raiseLevel, t.keepCheckpoints, t.watchCalls, t.paceFeeders} {
 		work.Go(func() { loop(ctx) })
 	}
 	work.Wait()
