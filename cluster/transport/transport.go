@@ -67,7 +67,7 @@ func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 // See Transport.Hold.
 var ErrHeld = errors.New("not sent: this leader cannot commit entries")
 
-// Hold sets a callback that blocks a leader's messages. While the callback returns true, the transport sends no entries and no
+// Hold sets a callback that blocks a leader's messages. While the callback returns true, the transport sends no entries, snapshots or
 // heartbeats, so that the other nodes elect a new leader. Raft writes its log on one goroutine and sends messages from other
 // goroutines. Without Hold, a leader whose disk hangs would keep sending heartbeats and stay leader, although the cluster can
 // commit nothing. The callback must be safe for concurrent use.
@@ -139,6 +139,9 @@ func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, re
 // InstallSnapshot streams a Raft snapshot to a server, unless the server already has all entries that the snapshot covers. It
 // returns ErrReplaced if the leader has deleted the entries after the snapshot, and ErrDeposed if the leader's term is over.
 func (t *Transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if t.held() { // a follower that gets snapshots refuses to vote for another leader
+		return ErrHeld
+	}
 	if t.deposed(req.Term) {
 		return ErrDeposed
 	}
