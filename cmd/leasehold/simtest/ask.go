@@ -45,6 +45,7 @@ type answer struct {
 	pair   *pair
 	link   *link      // the link of a DHCPv6 bulk query
 	only   netip.Addr // the address of a query over UDP
+	client int        // the client of that address, if the query names it instead
 	asked  time.Time
 	ending ending
 	err    error
@@ -57,7 +58,7 @@ func newAnswer(n *node, p *pair) *answer {
 
 // covers reports whether the query asked for the lease.
 func (a *answer) covers(l *lease) bool {
-	return (a.link == nil || a.link == l.link) && (!a.only.IsValid() || a.only == l.address)
+	return (a.link == nil || a.link == l.link) && (!a.only.IsValid() || a.only == l.address) && (a.client == 0 || a.client == l.client)
 }
 
 // askForever is a relay that no cut concerns. It asks a node in all ways, every few seconds.
@@ -98,6 +99,8 @@ func (w *world) askInAllWays(n *node, on *link, addresses [2]netip.Addr, random 
 	case 0, 1:
 		w.judge(w.askUDP4(relay, n, addressIPv4(poolSize)))
 	case 2:
+		w.judge(w.askByMAC(relay, n, addresses[1]))
+	case 3:
 		a := w.askBulk6(w.guest.process, n, on)
 		w.with(func() { w.judgeGuest(a) })
 	}
@@ -107,6 +110,22 @@ func (w *world) askInAllWays(n *node, on *link, addresses [2]netip.Addr, random 
 func (w *world) askAfterGrant(l *lease) {
 	if pause(w.ctx, time.Microsecond) {
 		w.judge(w.askUDP4(w.operator, w.nodes[l.client%len(w.nodes)], l.address))
+	}
+}
+
+// askAfterNews is called when a subscriber has got a client. If its port is news, any node that is asked now must have it, too.
+func (w *world) askAfterNews(c *requestor.Client, leases map[netip.Addr]holder) {
+	l := w.pairs[0].byClient[clientOf(c.DUID)]
+	if l == nil || !l.known[l.port].IsZero() || !l.moved.Equal(l.renewed) {
+		return
+	}
+	if h := leases[l.address]; h.client == l.client && h.port == l.port {
+		l.noteKnown(h.port)
+		w.running.Go(func() {
+			if pause(w.ctx, time.Microsecond) {
+				w.judge(w.askUDP6(w.operator, w.nodes[l.client%len(w.nodes)], l.address))
+			}
+		})
 	}
 }
 
@@ -286,8 +305,26 @@ func (w *world) askBulk4(relay *process, n *node) *answer {
 func (w *world) askUDP4(relay *process, n *node, address netip.Addr) *answer {
 	a := newAnswer(n, w.pairs[1])
 	a.only = address
-	q := requestor4.Query{Address: address, Options: []dhcpv4.OptionCode{optionLeaseTime, optionRelayAgent}}
-	if got := exchange(relay, relay.machine.ipv4, netip.AddrPortFrom(n.computer.ipv4, ipv4Port), q.AppendUDP(nil, 1, relay.machine.ipv4)); got != nil {
+	return a.queryUDP4(relay, requestor4.Query{Address: address})
+}
+
+// askByMAC asks for the last client of an address.
+func (w *world) askByMAC(relay *process, n *node, address netip.Addr) *answer {
+	a := newAnswer(n, w.pairs[1])
+	a.only, a.client = address, -1
+	w.with(func() {
+		for _, l := range a.pair.leases {
+			if l.address == address {
+				a.client = max(a.client, l.client)
+			}
+		}
+	})
+	return a.queryUDP4(relay, requestor4.Query{MAC: macOf(a.client)})
+}
+
+func (a *answer) queryUDP4(relay *process, q requestor4.Query) *answer {
+	q.Options = []dhcpv4.OptionCode{optionLeaseTime, optionRelayAgent}
+	if got := exchange(relay, relay.machine.ipv4, netip.AddrPortFrom(a.node.computer.ipv4, ipv4Port), q.AppendUDP(nil, 1, relay.machine.ipv4)); got != nil {
 		must(a.readMessage4(got))
 		a.ending = complete
 	}

@@ -46,6 +46,9 @@ func (w *world) runCommand(name string, args []string) (output []string, err err
 		return outcome(w.changePolicy()), nil
 	case name == "forget":
 		return outcome(w.forgetMissing()), nil
+	case name == "flap":
+		w.flap()
+		return nil, nil
 	case name == "cure":
 		w.cureTerminated()
 		return nil, nil
@@ -189,7 +192,7 @@ func (w *world) setClocks(machines, text string) error {
 	}))
 }
 
-// changeDisk takes ok, hung, full, or the time that each write takes.
+// changeDisk takes ok, hung, full, or the time that a sync takes at most.
 func (w *world) changeDisk(name, state string) error {
 	nodes, err := w.findNodes([]string{name})
 	if err != nil {

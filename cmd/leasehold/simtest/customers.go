@@ -49,14 +49,15 @@ type lease struct {
 	removed map[*server]time.Time
 
 	// What has happened to it, as far as excuses.go asks.
-	givenUp          time.Time     // since when no server that counts has its newest transaction; zero: one has
-	mayBeEnded       bool          // it was wiped at a server, or a server was in maintenance when it was given up
-	lapsed           bool          // it was in use past shownUntil
-	looksLost        bool          // a server has loaded its data after the release, and before the cluster had to have that
-	unseenLoss       bool          // its server has last renewed it alone, perhaps before its agent saw that the partner was lost
-	grantedAgain     *server       // it has granted the lease while it was alone, although only its partner had it
-	readAhead        time.Duration // see noteClocks
+	givenUp      time.Time     // since when no server that counts has its newest transaction; zero: one has
+	mayBeEnded   bool          // it was wiped at a server, or a server was in maintenance when it was given up
+	lapsed       bool          // it was in use past shownUntil
+	looksLost    bool          // a server or its agent has restarted after the release, and before the cluster had to have that
+	unseenLoss   bool          // its server has last renewed it alone, perhaps before its agent saw that the partner was lost
+	grantedAgain *server       // it has granted the lease while it was alone, although only its partner had it
+	readAhead    time.Duration // see noteClocks
 
+	renewalDue time.Time         // since when the cluster must have its newest transaction, if that is after renewed
 	shownUntil time.Time         // the latest end that the cluster has given it
 	known      map[int]time.Time // by port: when the cluster first had it, or had to; port 0 stands for none
 }

@@ -87,7 +87,23 @@ func faultKinds() map[string]func(drawing) fault {
 			if state == "full" {
 				end = append(end, "stop "+n, "start "+n)
 			}
-			return fault{[]string{n}, []string{"disk " + n + " " + state}, end}
+			return fault{[]string{n, n + "'s disk"}, []string{"disk " + n + " " + state}, end}
+		},
+		"slow-array": func(d drawing) (f fault) { // all disks are slow, and the nodes may start on them
+			f.needs = []string{"node1's disk", "node2's disk", "node3's disk"}
+			sync := pick(d, "30ms", "150ms", "300ms", "500ms")
+			for _, n := range d.nodes() {
+				f.begin, f.end = append(f.begin, "disk "+n+" "+sync), append(f.end, "disk "+n+" ok")
+			}
+			if d.IntN(2) == 0 {
+				f.needs = append(f.needs, d.nodes()...)
+				f.begin = append(f.begin, "kill node1 node2 node3", "wait 20s", "start node1 node2 node3")
+			}
+			return f
+		},
+		"pause": func(d drawing) fault {
+			n := d.node()
+			return fault{needs: []string{n}, begin: []string{"freeze " + n, "wait " + pick(d, "300ms", "1s", "4s", "14s"), "thaw " + n}}
 		},
 		"agent": func(d drawing) fault {
 			server, agent, _ := d.server()
@@ -107,6 +123,10 @@ func faultKinds() map[string]func(drawing) fault {
 		"policy": func(d drawing) fault { return fault{begin: []string{"policy"}} },
 		"forget": func(d drawing) fault { return fault{begin: []string{"forget"}} },
 		"router": func(d drawing) fault { return simple("power-off", "power-on", "router") },
+		"routes": func(d drawing) fault {
+			return fault{[]string{"router"}, []string{pick(d, "stop", "kill") + " routes"}, []string{"start routes"}}
+		},
+		"flap": func(d drawing) fault { return fault{needs: []string{"router"}, begin: []string{"flap"}} },
 		"replace": func(d drawing) fault {
 			n := d.node()
 			return fault{[]string{n}, []string{"kill " + n}, []string{pick(d, "empty ", "remove ") + n, "start " + n}}

@@ -11,8 +11,8 @@ import (
 const (
 	// promptly is how long a change may take from a server to the cluster, and again from the cluster to a router.
 	promptly = 3 * time.Second
-	// writesOfAChange is for how many writes to a slow disk a change may wait in addition.
-	writesOfAChange = 10
+	// syncsOfAChange is for how many syncs of a slow disk a change may wait in addition, and syncsOfFailover the same for a failover.
+	syncsOfAChange, syncsOfFailover = 20, 60
 	// restart is how long the others may take to do without a node whose process has ended.
 	restart = 5 * time.Second
 	// failover is the same for a node that has fallen silent. It is also the time to find a majority that has returned.
@@ -35,10 +35,12 @@ const (
 	linkDelivery = askPause + offerTime
 	// longestRefusal is how long a node may wait for a leader before it gives partial answers (docs/failures.md, Partial answers).
 	longestRefusal = 20 * time.Second
-	// slowestDisk is the longest time for a write with which a node counts as well (docs/requirements.md).
-	slowestDisk = 50 * time.Millisecond
+	// slowestDisk is the longest time for a sync with which a node counts as well (docs/requirements.md).
+	slowestDisk = 500 * time.Millisecond
 	// lateExpiry is by how much a lease may end late (docs/internals/lease-ends.md, Overdue leases).
 	lateExpiry = 20 * time.Second
+	// longestTransit is by how much a lease may last longer, because its report was on its way for so long (docs/internals/agents.md).
+	longestTransit = 30 * time.Second
 	// keptEnds is for how long nodes report ended leases: active.catch_up, less a keepalive (docs/internals/protocol.md, Subscriptions).
 	keptEnds = 9 * time.Minute
 	// roundingSlack is by how much a lease may end early, because servers and answers have whole seconds.
@@ -138,7 +140,7 @@ func (p *pair) isOnlyGrantedAgain(l *lease) bool {
 func (p *pair) excuseReleasedLease(l *lease) excuse {
 	switch {
 	case l.looksLost: // docs/internals/lease-ends.md, If a lease is missing in a resync
-		return "the release looks like a loss, because the server has loaded its data before the release was delivered"
+		return "the release looks like a loss, because the server or its agent has restarted before it was delivered"
 	case p.hadWrongClockSince(l.began) && !p.dhcpd: // docs/failures.md, Wrong clocks
 		return "Kea may have deleted the lease only because its clock was set"
 	case p.world.recovered.After(l.until): // docs/recovery.md
@@ -165,6 +167,14 @@ func (p *pair) excuseExpiredLease(l *lease) excuse {
 		return "an agent cannot read its server, so the lease is overdue"
 	}
 	return ""
+}
+
+// excuseWrongTime returns why an answer may give a lease another end than its server has (docs/failures.md, Wrong clocks).
+func (p *pair) excuseWrongTime(l *lease) excuse {
+	if p.hadWrongClockSince(l.renewed.Add(-p.world.settings.lifetime)) || p.world.hasHadWrongNodeClock() {
+		return "a wrong clock has moved the end of the lease"
+	}
+	return p.excuseLostLease(l)
 }
 
 // hadWrongClockSince reports whether the clock of a server was wrong at some instant since t.
@@ -269,7 +279,7 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 		return "an agent cannot look at its server"
 	case !p.anyServer((*server).proves):
 		return "no server counts"
-	case w.longestWrite() > wellDisk:
+	case w.longestSync() > wellDisk:
 		return "a slow disk makes looks late"
 	case p.anyServer(func(s *server) bool { return s.lost.After(s.delivered) }), time.Since(p.lossReported) < w.settings.lifetime+bulkPatience:
 		return "a server may have lost leases that no agent has read"

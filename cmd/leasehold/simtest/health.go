@@ -29,6 +29,7 @@ type client struct {
 	port      uint16
 	paths     [3]spell  // by the node that is left out: the client works, and reaches the other two, which are a working majority
 	searching time.Time // until then it may be looking for another node
+	deafUntil time.Time // until then it may be waiting for a frozen node
 	served    spell     // it has had the time to find a working node
 	offering  spell     // it works, and reaches every machine of a node that has power
 }
@@ -85,10 +86,13 @@ func (w *world) mayHaveMajority(n, other *node) bool {
 func (w *world) timeToLeave(n *node, programs ...*program) time.Duration {
 	isFrozen := n.process != nil && n.hindered
 	if isFrozen || slices.ContainsFunc(programs, func(p *program) bool { return w.network.halfWorks(p.computer.machine, n.computer.machine) }) {
-		return halfLineFailover
+		return w.slowed(halfLineFailover)
 	}
-	return failover
+	return w.slowed(failover)
 }
+
+// slowed returns what becomes of the time for a failover on the present disks.
+func (w *world) slowed(d time.Duration) time.Duration { return d + syncsOfFailover*w.longestSync() }
 
 // mustBeUpToDate reports whether a node has belonged to a working majority for long enough. It stays behind if the third node leads, and reaches
 // only its partner (docs/failures.md, Partial answers).
@@ -108,7 +112,7 @@ func (w *world) mustBeUpToDate(n *node) bool {
 func (w *world) mustBeServed(c *client) bool {
 	for i, third := range w.nodes {
 		if a, b := w.others(i); c.paths[i].hasLasted(w.timeToLeave(third, a.program, b.program, c.program)) {
-			return time.Now().After(w.electing) && time.Now().After(c.searching)
+			return time.Now().After(w.electing) && time.Now().After(c.searching) && time.Now().After(c.deafUntil)
 		}
 	}
 	return false
@@ -123,7 +127,7 @@ func extend(until *time.Time, d time.Duration) {
 // disturbNode is called before something happens to a node. It gives those who depend on that node the time d to notice.
 func (w *world) disturbNode(n *node, d time.Duration) {
 	if n.leads() || !slices.ContainsFunc(w.nodes[:], (*node).leads) {
-		extend(&w.electing, d)
+		extend(&w.electing, w.slowed(d))
 	}
 	for _, c := range w.clients() {
 		w.disturbClient(c, n, d)
@@ -134,6 +138,18 @@ func (w *world) disturbNode(n *node, d time.Duration) {
 func (w *world) troubleNode(n *node) {
 	w.disturbNode(n, failover)
 	w.nodeTrouble = time.Now()
+}
+
+// noteFreeze gives the subscribers of a node the time to leave it, but only while it is frozen.
+func (w *world) noteFreeze(n *node, frozen bool) {
+	for _, f := range []*follower{w.router.routes, w.router.subscriber} {
+		if !w.network.isConnected(f.process, n.computer.machine) {
+			continue
+		}
+		if f.deafUntil = (time.Time{}); frozen {
+			f.deafUntil = time.Now().Add(activeTimeout)
+		}
+	}
 }
 
 func (w *world) disturbClient(c *client, n *node, d time.Duration) {
@@ -175,8 +191,8 @@ func (w *world) nodeOn(m *machine) *node {
 	return nil
 }
 
-// longestWrite returns how long a write takes at the slowest disk that works.
-func (w *world) longestWrite() (d time.Duration) {
+// longestSync returns how long a sync takes at the slowest disk that works.
+func (w *world) longestSync() (d time.Duration) {
 	for _, n := range w.nodes {
 		d = max(d, n.disk.Load().delay)
 	}
@@ -185,7 +201,7 @@ func (w *world) longestWrite() (d time.Duration) {
 
 // dueBefore returns the instant before which everything must have passed between the client and the cluster. It is zero if nothing is due.
 func (w *world) dueBefore(c *client) time.Time {
-	if t := time.Now().Add(-promptly - writesOfAChange*w.longestWrite()); c.served.covers(t) {
+	if t := time.Now().Add(-promptly - syncsOfAChange*w.longestSync()); c.served.covers(t) {
 		return t
 	}
 	return time.Time{}
@@ -199,7 +215,9 @@ func (p *pair) noteDeliveries() {
 			continue
 		}
 		for _, l := range p.leases {
-			if s.reloaded.After(s.delivered) && l.removed[s].After(s.delivered) && l.removed[s].Before(s.reloaded.Add(promptly)) {
+			at := l.removed[s]
+			isReloadedSince := s.reloaded.After(s.delivered) && at.Before(s.reloaded.Add(promptly))
+			if at.After(s.delivered) && (isReloadedSince || l.looksLost) {
 				l.looksLost, p.lossReported = true, time.Now()
 			}
 		}
@@ -213,6 +231,9 @@ func (p *pair) noteDeliveries() {
 		for _, r := range s.records {
 			if r.since.Before(due) && !r.since.Before(r.lease.began) && !s.hasRunOut(r) {
 				r.lease.noteKnown(r.port)
+			}
+			if l := r.lease; r.written.Before(due) && s.hasNewest(l) && l.renewalDue.Before(l.renewed) {
+				l.renewalDue = time.Now()
 			}
 		}
 	}
@@ -238,7 +259,7 @@ func (w *world) watch() {
 
 // countDemands counts how much the judges demand while a fault lasts.
 func (w *world) countDemands() {
-	isFaulty := w.network.hasCut() || w.longestWrite() > wellDisk || slices.ContainsFunc(w.nodes[:], func(n *node) bool { return !n.isWell() })
+	isFaulty := w.network.hasCut() || w.longestSync() > wellDisk || slices.ContainsFunc(w.nodes[:], func(n *node) bool { return !n.isWell() })
 	for _, p := range w.programs {
 		isFaulty = isFaulty || !p.works() || p.computer.clockOffset() != 0
 	}

@@ -130,7 +130,8 @@ func (w *world) judge(a *answer) *answer {
 			w.judgeLease(a, l)
 		}
 	}
-	if a.ending == complete && !a.only.IsValid() {
+	w.judgeTimes(a)
+	if a.ending == complete {
 		w.judgeEnded(a)
 	}
 	if a.ending == complete && a.link != nil && a.node.upToDate.covers(a.asked) {
@@ -196,6 +197,22 @@ func (w *world) countCheck(a *answer, l *lease, d demand) {
 		w.count("checks of a lease that would excuse its loss")
 	default:
 		w.count("checks of a lease that would convict")
+	}
+}
+
+// judgeTimes convicts an answer in which a lease lasts longer than its server has said, or lacks a renewal that the cluster must have.
+func (w *world) judgeTimes(a *answer) {
+	for address, h := range a.leases {
+		l := a.pair.find(address, h.client)
+		if l == nil || h.until.IsZero() {
+			continue
+		}
+		isLate := h.until.Sub(l.expires) > longestTransit && !h.overdue
+		isDue := l.inUse() && l.renewalDue.After(l.renewed) && l.renewalDue.Before(a.asked) && a.node.upToDate.covers(a.asked)
+		isEarly := isDue && l.until.Sub(h.until) > roundingSlack+time.Since(a.asked)
+		if isLate || isEarly {
+			w.convictUnless(a.pair.excuseWrongTime(l), "wrong time", "%v ends %v wrongly, by %v", a, l, h.until.Sub(l.until).Round(time.Second))
+		}
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 // judgeFollower judges the table of a program on the router. It must keep what it has had, and get each change of the cluster within seconds.
 // Without a majority, `leasehold routes` must still get what a node had at its start, if it reaches that node.
 func (w *world) judgeFollower(f *follower) {
-	if f.process == nil {
+	if f.process == nil || time.Since(f.flapped) < promptly {
 		return
 	}
 	p, now := w.pairs[0], time.Now()
@@ -32,8 +32,10 @@ func (w *world) judgeFollower(f *follower) {
 				d.raise(port, "it reaches a working majority that has the lease")
 			}
 		}
+		_, hasRoute := f.table[l.address] // a partial answer replaces no route of unknown age (docs/details/routes.md)
+		hasAsked := f == w.router.routes && f.worksSince(now.Add(-halfLineFailover))
 		for i, n := range w.nodes {
-			if f == w.router.routes && f.worksSince(now.Add(-halfLineFailover)) && w.router.answered[i].hasLasted(halfLineFailover) && n.witness.demandOf(l, f.started).why != "" {
+			if hasAsked && !hasRoute && w.router.answered[i].hasLasted(halfLineFailover) && n.witness.demandOf(l, f.started).why != "" {
 				d.raise(0, n.name+" had it when the router started")
 			}
 		}

@@ -121,11 +121,13 @@ func (s *server) wipe() {
 	s.pair.noteGivenUp(s.pair.leases...)
 }
 
-// noteAgentStart notes that a new agent cannot tell releases from a loss: at dhcpd, and at a Kea that has no lease unchanged
-// (docs/internals/lease-ends.md, If a lease is missing in a resync).
+// noteAgentStart notes which releases a new agent cannot tell from a loss: those that the lease file no longer shows (docs/internals/lease-ends.md,
+// If a lease is missing in a resync).
 func (s *server) noteAgentStart() {
-	isUnchanged := func(r record) bool { return r.written.Before(s.delivered) }
-	if s.pair.dhcpd || !slices.ContainsFunc(s.sortedRecords(), isUnchanged) {
-		s.reloaded = time.Now()
+	for _, l := range s.pair.leases {
+		isNextLease := func(next *lease) bool { return next.address == l.address && next.client > l.client }
+		if at := l.removed[s]; at.After(s.delivered) && (!s.cleaned.Before(at) || slices.ContainsFunc(s.pair.leases, isNextLease)) {
+			l.looksLost = true
+		}
 	}
 }

@@ -137,14 +137,19 @@ func (n *network) isConnected(p *process, to *machine) bool {
 	return false
 }
 
-// delay returns how long a packet takes that leaves now. It draws no random number, because the order of the callers differs from run to run.
+// delay returns how long a packet takes that leaves now.
 func (n *network) delay(from, to *machine) time.Duration {
 	least := n.latency
 	if from == to {
 		least = 20 * time.Microsecond
 	}
-	const scatter = 0x9e3779b97f4a7c15
-	return least + time.Duration(uint64(time.Now().UnixNano())*scatter>>32)%least
+	return least + scatter(least)
+}
+
+// scatter returns a time of at most limit. It draws no random number, because the order of the callers differs from run to run.
+func scatter(limit time.Duration) time.Duration {
+	const goldenRatio = 0x9e3779b97f4a7c15
+	return time.Duration(uint64(time.Now().UnixNano())*goldenRatio>>32) % (limit + 1)
 }
 
 // freePort returns a port for the client's end of a connection. n.mu is held.

@@ -49,11 +49,11 @@ type node struct {
 
 // disk is the state of a node's disk.
 type disk struct {
-	delay      time.Duration // of each write
+	delay      time.Duration // the longest time of a sync; each takes at least half of it
 	hung, full bool
 }
 
-// wellDisk is how long a write to a working disk takes.
+// wellDisk is how long a sync of a working disk takes.
 const wellDisk = 500 * time.Microsecond
 
 func (n *node) address(port uint16) string { return netip.AddrPortFrom(n.computer.ipv4, port).String() }
@@ -141,7 +141,7 @@ func (n *node) sync(ctx context.Context, p *process) error {
 		case d.hung || frozen:
 			pause(ctx, 100*time.Millisecond)
 		default:
-			time.Sleep(d.delay)
+			time.Sleep(d.delay - scatter(d.delay/2))
 			return nil
 		}
 	}
@@ -149,8 +149,8 @@ func (n *node) sync(ctx context.Context, p *process) error {
 
 func (w *world) setDisk(n *node, d disk) {
 	w.with(func() {
-		w.troubleNode(n)
 		n.disk.Store(&d)
+		w.troubleNode(n)
 		w.noteHealth()
 	})
 }

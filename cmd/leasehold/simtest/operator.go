@@ -226,7 +226,7 @@ func (w *world) noteRecovery() {
 		}
 		for _, l := range p.leases {
 			clear(l.known)
-			l.shownUntil = time.Time{}
+			l.shownUntil, l.renewalDue = time.Time{}, time.Time{}
 		}
 	}
 }

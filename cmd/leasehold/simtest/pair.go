@@ -94,7 +94,7 @@ type server struct {
 	exempted        time.Time // when the cluster confirmed the maintenance
 	delivered       time.Time // the cluster must have all that the server did before
 	resumed         time.Time // when delivered last moved after a break
-	reloaded        time.Time // when it last loaded its leases, as far as its agent can tell
+	reloaded        time.Time // when it last loaded its leases
 	lost            time.Time // when it last lost leases, or started after that
 	startsAfterLoss bool
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// router is a machine with two programs: `leasehold routes` on a table in memory, and a subscriber to the first link. Each start of one of them
-// begins with nothing, as after a reboot.
+// router is a machine with two programs: `leasehold routes` on a table in memory, and a subscriber to the first link. The table lasts until a reboot;
+// the subscriber begins each run with nothing.
 type router struct {
 	routes, subscriber *follower
 	answered           [3]spell // by node: it answers, and `leasehold routes` reaches it
@@ -33,6 +33,7 @@ type follower struct {
 
 	current    time.Time            // it must have all that the cluster had before
 	stale      map[*lease]time.Time // its ended leases that the cluster lacks, and since when
+	flapped    time.Time            // see flap
 	missedEnds time.Time            // when it last came to a cluster that had forgotten ends
 }
 
@@ -45,7 +46,17 @@ func (w *world) addRouter() *router {
 	}
 	r.routes.program = w.addProgram("routes", c, func(p *process) func(context.Context) error {
 		k := &kernel{world: w, routes: map[netip.Prefix]table.Route{}, changed: make(chan struct{}, 1)}
-		w.with(func() { k.table, r.routes.kernel = r.routes.reset(), k })
+		w.with(func() {
+			f := r.routes
+			if f.kernel == nil || !c.booted.Equal(f.kernel.booted) {
+				f.reset()
+			} else { // copies, because a killed run goes on with its own
+				k.routes, k.flaps = maps.Clone(f.kernel.routes), f.kernel.flaps
+				f.table = maps.Clone(f.table)
+			}
+			k.table, k.booted = f.table, c.booted
+			f.kernel = k
+		})
 		cfg := config.DefaultRoutes()
 		cfg.Servers, cfg.StateFile = servers, ""
 		proc := fstest.MapFS{"sys/net/ipv6/conf/all/forwarding": {Data: []byte("1\n")}}
@@ -63,7 +74,10 @@ func (w *world) addRouter() *router {
 					w.with(func() { w.countEvent(dataMissing) })
 				}
 				if e.Client != nil {
-					w.with(func() { w.applyClient(leases, e.Client) })
+					w.with(func() {
+						w.applyClient(leases, e.Client)
+						w.askAfterNews(e.Client, leases)
+					})
 				}
 				return nil
 			})
@@ -92,13 +106,31 @@ type kernel struct {
 	routes  map[netip.Prefix]table.Route
 	table   map[netip.Addr]holder // the same, for the judges
 	changed chan struct{}
+	booted  time.Time
+	flaps   int // how often the interfaces were made anew
+}
+
+func (k *kernel) indexOf(l *link) int { return k.flaps<<16 + l.number }
+
+// flap makes the router's interfaces anew, as a restart of its network does. Their routes go, and must return at once.
+func (w *world) flap() {
+	w.with(func() {
+		f := w.router.routes
+		f.kernel.flaps++
+		clear(f.kernel.routes)
+		clear(f.table)
+		if f.flapped = time.Now(); !f.works() || f.current.Before(f.started) { // it knows no leases yet
+			f.witness, f.current = witness{}, time.Time{}
+		}
+		w.router.noteLinksChanged()
+	})
 }
 
 func (k *kernel) Update() (table.Update, error) {
 	u := table.Update{All: true}
 	k.world.with(func() {
 		for _, l := range k.world.links {
-			u.Interfaces = append(u.Interfaces, table.Interface{Index: l.number, Name: fmt.Sprint("link", l.number), Up: true,
+			u.Interfaces = append(u.Interfaces, table.Interface{Index: k.indexOf(l), Name: fmt.Sprint("link", l.number), Up: true,
 				Addresses: []netip.Prefix{netip.PrefixFrom(l.relay(), 64)}})
 		}
 		for prefix, r := range k.routes {
@@ -111,8 +143,11 @@ func (k *kernel) Update() (table.Update, error) {
 	return u, nil
 }
 
-func (k *kernel) Routes() ([]table.Route, error) {
-	return slices.SortedFunc(maps.Values(k.routes), func(a, b table.Route) int { return a.Prefix.Compare(b.Prefix) }), nil
+func (k *kernel) Routes() (all []table.Route, _ error) {
+	k.world.with(func() {
+		all = slices.SortedFunc(maps.Values(k.routes), func(a, b table.Route) int { return a.Prefix.Compare(b.Prefix) })
+	})
+	return all, nil
 }
 
 func (k *kernel) Apply(changes []table.Change) (map[int]error, error) {
@@ -120,8 +155,14 @@ func (k *kernel) Apply(changes []table.Change) (map[int]error, error) {
 		for _, c := range changes {
 			delete(k.routes, c.Old.Prefix)
 			delete(k.table, c.Old.Prefix.Addr())
-			if r := c.New; r.Prefix.IsValid() {
-				k.routes[r.Prefix], k.table[r.Prefix.Addr()] = r, holderAt(r.Via)
+			r := c.New
+			if !r.Prefix.IsValid() {
+				continue
+			}
+			k.routes[r.Prefix] = r
+			h := holderAt(r.Via)
+			if l := k.world.pairs[0].byClient[h.client]; l == nil || k.indexOf(l.link) == r.Index { // any other interface leads nowhere
+				k.table[r.Prefix.Addr()] = h
 			}
 		}
 	})

@@ -230,8 +230,7 @@ func (w *world) freeze(p *program, frozen bool) {
 		}
 		if n := w.nodeOn(p.computer.machine); n != nil {
 			w.troubleNode(n)
-			w.disturbClient(&w.router.routes.client, n, activeTimeout)
-			w.disturbClient(&w.router.subscriber.client, n, activeTimeout)
+			w.noteFreeze(n, frozen)
 		}
 		p.process.setFrozen(frozen)
 		p.hindered, p.since = frozen, time.Now()
