@@ -90,13 +90,15 @@ func (v *Voter) watchLeader(ctx context.Context, r *raft.Raft, first <-chan time
 
 const (
 	electionSyncs = 8 // term and vote take two each, at the candidate and then at the voter
+	spareSyncs    = 2
 	mostDoublings = 2
 )
 
 // electionTimeout returns the time for the next election, after so many terms without a leader. A node knows only its own disk. The voters' may be
 // slower, so elections that fail get more time.
 func (v *Voter) electionTimeout(failed uint64) time.Duration {
-	return v.cfg.ElectionTimeout<<min(failed, mostDoublings) + v.replica.TimeOfSyncs(electionSyncs)
+	lacking := max(0, v.replica.TimeOfSyncs(electionSyncs+spareSyncs)-v.cfg.ElectionTimeout)
+	return v.cfg.ElectionTimeout<<min(failed, mostDoublings) + lacking
 }
 
 // firstElection returns how long a starting node waits before it stands for election. It waits until Raft has run for LeaderLease, in which a

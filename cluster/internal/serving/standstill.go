@@ -43,11 +43,12 @@ func (s *standstill) lasts(now time.Duration) bool {
 }
 
 // Standstill returns the proven length of the present standstill, or 0.
-func (g *Gate) Standstill() time.Duration {
-	s := &g.standstill
+func (g *Gate) Standstill() time.Duration { return g.standstill.length(g.replica.Instant()) }
+
+func (s *standstill) length(now time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.lasts(g.replica.Instant()) {
+	if !s.lasts(now) {
 		return 0
 	}
 	return s.proven - s.began
