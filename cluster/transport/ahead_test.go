@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -103,5 +104,14 @@ func TestFollowerThatIsAheadIsFound(t *testing.T) {
 				t.Errorf("(-want +got):\n%s", d)
 			}
 		})
+	}
+}
+
+func TestHeldLeaderSendsNoSnapshot(t *testing.T) {
+	from, to := newTestTransport(t, "c", "a"), newTestTransport(t, "c", "b")
+	from.Hold(func() bool { return true })
+	err := from.InstallSnapshot("b", to.LocalAddr(), &raft.InstallSnapshotRequest{Term: 3, LastLogIndex: 90}, &raft.InstallSnapshotResponse{}, strings.NewReader(""))
+	if !errors.Is(err, ErrHeld) {
+		t.Errorf("got %v, want ErrHeld", err)
 	}
 }
