@@ -35,7 +35,7 @@ import (
 //	patrol            next 8, then its position as that of a sweep
 //	sources           each: since when its partner is gone 8, proven 8, seen 8, flags 1: 1 interrupted, 2 told; then its agents
 //	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync, 2 had updates,
-//	                  4 (from format level 12 on) the time at which it lost contact follows, 8
+//	                  4 (from format level 12 on) the time at which it lost contact follows, 8; 8 (from level 14 on) it is a witness
 //	contests          each: flags 1: 1 stale
 //
 // If a source is awaited, which needs format level 12, there follow:
@@ -92,7 +92,7 @@ func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 		for _, a := range v.sources[i].Proof.agents {
 			b = binary.LittleEndian.AppendUint64(appendText(b, []byte(a.host)), a.Database)
 			b = appendTime(appendTime(appendTime(b, a.Contact), a.maintenance), a.Returned)
-			b = append(appendTime(appendTime(b, a.untracked.since), a.untracked.until), flagsOf(a.needsResync, a.hadUpdates, a.contactLost != 0))
+			b = append(appendTime(appendTime(b, a.untracked.since), a.untracked.until), flagsOf(a.needsResync, a.hadUpdates, a.contactLost != 0, a.isWitness))
 			if a.contactLost != 0 {
 				b = appendTime(b, a.contactLost)
 			}
@@ -115,7 +115,7 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 			a.host, a.Database = string(r.text()), binary.LittleEndian.Uint64(r.take(8))
 			a.Contact, a.maintenance, a.Returned, a.untracked = r.time(), r.time(), r.time(), untracked{r.time(), r.time()}
 			var hasLostContact bool
-			r.flags(&a.needsResync, &a.hadUpdates, &hasLostContact)
+			r.flags(&a.needsResync, &a.hadUpdates, &hasLostContact, &a.isWitness)
 			if hasLostContact {
 				a.contactLost = r.time()
 			}

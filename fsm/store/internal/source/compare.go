@@ -26,12 +26,16 @@ type Others struct {
 
 // comparison collects the counts for a Comparison during a sweep.
 type comparison struct {
-	agent  string
-	before binding.Time // newer bindings are not counted: they may have come during the resync, or not yet have reached the partner server
-	by     [256]struct {
-		bindings uint64
-		until    binding.Time
-	}
+	agent       string
+	before      binding.Time // newer bindings are not counted: they may have come during the resync, or not yet have reached the partner server
+	by          [256]tally   // by generation
+	older       tally        // the bindings of which all servers have only an older version
+	countsOlder bool         // from format level 14 on
+}
+
+type tally struct {
+	bindings uint64
+	until    binding.Time
 }
 
 // OnTheWay is how long a lease may take from the server that gave it to its partner, in milliseconds.
@@ -45,6 +49,9 @@ func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
 	for y := range reporters.All { // this server's own report counts, whichever has sent the lease last
 		if of := src.resyncOf(y.Generation); y.Source == src.Number && of != nil && of.Agent == c.agent {
 			x = &c.by[y.Generation]
+			if c.countsOlder && src.isHeldByNone(r.Unpack(e)) {
+				x = &c.older
+			}
 		}
 	}
 	x.bindings++
@@ -55,13 +62,25 @@ func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
 	x.until = max(x.until, at)
 }
 
+// isHeldByNone reports whether the servers have gone back to older versions of a lease.
+func (src *Source) isHeldByNone(e record.Entry) bool {
+	owner := e.OwnerClaim()
+	for x := range e.OtherClaims.All {
+		if x.Source != src.Number || x.Expiry() == owner.Expiry() {
+			return false
+		}
+	}
+	of := src.resyncOf(e.Generation)
+	return of != nil && of.Agent == severalAgents
+}
+
 // compareAgain adds c to the running comparisons, in place of an earlier one of the same agent. It resets the counts of the others, because the
 // sweep starts again and would count leases twice.
 func (src *Source) compareAgain(c comparison) {
 	again := []*comparison{&c}
 	for _, old := range src.comparing {
 		if old.agent != c.agent {
-			again = append(again, &comparison{agent: old.agent, before: old.before})
+			again = append(again, &comparison{agent: old.agent, before: old.before, countsOlder: old.countsOlder})
 		}
 	}
 	src.comparing = again
@@ -76,7 +95,7 @@ func (src *Source) compareAll() {
 }
 
 func (src *Source) compare(c *comparison) {
-	out := Comparison{Agent: c.agent}
+	out := Comparison{Agent: c.agent, Missing: c.older.bindings, Until: c.older.until}
 	others := map[string]uint64{}
 	for gen := range c.by {
 		x, of := &c.by[gen], src.resyncOf(uint8(gen))

@@ -49,6 +49,7 @@ type Agent struct {
 	hadUpdates  bool // whether its server has ever worked in a pair. A backup server of Kea never does
 
 	contactLost binding.Time // its first look after its server last lost contact with a partner; at format level 12, the look before
+	isWitness   bool         // its next look ends the doubt about a loss: see callWitnesses. From format level 14 on
 }
 
 // informed reports whether, at the last look, the agent's server was receiving its partners' leases or had been told that they are down.
@@ -183,6 +184,7 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	a.hadUpdates = a.hadUpdates || r.Partner == proof.Updated
 	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
 	c.Pushed, c.partnerGone = false, c.partnerGone && !partnerIsBack
+	src.hearWitness(a)
 }
 
 // followsLog reports whether the agent follows the log of a database, and so misses no change.

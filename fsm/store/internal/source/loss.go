@@ -80,6 +80,9 @@ func (src *Source) judgedUpTo(agent string) (t binding.Time) {
 func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.Time) {
 	t, since := &src.Trust, max(cmp.Or(src.Proof.complete, src.Trust.Vouched), src.LastResync)
 	until := s.Clock.Add(time.Duration(t.longest) * time.Second)
+	if a := src.Proof.agent(st.Agent); end.Lost || (a != nil && a.isWitness && !src.continuesData(st, since)) {
+		src.dismissWitnesses()
+	}
 	switch {
 	case end.Lost && src.Family == binding.IPv4:
 		t.LostUntil = until
@@ -107,9 +110,12 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 	ageUnknown := !end.Dated && !found.repeated && (found.missing || !found.anyBefore) // and nothing links the list to the time before
 	switch {
 	case paired && !found.missing && !wentBack: // all that is old may have come from the partner, like the very first leases of a pair
+	case s.Level.SparesDoubt && t.recalled && !found.anyBefore: // it has never had a lease
 	case wentBack, startedAnew, ageUnknown:
 		t.LostUntil = until
+		src.dismissWitnesses()
 	case found.missing:
+		s.callWitnesses(src, st.Agent)
 		src.Proof.suspicion = suspicion{until: until, kept: found.kept, after: judged, began: record.Never}
 	}
 }
@@ -154,6 +160,11 @@ func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 			return true
 		}
 	}
+	return src.continuesData(st, since)
+}
+
+// continuesData reports whether the resync st lists the same data as one that began before the time since.
+func (src *Source) continuesData(st *resync, since binding.Time) bool {
 	return slices.ContainsFunc(src.resyncs, func(x resync) bool { // not a later resync, which may have been aborted
 		sameData := x.Epoch == st.Epoch && st.Memory == 0 || x.Memory == st.Memory && st.Memory != 0
 		return x.gen != st.gen && x.began <= since && sameData

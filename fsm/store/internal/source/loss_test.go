@@ -73,3 +73,80 @@ func TestNewestLeaseCountsAsMissing(t *testing.T) {
 		t.Errorf("%+v, want one missing lease", got)
 	}
 }
+
+// resyncDated makes a resync of data that is so many seconds old.
+func resyncDated(s *storetest.Driver, st store.Statement, age uint32, changes ...binding.Change) {
+	st.IPv4 = true
+	s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st)
+	s.Send("x", st.Epoch, changes...)
+	s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, store.StatementEnd{Dated: true, DataAge: age, LongestLease: 7200})
+	s.Settle()
+}
+
+func isInDoubt(s *storetest.Driver) bool { return s.Sources()[0].LostUntil > s.Now }
+
+func TestOnlyASourceThatHasHadALeaseCanLoseOne(t *testing.T) {
+	for _, hadOne := range []bool{false, true} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		resyncDated(s, storetest.Run("a", 1), 0, storetest.PairPool())
+		if hadOne {
+			s.Send("x", storetest.Run("a", 1).Epoch, storetest.Host4("192.0.2.1", 1, s.Now-999_000))
+		}
+		s.LookAlone(5, proof.None, "a")
+		s.Now += 10_000
+		resyncDated(s, storetest.Run("a", 2), 1, storetest.PairPool(), storetest.Host4("192.0.2.2", 2, s.Now))
+		if isInDoubt(s) != hadOne {
+			t.Errorf("has had a lease: %v; in doubt: %v", hadOne, !hadOne)
+		}
+	}
+}
+
+// While the agent a is away, b restarts without the newest lease.
+func TestPartnersAgentEndsASuspicion(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before                        proof.Partner
+		restarts, lostFile, wantDoubt bool
+	}{
+		"it returns":                   {before: proof.Updated},
+		"the pair was apart":           {before: proof.Apart, wantDoubt: true},
+		"its server has restarted too": {before: proof.Updated, restarts: true, wantDoubt: true},
+		"the file is new":              {before: proof.Updated, lostFile: true, wantDoubt: true},
+	} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		leases := []binding.Change{storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.2", 2, s.Now)}
+		resyncDated(s, storetest.Run("a", 1), 100, leases...)
+		resyncDated(s, storetest.Run("b", 2), 100, leases...)
+		s.LookAlone(3, tc.before, "a", "b")
+		if s.Now += 20_000; tc.lostFile {
+			resyncDated(s, storetest.Run("b", 3), 0)
+		} else {
+			resyncDated(s, storetest.Run("b", 3), 100, leases[0])
+		}
+		if s.LookAfter(2000, "b"); !isInDoubt(s) {
+			t.Errorf("%s: no doubt while a is away", name)
+		}
+		if s.Restart(t); tc.restarts {
+			resyncDated(s, storetest.Run("a", 4), 100, leases[0])
+		}
+		if s.LookAfter(2000, "a", "b"); isInDoubt(s) != tc.wantDoubt {
+			t.Errorf("%s: in doubt: %v", name, !tc.wantDoubt)
+		}
+	}
+}
+
+func TestOlderVersionsAtAllServersCountAsMissing(t *testing.T) {
+	s := storetest.NewProving()
+	s.SetLevel(level.Max)
+	old, renewed := storetest.Grant6(1, s.Now-5000), storetest.Grant6(1, s.Now)
+	s.State6("x", storetest.Run("a", 1), renewed)
+	s.State6("x", storetest.Run("b", 2), renewed)
+	s.LookAfter(7000, "a", "b")
+	for want, agent := range []string{"a", "b"} {
+		s.State6("x", storetest.Run(agent, uint64(3+want)), old)
+		if got := s.Comparisons("x")[want]; got.Missing != uint64(want) {
+			t.Errorf("after the restore of %s: %+v", agent, got)
+		}
+	}
+}

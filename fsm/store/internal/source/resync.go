@@ -155,7 +155,7 @@ func (src *Source) HasResyncedSince(agent string, gen uint8, t binding.Time) boo
 
 // NoteFeeder records who begins a resync.
 func (s *Set) NoteFeeder(src *Source, begin *ResyncBegin) {
-	src.Trust.recalled = false
+	src.Trust.recalled = s.Level.SparesDoubt && src.Family == binding.IPv4 && src.Trust.longest == 0
 	if !begin.Once && src.Trust.Vouched == record.Never {
 		src.Trust.Vouched = s.Clock // an agent takes over from a command
 	}
@@ -225,7 +225,7 @@ func (s *Set) CloseResync(src *Source, epoch uint64, end ResyncEnd) bool {
 	if st.Links && (linksAreAgents || !src.isSendingLinks(st.began)) {
 		s.retireLinks(src, src.sweptBy(&st.ResyncBegin))
 	}
-	c := comparison{agent: st.Agent, before: st.began - OnTheWay}
+	c := comparison{agent: st.Agent, before: st.began - OnTheWay, countsOlder: s.Level.KeepsNewer}
 	if a := src.Proof.agent(st.Agent); a != nil && a.followsLog() { // no lease is on its way into a log, and a failover loses the newest
 		c.before = st.began + 1
 	}

@@ -1,0 +1,37 @@
+package source
+
+import "slices"
+
+// A few missing leases raise no doubt while the partner's agent looks, because the partner has what its server granted (see wasWatched). After an
+// outage that agent may only be the second to catch up. It is then a witness: the doubt ends when it returns with the data that it had before.
+
+// callWitnesses is called before a resync of the agent raises a suspicion. No witness can end an earlier doubt.
+func (s *Set) callWitnesses(src *Source, agent string) {
+	suspect := src.Proof.agent(agent)
+	isInDoubt := src.Trust.LostUntil > s.Clock || src.Proof.suspicion.until != 0
+	switch {
+	case !s.Level.SparesDoubt:
+	case suspect == nil || !suspect.informed():
+		src.dismissWitnesses()
+	case !isInDoubt:
+		for _, a := range src.Proof.agents {
+			src.Proof.edit(a.Agent).isWitness = a.Agent != agent && a.informed() && !a.InMaintenance()
+		}
+	}
+}
+
+// hearWitness is called after a look of the agent a.
+func (src *Source) hearWitness(a *Agent) {
+	if a.isWitness && a.informed() && a.Complete > src.LastResync && !src.Resyncing {
+		src.Trust.LostUntil, src.Proof.suspicion = 0, suspicion{}
+		src.dismissWitnesses()
+	}
+}
+
+// dismissWitnesses lets the present doubt last its time.
+func (src *Source) dismissWitnesses() {
+	src.Proof.agents = slices.Clone(src.Proof.agents)
+	for i := range src.Proof.agents {
+		src.Proof.agents[i].isWitness = false
+	}
+}
