@@ -53,9 +53,11 @@ func (e *Engine) Dispatch() (woken int) {
 		return 0
 	}
 	d := &e.dispatcher
+	var held heldView
+	defer held.release()
 	for more, until := true, uint64(0); more; {
 		d.mu.Lock() // for one page, so that subscriptions can go on between the pages
-		more = len(d.all) > 0 && d.dispatchPage(e, h)
+		more = len(d.all) > 0 && d.dispatchPage(e, h, &held)
 		if until == 0 {
 			until = d.newest
 		}
@@ -65,11 +67,29 @@ func (e *Engine) Dispatch() (woken int) {
 	return woken
 }
 
+// heldView is the view that one call of Dispatch uses for many pages. To take a view waits for the log entry that is being applied. With one
+// for each page, the dispatcher would fall ever further behind a resync, whose entries are larger than a page.
+type heldView struct{ view binding.History }
+
+// viewFor returns a view that has the marks, and the change newest. For the last page it is the newest view.
+func (held *heldView) viewFor(h History, marks []binding.Mark, newest uint64) binding.History {
+	if held.view == nil || len(marks) < feedPage || held.view.Change() < max(newest, marks[len(marks)-1].Change) {
+		held.release()
+		held.view = h.Latest()
+	}
+	return held.view
+}
+
+func (held *heldView) release() {
+	if held.view != nil {
+		held.view.Release()
+	}
+}
+
 // dispatchPage dispatches the next changes of the feed, and reports whether there may be more.
-func (d *dispatcher) dispatchPage(e *Engine, h History) (more bool) {
+func (d *dispatcher) dispatchPage(e *Engine, h History, held *heldView) (more bool) {
 	marks, kept := h.Feed().After(d.position, d.page[:0])
-	v := h.Latest()
-	defer v.Release()
+	v := held.viewFor(h, marks, d.newest)
 	back := v.Change() < d.newest
 	d.newest = v.Change()
 	if back || !kept || d.position < v.HistoryAfter() || e.stale(h, false) {

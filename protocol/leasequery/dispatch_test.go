@@ -2,10 +2,15 @@ package leasequery_test
 
 import (
 	"bytes"
+	"fmt"
+	"net/netip"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/rapidtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -127,4 +132,27 @@ func TestSharedMessagesAreTheSame(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Each view waits for the entry that is being applied, so a dispatcher that took many would fall behind a resync.
+func TestDispatchReadsABacklogWithFewViews(t *testing.T) {
+	h := &history{window: time.Hour}
+	h.add(now, "")
+	n := h.node(0)
+	w := watched{kind: byClientID, link: netip.IPv6Unspecified(), value: "client 3000"}
+	s := n.subscribe(t, leasequery.Config{}, nil, w.message(nowBase))
+	defer s.Close()
+	s.WakeWith(func() {})
+	for !s.Waiting() {
+		_, _, err := s.Next(nil)
+		errtest.Must(t, err)
+	}
+	for i := range 5000 {
+		h.add(now+1, "kea", upsert(fmt.Sprint("client ", i), binding.NA, fmt.Sprintf("2001:db8:1::%x/128", i+1), now))
+	}
+	n.follow(len(h.entries))
+	n.latest.Store(0)
+	if woken := n.engine(leasequery.Config{}).Dispatch(); woken != 1 || n.latest.Load() > 2 {
+		t.Errorf("%d subscriptions were woken, with %d views", woken, n.latest.Load())
+	}
 }

@@ -46,6 +46,7 @@ type node struct {
 	fails error        // what View returns
 	walks atomic.Int64 // calls of Oldest
 
+	latest   atomic.Int64 // calls of Latest
 	policyAt binding.Time // what PolicyChanged returns
 
 	recall  int                           // marks that are recalled at once; 0: as many as always
@@ -87,7 +88,11 @@ func (n *node) View(context.Context) (binding.View, error) {
 	return n.store.View(), nil
 }
 
-func (n *node) Latest() binding.History      { return walked{n.store.View(), n} }
+func (n *node) Latest() binding.History {
+	n.latest.Add(1)
+	return walked{n.store.View(), n}
+}
+
 func (n *node) Feed() binding.Feed           { return n.feed }
 func (n *node) Fresh() (time.Duration, bool) { return n.age, n.fresh }
 func (n *node) PolicyChanged() binding.Time  { return n.policyAt }
