@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/cluster/internal/survey"
 	"github.com/leasehold/leasehold/cluster/membership"
+	"github.com/leasehold/leasehold/fsm"
 )
 
 // Leases reach the leader by gRPC, and Raft keeps a leader whose gRPC port is closed. A firewall may block only one direction, so the leader
@@ -20,7 +21,6 @@ import (
 const (
 	callInterval = 3 * time.Second
 	callPatience = 15 * time.Second
-	callLevel    = 14 // nodes that know this format level call their leader
 	// mostDoublings limits how far callPatience grows. If all gRPC ports are closed, another leader is no better.
 	mostDoublings = 6
 )
@@ -60,7 +60,7 @@ func (t *term) watchCalls(ctx context.Context) {
 // hearsOlderNode reports whether another member answers that is too old to call its leader.
 func (t *term) hearsOlderNode(ctx context.Context) bool {
 	for d := range t.survey.DescribeAll(ctx, t.replica.Members()) {
-		if d.NodeID != t.replica.ID() && d.MaxLevel < callLevel {
+		if d.NodeID != t.replica.ID() && !fsm.SwitchesAt(d.MaxLevel).CallsLeader {
 			return true
 		}
 	}

@@ -100,6 +100,7 @@ func (s *server) goBackTo(old data) {
 	for address, r := range s.records {
 		if before[address] != r {
 			r.since, r.written = time.Now(), time.Now()
+			s.pair.skewed[address] = s.pair.skewed[address] || r.stamp != r.renewed.Unix()
 			s.records[address], r.lease.removed[s] = r, time.Time{}
 		}
 	}

@@ -71,6 +71,7 @@ type Switches struct {
 	IndexOnRaftPort bool // nodes answer requests for read indexes on Raft's port
 	Probes          bool // nodes answer probes on Raft's port
 	ChecksForwarded bool // the leader checks who has made a forwarded call
+	CallsLeader     bool // followers call their leader by gRPC every few seconds
 }
 
 // TurnOn turns on the switches that came with exactly this level.
@@ -105,6 +106,7 @@ func (s *Switches) TurnOn(level uint32) {
 		s.KeepsNewer = true
 		s.EndsPresumedSoon = true
 		s.SparesDoubt = true
+		s.CallsLeader = true
 	}
 }
 

@@ -29,12 +29,14 @@ import (
 //	may be old data, and was seen to end             any                         the stored lease, whatever the clocks say
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
 //	is older by stamp and age                        any                         the stored lease
+//	is newer, by a stamp in the future               any                         the report
 //	any                                              has no other holder         the report
 //	any                                              has another holder          see winsAgainstHolder
 func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameClient bool) bool {
 	order := compareVersions(e, old)
+	hasAge := !by.IsStillListing() || int32(e.Stamp-uint32(r.Clock/1000)) < record.AgeSlack/1000 // a stamp in the future always looks new
 	switch {
-	case order.isNewer(), sameClient && isSameVersion(old, e), by.Overrides(old):
+	case order.isNewer() && hasAge, sameClient && isSameVersion(old, e), by.Overrides(old):
 		return true
 	case old.Ended():
 		return followsEnd(by, old, e, sameClient)
@@ -54,7 +56,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return true
 	case order.isOlder():
 		return false
-	case !isHeld:
+	case !isHeld, order.isNewer():
 		return true
 	}
 	return r.winsAgainstHolder(by, old, e, other, holds, sameClient)
@@ -90,12 +92,15 @@ func (o versionOrder) isOlder() bool   { return o.byStamp < 0 && o.byAge <= 0 }
 //
 //	the report                        wins
 //	has the same stamp                if its server had the stored version before it, or if it lasts longer
+//	is later, at the same port        always: it only makes the lease last longer
 //	is a change                       always: it has just happened, and a clock is wrong
 //	is only listed                    if the holder is only a second agent of the same database
 func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, holder record.Claim, holds, sameClient bool) bool {
 	switch {
 	case e.Stamp == old.Stamp:
 		return holds || (sameClient && e.Valid > old.Valid)
+	case sameClient && isAtSamePort(old, e) && e.LastTransaction > old.LastTransaction+record.AgeSlack:
+		return true
 	case !by.IsStillListing():
 		return true
 	}
@@ -159,7 +164,12 @@ func leaseFollowsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool)
 
 // isSameVersion reports whether e, a report of the same client, has the version of the stored entry, and that is active.
 func isSameVersion(old, e *record.Entry) bool {
-	if old.Ended() || old.Stamp != e.Stamp || !sameGrant(old, e) || !bytes.Equal(old.Chain, e.Chain) {
+	return !old.Ended() && old.Stamp == e.Stamp && sameGrant(old, e) && isAtSamePort(old, e)
+}
+
+// isAtSamePort reports whether the relay data of the report e agree with those of the stored lease.
+func isAtSamePort(old, e *record.Entry) bool {
+	if !bytes.Equal(old.Chain, e.Chain) {
 		return false
 	}
 	if !e.IPv4() || old.HasOlderOption82() || bytes.Equal(old.Options, e.Options) {

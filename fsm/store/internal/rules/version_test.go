@@ -100,7 +100,7 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 			before, _ := storetest.Table(s.Store).FindAddress(new(record.AddressOf(c.Binding.Key())))
 			isNewer := c.Binding.Stamp > before.Entry.Stamp && c.Binding.LastTransaction >= before.Entry.LastTransaction
 			isOlder := c.Binding.Stamp < before.Entry.Stamp && c.Binding.LastTransaction <= before.Entry.LastTransaction
-			goesBack := !isNewer && wasStored[version{v.client, v.port, 0}]
+			goesBack := (!isNewer || c.Binding.Stamp > uint32(s.Now/1000)) && wasStored[version{v.client, v.port, 0}]
 			mayHaveLost = mayHaveLost || restart != "" || goesBack
 			switch {
 			case v == (version{}) && restart != "":
@@ -196,6 +196,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 
 		// Both.
 		{"machines are rolled back with their clocks", single | pair | database, [][]report{both(seen, old, 0), both(seen, moved, 0), both(reloaded, old, -60)}, moved},
+		{"a restore of a lease whose stamp is in the future", single | pair | database,
+			[][]report{both(seen, oldAhead, 600), both(seen, moved, 0), both(reloaded, oldAhead, 0)}, moved},
 		{"a synchronization prefers the old lease, by its stamp", pair,
 			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(a, seen, old, 0), both(listed, old, 0)}, otherBehind},
 		{"a restore, or a clock that nobody saw behind: the clocks count as right", single | pair | database,
@@ -321,6 +323,15 @@ func TestCopyAtAFormerPortOutlivesNoDeletion(t *testing.T) {
 	s.play(1, seen, old, 0, 0)
 	if _, is := s.stored(old); is {
 		t.Error("the prefix is at its former port")
+	}
+}
+
+func TestListedRenewalByAClockThatIsBehindCounts(t *testing.T) {
+	s, old := newPairOfServers(), version{1, 1, -60}
+	s.play(0, seen, old, 0, 0)
+	s.play(1, reloaded, version{1, 1, -600}, -600, 9)
+	if e, _ := s.stored(old); e.LastTransaction != s.start {
+		t.Errorf("the lease ends %v early", s.start.Sub(e.LastTransaction))
 	}
 }
 

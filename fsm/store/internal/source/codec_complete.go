@@ -35,7 +35,8 @@ import (
 //	patrol            next 8, then its position as that of a sweep
 //	sources           each: since when its partner is gone 8, proven 8, seen 8, flags 1: 1 interrupted, 2 told; then its agents
 //	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync, 2 had updates,
-//	                  4 (from format level 12 on) the time at which it lost contact follows, 8; 8 (from level 14 on) it is a witness
+//	                  4 (from format level 12 on) the time at which it lost contact follows, 8,
+//	                  8 (from format level 14 on) the memory with which it is a witness follows, 8
 //	contests          each: flags 1: 1 stale
 //
 // If a source is awaited, which needs format level 12, there follow:
@@ -92,9 +93,12 @@ func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 		for _, a := range v.sources[i].Proof.agents {
 			b = binary.LittleEndian.AppendUint64(appendText(b, []byte(a.host)), a.Database)
 			b = appendTime(appendTime(appendTime(b, a.Contact), a.maintenance), a.Returned)
-			b = append(appendTime(appendTime(b, a.untracked.since), a.untracked.until), flagsOf(a.needsResync, a.hadUpdates, a.contactLost != 0, a.isWitness))
+			b = append(appendTime(appendTime(b, a.untracked.since), a.untracked.until), flagsOf(a.needsResync, a.hadUpdates, a.contactLost != 0, a.witnessOf != 0))
 			if a.contactLost != 0 {
 				b = appendTime(b, a.contactLost)
+			}
+			if a.witnessOf != 0 {
+				b = binary.LittleEndian.AppendUint64(b, a.witnessOf)
 			}
 		}
 	}
@@ -114,10 +118,13 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 			a := &src.Proof.agents[i]
 			a.host, a.Database = string(r.text()), binary.LittleEndian.Uint64(r.take(8))
 			a.Contact, a.maintenance, a.Returned, a.untracked = r.time(), r.time(), r.time(), untracked{r.time(), r.time()}
-			var hasLostContact bool
-			r.flags(&a.needsResync, &a.hadUpdates, &hasLostContact, &a.isWitness)
+			var hasLostContact, isWitness bool
+			r.flags(&a.needsResync, &a.hadUpdates, &hasLostContact, &isWitness)
 			if hasLostContact {
 				a.contactLost = r.time()
+			}
+			if isWitness {
+				a.witnessOf = binary.LittleEndian.Uint64(r.take(8))
 			}
 		}
 	}

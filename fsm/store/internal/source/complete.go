@@ -49,7 +49,7 @@ type Agent struct {
 	hadUpdates  bool // whether its server has ever worked in a pair. A backup server of Kea never does
 
 	contactLost binding.Time // its first look after its server last lost contact with a partner; at format level 12, the look before
-	isWitness   bool         // its next look ends the doubt about a loss: see callWitnesses. From format level 14 on
+	witnessOf   uint64       // a look at the data with this Memory ends the doubt: see callWitnesses. From format level 14 on
 }
 
 // informed reports whether, at the last look, the agent's server was receiving its partners' leases or had been told that they are down.

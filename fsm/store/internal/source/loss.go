@@ -80,12 +80,10 @@ func (src *Source) judgedUpTo(agent string) (t binding.Time) {
 func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.Time) {
 	t, since := &src.Trust, max(cmp.Or(src.Proof.complete, src.Trust.Vouched), src.LastResync)
 	until := s.Clock.Add(time.Duration(t.longest) * time.Second)
-	if a := src.Proof.agent(st.Agent); end.Lost || (a != nil && a.isWitness && !src.continuesData(st, since)) {
-		src.dismissWitnesses()
-	}
 	switch {
 	case end.Lost && src.Family == binding.IPv4:
 		t.LostUntil = until
+		src.dismissWitnesses()
 		return
 	case end.Lost && s.Level.KeepsLost:
 		src.Proof.lostAt = s.Clock
@@ -160,11 +158,6 @@ func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 			return true
 		}
 	}
-	return src.continuesData(st, since)
-}
-
-// continuesData reports whether the resync st lists the same data as one that began before the time since.
-func (src *Source) continuesData(st *resync, since binding.Time) bool {
 	return slices.ContainsFunc(src.resyncs, func(x resync) bool { // not a later resync, which may have been aborted
 		sameData := x.Epoch == st.Epoch && st.Memory == 0 || x.Memory == st.Memory && st.Memory != 0
 		return x.gen != st.gen && x.began <= since && sameData

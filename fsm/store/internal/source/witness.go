@@ -1,6 +1,10 @@
 package source
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+)
 
 // A few missing leases raise no doubt while the partner's agent looks, because the partner has what its server granted (see wasWatched). After an
 // outage that agent may only be the second to catch up. It is then a witness: the doubt ends when it returns with the data that it had before.
@@ -14,15 +18,19 @@ func (s *Set) callWitnesses(src *Source, agent string) {
 	case suspect == nil || !suspect.informed():
 		src.dismissWitnesses()
 	case !isInDoubt:
+		src.dismissWitnesses()
 		for _, a := range src.Proof.agents {
-			src.Proof.edit(a.Agent).isWitness = a.Agent != agent && a.informed() && !a.InMaintenance()
+			if a.Agent != agent && a.informed() && !a.InMaintenance() {
+				src.Proof.edit(a.Agent).witnessOf = src.memoryOf(a.Agent)
+			}
 		}
 	}
 }
 
 // hearWitness is called after a look of the agent a.
 func (src *Source) hearWitness(a *Agent) {
-	if a.isWitness && a.informed() && a.Complete > src.LastResync && !src.Resyncing {
+	hasSameData := a.witnessOf != 0 && a.witnessOf == src.memoryOf(a.Agent)
+	if hasSameData && a.informed() && a.Complete > src.LastResync && !src.Resyncing {
 		src.Trust.LostUntil, src.Proof.suspicion = 0, suspicion{}
 		src.dismissWitnesses()
 	}
@@ -32,6 +40,17 @@ func (src *Source) hearWitness(a *Agent) {
 func (src *Source) dismissWitnesses() {
 	src.Proof.agents = slices.Clone(src.Proof.agents)
 	for i := range src.Proof.agents {
-		src.Proof.agents[i].isWitness = false
+		src.Proof.agents[i].witnessOf = 0
 	}
+}
+
+// memoryOf returns the Memory of an agent's newest resync, or 0.
+func (src *Source) memoryOf(agent string) (memory uint64) {
+	var newest binding.Time
+	for _, x := range src.resyncs {
+		if x.Agent == agent && x.began >= newest {
+			newest, memory = x.began, x.Memory
+		}
+	}
+	return memory
 }
