@@ -39,8 +39,6 @@ const (
 	slowestDisk = 500 * time.Millisecond
 	// lateExpiry is by how much a lease may end late (docs/internals/lease-ends.md, Overdue leases).
 	lateExpiry = 20 * time.Second
-	// longestTransit is by how much a lease may last longer, because its report was on its way for so long (docs/internals/agents.md).
-	longestTransit = 30 * time.Second
 	// keptEnds is for how long nodes report ended leases: active.catch_up, less a keepalive (docs/internals/protocol.md, Subscriptions).
 	keptEnds = 9 * time.Minute
 	// roundingSlack is by how much a lease may end early, because servers and answers have whole seconds.
@@ -167,6 +165,21 @@ func (p *pair) excuseExpiredLease(l *lease) excuse {
 		return "an agent cannot read its server, so the lease is overdue"
 	}
 	return ""
+}
+
+// longestTransit returns for how long the report of a transaction at t may have been on its way. Its lease may last that much longer
+// (docs/internals/agents.md).
+func (p *pair) longestTransit(t time.Time) time.Duration {
+	arrived := t.Add(failover)
+	for _, s := range p.servers {
+		if s.delivered.Before(t) {
+			return time.Since(t) + failover
+		}
+		if s.resumed.After(arrived) {
+			arrived = s.resumed
+		}
+	}
+	return arrived.Sub(t)
 }
 
 // excuseWrongTime returns why an answer may give a lease another end than its server has (docs/failures.md, Wrong clocks).

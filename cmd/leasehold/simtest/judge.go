@@ -207,7 +207,7 @@ func (w *world) judgeTimes(a *answer) {
 		if l == nil || h.until.IsZero() {
 			continue
 		}
-		isLate := h.until.Sub(l.expires) > longestTransit && !h.overdue
+		isLate := h.until.Sub(l.expires) > a.pair.longestTransit(l.renewed) && !h.overdue
 		isDue := l.inUse() && l.renewalDue.After(l.renewed) && l.renewalDue.Before(a.asked) && a.node.upToDate.covers(a.asked)
 		isEarly := isDue && l.until.Sub(h.until) > roundingSlack+time.Since(a.asked)
 		if isLate || isEarly {
