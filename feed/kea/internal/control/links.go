@@ -121,7 +121,7 @@ func (s *LinkReader) Read(ctx context.Context) (links []binding.Link, known bool
 
 // The notices for a DHCPv6 server and for a DHCPv4 server that do not store relay data.
 const (
-	noRelays   = `Kea does not store relay data: only queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp6")`
+	noRelays   = `Kea does not store relay data: answers lack it, and queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp6")`
 	noOption82 = `Kea does not store option 82: answers lack it, and queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp4")`
 )
 
