@@ -83,7 +83,7 @@ func (f *follower) run(ctx context.Context) (err error) {
 		if err := f.checkFile(ctx); err != nil {
 			return err
 		}
-		unwritten := cmp.Or(f.checkFormer(), f.source.readOnly(f.source.config.Leases, f.source.config.IPv4))
+		unwritten := cmp.Or(f.checkFormer(), f.source.kernel.CheckReadOnly(f.source.config.Leases, f.source.config.IPv4))
 		if err := f.resyncIfDue(ctx); err != nil {
 			return err
 		}
@@ -326,7 +326,7 @@ func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error
 	if f.source.known.memory == 0 {
 		f.source.known.memory = feed.NewMemory()
 	}
-	d := f.source.known.applyFile(&s, whole, f.readAt, c.modified)
+	d := f.source.known.applyFile(&s, whole, f.serverTime(f.readAt), c.modified)
 	f.source.report(s.problems)
 	f.leaveOut(s.problems)
 	f.acceptedReadAt = f.readAt

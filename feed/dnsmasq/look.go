@@ -38,7 +38,7 @@ func (f *follower) answerLooks(began time.Time, unwritten error) {
 	}
 	s.setProblem(unwrittenFile, unwritten)
 	hasBrokenOff := f.accepted != nil && s.problems.Has(leaseFile) // as when the disk is full
-	if s.lossWatch.CheckLost(unwritten != nil || hasBrokenOff, s.config.IPv4) {
+	if s.lossWatch.CheckLost(&s.kernel, unwritten != nil || hasBrokenOff, s.config.IPv4) {
 		s.former.lost, f.resyncDue = true, true
 	}
 	switch {
@@ -93,7 +93,7 @@ const retryTimeout = 70 * time.Second
 // may also be the end of a line.
 func (f *follower) checkSpace(info fs.FileInfo) error {
 	path, written := f.source.config.Leases, info.ModTime()
-	if info.Size()%filewatch.Block != 0 || time.Since(written) > retryTimeout || !written.Equal(f.cutAt) && !f.source.diskIsFull(path) {
+	if info.Size()%filewatch.Block != 0 || time.Since(written) > retryTimeout || !written.Equal(f.cutAt) && !f.source.kernel.DiskIsFull(path) {
 		return nil
 	}
 	f.cutAt = written

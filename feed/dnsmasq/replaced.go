@@ -52,7 +52,7 @@ func (f *follower) checkFormer() error {
 			}
 		})
 	}
-	if o.abandoned = o.abandoned && f.source.abandoned(path); o.abandoned || o.written != nil {
+	if o.abandoned = o.abandoned && f.source.kernel.IsAbandoned("dnsmasq", f.source.config.IPv4, path); o.abandoned || o.written != nil {
 		return fmt.Errorf("dnsmasq runs, but does not have %s open: if the file was replaced, restart dnsmasq", path)
 	}
 	return nil

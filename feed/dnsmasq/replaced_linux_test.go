@@ -22,7 +22,7 @@ func (l looker) expect(what string, want bool) {
 
 func TestWriteToAReplacedFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLooker(t, range4, line4(8), func(s *Source) { s.abandoned = func(string) bool { return false } })
+		l := newLooker(t, range4, line4(8), func(s *Source) { s.kernel.ServerRuns = func(string, bool, string) bool { return false } })
 		l.expect("at first", true)
 		server, err := os.OpenFile(l.config.Leases, os.O_WRONLY|os.O_APPEND, 0)
 		errtest.Must(t, err)
@@ -42,7 +42,7 @@ func TestWriteToAReplacedFile(t *testing.T) {
 func TestFileThatWasReplacedBeforeTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var restarted atomic.Bool
-		l := newLooker(t, range4, line4(8), func(s *Source) { s.abandoned = func(string) bool { return !restarted.Load() } })
+		l := newLooker(t, range4, line4(8), func(s *Source) { s.kernel.ServerRuns = func(string, bool, string) bool { return !restarted.Load() } })
 		l.expect("without a writer", false)
 		restarted.Store(true)
 		l.expect("dnsmasq has the file open", true)
@@ -52,7 +52,7 @@ func TestFileThatWasReplacedBeforeTheStart(t *testing.T) {
 func TestFileThatAFullDiskHasEmptied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
-		l := newLooker(t, range4, line4(8), func(s *Source) { s.diskIsFull = func(string) bool { return full.Load() } })
+		l := newLooker(t, range4, line4(8), func(s *Source) { s.kernel.DiskIsFull = func(string) bool { return full.Load() } })
 		expect := func(what string, want bool) {
 			t.Helper()
 			l.look()
@@ -76,33 +76,9 @@ func TestFileThatAFullDiskHasEmptied(t *testing.T) {
 
 func TestFileSystemThatIsReadOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLooker(t, range4, line4(8), func(s *Source) { s.readOnly = func(string, bool) error { return syscall.EROFS } })
+		l := newLooker(t, range4, line4(8), func(s *Source) { s.kernel.CheckReadOnly = func(string, bool) error { return syscall.EROFS } })
 		if _, proves := l.look(); proves || !strings.Contains(l.Condition().Trouble, "read-only") {
 			t.Errorf("proves %v, trouble %q", proves, l.Condition().Trouble)
 		}
 	})
-}
-
-func TestRestartWhileTheFileIsNotWrittenIsALoss(t *testing.T) {
-	for socketAfter, want := range map[string]bool{"first": false, "second": true} {
-		synctest.Test(t, func(t *testing.T) {
-			var repaired atomic.Bool
-			l := newLooker(t, range4, line4(8), func(s *Source) {
-				s.abandoned = func(string) bool { return !repaired.Load() }
-				s.lossWatch.Sockets = func(bool) []string {
-					return []string{map[bool]string{false: "first", true: socketAfter}[repaired.Load()]}
-				}
-			})
-			for range 4 {
-				l.expect("without a writer", false)
-				<-time.After(time.Second) // on the fake clock
-			}
-			repaired.Store(true)
-			l.look()
-			l.expect("dnsmasq has the file open", true)
-			if got := l.sink.Seen().Begun.Lost; got != want {
-				t.Errorf("with the %s socket the resync reports a loss: %v", socketAfter, got)
-			}
-		})
-	}
 }

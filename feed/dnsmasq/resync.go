@@ -15,6 +15,9 @@ import (
 // because it may lack leases.
 func (f *follower) canResync() bool { return f.accepted != nil && !f.mayBeIncomplete }
 
+// serverTime returns t by the clock that dnsmasq reads.
+func (f *follower) serverTime(t time.Time) time.Time { return t.Add(f.source.config.Host.Offset()) }
+
 // unknownEndDelay is used when the time of a lease's end is unknown. The end is then dated this long after the lease's last transaction. The delay is
 // larger than the allowed difference between the clocks of two servers. So the end applies to this lease, but not to a lease that another server has
 // granted later.
@@ -34,14 +37,14 @@ func (f *follower) sendChanges(ctx context.Context, d *differences, at int64) er
 		if d.endTimeUnknown {
 			ended = min(at, l.transaction*1000+unknownEndDelay.Milliseconds())
 		}
-		if err := f.sink.Change(ctx, l.end(f.sink.Now().UnixMilli(), ended)); err != nil {
+		if err := f.sink.Change(ctx, l.end(f.serverTime(f.sink.Now()).UnixMilli(), ended)); err != nil {
 			return err
 		}
 	}
 	for i := range d.changed {
 		l := &d.changed[i]
 		f.stopWaiting(l.address)
-		now := f.sink.Now()
+		now := f.serverTime(f.sink.Now())
 		if !l.activeAt(now.Unix()) {
 			continue // the cluster ends expired leases by itself
 		}
@@ -91,14 +94,14 @@ func (f *follower) beginResync(ctx context.Context, st feed.Statement) error {
 // resync sends all known leases of dnsmasq to the cluster.
 func (f *follower) resync(ctx context.Context) error {
 	former := f.source.former
-	if err := f.beginResync(ctx, feed.Statement{Memory: f.source.known.memoryForResync(f.sink.Now().Unix()), Clock: true, Lost: former.lost}); err != nil {
+	if err := f.beginResync(ctx, feed.Statement{Memory: f.source.known.memoryForResync(f.serverTime(f.sink.Now()).Unix()), Clock: true, Skew: f.source.config.Host.Offset(), Lost: former.lost}); err != nil {
 		return err
 	}
 	f.unsent = nil // a resync has every lease
 	held := f.source.known.leases
 	for _, a := range slices.SortedFunc(maps.Keys(held), netip.Addr.Compare) {
 		l := held[a]
-		now := f.sink.Now()
+		now := f.serverTime(f.sink.Now())
 		if !l.activeAt(now.Unix()) {
 			continue
 		}

@@ -14,12 +14,12 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/feed/doorbell"
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/look"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // ErrConfig is wrapped by the error that New returns for an invalid Config.
@@ -40,22 +40,19 @@ type Config struct {
 
 	IPv4   bool   // send the DHCPv4 leases instead of the DHCPv6 leases; dnsmasq has both in one file
 	Config string // only with IPv4: path of dnsmasq's configuration, whose ranges become links (see ReadConfig); empty: only Links are sent
+
+	Host *host.Host // replaces the machine in this module's tests; leave it nil
 }
 
 // bell waits for a change of the lease file.
-type bell interface {
-	Wait(ctx context.Context, ring <-chan struct{}, most time.Duration) (doorbell.Wakeup, error)
-	Close() error
-}
+type bell = filewatch.Bell
 
 // Source follows the lease file and the events of dnsmasq. It is a feed.Reporter and a feed.Looker.
 type Source struct {
-	config     Config
-	newBell    func() bell
-	abandoned  func(path string) bool // reports whether dnsmasq runs without having the file open; normally calls filewatch.Abandoned
-	diskIsFull func(path string) bool // normally filewatch.DiskIsFull
-	readOnly   func(path string, ipv4 bool) error
-	lossWatch  filewatch.LossWatch
+	config    Config
+	newBell   func() bell
+	kernel    host.Kernel
+	lossWatch filewatch.LossWatch
 
 	known         *leaseTable     // only the goroutine of Run uses it
 	file          fs.FileInfo     // the lease file that was accepted last; only the goroutine of Run uses it
@@ -117,12 +114,10 @@ func New(config Config) (*Source, error) {
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	s := &Source{config: config, reportedLines: map[string]bool{}, logLimit: loglimit.New()}
-	s.abandoned = func(path string) bool { return filewatch.Abandoned("dnsmasq", config.IPv4, path) }
-	s.diskIsFull, s.readOnly = filewatch.DiskIsFull, filewatch.ReadOnly()
-	s.lossWatch.Sockets, s.former = filewatch.ServerSockets, &formerFiles{}
+	s.kernel, s.former = filewatch.KernelOf(config.Host), &formerFiles{}
 	runtime.AddCleanup(s, (*formerFiles).close, s.former)
 	s.problems.Declare(leaseFile, unwrittenFile, confFile, eventSocket, stateFile, unsentLeases)
-	s.newBell = func() bell { return doorbell.New(config.Leases, config.Logger) }
+	s.newBell = func() bell { return filewatch.NewBell(config.Host, config.Leases, config.Logger) }
 	s.known = newLeaseTable(func(err error) { s.setProblem(stateFile, err) })
 	return s, nil
 }

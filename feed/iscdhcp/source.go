@@ -51,7 +51,7 @@ type bell = filewatch.Bell
 type Source struct {
 	config  Config
 	newBell func() bell
-	machine *machine // nil: dhcpd is simulated
+	kernel  host.Kernel
 
 	created     time.Time
 	memory      uint64       // the current feed.Statement.Memory; it changes when dhcpd may have lost leases
@@ -141,10 +141,7 @@ func New(config Config) (*Source, error) {
 	s.names.lookup = net.DefaultResolver.LookupNetIP
 	s.problems.Declare(leaseFile, unwrittenFile, confFile, failoverPair, replacedFile, unsentLeases, fixedHost, hostNames, subOption, cache)
 	s.newBell = func() bell { return filewatch.NewBell(config.Host, config.Leases, config.Logger) }
-	if config.Host == nil {
-		s.machine = &machine{filewatch.DiskIsFull, filewatch.HasWriter, filewatch.DhcpdRuns, filewatch.ReadOnly()}
-		s.lossWatch.Sockets = filewatch.ServerSockets
-	}
+	s.kernel = filewatch.KernelOf(config.Host)
 	return s, nil
 }
 

@@ -15,14 +15,6 @@ import (
 
 // dhcpd goes on serving when it cannot write its lease file. This file tells that from a dhcpd that is idle or has stopped.
 
-// machine has the questions to the kernel; see package filewatch.
-type machine struct {
-	diskIsFull func(path string) bool
-	hasWriter  func(path string) (has, known bool)
-	dhcpdRuns  func(ipv4 bool) bool
-	readOnly   func(path string, ipv4 bool) error
-}
-
 // standstill is what a Source remembers of the end of the lease file.
 type standstill struct {
 	grown     fs.FileInfo // the file when it was first seen with its present size
@@ -37,13 +29,13 @@ const writeTimeout = 500 * time.Millisecond
 // checkWritten reports whether dhcpd writes its leases into the file that is read, as far as the agent can see. If not, it tells the operator why.
 func (f *follower) checkWritten() bool {
 	s := f.source
-	if f.file == nil || s.machine == nil {
+	if f.file == nil {
 		s.problems.Put(stillFile)
 		s.setProblem(unwrittenFile, nil)
 		return true
 	}
-	err := cmp.Or(s.machine.readOnly(s.config.Leases, s.IPv4()), f.checkWrites(), f.checkWriter())
-	if s.lossWatch.CheckLost(err != nil, s.IPv4()) {
+	err := cmp.Or(s.kernel.CheckReadOnly(s.config.Leases, s.IPv4()), f.checkWrites(), f.checkWriter())
+	if s.lossWatch.CheckLost(&s.kernel, err != nil, s.IPv4()) {
 		s.lost, f.resyncDue = true, true
 	}
 	if err == nil {
@@ -81,7 +73,7 @@ func (f *follower) checkWrites() error {
 		s.since = time.Now()
 	}
 	switch {
-	case s.lacks || f.source.machine.diskIsFull(path):
+	case s.lacks || f.source.kernel.DiskIsFull(path):
 		s.lacks = s.lacks || time.Since(s.since) >= writeTimeout
 		return fmt.Errorf("the disk of %s is or was full, so dhcpd may have given leases that the file lacks: free space, and leave this agent running. "+
 			"Do not restart dhcpd until this message is gone, after about an hour: it would lose them", path)
@@ -109,12 +101,12 @@ func (r record) isCutShort() bool {
 // new file, and goes on writing to it. It never tries again, so only a restart helps.
 func (f *follower) checkWriter() error {
 	s := f.source
-	has, known := s.machine.hasWriter(pathOf(f.file))
+	has, known := s.kernel.HasWriter(pathOf(f.file))
 	if !known {
 		has = !f.stopped()
 	}
-	hasWriter := func(a formerFile) bool { has, _ := s.machine.hasWriter(pathOf(a.file)); return has }
-	if has || slices.ContainsFunc(s.formerFiles, hasWriter) || !s.machine.dhcpdRuns(s.IPv4()) {
+	hasWriter := func(a formerFile) bool { has, _ := s.kernel.HasWriter(pathOf(a.file)); return has }
+	if has || slices.ContainsFunc(s.formerFiles, hasWriter) || !s.kernel.ServerRuns("dhcpd", s.IPv4(), s.config.Leases) {
 		return nil
 	}
 	return fmt.Errorf(`dhcpd runs, but does not have %s open, so it may give leases that the file lacks. If its log says "Can't backup lease database", `+

@@ -22,7 +22,8 @@ type stillServer struct {
 func newStillServer(t *testing.T) *stillServer {
 	s := &stillServer{follower4: follow4(t, head+active4(8, ""), "", at4("12:30:00")), runs: true}
 	s.open()
-	s.source.machine = &machine{func(string) bool { return s.full }, filewatch.HasWriter, func(bool) bool { return s.runs }, filewatch.ReadOnly()}
+	s.source.kernel.DiskIsFull = func(string) bool { return s.full }
+	s.source.kernel.ServerRuns = func(string, bool, string) bool { return s.runs }
 	s.expect("at first", "")
 	return s
 }
@@ -100,7 +101,8 @@ func TestANewAgentFindsAFailedWrite(t *testing.T) {
 				text := head + strings.Repeat("\n", tc.end-len(head+torn)) + torn + tc.after + active4(8, "")
 				s := &stillServer{follower4: follow4(t, text, "", at4("12:30:00"))}
 				s.open()
-				s.source.machine = &machine{func(string) bool { return false }, filewatch.HasWriter, func(bool) bool { return true }, filewatch.ReadOnly()}
+				s.source.kernel.DiskIsFull = func(string) bool { return false }
+				s.source.kernel.ServerRuns = func(string, bool, string) bool { return true }
 				s.expect("at the start", tc.trouble)
 				s.add(active4(9, ""))
 				s.expect("the torn lease is renewed", tc.trouble)
@@ -125,9 +127,9 @@ func TestAFileThatStandsStillOnADiskWithRoom(t *testing.T) {
 		s.expect("torn, as by a quota", "inside a record")
 		s.add(record[20:])
 		s.expect("whole", "")
-		s.source.machine.readOnly = func(string, bool) error { return syscall.EROFS }
+		s.source.kernel.CheckReadOnly = func(string, bool) error { return syscall.EROFS }
 		s.expect("after an error of the disk", "read-only")
-		s.source.machine.readOnly = filewatch.ReadOnly()
+		s.source.kernel.CheckReadOnly = filewatch.KernelOf(nil).CheckReadOnly
 		s.replace()
 		s.expect("edited, and the agent has dhcpd's file open", "")
 	})
@@ -138,7 +140,7 @@ func TestADhcpdWithoutItsFile(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStillServer(t)
 			if !owner {
-				s.source.machine.hasWriter = func(string) (bool, bool) { return false, false }
+				s.source.kernel.HasWriter = func(string) (bool, bool) { return false, false }
 				s.expect("idle", "")
 			}
 			errtest.Must(t, s.file.Close())
@@ -157,7 +159,7 @@ func TestARestartWhileTheFileStandsStillIsALoss(t *testing.T) {
 	for socket, want := range map[string]bool{"first": false, "second": true} {
 		synctest.Test(t, func(t *testing.T) {
 			s, current := newStillServer(t), "first"
-			s.source.lossWatch.Sockets = func(bool) []string { return []string{current} }
+			s.source.kernel.ServerSockets = func(bool) []string { return []string{current} }
 			s.full = true
 			s.touch()
 			s.expect("a write has failed", "was full")

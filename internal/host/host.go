@@ -1,5 +1,6 @@
 // Package host names what a program uses of its machine, and cannot get inside a testing/synctest bubble: connections, a wall clock of its
-// own, notifications about files, and a disk that takes time. The simulation gives each program another Host. Everywhere else it is nil.
+// own, notifications about files, other processes, and a disk that takes time. The simulation gives each program another Host.
+// Everywhere else it is nil.
 package host
 
 import (
@@ -20,6 +21,8 @@ type Host struct {
 	Watch func(path string) (changed <-chan struct{}, stop func())
 	// Sync is called once for each fsync of the Raft log, before the write. It takes the disk's time, and returns the disk's error.
 	Sync func() error
+	// Kernel answers an agent's questions about its DHCP server.
+	Kernel Kernel
 }
 
 // Dial opens a connection with the settings of d.

@@ -10,22 +10,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Abandoned reports whether the program runs as a DHCP server in this network namespace, while no process has the file open for writing. Kea and dnsmasq
-// keep their lease file open. So true means that the server writes another file, or none. The result is false if the check is
-// not permitted: see HasWriter.
-func Abandoned(program string, ipv4 bool, path string) bool {
-	has, known := HasWriter(path)
-	if has || !known {
-		return false
+// serverRuns reports whether the program, whose lease file is at path, runs as a DHCP server in this network namespace.
+func serverRuns(program string, ipv4 bool, path string) bool {
+	if program == "dhcpd" {
+		return dhcpdRuns(ipv4)
 	}
 	users := serverUsers(ipv4)
 	var file unix.Stat_t // the agent's unit may hide the process. The file's owner is the server too, unless that is root
 	return len(users) > 0 && (unix.Stat(path, &file) == nil && file.Uid != 0 && slices.Contains(users, fmt.Sprint(file.Uid)) || runsHere(program))
 }
 
-// DhcpdRuns reports whether an ISC dhcpd of this family runs in this network namespace. It goes by sockets, because the agent's unit hides the processes
+// dhcpdRuns reports whether an ISC dhcpd of this family runs in this network namespace. It goes by sockets, because the agent's unit hides the processes
 // of other users. A node or a relay may have the server's port too, but dhcpd also has a raw socket for ICMP, in both families.
-func DhcpdRuns(ipv4 bool) bool {
+func dhcpdRuns(ipv4 bool) bool {
 	pingers := findSockets(readSockets("raw"), unix.IPPROTO_ICMP, columnUser)
 	return len(pingers) > 0 && slices.ContainsFunc(serverUsers(ipv4), func(user string) bool { return slices.Contains(pingers, user) })
 }
@@ -39,8 +36,8 @@ const (
 // serverUsers returns the users who have the port of a DHCP server open.
 func serverUsers(ipv4 bool) []string { return findServerSockets(ipv4, columnUser) }
 
-// ServerSockets returns a name for each socket in this network namespace that has the port of a DHCP server. A server that starts again has others.
-func ServerSockets(ipv4 bool) []string { return findServerSockets(ipv4, columnInode) }
+// serverSockets returns a name for each socket in this network namespace that has the port of a DHCP server. A server that starts again has others.
+func serverSockets(ipv4 bool) []string { return findServerSockets(ipv4, columnInode) }
 
 func findServerSockets(ipv4 bool, column int) []string {
 	if ipv4 {
@@ -78,10 +75,10 @@ func runsHere(program string) bool {
 	})
 }
 
-// HasWriter reports whether a process has the file open for writing. It requests a read lease (fcntl(2)), which the kernel grants only while the file
+// hasWriter reports whether a process has the file open for writing. It requests a read lease (fcntl(2)), which the kernel grants only while the file
 // has no writer. So a server that has the file open is not affected. A server that opens the file between the two fcntl calls waits for the second one.
 // The kernel then sends SIGIO, which Go ignores. Only the file's owner, or a process with CAP_LEASE, gets an answer.
-func HasWriter(path string) (has, known bool) {
+func hasWriter(path string) (has, known bool) {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false, false
@@ -92,9 +89,9 @@ func HasWriter(path string) (has, known bool) {
 	return err == unix.EAGAIN, err == nil || err == unix.EAGAIN
 }
 
-// DiskIsFull reports whether the file system of path has less than a hundredth of its space left. Some refuse writes before the last block, and root can
+// diskIsFull reports whether the file system of path has less than a hundredth of its space left. Some refuse writes before the last block, and root can
 // write beyond it. So this explains a sign of a failed write, and is none itself.
-func DiskIsFull(path string) bool {
+func diskIsFull(path string) bool {
 	var s unix.Statfs_t
 	return unix.Statfs(path, &s) == nil && s.Bavail*100 < s.Blocks
 }

@@ -14,12 +14,12 @@ func TestNoWriter(t *testing.T) {
 	server, err := os.Create(path)
 	errtest.Must(t, err)
 	defer server.Close()
-	if has, known := HasWriter(path); !has || !known {
+	if has, known := hasWriter(path); !has || !known {
 		t.Error("the server has the file open")
 	}
 	errtest.Must(t, os.WriteFile(path+".new", nil, 0o600))
 	errtest.Must(t, os.Rename(path+".new", path))
-	if has, known := HasWriter(path); has || !known {
+	if has, known := hasWriter(path); has || !known {
 		t.Error("the server has only the old file open")
 	}
 }

@@ -3,16 +3,16 @@ package filewatch
 import (
 	"slices"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 // lastingFor is longer than a lease file looks unwritten while its server replaces it.
 const lastingFor = 2 * time.Second
 
 // LossWatch notices that a DHCP server has stopped while it did not write its lease file. Its newest leases were only in its memory, so they are
-// lost. The zero value notices nothing.
+// lost. It must outlive the runs of its source.
 type LossWatch struct {
-	Sockets func(ipv4 bool) []string // see ServerSockets
-
 	since   time.Time // since when the file is not written; zero: it is
 	lasts   bool      // it has looked unwritten for lastingFor
 	sockets []string  // those of the server in that time
@@ -20,11 +20,11 @@ type LossWatch struct {
 
 // CheckLost takes whether the lease file looks unwritten now. It returns true, once, if the server that has not written it is gone. Call it at
 // each look at the file.
-func (w *LossWatch) CheckLost(unwritten, ipv4 bool) bool {
-	if w.Sockets == nil || w.since.IsZero() && !unwritten {
+func (w *LossWatch) CheckLost(k *host.Kernel, unwritten, ipv4 bool) bool {
+	if w.since.IsZero() && !unwritten {
 		return false
 	}
-	now := w.Sockets(ipv4)
+	now := k.ServerSockets(ipv4)
 	gone := slices.ContainsFunc(w.sockets, func(socket string) bool { return !slices.Contains(now, socket) })
 	lost := gone && w.lasts
 	switch {

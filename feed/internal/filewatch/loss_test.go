@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/host"
 )
 
 func TestLossWatch(t *testing.T) {
@@ -27,8 +29,8 @@ func TestLossWatch(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			losses, w := 0, LossWatch{}
 			for look := range strings.FieldsSeq(tc.looks) {
-				w.Sockets = func(bool) []string { return strings.Split(strings.Trim(look, "-!"), "") }
-				if w.CheckLost(strings.HasSuffix(look, "!"), true) {
+				k := &host.Kernel{ServerSockets: func(bool) []string { return strings.Split(strings.Trim(look, "-!"), "") }}
+				if w.CheckLost(k, strings.HasSuffix(look, "!"), true) {
 					losses++
 				}
 				<-time.After(time.Second) // on the fake clock

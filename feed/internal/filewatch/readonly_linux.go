@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ReadOnly returns a check for a file system that has become read-only under a DHCP server, as after an error of the disk. A write then leaves no trace.
+// newReadOnlyCheck returns a check for a file system that has become read-only under a DHCP server, as after an error of the disk. A write then leaves no trace.
 // The check reads the list of mounts at most once a second, and is not safe for concurrent use.
-func ReadOnly() func(path string, ipv4 bool) error {
+func newReadOnlyCheck() func(path string, ipv4 bool) error {
 	var checked time.Time
 	var err error
 	return func(path string, ipv4 bool) error {

@@ -23,20 +23,19 @@ func (*Writes) Close() {}
 // Boot returns the zero time: the start of the machine is not known.
 func Boot(*host.Host) time.Time { return time.Time{} }
 
-// Abandoned returns false: only Linux reports whether a file has a writer.
-func Abandoned(string, bool, string) bool { return false }
+// hasWriter knows nothing.
+func hasWriter(string) (has, known bool) { return false, false }
 
-// HasWriter knows nothing.
-func HasWriter(string) (has, known bool) { return false, false }
+// serverRuns returns false: only Linux lists its sockets in files.
+func serverRuns(string, bool, string) bool { return false }
 
-// DhcpdRuns returns false: only Linux lists its sockets in files.
-func DhcpdRuns(bool) bool { return false }
+// serverSockets finds none, for the same reason.
+func serverSockets(bool) []string { return nil }
 
-// ServerSockets finds none, for the same reason.
-func ServerSockets(bool) []string { return nil }
+// diskIsFull returns false.
+func diskIsFull(string) bool { return false }
 
-// DiskIsFull returns false.
-func DiskIsFull(string) bool { return false }
-
-// ReadOnly returns a check that finds nothing.
-func ReadOnly() func(path string, ipv4 bool) error { return func(string, bool) error { return nil } }
+// newReadOnlyCheck returns a check that finds nothing.
+func newReadOnlyCheck() func(path string, ipv4 bool) error {
+	return func(string, bool) error { return nil }
+}

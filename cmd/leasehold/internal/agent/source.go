@@ -21,7 +21,7 @@ func openSource(c config.Source, cluster []string, as *mtls.Credentials, h *host
 	case c.ISC != nil:
 		return openISC(c.Name, c.ISC, h, log)
 	case c.Dnsmasq != nil:
-		return openDnsmasq(c.Name, c.Dnsmasq, log)
+		return openDnsmasq(c.Name, c.Dnsmasq, h, log)
 	case c.Upstream != nil:
 		return OpenUpstream(c.Name, c.Upstream, cluster, as, log)
 	}
@@ -37,7 +37,7 @@ func resyncInterval(d time.Duration) time.Duration {
 }
 
 // openDnsmasq creates the source for a dnsmasq server.
-func openDnsmasq(name string, c *config.Dnsmasq, log *slog.Logger) (FeederSource, error) {
+func openDnsmasq(name string, c *config.Dnsmasq, h *host.Host, log *slog.Logger) (FeederSource, error) {
 	var links []binding.Link
 	for i := range c.Links {
 		l, err := c.Links[i].Definition()
@@ -47,7 +47,7 @@ func openDnsmasq(name string, c *config.Dnsmasq, log *slog.Logger) (FeederSource
 		links = append(links, *l)
 	}
 	s, err := dnsmasq.New(dnsmasq.Config{Leases: c.Leases, Socket: c.Socket, State: c.State, Links: links, IPv4: c.IPv4, Config: c.Config,
-		Resync: resyncInterval(c.Resync), Logger: log})
+		Resync: resyncInterval(c.Resync), Logger: log, Host: h})
 	return FeederSource{Name: name, source: s}, err
 }
 

@@ -62,7 +62,7 @@ type Follower struct {
 	Disk      disk
 	Clock     func() time.Time
 	NewBell   func() Bell
-	Abandoned func(path string) bool // see filewatch.Abandoned
+	Kernel    host.Kernel
 	LossWatch filewatch.LossWatch
 	Rows      int           // the most rows in a message
 	limit     *rate.Limiter // limits the log lines about bad lines
@@ -89,16 +89,7 @@ func NewFollower(config FollowConfig) *Follower {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	config.Family = cmp.Or(config.Family, new(scan.SourceFamily))
 	f := &Follower{Config: config, Disk: RealDisk{}, Clock: time.Now, Rows: TailRows, limit: loglimit.New()}
-	f.Abandoned = func(path string) bool {
-		program, ipv4 := "kea-dhcp6", config.Family.Get() != scan.IPv6
-		if ipv4 {
-			program = "kea-dhcp4"
-		}
-		return config.Host == nil && filewatch.Abandoned(program, ipv4, path)
-	}
-	if config.Host == nil {
-		f.LossWatch.Sockets = filewatch.ServerSockets
-	}
+	f.Kernel = filewatch.KernelOf(config.Host)
 	f.NewBell = func() Bell { return filewatch.NewBell(config.Host, config.Path, config.Logger) }
 	return f
 }
@@ -224,14 +215,18 @@ func (s *FollowRun) isCurrent() bool {
 // checkAbandoned checks whether Kea runs without having the lease file open. Either the file was replaced, or Kea could not open it again for LFC, and
 // serves without a file from then on. It also sets s.lost if Kea keeps running after a replacement that this run has seen.
 func (s *FollowRun) checkAbandoned() {
-	s.abandoned = s.Abandoned(s.Config.Path)
+	program, ipv4 := "kea-dhcp6", s.Config.Family.Get() != scan.IPv6
+	if ipv4 {
+		program = "kea-dhcp4"
+	}
+	s.abandoned = s.Kernel.IsAbandoned(program, ipv4, s.Config.Path)
 	s.lost = s.lost || s.replaced && s.abandoned
 }
 
 // reportLoss sends a gap if Kea has stopped while it had no lease file. readErr is the result of the last read.
 func (s *FollowRun) reportLoss(readErr error) error {
 	isGone := s.memory != 0 && errors.Is(readErr, fs.ErrNotExist)
-	if !s.LossWatch.CheckLost(s.abandoned || isGone, s.Config.Family.Get() != scan.IPv6) {
+	if !s.LossWatch.CheckLost(&s.Kernel, s.abandoned || isGone, s.Config.Family.Get() != scan.IPv6) {
 		return nil
 	}
 	s.resyncDue = true

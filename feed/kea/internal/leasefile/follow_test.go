@@ -19,7 +19,8 @@ func TestFileThatKeaDoesNotHaveOpen(t *testing.T) {
 	errtest.Must(t, os.WriteFile(path, []byte(header), 0o600))
 	var restarted atomic.Bool
 	f := NewFollower(FollowConfig{Path: path})
-	f.Abandoned = func(string) bool { return !restarted.Load() }
+	f.Kernel.HasWriter = func(string) (has, known bool) { return restarted.Load(), true }
+	f.Kernel.ServerRuns = func(string, bool, string) bool { return true }
 	done := make(chan error)
 	go func() { done <- f.Read(t.Context(), nil, func(context.Context, input.Message) error { return nil }) }()
 	t.Cleanup(func() { <-done })

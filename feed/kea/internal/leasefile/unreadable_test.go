@@ -44,7 +44,7 @@ func TestUnreadableFileIsListed(t *testing.T) {
 		keatest.PutFile(t, path+c.suffix, c.text)
 		synctest.Test(t, func(t *testing.T) {
 			f := leasefile.NewFollower(leasefile.FollowConfig{Path: path, Lister: true})
-			f.NewBell, f.Abandoned = func() leasefile.Bell { return silentBell{} }, func(string) bool { return false }
+			f.NewBell, f.Kernel.ServerRuns = func() leasefile.Bell { return silentBell{} }, func(string, bool, string) bool { return false }
 			ctx, cancel := context.WithTimeout(t.Context(), 170*time.Second)
 			defer cancel()
 			began, requests := time.Now(), input.NewSignal()
