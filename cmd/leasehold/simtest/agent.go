@@ -47,10 +47,16 @@ func (w *world) openAgent(i int, servers []*server, p *process) func(context.Con
 	text := fmt.Sprintf("instance: %s\nhttp: {listen: \"\"}\ncluster: [%q, %q, %q]\nsources:\n", name,
 		w.nodes[i].address(grpcPort), w.nodes[i+1].address(grpcPort), w.nodes[(i+2)%3].address(grpcPort))
 	for _, s := range servers {
-		if s.pair.dhcpd {
-			text += fmt.Sprintf("- {name: %s, isc_dhcp: {leases: %q, config: %q}}\n", s.pair.source, s.leaseFile(), s.configFile())
-		} else {
-			text += fmt.Sprintf("- {name: %s, kea: {leases: %q, config: %q, control: {url: %q}}}\n", s.pair.source, s.leaseFile(), s.configFile(), "unix:"+s.socket())
+		files := fmt.Sprintf("leases: %q, config: %q", s.leaseFile(), s.configFile())
+		switch {
+		case s.pair.dhcpd:
+			text += fmt.Sprintf("- {name: %s, isc_dhcp: {%s}}\n", s.pair.source, files)
+		case s.pair.dnsmasq:
+			text += fmt.Sprintf("- {name: %s, dnsmasq: {%s, ipv4: true}}\n", s.pair.source, files)
+		case w.settings.noControl:
+			text += fmt.Sprintf("- {name: %s, kea: {%s}}\n", s.pair.source, files)
+		default:
+			text += fmt.Sprintf("- {name: %s, kea: {%s, control: {url: %q}}}\n", s.pair.source, files, "unix:"+s.socket())
 		}
 	}
 	cfg, _, err := config.ParseFeeder("feed.yaml", []byte(text), nil)
@@ -61,6 +67,7 @@ func (w *world) openAgent(i int, servers []*server, p *process) func(context.Con
 		}
 	})
 	h := hostOf(w.agents[i].computer, p)
+	h.Kernel = w.kernelOf(servers)
 	h.Watch = func(path string) (<-chan struct{}, func()) {
 		s, changed := servers[0], make(chan struct{}, 1)
 		if filepath.Base(path) != filepath.Base(s.leaseFile()) {

@@ -18,7 +18,8 @@ func (w *world) runCommand(name string, args []string) (output []string, err err
 		"start": w.start, "stop": w.stop, "kill": w.kill, "reload": w.reload,
 		"freeze": func(p *program) { w.freeze(p, true) }, "thaw": func(p *program) { w.freeze(p, false) },
 	}
-	onServers := map[string]func(*server){"wipe": (*server).wipe, "lose": (*server).lose, "backup": (*server).backUp, "restore": (*server).restore}
+	onServers := map[string]func(*server){"wipe": (*server).wipe, "lose": (*server).lose, "backup": (*server).backUp, "restore": (*server).restore,
+		"block-file": (*server).blockFile, "edit-file": (*server).editFile, "clean-up": (*server).cleanUp}
 	nodes, errNodes := w.findNodes(args)
 	switch {
 	case onPrograms[name] != nil:
@@ -119,7 +120,7 @@ func (w *world) findNodes(names []string) (nodes []*node, err error) {
 // forServers calls f for the server of each family that belongs to the program dhcp1 or dhcp2.
 func (w *world) forServers(name string, f func(*server)) error {
 	i := slices.Index([]string{"dhcp1", "dhcp2"}, name)
-	if i < 0 {
+	if i < 0 || i >= len(w.agents) {
 		return errUsage
 	}
 	w.with(func() {

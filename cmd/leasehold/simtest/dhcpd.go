@@ -9,17 +9,19 @@ import (
 const dhcpdHeader = "# This lease file was written by isc-dhcp-4.4.3-P1\n\nauthoring-byte-order little-endian;\n\n"
 
 func (s *server) formatDhcpdConfig() string {
+	var peer, ofPool string
+	if !s.pair.isSingle() {
+		peer = fmt.Sprintf(`failover peer "pair" { %s; peer address 192.0.2.%d; }`, [...]string{"primary", "secondary"}[s.index], 2-s.index)
+		ofPool = `failover peer "pair";`
+	}
 	return fmt.Sprintf(`dhcp-cache-threshold 0;
 default-lease-time %[1]d;
 max-lease-time %[1]d;
-failover peer "pair" {
-  %s;
-  peer address 192.0.2.%d;
-}
+%s
 subnet 198.51.100.0 netmask 255.255.255.0 {
-  pool { failover peer "pair"; range %v %v; }
+  pool { %s range %v %v; }
 }
-`, s.pair.lifetime(), [...]string{"primary", "secondary"}[s.index], 2-s.index, addressIPv4(0), addressIPv4(poolSize))
+`, s.pair.lifetime(), peer, ofPool, addressIPv4(0), addressIPv4(poolSize))
 }
 
 func dhcpdTime(seconds int64) string {
@@ -28,6 +30,9 @@ func dhcpdTime(seconds int64) string {
 }
 
 func (s *server) formatFailoverState() string {
+	if s.pair.isSingle() {
+		return ""
+	}
 	state, partner := "communications-interrupted", "normal"
 	switch {
 	case s.state == paired:
@@ -52,7 +57,7 @@ func (s *server) formatDhcpdLease(r record, e event) string {
 	case expired:
 		state = "expired"
 	}
-	if e == released && b.atsfp != 0 { // both servers know of it
+	if e == released && (b.atsfp != 0 || s.pair.isSingle()) { // all servers know of it
 		state, b.circuit = "free", 0
 	}
 	text := fmt.Sprintf("lease %v {\n", r.lease.address)

@@ -53,7 +53,7 @@ type excuse string
 func (w *world) hasOffered(s *server, t, asked time.Time) bool {
 	worksNow := slices.ContainsFunc(w.majorities[:], func(m spell) bool { return m.covers(time.Now()) })
 	isQuiet := asked.Sub(w.nodeTrouble) > halfLineFailover
-	return worksNow && isQuiet && asked.Sub(t) > offerTime && w.agents[s.index].offering.covers(asked.Add(-failover))
+	return s.writesFile() && worksNow && isQuiet && asked.Sub(t) > offerTime && w.agents[s.index].offering.covers(asked.Add(-failover))
 }
 
 // anyServer reports whether f is true for a server of the pair.
@@ -275,7 +275,7 @@ func (w *world) excuseRefusal(n *node) excuse {
 func (s *server) proves() bool {
 	agent := s.pair.world.agents[s.index]
 	hasListed := s.state != stopped && time.Since(s.started) > askPause+bulkPatience
-	return agent.served.hasLasted(bulkPatience) && (s.pair.dhcpd || hasListed)
+	return s.writesFile() && agent.served.hasLasted(bulkPatience) && (s.pair.dhcpd || hasListed)
 }
 
 // excuseIncomplete returns why an answer may be partial, or missing. All reasons of DHCPv4 are in docs/internals/proofs.md, A source in doubt.

@@ -47,6 +47,10 @@ func (s *server) noteOwnTransaction(r record) {
 	if b.tstp, b.atsfp = s.pair.potentialEnd(r), 0; r.ended == 0 {
 		b.cltt, b.circuit = r.stamp, r.port
 	}
+	if s.pair.isSingle() {
+		s.blocks[address] = block{cltt: b.cltt, circuit: b.circuit}
+		return
+	}
 	s.blocks[address] = b
 	s.unsent = append(slices.DeleteFunc(s.unsent, func(old record) bool { return old.lease.address == address }), r)
 }

@@ -50,33 +50,54 @@ func (s *server) notify() {
 }
 
 func (s *server) append(text string) {
+	if s.blocked {
+		return
+	}
+	if s.pair.dnsmasq {
+		s.rewriteDnsmasqFile()
+		return
+	}
 	_, err := s.file.WriteString(text)
 	must(err)
-	touch(s.leaseFile())
-	s.notify()
+	if s.writesFile() {
+		touch(s.leaseFile())
+		s.notify()
+	}
+}
+
+func (s *server) closeLeaseFile() {
+	if s.file != nil {
+		must(s.file.Close())
+		s.file = nil
+	}
 }
 
 func (s *server) openLeaseFile() {
-	if s.file != nil {
-		must(s.file.Close())
-	}
+	s.closeLeaseFile()
 	var err error
-	s.file, err = os.OpenFile(s.leaseFile(), os.O_WRONLY|os.O_APPEND, 0)
+	s.file, err = os.OpenFile(s.leaseFile(), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	must(err)
 	s.notify()
 }
 
 // configure writes the configuration for the present links, and lets a running server read it.
 func (s *server) configure() {
-	if s.loaded = time.Now(); s.pair.dhcpd {
+	s.loaded = time.Now()
+	switch {
+	case s.pair.dhcpd:
 		replaceFile(s.configFile(), s.formatDhcpdConfig())
-	} else {
+	case s.pair.dnsmasq:
+		replaceFile(s.configFile(), s.formatDnsmasqConfig())
+	default:
 		replaceFile(s.configFile(), s.formatKeaConfig())
 	}
 }
 
 // cleanUp begins to write the lease file anew, without released leases.
 func (s *server) cleanUp() {
+	if s.pair.dnsmasq || !s.writesFile() {
+		return
+	}
 	s.cleaned = time.Now()
 	if s.pair.dhcpd {
 		s.rewriteDhcpdFile()

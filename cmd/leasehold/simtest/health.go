@@ -35,7 +35,7 @@ type client struct {
 }
 
 func (w *world) clients() []*client {
-	return []*client{w.agents[0], w.agents[1], &w.router.routes.client, &w.router.subscriber.client}
+	return append([]*client{&w.router.routes.client, &w.router.subscriber.client}, w.agents...)
 }
 
 func (p *program) works() bool { return p.process != nil && !p.hindered }
@@ -211,7 +211,7 @@ func (w *world) dueBefore(c *client) time.Time {
 func (p *pair) noteDeliveries() {
 	for _, s := range p.servers {
 		due := p.world.dueBefore(p.world.agents[s.index])
-		if !due.After(s.delivered) {
+		if !due.After(s.delivered) || !s.writesFile() {
 			continue
 		}
 		for _, l := range p.leases {
@@ -268,7 +268,7 @@ func (w *world) countDemands() {
 	}
 	w.count("seconds with a fault")
 	now := time.Now()
-	if !w.agents[0].served.covers(now) && !w.agents[1].served.covers(now) {
+	if !slices.ContainsFunc(w.agents, func(c *client) bool { return c.served.covers(now) }) {
 		w.count("seconds with a fault in which no new prefix must arrive")
 	}
 	if !slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.upToDate.covers(now) }) {

@@ -72,6 +72,9 @@ func (s *server) formatKeaConfig() string {
 		{"name": "dhcp1", "url": "http://192.0.2.1:8000/", "role": "primary"}, {"name": "dhcp2", "url": "http://192.0.2.2:8000/", "role": "standby"}}}
 	c := object{"store-extended-info": true, "valid-lifetime": s.pair.lifetime(), "lease-database": object{"type": "memfile", "name": s.leaseFile()},
 		"hooks-libraries": []object{{"library": "libdhcp_lease_cmds.so"}, {"library": "libdhcp_ha.so", "parameters": object{"high-availability": []object{ha}}}}}
+	if s.pair.isSingle() {
+		c["hooks-libraries"] = []object{{"library": "libdhcp_lease_cmds.so"}}
+	}
 	if s.pair.ipv4 {
 		c["subnet4"] = []object{{"id": 1, "subnet": "198.51.100.0/24", "pools": []object{{"pool": fmt.Sprint(addressIPv4(0), "-", addressIPv4(poolSize))}}}}
 		return encode(object{"Dhcp4": c})
@@ -166,9 +169,13 @@ func (s *server) keaStatus() object {
 	if s.state == alone || s.index == 0 && s.state != starting {
 		scopes = append(scopes, s.pair.servers[0].computer.name)
 	}
-	return object{"pid": s.pid, "uptime": seconds(s.started), "reload": seconds(s.loaded), "sockets": object{"status": "ready"},
+	status := object{"pid": s.pid, "uptime": seconds(s.started), "reload": seconds(s.loaded), "sockets": object{"status": "ready"},
 		"high-availability": []object{{"ha-mode": "hot-standby", "ha-servers": object{"local": object{"state": state, "scopes": scopes},
 			"remote": object{"age": seconds(s.contact), "last-state": partner, "communication-interrupted": time.Since(s.contact) >= takeOver}}}}}
+	if s.pair.isSingle() {
+		delete(status, "high-availability")
+	}
+	return status
 }
 
 // keaStatistics returns the statistic with the name, or all of them.

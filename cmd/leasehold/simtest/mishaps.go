@@ -59,7 +59,7 @@ func (s *server) flush() { s.flushed = flushed{s.clone(), s.fileSize(), time.Now
 // losePower takes from Kea's file what is not on the disk, and ends kea-lfc.
 func (s *server) losePower() {
 	s.cleanupSteps = nil
-	if !s.pair.dhcpd && s.fileSize() > s.flushed.size {
+	if s.pair.isKea() && s.fileSize() > s.flushed.size {
 		must(os.Truncate(s.leaseFile(), s.flushed.size))
 		touch(s.leaseFile())
 		s.pair.world.countEvent(rowsLost)
@@ -109,9 +109,41 @@ func (s *server) goBackTo(old data) {
 	s.pair.noteGivenUp(s.pair.leases...)
 }
 
+// writesFile is false from blockFile or editFile until the server stops. Its agent need not prove or deliver anything in that time
+// (docs/internals/proofs.md, A source in doubt).
+func (s *server) writesFile() bool { return s.inFile == nil }
+
+// blockFile lets a running server serve without a file. Kea cannot open a new one for its cleanup, dhcpd cannot put its new one in place, and
+// dnsmasq's disk becomes read-only.
+func (s *server) blockFile() {
+	s.inFile, s.blocked = new(s.clone()), true
+	if !s.pair.dnsmasq {
+		s.closeLeaseFile()
+	}
+	if s.pair.isKea() {
+		must(os.Rename(s.leaseFile(), s.leaseFile()+".1"))
+		s.notify()
+	}
+}
+
+// editFile replaces the file of a running server by a copy, as an editor does. The server goes on writing the old one.
+func (s *server) editFile() {
+	s.inFile = new(s.clone())
+	replaceFile(s.leaseFile(), readFile(s.leaseFile()))
+	s.notify()
+}
+
+// loseUnwritten takes from a server that stops what its file lacks.
+func (s *server) loseUnwritten() {
+	if !s.writesFile() {
+		s.goBackTo(*s.inFile)
+		s.inFile, s.blocked = nil, false
+	}
+}
+
 // wipe is lease6-wipe or lease4-wipe, which Kea does not pass on. dhcpd has no such command.
 func (s *server) wipe() {
-	if s.state == stopped || s.pair.dhcpd {
+	if s.state == stopped || !s.pair.isKea() {
 		return
 	}
 	for _, r := range s.sortedRecords() {

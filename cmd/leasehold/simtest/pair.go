@@ -17,12 +17,14 @@ const (
 	largestSkew = time.Minute      // with clocks further apart, Kea ends the pairing, and dhcpd refuses a new connection
 )
 
-// pair is the model of two DHCP servers that share their leases: Kea 2.2 in hot-standby, or ISC dhcpd with failover. world.mu guards it.
+// pair is the model of two DHCP servers that share their leases: Kea 2.2 in hot-standby, or ISC dhcpd with failover. With `set servers 1` it
+// is a single server, which may also be dnsmasq. world.mu guards it.
 type pair struct {
 	world       *world
 	source      string
 	ipv4, dhcpd bool
-	servers     [2]*server
+	dnsmasq     bool
+	servers     []*server
 	leases      []*lease  // those in use, and those that a node may still have
 	proven      time.Time // when an agent last had the time and the lines to deliver to a node with a majority
 	wanted      []*lease  // released leases whose addresses new customers ask for in the next second
@@ -37,8 +39,13 @@ type pair struct {
 func newPair(w *world, source string) *pair {
 	p := &pair{world: w, source: source, ipv4: source == "ipv4", proven: w.began, byClient: map[int]*lease{}, skewed: map[netip.Addr]bool{}}
 	p.dhcpd = p.ipv4 && w.settings.ipv4 == "dhcpd"
+	p.dnsmasq = p.ipv4 && w.settings.ipv4 == "dnsmasq"
+	p.servers = make([]*server, w.settings.servers)
 	return p
 }
+
+func (p *pair) isKea() bool    { return !p.dhcpd && !p.dnsmasq }
+func (p *pair) isSingle() bool { return len(p.servers) == 1 }
 
 // record is what a server knows of a lease.
 type record struct {
@@ -82,6 +89,8 @@ type server struct {
 	cleanupSteps []func() // what kea-lfc has yet to do
 	startedEmpty bool
 	file         *os.File
+	inFile       *data // what the lease file has, while the server does not write it; else nil
+	blocked      bool  // it writes no file at all
 	pid          int
 	started      time.Time
 	loaded       time.Time // when it last read its configuration
@@ -105,7 +114,8 @@ func newServer(p *pair, index int, c *computer, path string) *server {
 	return s
 }
 
-func (s *server) partner() *server { return s.pair.servers[1-s.index] }
+// partner returns the other server. A single server is its own partner.
+func (s *server) partner() *server { return s.pair.servers[(s.index+1)%len(s.pair.servers)] }
 
 // sortedRecords returns the records in an order that is the same in each run.
 func (s *server) sortedRecords() []record {
@@ -140,7 +150,13 @@ func (s *server) start(p *process) {
 		s.lost, s.startsAfterLoss = time.Now(), false
 	}
 	s.startedEmpty = s.fileSize() == 0 || s.pair.dhcpd && s.startedEmpty // dhcpd stores the state recover
+	if s.pair.isSingle() {
+		s.state = alone
+	}
 	switch {
+	case s.pair.dnsmasq:
+		s.openLeaseFile()
+		s.rewriteDnsmasqFile()
 	case s.pair.dhcpd:
 		s.rewriteDhcpdFile()
 	case s.startedEmpty:
@@ -152,12 +168,16 @@ func (s *server) start(p *process) {
 
 func (s *server) stop(p *process) {
 	if s.process == p {
-		must(s.file.Close())
-		s.process, s.state, s.file = nil, stopped, nil
+		s.closeLeaseFile()
+		s.process, s.state = nil, stopped
+		s.loseUnwritten()
 	}
 }
 
 func (p *pair) isConnected() bool {
+	if p.isSingle() {
+		return false
+	}
 	a, b := p.servers[0], p.servers[1]
 	return a.state != stopped && b.state != stopped && p.world.network.isWhole(a.computer.machine, b.computer.machine, pairPort)
 }
@@ -165,7 +185,7 @@ func (p *pair) isConnected() bool {
 // tick lets a second pass for both servers.
 func (p *pair) tick() {
 	p.noteClocks()
-	talks := p.talk()
+	talks := !p.isSingle() && p.talk()
 	for _, s := range p.servers {
 		if s.continueCleanup(); time.Since(s.flushed.at) >= writeBack {
 			s.flush()
@@ -306,7 +326,7 @@ func (s *server) store(r record) {
 // serverFor returns the server that answers a customer now, or nil.
 func (p *pair) serverFor(l *lease) *server {
 	for i := range p.servers {
-		s := p.servers[(l.client+i)%2]
+		s := p.servers[(l.client+i)%len(p.servers)]
 		serves := s.state == alone || s.state == paired && s.index == 0 && p.isConnected()
 		if p.dhcpd {
 			serves = s.state >= paired
@@ -330,6 +350,9 @@ func (s *server) commit(r record) {
 	}
 	if s.pair.dhcpd {
 		s.noteOwnTransaction(r)
+	}
+	if s.pair.dnsmasq {
+		r.port = 0
 	}
 	if s.store(r); !s.pair.dhcpd && s.state == paired {
 		s.partner().store(r)
@@ -355,7 +378,7 @@ func (p *pair) renew(l *lease, port int) bool {
 		l.port, l.moved = port, time.Now()
 	}
 	valid := p.lifetime()
-	if p.dhcpd {
+	if p.dhcpd && !p.isSingle() {
 		valid = s.longestGrant(l.address)
 	}
 	l.renewed, l.until = time.Now(), time.Now().Add(seconds(valid))

@@ -26,7 +26,9 @@ type settings struct {
 	latency   time.Duration
 	askEvery  time.Duration // how often a relay asks each node, on average
 	turnover  time.Duration // how often a link and a relay come, and another goes; 0: never
-	ipv4      string        // the DHCPv4 servers: dhcpd or kea
+	ipv4      string        // the DHCPv4 servers: dhcpd, kea or dnsmasq
+	servers   int           // of each family: 1 or 2
+	noControl bool          // the agents read only Kea's files
 	level     uint32        // the highest format level of a node until its upgrade; 0: the newest
 	node      []string      // key=value, for every node
 
@@ -46,8 +48,12 @@ func (s *settings) set(name, value string) (err error) {
 		var level uint64
 		level, err = strconv.ParseUint(value, 10, 32)
 		s.level = uint32(level)
-	case name == "ipv4" && (value == "dhcpd" || value == "kea"):
+	case name == "ipv4" && (value == "dhcpd" || value == "kea" || value == "dnsmasq"):
 		s.ipv4 = value
+	case name == "servers" && (value == "1" || value == "2"):
+		s.servers, err = strconv.Atoi(value)
+	case name == "control" && value == "no":
+		s.noControl = true
 	case name == "node":
 		s.node = append(s.node, value)
 		if text, is := strings.CutPrefix(value, "read.max_isolation="); is {
@@ -71,7 +77,7 @@ type Result struct {
 // describes the commands.
 func Run(t *testing.T, script string) (r Result) {
 	t.Helper()
-	s := settings{customers: 20, lifetime: 4 * time.Minute, cleanup: time.Hour, latency: time.Millisecond, askEvery: 3 * time.Second, ipv4: "dhcpd", maxIsolation: 24 * time.Hour}
+	s := settings{servers: 2, customers: 20, lifetime: 4 * time.Minute, cleanup: time.Hour, latency: time.Millisecond, askEvery: 3 * time.Second, ipv4: "dhcpd", maxIsolation: 24 * time.Hour}
 	for line := range strings.Lines(script) {
 		if words := strings.Fields(line); len(words) == 3 && words[0] == "set" {
 			if err := s.set(words[1], words[2]); err != nil {
@@ -101,7 +107,9 @@ func Run(t *testing.T, script string) (r Result) {
 func (w *world) begin() {
 	for _, name := range []string{"node1", "node2", "node3", "dhcp1", "dhcp2", "agent1", "agent2"} {
 		pause(w.ctx, time.Duration(w.random.Int64N(int64(time.Second))))
-		w.start(w.programs[name])
+		if p := w.programs[name]; p != nil {
+			w.start(p)
+		}
 	}
 	w.running.Go(w.live)
 	pause(w.ctx, 15*time.Second)

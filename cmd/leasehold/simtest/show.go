@@ -201,7 +201,7 @@ func (p *pair) tally(leases map[netip.Addr]holder, on *link) (t tally) {
 		t.inUse++
 		switch h := leases[l.address]; {
 		case h.client != l.client:
-		case h.port == l.port || h.port == 0 && p.dhcpd:
+		case h.port == l.port || (h.port == 0 && !p.isKea()):
 			t.right++
 		default:
 			t.moved++

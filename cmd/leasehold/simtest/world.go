@@ -42,7 +42,7 @@ type world struct {
 	computers map[string]*computer
 	programs  map[string]*program
 	nodes     [3]*node
-	agents    [2]*client
+	agents    []*client
 	router    *router
 	operator  *process
 	samples   []sample
@@ -114,6 +114,7 @@ func newWorld(t *testing.T, s settings, dir string) *world {
 		w.nodes[i] = w.addNode(i)
 	}
 	w.pairs = [2]*pair{newPair(w, "ipv6"), newPair(w, "ipv4")}
+	w.agents = make([]*client, s.servers)
 	for i := range w.agents {
 		w.addServer(i)
 	}
