@@ -44,8 +44,6 @@ type follower struct {
 	completeAt     time.Time              // start time of the latest read that certainly found all leases
 	leftOut        look.LeftOut           // the leases whose lines in the accepted file cannot be parsed
 	acceptedReadAt time.Time              // when the accepted file was first read
-	unwritten      error                  // the error from checkEvents; it is kept until dnsmasq writes the lease file again
-	cutAt          time.Time              // the modification time of a file that checkSpace has found cut
 
 	accepted        *content      // the contents that were accepted last
 	mayBeIncomplete bool          // whether the only accepted file so far was read while dnsmasq was still writing it
@@ -215,7 +213,8 @@ func (f *follower) checkFile(ctx context.Context) error {
 	path := f.source.config.Leases
 	if err := f.checkOrphan(); err != nil {
 		f.source.setProblem(leaseFile, err)
-		f.accepted, f.candidate, f.resyncDue = nil, nil, true
+		f.accepted, f.candidate = nil, nil
+		f.resyncDue, f.source.standstill = true, standstill{}
 		return nil
 	}
 	now := time.Now()
@@ -323,16 +322,15 @@ func (f *follower) acceptFile(ctx context.Context, c *content, whole bool) error
 	copied := whole && f.source.known.writers.copied()
 	s.replaced, s.first = f.keepOpen(c) || copied, !f.canResync()
 	s.replaced4 = s.replaced && f.source.config.IPv4
-	if f.source.known.memory == 0 {
-		f.source.known.memory = feed.NewMemory()
-	}
 	d := f.source.known.applyFile(&s, whole, f.serverTime(f.readAt), c.modified)
 	f.source.report(s.problems)
 	f.leaveOut(s.problems)
 	f.acceptedReadAt = f.readAt
 	d.endTimeUnknown = s.first // for the first whole file of a Run it is not known when leases ended: the file was not followed before
 	f.mayBeIncomplete = !whole && f.accepted == nil
-	f.accepted, f.candidate, f.waitingSince, f.unwritten = c, nil, time.Time{}, nil
+	f.accepted, f.candidate = c, nil
+	f.waitingSince = time.Time{}
+	f.source.standstill.noteAccepted(c)
 	f.source.count(func(t *Totals) { t.Files++ })
 	if f.resyncDue = f.resyncDue || d.mayHaveLost; f.resyncDue {
 		d.changed, d.unreported = nil, nil // the resync that follows sends these. With a new memory it ends nothing, so the ends are sent here

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -37,9 +38,10 @@ func (f *follower) answerLooks(began time.Time, unwritten error) {
 		unwritten = f.checkEvents(began)
 	}
 	s.setProblem(unwrittenFile, unwritten)
-	hasBrokenOff := f.accepted != nil && s.problems.Has(leaseFile) // as when the disk is full
+	hasBrokenOff := s.standstill.accepted != nil && s.problems.Has(leaseFile) // as when the disk is full
 	if s.lossWatch.CheckLost(&s.kernel, unwritten != nil || hasBrokenOff, s.config.IPv4) {
-		s.former.lost, f.resyncDue = true, true
+		s.known.loss.Note(loss.Lost, "dnsmasq has stopped while it did not write its lease file")
+		f.resyncDue = true
 	}
 	switch {
 	case len(f.looks) == 0:
@@ -59,6 +61,20 @@ func (f *follower) answerLooks(began time.Time, unwritten error) {
 	}
 }
 
+// standstill has the signs that dnsmasq does not write its lease file. They outlive a Run.
+type standstill struct {
+	accepted  *content  // what the file had when it was last accepted; nil: it is not known to be dnsmasq's
+	unwritten error     // the error from checkEvents; it is kept until dnsmasq writes the lease file again
+	cutAt     time.Time // the modification time of a file that checkSpace has found cut
+}
+
+func (s *standstill) noteAccepted(c *content) {
+	if s.accepted != nil && !s.accepted.same(c) {
+		s.unwritten = nil
+	}
+	s.accepted = c
+}
+
 // lacks reports whether the lease file is behind the event g: the file does not have the event's lease, or has an earlier expiry for it.
 func (k *leaseTable) lacks(g *pendingEvent) bool {
 	h, held := k.leases[g.event.lease.address]
@@ -72,15 +88,15 @@ const eventTimeout = 2 * time.Second
 // checkEvents detects that dnsmasq does not write the lease file. It returns an error if the file still lacks a lease eventTimeout after dnsmasq's script
 // reported the lease, and the file has not changed since that report.
 func (f *follower) checkEvents(now time.Time) error {
-	k := f.source.known
-	if f.accepted == nil || f.candidate != nil || f.unwritten != nil {
-		return f.unwritten
+	k, still := f.source.known, &f.source.standstill
+	if f.accepted == nil || f.candidate != nil || still.unwritten != nil {
+		return still.unwritten
 	}
 	for a, g := range k.pending {
 		if now.Sub(g.received) > eventTimeout && k.lacks(&g) && f.acceptedReadAt.Before(g.received) {
-			f.unwritten = fmt.Errorf("dnsmasq's script reports a lease of %v, but dnsmasq has not written it into %s: "+
+			still.unwritten = fmt.Errorf("dnsmasq's script reports a lease of %v, but dnsmasq has not written it into %s: "+
 				"check dhcp-leasefile and leasefile-ro in dnsmasq's configuration, and whether the disk is full", a, f.source.config.Leases)
-			return f.unwritten
+			return still.unwritten
 		}
 	}
 	return nil
@@ -93,10 +109,12 @@ const retryTimeout = 70 * time.Second
 // may also be the end of a line.
 func (f *follower) checkSpace(info fs.FileInfo) error {
 	path, written := f.source.config.Leases, info.ModTime()
-	if info.Size()%filewatch.Block != 0 || time.Since(written) > retryTimeout || !written.Equal(f.cutAt) && !f.source.kernel.DiskIsFull(path) {
+	still := &f.source.standstill
+	mayBeCut := info.Size()%filewatch.Block == 0 && time.Since(written) <= retryTimeout
+	if !mayBeCut || (!written.Equal(still.cutAt) && !f.source.kernel.DiskIsFull(path)) {
 		return nil
 	}
-	f.cutAt = written
+	still.cutAt = written
 	return fmt.Errorf("the disk of %s is or was full, so dnsmasq may give leases that the file lacks: free space, and do not restart dnsmasq", path)
 }
 

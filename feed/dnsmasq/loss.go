@@ -4,7 +4,7 @@ import (
 	"math"
 	"net/netip"
 
-	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 )
 
 // mayHaveLostLeases reports whether dnsmasq may have lost the leases that its file lacks, so that they must not end. These are the signs:
@@ -117,15 +117,13 @@ func (k *leaseTable) missingAtEdges(s *parsedFile) int {
 	return 0
 }
 
-// memoryForResync records the begin of a resync, and returns its feed.Statement.Memory. It picks a new number if dnsmasq still has a lease
-// that has expired since the last resync. A clock may have been set, so the lease may still be active in the cluster.
-func (k *leaseTable) memoryForResync(now int64) uint64 {
+// noteRanOut is called at the begin of a resync. It looks for a lease that dnsmasq still has, although it has expired since the last one.
+func (k *leaseTable) noteRanOut(now int64) {
 	for _, l := range k.leases {
 		if !l.activeAt(now) && l.expires > k.lastResync {
-			k.memory = feed.NewMemory()
+			k.loss.Note(loss.RanOut, "dnsmasq has a lease that has run out")
 			break
 		}
 	}
 	k.lastResync = now
-	return k.memory
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 )
 
 // maxFormer limits the watches on replaced lease files: the oldest file is watched, and at most maxFormer others. Each watch needs one of the user's 128
@@ -16,7 +17,6 @@ const maxFormer = 3
 type formerFiles struct {
 	watches   []*filewatch.Writes
 	written   *filewatch.Writes // the watch of the old file that dnsmasq has written to and still has open; nil if there is no such file
-	lost      bool              // whether dnsmasq has given leases that the file lacks; the first resync after dnsmasq stops reports the loss and clears this
 	abandoned bool              // whether to check that dnsmasq has the current file open; no watch covers a file that was replaced before this Run
 }
 
@@ -45,12 +45,19 @@ func (o *formerFiles) close() {
 // checkFormer returns an error if dnsmasq does not write the file that is now at the path of the lease file.
 func (f *follower) checkFormer() error {
 	o, path := f.source.former, f.source.config.Leases
+	const cause = "dnsmasq has written leases to a file that was replaced"
 	for _, w := range o.watches {
-		w.Tell(func() { o.written, o.lost = w, true }, func() {
+		wrote := func() {
+			o.written = w
+			f.source.known.loss.Note(loss.Lost, cause)
+		}
+		closed := func() {
 			if o.written == w {
 				o.written, f.resyncDue = nil, true
+				f.source.known.loss.Note(loss.Lost, cause)
 			}
-		})
+		}
+		w.Tell(wrote, closed)
 	}
 	if o.abandoned = o.abandoned && f.source.kernel.IsAbandoned("dnsmasq", f.source.config.IPv4, path); o.abandoned || o.written != nil {
 		return fmt.Errorf("dnsmasq runs, but does not have %s open: if the file was replaced, restart dnsmasq", path)

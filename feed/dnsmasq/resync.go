@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -93,8 +94,10 @@ func (f *follower) beginResync(ctx context.Context, st feed.Statement) error {
 
 // resync sends all known leases of dnsmasq to the cluster.
 func (f *follower) resync(ctx context.Context) error {
-	former := f.source.former
-	if err := f.beginResync(ctx, feed.Statement{Memory: f.source.known.memoryForResync(f.serverTime(f.sink.Now()).Unix()), Clock: true, Skew: f.source.config.Host.Offset(), Lost: former.lost}); err != nil {
+	k := f.source.known
+	k.noteRanOut(f.serverTime(f.sink.Now()).Unix())
+	st := feed.Statement{Memory: k.loss.DecideMemory(0), Lost: k.loss.DecideLost(false), Clock: true, Skew: f.source.config.Host.Offset()}
+	if err := f.beginResync(ctx, st); err != nil {
 		return err
 	}
 	f.unsent = nil // a resync has every lease
@@ -109,10 +112,9 @@ func (f *follower) resync(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := f.sink.EndResync(ctx); err != nil {
+	if err := loss.EndResync(ctx, f.sink, &k.loss); err != nil {
 		return err
 	}
-	former.lost = former.written != nil
 	f.resyncDue, f.nextResync = false, time.Now().Add(f.source.config.Resync)
 	f.source.count(func(t *Totals) { t.Statements++ })
 	return nil

@@ -49,10 +49,11 @@ type bell = filewatch.Bell
 
 // Source follows the lease file and the events of dnsmasq. It is a feed.Reporter and a feed.Looker.
 type Source struct {
-	config    Config
-	newBell   func() bell
-	kernel    host.Kernel
-	lossWatch filewatch.LossWatch
+	config     Config
+	newBell    func() bell
+	kernel     host.Kernel
+	lossWatch  filewatch.LossWatch
+	standstill standstill
 
 	known         *leaseTable     // only the goroutine of Run uses it
 	file          fs.FileInfo     // the lease file that was accepted last; only the goroutine of Run uses it
@@ -119,6 +120,7 @@ func New(config Config) (*Source, error) {
 	s.problems.Declare(leaseFile, unwrittenFile, confFile, eventSocket, stateFile, unsentLeases)
 	s.newBell = func() bell { return filewatch.NewBell(config.Host, config.Leases, config.Logger) }
 	s.known = newLeaseTable(func(err error) { s.setProblem(stateFile, err) })
+	s.known.loss.Log = config.Logger
 	return s, nil
 }
 

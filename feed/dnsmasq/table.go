@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -42,13 +42,13 @@ type leaseTable struct {
 	doubt           bool                        // whether applyFile has seen a sign of lost leases since the last complete file
 	order           []netip.Addr                // the addresses in the order of the last complete file; nil if unknown
 	damage          int                         // number of lines in the last applied file in which not even the address can be read
-	memory          uint64                      // the current feed.Statement.Memory; it changes when dnsmasq may have lost leases
-	lastResync      int64                       // when the last resync began, in seconds since 1970; 0: never
-	scriptWorks     bool                        // whether dnsmasq's script reports events; if so, only an event ends a lease, not its absence from the file
-	lastEvent       time.Time                   // when the script last reported an event
-	unreportedSince time.Time                   // when the file first had a new lease that the script has not reported; zero: none
-	losses          uint32                      // how often dnsmasq may have forgotten leases
-	reportJournal   func(error)                 // called with the result of each write to the journal
+	loss            loss.Record
+	lastResync      int64       // when the last resync began, in seconds since 1970; 0: never
+	scriptWorks     bool        // whether dnsmasq's script reports events; if so, only an event ends a lease, not its absence from the file
+	lastEvent       time.Time   // when the script last reported an event
+	unreportedSince time.Time   // when the file first had a new lease that the script has not reported; zero: none
+	losses          uint32      // how often dnsmasq may have forgotten leases
+	reportJournal   func(error) // called with the result of each write to the journal
 }
 
 func newLeaseTable(reportJournal func(error)) *leaseTable {
@@ -218,7 +218,7 @@ func (k *leaseTable) applyFile(s *parsedFile, whole bool, asked, written time.Ti
 		k.order = s.order
 	}
 	if d.mayHaveLost {
-		k.memory = feed.NewMemory()
+		k.loss.Note(loss.Replaced, "the lease file may be older, cut or new")
 		k.losses++
 	}
 	return d
@@ -244,7 +244,7 @@ func (k *leaseTable) removeAbsent(s *parsedFile, whole, forgot bool, asked time.
 		case forgot:
 			d.mayHaveLost = true
 		default: // if the lease has ended, the script reports it. Until then a resync without the lease must not end it
-			k.memory = feed.NewMemory()
+			k.loss.Note(loss.Replaced, "the lease file lacks a lease whose end the script has not reported")
 		}
 		k.missing[a] = missingLease{h, asked, kept}
 		delete(k.leases, a)

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/look"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/text"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -36,7 +37,7 @@ type follower struct {
 	cutShort        bool              // whether that part shows a failed write: see record.isCutShort
 	oldest          int64             // the oldest transaction that readAllLeases has found, in seconds since 1970; 0: none
 	marks           marks             // identifies two records of the part that was read, to recognize the file after an edit
-	earlier         *earlier          // the memory and the marks from before the file was overwritten; nil after the next resync
+	earlier         *earlier          // the marks from before the file was overwritten; nil after the next resync
 
 	seen         filewatch.Stamp   // describes the file at the time when it was last read to its end
 	writes       *filewatch.Writes // reports when a program writes or closes the file
@@ -95,7 +96,8 @@ func (f *follower) readChanges(ctx context.Context) error {
 		}
 		f.seen = filewatch.Stamp{}
 		replaced := lookErr == nil && f.replaced(now)
-		if lookErr == nil && !replaced && f.source.journal.is(f.info) && !f.source.journal.unchangedIn(f.file) { // somebody else has changed the file: dhcpd only appends
+		if lookErr == nil && !replaced && f.source.journal.is(f.info) && !f.source.journal.unchangedIn(f.file) {
+			f.noteOverwritten()
 			f.rewind()
 		}
 		before, err := f.file.Stat()
@@ -141,25 +143,28 @@ func (f *follower) open() error {
 func (f *follower) startReading(file *text.File, info fs.FileInfo) {
 	f.file, f.info, f.split = file, info, newSplitter()
 	f.watchWriter()
-	memory := f.source.memory // of an earlier Run
-	f.rewind()
 	switch {
-	case !f.source.journal.is(info):
-		f.earlier = nil // dhcpd has lost the leases that its new file lacks, such as those of a pool that is no longer configured
-	case f.source.journal.unchangedIn(file): // an earlier Run has read the same file
-		f.source.memory = memory
+	case !f.source.journal.is(info): // dhcpd has lost the leases that its new file lacks, such as those of a pool that is no longer configured
+		f.source.loss.Note(loss.Replaced, "dhcpd has another lease file")
+	case !f.source.journal.unchangedIn(file): // since an earlier Run
+		f.noteOverwritten()
+	}
+	f.rewind()
+}
+
+// noteOverwritten notes that somebody else has changed the file: dhcpd only appends. The next resync looks for the marks of the old text.
+func (f *follower) noteOverwritten() {
+	f.source.loss.Note(loss.Rewritten, "the lease file was overwritten")
+	if f.earlier == nil {
+		f.earlier = &earlier{marks: f.source.marks}
 	}
 }
 
-// rewind restarts reading at the beginning of a new or overwritten file. It picks a new feed.Statement.Memory, so that the next resync does not end
-// missing leases. dhcpd records the end of a lease before it omits the lease. So a lease that is missing without a recorded end has one of three causes:
-// dhcpd has lost it, somebody has removed it, or it ended while the agent was not running.
+// rewind restarts reading at the beginning of the file, with a resync.
 func (f *follower) rewind() {
-	f.at, f.reportedUpTo, f.resyncDue, f.whole, f.cutShort = place{line: 1}, 0, true, false, false
-	if f.earlier == nil {
-		f.earlier = &earlier{memory: f.source.memory, marks: f.source.marks}
-	}
-	f.source.memory = feed.NewMemory()
+	f.at, f.reportedUpTo = place{line: 1}, 0
+	f.whole, f.cutShort = false, false
+	f.resyncDue = true
 }
 
 // read sends a resync if one is due, and otherwise the new records. whole means that nothing more will be appended to the file.
@@ -215,6 +220,7 @@ func (f *follower) readRecords(whole bool, each func(*lease) error) error {
 		r, err := f.split.record()
 		switch {
 		case errors.Is(err, io.EOF) && !whole && f.whole && !f.source.journal.unchangedIn(f.file):
+			f.noteOverwritten()
 			f.rewind()
 			return &incompleteError{f.source.config.Leases, ErrChanged}
 		case errors.Is(err, io.EOF) && whole:

@@ -26,9 +26,8 @@ func (m *marks) note(r record, leases []lease) {
 	}
 }
 
-// earlier holds the memory and the marks of dhcpd's lease file from before the file was overwritten.
+// earlier holds the marks of dhcpd's lease file from before the file was overwritten.
 type earlier struct {
-	memory       uint64 // the feed.Statement.Memory that the file had
 	marks        marks
 	last, newest bool // whether the overwritten file still has the records of marks.last and marks.newest
 	damaged      bool // whether the file has leases that cannot be read
@@ -53,5 +52,5 @@ func (e *earlier) find(r record, problems []*lineError) {
 // continues reports whether dhcpd's lease file still has both marks, and no damaged lease. Then somebody has deliberately removed the
 // missing leases.
 func (e *earlier) continues() bool {
-	return e != nil && e.memory != 0 && e.last && e.newest && !e.damaged
+	return e != nil && e.last && e.newest && !e.damaged
 }

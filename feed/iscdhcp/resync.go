@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 )
 
@@ -32,34 +33,34 @@ func (f *follower) resync(ctx context.Context) error {
 		}
 	}
 	if f.earlier.continues() {
-		f.source.memory = f.earlier.memory
+		f.source.loss.Note(loss.Continued, "the lease file was only edited")
 	}
 	f.earlier, f.source.marks = nil, f.marks
 	f.dropExpired(last)
-	st := feed.Statement{Memory: f.source.memory, Clock: true, Skew: f.source.config.Host.Offset(), Family: f.source.familyNow(), Lost: f.source.lost}
+	st := feed.Statement{Clock: true, Skew: f.source.config.Host.Offset(), Family: f.source.familyNow()}
+	st.Memory, st.Lost = f.source.loss.DecideMemory(0), f.source.loss.DecideLost(len(f.parser.pairs) > 0)
 	if err := f.beginResync(ctx, st); err != nil {
 		return err
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(last), netip.Prefix.Compare) {
-		if l := last[key]; l.activeAt(f.dhcpdTime().Unix()) || f.source.memory != f.resyncMemory {
+		if l := last[key]; l.activeAt(f.dhcpdTime().Unix()) || st.Memory != f.resyncMemory {
 			if err := f.sendLease(ctx, &l); err != nil {
 				return err
 			}
 		}
 	}
 	feed.DataSince(f.sink, f.oldest)
-	if err := f.sink.EndResync(ctx); err != nil {
+	if err := loss.EndResync(ctx, f.sink, &f.source.loss); err != nil {
 		return f.keepSinkError(err)
 	}
-	f.source.lost = false
-	f.resyncDue, f.hasResynced, f.resyncMemory, f.nextResync = false, true, f.source.memory, time.Now().Add(f.source.config.Resync)
+	f.resyncDue, f.hasResynced = false, true
+	f.resyncMemory, f.nextResync = st.Memory, time.Now().Add(f.source.config.Resync)
 	f.source.count(func(t *Totals) { t.Statements++ })
 	return nil
 }
 
 // dropExpired removes all expired leases from the map last, because the cluster ends them by itself. A lease may have expired since the last resync while
-// dhcpd still lists it as active. Then a clock may have been set, and the lease may still be valid in the cluster. In that case dropExpired picks a new
-// feed.Statement.Memory, so that the resync does not end missing leases.
+// dhcpd still lists it as active. Then a clock may have been set, and the lease may still be valid in the cluster.
 func (f *follower) dropExpired(last map[netip.Prefix]lease) {
 	now, doubt := f.dhcpdTime().Unix(), false
 	maps.DeleteFunc(last, func(_ netip.Prefix, l lease) bool {
@@ -68,7 +69,7 @@ func (f *follower) dropExpired(last map[netip.Prefix]lease) {
 	})
 	f.source.grants.forget(now)
 	if f.source.lastResync = now; doubt {
-		f.source.memory = feed.NewMemory()
+		f.source.loss.Note(loss.RanOut, "dhcpd has an active lease that has run out")
 	}
 }
 

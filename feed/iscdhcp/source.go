@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/look"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/host"
@@ -54,7 +55,7 @@ type Source struct {
 	kernel  host.Kernel
 
 	created     time.Time
-	memory      uint64       // the current feed.Statement.Memory; it changes when dhcpd may have lost leases
+	loss        loss.Record
 	lastResync  int64        // time of the last resync, in seconds since 1970; 0: never
 	journal     journal      // identifies the part of the lease file that was read
 	marks       marks        // the marks of the lease file at the last read
@@ -64,7 +65,6 @@ type Source struct {
 	closed     fs.FileInfo // the lease file's state when a writer closed it; nil if the file was written since
 	standstill standstill
 	lossWatch  filewatch.LossWatch
-	lost       bool // dhcpd has lost leases that its file lacks, and no resync has reported that yet
 
 	grants     grants      // the last active block of each IPv4 address
 	subOptions definitions // every sub-option that dhcpd's configuration has defined so far
@@ -138,6 +138,7 @@ func New(config Config) (*Source, error) {
 	config.Resync = cmp.Or(config.Resync, DefaultResync)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	s := &Source{config: config, created: time.Now(), grants: grants{}, subOptions: definitions{}, logLimit: loglimit.New()}
+	s.loss.Log = config.Logger
 	s.names.lookup = net.DefaultResolver.LookupNetIP
 	s.problems.Declare(leaseFile, unwrittenFile, confFile, failoverPair, replacedFile, unsentLeases, fixedHost, hostNames, subOption, cache)
 	s.newBell = func() bell { return filewatch.NewBell(config.Host, config.Leases, config.Logger) }

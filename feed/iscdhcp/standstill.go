@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/text"
 )
 
@@ -36,7 +37,8 @@ func (f *follower) checkWritten() bool {
 	}
 	err := cmp.Or(s.kernel.CheckReadOnly(s.config.Leases, s.IPv4()), f.checkWrites(), f.checkWriter())
 	if s.lossWatch.CheckLost(&s.kernel, err != nil, s.IPv4()) {
-		s.lost, f.resyncDue = true, true
+		s.loss.Note(loss.Lost, "dhcpd has stopped while it did not write its lease file")
+		f.resyncDue = true
 	}
 	if err == nil {
 		f.writtenAt = time.Now()

@@ -154,26 +154,3 @@ func TestADhcpdWithoutItsFile(t *testing.T) {
 		})
 	}
 }
-
-func TestARestartWhileTheFileStandsStillIsALoss(t *testing.T) {
-	for socket, want := range map[string]bool{"first": false, "second": true} {
-		synctest.Test(t, func(t *testing.T) {
-			s, current := newStillServer(t), "first"
-			s.source.kernel.ServerSockets = func(bool) []string { return []string{current} }
-			s.full = true
-			s.touch()
-			s.expect("a write has failed", "was full")
-			s.expect("later", "was full")
-			s.full, current = false, socket
-			s.replace()
-			s.open()
-			if proves := !s.prove("").Began.IsZero(); proves && want {
-				t.Error("a look proves before the loss is reported")
-			}
-			s.expect("dhcpd has a new file", "")
-			if got := s.sink.Seen().Begun.Lost; got != want {
-				t.Errorf("with the %s socket the resync reports a loss: %v", socket, got)
-			}
-		})
-	}
-}

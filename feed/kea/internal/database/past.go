@@ -8,6 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
@@ -21,11 +22,11 @@ type Past struct {
 	server   sqllog.Server   // of the last session
 	position sqllog.Position // up to which its log was read
 	stopped  bool            // that was the whole log: see sqllog.ErrStopped
-	lost     bool            // input.Begin.Lost, until a resync has ended
+	seen     input.Observations
 
 	left []string // the History of each server that a failover has replaced
 
-	salt       uint64 // a new random number after each sqllog.DoubtError
+	restores   uint64 // how often the database went back
 	unreadable uint64 // listed.unreadable of the last resync
 	held       heldEnds
 }
@@ -52,6 +53,7 @@ func (p *Past) checkReturn(s sqllog.Server, kind string) error {
 // in good order proves the opposite. The leases that only the agent has got stay in the cluster in any case, because the memory changes.
 func (p *Past) meetServer(s sqllog.Server, from sqllog.Position, log *slog.Logger) {
 	var event string
+	allWereRead := false
 	switch old := p.server; {
 	case old.History == "":
 	case old.History != s.History:
@@ -59,14 +61,17 @@ func (p *Past) meetServer(s sqllog.Server, from sqllog.Position, log *slog.Logge
 		if old.Address == s.Address {
 			event = fmt.Sprintf("had a failover (%s is another server now)", s.Address)
 		}
-		p.lost, p.left = p.lost || !p.stopped, append(p.left, old.History)
+		allWereRead, p.left = p.stopped, append(p.left, old.History)
 	case !s.Cluster && s.Process != old.Process && from < p.position:
-		event, p.lost = "went back to an older state, as after a restore", true
-		p.salt++
+		event = "went back to an older state, as after a restore"
+		p.restores++
 	}
 	if event != "" {
-		log.Warn("Kea's database "+event+"; the cluster keeps the leases that it now lacks", "all_leases_were_read", !p.lost)
-		p.doubts.noteFailover(event, p.lost, time.Now())
+		log.Warn("Kea's database "+event+"; the cluster keeps the leases that it now lacks", "all_leases_were_read", allWereRead)
+		p.doubts.noteFailover(event, !allWereRead, time.Now())
+		if !allWereRead {
+			p.seen.Add(loss.Lost, "Kea's database "+event)
+		}
 	}
 	isNew := s.History != p.server.History
 	mayBeStale := isNew && !p.stopped && (s.WasReplica || slices.Contains(p.left, s.History)) // unless the old server has handed over
@@ -76,11 +81,11 @@ func (p *Past) meetServer(s sqllog.Server, from sqllog.Position, log *slog.Logge
 
 // describe completes the Begin of a resync from the server s, whose database has this name.
 //
-// The memory has no random part unless a doubt has come up. So a lease that is deleted while no agent runs ends at the next start. It changes with
+// The memory has no random part. So a lease that is deleted while no agent runs ends at the next start. It changes with
 // the unreadable rows, because their leases are missing in the resync, and must not end for that.
 func (p *Past) describe(b *input.Begin, s sqllog.Server, name string) {
-	b.Memory = hash(s.History, s.Process, s.Data, name, p.family, p.salt, p.unreadable)
-	b.Database, b.Since, b.Lost = hash(identify(s), name), time.Now(), p.lost
+	b.Memory = hash(s.History, s.Process, s.Data, name, p.family, p.restores, p.unreadable)
+	b.Database, b.Since = hash(identify(s), name), time.Now()
 }
 
 // hash returns a number that is never 0.

@@ -65,6 +65,9 @@ func (s *session) describeServer(ctx context.Context) (sqllog.Server, error) {
 func (s *session) sendBegin(ctx context.Context, b *input.Begin, loads uint64, server sqllog.Server) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err := s.past.seen.Flush(func(m input.Message) error { return s.pass(ctx, m) }); err != nil {
+		return err
+	}
 	s.past.describe(b, server, s.login.Database)
 	s.table.beginList()
 	if err := s.pass(ctx, b); err != nil {
@@ -230,12 +233,7 @@ func (s *session) endResync(ctx context.Context) error {
 			break
 		}
 	}
-	err = s.pass(ctx, input.End{Oldest: found.oldest})
-	if err == nil && s.past.lost {
-		err = awaitCluster(ctx, s.send)
-		s.past.lost = err != nil
-	}
-	return err
+	return s.pass(ctx, input.End{Oldest: found.oldest})
 }
 
 // endList returns what the list has found, and when the last of the ends is due that are held now.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/look"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/sqllog"
 )
@@ -78,7 +78,7 @@ func (s *session) run(ctx context.Context) (err error) {
 	s.current.Store(nil)
 	s.past.position, s.past.stopped = s.reached(), errors.Is(err, sqllog.ErrStopped)
 	if errors.As(err, new(*sqllog.DoubtError)) {
-		s.past.salt = feed.NewMemory()
+		s.past.seen.Add(loss.Replaced, err.Error())
 	}
 	return fmt.Errorf("%s: %w", s.past.server.Address, err)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Message is what a Reader or an Asker sends: *Begin, Snapshot, Changes, Removed, End, Gap, ListNeeded, ReceiptRequest or Answer. The rows of a
-// message own their octets, and may be ends of leases.
+// Message is what a Reader or an Asker sends: *Begin, Snapshot, Changes, Removed, End, Gap, Observation, ListNeeded, ReceiptRequest or Answer.
+// The rows of a message own their octets, and may be ends of leases.
 type Message interface{ isMessage() }
 
 // Begin begins a resync.
@@ -22,8 +22,8 @@ type Begin struct {
 	Reserved map[netip.Prefix][]string // see keaconfig.Reservations
 	Setup    Setup
 
-	Memory uint64 // see feed.Statement
-	Lost   bool   // see feed.Statement
+	// Memory is the number that a Lister or a database has derived from Kea: see feed.Statement. A lease file has none.
+	Memory uint64
 	// Since, with a new Memory, is when Kea may have started without its leases. Later leases do not prove that Kea still has the earlier ones.
 	Since   time.Time
 	Loaded  time.Time // when Kea had surely loaded its leases; zero: not known
@@ -72,7 +72,6 @@ type End struct {
 type Gap struct {
 	Reason    string        // for the log
 	Unread    record.Unread // the leases that could not be read
-	Lost      bool          // Kea itself no longer has these changes, unless its HA partner gives them back
 	Rewritten bool          // the Journal was overwritten, so the next Changes may be older than the earlier ones
 }
 
@@ -116,6 +115,7 @@ func (Changes) isMessage()        {}
 func (Removed) isMessage()        {}
 func (End) isMessage()            {}
 func (Gap) isMessage()            {}
+func (Observation) isMessage()    {}
 func (ListNeeded) isMessage()     {}
 func (ReceiptRequest) isMessage() {}
 func (Answer) isMessage()         {}

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/look"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -36,7 +37,7 @@ type FollowConfig struct {
 	Logger *slog.Logger          // nil: none
 	Report func(*scan.LineError) // called once for each line that is skipped or loses a field; may be nil
 	Family *scan.SourceFamily    // nil: that of the first file
-	Past   *Past                 // what the previous run knew; nil: each run starts without it
+	Past   *Past                 // what the previous run knew; nil: nothing
 	Host   *host.Host            // nil: this machine
 	Lister bool                  // whether Kea can list its leases in place of a file that cannot be read
 }
@@ -58,14 +59,14 @@ type FollowConfig struct {
 // does not. If the file cannot be read (it does not exist yet, permission is denied, it has no header), Problems reports that, and the follower
 // retries.
 type Follower struct {
-	Config    FollowConfig
-	Disk      disk
-	Clock     func() time.Time
-	NewBell   func() Bell
-	Kernel    host.Kernel
-	LossWatch filewatch.LossWatch
-	Rows      int           // the most rows in a message
-	limit     *rate.Limiter // limits the log lines about bad lines
+	*Past
+	Config  FollowConfig
+	Disk    disk
+	Clock   func() time.Time
+	NewBell func() Bell
+	Kernel  host.Kernel
+	Rows    int           // the most rows in a message
+	limit   *rate.Limiter // limits the log lines about bad lines
 
 	problems  problem.Set
 	looks     look.Requests[bool]
@@ -88,7 +89,7 @@ type FollowCounts struct {
 func NewFollower(config FollowConfig) *Follower {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	config.Family = cmp.Or(config.Family, new(scan.SourceFamily))
-	f := &Follower{Config: config, Disk: RealDisk{}, Clock: time.Now, Rows: TailRows, limit: loglimit.New()}
+	f := &Follower{Past: cmp.Or(config.Past, new(Past)), Config: config, Disk: RealDisk{}, Clock: time.Now, Rows: TailRows, limit: loglimit.New()}
 	f.Kernel = filewatch.KernelOf(config.Host)
 	f.NewBell = func() Bell { return filewatch.NewBell(config.Host, config.Path, config.Logger) }
 	return f
@@ -146,9 +147,6 @@ func (f *Follower) Read(ctx context.Context, requests <-chan struct{}, send inpu
 	b := f.NewBell()
 	s := &FollowRun{Follower: f, Ctx: ctx, resyncDue: true, sendsEnds: true, pause: resyncPause, Lines: scan.NewLines()}
 	s.parser.Family = f.Config.Family
-	if f.Config.Past != nil {
-		s.lastResync, s.replaced = f.Config.Past.lastResync, f.Config.Past.replaced
-	}
 	s.Out = func(m input.Message) error {
 		if err := send(ctx, m); err != nil {
 			return &sendError{err}
@@ -157,7 +155,7 @@ func (f *Follower) Read(ctx context.Context, requests <-chan struct{}, send inpu
 	}
 	defer func() {
 		f.following.Store(false)
-		s.savePast()
+		s.savePosition()
 		err = errors.Join(err, s.Tail.Close(), b.Close())
 	}()
 	for {
@@ -213,24 +211,35 @@ func (s *FollowRun) isCurrent() bool {
 }
 
 // checkAbandoned checks whether Kea runs without having the lease file open. Either the file was replaced, or Kea could not open it again for LFC, and
-// serves without a file from then on. It also sets s.lost if Kea keeps running after a replacement that this run has seen.
+// serves without a file from then on.
 func (s *FollowRun) checkAbandoned() {
 	program, ipv4 := "kea-dhcp6", s.Config.Family.Get() != scan.IPv6
 	if ipv4 {
 		program = "kea-dhcp4"
 	}
 	s.abandoned = s.Kernel.IsAbandoned(program, ipv4, s.Config.Path)
-	s.lost = s.lost || s.replaced && s.abandoned
+	writesFormer := s.replaced && s.abandoned
+	// The loss is reported at both ends of that time: this agent may not see the second, and the doubt must last from then. Kea's list lacks nothing.
+	if writesFormer != s.writesFormer && !s.Config.Lister {
+		s.seen.Add(loss.Lost, "Kea has run while its lease file was replaced")
+		s.resyncDue = true
+	}
+	s.writesFormer = writesFormer
 }
 
-// reportLoss sends a gap if Kea has stopped while it had no lease file. readErr is the result of the last read.
+// reportLoss tells the sender if Kea has stopped while it had no lease file. readErr is the result of the last read.
 func (s *FollowRun) reportLoss(readErr error) error {
-	isGone := s.memory != 0 && errors.Is(readErr, fs.ErrNotExist)
-	if !s.LossWatch.CheckLost(&s.Kernel, s.abandoned || isGone, s.Config.Family.Get() != scan.IPv6) {
-		return nil
+	isGone := s.lastResync != 0 && errors.Is(readErr, fs.ErrNotExist)
+	if !s.lossWatch.CheckLost(&s.Kernel, s.abandoned || isGone, s.Config.Family.Get() != scan.IPv6) {
+		return s.seen.Flush(s.Out)
 	}
+	const cause = "Kea has stopped while it did not write its lease file"
+	s.seen.Add(loss.LostIfAlone, cause)
 	s.resyncDue = true
-	return s.Out(input.Gap{Reason: s.Config.Path + ": Kea has stopped while it did not write this file", Lost: true})
+	if err := s.seen.Flush(s.Out); err != nil {
+		return err
+	}
+	return s.Out(input.Gap{Reason: s.Config.Path + ": " + cause})
 }
 
 // noteReplaced stores or ends the problems replacedFile and abandonedFile.

@@ -344,6 +344,7 @@ func (a *audit) out(_ context.Context, c input.Message) error {
 		}
 	case keatest.Is[input.Gap](c):
 		a.doubts = append(a.doubts, c.(input.Gap).Reason)
+	case keatest.Is[input.Observation](c):
 	case len(keatest.RowsOf(c)) == 0 || len(keatest.RowsOf(c)) > leasefile.TailRows:
 		return fmt.Errorf("a chunk of %d rows", len(keatest.RowsOf(c)))
 	case keatest.Is[input.Changes](c):

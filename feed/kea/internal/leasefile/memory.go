@@ -10,35 +10,45 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// newBegin returns the Begin message for a resync from Kea's lease files. The resync keeps the previous memory (see feed.Statement) only if Kea alone
+// newBegin returns the Begin message for a resync from Kea's lease files. It observes that the data may be other data, unless Kea alone
 // has written to the files since the last resync, and has not rotated them. LFC always leaves a compacted file. If that file has disappeared, the resync
 // is partial, because the other files have only the newest leases.
 func (t *resync) newBegin() *input.Begin {
-	first := t.memory == 0
-	if first {
-		t.restorePast(t.next.Files[0])
-	}
+	first := !t.hasBegun
+	isUnknown := first && !t.continuesIn(t.next.Files[0])
 	compacted := slices.ContainsFunc(t.older, func(f LeaseFile) bool { return !strings.HasSuffix(f.Name(), ".1") })
-	b := &input.Begin{Partial: t.compacted && !compacted, Since: t.Clock(), Lost: t.lost, Overwritten: t.index.findOverwritten()}
+	b := &input.Begin{Partial: !isUnknown && t.compacted && !compacted, Since: t.Clock(), Overwritten: t.index.findOverwritten()}
 	if t.Tail != nil && t.Tail.Broken != nil && !t.Tail.Broken.at.IsZero() {
 		b.Since = t.Tail.Broken.at // lines appended since then were sent, although Kea may have lost leases: see input.Begin
 	}
 	aside := statAll(t.older)
-	unreadable := t.index.First != nil // the lease in such a line is lost, to Kea or to this agent
-	// Kea still has a lease that has expired since the last resync. If a clock was set, that lease may still be valid in the cluster.
-	clockMayBeSet := len(t.index.ranOut) > 0
-	if t.memory == 0 || unreadable || b.Partial || clockMayBeSet || !t.lostNothing(first, slices.EqualFunc(t.aside, aside, isUnchanged)) {
-		t.memory, t.sendsEnds = feed.NewMemory(), true
+	switch {
+	case isUnknown:
+		t.observeBreak(loss.Replaced, "the agent has not followed this lease file")
+	case t.index.First != nil: // the lease in such a line is lost, to Kea or to this agent
+		t.observeBreak(loss.Replaced, "a line of the lease file cannot be read")
+	case b.Partial || !t.lostNothing(first, slices.EqualFunc(t.aside, aside, isUnchanged)):
+		t.observeBreak(loss.Replaced, "a lease file was rotated, replaced or removed")
+	case len(t.index.ranOut) > 0:
+		t.observeBreak(loss.RanOut, "Kea has a lease that has run out")
 	}
-	t.lastResync = t.index.now
-	t.compacted, t.aside, t.rotated = compacted, aside, false
-	b.Memory, t.resyncDue = t.memory, t.resyncDue || b.Partial
+	t.hasBegun, t.lastResync = true, t.index.now
+	t.compacted, t.aside = compacted, aside
+	t.rotated = false
+	t.resyncDue = t.resyncDue || b.Partial
 	return b
+}
+
+// observeBreak queues an observation after which the cluster keeps missing leases. So the resync must also send the ends that the files have.
+func (t *resync) observeBreak(kind loss.Kind, cause string) {
+	t.seen.Add(kind, cause)
+	t.sendsEnds = true
 }
 
 // lostNothing reports whether Kea's lease files have certainly lost no lease since the last resync. After a rotation it returns false, because a lease
@@ -97,39 +107,39 @@ func isUnchanged(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-// Past is what one run that follows Kea's lease file leaves to the next run in the same process. After a restart of the agent it is empty.
+// Past is what the agent knows of Kea's lease file. It outlives the runs, but not the process. The zero value is ready.
 type Past struct {
-	memory     uint64 // the last run's feed.Statement.Memory; 0 if there was no run
-	compacted  bool   // this field and the next four are copies of the FollowRun fields with the same names
-	aside      []fs.FileInfo
-	rotated    bool
-	lastResync int64
-	replaced   bool
-	file       fs.FileInfo // the lease file that the last run was reading; nil if that run did not follow it to the end
-	read       scan.Position
+	seen      input.Observations
+	lossWatch filewatch.LossWatch
+
+	lastResync   int64         // when the newest resync began, in seconds since 1970; 0: there was none
+	compacted    bool          // whether the files of the newest resync included one that LFC had compacted
+	aside        []fs.FileInfo // the older lease files (.1, .2, .completed) that the newest resync read
+	rotated      bool          // Kea has rotated its file since the newest resync
+	replaced     bool          // the file was replaced, not by Kea, and the new file has not grown yet: Kea may still write to the old file
+	writesFormer bool          // it does: Kea runs, and does not have the new file open
+
+	file fs.FileInfo // the lease file that the last run was reading; nil if that run did not follow it to the end
+	read scan.Position
 }
 
-// savePast keeps what this run knows of Kea's lease file for the next run.
-func (s *FollowRun) savePast() {
-	past := s.Config.Past
-	if past == nil || s.memory == 0 {
+// savePosition keeps for the next run how far this one has read.
+func (s *FollowRun) savePosition() {
+	if !s.hasBegun {
 		return
 	}
-	*past = Past{memory: s.memory, compacted: s.compacted, aside: s.aside, rotated: s.rotated, lastResync: s.lastResync, replaced: s.replaced}
+	s.file = nil
 	if s.Tail != nil && s.Tail.Broken == nil {
 		last := s.Tail.Files[len(s.Tail.Files)-1]
-		past.file, past.read = last.info, last.Next
+		s.file, s.read = last.info, last.Next
 	}
 }
 
-// restorePast takes over the previous run's memory (see feed.Statement), if that run followed the current lease file to its end. Otherwise it restores
-// nothing, because no run saw whether Kea copied all leases into this file.
-func (s *FollowRun) restorePast(current *FileCursor) {
-	past := s.Config.Past
-	if past == nil || past.memory == 0 || past.file == nil || !os.SameFile(past.file, current.info) {
-		return
+// continuesIn reports whether the previous run has followed the current lease file. Otherwise no run saw whether Kea copied all leases into it.
+func (p *Past) continuesIn(current *FileCursor) bool {
+	if p.file == nil || !os.SameFile(p.file, current.info) {
+		return false
 	}
-	if rewritten, err := current.rewrittenBefore(past.read); err == nil && !rewritten {
-		s.memory, s.compacted, s.aside, s.rotated = past.memory, past.compacted, past.aside, past.rotated
-	}
+	rewritten, err := current.rewrittenBefore(p.read)
+	return err == nil && !rewritten
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
@@ -227,9 +228,13 @@ func TestFastClockEndsNothing(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var memories []uint64
+	var seen loss.Record
 	err := f.Read(ctx, ring, func(_ context.Context, c input.Message) error {
-		if keatest.Is[*input.Begin](c) {
-			memories = append(memories, c.(*input.Begin).Memory)
+		switch c := c.(type) {
+		case input.Observation:
+			seen.Note(c.Kind, c.Cause)
+		case *input.Begin:
+			memories = append(memories, seen.DecideMemory(0))
 		}
 		switch {
 		case !keatest.Is[input.End](c):

@@ -41,7 +41,7 @@ func (s *FollowRun) makeResync() (err error) {
 	if t.next.Broken != nil {
 		return t.next.Broken
 	}
-	s.sendsEnds, s.lost = false, s.lost && s.replaced
+	s.sendsEnds = false
 	return s.Out(input.End{Oldest: t.index.oldest, ExpiredUntil: t.index.expired})
 }
 
@@ -54,7 +54,7 @@ func (s *FollowRun) openResync() (*resync, error) {
 	t.index = NewFileIndex(t.reportBadLine)
 	t.index.Parser.Family = s.Config.Family
 	t.index.Ends, t.index.since, t.index.now = true, t.lastResync, s.Clock().Add(s.Config.Host.Offset()).Unix()
-	if s.memory == 0 { // later, the agent has sent each line when Kea wrote it
+	if !s.hasBegun { // later, the agent has sent each line when Kea wrote it
 		t.index.leased = map[[4]byte]runningLease{}
 	}
 	for _, f := range files {
@@ -127,7 +127,11 @@ func (t *resync) keepUp() error {
 // sendLeases sends the Begin, and then the leases of the index, mixed with the lines that Kea appends meanwhile. It sends the Begin before it indexes
 // the newest lines. So the resync includes every lease that another input sent before the Begin.
 func (t *resync) sendLeases() error {
-	if err := t.Out(t.newBegin()); err != nil {
+	begin := t.newBegin()
+	if err := t.seen.Flush(t.Out); err != nil {
+		return err
+	}
+	if err := t.Out(begin); err != nil {
 		return err
 	}
 	rows := &rowBatch{out: t.Out, most: t.Rows, asked: t.Clock()}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
@@ -31,15 +30,9 @@ type FollowRun struct {
 	resyncErr   error     // why the last attempt failed
 	nextList    time.Time // when requestList may ask again; zero: at once
 
-	memory     uint64        // the feed.Statement.Memory of the newest resync; 0 before the first resync
-	compacted  bool          // whether the files of the newest resync included one that LFC had compacted
-	aside      []fs.FileInfo // the older lease files (.1, .2, .completed) that the newest resync read
-	rotated    bool          // Kea has rotated its file since the newest resync
-	replaced   bool          // the file was replaced, not by Kea, and the new file has not grown yet: Kea may still write to the old file
-	abandoned  bool          // Kea runs without having the file open
-	lost       bool          // Kea ran while the file was replaced, so Kea may have written leases to the old file
-	lastResync int64         // when the newest resync began, in seconds since 1970; 0: there was none
-	sendsEnds  bool          // whether resyncs also send ended leases; this is needed after a new memory, when the cluster keeps missing leases
+	hasBegun  bool // this run has begun a resync
+	abandoned bool // Kea runs without having the file open
+	sendsEnds bool // whether resyncs also send ended leases; this is needed after a new memory, when the cluster keeps missing leases
 }
 
 // isFatal reports whether an error ends the run.
@@ -235,7 +228,6 @@ func (s *FollowRun) addChange(rows *rowBatch, r *FileCursor, flush func() error)
 		s.sending.Supersede(row)
 	}
 	if s.Tail.Broken == nil {
-		s.resyncDue = s.resyncDue || s.lost && s.replaced
 		s.replaced = false
 	}
 	s.addCount(func(c *FollowCounts) { c.Lines++ })

@@ -31,7 +31,6 @@ type Merge struct {
 	authority      Role   // the input whose resyncs end missing leases
 	memory         uint64 // the feed.Statement.Memory of the latest resync that had a memory
 	sql            bool   // Kea's leases are in an SQL database, which may lose the newest ones (input.Begin.SQL)
-	lost           bool   // Kea has lost changes (input.Gap.Lost), and no complete resync has reported that yet
 	lostWhenRepair uint64 // the number of lost pushes when a resync was last requested for them
 }
 
@@ -40,9 +39,6 @@ type runState struct {
 	open             Role      // the input whose resync is open, or Nobody
 	firstRead        time.Time // when the open resync first read from Kea
 	mayBeStale       bool      // a row of the open resync may be older than a report that was forgotten
-	overwritten      bool      // Kea has overwritten a lease with an older one (input.Begin.Overwritten), and no complete resync has reported that yet
-	reportsLoss      bool      // the open resync reports the overwritten lease as a loss
-	coversLoss       bool      // the open resync has begun after NoteLoss
 	journalGrew      bool      // the Journal has sent a change since the last scheduled resync
 	lastRepairResync time.Time
 	lastReread       time.Time // when ResyncForOlderLease last requested a resync
@@ -93,9 +89,8 @@ type Plan struct {
 	NewMemory bool
 	Since     time.Time
 
-	Begin  bool   // begin a resync in the cluster, with Memory and Lost
+	Begin  bool   // begin a resync in the cluster, with Memory
 	Memory uint64 // see feed.Statement
-	Lost   bool   // see feed.Statement
 	// CompareTimes means to begin a resync that never ends, in which the cluster keeps the newer of two leases. The Journal may be an old backup.
 	CompareTimes bool
 
@@ -114,16 +109,13 @@ func (m *Merge) PlanResync(from Role, b *input.Begin, pair Pair) Plan {
 		p.Memory, p.Since = pair.SpareMemory, m.now
 	}
 	m.loaded, m.lateUpdates = record.Later(b.Loaded, m.loaded), pair.Configured && !b.SQL && !pair.BothPush
-	m.sql, m.overwritten = b.SQL, m.overwritten || len(b.Overwritten) > 0
+	m.sql = b.SQL
 	if from != m.authority {
 		p.CompareTimes = m.open == Nobody
 		return p
 	}
 	p.NewMemory = p.Memory != m.memory && (p.Memory != 0 || !b.SQL)
-	if p.Begin = p.NewMemory || !b.Partial; p.Begin {
-		m.reportsLoss = m.overwritten && pair.Configured // without a partner, a lease goes back only if somebody has set the clock or changed it
-		p.Lost, m.coversLoss = b.Lost || m.reportsLoss || m.lost && !pair.Configured, m.lost
-	}
+	p.Begin = p.NewMemory || !b.Partial
 	return p
 }
 
@@ -142,12 +134,6 @@ func (m *Merge) BeginResync(p Plan) (open bool) {
 	m.open, m.firstRead, m.mayBeStale, m.keepSince = p.from, m.now, false, m.now.Add(-partnerLag)
 	return true
 }
-
-// NoteLoss notes an input.Gap with Lost. The next resync reports it.
-func (m *Merge) NoteLoss() { m.lost, m.coversLoss = true, false }
-
-// ReportsOverwritten reports whether the newest resync of this run reports input.Begin.Overwritten as a loss.
-func (m *Merge) ReportsOverwritten() bool { return m.reportsLoss }
 
 // AbandonResync gives up the open resync, if there is one. Its End will end no lease.
 func (m *Merge) AbandonResync() { m.open, m.keepSince = Nobody, time.Time{} }
@@ -221,7 +207,6 @@ func (m *Merge) EndResync(from Role) (ended bool, next Role) {
 	case m.mayBeStale:
 		next = from
 	}
-	m.overwritten, m.lost = m.overwritten && !m.reportsLoss, m.lost && !m.coversLoss
 	m.AbandonResync()
 	return true, next
 }

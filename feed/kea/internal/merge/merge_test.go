@@ -27,7 +27,7 @@ func begin(from Role, b input.Begin, pair Pair) step {
 		for _, flag := range []struct {
 			name string
 			set  bool
-		}{{"new", p.NewMemory}, {"begin", p.Begin}, {"lost", p.Lost}, {"compare", p.CompareTimes}, {"open", m.BeginResync(p)}} {
+		}{{"new", p.NewMemory}, {"begin", p.Begin}, {"compare", p.CompareTimes}, {"open", m.BeginResync(p)}} {
 			if flag.set {
 				text += " " + flag.name
 			}
@@ -49,11 +49,6 @@ func onSchedule(paired bool) step {
 
 func change(m *Merge) string { return fmt.Sprint(m.AcceptChange(new(leaseRow('a', someCLTT)))) }
 
-func noteLoss(m *Merge) string {
-	m.NoteLoss()
-	return ""
-}
-
 func loss(second int64, lost uint64, stalled bool) step {
 	return func(m *Merge) string {
 		isNew, due, wait := m.ResyncAfterLoss(time.Unix(someCLTT+second, 0), lost, stalled)
@@ -70,7 +65,7 @@ func TestWhichResyncCountsAndWhenOneIsDue(t *testing.T) {
 		do   step
 		want string
 	}
-	first, paired := input.Begin{Memory: 1}, Pair{Configured: true, Informed: true}
+	first := input.Begin{Memory: 1}
 	for name, tc := range map[string]struct {
 		roles input.Roles
 		rows  []row
@@ -90,13 +85,6 @@ func TestWhichResyncCountsAndWhenOneIsDue(t *testing.T) {
 		"both servers of a cut pair push": {listerOnly, []row{
 			{begin(Lister, first, Pair{BothPush: true, SpareMemory: 9}), "memory 9 new begin open"},
 			{begin(Lister, first, Pair{BothPush: true, Informed: true, SpareMemory: 8}), "memory 1 new begin open"}}},
-		"an overwritten lease is reported until a resync ends": {bothRoles, []row{
-			{begin(Journal, input.Begin{Overwritten: []input.LeaseID{{}}}, paired), "memory 0 compare"}, {begin(Lister, first, paired), "memory 1 new begin lost open"},
-			{begin(Lister, first, paired), "memory 1 begin lost open"}, {end(Lister), "ended true, next nobody"}, {begin(Lister, first, paired), "memory 1 begin open"}}},
-		"a loss is reported until a later resync ends": {bothRoles, []row{
-			{begin(Lister, first, Pair{}), "memory 1 new begin open"}, {noteLoss, ""}, {end(Lister), "ended true, next nobody"},
-			{begin(Lister, first, Pair{}), "memory 1 begin lost open"}, {end(Lister), "ended true, next nobody"}, {begin(Lister, first, Pair{}), "memory 1 begin open"}}},
-		"a partner makes up for a loss": {journalOnly, []row{{noteLoss, ""}, {begin(Journal, first, paired), "memory 1 new begin open"}}},
 		"the schedule skips the idle journal of a pair": {journalOnly, []row{
 			{onSchedule(false), "journal"}, {onSchedule(true), "nobody"}, {change, "true"}, {onSchedule(true), "journal"}, {onSchedule(true), "nobody"}}},
 		"the schedule requests a list":        {bothRoles, []row{{onSchedule(true), "lister"}}},

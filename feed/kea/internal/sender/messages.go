@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
@@ -34,6 +36,9 @@ func (r *Run) Handle(ctx context.Context, from merge.Role, m input.Message) erro
 		return r.endResync(ctx, from, m, now)
 	case input.Gap:
 		return r.handleGap(ctx, m)
+	case input.Observation:
+		r.loss.Note(m.Kind, m.Cause)
+		return nil
 	case input.Answer:
 		return r.sendAnswer(ctx, m)
 	case input.ReceiptRequest:
@@ -51,7 +56,10 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 		r.Kea.NoteSetup(b.Setup)
 	}
 	r.progress.noteBegin(from, b)
-	b.Overwritten = r.overwritten.dropReported(b.Overwritten)
+	r.noteOverwritten(b.Overwritten)
+	if from == merge.Journal { // what has happened to the file says nothing about Kea's list, which has a number of its own
+		b.Memory = r.loss.DecideMemory(b.Memory)
+	}
 	r.checkClock()
 	plan := r.Merge.PlanResync(from, b, merge.Pair{Configured: r.progress.setup.Partner, Informed: r.Kea.Control.Informed(),
 		BothPush: r.Pusher.HasTwoSenders(), SpareMemory: feed.NewMemory()})
@@ -67,7 +75,8 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 	}
 	var err error
 	if plan.Begin {
-		err = r.sendBegin(ctx, feed.Statement{Links: b.AllLinks && !b.Partial, Memory: plan.Memory, Lost: plan.Lost, Clock: true, Skew: r.Kea.Clock.Correction()})
+		lost := r.loss.DecideLost(r.progress.setup.Partner)
+		err = r.sendBegin(ctx, feed.Statement{Links: b.AllLinks && !b.Partial, Memory: plan.Memory, Lost: lost, Clock: true, Skew: r.Kea.Clock.Correction()})
 	} else if plan.CompareTimes {
 		err = r.beginEndless(ctx)
 	}
@@ -138,14 +147,19 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 	if r.age.known {
 		feed.DataSince(r.sink, r.age.oldest)
 	}
-	if err := r.sink.EndResync(ctx); err != nil || !r.Merge.ReportsOverwritten() {
-		return err
+	return loss.EndResync(ctx, r.sink, &r.loss)
+}
+
+// noteOverwritten notes a loss if one of the leases is news. Each run finds them in the lease file again.
+func (r *Run) noteOverwritten(found []input.LeaseID) {
+	if !slices.ContainsFunc(found, func(id input.LeaseID) bool { return !r.overwritten[id] }) {
+		return
 	}
-	receipt, err := r.sink.Receipt(ctx)
-	if err == nil {
-		r.overwritten.noteSent(receipt)
+	r.loss.Note(loss.LostIfPaired, "Kea has stored a late update of its partner over a newer lease")
+	r.overwritten = map[input.LeaseID]bool{}
+	for _, id := range found {
+		r.overwritten[id] = true
 	}
-	return err
 }
 
 // noteExpired tells the sink the latest expiry of the reclaimed leases among the rows.
@@ -168,9 +182,6 @@ func (r *Run) checkClock() {
 func (r *Run) handleGap(ctx context.Context, gap input.Gap) error {
 	r.Kea.NoteUnread(gap.Unread, gap.Reason)
 	r.Report.Gaps.Add(1)
-	if gap.Lost {
-		r.Merge.NoteLoss()
-	}
 	if r.Roles.Lister {
 		r.Kea.Log.Warn("the lease file may be incomplete; reading the leases from Kea's command API", "reason", gap.Reason)
 		r.requestResync(merge.Lister)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
@@ -47,7 +48,8 @@ type Sender struct {
 	Merge       *merge.Merge
 	pending     []pendingPush   // sent and not acknowledged, in order
 	subnets     map[string]bool // the subnet ids seen so far in links or leases
-	overwritten overwrittenLeases
+	loss        loss.Record
+	overwritten map[input.LeaseID]bool // the last input.Begin.Overwritten that had any
 
 	strays    strays.Counter
 	repaired  atomic.Uint64 // the number of lost pushes when the last complete resync began
@@ -59,7 +61,7 @@ type Sender struct {
 
 // New returns a Sender. It starts nothing.
 func New(c Config) *Sender {
-	return &Sender{Config: c, Service: service.NewChecker(c.Kea), Merge: merge.New(c.Roles), subnets: map[string]bool{}}
+	return &Sender{Config: c, Service: service.NewChecker(c.Kea), Merge: merge.New(c.Roles), subnets: map[string]bool{}, loss: loss.Record{Log: c.Kea.Log}}
 }
 
 // Run starts the inputs, and sends their leases to sink until ctx ends or sink fails.

@@ -1,0 +1,141 @@
+// Package loss decides whether a DHCP server may have lost leases. Sources only observe. A Record turns their observations into the Memory and
+// the Lost of each feed.Statement:
+//
+//	Kind          the source has seen                                        the next resync
+//	(none)        the same data goes on                                      keeps the Memory, and so ends the leases that it lacks
+//	Replaced      the data was loaded again, replaced or damaged             has a new Memory
+//	Rewritten     the file was written anew, and is not read yet             has a new Memory, unless Continued follows
+//	Continued     the rewritten file has what the old one had                keeps the Memory
+//	RanOut        a listed lease has run out, so a clock may have been set   has a new Memory
+//	Lost          the server has given leases that its data lacks            says Lost, until one such resync is acknowledged
+//	LostIfAlone   the same, but a partner would give them back               the same, without a partner
+//	LostIfPaired  an older lease was stored over a newer one                 the same, with a partner
+//
+// Kea fetches its partner's leases at each start, so its unwritten file is LostIfAlone. A dhcpd that has a file fetches nothing, so there it is
+// Lost. Without a partner, a lease goes back only if somebody has set the clock or changed the lease.
+//
+// A server that runs without writing its file has lost nothing yet. Its source proves nothing meanwhile, and filewatch.LossWatch sees it stop. The
+// sink watches the machine's clock itself, because sources of other modules need that too.
+package loss
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+
+	"github.com/leasehold/leasehold/feed"
+)
+
+// Kind is a row of the package's table.
+type Kind uint8
+
+// The values of Kind.
+const (
+	Replaced Kind = iota + 1
+	Rewritten
+	Continued
+	RanOut
+	Lost
+	LostIfAlone
+	LostIfPaired
+)
+
+// Record has what a source has seen of its server's data. It must outlive the source's runs. One goroutine at a time uses it. The zero value is
+// ready, and logs nothing.
+type Record struct {
+	Log *slog.Logger
+
+	drawn     uint64 // the random part of the Memory; 0: none was needed yet
+	replaced  string // the cause for a new Memory; empty: there is none
+	rewritten string // the same, but Continued takes it back
+	losses    []report
+}
+
+// report is a loss that the cluster is not known to have.
+type report struct {
+	kind    Kind
+	cause   string
+	logged  bool
+	begun   bool            // the newest resync began after the loss
+	receipt <-chan struct{} // of the last complete resync that reported it
+}
+
+// Note takes an observation. Its cause is for the log, and must not be empty.
+func (r *Record) Note(kind Kind, cause string) {
+	switch kind {
+	case Replaced, RanOut:
+		r.replaced = cause
+	case Rewritten:
+		r.rewritten = cause
+	case Continued:
+		r.rewritten = ""
+	case Lost, LostIfAlone, LostIfPaired:
+		r.losses = slices.DeleteFunc(r.losses, func(l report) bool { return l.kind == kind })
+		r.losses = append(r.losses, report{kind: kind, cause: cause})
+	}
+}
+
+// DecideMemory returns the Memory of a resync that begins now. derived is a number that the source has worked out from its server, so that it
+// outlives the agent, or 0. It is returned unchanged until an observation speaks against it.
+func (r *Record) DecideMemory(derived uint64) uint64 {
+	if cause := cmp.Or(r.replaced, r.rewritten); cause != "" {
+		r.log(slog.LevelDebug, "this resync ends no missing lease", cause)
+		r.replaced, r.rewritten = "", ""
+		r.drawn = feed.NewMemory()
+	}
+	if derived == r.drawn { // the result would be 0, which means unknown
+		r.drawn = feed.NewMemory()
+	}
+	return derived ^ r.drawn
+}
+
+// DecideLost returns the Lost of a resync that begins now, and that EndResync will end. A loss that is noted later belongs to the next one. An
+// acknowledged loss is not reported again, because that would bring back a doubt that the operator has ended.
+func (r *Record) DecideLost(paired bool) bool {
+	harmless := LostIfPaired
+	if paired {
+		harmless = LostIfAlone
+	}
+	r.losses = slices.DeleteFunc(r.losses, func(l report) bool { return l.kind == harmless || l.isAcknowledged() })
+	for i := range r.losses {
+		l := &r.losses[i]
+		if !l.logged {
+			r.log(slog.LevelWarn, "the DHCP server may have lost leases; reporting that to the cluster", l.cause)
+		}
+		l.begun, l.logged = true, true
+	}
+	return len(r.losses) > 0
+}
+
+func (l *report) isAcknowledged() bool {
+	select {
+	case <-l.receipt:
+		return true
+	default:
+		return false
+	}
+}
+
+func (r *Record) log(level slog.Level, message, cause string) {
+	if r.Log != nil {
+		r.Log.Log(context.Background(), level, message, "cause", cause)
+	}
+}
+
+// EndResync ends the resync in sink. If that has reported a loss, r gets its receipt.
+func EndResync(ctx context.Context, sink feed.Sink, r *Record) error {
+	if err := sink.EndResync(ctx); err != nil || len(r.losses) == 0 {
+		return err
+	}
+	receipt, err := sink.Receipt(ctx)
+	if err != nil {
+		return err
+	}
+	for i := range r.losses {
+		if l := &r.losses[i]; l.begun {
+			l.receipt = receipt
+		}
+	}
+	return nil
+}
