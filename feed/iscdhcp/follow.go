@@ -38,6 +38,8 @@ type follower struct {
 	oldest          int64             // the oldest transaction that readAllLeases has found, in seconds since 1970; 0: none
 	marks           marks             // identifies two records of the part that was read, to recognize the file after an edit
 	earlier         *earlier          // the marks from before the file was overwritten; nil after the next resync
+	successor       *successor        // compares a new file with the one before; nil after the next resync
+	currentAt       time.Time         // when the file was last seen at its path
 
 	seen         filewatch.Stamp   // describes the file at the time when it was last read to its end
 	writes       *filewatch.Writes // reports when a program writes or closes the file
@@ -82,15 +84,19 @@ func (f *follower) readChanges(ctx context.Context) error {
 		return err
 	}
 	f.returnToFormerFile()
+	var next *successor
 	for {
 		if f.file == nil {
-			if err := f.open(); err != nil {
+			if err := f.open(next); err != nil {
 				return err
 			}
 		}
 		// If dhcpd has replaced the file, nothing more is written to it. So first look whether it was replaced, then read it to the end.
 		began := time.Now()
 		now, lookErr := os.Stat(f.source.config.Leases)
+		if lookErr == nil && os.SameFile(now, f.info) {
+			f.currentAt = began
+		}
 		if lookErr == nil && !f.resyncDue && f.seen.Fits(now) {
 			return nil
 		}
@@ -115,7 +121,9 @@ func (f *follower) readChanges(ctx context.Context) error {
 		case err != nil: // the rest of a replaced file cannot be read: the new file has these leases
 			_ = f.file.Close()
 			f.file, f.readsFormerFile = nil, false
+			next = nil
 		default:
+			next = f.expectSuccessor()
 			f.keepFormerFile(before.Size())
 		}
 		f.source.count(func(t *Totals) { t.Rewrites++ })
@@ -123,7 +131,7 @@ func (f *follower) readChanges(ctx context.Context) error {
 }
 
 // open opens the file at the configured path, and makes a resync due.
-func (f *follower) open() error {
+func (f *follower) open(next *successor) error {
 	file, err := text.Open(f.source.config.Leases)
 	if errors.Is(err, fs.ErrNotExist) && filepath.Base(f.source.config.Leases) == "-" {
 		return fmt.Errorf("open lease file: %w (to read standard input, use --once --leases /dev/stdin)", err)
@@ -135,15 +143,18 @@ func (f *follower) open() error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("look at lease file: %w", err), file.Close())
 	}
-	f.startReading(file, info)
+	f.startReading(file, info, next)
 	return nil
 }
 
-// startReading makes file the current lease file, and starts at its beginning.
-func (f *follower) startReading(file *text.File, info fs.FileInfo) {
+// startReading makes file the current lease file, and starts at its beginning. next is nil unless the file may continue the last one.
+func (f *follower) startReading(file *text.File, info fs.FileInfo, next *successor) {
 	f.file, f.info, f.split = file, info, newSplitter()
 	f.watchWriter()
+	f.successor = next
 	switch {
+	case next != nil:
+		f.source.loss.Note(loss.Rewritten, "dhcpd has another lease file")
 	case !f.source.journal.is(info): // dhcpd has lost the leases that its new file lacks, such as those of a pool that is no longer configured
 		f.source.loss.Note(loss.Replaced, "dhcpd has another lease file")
 	case !f.source.journal.unchangedIn(file): // since an earlier Run
@@ -155,6 +166,7 @@ func (f *follower) startReading(file *text.File, info fs.FileInfo) {
 // noteOverwritten notes that somebody else has changed the file: dhcpd only appends. The next resync looks for the marks of the old text.
 func (f *follower) noteOverwritten() {
 	f.source.loss.Note(loss.Rewritten, "the lease file was overwritten")
+	f.successor = nil
 	if f.earlier == nil {
 		f.earlier = &earlier{marks: f.source.marks}
 	}
@@ -268,7 +280,9 @@ func (f *follower) handleRecord(r record, each func(*lease) error) error {
 			continue
 		}
 		if l.v4 != nil {
-			f.source.grants.classify(l, !f.hasResynced, f.dhcpdTime().Unix())
+			now := f.dhcpdTime().Unix()
+			f.successor.find(l, f.source.grants, now)
+			f.source.grants.classify(l, !f.hasResynced, now)
 		}
 		if err := each(l); err != nil {
 			return err

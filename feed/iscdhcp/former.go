@@ -51,7 +51,7 @@ func (f *follower) returnToFormerFile() {
 		_ = f.file.Close() // it was only read
 	}
 	f.fileAtPath, _ = os.Stat(f.source.config.Leases) // an error leaves nil: then any file that appears there is a new one
-	f.startReading(a.file, info)
+	f.startReading(a.file, info, nil)
 	f.readsFormerFile, f.reportedUpTo = true, a.reportedUpTo
 	f.source.setProblem(replacedFile, formerFileError{f.source.config.Leases})
 }

@@ -32,10 +32,11 @@ func (f *follower) resync(ctx context.Context) error {
 			return err
 		}
 	}
-	if f.earlier.continues() {
-		f.source.loss.Note(loss.Continued, "the lease file was only edited")
+	if f.earlier.continues() || f.successor.continues() {
+		f.source.loss.Note(loss.Continued, "the lease file has lost nothing")
 	}
-	f.earlier, f.source.marks = nil, f.marks
+	f.earlier, f.successor = nil, nil
+	f.source.marks = f.marks
 	f.dropExpired(last)
 	st := feed.Statement{Clock: true, Skew: f.source.config.Host.Offset(), Family: f.source.familyNow()}
 	st.Memory, st.Lost = f.source.loss.DecideMemory(0), f.source.loss.DecideLost(len(f.parser.pairs) > 0)
