@@ -89,7 +89,13 @@ func (e *Evidence) noteReload() {
 	e.alive = false
 }
 
-// mayBeDead reports whether Kea may not be writing this file. The argument guessed means that Kea's configuration does not name the file's folder.
+func (e *Evidence) isAlive() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.alive
+}
+
+// mayBeDead reports whether Kea may not be writing this file. The argument guessed means that only its growth can show that.
 func (e *Evidence) mayBeDead(guessed bool) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

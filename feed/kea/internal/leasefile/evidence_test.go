@@ -155,3 +155,20 @@ func TestReclaimedWhileNobodyFollowed(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 }
+
+// TestFileWithoutAFolderProves: Kea's configuration names no file, and nobody is known to write this one.
+func TestFileWithoutAFolderProves(t *testing.T) {
+	k, asked := keatest.NewChangingKea(t, false, "")
+	path := keatest.WriteFile(t, "kea-leases6.csv", keatest.LeaseHeader)
+	follower := leasefile.NewFollower(leasefile.FollowConfig{Path: path})
+	follower.Kernel.ServerRuns = func(string, bool, string) bool { return false }
+	in := leasefile.NewInput(follower, keastate.New(keastate.Config{Control: asked, LeaseFile: path}), input.Roles{Journal: true, Lister: true})
+	done := make(chan error)
+	go func() { done <- in.Read(t.Context(), nil, keatest.Discard) }()
+	t.Cleanup(func() { <-done })
+	waittest.Until(t, "a proof while Kea is idle", func() bool { return in.CatchUp(t.Context(), true) })
+	k.Granted.Add(1)
+	if in.CatchUp(t.Context(), true) {
+		t.Error("the file proves, although Kea has given a lease that it lacks")
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
@@ -37,9 +38,10 @@ type Input struct {
 	kea      *keastate.State
 	roles    input.Roles
 	watcher  *keastate.LinkWatcher
-	orphan   orphanState // only the goroutine of Read uses it
-	failed   atomic.Bool // Read has failed, and no resync has begun since
-	guessed  atomic.Bool // Kea does not say in which folder its lease file is
+	orphan   orphanState  // only the goroutine of Read uses it
+	failed   atomic.Bool  // Read has failed, and no resync has begun since
+	guessed  atomic.Bool  // Kea does not say in which folder its lease file is, and the kernel does not say that this one is written
+	granted  atomic.Int64 // if so: how many leases Kea had given when the newest resync began; negative if unknown
 
 	mu    sync.Mutex
 	moved time.Time // when configChanged last reported that Kea writes another file
@@ -81,7 +83,25 @@ func (in *Input) CatchUp(ctx context.Context, queried bool) bool {
 	if queried && !in.watcher.HasLinksOfFile() {
 		return false
 	}
-	return in.follower.Look(ctx) && !in.watcher.Problems.Has(fileMoves) && (in.Evidence == nil || !in.Evidence.mayBeDead(in.guessed.Load()))
+	// Kea is asked first. If it has given a lease by then, its file has grown at the look.
+	unproven := in.Evidence != nil && in.guessed.Load() && !in.Evidence.isAlive()
+	if unproven && queried {
+		granted := in.countGranted(ctx)
+		unproven = granted < 0 || granted != in.granted.Load()
+	}
+	if !in.follower.Look(ctx) || in.watcher.Problems.Has(fileMoves) {
+		return false
+	}
+	return in.Evidence == nil || !in.Evidence.mayBeDead(unproven)
+}
+
+// countGranted returns how many leases Kea has given, or -1. While that number stands, no lease is new since the list that has followed the resync.
+func (in *Input) countGranted(ctx context.Context) int64 {
+	granted, err := in.kea.Control.Granted(ctx)
+	if err != nil { // the polls report that
+		return -1
+	}
+	return granted
 }
 
 // Read implements input.Reader. The error wraps keaconfig.ErrOrphan if Kea does not write the file.
@@ -112,7 +132,13 @@ func (in *Input) Read(ctx context.Context, requests <-chan struct{}, send input.
 			return err
 		}
 		defer in.failed.Store(false)
-		return send(ctx, b)
+		if err := send(ctx, b); err != nil {
+			return err
+		}
+		if in.guessed.Load() { // only now, when looks wait for the next list
+			in.granted.Store(in.countGranted(ctx))
+		}
+		return nil
 	})
 }
 
@@ -122,7 +148,13 @@ func (in *Input) Describe(ctx context.Context, b *input.Begin, send input.Send) 
 		in.CheckStatus(ctx, in.kea.AskStatus(ctx), send) // a resync begins in any case
 	}
 	in.watcher.Describe(ctx, b)
-	in.guessed.Store(!in.watcher.Links.Database.NamesFolder())
+	guessed := in.Evidence != nil && !in.watcher.Links.Database.NamesFolder()
+	if guessed {
+		isWritten, _ := filewatch.KernelOf(in.kea.Host).HasWriter(in.kea.LeaseFile)
+		guessed = !isWritten
+	}
+	in.guessed.Store(guessed)
+	in.granted.Store(-1)
 	return in.checkOrphan(ctx, send)
 }
 
