@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
+	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/internal/host"
 )
@@ -229,7 +230,7 @@ func (s *FollowRun) checkAbandoned() {
 
 // reportLoss tells the sender if Kea has stopped while it had no lease file. readErr is the result of the last read.
 func (s *FollowRun) reportLoss(readErr error) error {
-	isGone := s.lastResync != 0 && errors.Is(readErr, fs.ErrNotExist)
+	isGone := errors.Is(readErr, fs.ErrNotExist) && s.hasHadFile()
 	if !s.lossWatch.CheckLost(&s.Kernel, s.abandoned || isGone, s.Config.Family.Get() != scan.IPv6) {
 		return s.seen.Flush(s.Out)
 	}
@@ -240,6 +241,11 @@ func (s *FollowRun) reportLoss(readErr error) error {
 		return err
 	}
 	return s.Out(input.Gap{Reason: s.Config.Path + ": " + cause})
+}
+
+// hasHadFile tells a Kea that has lost its file from one that has never run. Its cleanup leaves older files.
+func (s *FollowRun) hasHadFile() bool {
+	return s.lastResync != 0 || !keaconfig.Absent(s.Config.Path+".1") || !keaconfig.Absent(s.Config.Path+".2")
 }
 
 // noteReplaced stores or ends the problems replacedFile and abandonedFile.
