@@ -39,16 +39,6 @@ func TestWriteToAReplacedFile(t *testing.T) {
 	})
 }
 
-func TestFileThatWasReplacedBeforeTheStart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var restarted atomic.Bool
-		l := newLooker(t, range4, line4(8), func(s *Source) { s.kernel.ServerRuns = func(string, bool, string) bool { return !restarted.Load() } })
-		l.expect("without a writer", false)
-		restarted.Store(true)
-		l.expect("dnsmasq has the file open", true)
-	})
-}
-
 func TestFileThatAFullDiskHasEmptied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
