@@ -148,6 +148,9 @@ func (s *server) wipe() {
 	}
 	for _, r := range s.sortedRecords() {
 		r.lease.mayBeEnded = true
+		if s.state == paired && time.Since(s.stateSince) < askPause { // its agent may not know yet of the contact
+			r.lease.grantedAgain = s.partner()
+		}
 		s.append(s.format(r, released))
 	}
 	clear(s.records)

@@ -83,8 +83,8 @@ func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, del
 			e.Generation, e.Replaced = heir.Generation, true
 			e.OtherClaims = r.claimsExcept(&old.OtherClaims, e, deletion)
 			r.noteInherited(e, heir, isPresumed)
-			if isPresumed && r.Clock < e.Expiry() {
-				e.Reprieved, e.Until = true, r.Clock
+			if until := r.Clock + r.timeForALook(); isPresumed && until < e.Expiry() {
+				e.Reprieved, e.Until = true, until
 			}
 		})
 	default:
@@ -125,11 +125,20 @@ func (r *Rules) clientHasLeft(x *record.Claim, e *record.Entry) bool {
 	return r.Level.ClaimsPerServer && x.Source != e.Source && e.LastTransaction > r.sources.At(x.Source).ProvenUntil() && otherTransaction
 }
 
+// timeForALook returns how long after its deletion a presumed lease is first checked. A look of that time then counts. Looks always begin a little
+// before their ticks, so a check that needs a look after its own time may fail again and again.
+func (r *Rules) timeForALook() binding.Time {
+	if r.Level.EndsPresumedSoon {
+		return source.MarkAfter
+	}
+	return 0
+}
+
 // staysPresumed reports whether the presumed lease e (see record.Presumed) must still wait for its agent to look at the server, or may be missing
 // there only because of the server's clock. Without a grace time, no lease waits for a look.
 func (r *Rules) staysPresumed(e *record.Entry) bool {
 	a := r.sources.RunningAgent(e.Source, e.Generation)
-	return a != nil && (a.Complete < e.Until && r.sources.Grace > 0 || r.sources.At(e.Source).LostByClock(e.Generation, e.Stamp, e.Valid))
+	return a != nil && (a.Complete < e.Until-r.timeForALook() && r.sources.Grace > 0 || r.sources.At(e.Source).LostByClock(e.Generation, e.Stamp, e.Valid))
 }
 
 // keepPresumed keeps a presumed lease, and sets when a tick checks it again. Waiting for a resync would not be enough, because an agent makes none

@@ -46,7 +46,8 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	continuesData := hadInSameData(by, old) || isInherited(old)
 	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient)
 	isNoNews := by.IsStillListing() || order.isEarlier() || e.Stamp == endStamp
-	mayBeOldData := isNoNews && (!continuesData || by.HasPartner()) // a server also stores the old copies of its partner
+	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 // within one second, only the server's order tells
+	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy)
 	switch {
 	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock:
 		return true
@@ -140,10 +141,12 @@ func (r *Rules) isAtFormerPort(end, e *record.Entry) bool {
 // followsEnd reports whether the lease e replaces the stored end of its address. A release is the client's word, so older data does not undo it.
 // A deletion may be an operator's mistake, which a restore mends.
 func followsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool) bool {
-	switch order := compareVersions(e, end); {
+	order := compareVersions(e, end)
+	isFromBefore := order.isOlder() || (order.byAge <= 0 && isAtSamePort(end, e))
+	switch {
 	case order.byStamp > 0:
 		return true
-	case end.State == binding.Released && sameClient && order.byAge <= 0 && by.IsOfOtherServer(end):
+	case end.State == binding.Released && sameClient && isFromBefore && by.IsOfOtherServer(end):
 		return false
 	}
 	return leaseFollowsEnd(by, end, e, sameClient)

@@ -166,6 +166,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"a move while no agent ran", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 0)}, moved},
 		{"a move in the second of a renewal", single | pair | database, [][]report{both(seen, old, 0), at(a, seen, movedAtOnce, 0)}, movedAtOnce},
 		{"a held copy of that renewal", pair | database, [][]report{at(a, seen, old, 0), at(a, seen, movedAtOnce, 0), at(b, seen, old, 0)}, movedAtOnce},
+		{"both come late, after a wipe of the partner", pair,
+			[][]report{at(a, seen, movedAtOnce, 0), at(a, deleted, movedAtOnce, 0), at(b, seen, old, 0), at(b, seen, movedAtOnce, 0)}, movedAtOnce},
 		{"a late update at one server", pair, [][]report{both(seen, moved, 0), at(b, seen, old, 0)}, moved},
 		{"a resync after a late update", pair, [][]report{at(a, seen, moved, 0), at(a, seen, old, 0), at(b, listed, moved, 0)}, moved},
 		{"an operator enters the old lease again", single | database, [][]report{both(seen, old, 0), both(seen, moved, 0), both(seen, old, 0)}, old},
@@ -312,6 +314,21 @@ func TestOrderOfCatchingUpDoesNotMatter(t *testing.T) {
 				t.Errorf("order %06b, end %d: the released prefix stays", order, end)
 			}
 		}
+	}
+}
+
+func TestLooksThatBeginBeforeTheirTicksEndAPresumedLease(t *testing.T) {
+	s, v := newPairOfServers(), version{1, 1, 0}
+	s.play(0, seen, v, 0, 0)
+	s.play(0, deleted, v, 0, 0)
+	for range 4 {
+		s.Settle()
+		s.Now += 950
+		s.Looked("x", "b", proof.Updated)
+		s.Now += 50
+	}
+	if _, is := s.stored(v); is {
+		t.Error("the deleted lease stays")
 	}
 }
 
