@@ -28,6 +28,8 @@ type Begin struct {
 	Since   time.Time
 	Loaded  time.Time // when Kea had surely loaded its leases; zero: not known
 	Partial bool      // one of the lease files is gone, so missing leases have not ended
+	// Followed means that the agent has read this lease file before, and that only Kea has written it since. So it is no backup.
+	Followed bool
 	// SQL means that Kea's leases are in an SQL database, which may lose the newest ones while Kea keeps running, or that Kea has lost some in
 	// this way. So a lease that Kea does not find may be lost, and need not have ended.
 	SQL bool

@@ -27,6 +27,8 @@ func (t *resync) newBegin() *input.Begin {
 	if t.Tail != nil && t.Tail.Broken != nil && !t.Tail.Broken.at.IsZero() {
 		b.Since = t.Tail.Broken.at // lines appended since then were sent, although Kea may have lost leases: see input.Begin
 	}
+	isUnbroken := t.Tail == nil || t.Tail.Broken == nil
+	b.Followed = !isUnknown && isUnbroken && !b.Partial && !t.replaced && t.index.First == nil
 	aside := statAll(t.older)
 	switch {
 	case isUnknown:

@@ -91,7 +91,8 @@ type Plan struct {
 
 	Begin  bool   // begin a resync in the cluster, with Memory
 	Memory uint64 // see feed.Statement
-	// CompareTimes means to begin a resync that never ends, in which the cluster keeps the newer of two leases. The Journal may be an old backup.
+	// CompareTimes means to begin a resync that never ends, with Memory. If the Journal may be an old backup, that is a spare one, so that the
+	// cluster keeps the newer of two leases.
 	CompareTimes bool
 
 	from    Role
@@ -111,7 +112,10 @@ func (m *Merge) PlanResync(from Role, b *input.Begin, pair Pair) Plan {
 	m.loaded, m.lateUpdates = record.Later(b.Loaded, m.loaded), pair.Configured && !b.SQL && !pair.BothPush
 	m.sql = b.SQL
 	if from != m.authority {
-		p.CompareTimes = m.open == Nobody
+		p.CompareTimes, p.Memory = m.open == Nobody, pair.SpareMemory
+		if b.Followed && !pair.BothPush { // with another memory, the next list could not end the leases of this file
+			p.Memory = cmp.Or(m.memory, p.Memory)
+		}
 		return p
 	}
 	p.NewMemory = p.Memory != m.memory && (p.Memory != 0 || !b.SQL)

@@ -74,8 +74,10 @@ func TestWhichResyncCountsAndWhenOneIsDue(t *testing.T) {
 			{begin(Journal, first, Pair{}), "memory 1 new begin open"}, {end(Journal), "ended true, next nobody"},
 			{begin(Journal, first, Pair{}), "memory 1 begin open"}}},
 		"a list completes the journal": {bothRoles, []row{
-			{begin(Journal, first, Pair{}), "memory 1 compare"}, {end(Journal), "ended false, next lister"},
-			{begin(Lister, first, Pair{}), "memory 1 new begin open"}, {begin(Journal, first, Pair{}), "memory 1"}, {end(Lister), "ended true, next nobody"}}},
+			{begin(Journal, first, Pair{SpareMemory: 9}), "memory 9 compare"}, {end(Journal), "ended false, next lister"},
+			{begin(Lister, first, Pair{}), "memory 1 new begin open"}, {begin(Journal, first, Pair{SpareMemory: 8}), "memory 8"}, {end(Lister), "ended true, next nobody"},
+			{begin(Journal, input.Begin{Followed: true}, Pair{SpareMemory: 7}), "memory 1 compare"},
+			{begin(Journal, first, Pair{SpareMemory: 6}), "memory 6 compare"}}},
 		"a partial resync never ends": {journalOnly, []row{
 			{begin(Journal, input.Begin{Memory: 1, Partial: true}, Pair{}), "memory 1 new begin"}, {end(Journal), "ended false, next nobody"},
 			{begin(Journal, input.Begin{Memory: 1, Partial: true}, Pair{}), "memory 1"}}},

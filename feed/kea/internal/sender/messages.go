@@ -78,7 +78,7 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 		lost := r.loss.DecideLost(r.progress.setup.Partner)
 		err = r.sendBegin(ctx, feed.Statement{Links: b.AllLinks && !b.Partial, Memory: plan.Memory, Lost: lost, Clock: true, Skew: r.Kea.Clock.Correction()})
 	} else if plan.CompareTimes {
-		err = r.beginEndless(ctx)
+		err = r.sendBegin(ctx, feed.Statement{Memory: plan.Memory})
 	}
 	if err != nil {
 		return err
