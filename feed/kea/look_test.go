@@ -1,6 +1,7 @@
 package kea_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -117,6 +118,12 @@ func TestLookAsksARealKeaForKeys(t *testing.T) {
 	if _, has := sink.Seen().Leases[keatest.Host4(4)]; !has {
 		t.Error("the proof came before the list")
 	}
+	waittest.Until(t, "the agent says that a query could not wait for a list", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		s.Look(ctx, &ingestv1.Look{All: true})
+		return strings.Contains(s.Condition().Notice, "held back")
+	})
 	k.Stop()
 	stopped := time.Now()
 	request := &ingestv1.Look{All: true, Keys: &ingestv1.Keys{Addresses: [][]byte{{192, 0, 2, 9}}}}

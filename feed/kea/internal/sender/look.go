@@ -91,6 +91,9 @@ func (l *look) proveByList(ctx context.Context) (proof feed.Proof) {
 		}
 		if l.request.GetAll() || input.CountKeys(checked) < input.CountKeys(keys) {
 			l.hurryList(ctx)
+			if l.progress.list.began.Before(l.began) {
+				l.run.lastLate.Store(new(l.began))
+			}
 		}
 	}
 	proof.Began = l.progress.list.began

@@ -23,6 +23,8 @@ import (
 var (
 	pushesOff  = problem.Problem{About: control.AboutPushes, Code: problem.Fault, Text: control.ErrNoUpdates.Error()}
 	pushesLost = problem.Problem{About: control.AboutPushes, Code: problem.Lagging, MissesLeases: true, Text: "a push was lost since the last resync"}
+	listLate   = problem.Problem{About: "queries that need all of Kea's leases", Code: problem.Notice,
+		Text: "DHCPv4 answers were held back in the last minute, because Kea could not list its leases in time: give the agent leases or database"}
 )
 
 // Config has the inputs of a Sender. Those of a role that Roles does not have are not used. Each run creates its own Journal and Lister.
@@ -56,7 +58,8 @@ type Sender struct {
 	pushesOff atomic.Bool   // Kea's configuration file turns off the pushes, which are the only input
 	current   atomic.Pointer[Run]
 	lastLook  atomic.Pointer[time.Time]
-	hurried   time.Time // when a look last brought a list forward; only Look uses it
+	lastLate  atomic.Pointer[time.Time] // when a query last waited for a list in vain
+	hurried   time.Time                 // when a look last brought a list forward; only Look uses it
 }
 
 // New returns a Sender. It starts nothing.
@@ -111,6 +114,10 @@ func (s *Sender) Problems() (l problem.List) {
 	}
 	if !s.Roles.Journal && s.Report.LostPushes.Load() != s.repaired.Load() {
 		l = l.Add(pushesLost)
+	}
+	// A Journal that proves nothing has a problem of its own.
+	if late := s.lastLate.Load(); !s.Roles.Journal && late != nil && time.Since(*late) < time.Minute {
+		l = l.Add(listLate)
 	}
 	return l.Add(s.Kea.Problems()...).Add(s.strays.Problem()).Add(s.Pusher.Problems()...)
 }
