@@ -45,6 +45,11 @@ func (r *Rules) claimsExcept(claims *record.Claim, a, b *record.Entry) record.Cl
 // noteLoser updates the claims to a stored active lease, after the report e has lost against it. If e reports the same lease, its server gets a
 // claim. If e reports an end or another lease, its server loses its claim.
 func (r *Rules) noteLoser(stored *table.Stored, e *record.Entry, sameLease bool) {
+	if old := &stored.Entry; sameLease && r.isOnlyPresumed(old) && old.Source == e.Source {
+		old.OtherClaims = r.claimsExcept(&old.OtherClaims, old, e).Clone()
+		old.Generation = e.Generation
+		r.table.Edit(stored.Key(), func(x *record.Entry) { x.Generation, x.OtherClaims = old.Generation, old.OtherClaims })
+	}
 	if sameLease && stored.Entry.Reprieve() == record.Presumed { // a server has it
 		r.table.Edit(stored.Key(), (*record.Entry).EndReprieve)
 	}
@@ -123,6 +128,12 @@ func (r *Rules) hasClaim(a *source.Agent, e *record.Entry) bool {
 func (r *Rules) clientHasLeft(x *record.Claim, e *record.Entry) bool {
 	otherTransaction := max(x.Expiry()-e.Expiry(), e.Expiry()-x.Expiry()) > record.ExpiryRounding
 	return r.Level.ClaimsPerServer && x.Source != e.Source && e.LastTransaction > r.sources.At(x.Source).ProvenUntil() && otherTransaction
+}
+
+// isOnlyPresumed reports whether the owner of a lease has never reported it. That owner must not keep a claim when another server reports the
+// lease: it would never withdraw it.
+func (r *Rules) isOnlyPresumed(e *record.Entry) bool {
+	return r.Level.EndsPresumedSoon && e.Reprieve() == record.Presumed
 }
 
 // timeForALook returns how long after its deletion a presumed lease is first checked. A look of that time then counts. Looks always begin a little

@@ -243,7 +243,11 @@ func (r *Rules) markHolders(claims record.Claim, owner *record.Entry, holds func
 // claimsAfterWin returns the other claims of the report e, which replaces or repeats the stored lease of the same client.
 func (r *Rules) claimsAfterWin(e, old *record.Entry) record.Claim {
 	held, isCopy := old.OwnerClaim(), old.Source == e.Source && isSameVersion(old, e)
-	return r.markHolders(r.mergeClaims(e, old, old.OtherClaims), e, func(x record.Claim) bool {
+	claims := r.mergeClaims(e, old, old.OtherClaims)
+	if r.isOnlyPresumed(old) {
+		claims = r.claimsExcept(&old.OtherClaims, e, old)
+	}
+	return r.markHolders(claims, e, func(x record.Claim) bool {
 		return isCopy && x.Expiry() == held.Expiry() && (x.Generation != old.Generation || !isInherited(old))
 	})
 }

@@ -332,6 +332,20 @@ func TestLooksThatBeginBeforeTheirTicksEndAPresumedLease(t *testing.T) {
 	}
 }
 
+func TestPresumedServerGetsNoClaim(t *testing.T) {
+	for _, again := range []version{{1, 1, -30}, {1, 1, -60}} {
+		s, v := newPairOfServers(), version{1, 1, -50}
+		s.play(0, seen, v, 0, 0)
+		s.play(0, deleted, v, 0, 0)
+		s.play(0, seen, again, 0, 0)
+		s.play(0, deleted, again, 0, 0)
+		s.LookAfter(4000, "a", "b")
+		if _, is := s.stored(v); is {
+			t.Errorf("after %+v the lease stays, although no server has it", again)
+		}
+	}
+}
+
 func TestCopyAtAFormerPortOutlivesNoDeletion(t *testing.T) {
 	s, old, moved := newPairOfServers(), version{1, 1, -60}, version{1, 2, -5}
 	s.play(0, seen, moved, 0, 0)
