@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"time"
@@ -44,8 +45,8 @@ func (s *server) formatFailoverState() string {
 	case s.partner().state == recovering:
 		state, partner = "partner-down", "recover"
 	}
-	now := dhcpdTime(s.computer.now().Unix())
-	return fmt.Sprintf("\nfailover peer \"pair\" state {\n  my state %s at %s;\n  partner state %s at %[2]s;\n}\n", state, now, partner)
+	since := dhcpdTime(cmp.Or(s.stateStamp, s.computer.now().Unix()))
+	return fmt.Sprintf("\nfailover peer \"pair\" state {\n  my state %s at %s;\n  partner state %s at %[2]s;\n}\n", state, since, partner)
 }
 
 func (s *server) formatDhcpdLease(r record, e event) string {

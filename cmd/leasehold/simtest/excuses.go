@@ -52,8 +52,14 @@ type excuse string
 // processes: that answer waits for the agents (docs/failures.md, After the outage).
 func (w *world) hasOffered(s *server, t, asked time.Time) bool {
 	worksNow := slices.ContainsFunc(w.majorities[:], func(m spell) bool { return m.covers(time.Now()) })
-	isQuiet := asked.Sub(w.nodeTrouble) > halfLineFailover
+	isQuiet := asked.Sub(w.nodeTrouble) > halfLineFailover && !slices.ContainsFunc(w.nodes[:], w.mayDetainAgent)
 	return s.writesFile() && worksNow && isQuiet && asked.Sub(t) > offerTime && w.agents[s.index].offering.covers(asked.Add(-failover))
+}
+
+// mayDetainAgent reports whether an agent may wait at a node for longer than answers wait for the agent.
+func (w *world) mayDetainAgent(n *node) bool {
+	isCutOff := func(m *node) bool { return m.process != nil && !w.reaches(n.program, m.program, raftPort, grpcPort) }
+	return n.process != nil && (!n.isWell() || n.disk.Load().delay > wellDisk || slices.ContainsFunc(w.nodes[:], isCutOff))
 }
 
 // anyServer reports whether f is true for a server of the pair.

@@ -82,6 +82,7 @@ type server struct {
 
 	process    *process
 	state      serverState
+	stateStamp int64 // stateSince by its own clock, like record.stamp
 	stateSince time.Time
 	data
 	backup       backup
@@ -297,6 +298,7 @@ func (p *pair) synchronize() {
 
 func (s *server) setState(state serverState) {
 	if s.state != state {
+		s.stateStamp = s.computer.now().Unix()
 		if s.state, s.stateSince = state, time.Now(); s.pair.dhcpd {
 			s.append(s.formatFailoverState())
 		}
