@@ -46,7 +46,7 @@ func (r *Rules) takesEffect(by *source.Reporter, duid []byte, e *record.Entry, s
 	if sameDUID && sameTransaction(&stored.Entry, e) && r.stillRuns(&stored.Entry, e) {
 		return true
 	}
-	if sameDUID && by.HasPartner() && by.IsOfOtherServer(&stored.Entry) && r.isAtFormerPort(&stored.Entry, e) {
+	if sameDUID && by.HasPartner() && r.isAtFormerPort(duid, &stored.Entry, e) {
 		return false
 	}
 	return r.leaseWins(by, duid, &stored.Entry, e, sameDUID) || r.outlivesEnd(stored, duid, e)

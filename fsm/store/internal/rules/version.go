@@ -28,15 +28,15 @@ import (
 //	still runs                                       has no holder, has run out  the report
 //	may be old data, and was seen to end             any                         the stored lease, whatever the clocks say
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
-//	is older by stamp and age                        any                         the stored lease
+//	is older by stamp, and by age or has none        any                         the stored lease
 //	is newer, by a stamp in the future               any                         the report
 //	any                                              has no other holder         the report
 //	any                                              has another holder          see winsAgainstHolder
 func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameClient bool) bool {
 	order := compareVersions(e, old)
-	hasAge := !by.IsStillListing() || int32(e.Stamp-uint32(r.Clock/1000)) < record.AgeSlack/1000 // a stamp in the future always looks new
+	hasPastStamp := !by.IsStillListing() || int32(e.Stamp-uint32(r.Clock/1000)) < record.AgeSlack/1000 // a stamp in the future always looks new
 	switch {
-	case order.isNewer() && hasAge, sameClient && isSameVersion(old, e), by.Overrides(old):
+	case order.isNewer() && hasPastStamp, sameClient && isSameVersion(old, e), by.Overrides(old):
 		return true
 	case old.Ended():
 		return followsEnd(by, old, e, sameClient)
@@ -55,12 +55,18 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return false
 	case !isHeld && continuesData:
 		return true
-	case order.isOlder():
+	case order.isOlder(), order.byStamp < 0 && r.lacksAge(by, e):
 		return false
 	case !isHeld, order.isNewer():
 		return true
 	}
 	return r.winsAgainstHolder(by, old, e, other, holds, sameClient)
+}
+
+// lacksAge reports whether a listed lease is probably in the future of its agent's clock, as after a boot with a dead battery. The agent then
+// sends the age 0. A lease that really is so new gets its age in the next resync.
+func (r *Rules) lacksAge(by *source.Reporter, e *record.Entry) bool {
+	return by.IsStillListing() && e.LastTransaction > r.Clock-record.HalfSecond
 }
 
 // hadInSameData reports whether the reporter has held the stored version, and has lost no data since.
@@ -130,12 +136,12 @@ func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool) (s
 
 // isAtFormerPort reports whether e is a late copy of a lease whose client has moved since, before the stored end. Such a copy must not outlive a
 // deletion, as other copies do.
-func (r *Rules) isAtFormerPort(end, e *record.Entry) bool {
-	if !r.Level.KeepsNewer || !end.Ended() || end.Source != e.Source || !sameIA(end, e) {
+func (r *Rules) isAtFormerPort(duid []byte, end, e *record.Entry) bool {
+	if !r.Level.KeepsNewer || !end.Ended() || end.Source != e.Source || !sameIA(end, e) || !compareVersions(e, end).isOlder() {
 		return false
 	}
-	hasMoved := len(e.Chain) > 0 && len(end.Chain) > 0 && !bytes.Equal(e.Chain, end.Chain)
-	return hasMoved && compareVersions(e, end).isOlder()
+	_, hasMoved := r.findEndOf(duid, e, end, true)
+	return hasMoved
 }
 
 // followsEnd reports whether the lease e replaces the stored end of its address. A release is the client's word, so older data does not undo it.

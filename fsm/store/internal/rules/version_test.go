@@ -99,7 +99,8 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 			// The only exceptions are what looks like older data: see TestWhoseLeaseIsTrue.
 			before, _ := storetest.Table(s.Store).FindAddress(new(record.AddressOf(c.Binding.Key())))
 			isNewer := c.Binding.Stamp > before.Entry.Stamp && c.Binding.LastTransaction >= before.Entry.LastTransaction
-			isOlder := c.Binding.Stamp < before.Entry.Stamp && c.Binding.LastTransaction <= before.Entry.LastTransaction
+			lacksAge := s.Now-c.Binding.LastTransaction < record.HalfSecond
+			isOlder := c.Binding.Stamp < before.Entry.Stamp && (lacksAge || c.Binding.LastTransaction <= before.Entry.LastTransaction)
 			goesBack := (!isNewer || c.Binding.Stamp > uint32(s.Now/1000)) && wasStored[version{v.client, v.port, 0}]
 			mayHaveLost = mayHaveLost || restart != "" || goesBack
 			switch {
@@ -188,7 +189,7 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"a standby boots behind, with an old port", pair, [][]report{at(a, seen, moved, 0), at(b, reloaded, old, -600)}, moved},
 		{"a standby boots behind, with an old client", pair, [][]report{at(a, seen, other, 0), at(b, reloaded, old, -600)}, other},
 		{"a move by a clock that is behind", single | pair | database, [][]report{both(seen, old, 0), at(a, seen, movedBehind, -600)}, movedBehind},
-		{"the same before a restart", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, movedBehind, -600)}, movedBehind},
+		{"the same before a restart", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, movedBehind, -597)}, movedBehind},
 		{"the same, read when the clock is right again", single | pair | database, [][]report{both(seen, old, 0), both(listed, movedBehind, 0)}, movedBehind},
 		{"the partner lists the lease from before that move", pair, [][]report{at(a, seen, movedBehind, -600), at(b, listed, old, 0)}, movedBehind},
 		{"an agent catches up, and its clock is corrected meanwhile", pair,
@@ -200,6 +201,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"machines are rolled back with their clocks", single | pair | database, [][]report{both(seen, old, 0), both(seen, moved, 0), both(reloaded, old, -60)}, moved},
 		{"a restore of a lease whose stamp is in the future", single | pair | database,
 			[][]report{both(seen, oldAhead, 600), both(seen, moved, 0), both(reloaded, oldAhead, 0)}, moved},
+		{"a power cut loses a move, and the clock's battery is dead", single | pair | database,
+			[][]report{both(seen, moved, 0), both(reloaded, old, -600)}, moved},
 		{"a synchronization prefers the old lease, by its stamp", pair,
 			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(a, seen, old, 0), both(listed, old, 0)}, otherBehind},
 		{"a restore, or a clock that nobody saw behind: the clocks count as right", single | pair | database,
@@ -348,6 +351,7 @@ func TestPresumedServerGetsNoClaim(t *testing.T) {
 
 func TestCopyAtAFormerPortOutlivesNoDeletion(t *testing.T) {
 	s, old, moved := newPairOfServers(), version{1, 1, -60}, version{1, 2, -5}
+	s.play(0, seen, old, 0, 0)
 	s.play(0, seen, moved, 0, 0)
 	s.play(0, deleted, moved, 0, 0)
 	s.LookAfter(4000, "a", "b")
@@ -360,8 +364,8 @@ func TestCopyAtAFormerPortOutlivesNoDeletion(t *testing.T) {
 func TestListedRenewalByAClockThatIsBehindCounts(t *testing.T) {
 	s, old := newPairOfServers(), version{1, 1, -60}
 	s.play(0, seen, old, 0, 0)
-	s.play(1, reloaded, version{1, 1, -600}, -600, 9)
-	if e, _ := s.stored(old); e.LastTransaction != s.start {
+	s.play(1, reloaded, version{1, 1, -600}, -597, 9)
+	if e, _ := s.stored(old); e.LastTransaction != s.start-3000 {
 		t.Errorf("the lease ends %v early", s.start.Sub(e.LastTransaction))
 	}
 }
