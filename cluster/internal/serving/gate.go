@@ -168,7 +168,7 @@ func (g *Gate) ViewAlone() partial.View {
 	if replayed != nil {
 		v.now, v.View = replayed.Clock().Add(d.Alone.Age), replayed.View()
 	} else {
-		v.now, v.View = g.time.Now(), g.sm.View()
+		v.now, v.View = max(g.time.Now(), g.time.Carried()), g.sm.View() // old entries that are being applied hold the clock back
 	}
 	return v
 }
