@@ -20,7 +20,8 @@ type fault struct {
 // drawing draws the faults of one script.
 type drawing struct {
 	*rand.Rand
-	sites [2][]string // the machines of each
+	lifetime time.Duration // of leases
+	sites    [2][]string   // the machines of each
 }
 
 func pick[T any](d drawing, from ...T) T { return from[d.IntN(len(from))] }
@@ -70,6 +71,13 @@ func faultKinds() map[string]func(drawing) fault {
 		"node": func(d drawing) fault { return simple(pick(d, "kill", "kill", "stop"), "start", d.node()) },
 		"quorum": func(d drawing) fault {
 			return simple("kill", "start", pick(d, []string{"node1", "node2"}, []string{"node2", "node3"}, []string{"node1", "node2", "node3"})...)
+		},
+		"long-outage": func(d drawing) fault { // leases run out meanwhile, unless they are long
+			n := d.nodes()
+			f := pick(d, cutOf("router node1,node2,node3"), cutOf("server1,server2 node1,node2,node3"),
+				fault{n, []string{"kill node1 node2 node3", "wait 20s", "start " + n[0]}, []string{"start " + n[1] + " " + n[2]}})
+			f.begin = append(f.begin, fmt.Sprint("wait ", min(d.lifetime*3/4, 3*time.Minute)))
+			return f
 		},
 		"freeze": func(d drawing) fault { return simple("freeze", "thaw", d.node()) },
 		"power": func(d drawing) fault {
@@ -182,8 +190,9 @@ type step struct {
 func Draw(seed uint64, length time.Duration, without ...string) string {
 	d := drawing{Rand: rand.New(rand.NewPCG(seed, 0))}
 	d.sites = pick(d, [2][]string{{"node1", "server1", "router"}, {"node2", "node3", "server2"}}, [2][]string{{"node1", "node2", "server1"}, {"node3", "server2", "router"}})
+	d.lifetime = pick(d, 90*time.Second, 90*time.Second, 4*time.Minute, 10*time.Minute)
 	script := []string{fmt.Sprint("set seed ", seed), "set ipv4 " + pick(d, "dhcpd", "kea"), "set latency " + pick(d, "100us", "1ms", "5ms", "15ms"),
-		"set customers " + pick(d, "4", "15", "30", "30", "100"), "set lifetime " + pick(d, "90s", "4m", "4m", "10m"), "set cleanup " + pick(d, "20s", "90s", "5m", "1h")}
+		"set customers " + pick(d, "4", "15", "30", "30", "100"), fmt.Sprint("set lifetime ", d.lifetime), "set cleanup " + pick(d, "20s", "90s", "5m", "1h")}
 	if entries := pick(d, 0, 64, 256, 1024); entries > 0 {
 		script = append(script, fmt.Sprint("set node raft.snapshot_threshold=", entries), fmt.Sprint("set node raft.trailing_logs=", entries/2))
 	}
@@ -219,6 +228,9 @@ func (d drawing) drawFaults(length time.Duration, without []string) (steps []ste
 	slices.Sort(kinds)
 	d.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
 	kinds = kinds[:min(len(kinds), 3+d.IntN(6))]
+	if d.IntN(4) == 0 && !slices.Contains(without, "long-outage") { // it is what the product is for
+		kinds = append(kinds, "long-outage")
+	}
 	upTo := func(most time.Duration) time.Duration {
 		return time.Duration(1+d.Int64N(int64(most/time.Second))) * time.Second
 	}
@@ -230,6 +242,9 @@ func (d drawing) drawFaults(length time.Duration, without []string) (steps []ste
 			continue
 		}
 		end := min(at+upTo(pick(d, 5*time.Second, time.Minute, 3*time.Minute, 6*time.Minute)), length)
+		if kind == "long-outage" && len(kinds) > 2 { // once is enough
+			kinds = slices.DeleteFunc(kinds, func(k string) bool { return k == kind })
+		}
 		for _, thing := range f.needs {
 			busyUntil[thing] = end
 		}

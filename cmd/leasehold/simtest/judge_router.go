@@ -57,6 +57,7 @@ func (w *world) judgeStaleRoutes(f *follower, a *answer) {
 		case l == nil:
 			w.convict("unknown lease", "%s gives %v to client %d, who has not had it", f.name, address, h.client)
 		case !a.covers(l):
+		case !h.until.IsZero() && h.until.Before(a.asked): // a subscriber needs no word that a lifetime is over
 		case l.inUse() || a.leases[address].client == l.client || f.process == nil:
 			delete(f.stale, l)
 		case f.stale[l].IsZero():
