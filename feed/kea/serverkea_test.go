@@ -75,8 +75,8 @@ func TestServerBesideARealKea(t *testing.T) {
 			if got := r.Server.Condition(); got.Refused != 0 {
 				t.Errorf("%+v", got)
 			}
-			if err := r.Sink.Has(r.Ctx, func() bool { return r.Sink.Links["1"] || len(r.Sink.Links) >= 2 }); err != nil {
-				t.Errorf("links %v", r.Sink.Links)
+			if err := r.Sink.Has(r.Ctx, func() bool { return r.Sink.Labels()["1"] || len(r.Sink.Labels()) >= 2 }); err != nil {
+				t.Errorf("links %v", r.Sink.Labels())
 			}
 		})
 	}

@@ -4,30 +4,26 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
+	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/leasetest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// ClusterSink is a feed.Sink that keeps what a cluster would: the source's own order is the truth, an end must match the client, and the
-// end of a resync sweeps what was not stated since its begin.
+// ClusterSink is a leasetest.Sink with a clock that moves, and with receipts that a test can hold back.
 type ClusterSink struct {
-	Clock func() time.Time
+	*leasetest.Sink
+	Clock   func() time.Time
+	Changes atomic.Int64
+	Forward int // how often it was told that Kea's clock was set forward
 
 	Mu       sync.Mutex
-	Leases   map[netip.Prefix]*ingestv1.Lease
-	Ends     []*ingestv1.End
-	Links    map[string]bool
-	Marked   map[netip.Prefix]bool // nil: no resync
-	Resyncs  int
-	Changes  int
-	Forward  int  // how often it was told that Kea's clock was set forward
 	away     bool // receipts are not given
 	Receipts []chan struct{}
-	news     chan struct{} // closed and replaced whenever something was stated
 }
 
 // ClockSetForward counts its calls in Forward.
@@ -35,44 +31,40 @@ func (c *ClusterSink) ClockSetForward() { c.Forward++ }
 
 // NewClusterSink returns a cluster without leases.
 func NewClusterSink(now func() time.Time) *ClusterSink {
-	return &ClusterSink{Clock: now, Leases: map[netip.Prefix]*ingestv1.Lease{}, Links: map[string]bool{}, news: make(chan struct{})}
+	return &ClusterSink{Sink: leasetest.NewSink(time.Unix(0, 0)), Clock: now}
 }
-
-// Expect implements feed.Sink.
-func (c *ClusterSink) Expect(int64) {}
 
 // Now implements feed.Sink.
 func (c *ClusterSink) Now() time.Time { return c.Clock() }
 
-// Flush implements feed.Sink.
-func (c *ClusterSink) Flush(context.Context) error { return nil }
-
-func (c *ClusterSink) told() {
-	close(c.news)
-	c.news = make(chan struct{})
+// BeginStatement begins a resync. The clock of the leasetest.Sink stands still, so the skew makes up for it.
+func (c *ClusterSink) BeginStatement(ctx context.Context, st feed.Statement) error {
+	st.Skew += c.Now().Sub(c.Sink.Now())
+	return c.Sink.BeginStatement(ctx, st)
 }
 
-// BeginResync implements feed.Sink.
-func (c *ClusterSink) BeginResync(context.Context, bool) error {
-	c.Mu.Lock()
-	defer c.Mu.Unlock()
-	c.Marked = map[netip.Prefix]bool{}
-	return nil
-}
-
-// EndResync implements feed.Sink.
-func (c *ClusterSink) EndResync(context.Context) error {
-	c.Mu.Lock()
-	defer c.Mu.Unlock()
-	for k := range c.Leases {
-		if !c.Marked[k] {
-			delete(c.Leases, k)
+// Marked returns the leases that were sent in the open resync; nil if none is open.
+func (c *ClusterSink) Marked() (marked map[netip.Prefix]bool) {
+	for _, step := range c.Seen().Steps {
+		switch verb, object, _ := strings.Cut(step, " "); {
+		case verb == "begin":
+			marked = map[netip.Prefix]bool{}
+		case verb == "end":
+			marked = nil
+		case verb == "upsert" && marked != nil:
+			marked[netip.MustParsePrefix(object)] = true
 		}
 	}
-	c.Marked = nil
-	c.Resyncs++
-	c.told()
-	return nil
+	return marked
+}
+
+// Labels returns the labels of the links.
+func (c *ClusterSink) Labels() map[string]bool {
+	labels := map[string]bool{}
+	for _, link := range c.Seen().Links {
+		labels[link.GetLabel()] = true
+	}
+	return labels
 }
 
 // PrefixOf returns the IPv6 prefix of a lease or an end.
@@ -85,28 +77,8 @@ func (c *ClusterSink) Change(ctx context.Context, m *ingestv1.Change) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	m = proto.Clone(m).(*ingestv1.Change)
-	c.Mu.Lock()
-	defer c.Mu.Unlock()
-	c.Changes++
-	switch m := m.GetChange().(type) {
-	case *ingestv1.Change_Upsert:
-		k := PrefixOf(m.Upsert.GetAddress(), m.Upsert.GetPrefixLength())
-		c.Leases[k] = m.Upsert
-		if c.Marked != nil {
-			c.Marked[k] = true
-		}
-	case *ingestv1.Change_End:
-		k := PrefixOf(m.End.GetAddress(), m.End.GetPrefixLength())
-		c.Ends = append(c.Ends, m.End)
-		if l := c.Leases[k]; l != nil && (len(m.End.GetDuid()) == 0 || (string(l.GetDuid()) == string(m.End.GetDuid()) && l.GetIaid() == m.End.GetIaid())) {
-			delete(c.Leases, k)
-		}
-	case *ingestv1.Change_DefineLink:
-		c.Links[m.DefineLink.GetLabel()] = true
-	}
-	c.told()
-	return nil
+	c.Changes.Add(1)
+	return c.Sink.Change(ctx, m)
 }
 
 // Receipt returns a channel that is closed as soon as the cluster is not away.
@@ -135,36 +107,22 @@ func (c *ClusterSink) ComesBack(back bool) {
 	}
 }
 
-// Loses forgets the receipts, as when an epoch is lost.
+// Loses forgets the receipts and the leases, as when an epoch is lost. No source may run meanwhile.
 func (c *ClusterSink) Loses() {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	c.Receipts, c.Marked = nil, nil
+	c.Receipts, c.Sink = nil, leasetest.NewSink(c.Sink.Now())
 }
 
 // Has waits until a condition holds.
 func (c *ClusterSink) Has(ctx context.Context, condition func() bool) error {
-	for {
-		c.Mu.Lock()
-		ok, news := condition(), c.news
-		c.Mu.Unlock()
-		if ok {
-			return nil
-		}
-		select {
-		case <-news:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
+	return c.Await(ctx, "wait for the cluster", func(leasetest.Seen) bool { return condition() })
 }
 
 // Set is what the cluster has, in the words of naive.
 func (c *ClusterSink) Set() map[string]string {
-	c.Mu.Lock()
-	defer c.Mu.Unlock()
 	set := map[string]string{}
-	for p, l := range c.Leases {
+	for p, l := range c.Seen().Leases {
 		set[p.Addr().String()] = fmt.Sprintf("/%d %x iaid %d valid %d preferred %d cltt %d subnet %s hops %d", p.Bits(), l.GetDuid(), l.GetIaid(), l.GetValid(),
 			l.GetPreferred(), l.GetStamp(), l.GetLinkName(), len(l.GetRelays()))
 	}

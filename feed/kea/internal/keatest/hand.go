@@ -95,7 +95,7 @@ func (h *Hand) Push(r ...record.Row) {
 func (h *Hand) Holds(want ...int) {
 	h.t.Helper()
 	var got []int
-	for p := range h.Sink.Leases {
+	for p := range h.Sink.Seen().Leases {
 		a := p.Addr().As16()
 		got = append(got, int(a[15]))
 	}
@@ -123,7 +123,7 @@ func Numbered(i int, cltt int64) record.Row {
 
 // Client is whose lease of the network the cluster has; -1: nobody's.
 func (h *Hand) Client() int {
-	l := h.Sink.Leases[netip.MustParsePrefix(InOneNetwork[0])]
+	l := h.Sink.Seen().Leases[netip.MustParsePrefix(InOneNetwork[0])].Lease
 	if l == nil {
 		return -1
 	}

@@ -234,7 +234,7 @@ func (m *modelRun) compare() {
 	for a, r := range m.kea.leases {
 		want[a] = text(r.DUID, r.IAID, uint32(r.Transaction()))
 	}
-	for p, l := range m.sink.Leases {
+	for p, l := range m.sink.Seen().Leases {
 		if last, ok := m.kea.ranOut[p.Addr()]; !ok || int64(l.GetStamp()) > last {
 			got[p.Addr()] = text(l.GetDuid(), l.GetIaid(), l.GetStamp())
 		}

@@ -151,7 +151,7 @@ func TestOlderLeaseOfAKeaThatMayLackNewerOnes(t *testing.T) {
 		h.Push(keatest.Numbered(1, keatest.SomeCLTT))
 		old, q := keatest.Numbered(1, keatest.SomeCLTT-60), input.Question{Prefix: keatest.Numbered(1, 0).Prefix, Transaction: keatest.SomeCLTT}
 		errtest.Must(t, h.Running.Handle(t.Context(), merge.Nobody, input.Answer{Question: q, Row: &old, Asked: h.Tick(), Isolated: alone}))
-		if stamp := h.Sink.Leases[old.Prefix].GetStamp(); (stamp == keatest.SomeCLTT) != alone {
+		if stamp := h.Sink.Seen().Leases[old.Prefix].GetStamp(); (stamp == keatest.SomeCLTT) != alone {
 			t.Errorf("alone %v: a lease of %d", alone, stamp)
 		}
 	}

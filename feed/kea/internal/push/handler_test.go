@@ -70,8 +70,8 @@ func TestWhatElseAPeerMayAsk(t *testing.T) {
 			t.Errorf("%.100s: status %d, result %d, %.1000s", tc.body, reply.Status, reply.Result, reply.Raw)
 		}
 	}
-	if len(r.Sink.Leases) != 0 || len(r.Sink.Ends) != 1 {
-		t.Errorf("leases %v, ends %v", r.Sink.Leases, r.Sink.Ends)
+	if len(r.Sink.Seen().Leases) != 0 || len(r.Sink.Seen().Ends) != 1 {
+		t.Errorf("leases %v, ends %v", r.Sink.Seen().Leases, r.Sink.Seen().Ends)
 	}
 	if got := r.Server.Totals().Unread; got != 7 {
 		t.Errorf("%d requests unread", got)
@@ -97,7 +97,7 @@ func TestTooLargeARequest(t *testing.T) {
 	if reply := r.Post(strings.Repeat(" ", push.MaxBody) + keatest.Bulk(nil, nil)); reply.Status != http.StatusRequestEntityTooLarge {
 		t.Errorf("%+v", reply)
 	}
-	if reply := r.Post(keatest.Bulk([]map[string]any{keatest.SomeLease(0, nil)}, nil)); reply.Result != 0 || len(r.Sink.Leases) != 1 {
+	if reply := r.Post(keatest.Bulk([]map[string]any{keatest.SomeLease(0, nil)}, nil)); reply.Result != 0 || len(r.Sink.Seen().Leases) != 1 {
 		t.Errorf("after it: %+v", reply)
 	}
 }
@@ -251,11 +251,9 @@ func TestOneWrongTimeEndsNoOtherLease(t *testing.T) {
 			t.Fatal(reply)
 		}
 	}
-	r.Sink.Mu.Lock()
-	defer r.Sink.Mu.Unlock()
 	for _, i := range []int{0, 3} {
-		if r.Sink.Leases[netip.MustParsePrefix(fmt.Sprintf("2001:db8::%x/128", i+1))] == nil {
-			t.Errorf("lease %d is gone: %v", i, r.Sink.Ends)
+		if r.Sink.Seen().Leases[netip.MustParsePrefix(fmt.Sprintf("2001:db8::%x/128", i+1))].Lease == nil {
+			t.Errorf("lease %d is gone: %v", i, r.Sink.Seen().Ends)
 		}
 	}
 }
@@ -268,11 +266,11 @@ func TestAgesAreCorrectedBySkew(t *testing.T) {
 	for i := range 2 {
 		r.Post(keatest.Bulk([]map[string]any{keatest.SomeLease(i, map[string]any{"expire": now.Add(time.Hour).Unix() + 7200})}, nil))
 	}
-	l := r.Sink.Leases[netip.MustParsePrefix("2001:db8::2/128")]
+	l := r.Sink.Seen().Leases[netip.MustParsePrefix("2001:db8::2/128")].Lease
 	if age := time.Duration(l.GetAgeMs()) * time.Millisecond; l == nil || age.Abs() > time.Second {
 		t.Errorf("age %v", age)
 	}
-	if c := r.Server.Condition(); !c.Measured || (c.Skew-time.Hour).Abs() > time.Second || len(r.Sink.Leases) != 2 {
-		t.Errorf("%+v, %d leases", c, len(r.Sink.Leases))
+	if c := r.Server.Condition(); !c.Measured || (c.Skew-time.Hour).Abs() > time.Second || len(r.Sink.Seen().Leases) != 2 {
+		t.Errorf("%+v, %d leases", c, len(r.Sink.Seen().Leases))
 	}
 }

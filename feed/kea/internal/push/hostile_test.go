@@ -102,7 +102,7 @@ func TestPipelinedRequests(t *testing.T) {
 		}
 		_, _ = io.Copy(io.Discard, response.Body)
 	}
-	for _, l := range r.Sink.Leases {
+	for _, l := range r.Sink.Seen().Leases {
 		if l.GetIaid() != n-1 {
 			t.Errorf("%v", l)
 		}
@@ -119,8 +119,8 @@ func TestRubbishIsNotSentBack(t *testing.T) {
 	if reply.Result != 0 || len(reply.Failed) != push.MaxFailed || len(reply.Raw) > 200*push.MaxFailed || !strings.Contains(reply.Text, "50000 cannot be used") {
 		t.Errorf("result %d, %d failed, %d octets: %.300s", reply.Result, len(reply.Failed), len(reply.Raw), reply.Raw)
 	}
-	if got := r.Server.Totals(); got.Refused != n || len(r.Sink.Leases) != 1 {
-		t.Errorf("%+v, %d leases", got, len(r.Sink.Leases))
+	if got := r.Server.Totals(); got.Refused != n || len(r.Sink.Seen().Leases) != 1 {
+		t.Errorf("%+v, %d leases", got, len(r.Sink.Seen().Leases))
 	}
 }
 

@@ -145,7 +145,7 @@ func TestEndsOfPushes(t *testing.T) {
 		keatest.SomeLease(3, map[string]any{"state": 4}),
 	}, []map[string]any{keatest.SomeLease(0, nil)}))
 	var got []string
-	for _, e := range r.Sink.Ends {
+	for _, e := range r.Sink.Seen().Ends {
 		got = append(got, fmt.Sprintf("%v %v duid %x age %d", keatest.PrefixOf(e.GetAddress(), e.GetPrefixLength()), e.GetReason(), e.GetDuid(), e.GetAgeMs()))
 	}
 	want := []string{
@@ -157,8 +157,8 @@ func TestEndsOfPushes(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if len(r.Sink.Leases) != 1 || r.Sink.Leases[netip.MustParsePrefix("2001:db8::5/128")] == nil {
-		t.Errorf("%v", r.Sink.Leases)
+	if len(r.Sink.Seen().Leases) != 1 || r.Sink.Seen().Leases[netip.MustParsePrefix("2001:db8::5/128")].Lease == nil {
+		t.Errorf("%v", r.Sink.Seen().Leases)
 	}
 }
 
@@ -179,8 +179,8 @@ func TestBadLeaseCostsOnlyItself(t *testing.T) {
 	if len(reply.Raw) > 2000 {
 		t.Errorf("the answer has %d octets", len(reply.Raw))
 	}
-	if len(r.Sink.Leases) != 2 || r.Server.Condition().Refused != 3 {
-		t.Errorf("%d leases, %d refused", len(r.Sink.Leases), r.Server.Condition().Refused)
+	if len(r.Sink.Seen().Leases) != 2 || r.Server.Condition().Refused != 3 {
+		t.Errorf("%d leases, %d refused", len(r.Sink.Seen().Leases), r.Server.Condition().Refused)
 	}
 }
 
@@ -199,7 +199,7 @@ func TestPushesAreHeldWhileTheClusterIsAway(t *testing.T) {
 			replies <- reply
 		})
 	}
-	errtest.Must(t, r.Sink.Has(r.Ctx, func() bool { return len(r.Sink.Leases) == n }))
+	errtest.Must(t, r.Sink.Has(r.Ctx, func() bool { return len(r.Sink.Seen().Leases) == n }))
 	select {
 	case reply := <-replies:
 		t.Fatalf("answered before the cluster had it: %+v", reply)
@@ -225,14 +225,11 @@ func TestRequestsThatWaitOutliveTheEpoch(t *testing.T) {
 		}
 		replies <- reply
 	})
-	errtest.Must(t, r.Sink.Has(r.Ctx, func() bool { return len(r.Sink.Leases) == 2 }))
+	errtest.Must(t, r.Sink.Has(r.Ctx, func() bool { return len(r.Sink.Seen().Leases) == 2 }))
 	r.Stop()
 	r.Sink.Loses()
-	r.Sink.Mu.Lock()
-	clear(r.Sink.Leases)
-	r.Sink.Mu.Unlock()
 	r.Run()
-	errtest.Must(t, r.Sink.Has(r.Ctx, func() bool { return len(r.Sink.Leases) == 2 }))
+	errtest.Must(t, r.Sink.Has(r.Ctx, func() bool { return len(r.Sink.Seen().Leases) == 2 }))
 	r.Sink.ComesBack(true)
 	if reply := <-replies; reply.Result != 0 {
 		t.Errorf("%+v", reply)
@@ -248,7 +245,7 @@ func TestEarlyAnswers(t *testing.T) {
 			t.Fatal(reply)
 		}
 	}
-	errtest.Must(t, r.Sink.Has(r.Ctx, func() bool { return len(r.Sink.Leases) == 20 }))
+	errtest.Must(t, r.Sink.Has(r.Ctx, func() bool { return len(r.Sink.Seen().Leases) == 20 }))
 	var many []map[string]any
 	for i := range 4000 {
 		many = append(many, keatest.SomeLease(i, nil))
@@ -259,7 +256,7 @@ func TestEarlyAnswers(t *testing.T) {
 		}
 	}
 	// The next one has its time for itself.
-	errtest.Must(t, r.Sink.Has(r.Ctx, func() bool { return r.Sink.Changes == 20+push.MaxEarlyRows/len(many)*len(many) }))
+	errtest.Must(t, r.Sink.Has(r.Ctx, func() bool { return int(r.Sink.Changes.Load()) == 20+push.MaxEarlyRows/len(many)*len(many) }))
 	replied := make(chan keatest.PushReply)
 	r.Group.Go(func() {
 		reply, err := keatest.Post(r.Ctx, r.Client, r.URL, keatest.Bulk(many, nil), nil)

@@ -102,12 +102,12 @@ func TestLeasesOfOneNetworkInAList(t *testing.T) {
 		}{{renewed, newer}, {renewed, newer}, {renewed[1-newer : 2-newer], 1 - newer}} {
 			h.Now = h.Now.Add(time.Minute)
 			h.Say(merge.Lister, &input.Begin{})
-			rows, before := slices.Clone(tc.rows), h.Sink.Changes
+			rows, before := slices.Clone(tc.rows), h.Sink.Changes.Load()
 			record.NewestFirst(rows)
 			h.Say(merge.Lister, input.Snapshot{Rows: rows, Asked: h.Tick()})
 			h.Say(merge.Lister, input.End{})
-			if got := h.Client(); got != tc.want || h.Sink.Changes != before+1 {
-				t.Errorf("the cluster has the lease of client %d, want %d, of %d in the list, after %d changes", got, tc.want, len(tc.rows), h.Sink.Changes-before)
+			if got := h.Client(); got != tc.want || h.Sink.Changes.Load() != before+1 {
+				t.Errorf("the cluster has the lease of client %d, want %d, of %d in the list, after %d changes", got, tc.want, len(tc.rows), h.Sink.Changes.Load()-before)
 			}
 		}
 	}
@@ -166,8 +166,8 @@ func TestLeasesOfOneNetworkInTheFile(t *testing.T) {
 			r := keatest.Start(t, kea.ServerConfig{Leases: path})
 			for client := 2; client >= 0; client-- {
 				err := r.Sink.Has(r.Ctx, func() bool {
-					l := r.Sink.Leases[network]
-					return r.Sink.Resyncs > 0 && l != nil && int(l.GetDuid()[2]) == client
+					l := r.Sink.Seen().Leases[network].Lease
+					return r.Sink.Seen().Resyncs > 0 && l != nil && int(l.GetDuid()[2]) == client
 				})
 				if err != nil {
 					t.Fatalf("the cluster does not get the lease of client %d: %v", client, err)
@@ -189,7 +189,7 @@ func TestNewerLeaseOfANetworkRunsOut(t *testing.T) {
 	r := keatest.Start(t, kea.ServerConfig{Leases: keatest.WriteFile(t, "kea-leases6.csv", keatest.SampleHeader+line(0, 7200)+line(1, 3))})
 	for _, client := range []int{1, 0} {
 		err := r.Sink.Has(r.Ctx, func() bool {
-			l := r.Sink.Leases[netip.MustParsePrefix(keatest.InOneNetwork[0])]
+			l := r.Sink.Seen().Leases[netip.MustParsePrefix(keatest.InOneNetwork[0])].Lease
 			return l != nil && int(l.GetDuid()[2]) == client
 		})
 		if err != nil {

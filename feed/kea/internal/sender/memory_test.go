@@ -28,10 +28,10 @@ func TestRepeatedEndsKeepTheirTime(t *testing.T) {
 	h.Say(merge.Lister, &input.Begin{})
 	h.Say(merge.Lister, input.Snapshot{Rows: rows, Asked: h.Tick()})
 	h.Say(merge.Lister, input.Removed{Rows: []record.Row{{Prefix: keatest.Numbered(4, 0).Prefix, Expire: keatest.SomeCLTT - ago}}, Asked: h.Tick()})
-	if len(h.Sink.Ends) != 4 {
-		t.Fatalf("ends %v", h.Sink.Ends)
+	if len(h.Sink.Seen().Ends) != 4 {
+		t.Fatalf("ends %v", h.Sink.Seen().Ends)
 	}
-	for _, e := range h.Sink.Ends {
+	for _, e := range h.Sink.Seen().Ends {
 		const want = ago*time.Second - keastate.SameTime
 		if age := time.Duration(e.GetAgeMs()) * time.Millisecond; age < want || age > want+time.Second {
 			t.Errorf("an end of %v ago, want %v: %v", age, want, e)

@@ -42,8 +42,8 @@ func TestStatementSweepsWhatItDidNotHave(t *testing.T) {
 	h.Push(keatest.Numbered(5, keatest.SomeCLTT+20))
 	h.Say(merge.Lister, input.End{})
 	h.Holds(2, 4, 5)
-	if !h.Sink.Links["subnet 1"] || h.Sink.Resyncs != 1 {
-		t.Errorf("links %v, %d resyncs", h.Sink.Links, h.Sink.Resyncs)
+	if !h.Sink.Labels()["subnet 1"] || h.Sink.Seen().Resyncs != 1 {
+		t.Errorf("links %v, %d resyncs", h.Sink.Labels(), h.Sink.Seen().Resyncs)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestLeftOutLeaseIsNotSwept(t *testing.T) {
 	h.Say(merge.Lister, input.Snapshot{Rows: []record.Row{keatest.Numbered(1, keatest.SomeCLTT-50)}, Asked: h.Tick()})
 	h.Say(merge.Lister, input.End{})
 	h.Holds(1)
-	if l := h.Sink.Leases[keatest.Numbered(1, 0).Prefix]; l.GetStamp() != keatest.SomeCLTT {
+	if l := h.Sink.Seen().Leases[keatest.Numbered(1, 0).Prefix].Lease; l.GetStamp() != keatest.SomeCLTT {
 		t.Errorf("%v", l)
 	}
 }
@@ -83,7 +83,7 @@ func TestPartialStatementSweepsNothing(t *testing.T) {
 	h.Say(merge.Lister, &input.Begin{Partial: true})
 	h.Say(merge.Lister, input.Snapshot{Rows: []record.Row{keatest.Numbered(2, keatest.SomeCLTT+3600)}, Asked: h.Tick()})
 	h.Holds(1, 2)
-	if h.Sink.Marked != nil || h.Sink.Resyncs != 0 {
+	if h.Sink.Marked() != nil || h.Sink.Seen().Resyncs != 0 {
 		t.Error("a resync was begun")
 	}
 }
@@ -105,21 +105,21 @@ func TestEndOfAStatementThatBeganAgainSweepsNothing(t *testing.T) {
 // does not list is gone.
 func TestFileSweepsNothingWhereKeaCanBeAsked(t *testing.T) {
 	h := keatest.NewHand(t, true)
-	h.Say(merge.Lister, &input.Begin{})
+	h.Say(merge.Lister, &input.Begin{Memory: 7})
 	h.Say(merge.Lister, input.Snapshot{Rows: []record.Row{keatest.Numbered(1, keatest.SomeCLTT), keatest.Numbered(2, keatest.SomeCLTT)}, Asked: h.Tick()})
 	h.Say(merge.Lister, input.End{})
 	h.Now = h.Now.Add(time.Hour)
 	for range 2 {
-		h.Say(merge.Journal, &input.Begin{})
+		h.Say(merge.Journal, &input.Begin{Followed: true})
 		h.Say(merge.Journal, input.Snapshot{Rows: []record.Row{keatest.Numbered(1, keatest.SomeCLTT), keatest.Numbered(3, keatest.SomeCLTT)}, Asked: h.Tick()})
 		h.Say(merge.Journal, input.End{})
 		h.Holds(1, 2, 3)
-		if len(h.Running.Lister.Requests) != 1 || h.Sink.Resyncs != 1 {
-			t.Fatalf("Kea is asked %d times after the file's statement; %d resyncs", len(h.Running.Lister.Requests), h.Sink.Resyncs)
+		if len(h.Running.Lister.Requests) != 1 || h.Sink.Seen().Resyncs != 1 {
+			t.Fatalf("Kea is asked %d times after the file's statement; %d resyncs", len(h.Running.Lister.Requests), h.Sink.Seen().Resyncs)
 		}
 		<-h.Running.Lister.Requests
 	}
-	h.Say(merge.Lister, &input.Begin{})
+	h.Say(merge.Lister, &input.Begin{Memory: 7})
 	h.Say(merge.Lister, input.Snapshot{Rows: []record.Row{keatest.Numbered(1, keatest.SomeCLTT)}, Asked: h.Tick()})
 	h.Say(merge.Journal, input.Changes{Rows: []record.Row{keatest.Numbered(4, h.Now.Unix())}})
 	h.Say(merge.Lister, input.End{})
@@ -141,12 +141,12 @@ func TestLinesOfABackup(t *testing.T) {
 	h.Say(merge.Lister, &input.Begin{Memory: 1})
 	h.Say(merge.Lister, input.Snapshot{Rows: []record.Row{keatest.Numbered(1, keatest.SomeCLTT)}, Asked: h.Tick()})
 	h.Say(merge.Journal, input.Gap{Reason: "the file was truncated", Rewritten: true})
-	if h.Sink.Marked == nil || len(h.Sink.Marked) != 0 {
-		t.Errorf("the lines belong to Kea's list, which has %v", h.Sink.Marked)
+	if h.Sink.Marked() == nil || len(h.Sink.Marked()) != 0 {
+		t.Errorf("the lines belong to Kea's list, which has %v", h.Sink.Marked())
 	}
 	h.Say(merge.Lister, input.End{})
-	if h.Sink.Resyncs != 0 || len(h.Running.Lister.Requests) != 1 {
-		t.Errorf("%d statements ended, %d others are asked for", h.Sink.Resyncs, len(h.Running.Lister.Requests))
+	if h.Sink.Seen().Resyncs != 0 || len(h.Running.Lister.Requests) != 1 {
+		t.Errorf("%d statements ended, %d others are asked for", h.Sink.Seen().Resyncs, len(h.Running.Lister.Requests))
 	}
 }
 
@@ -203,8 +203,8 @@ func TestKeaWithAnOldLeaseFile(t *testing.T) {
 		begun := h.Tick()
 		h.Say(way, &input.Begin{Memory: 2, Since: begun, Loaded: begun})
 		h.Say(way, input.Snapshot{Rows: []record.Row{keatest.Numbered(1, keatest.SomeCLTT-50), keatest.Numbered(2, keatest.SomeCLTT-50)}, Asked: h.Tick()})
-		if h.Sink.Marked[keatest.Numbered(1, 0).Prefix] || !h.Sink.Marked[keatest.Numbered(2, 0).Prefix] {
-			t.Errorf("followed %v: the new Kea's list has %v", followed, h.Sink.Marked)
+		if h.Sink.Marked()[keatest.Numbered(1, 0).Prefix] || !h.Sink.Marked()[keatest.Numbered(2, 0).Prefix] {
+			t.Errorf("followed %v: the new Kea's list has %v", followed, h.Sink.Marked())
 		}
 	}
 }
@@ -242,8 +242,8 @@ func TestWhatHasRunOut(t *testing.T) {
 	reclaimed.State = record.StateReclaimed
 	h.Say(merge.Journal, input.Changes{Rows: []record.Row{old, reclaimed}})
 	h.Holds(2)
-	if len(h.Sink.Ends) != 0 {
-		t.Errorf("%v", h.Sink.Ends)
+	if len(h.Sink.Seen().Ends) != 0 {
+		t.Errorf("%v", h.Sink.Seen().Ends)
 	}
 }
 
@@ -316,7 +316,7 @@ func TestFileAndPushesTogether(t *testing.T) {
 	}
 	write(header + line(0, 7200) + line(1, 7200))
 	r := keatest.Start(t, kea.ServerConfig{Leases: path})
-	if err := r.Sink.Has(r.Ctx, func() bool { return r.Sink.Resyncs == 1 && len(r.Sink.Leases) == 2 }); err != nil {
+	if err := r.Sink.Has(r.Ctx, func() bool { return r.Sink.Seen().Resyncs == 1 && len(r.Sink.Seen().Leases) == 2 }); err != nil {
 		t.Fatalf("%v: %v", err, r.Server.Condition())
 	}
 	for i := 2; i < 20; i++ {
@@ -327,8 +327,8 @@ func TestFileAndPushesTogether(t *testing.T) {
 	}
 	write(line(3, 0) + line(4, 0) + line(20, 7200)) // an operator's delete is not pushed
 	last := netip.MustParsePrefix("2001:db8::15/128")
-	if err := r.Sink.Has(r.Ctx, func() bool { return r.Sink.Leases[last] != nil && len(r.Sink.Leases) == 19 }); err != nil {
-		t.Fatalf("%v: %d leases", err, len(r.Sink.Leases))
+	if err := r.Sink.Has(r.Ctx, func() bool { return r.Sink.Seen().Leases[last].Lease != nil && len(r.Sink.Seen().Leases) == 19 }); err != nil {
+		t.Fatalf("%v: %d leases", err, len(r.Sink.Seen().Leases))
 	}
 	if c := r.Server.Condition(); c.Trouble != "" || c.Refused != 0 {
 		t.Errorf("%+v", c)
