@@ -63,7 +63,7 @@ func Look(ctx context.Context, source Source, request *ingestv1.Look) Proof {
 // WithoutResync notifies the sink that its source, a Looker, can list no leases and sends only changes. Look is then called without a resync.
 // WithoutResync does nothing if the sink has no method of that name.
 func WithoutResync(sink Sink) {
-	if to, ok := sink.(interface{ WithoutResync() }); ok {
+	if to, ok := sink.(noResyncSink); ok {
 		to.WithoutResync()
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/feed/internal/unhurried"
 )
 
 // troublePoll is how often Once checks the source's condition.
@@ -61,7 +63,7 @@ type onceSink struct {
 	source Reporter
 }
 
-var _ resyncSink = (*onceSink)(nil)
+var _ fullSink = (*onceSink)(nil)
 
 // BeginStatement begins the source's only resync, or returns Condition.Trouble as an error.
 func (s *onceSink) BeginStatement(ctx context.Context, st Statement) error {
@@ -78,6 +80,29 @@ func (s *onceSink) EndResync(ctx context.Context) error {
 	}
 	return errResyncDone
 }
+
+// DataSince is withheld: a file that is read once may be an extract, so its age is no sign of a loss.
+func (*onceSink) DataSince(int64) {}
+
+// WithoutResync is withheld: a source that runs once proves nothing before its resync.
+func (*onceSink) WithoutResync() {}
+
+// ExpiredUntil is passed on.
+func (s *onceSink) ExpiredUntil(expiry int64) { ExpiredUntil(s.Sink, expiry) }
+
+// ClockSetForward is passed on.
+func (s *onceSink) ClockSetForward() { ClockSetForward(s.Sink) }
+
+// UnhurriedReceipt hurries all the same, because the run is about to end.
+func (s *onceSink) UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error) {
+	return s.Receipt(ctx)
+}
+
+// HoldsRenewals is passed on.
+func (s *onceSink) HoldsRenewals() bool { return unhurried.HoldsRenewals(s.Sink) }
+
+// sourceFailed is withheld: the source's trouble ends the run.
+func (*onceSink) sourceFailed() {}
 
 // NameServer returns the name that the wrapped source has for its server: see Namer.
 func (o onceSource) NameServer(ctx context.Context) ServerName { return NameServer(ctx, o.Reporter) }

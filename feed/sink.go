@@ -53,20 +53,26 @@ type (
 	resyncSink interface {
 		BeginStatement(ctx context.Context, s Statement) error
 	}
-	dataAgeSink interface{ DataSince(oldest int64) }
-	expirySink  interface{ ExpiredUntil(expiry int64) }
-	clockSink   interface{ ClockSetForward() }
-	failureSink interface{ sourceFailed() }
+	dataAgeSink  interface{ DataSince(oldest int64) }
+	expirySink   interface{ ExpiredUntil(expiry int64) }
+	clockSink    interface{ ClockSetForward() }
+	failureSink  interface{ sourceFailed() }
+	noResyncSink interface{ WithoutResync() }
 )
 
-var (
-	_ resyncSink     = (*sink)(nil)
-	_ dataAgeSink    = (*sink)(nil)
-	_ expirySink     = (*sink)(nil)
-	_ clockSink      = (*sink)(nil)
-	_ failureSink    = (*sink)(nil)
-	_ unhurried.Sink = (*sink)(nil)
-)
+// fullSink has all optional methods. Add each new one here, so that no wrapper compiles without it.
+type fullSink interface {
+	Sink
+	resyncSink
+	dataAgeSink
+	expirySink
+	clockSink
+	failureSink
+	noResyncSink
+	unhurried.Sink
+}
+
+var _ fullSink = (*sink)(nil)
 
 // sink encodes the changes of a source and groups them into batches.
 type sink struct {

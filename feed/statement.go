@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/leasehold/leasehold/feed/internal/clockstep"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/host"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -132,31 +133,25 @@ func (s *sink) ClockSetForward() { s.clock.setForward() }
 //
 // The same applies when the clock is set back: it may have been ahead before this agent started, and the server may have dropped leases then.
 type clockCheck struct {
-	mu         sync.Mutex
-	wall       func() time.Time
-	uptime     func() time.Duration // the monotonic time since the agent started
-	lastOffset time.Duration        // the result of offset at the last call of poll
-	longest    time.Duration        // the longest lifetime of a lease that was sent
-	until      time.Duration        // the uptime at which all leases from before the clock step have expired
+	mu      sync.Mutex
+	local   clockstep.Watch
+	uptime  func() time.Duration // the monotonic time since the agent started
+	longest time.Duration        // the longest lifetime of a lease that was sent
+	until   time.Duration        // the uptime at which all leases from before the clock step have expired
 }
 
 func newClockCheck(h *host.Host) *clockCheck {
 	began := time.Now()
-	c := &clockCheck{wall: func() time.Time { return h.Now().Round(0) }, uptime: func() time.Duration { return time.Since(began) }}
-	c.lastOffset = c.offset()
+	c := &clockCheck{local: clockstep.Watch{Host: h}, uptime: func() time.Duration { return time.Since(began) }}
+	c.poll() // begins the watch
 	return c
 }
 
-// offset returns the wall clock minus the monotonic clock. It changes only when the clock is set.
-func (c *clockCheck) offset() time.Duration { return time.Duration(c.wall().UnixNano()) - c.uptime() }
-
 // poll checks whether the clock was set since the last call. It is called often, because a clock may be set forward and back again.
 func (c *clockCheck) poll() {
-	const least = 5 * time.Second
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before := c.lastOffset
-	if c.lastOffset = c.offset(); (c.lastOffset - before).Abs() > least {
+	if c.local.CheckStep() {
 		c.beginDoubt()
 	}
 }

@@ -38,9 +38,9 @@ func TestEndTellsTheServersClock(t *testing.T) {
 // TestClockPutForward: leases seem to have run out then, to a DHCP server on the same machine, too. So until the last lease from before has run out,
 // each full statement has a memory of its own, and ends nothing by what it lacks. One that had begun before has no end, and the source begins again.
 func TestClockPutForward(t *testing.T) {
-	wall, running := time.Unix(1_795_000_000, 0), time.Duration(0)
-	clock := &clockCheck{wall: func() time.Time { return wall }, uptime: func() time.Duration { return running }}
-	clock.lastOffset = clock.offset()
+	var lead, running time.Duration
+	clock := &clockCheck{uptime: func() time.Duration { return running }}
+	clock.local.Lead = func() time.Duration { return lead }
 	clock.recordLifetime(5400)
 	w := newWindow(1 << 20)
 	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), clock: clock}
@@ -51,7 +51,7 @@ func TestClockPutForward(t *testing.T) {
 		errtest.Must(t, proto.Unmarshal(w.pending[len(w.pending)-1].body.ReadOnlyData(), begun))
 		return begun.GetMemory()
 	}
-	pass := func(by, ahead time.Duration) { wall, running = wall.Add(by+ahead), running+by }
+	pass := func(by, ahead time.Duration) { lead, running = lead+ahead, running+by }
 	for i, tc := range []struct {
 		ahead, meanwhile time.Duration // by how much the clock is set before the statement, and before its end
 		all              bool

@@ -80,7 +80,7 @@ func (f *follower) beginResync(ctx context.Context, st feed.Statement) error {
 	if f.config.read != nil {
 		st.LongestLease = f.config.read.longest
 	}
-	if err := feed.BeginStatement(ctx, f.sink, st); err != nil {
+	if err := loss.BeginResync(ctx, f.sink, &f.source.known.loss, st, false); err != nil {
 		return err
 	}
 	for i := range f.config.links {
@@ -96,7 +96,7 @@ func (f *follower) beginResync(ctx context.Context, st feed.Statement) error {
 func (f *follower) resync(ctx context.Context) error {
 	k := f.source.known
 	k.noteRanOut(f.serverTime(f.sink.Now()).Unix())
-	st := feed.Statement{Memory: k.loss.DecideMemory(0), Lost: k.loss.DecideLost(false), Clock: true, Skew: f.source.config.Host.Offset()}
+	st := feed.Statement{Memory: k.loss.DecideMemory(0), Clock: true, Skew: f.source.config.Host.Offset()}
 	if err := f.beginResync(ctx, st); err != nil {
 		return err
 	}

@@ -38,8 +38,7 @@ func (f *follower) resync(ctx context.Context) error {
 	f.earlier, f.successor = nil, nil
 	f.source.marks = f.marks
 	f.dropExpired(last)
-	st := feed.Statement{Clock: true, Skew: f.source.config.Host.Offset(), Family: f.source.familyNow()}
-	st.Memory, st.Lost = f.source.loss.DecideMemory(0), f.source.loss.DecideLost(len(f.parser.pairs) > 0)
+	st := feed.Statement{Memory: f.source.loss.DecideMemory(0), Clock: true, Skew: f.source.config.Host.Offset(), Family: f.source.familyNow()}
 	if err := f.beginResync(ctx, st); err != nil {
 		return err
 	}

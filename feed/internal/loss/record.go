@@ -57,7 +57,7 @@ type report struct {
 	kind    Kind
 	cause   string
 	logged  bool
-	begun   bool            // the newest resync began after the loss
+	begun   bool            // the newest resync reports the loss
 	receipt <-chan struct{} // of the last complete resync that reported it
 }
 
@@ -90,22 +90,23 @@ func (r *Record) DecideMemory(derived uint64) uint64 {
 	return derived ^ r.drawn
 }
 
-// DecideLost returns the Lost of a resync that begins now, and that EndResync will end. A loss that is noted later belongs to the next one. An
+// decideLost returns the Lost of a resync that begins now, and that EndResync will end. A loss that is noted later belongs to the next one. An
 // acknowledged loss is not reported again, because that would bring back a doubt that the operator has ended.
-func (r *Record) DecideLost(paired bool) bool {
-	harmless := LostIfPaired
-	if paired {
-		harmless = LostIfAlone
-	}
-	r.losses = slices.DeleteFunc(r.losses, func(l report) bool { return l.kind == harmless || l.isAcknowledged() })
+func (r *Record) decideLost(paired bool) bool {
+	r.losses = slices.DeleteFunc(r.losses, func(l report) bool { return (paired && l.kind == LostIfAlone) || l.isAcknowledged() })
+	lost := false
 	for i := range r.losses {
 		l := &r.losses[i]
+		l.begun = paired || l.kind != LostIfPaired
+		if !l.begun { // it is kept, because the source may not know of the partner yet
+			continue
+		}
 		if !l.logged {
 			r.log(slog.LevelWarn, "the DHCP server may have lost leases; reporting that to the cluster", l.cause)
 		}
-		l.begun, l.logged = true, true
+		lost, l.logged = true, true
 	}
-	return len(r.losses) > 0
+	return lost
 }
 
 func (l *report) isAcknowledged() bool {
@@ -123,9 +124,16 @@ func (r *Record) log(level slog.Level, message, cause string) {
 	}
 }
 
+// BeginResync begins a resync in sink, and sets its Lost. That reaches the cluster only with EndResync. paired matters only for LostIfAlone and
+// LostIfPaired.
+func BeginResync(ctx context.Context, sink feed.Sink, r *Record, st feed.Statement, paired bool) error {
+	st.Lost = r.decideLost(paired)
+	return feed.BeginStatement(ctx, sink, st)
+}
+
 // EndResync ends the resync in sink. If that has reported a loss, r gets its receipt.
 func EndResync(ctx context.Context, sink feed.Sink, r *Record) error {
-	if err := sink.EndResync(ctx); err != nil || len(r.losses) == 0 {
+	if err := sink.EndResync(ctx); err != nil || !slices.ContainsFunc(r.losses, func(l report) bool { return l.begun }) {
 		return err
 	}
 	receipt, err := sink.Receipt(ctx)

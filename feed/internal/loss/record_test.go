@@ -19,7 +19,7 @@ func (receiptSink) EndResync(context.Context) error                    { return 
 func (s receiptSink) Receipt(context.Context) (<-chan struct{}, error) { return s.receipt, nil }
 
 func TestWhichResyncsReportALoss(t *testing.T) {
-	// In steps, x is a loss, brackets begin and end a resync, and + acknowledges it. In want, ! is a resync with Lost.
+	// In steps, x is a loss, p finds a partner, brackets begin and end a resync, and + acknowledges it. In want, ! is a resync with Lost.
 	for name, tc := range map[string]struct {
 		kind        Kind
 		paired      bool
@@ -32,6 +32,7 @@ func TestWhichResyncsReportALoss(t *testing.T) {
 		"a partner gives it back":     {LostIfAlone, true, "x(", "-", 0},
 		"nobody gives it back":        {LostIfAlone, false, "x(", "!", 1},
 		"a partner has overwritten":   {LostIfPaired, true, "x(", "!", 1},
+		"the partner is found late":   {LostIfPaired, false, "x()+p()+(", "-!-", 1},
 		"an operator has overwritten": {LostIfPaired, false, "x(", "-", 0},
 	} {
 		var log, got strings.Builder
@@ -41,8 +42,10 @@ func TestWhichResyncsReportALoss(t *testing.T) {
 			switch step {
 			case 'x':
 				r.Note(tc.kind, "fire")
+			case 'p':
+				tc.paired = true
 			case '(':
-				got.WriteString(map[bool]string{true: "!", false: "-"}[r.DecideLost(tc.paired)])
+				got.WriteString(map[bool]string{true: "!", false: "-"}[r.decideLost(tc.paired)])
 			case ')':
 				sink.receipt = make(chan struct{})
 				errtest.Must(t, EndResync(t.Context(), sink, &r))

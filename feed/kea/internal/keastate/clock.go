@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/clockstep"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/internal/host"
@@ -16,17 +17,15 @@ const SameTime = 5 * time.Second
 // Clock knows how far Kea's clock is from this machine's, and when one of them was set. After such a step, Kea deletes leases that only seem to
 // have expired, and may write the same line for them as for released leases.
 type Clock struct {
-	Pushed SkewEstimate // from pushes
-	Stored SkewEstimate // from the Journal and from lists. Some of their leases are old, because an operator has added them
-	// WallLead returns this machine's wall clock minus its monotonic clock. If it is nil, the first check sets it.
-	WallLead func() time.Duration
+	Pushed SkewEstimate    // from pushes
+	Stored SkewEstimate    // from the Journal and from lists. Some of their leases are old, because an operator has added them
+	Local  clockstep.Watch // guarded by mu
 
 	control *control.Control
 	now     func() time.Time
 	host    *host.Host
 
 	mu       sync.Mutex
-	lastLead time.Duration
 	lastSkew *time.Duration // the skew at the last CheckKeaStep; nil until a skew is known
 	lastStep int64          // when either clock was last set, in seconds since 1970 as that clock showed afterwards; 0 if never
 }
@@ -57,15 +56,7 @@ func (c *Clock) Correction() time.Duration {
 func (c *Clock) CheckLocalStep(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.WallLead == nil {
-		began, wall := time.Now(), c.host.Now().Round(0)
-		c.WallLead = func() time.Duration {
-			now := time.Now()
-			return now.Add(c.host.Offset()).Round(0).Sub(wall) - now.Sub(began) // Round(0) leaves only the wall clock's time
-		}
-	}
-	before := c.lastLead
-	if c.lastLead = c.WallLead(); (c.lastLead - before).Abs() > SameTime {
+	if c.Local.CheckStep() {
 		c.lastStep = now.Add(c.host.Offset()).Unix()
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/clockstep"
 	"github.com/leasehold/leasehold/feed/internal/problem"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
@@ -59,7 +60,8 @@ func New(c Config) *State {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	s := &State{Config: c, Family: new(scan.SourceFamily), Clock: Clock{control: c.Control, now: c.Now, host: c.Host}, PollSoon: input.NewSignal(),
+	local := clockstep.Watch{Host: c.Host}
+	s := &State{Config: c, Family: new(scan.SourceFamily), Clock: Clock{Local: local, control: c.Control, now: c.Now, host: c.Host}, PollSoon: input.NewSignal(),
 		poller: poller{watchers: map[chan Status]bool{}, changed: input.NewSignal()}}
 	if c.Control != nil {
 		s.Family = &c.Control.Family

@@ -44,7 +44,7 @@ func TestDeletedWhileAClockIsAhead(t *testing.T) {
 	for _, back := range []bool{false, true} { // before the agent has read the lines
 		h := keatest.NewHand(t, true)
 		lead := time.Duration(0)
-		keatest.State(h.Server).Clock.WallLead = func() time.Duration { return lead }
+		keatest.State(h.Server).Clock.Local.Lead = func() time.Duration { return lead }
 		set := func(by time.Duration) {
 			h.Now, lead = h.Now.Add(by), lead+by
 			h.Condition() // the agent asks for it all the time

@@ -75,8 +75,7 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 	}
 	var err error
 	if plan.Begin {
-		lost := r.loss.DecideLost(r.progress.setup.Partner)
-		err = r.sendBegin(ctx, feed.Statement{Links: b.AllLinks && !b.Partial, Memory: plan.Memory, Lost: lost, Clock: true, Skew: r.Kea.Clock.Correction()})
+		err = r.sendBegin(ctx, feed.Statement{Links: b.AllLinks && !b.Partial, Memory: plan.Memory, Clock: true, Skew: r.Kea.Clock.Correction()})
 	} else if plan.CompareTimes {
 		err = r.sendBegin(ctx, feed.Statement{Memory: plan.Memory})
 	}
@@ -89,7 +88,7 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 // sendBegin begins a resync in the cluster, with the source's family and its longest lease time.
 func (r *Run) sendBegin(ctx context.Context, st feed.Statement) error {
 	st.Family, st.LongestLease = ingestv1.Family(r.Kea.Family.Get()), r.progress.setup.LongestLease
-	return feed.BeginStatement(ctx, r.sink, st)
+	return loss.BeginResync(ctx, r.sink, &r.loss, st, r.progress.setup.Partner)
 }
 
 // beginEndless begins a resync that never ends, and so ends no lease. In it, the cluster keeps the newer of two leases of an address.
