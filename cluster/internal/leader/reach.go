@@ -13,10 +13,11 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/survey"
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/store"
 )
 
 // Leases reach the leader by gRPC, and Raft keeps a leader whose gRPC port is closed. A firewall may block only one direction, so the leader
-// cannot test that itself. Its followers call it, and it gives way if no call arrives.
+// cannot test that itself. Its followers call it, and it gives way if no call arrives and leases are missing.
 
 const (
 	callInterval = 3 * time.Second
@@ -50,11 +51,21 @@ func (t *term) watchCalls(ctx context.Context) {
 		if t.replica.Instant()-since < callPatience<<min(t.gaveWay.Load(), mostDoublings) {
 			continue
 		}
-		if !t.hearsOlderNode(ctx) && t.giveWay(ctx, "no other node reaches the leader's gRPC port") {
+		if t.lacksAgent() && !t.hearsOlderNode(ctx) && t.giveWay(ctx, "no other node reaches the leader's gRPC port") {
 			t.gaveWay.Add(1)
 		}
 		since = t.replica.Instant()
 	}
+}
+
+// lacksAgent reports whether a source has not been complete lately. Otherwise all agents reach this leader, and they may not reach the next.
+func (t *term) lacksAgent() bool {
+	v := t.sm.View()
+	defer v.Release()
+	return slices.ContainsFunc(v.Sources(), func(x store.Source) bool {
+		status, _ := v.Completeness(x.Name)
+		return status.Expected && t.time.Now().Sub(status.Complete) > callPatience/2
+	})
 }
 
 // hearsOlderNode reports whether another member answers that is too old to call its leader.

@@ -123,7 +123,7 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 			f.Cure, f.Commands = "Start the agents: the leader waits until they have reported which leases were renewed.", []string{"leasehold sources"}
 		}
 		if !slices.ContainsFunc(nodes, (*adminv1.NodeStatus).GetReady) {
-			f.Severity, f.Effect = Critical, "No node is ready, so relays get no complete answers."
+			f.Severity, f.Effect = Critical, "No node is known to be ready, so relays may get no complete answers."
 		}
 		out = append(out, withPartial(f, o, n))
 	}
