@@ -71,6 +71,10 @@ func (g grants) classify(l *lease, first bool, now int64) {
 		g[v.Address] = before.followedBy(l)
 		return
 	}
+	if g.isOverwrittenBy(l, now) {
+		l.status = expired
+		return
+	}
 	// The expiry of an earlier version may come from a partner that was down. dhcpd keeps that end when it then moves the address to the partner.
 	if known && (v.starts < before.starts || before.earlierEnd != 0 && l.ends == before.earlierEnd) {
 		before.earlierEnd, l.status = l.ends, expired
@@ -109,6 +113,16 @@ func (g grants) classify(l *lease, first bool, now int64) {
 		delete(g, v.Address)
 	}
 	l.transaction, l.ends = min(l.transaction, l.ends), until
+}
+
+// isOverwrittenBy reports whether the block l replaces a running lease by an address that has never had one. A failover partner that has lost its
+// file sends such blocks when it divides the pool, and dhcpd stores them. The client still uses the lease.
+func (g grants) isOverwrittenBy(l *lease, now int64) bool {
+	if l.status != free || l.ends != 0 || l.v4.tsfp == 0 {
+		return false
+	}
+	before := g[l.v4.Address]
+	return before.ends > now && l.v4.starts > before.starts
 }
 
 // followedBy returns the grant that counts after the active block l, and corrects l's end if that is not the client's.

@@ -142,16 +142,17 @@ const client4 = "hardware ethernet 02:00:5e:00:53:01;"
 func TestIPv4WhatEndsALease(t *testing.T) {
 	now := at4("12:30:00")
 	for name, tc := range map[string]struct{ next, want string }{
-		"release":                    {leaseBlock("12:00:00", "12:29:59", "free", client4), "REASON_RELEASED"},
-		"release in a pair":          {leaseBlock("12:00:00", "12:29:59", "released", client4) + leaseBlock("12:00:00", "12:29:59", "backup", client4), "REASON_RELEASED"},
-		"decline":                    {leaseBlock("12:00:00", "12:29:59", "abandoned", ""), "REASON_DECLINED"},
-		"expiry by a wrong clock":    {leaseBlock("12:00:00", "13:00:00", "free", client4), ""},
-		"expiry in a pair":           {leaseBlock("12:00:00", "13:00:00", "expired", client4) + leaseBlock("12:00:00", "13:00:00", "free", client4), ""},
-		"released while it was down": {leaseBlock("12:29:59", "12:20:00", "backup", client4), "REASON_RELEASED"},
-		"to the partner's share":     {leaseBlock("12:29:59", "11:00:00", "backup", client4), ""},
-		"the end of an older lease":  {leaseBlock("11:00:00", "11:30:00", "released", client4), ""},
-		"the partner knows nothing":  {"lease 192.0.2.7 {\n  binding state free;\n}\n", ""},
-		"reset":                      {leaseBlock("12:00:00", "12:29:59", "reset", client4), "REASON_DELETED"},
+		"release":                       {leaseBlock("12:00:00", "12:29:59", "free", client4), "REASON_RELEASED"},
+		"release in a pair":             {leaseBlock("12:00:00", "12:29:59", "released", client4) + leaseBlock("12:00:00", "12:29:59", "backup", client4), "REASON_RELEASED"},
+		"decline":                       {leaseBlock("12:00:00", "12:29:59", "abandoned", ""), "REASON_DECLINED"},
+		"expiry by a wrong clock":       {leaseBlock("12:00:00", "13:00:00", "free", client4), ""},
+		"expiry in a pair":              {leaseBlock("12:00:00", "13:00:00", "expired", client4) + leaseBlock("12:00:00", "13:00:00", "free", client4), ""},
+		"released while it was down":    {leaseBlock("12:29:59", "12:20:00", "backup", client4), "REASON_RELEASED"},
+		"to the partner's share":        {leaseBlock("12:29:59", "11:00:00", "backup", client4), ""},
+		"the end of an older lease":     {leaseBlock("11:00:00", "11:30:00", "released", client4), ""},
+		"the partner knows nothing":     {"lease 192.0.2.7 {\n  binding state free;\n}\n", ""},
+		"the partner has lost its file": {"lease 192.0.2.7 {\n starts 6 2026/12/26 12:29:59; tsfp 6 2026/12/26 12:29:59; binding state backup; " + client4 + "\n}\n", ""},
+		"reset":                         {leaseBlock("12:00:00", "12:29:59", "reset", client4), "REASON_DELETED"},
 	} {
 		f := follow4(t, head+leaseBlock("12:00:00", "13:00:00", "active", client4), "", now)
 		errtest.Must(t, f.write(tc.next, os.O_APPEND))
