@@ -93,6 +93,9 @@ func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, old, e *r
 	if heir, _ := r.findHolders(old, e); r.Level.HeldVersions && hasClaims && heir.Source != 0 {
 		return // noteLoser passes the lease to that server
 	}
+	if r.Level.KeepsNewer && by.IsShared(old.Generation) {
+		return
+	}
 	shared := by.SharedGenerationAfter(old.Generation)
 	r.table.SetGeneration(h, shared)
 	if hasClaims {

@@ -70,8 +70,12 @@ func (src *Source) isHeldByNone(e record.Entry) bool {
 			return false
 		}
 	}
-	of := src.resyncOf(e.Generation)
-	return of != nil && of.Agent == severalAgents
+	for _, x := range slices.Backward(src.resyncs) {
+		if x.Agent == severalAgents {
+			return x.gen == e.Generation // an operator's Forget accepts the loss, and begins a new shared generation
+		}
+	}
+	return false
 }
 
 // compareAgain adds c to the running comparisons, in place of an earlier one of the same agent. It resets the counts of the others, because the

@@ -115,6 +115,12 @@ func (src *Source) sharedGeneration() uint8 {
 // maxMerged is the number of newest resyncs that a merge leaves untouched.
 const maxMerged = 16
 
+// IsShared reports whether a generation belongs to several agents.
+func (src *Source) IsShared(gen uint8) bool {
+	of := src.resyncOf(gen)
+	return of != nil && of.Agent == severalAgents
+}
+
 // SharedGenerationAfter returns the shared generation for a lease that is about to leave the generation gen. If it is the last lease there, that number
 // counts as free.
 func (src *Source) SharedGenerationAfter(gen uint8) uint8 {

@@ -149,4 +149,8 @@ func TestOlderVersionsAtAllServersCountAsMissing(t *testing.T) {
 			t.Errorf("after the restore of %s: %+v", agent, got)
 		}
 	}
+	s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Missing: true})
+	if s.State6("x", storetest.Run("b", 4), old); s.Comparisons("x")[0].Missing != 0 {
+		t.Errorf("after the operator's word: %+v", s.Comparisons("x"))
+	}
 }
