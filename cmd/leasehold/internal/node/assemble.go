@@ -100,7 +100,7 @@ type Environment struct {
 }
 
 // Node returns the Raft node of the process, so that the simulation can compare states.
-func (p *Process) Node() *cluster.Node { return p.node }
+func (n *Process) Node() *cluster.Node { return n.node }
 
 // limitedMachine is a state machine that offers fewer format levels than it knows.
 type limitedMachine struct {
