@@ -28,6 +28,7 @@ import (
 //	still runs                                       has no holder, has run out  the report
 //	may be old data, and was seen to end             any                         the stored lease, whatever the clocks say
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
+//	has just happened                                has no other holder         the report, whatever the clocks say
 //	is older by stamp, and by age or has none        any                         the stored lease
 //	is newer, by a stamp in the future               any                         the report
 //	any                                              has no other holder         the report
@@ -55,12 +56,32 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return false
 	case !isHeld && continuesData:
 		return true
+	case !isHeld && r.hasJustHappened(by, old, e, sameClient):
+		return true
 	case order.isOlder(), order.byStamp < 0 && r.lacksAge(by, e):
 		return false
 	case !isHeld, order.isNewer():
 		return true
 	}
 	return r.winsAgainstHolder(by, old, e, other, holds, sameClient)
+}
+
+// hasJustHappened reports whether the agent has seen the transaction e happen. In a pair, a change may also be an old lease that the server has
+// fetched from its partner. That is no newer than what the servers have reported of the client.
+func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
+	switch {
+	case by.IsStillListing():
+		return false
+	case !by.HasPartner() || !sameClient:
+		return true
+	}
+	var latest binding.Time
+	for x := range old.OtherClaims.All {
+		if x.Source == e.Source && !r.sources.HasDropped(&x, old) {
+			latest = max(latest, x.Expiry())
+		}
+	}
+	return latest != 0 && e.Expiry() > latest+record.ExpiryRounding
 }
 
 // lacksAge reports whether a listed lease is probably in the future of its agent's clock, as after a boot with a dead battery. The agent then

@@ -179,7 +179,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"a restore of a lease that the cluster never had", single | pair | database, [][]report{both(seen, moved, 0), both(reloaded, old, 0)}, moved},
 		{"a second resync after a restore", single | pair | database, [][]report{both(seen, other, 0), both(reloaded, old, 0), both(listed, old, 0)}, other},
 		{"a restore of one server", pair, [][]report{both(seen, moved, 0), at(b, reloaded, old, 0)}, moved},
-		{"a primary is rebuilt from a stale standby", pair, [][]report{at(a, seen, other, 0), at(a, reloaded, none, 0), at(b, reloaded, old, 0), at(a, seen, old, 0)}, other},
+		{"a primary is rebuilt from a stale standby", pair, [][]report{both(seen, old, 0), at(a, seen, other, 0), at(a, reloaded, none, 0), at(b, reloaded, old, 0), at(a, seen, old, 0)}, other},
+		{"the same, with a port that the cluster never had", pair, [][]report{at(a, seen, moved, 0), at(a, reloaded, none, 0), at(b, reloaded, old, 0), at(a, seen, old, 0)}, moved},
 		{"a restore after a release", single | pair | database, [][]report{both(seen, old, 0), both(released, old, 0), both(reloaded, old, 0)}, none},
 		{"a restore after a wipe", pair, [][]report{both(seen, old, 0), both(deleted, old, 0), both(reloaded, old, 0)}, old},
 		{"a move after a restore", single | pair | database, [][]report{both(seen, renewed, 0), both(reloaded, old, 0), both(seen, moved, 0)}, moved},
@@ -207,6 +208,10 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(a, seen, old, 0), both(listed, old, 0)}, otherBehind},
 		{"a restore, or a clock that nobody saw behind: the clocks count as right", single | pair | database,
 			[][]report{both(seen, old, 0), both(reloaded, movedBehind, 0)}, old},
+		{"the next renewal settles that, although only the agents' clocks are right", single | pair | database,
+			[][]report{both(seen, old, 0), both(reloaded, movedBehind, 0), both(seen, version{1, 2, -590}, 0)}, moved},
+		{"the same after a change of hands", single | pair | database,
+			[][]report{both(seen, old, 0), both(reloaded, otherBehind, 0), both(seen, version{2, 1, -590}, 0)}, other},
 	} {
 		for kind, name := range map[int]string{single: "one server", pair: "a pair", database: "a database"} {
 			if tc.sources&kind == 0 {

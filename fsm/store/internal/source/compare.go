@@ -66,7 +66,7 @@ func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
 func (src *Source) isHeldByNone(e record.Entry) bool {
 	owner := e.OwnerClaim()
 	for x := range e.OtherClaims.All {
-		if x.Source != src.Number || x.Expiry() == owner.Expiry() {
+		if x.Source != src.Number || x.Expiry() > owner.Expiry()-2*record.ExpiryRounding { // dhcpd's copy is another version with the same end
 			return false
 		}
 	}

@@ -136,6 +136,19 @@ func TestPartnersAgentEndsASuspicion(t *testing.T) {
 	}
 }
 
+func TestCopyWithTheSameEndIsNotMissing(t *testing.T) {
+	s := storetest.NewProving()
+	s.SetLevel(level.Max)
+	granted, copied := storetest.Grant6(1, s.Now), storetest.Grant6(1, s.Now-1000)
+	copied.Binding.Valid++
+	s.State6("x", storetest.Run("a", 1), granted)
+	s.State6("x", storetest.Run("b", 2), copied)
+	s.LookAfter(7000, "a", "b")
+	if s.State6("x", storetest.Run("a", 3), copied); s.Comparisons("x")[0].Missing != 0 {
+		t.Errorf("%+v", s.Comparisons("x"))
+	}
+}
+
 func TestOlderVersionsAtAllServersCountAsMissing(t *testing.T) {
 	s := storetest.NewProving()
 	s.SetLevel(level.Max)
