@@ -32,6 +32,7 @@ type held struct {
 	since    time.Time // when the client was told that it has it
 	seen     bool      // the cluster had it then
 	leaving  bool      // the client has begun to give it back
+	rebound  bool      // its Release had no answer, so it has asked for the lease once more
 	released time.Time // when it was told that this is done
 	gone     bool      // the cluster did not have it then
 }
@@ -158,7 +159,7 @@ func (l *ledger) ends(log string) error {
 		switch {
 		case valid == 0 && !h.leaving:
 			return &neverError{fmt.Errorf("a subscriber was told that %v has ended, which client %s holds", p, duid)}
-		case valid != 0 && ended[p]:
+		case valid != 0 && ended[p] && !h.rebound:
 			return &neverError{fmt.Errorf("a subscriber was told that client %s has %v again, which it gave back", duid, p)}
 		}
 		ended[p] = valid == 0

@@ -173,6 +173,7 @@ func (h *half) leave(ctx context.Context, c *Client) error {
 	again := false
 	err := insist(ctx, c, func(c *Client, ctx context.Context) error {
 		if again { // the answer was lost, or who gave the lease no longer serves
+			h.each(c, func(p netip.Prefix) { h.leases[p].rebound = true })
 			if err := c.Rebind(ctx); err != nil {
 				return err
 			}
