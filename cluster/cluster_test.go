@@ -381,18 +381,8 @@ func TestAddressOfAMemberChanges(t *testing.T) {
 	slowtest.Skip(t)
 	c := clustertest.New(t, clustertest.Options{})
 	moved := c.Followers()[0]
-	moved.Kill()
+	killUntilTried(c, moved)
 	moved.Move()
-	// Raft logs a broken pipeline's peer without its lock. Wait until the leader is past that, or the race detector
-	// sees the log line and the change of address collide.
-	var attempts atomic.Int64
-	c.Intercept(func(m clustertest.Message) error {
-		if m.To == moved.Index && m.Kind == clustertest.AppendEntries {
-			attempts.Add(1)
-		}
-		return nil
-	})
-	c.Until("the leader has tried the old address", func() bool { return attempts.Load() >= 3 })
 	moved.Start()
 	c.WaitReady(moved)
 	c.Until("the membership has the new address", func() bool {

@@ -11,18 +11,19 @@ import (
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
-// killUntilTried kills nodes, and waits until the leader has tried their addresses: see TestAddressOfAMemberChanges.
+// killUntilTried kills nodes, and waits until the leader has tried their addresses. Raft logs a broken pipeline's peer without its
+// lock, so the race detector would see that line and a change of address collide.
 func killUntilTried(c *clustertest.Cluster, members ...*clustertest.Member) {
 	for _, m := range members {
 		m.Kill()
 		var attempts atomic.Int64
 		c.Intercept(func(to clustertest.Message) error {
-			if to.Kind == clustertest.AppendEntries && to.To == m.Index {
+			if to.Kind == clustertest.Heartbeat && to.To == m.Index {
 				attempts.Add(1)
 			}
 			return nil
 		})
-		c.Until("the leader has tried the old address", func() bool { return attempts.Load() >= 3 })
+		c.Until("the leader has tried the old address", func() bool { return attempts.Load() >= 5 })
 	}
 }
 

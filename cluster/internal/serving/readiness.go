@@ -39,7 +39,8 @@ func (g *Gate) allFacts() Facts {
 	if r := g.replica.Raft(); r != nil {
 		state := r.State()
 		_, leader := r.LeaderWithID()
-		f.RaftEnded, f.Leads, f.KnowsLeader = state == raft.Shutdown, state == raft.Leader, leader != ""
+		f.RaftEnded = state == raft.Shutdown || g.replica.Stopping() // a last election or message may overwrite that state
+		f.Leads, f.KnowsLeader = state == raft.Leader, leader != ""
 	}
 	return f
 }
