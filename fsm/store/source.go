@@ -1,8 +1,6 @@
 package store
 
 import (
-	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -102,7 +100,7 @@ func (s *Store) Comparisons(source string) []Comparison {
 	if src == nil {
 		return nil
 	}
-	return slices.SortedFunc(maps.Values(src.Comparisons), func(a, b Comparison) int { return cmp.Compare(a.Agent, b.Agent) })
+	return s.sources.CurrentComparisons(src)
 }
 
 // Deletions returns, for each agent of the source, how many leases its server has deleted although another server still has them. The counts

@@ -88,7 +88,7 @@ func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, del
 			e.Generation, e.Replaced = heir.Generation, true
 			e.OtherClaims = r.claimsExcept(&old.OtherClaims, e, deletion)
 			r.noteInherited(e, heir, isPresumed)
-			if until := r.Clock + r.timeForALook(); isPresumed && until < e.Expiry() {
+			if until := r.Clock + r.timeForALook(e); isPresumed && until < e.Expiry() {
 				e.Reprieved, e.Until = true, until
 			}
 		})
@@ -136,20 +136,20 @@ func (r *Rules) isOnlyPresumed(e *record.Entry) bool {
 	return r.Level.EndsPresumedSoon && e.Reprieve() == record.Presumed
 }
 
-// timeForALook returns how long after its deletion a presumed lease is first checked. A look of that time then counts. Looks always begin a little
-// before their ticks, so a check that needs a look after its own time may fail again and again.
-func (r *Rules) timeForALook() binding.Time {
-	if r.Level.EndsPresumedSoon {
-		return source.MarkAfter
+// timeForALook returns the time from the deletion of a presumed lease to its first check, and between two checks. So Entry.Until also says from
+// when on a look counts. A check must not need a look after its own time: looks arrive late, by seconds on slow disks.
+func (r *Rules) timeForALook(e *record.Entry) binding.Time {
+	if !r.Level.EndsPresumedSoon {
+		return 0
 	}
-	return 0
+	return min(max(binding.Time(e.Valid)*1000/12, source.MarkAfter), recheckAfter)
 }
 
 // staysPresumed reports whether the presumed lease e (see record.Presumed) must still wait for its agent to look at the server, or may be missing
 // there only because of the server's clock. Without a grace time, no lease waits for a look.
 func (r *Rules) staysPresumed(e *record.Entry) bool {
 	a := r.sources.RunningAgent(e.Source, e.Generation)
-	return a != nil && (a.Complete < e.Until-r.timeForALook() && r.sources.Grace > 0 || r.sources.At(e.Source).LostByClock(e.Generation, e.Stamp, e.Valid))
+	return a != nil && (a.Complete < e.Until-r.timeForALook(e) && r.sources.Grace > 0 || r.sources.At(e.Source).LostByClock(e.Generation, e.Stamp, e.Valid))
 }
 
 // keepPresumed keeps a presumed lease, and sets when a tick checks it again. Waiting for a resync would not be enough, because an agent makes none
@@ -161,22 +161,13 @@ func (r *Rules) keepPresumed(key record.EntryKey, old *record.Entry) {
 	isNearExpiry := until >= latest
 	if r.Level.EndsPresumedSoon { // after an outage, an agent that seems to be away may look in the next moment
 		latest += (old.Expiry() - latest) / 2 // that leaves the time for a round of the patrol
-		until, isNearExpiry = min(until, latest), r.Clock >= latest
+		until, isNearExpiry = min(r.Clock+r.timeForALook(old), latest), r.Clock >= latest
 	}
 	r.table.Edit(key, func(e *record.Entry) {
 		if e.Until = until; isNearExpiry {
 			e.EndReprieve()
 		}
 	})
-}
-
-// isPresumedTooLong reports whether the agent for which the presumed lease e waits is back, long before a tick would check the lease again.
-func (r *Rules) isPresumedTooLong(e *record.Entry) bool {
-	if !r.Level.EndsPresumedSoon || e.Reprieve() != record.Presumed || e.Until <= r.Clock+source.MarkAfter {
-		return false
-	}
-	a := r.sources.RunningAgent(e.Source, e.Generation)
-	return a != nil && a.Complete >= r.Clock-source.MarkAfter
 }
 
 // outlivesEnd reports whether the reported lease e takes effect although a newer end is stored. It does if the end only means that another server

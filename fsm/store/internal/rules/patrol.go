@@ -14,7 +14,7 @@ import (
 //
 //   - It extends a lease that is about to become overdue, so that subscribers get the new lifetime before the old one ends.
 //   - It finds an overdue lease that a newer lease contradicts. Overdue is a guess, and gives way to knowledge.
-//   - It finds a presumed lease whose agent is back.
+//   - It ends a presumed lease as soon as its agent has looked.
 
 const (
 	// extendAhead is how many milliseconds before its expiry a lease may be extended. extendFrom limits this to a third of the lifetime, because
@@ -64,7 +64,9 @@ func (r *Rules) patrolLeases(limit int, c *Counts) {
 		r.toggleExtension(key)
 	}
 	for _, key := range found.presumed {
-		r.table.Edit(key, func(e *record.Entry) { e.Until = r.Clock })
+		if r.endPresumed(key) {
+			c.Expired++
+		}
 	}
 	for _, x := range found.over {
 		end := r.endExpired
@@ -82,7 +84,7 @@ type patrolFindings struct {
 	anyOverdue bool              // whether any IPv6 lease is overdue
 	over       []overLease       // overdue leases that end
 	toggled    []record.EntryKey // leases whose extension begins or ends
-	presumed   []record.EntryKey // leases that the next look decides
+	presumed   []record.EntryKey // leases that their agents have not found
 	work       int               // in entries read
 }
 
@@ -102,7 +104,7 @@ func (r *Rules) inspectLease(found *patrolFindings, place uint64, rec record.Rec
 		})
 	}
 	if p.Reprieved() {
-		if e := rec.Unpack(p); r.isPresumedTooLong(&e) {
+		if e := rec.Unpack(p); r.isOnlyPresumed(&e) && !r.staysPresumed(&e) {
 			found.presumed = append(found.presumed, rec.KeyOf(place, p))
 		}
 	}

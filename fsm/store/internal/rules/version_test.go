@@ -333,7 +333,7 @@ func TestLooksThatBeginBeforeTheirTicksEndAPresumedLease(t *testing.T) {
 		s.Settle()
 		s.Now += 950
 		s.Looked("x", "b", proof.Updated)
-		s.Now += 50
+		s.Now += 3000
 	}
 	if _, is := s.stored(v); is {
 		t.Error("the deleted lease stays")

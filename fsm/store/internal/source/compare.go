@@ -119,10 +119,10 @@ func (src *Source) compare(c *comparison) {
 		out.Until = 0
 	}
 	if src.Comparisons == nil {
-		src.Comparisons = map[string]Comparison{}
+		src.Comparisons = map[string]counted{}
 	}
-	src.Comparisons[c.agent] = out
-	maps.DeleteFunc(src.Comparisons, func(agent string, _ Comparison) bool {
+	src.Comparisons[c.agent] = counted{out, c.older.bindings}
+	maps.DeleteFunc(src.Comparisons, func(agent string, _ counted) bool {
 		return !slices.ContainsFunc(src.resyncs, func(st resync) bool { return st.Agent == agent })
 	})
 }
@@ -132,4 +132,29 @@ func (src *Source) CountKept(rec record.Record, e record.Packed) {
 	for _, c := range src.comparing {
 		c.add(src, rec, e)
 	}
+}
+
+// counted is the result of a finished sweep.
+type counted struct {
+	Comparison
+	older uint64 // the part of Missing that the server has in an older version
+}
+
+// CurrentComparisons returns the comparisons of a source, sorted by agent. Missing leases that have come back since no longer count: a dhcpd that
+// starts empty fetches them from its partner, without another resync.
+func (s *Set) CurrentComparisons(src *Source) (all []Comparison) {
+	for _, agent := range slices.Sorted(maps.Keys(src.Comparisons)) {
+		c := src.Comparisons[agent]
+		left := c.older
+		for _, x := range src.resyncs {
+			if x.lost && x.Agent == agent {
+				left += uint64(src.LeasesByGeneration[x.gen])
+			}
+		}
+		if s.Level.KeepsNewer {
+			c.Missing = min(c.Missing, left)
+		}
+		all = append(all, c.Comparison)
+	}
+	return all
 }

@@ -144,6 +144,10 @@ func TestCopyWithTheSameEndIsNotMissing(t *testing.T) {
 	s.State6("x", storetest.Run("a", 1), granted)
 	s.State6("x", storetest.Run("b", 2), copied)
 	s.LookAfter(7000, "a", "b")
+	s.State6("x", storetest.Run("a", 3))
+	if s.Send("x", storetest.Run("a", 3).Epoch, copied); s.Comparisons("x")[0].Missing != 0 {
+		t.Errorf("before the next resync: %+v", s.Comparisons("x"))
+	}
 	if s.State6("x", storetest.Run("a", 3), copied); s.Comparisons("x")[0].Missing != 0 {
 		t.Errorf("%+v", s.Comparisons("x"))
 	}

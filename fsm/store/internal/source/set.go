@@ -56,8 +56,8 @@ type Source struct {
 
 	// For operators, and in no snapshot.
 	Passed      Passed
-	comparing   []*comparison         // the counts of the running sweep, by agent
-	Comparisons map[string]Comparison // the counts of finished sweeps, by agent
+	comparing   []*comparison      // the counts of the running sweep, by agent
+	Comparisons map[string]counted // the counts of finished sweeps, by agent
 
 	// Only set in a View.
 	linkless bool // it is an IPv4 source that defines no link
