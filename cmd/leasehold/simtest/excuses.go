@@ -110,9 +110,11 @@ func (p *pair) excuseLostLease(l *lease) excuse {
 }
 
 // promisesDoubt reports whether the cluster has said that a DHCPv4 server may have lost leases, since this lease was lost. It must then not say
-// "no" (docs/internals/proofs.md, A source in doubt).
+// "no", unless a server of the pair has brought data back (docs/internals/proofs.md, A source in doubt).
 func (p *pair) promisesDoubt(l *lease, asked time.Time) bool {
-	return !l.givenUp.IsZero() && p.lossNoticed.After(l.givenUp) && p.lossNoticed.Before(asked) && !l.mayBeEnded && !p.world.mayEndEarly(l.until)
+	isNoticed := !l.givenUp.IsZero() && p.lossNoticed.After(l.givenUp) && p.lossNoticed.Before(asked)
+	mayBeBack := len(p.servers) > 1 && p.anyServer(func(s *server) bool { return s.started.After(p.lossNoticed) && len(s.records) > 0 })
+	return isNoticed && !mayBeBack && !l.mayBeEnded && !p.world.mayEndEarly(l.until)
 }
 
 // mayBeWithheld reports whether an IPv4 lease may have ended without its address being called free: one server has deleted it, and the agent of
@@ -167,6 +169,8 @@ func (p *pair) excuseExpiredLease(l *lease) excuse {
 		return "a server's clock was wrong, so the lease may stay for one more lifetime"
 	case w.hasHadWrongNodeClock() && time.Since(l.expires) < w.settings.lifetime/10+lateExpiry+bulkPatience: // the same
 		return "cluster time runs up to a tenth slow while it follows the clocks of the nodes"
+	case w.hasHadWrongNodeClock() && !slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.started.Before(l.renewed) && n.process != nil }): // the same
+		return "cluster time has stood still while all nodes were down, because their clocks disagree"
 	case p.anyServer(func(s *server) bool { return !s.proves() }): // docs/internals/lease-ends.md, Overdue leases
 		return "an agent cannot read its server, so the lease is overdue"
 	}
@@ -209,7 +213,7 @@ func (w *world) excuseStaleRoute(f *follower, l *lease) excuse {
 	case f != w.router.routes:
 	case f.missedEnds.After(l.began):
 		return "the cluster has forgotten the end of the lease, so its route stays until it would have run out"
-	case l.released && !l.isRemovedEverywhere() && time.Since(l.expires) < lateExpiry:
+	case l.released && !l.isRemovedEverywhere() && time.Since(l.expires) < w.settings.lifetime: // it may have been overdue
 		return "only a server's older copy has ended, so the route stays until the lease would have run out"
 	}
 	return ""
