@@ -47,7 +47,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	continuesData := hadInSameData(by, old) || isInherited(old)
 	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient)
 	isNoNews := by.IsStillListing() || order.isEarlier() || e.Stamp == endStamp
-	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 // within one second, only the server's order tells
+	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 && order.isEarlier() // within a second or so, only the server's order tells
 	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy)
 	switch {
 	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock:

@@ -195,6 +195,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"the partner lists the lease from before that move", pair, [][]report{at(a, seen, movedBehind, -600), at(b, listed, old, 0)}, movedBehind},
 		{"an agent catches up, and its clock is corrected meanwhile", pair,
 			[][]report{at(a, seen, old, 0), at(a, seen, other, 0), at(b, seen, old, -60), at(b, seen, other, 0)}, other},
+		{"a clock is set back between a renewal and a move, and the partner's agent is late", pair, [][]report{
+			at(a, seen, version{1, 1, -4}, 4), at(a, seen, moved, 0), at(b, seen, version{1, 1, -4}, 0), at(b, seen, moved, 0)}, moved},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 
