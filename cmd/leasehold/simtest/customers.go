@@ -53,7 +53,7 @@ type lease struct {
 	mayBeEnded   bool          // it was wiped at a server, or a server was in maintenance when it was given up
 	lapsed       bool          // it was in use past shownUntil
 	looksLost    bool          // a server or its agent has restarted after the release, and before the cluster had to have that
-	unseenLoss   bool          // its server has last renewed it alone, perhaps before its agent saw that the partner was lost
+	unseenLoss   bool          // its server has last renewed it alone, perhaps before the cluster heard that the partner was lost
 	grantedAgain *server       // it has granted the lease while it was alone, although only its partner had it
 	readAhead    time.Duration // see noteClocks
 

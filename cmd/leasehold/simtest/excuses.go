@@ -39,6 +39,8 @@ const (
 	slowestDisk = 500 * time.Millisecond
 	// lateExpiry is by how much a lease may end late (docs/internals/lease-ends.md, Overdue leases).
 	lateExpiry = 20 * time.Second
+	// overdueCheck is by how much subscribers may hear late that an overdue lease has ended (the same).
+	overdueCheck = 30 * time.Second
 	// keptEnds is for how long nodes report ended leases: active.catch_up, less a keepalive (docs/internals/protocol.md, Subscriptions).
 	keptEnds = 9 * time.Minute
 	// roundingSlack is by how much a lease may end early, because servers and answers have whole seconds.
@@ -210,6 +212,8 @@ func (p *pair) hadWrongClockSince(t time.Time) bool {
 // excuseStaleRoute returns why a router may keep a lease that the cluster has ended (docs/details/routes.md, Routes that no lease confirms).
 func (w *world) excuseStaleRoute(f *follower, l *lease) excuse {
 	switch {
+	case time.Since(f.stale[l]) < overdueCheck+bulkPatience && f.stale[l].After(l.expires.Add(lateExpiry)): // docs/internals/lease-ends.md
+		return "subscribers hear late of the end of an overdue lease"
 	case f != w.router.routes:
 	case f.missedEnds.After(l.began):
 		return "the cluster has forgotten the end of the lease, so its route stays until it would have run out"
@@ -246,6 +250,9 @@ func (p *pair) noteClocks() {
 			l, stampError := r.lease, time.Unix(r.stamp, 0).Sub(r.renewed.Truncate(time.Second))
 			if l.shownUntil.Add(roundingSlack).Before(l.until) && s.hasNewest(l) {
 				l.readAhead = max(l.readAhead, s.computer.clockOffset()-stampError)
+			}
+			if s.computer.clockOffset() < 0 && !l.givenUp.IsZero() { // older data looks new by this clock
+				p.skewed[address] = true
 			}
 			if p.skewed[address] && stampError == 0 && p.agreesOn(l) {
 				delete(p.skewed, address)

@@ -348,7 +348,7 @@ func (s *server) commit(r record) {
 		s.pair.skewed[r.lease.address] = true
 	}
 	if r.ended == 0 {
-		r.lease.unseenLoss = s.state >= alone && time.Since(s.stateSince) < askPause
+		r.lease.unseenLoss = s.state >= alone && s.delivered.Sub(s.stateSince) < askPause
 	}
 	if s.pair.dhcpd {
 		s.noteOwnTransaction(r)
