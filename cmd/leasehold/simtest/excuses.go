@@ -39,8 +39,6 @@ const (
 	slowestDisk = 500 * time.Millisecond
 	// lateExpiry is by how much a lease may end late (docs/internals/lease-ends.md, Overdue leases).
 	lateExpiry = 20 * time.Second
-	// overdueCheck is by how much subscribers may hear late that an overdue lease has ended (the same).
-	overdueCheck = 30 * time.Second
 	// keptEnds is for how long nodes report ended leases: active.catch_up, less a keepalive (docs/internals/protocol.md, Subscriptions).
 	keptEnds = 9 * time.Minute
 	// roundingSlack is by how much a lease may end early, because servers and answers have whole seconds.
@@ -212,8 +210,6 @@ func (p *pair) hadWrongClockSince(t time.Time) bool {
 // excuseStaleRoute returns why a router may keep a lease that the cluster has ended (docs/details/routes.md, Routes that no lease confirms).
 func (w *world) excuseStaleRoute(f *follower, l *lease) excuse {
 	switch {
-	case time.Since(f.stale[l]) < overdueCheck+bulkPatience && f.stale[l].After(l.expires.Add(lateExpiry)): // docs/internals/lease-ends.md
-		return "subscribers hear late of the end of an overdue lease"
 	case f != w.router.routes:
 	case f.missedEnds.After(l.began):
 		return "the cluster has forgotten the end of the lease, so its route stays until it would have run out"
@@ -292,7 +288,8 @@ func (w *world) excuseRefusal(n *node) excuse {
 func (s *server) proves() bool {
 	agent := s.pair.world.agents[s.index]
 	hasListed := s.state != stopped && time.Since(s.started) > askPause+bulkPatience
-	return s.writesFile() && agent.served.hasLasted(bulkPatience) && (s.pair.dhcpd || hasListed)
+	hasFile := s.state != stopped || s.fileSize() > 0
+	return hasFile && s.writesFile() && agent.served.hasLasted(bulkPatience) && (s.pair.dhcpd || hasListed)
 }
 
 // excuseIncomplete returns why an answer may be partial, or missing. All reasons of DHCPv4 are in docs/internals/proofs.md, A source in doubt.

@@ -328,6 +328,8 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 		if r.Level.KeepsNewer && isEarlier && e.Expiry() < old.Expiry() {
 			e.Valid = old.Valid
 		}
+	case r.Level.KeepsNewer && e.Stamp == old.Stamp && r.lacksAge(by, e): // an old lease would look newer than its successor
+		e.LastTransaction = old.LastTransaction
 	case isOlder || e.Stamp == old.Stamp && e.LastTransaction < old.LastTransaction+record.ExpiryRounding:
 		e.LastTransaction = old.LastTransaction
 	}

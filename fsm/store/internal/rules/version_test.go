@@ -197,6 +197,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			[][]report{at(a, seen, old, 0), at(a, seen, other, 0), at(b, seen, old, -60), at(b, seen, other, 0)}, other},
 		{"a clock is set back between a renewal and a move, and the partner's agent is late", pair, [][]report{
 			at(a, seen, version{1, 1, -4}, 4), at(a, seen, moved, 0), at(b, seen, version{1, 1, -4}, 0), at(b, seen, moved, 0)}, moved},
+		{"a standby that is behind repeats the old lease, before the new one is listed", pair,
+			[][]report{both(seen, old, 0), at(b, reloaded, old, -600), at(a, reloaded, other, 0)}, other},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 

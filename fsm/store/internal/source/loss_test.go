@@ -171,3 +171,17 @@ func TestOlderVersionsAtAllServersCountAsMissing(t *testing.T) {
 		t.Errorf("after the operator's word: %+v", s.Comparisons("x"))
 	}
 }
+
+func TestLostLeaseIsAnsweredWhileAllServersAreInMaintenance(t *testing.T) {
+	s := storetest.NewProving()
+	s.SetLevel(level.Max)
+	s.State6("x", storetest.Run("a", 1), storetest.Grant6(1, s.Now))
+	s.Looked("x", "a", proof.None)
+	s.Now += 15_000
+	s.State6("x", storetest.Run("a", 2))
+	s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Agent: "a", Maintenance: true})
+	s.LookAfter(10_000)
+	if e, ok := s.Active(1); !ok || e.GraceUntil <= s.Now {
+		t.Errorf("readers get %+v", e)
+	}
+}

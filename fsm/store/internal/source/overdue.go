@@ -141,7 +141,11 @@ type waiting struct {
 
 // waitingSources returns, for each source, what readers need to compute Entry.GraceUntil. It returns nil if no lease can be overdue.
 func (s *Set) waitingSources() []waiting {
-	if !slices.ContainsFunc(s.All, func(src *Source) bool { return src.GraceTime(s.Grace) > 0 && src.ProvenUntil() != record.Never }) {
+	mayBeOverdue := func(src *Source) bool {
+		hasLost := s.Level.KeepsNewer && src.Proof.lostAt != 0
+		return src.GraceTime(s.Grace) > 0 && (hasLost || src.ProvenUntil() != record.Never)
+	}
+	if !slices.ContainsFunc(s.All, mayBeOverdue) {
 		return nil
 	}
 	out := make([]waiting, len(s.All))
