@@ -154,7 +154,9 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 	case !p.ipv4 && p.anyServer(func(s *server) bool { return l.expires.Sub(s.resumed) < p.world.settings.lifetime/6+promptly }): // docs/internals/lease-ends.md
 		return "an agent was away until the released prefix was about to run out"
 	case p.anyServer(func(s *server) bool { return !s.hasDelivered(l.until) }) && l.unseenLoss, // docs/internals/lease-ends.md
-		p.anyServer(func(s *server) bool { return s.partner().resumed.After(l.until) && s.delivered.Before(s.partner().resumed.Add(-failover)) }):
+		p.anyServer(func(s *server) bool {
+			return s.partner().resumed.After(l.until) && s.delivered.Before(s.partner().resumed.Add(-failover))
+		}):
 		return "the absent server may have the lease too"
 	}
 	return ""
