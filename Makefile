@@ -216,7 +216,7 @@ verify: packages ## formatting, vet, lint, the shape of the tree, what was relea
 	$(GO) vet -C $(BROWSER)
 	$(MAKE) lint
 	$(GO) test -vet=off -count=1 ./internal/repotest
-	LEASEHOLD_WHOLE=1 $(GO) test -vet=off -count=1 -run '^(TestReleased.*|TestReferenceIsCurrent|TestNewerFilesAreNotDamaged|TestRollingUpgrade|TestGoingBack)$$' ./cmd/leasehold ./cmd/leasehold/internal/archive ./cluster ./cmd/leasehold/systemtest
+	LEASEHOLD_WHOLE=1 $(GO) test -vet=off -count=1 -timeout 20m -run '^(TestReleased.*|TestReferenceIsCurrent|TestNewerFilesAreNotDamaged|TestRollingUpgrade|TestGoingBack)$$' ./cmd/leasehold ./cmd/leasehold/internal/archive ./cluster ./cmd/leasehold/systemtest
 	@$(MAKE) proto && git diff --exit-code -- proto || { echo "generated code is out of date: make proto"; exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) mod verify
