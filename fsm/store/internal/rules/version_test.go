@@ -330,14 +330,16 @@ func TestOrderOfCatchingUpDoesNotMatter(t *testing.T) {
 }
 
 func TestLooksThatBeginBeforeTheirTicksEndAPresumedLease(t *testing.T) {
+	const late = 4000 // milliseconds, as on slow disks
 	s, v := newPairOfServers(), version{1, 1, 0}
 	s.play(0, seen, v, 0, 0)
+	s.Now += late
 	s.play(0, deleted, v, 0, 0)
-	for range 4 {
+	for range 10 {
+		s.Now += 1000
+		look := proof.Record{Source: 1, Agent: "b", Complete: s.Now - late, Partner: proof.Updated}
+		s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{look})
 		s.Settle()
-		s.Now += 950
-		s.Looked("x", "b", proof.Updated)
-		s.Now += 3000
 	}
 	if _, is := s.stored(v); is {
 		t.Error("the deleted lease stays")
