@@ -56,7 +56,7 @@ func TestSweepsAndOwnersAtRandom(t *testing.T) {
 			case "end":
 				s.say(source, second, given)
 				if k != nil && k.live && k.client == name && (source == k.owner.name || second >= k.second) {
-					k = &known{owner: reporter{name: source}, client: name, second: second}
+					k = &known{owner: reporter{name: source}, client: name, second: max(second, k.second)} // an end is never before its lease
 				} else if k != nil && k.client == name {
 					k.others = slices.DeleteFunc(k.others, isSource)
 				}
