@@ -52,5 +52,11 @@ func TestResyncWaitsForAMajority(t *testing.T) {
 	other.changes(1, leases(batches*1000, 1)...)
 	other.acked(1)
 	open()
-	agent.acked(batches + 1)
+	for acked := uint64(0); acked != batches+1; { // an agent that waits gets its last acknowledgement again
+		next := agent.answer().GetAck().GetSequence()
+		if next < max(acked, batches/2) {
+			t.Fatalf("batch %d is acknowledged after batch %d", next, acked)
+		}
+		acked = next
+	}
 }
