@@ -40,6 +40,9 @@ var _ Prober = (*Transport)(nil)
 
 const statusOctets = 3 + 3*8 // Leads, Lost and MayStand as 0 or 1; Term, LastTerm and LastIndex
 
+// manyProbes is a number of probes whose answers fill more than a jumbo frame.
+const manyProbes = 400
+
 func (s Status) append(dst []byte) []byte {
 	for _, flag := range [...]bool{s.Leads, s.Lost, s.MayStand} {
 		if dst = append(dst, 0); flag {
@@ -69,12 +72,18 @@ func (l *Layer) answerProbes(c net.Conn) {
 	if status == nil {
 		return
 	}
-	var buf [statusOctets]byte
+	var probes [manyProbes]byte
+	var answers []byte
 	for {
-		if _, err := io.ReadFull(c, buf[:1]); err != nil {
+		n, err := c.Read(probes[:])
+		if err != nil {
 			return // the other node has closed the connection, or is gone
 		}
-		if _, err := c.Write((*status)().append(buf[:0])); err != nil {
+		answers = answers[:0]
+		for s := (*status)(); n > 0; n-- {
+			answers = s.append(answers)
+		}
+		if _, err := c.Write(answers); err != nil {
 			return
 		}
 	}
@@ -102,6 +111,24 @@ func (t *Transport) Probe(ctx context.Context, id raft.ServerID, addr raft.Serve
 			return fmt.Errorf("wait for next probe: %w", err)
 		}
 	}
+}
+
+// ProbeLarge returns nil if packets of full size arrive from a server. If the line loses them, it returns an error when ctx ends. It uses a
+// connection of its own, because a lost packet holds up all that follows it.
+func (t *Transport) ProbeLarge(ctx context.Context, id raft.ServerID, addr raft.ServerAddress) error {
+	conn, err := t.layer.connect(ctx, target(id, addr), dialTimeout, magicProbe)
+	if err != nil {
+		return fmt.Errorf("connect: %w", err)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if _, err := conn.Write(make([]byte, manyProbes)); err != nil {
+		return fmt.Errorf("send probes: %w", err)
+	}
+	if _, err := io.CopyN(io.Discard, conn, manyProbes*statusOctets); err != nil {
+		return fmt.Errorf("read answers to probes: %w", err)
+	}
+	return nil
 }
 
 // staysOpen waits for d on a connection where no data is expected. It waits in a read, to notice immediately when the peer

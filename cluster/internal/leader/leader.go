@@ -78,7 +78,7 @@ type Leader struct {
 	editing chan struct{} // full while a document is changed
 
 	calledAt atomic.Int64 // the instant of the last NoteCall
-	gaveWay  atomic.Int32 // how often watchCalls has handed over since then
+	gaveWay  atomic.Int32 // how often watchReach has handed over since leases last reached this node
 }
 
 // New returns a Leader. It starts nothing.

@@ -12,17 +12,19 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/cluster/internal/survey"
 	"github.com/leasehold/leasehold/cluster/membership"
+	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
 // Leases reach the leader by gRPC, and Raft keeps a leader whose gRPC port is closed. A firewall may block only one direction, so the leader
-// cannot test that itself. Its followers call it, and it gives way if no call arrives and leases are missing.
+// cannot test that itself. Its followers call it, and it gives way if no call arrives and leases are missing. It also gives way if its
+// line loses large packets: a batch that never arrives makes no large entry, so Raft notices nothing.
 
 const (
 	callInterval = 3 * time.Second
 	callPatience = 15 * time.Second
-	// mostDoublings limits how far callPatience grows. If all gRPC ports are closed, another leader is no better.
+	// mostDoublings limits how far callPatience grows. If all nodes have the same fault, another leader is no better.
 	mostDoublings = 6
 )
 
@@ -38,24 +40,42 @@ func (l *Leader) CallLeaders(ctx context.Context) {
 }
 
 // NoteCall records that another node has reached this one by gRPC.
-func (l *Leader) NoteCall() {
-	l.calledAt.Store(int64(l.replica.Instant()))
-	l.gaveWay.Store(0)
-}
+func (l *Leader) NoteCall() { l.calledAt.Store(int64(l.replica.Instant())) }
 
-// watchCalls hands over leadership if no other node calls.
-func (t *term) watchCalls(ctx context.Context) {
+// watchReach hands over leadership if leases cannot reach this node for a while.
+func (t *term) watchReach(ctx context.Context) {
 	since := t.replica.Instant()
 	for routine.Pause(ctx, callInterval) {
-		since = max(since, time.Duration(t.calledAt.Load()))
+		why := "no other node reaches the leader's gRPC port"
+		if calledAt := time.Duration(t.calledAt.Load()); calledAt > since {
+			if !t.lacksAgent() || t.getsLargePackets(ctx) {
+				since = calledAt
+				t.gaveWay.Store(0)
+				continue
+			}
+			why = "the leader's line loses large packets (MTU)"
+		}
 		if t.replica.Instant()-since < callPatience<<min(t.gaveWay.Load(), mostDoublings) {
 			continue
 		}
-		if t.lacksAgent() && !t.hearsOlderNode(ctx) && t.giveWay(ctx, "no other node reaches the leader's gRPC port") {
+		if t.lacksAgent() && !t.hearsOlderNode(ctx) && t.giveWay(ctx, why) {
 			t.gaveWay.Add(1)
 		}
 		since = t.replica.Instant()
 	}
+}
+
+// getsLargePackets reports whether large packets arrive from any other member. It returns true if that cannot be tested.
+func (t *term) getsLargePackets(ctx context.Context) bool {
+	prober, ok := t.replica.Prober().(*transport.Transport)
+	if !ok || !fsm.SwitchesAt(t.sm.Level()).Probes {
+		return true
+	}
+	return slices.ContainsFunc(t.replica.Members(), func(m contract.Member) bool {
+		ctx, cancel := context.WithTimeout(ctx, callInterval)
+		defer cancel()
+		return m.ID != t.replica.ID() && prober.ProbeLarge(ctx, raft.ServerID(m.ID), raft.ServerAddress(m.RaftAddress)) == nil
+	})
 }
 
 // lacksAgent reports whether a source has not been complete lately. Otherwise all agents reach this leader, and they may not reach the next.

@@ -68,7 +68,7 @@ func (t *term) run(ctx context.Context, duty func(context.Context)) {
 	t.stage.Store(ready)
 	t.replica.Notify()
 	t.log.Info("node leads the cluster", "term", t.number)
-	for _, loop := range []func(context.Context){t.keepClock, t.keepList, t.maintain, duty, t.raiseLevel, t.keepCheckpoints, t.watchCalls, t.paceFeeders} {
+	for _, loop := range []func(context.Context){t.keepClock, t.keepList, t.maintain, duty, t.raiseLevel, t.keepCheckpoints, t.watchReach, t.paceFeeders} {
 		work.Go(func() { loop(ctx) })
 	}
 	work.Wait()
