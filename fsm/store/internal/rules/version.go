@@ -30,7 +30,7 @@ import (
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
 //	has just happened                                has no other holder         the report, whatever the clocks say
 //	is older by stamp, and by age or has none        any                         the stored lease
-//	is newer, by a stamp in the future               any                         the report
+//	is newer by its age, and by a future stamp       any                         the report
 //	any                                              has no other holder         the report
 //	any                                              has another holder          see winsAgainstHolder
 func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameClient bool) bool {
@@ -45,7 +45,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	other, holds := r.findHolders(old, e)
 	isHeld := other.Source != 0
 	continuesData := hadInSameData(by, old) || isInherited(old)
-	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient)
+	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient, !hasPastStamp && r.lacksAge(by, e))
 	isNoNews := by.IsStillListing() || order.isEarlier() || e.Stamp == endStamp
 	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 && order.isEarlier() // within a second or so, only the server's order tells
 	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy)
@@ -60,7 +60,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return true
 	case order.isOlder(), order.byStamp < 0 && r.lacksAge(by, e):
 		return false
-	case !isHeld, order.isNewer():
+	case !isHeld, order.isNewer() && !r.lacksAge(by, e):
 		return true
 	}
 	return r.winsAgainstHolder(by, old, e, other, holds, sameClient)
@@ -84,8 +84,8 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 	return latest != 0 && e.Expiry() > latest+record.ExpiryRounding
 }
 
-// lacksAge reports whether a listed lease is probably in the future of its agent's clock, as after a boot with a dead battery. The agent then
-// sends the age 0. A lease that really is so new gets its age in the next resync.
+// lacksAge reports whether a listed lease is probably in the future of its agent's clock, as after a boot with a dead battery. Its age is then
+// negative, and is stored as 0. A lease that really is so new gets its age in the next resync.
 func (r *Rules) lacksAge(by *source.Reporter, e *record.Entry) bool {
 	return by.IsStillListing() && e.LastTransaction > r.Clock-record.HalfSecond
 }
@@ -135,8 +135,9 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 	return r.sources.RunningAgent(holder.Source, holder.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
 }
 
-// findEndOf returns the stamp of the stored end of the reported lease e, or of a renewal of it. old is the newest entry of its address.
-func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool) (stamp uint32, found bool) {
+// findEndOf returns the stamp of the stored end of the reported lease e, or of a renewal of it. old is the newest entry of its address. isUndated
+// says that e lies in the future, so that no end can look newer.
+func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient, isUndated bool) (stamp uint32, found bool) {
 	if sameClient && bytes.Equal(e.Chain, old.Chain) { // the client is there, or has returned
 		return 0, false
 	}
@@ -144,7 +145,7 @@ func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool) (s
 	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
 		for end := range rec.All {
 			isEnd := end.State() != binding.Active && end.Holds(&address)
-			isNoOlder := int32(end.Stamp()-e.Stamp) >= 0 || end.LastTransaction() >= e.LastTransaction
+			isNoOlder := isUndated || int32(end.Stamp()-e.Stamp) >= 0 || end.LastTransaction() >= e.LastTransaction
 			if isEnd && isNoOlder && bytes.Equal(rec.Chain(end), e.Chain) {
 				stamp, found = end.Stamp(), true
 			}
@@ -161,7 +162,7 @@ func (r *Rules) isAtFormerPort(duid []byte, end, e *record.Entry) bool {
 	if !r.Level.KeepsNewer || !end.Ended() || end.Source != e.Source || !sameIA(end, e) || !compareVersions(e, end).isOlder() {
 		return false
 	}
-	_, hasMoved := r.findEndOf(duid, e, end, true)
+	_, hasMoved := r.findEndOf(duid, e, end, true, false)
 	return hasMoved
 }
 

@@ -199,6 +199,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			at(a, seen, version{1, 1, -4}, 4), at(a, seen, moved, 0), at(b, seen, version{1, 1, -4}, 0), at(b, seen, moved, 0)}, moved},
 		{"a standby that is behind repeats the old lease, before the new one is listed", pair,
 			[][]report{both(seen, old, 0), at(b, reloaded, old, -600), at(a, reloaded, other, 0)}, other},
+		{"a standby that is cut off lists an old client, whose stamp is in the future", pair,
+			[][]report{at(a, seen, other, 0), at(b, reloaded, oldAhead, 0)}, other},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 
@@ -206,6 +208,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"machines are rolled back with their clocks", single | pair | database, [][]report{both(seen, old, 0), both(seen, moved, 0), both(reloaded, old, -60)}, moved},
 		{"a restore of a lease whose stamp is in the future", single | pair | database,
 			[][]report{both(seen, oldAhead, 600), both(seen, moved, 0), both(reloaded, oldAhead, 0)}, moved},
+		{"the same, if that lease was renewed and given away", single | pair | database,
+			[][]report{both(seen, oldAhead, 600), both(seen, renewed, 0), both(seen, other, 0), both(reloaded, oldAhead, 0)}, other},
 		{"a power cut loses a move, and the clock's battery is dead", single | pair | database,
 			[][]report{both(seen, moved, 0), both(reloaded, old, -600)}, moved},
 		{"a synchronization prefers the old lease, by its stamp", pair,

@@ -18,6 +18,7 @@ const (
 	flagLinks
 	flagIPv4
 	flagRecalled
+	flagFirm
 )
 
 // maxSourceName bounds the name of a source in a snapshot.
@@ -35,13 +36,16 @@ func (v *View) AppendSources(b []byte) []byte {
 func appendSource(b []byte, src *Source) []byte {
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(src.Name)))
 	b = append(b, src.Name...)
-	b = append(b, src.DefaultGeneration, flagsOf(src.Resyncing, src.Sweeping, src.ResyncHasLinks, src.Family == binding.IPv4, src.Trust.recalled))
+	b = append(b, src.DefaultGeneration, flagsOf(src.Resyncing, src.Sweeping, src.ResyncHasLinks, src.Family == binding.IPv4, src.Trust.recalled, src.Trust.firmUntil != 0))
 	b = binary.LittleEndian.AppendUint64(b, uint64(src.LastResync))
 	b = record.AppendKey(b, &src.Swept)
 	if src.Family == binding.IPv4 {
 		b = binary.LittleEndian.AppendUint64(b, uint64(src.Trust.Vouched))
 		b = binary.LittleEndian.AppendUint64(b, uint64(src.Trust.LostUntil))
 		b = binary.LittleEndian.AppendUint32(b, src.Trust.longest)
+	}
+	if src.Trust.firmUntil != 0 {
+		b = binary.LittleEndian.AppendUint64(b, uint64(src.Trust.firmUntil))
 	}
 	return b
 }
@@ -70,6 +74,9 @@ func (s *Set) ReadSource(next func(n int) []byte) error {
 	if flags&flagIPv4 != 0 {
 		src.Family = binding.IPv4
 		src.Trust = trust{Vouched: readTime(), LostUntil: readTime(), longest: binary.LittleEndian.Uint32(next(4)), recalled: flags&flagRecalled != 0}
+	}
+	if flags&flagFirm != 0 {
+		src.Trust.firmUntil = readTime()
 	}
 	return nil
 }

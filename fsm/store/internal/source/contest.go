@@ -94,7 +94,7 @@ func (s *Set) addContest(x contest) {
 	default:
 		t := &s.At(x.source).Trust
 		t.LostUntil = max(t.LostUntil, min(x.until, s.Clock+record.KeepEarlyEndFor))
-		s.At(x.source).dismissWitnesses()
+		s.makeDoubtFirm(s.At(x.source))
 	}
 }
 

@@ -32,7 +32,8 @@ func (s *Set) Forget(src *Source, what Forget) {
 	src.comparing = nil
 	delete(src.Comparisons, what.Agent)
 	if what.Agent == "" {
-		src.Trust.LostUntil, src.Comparisons = 0, nil
+		src.Trust.endDoubt()
+		src.Comparisons = nil
 	}
 	if what == (Forget{}) {
 		src.Trust = trust{}
@@ -105,7 +106,8 @@ func (s *Set) forgetAgent(src *Source, name string, keep bool) {
 // because relays query leases by link.
 func (s *Set) retireSource(src *Source) {
 	src.Proof, src.Resyncing = completeness{Overdue: src.Proof.Overdue}, false
-	src.Trust.Vouched, src.Trust.LostUntil = 0, 0
+	src.Trust.Vouched = 0
+	src.Trust.endDoubt()
 	s.contests.removeIf(func(x contest) bool { return x.stale && x.source == src.Number })
 	if src.Family == binding.IPv4 {
 		s.Links.BeginSweep(src.Name)

@@ -56,8 +56,16 @@ func (src *Source) noteFound(old, e *record.Entry) {
 // That sweep ignores leases that were granted after the loss: the cluster has received those.
 func (src *Source) reviewLoss() {
 	if x := &src.Proof.suspicion; x.until == 0 && x.kept.any && !x.older {
-		x.until, src.Trust.LostUntil = src.Trust.LostUntil, 0
+		x.until, src.Trust.LostUntil = src.Trust.LostUntil, src.Trust.firmUntil
 		src.beginSweep()
+	}
+}
+
+// makeDoubtFirm lets the present doubt last its time. It is about leases that the cluster does not have, so the return of others proves nothing.
+func (s *Set) makeDoubtFirm(src *Source) {
+	src.dismissWitnesses()
+	if s.Level.FirmDoubt {
+		src.Trust.firmUntil = src.Trust.LostUntil
 	}
 }
 
@@ -83,7 +91,7 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 	switch {
 	case end.Lost && src.Family == binding.IPv4:
 		t.LostUntil = until
-		src.dismissWitnesses()
+		s.makeDoubtFirm(src)
 		return
 	case end.Lost && s.Level.KeepsLost:
 		src.Proof.lostAt = s.Clock
@@ -112,6 +120,9 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 	case wentBack, startedAnew, ageUnknown:
 		t.LostUntil = until
 		src.dismissWitnesses()
+		if a := src.Proof.agent(st.Agent); paired && a != nil && !a.sharesLeases() { // what its partner gives back lacks the newest leases
+			s.makeDoubtFirm(src)
+		}
 	case found.missing:
 		s.callWitnesses(src, st.Agent)
 		src.Proof.suspicion = suspicion{until: until, kept: found.kept, after: judged, began: record.Never}

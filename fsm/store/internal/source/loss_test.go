@@ -105,12 +105,13 @@ func TestOnlyASourceThatHasHadALeaseCanLoseOne(t *testing.T) {
 // While the agent a is away, b restarts without the newest lease.
 func TestPartnersAgentEndsASuspicion(t *testing.T) {
 	for name, tc := range map[string]struct {
-		before                        proof.Partner
-		restarts, lostFile, wantDoubt bool
+		before                                proof.Partner
+		restarts, lostFile, splits, wantDoubt bool
 	}{
 		"it returns":                   {before: proof.Updated},
 		"the pair was apart":           {before: proof.Apart, wantDoubt: true},
 		"its server has restarted too": {before: proof.Updated, restarts: true, wantDoubt: true},
+		"the pair has split since":     {before: proof.Updated, splits: true, wantDoubt: true},
 		"the file is new":              {before: proof.Updated, lostFile: true, wantDoubt: true},
 	} {
 		s := storetest.NewProving()
@@ -129,6 +130,9 @@ func TestPartnersAgentEndsASuspicion(t *testing.T) {
 		}
 		if s.Restart(t); tc.restarts {
 			resyncDated(s, storetest.Run("a", 4), 100, leases[0])
+		}
+		if tc.splits {
+			s.LookAlone(1, proof.Apart, "a")
 		}
 		if s.LookAfter(2000, "a", "b"); isInDoubt(s) != tc.wantDoubt {
 			t.Errorf("%s: in doubt: %v", name, !tc.wantDoubt)
@@ -183,5 +187,38 @@ func TestLostLeaseIsAnsweredWhileAllServersAreInMaintenance(t *testing.T) {
 	s.LookAfter(10_000)
 	if e, ok := s.Active(1); !ok || e.GraceUntil <= s.Now {
 		t.Errorf("readers get %+v", e)
+	}
+}
+
+// The server of b loses its file while no agent looks. Then the one lease that the cluster knows comes back.
+func TestWhichDoubtEndsWithRestoredData(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before              proof.Partner
+		saysLost, wantDoubt bool
+	}{
+		"the partner has all":             {before: proof.Updated},
+		"the server has served alone":     {before: proof.Apart, wantDoubt: true},
+		"the agent knows of other leases": {before: proof.Updated, saysLost: true, wantDoubt: true},
+	} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		lease := storetest.Host4("192.0.2.1", 1, s.Now)
+		resyncDated(s, storetest.Run("a", 1), 100, lease)
+		resyncDated(s, storetest.Run("b", 2), 100, lease)
+		s.LookAlone(3, tc.before, "a", "b")
+		s.Now += 20_000
+		empty := storetest.Run("b", 3)
+		empty.IPv4 = true
+		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", empty)
+		s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", empty.Epoch, store.StatementEnd{Dated: true, Lost: tc.saysLost, LongestLease: 7200})
+		s.Settle()
+		if s.LookAfter(2000, "b"); !isInDoubt(s) {
+			t.Errorf("%s: no doubt without the file", name)
+		}
+		s.Restart(t)
+		resyncDated(s, storetest.Run("b", 4), 100, lease)
+		if s.LookAfter(2000, "b"); isInDoubt(s) != tc.wantDoubt {
+			t.Errorf("%s: in doubt: %v", name, !tc.wantDoubt)
+		}
 	}
 }

@@ -237,7 +237,7 @@ func (s *Set) CloseResync(src *Source, epoch uint64, end ResyncEnd) bool {
 func (s *Set) judgeResync(src *Source, st *resync, end ResyncEnd) {
 	ipv4 := src.Family == binding.IPv4
 	if s.Level.Proofs && ipv4 && st.Once && st.All {
-		src.Trust.LostUntil = 0
+		src.Trust.endDoubt()
 	}
 	if st.All || len(src.Proof.agents) == 1 { // its only server no longer has them
 		s.contests.removeBefore(src.Number, st.began)

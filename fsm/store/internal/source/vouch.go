@@ -21,11 +21,14 @@ const VouchFor = 5 * time.Second
 type trust struct {
 	Vouched   binding.Time // end of the last vouch; 0 if there was none; never if a command made the resync, and no agent is expected
 	LostUntil binding.Time // until when leases may be valid that the server has lost, and the cluster never had
+	firmUntil binding.Time // the part of LostUntil that restored data does not end; from format level 14 on
 	longest   uint32       // the longest finite lease time that the source has reported, in seconds
 	recalled  bool         // whether the newest resync repeated a lease that was reported while the leader vouched, or there never was one
 }
 
 func (t *trust) holds(now binding.Time) bool { return t.LostUntil <= now && now < t.Vouched }
+
+func (t *trust) endDoubt() { t.LostUntil, t.firmUntil = 0, 0 }
 
 func (t *trust) NoteLeaseTime(valid uint32) {
 	if valid != binding.Infinity {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // A few missing leases raise no doubt while the partner's agent looks, because the partner has what its server granted (see wasWatched). After an
@@ -15,12 +16,12 @@ func (s *Set) callWitnesses(src *Source, agent string) {
 	isInDoubt := src.Trust.LostUntil > s.Clock || src.Proof.suspicion.until != 0
 	switch {
 	case !s.Level.SparesDoubt:
-	case suspect == nil || !suspect.informed():
+	case suspect == nil || !suspect.sharesLeases():
 		src.dismissWitnesses()
 	case !isInDoubt:
 		src.dismissWitnesses()
 		for _, a := range src.Proof.agents {
-			if a.Agent != agent && a.informed() && !a.InMaintenance() {
+			if a.Agent != agent && a.sharesLeases() && !a.InMaintenance() {
 				src.Proof.edit(a.Agent).witnessOf = src.memoryOf(a.Agent)
 			}
 		}
@@ -29,12 +30,19 @@ func (s *Set) callWitnesses(src *Source, agent string) {
 
 // hearWitness is called after a look of the agent a.
 func (src *Source) hearWitness(a *Agent) {
+	if !a.sharesLeases() { // its partner may have served alone
+		a.witnessOf = 0
+	}
 	hasSameData := a.witnessOf != 0 && a.witnessOf == src.memoryOf(a.Agent)
-	if hasSameData && a.informed() && a.Complete > src.LastResync && !src.Resyncing {
-		src.Trust.LostUntil, src.Proof.suspicion = 0, suspicion{}
+	if hasSameData && a.Complete > src.LastResync && !src.Resyncing {
+		src.Trust.endDoubt()
+		src.Proof.suspicion = suspicion{}
 		src.dismissWitnesses()
 	}
 }
+
+// sharesLeases reports whether the agent's server exchanged leases with its partner at the last look.
+func (a *Agent) sharesLeases() bool { return a.Partner == proof.Updated || a.Partner == proof.Shared }
 
 // dismissWitnesses lets the present doubt last its time.
 func (src *Source) dismissWitnesses() {
