@@ -60,7 +60,7 @@ func TestNewLeaderMakesUpASmallLagOnce(t *testing.T) {
 	for _, c := range []struct {
 		ahead, want binding.Time
 		v           clockAgreement
-	}{{900, 900, agreed}, {900, 0, disputed}, {2001, 0, agreed}, {-900, 0, agreed}} {
+	}{{900, 900, agreed}, {900, 0, disputed}, {8000, 8000, agreed}, {10_001, 0, agreed}, {-900, 0, agreed}} {
 		s := newStamper(start, 0)
 		s.catchUp(start+c.ahead, c.v, time.Minute, 0)
 		s.catchUp(start+1000, agreed, time.Minute, 0)

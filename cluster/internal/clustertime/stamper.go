@@ -25,8 +25,8 @@ type stamper struct {
 }
 
 // carriedLag is how far behind a new leader's clock may begin: its node may have applied the last entry long after that was stamped, as
-// after a restart. The leader makes that up in one step. If it slewed, the leases of its first seconds would end that much too early.
-const carriedLag = 2 * time.Second
+// after a restart or on slow disks. The leader makes that up in one step. If it slewed, the leases of its first seconds would end that much too early.
+const carriedLag = 10 * time.Second
 
 // newStamper makes the clock by which a new leader stamps log entries: it shows start at the instant at.
 func newStamper(start binding.Time, at time.Duration) *stamper {
