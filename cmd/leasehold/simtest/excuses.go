@@ -41,6 +41,8 @@ const (
 	lateExpiry = 20 * time.Second
 	// keptEnds is for how long nodes report ended leases: active.catch_up, less a keepalive (docs/internals/protocol.md, Subscriptions).
 	keptEnds = 9 * time.Minute
+	// leaderStep is how far a new leader may move cluster time towards the clocks of the nodes (docs/failures.md, Wrong clocks).
+	leaderStep = 10 * time.Second
 	// roundingSlack is by how much a lease may end early, because servers and answers have whole seconds.
 	roundingSlack = 3 * time.Second
 )
@@ -144,14 +146,19 @@ func (p *pair) isOnlyGrantedAgain(l *lease) bool {
 
 // excuseReleasedLease returns why an answer may still have a released lease that every server has removed.
 func (p *pair) excuseReleasedLease(l *lease) excuse {
+	wasAwayToTheEnd := func(s *server) bool {
+		return s.resumed.After(l.until) && l.expires.Sub(s.resumed) < p.world.settings.lifetime/6+promptly
+	}
 	switch {
 	case l.looksLost: // docs/internals/lease-ends.md, If a lease is missing in a resync
 		return "the release looks like a loss, because the server or its agent has restarted before it was delivered"
 	case p.hadWrongClockSince(l.began) && !p.dhcpd: // docs/failures.md, Wrong clocks
 		return "Kea may have deleted the lease only because its clock was set"
+	case !p.ipv4 && p.world.slowDisk.After(l.until) && time.Since(l.until) < time.Minute: // docs/failures.md, all disks are slow
+		return "a slow disk makes the look late that confirms a release"
 	case p.world.recovered.After(l.until): // docs/recovery.md
 		return "a recovery may have lost the release"
-	case !p.ipv4 && p.anyServer(func(s *server) bool { return l.expires.Sub(s.resumed) < p.world.settings.lifetime/6+promptly }): // docs/internals/lease-ends.md
+	case !p.ipv4 && p.anyServer(wasAwayToTheEnd): // docs/internals/lease-ends.md
 		return "an agent was away until the released prefix was about to run out"
 	case p.anyServer(func(s *server) bool { return !s.hasDelivered(l.until) }) && l.unseenLoss, // docs/internals/lease-ends.md
 		p.anyServer(func(s *server) bool {
@@ -172,7 +179,7 @@ func (p *pair) excuseExpiredLease(l *lease) excuse {
 		return "a server's clock was wrong, so the lease may stay for one more lifetime"
 	case w.hasHadWrongNodeClock() && time.Since(l.expires) < w.settings.lifetime/10+lateExpiry+bulkPatience: // the same
 		return "cluster time runs up to a tenth slow while it follows the clocks of the nodes"
-	case w.hasHadWrongNodeClock() && !slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.started.Before(l.renewed) && n.process != nil }): // the same
+	case w.hasHadWrongNodeClock() && w.allDown.After(l.renewed): // the same
 		return "cluster time has stood still while all nodes were down, because their clocks disagree"
 	case p.anyServer(func(s *server) bool { return !s.proves() }): // docs/internals/lease-ends.md, Overdue leases
 		return "an agent cannot read its server, so the lease is overdue"
@@ -195,10 +202,15 @@ func (p *pair) longestTransit(t time.Time) time.Duration {
 	return arrived.Sub(t)
 }
 
-// excuseWrongTime returns why an answer may give a lease another end than its server has (docs/failures.md, Wrong clocks).
-func (p *pair) excuseWrongTime(l *lease) excuse {
-	if p.hadWrongClockSince(l.renewed.Add(-p.world.settings.lifetime)) || p.world.hasHadWrongNodeClock() {
-		return "a wrong clock has moved the end of the lease"
+// excuseWrongTime returns why an answer may end a lease so much later than its server does (docs/failures.md, Wrong clocks).
+func (p *pair) excuseWrongTime(l *lease, late time.Duration) excuse {
+	w := p.world
+	hasDrifted := late.Abs() < w.settings.lifetime/10+leaderStep+p.longestTransit(l.renewed)
+	switch {
+	case p.hadWrongClockSince(l.renewed.Add(-w.settings.lifetime)):
+		return "a server's wrong clock has moved the end of the lease"
+	case w.hasHadWrongNodeClock() && (hasDrifted || slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.started.After(l.renewed) })):
+		return "a node's wrong clock has moved the end of the lease"
 	}
 	return p.excuseLostLease(l)
 }
@@ -225,7 +237,7 @@ func (w *world) excuseStaleRoute(f *follower, l *lease) excuse {
 // mayEndEarly reports whether a node may already have ended a lease that lasts until t, because cluster time has followed a wrong clock
 // (docs/failures.md, Wrong clocks).
 func (w *world) mayEndEarly(t time.Time) bool {
-	return !t.IsZero() && time.Until(t) < w.settings.lifetime/10 && w.hasHadWrongNodeClock()
+	return !t.IsZero() && time.Until(t) < w.settings.lifetime/10+leaderStep && w.hasHadWrongNodeClock()
 }
 
 // takesForRunOut reports whether a node that has started alone may take a lease that lasts until t for run out, because its clock is ahead
@@ -311,13 +323,17 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 		return "no server counts"
 	case w.longestSync() > wellDisk:
 		return "a slow disk makes looks late"
-	case p.anyServer(func(s *server) bool { return s.lost.After(s.delivered) }), time.Since(p.lossReported) < w.settings.lifetime+bulkPatience:
+	case p.anyServer(func(s *server) bool { return s.lost.After(s.delivered) }), time.Since(p.lossReported) < p.longestLease()+bulkPatience:
 		return "a server may have lost leases that no agent has read"
 	case p.isDisputed(a):
 		return "a server still has a lease that has ended at the other"
 	}
 	return ""
 }
+
+// longestLease returns how long a doubt may last (docs/internals/proofs.md, A source in doubt). A lease in dhcpd's file can have its start by
+// one server's clock, and its end by the other's.
+func (p *pair) longestLease() time.Duration { return p.world.settings.lifetime + p.widestSkew }
 
 // isDisputed reports whether the query concerns a lease that has ended, although a server has not removed it before it ran out.
 func (p *pair) isDisputed(a *answer) bool {

@@ -57,6 +57,12 @@ func (w *world) reaches(a, b *program, ports ...uint16) bool {
 
 // noteHealth continues or ends all spells. It is called every second, and after each change of a program, a line or a disk.
 func (w *world) noteHealth() {
+	if !slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.process != nil }) {
+		w.allDown = time.Now()
+	}
+	if w.longestSync() > wellDisk {
+		w.slowDisk = time.Now()
+	}
 	for i, n := range w.nodes {
 		a, b := w.others(i)
 		isMajority := a.isWell() && b.isWell() && w.reaches(a.program, b.program, raftPort, grpcPort)

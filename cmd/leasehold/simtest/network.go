@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"context"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -117,6 +118,12 @@ func (n *network) halfWorks(a, b *machine) bool {
 	ports := []uint16{raftPort, grpcPort, leasequeryPort}
 	return slices.ContainsFunc(ports, func(port uint16) bool { return !n.isWhole(a, b, port) }) &&
 		slices.ContainsFunc(ports, func(port uint16) bool { return n.isOpen(a, b, port) })
+}
+
+func (n *network) losesLargePackets() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.ContainsFunc(slices.Collect(maps.Values(n.cuts)), func(c *cut) bool { return c.largeOnly })
 }
 
 func (n *network) hasCut() bool {

@@ -150,7 +150,6 @@ func (n *node) sync(ctx context.Context, p *process) error {
 func (w *world) setDisk(n *node, d disk) {
 	w.with(func() {
 		n.disk.Store(&d)
-		w.clockLag = max(w.clockLag, syncsOfAChange*d.delay)
 		w.troubleNode(n)
 		w.noteHealth()
 	})

@@ -33,6 +33,7 @@ type pair struct {
 	skewed       map[netip.Addr]bool // the addresses with a transaction that a wrong clock has dated: see noteClocks
 	lossReported time.Time           // when the cluster last had to learn that a server may have lost leases
 	lossNoticed  time.Time           // when the cluster last said so
+	widestSkew   time.Duration       // the most by which the clocks of two paired dhcpd have differed
 	lostUntil    binding.Time        // until when it is then in doubt
 }
 
@@ -211,12 +212,14 @@ func (p *pair) tick() {
 // talk brings the servers together if they can hear each other, and reports whether they do.
 func (p *pair) talk() bool {
 	a, b := p.servers[0], p.servers[1]
-	isSkewed := (a.computer.clockOffset() - b.computer.clockOffset()).Abs() > largestSkew
+	skew := (a.computer.clockOffset() - b.computer.clockOffset()).Abs()
+	isSkewed := skew > largestSkew
 	arePaired := a.state == paired && b.state == paired
 	switch {
 	case !p.isConnected(), p.dhcpd && isSkewed && !arePaired:
 		return false
 	case p.dhcpd:
+		p.widestSkew = max(p.widestSkew, skew)
 		p.connectDhcpd()
 	case isSkewed:
 		if !p.isTerminated() {
@@ -311,6 +314,7 @@ func (s *server) store(r record) {
 	if r.ended != 0 {
 		delete(s.records, l.address)
 		l.removed[s] = time.Now()
+		l.looksLost = l.looksLost || (old.lease != l && s.lost.After(l.renewed)) // it has lost the lease, so its file shows no release of it
 		s.append(s.format(r, released))
 		s.dropCircuit(l.address)
 		return

@@ -50,7 +50,7 @@ func describeUDP(a *answer) string {
 	return "lease"
 }
 
-// askReadiness asks /readyz. It leaves out the reasons that come and go with each election.
+// askReadiness asks /readyz. It leaves out the reasons that come and go from second to second.
 func (w *world) askReadiness(n *node) string {
 	body, err := w.get(n, "/readyz")
 	if err != nil {
@@ -62,7 +62,9 @@ func (w *world) askReadiness(n *node) string {
 	}
 	kinds := []string{"not ready"}
 	for _, r := range reasons {
-		if kind := notready.KindOf(r); kind != notready.NoLeader {
+		kind := notready.KindOf(r)
+		flickers := kind == notready.Isolated && w.network.losesLargePackets() // a connection works until it carries one
+		if kind != notready.NoLeader && !flickers {
 			kinds = append(kinds, string(kind))
 		}
 	}
@@ -145,11 +147,12 @@ func (w *world) showRouter() []string {
 // calm waits until every node and the router have exactly the leases in use. All faults must have been mended before. A lease that a server
 // still has, or has lost, may stay until it runs out, and one lifetime longer (docs/internals/lease-ends.md).
 func (w *world) calm() {
-	w.with(func() { w.churn = false })
+	var doubt time.Duration
+	w.with(func() { w.churn, doubt = false, min(w.pairs[1].longestLease(), w.settings.lifetime+time.Hour) })
 	pause(w.ctx, takeOver)
 	w.changeCustomers("join", 1) // a long outage of the servers may have left none
 	pause(w.ctx, 2*failover)     // so that the judges demand all that the servers have, before it is renewed
-	for limit := time.Now().Add(2*w.settings.lifetime + routesPoll); !w.hasFailed(); pause(w.ctx, 7*time.Second) {
+	for limit := time.Now().Add(w.settings.lifetime + doubt + routesPoll); !w.hasFailed(); pause(w.ctx, 7*time.Second) {
 		wrong := ""
 		w.with(func() {
 			if slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.isNew }) {

@@ -59,7 +59,8 @@ type world struct {
 	majorities  [3]spell            // by the node that is left out: the other two are well, and reach each other
 	electing    time.Time           // until then the nodes may be replacing their leader
 	nodeTrouble time.Time           // when the line, disk or power supply of a node last changed, or it was frozen or thawed
-	clockLag    time.Duration       // by how much slow disks may have held cluster time back (docs/failures.md)
+	slowDisk    time.Time           // when a disk was slow for the last time
+	allDown     time.Time           // when no node ran for the last time
 	recovered   time.Time           // when the cluster was last recovered
 	states      map[uint64][32]byte // the hashes of the nodes' states, by the index of their newest entries
 }
