@@ -48,6 +48,7 @@ func (f *follower) checkFormer() error {
 	const cause = "dnsmasq has written leases to a file that was replaced"
 	for _, w := range o.watches {
 		wrote := func() {
+			f.resyncDue = f.resyncDue || o.written == nil // this agent may not see dnsmasq stop
 			o.written = w
 			f.source.known.loss.Note(loss.Lost, cause)
 		}
