@@ -52,7 +52,8 @@ type Agent struct {
 	hasInstance bool       // whether the operator has set Config.Instance
 	server      ServerName // the DHCP server's name in the current epoch
 
-	leftOut look.LeftOut // the leases that the cluster has refused
+	leftOut     look.LeftOut // the leases that the cluster has refused
+	undelivered undelivered  // between two epochs; during one, its sink has it
 
 	refusalLogLimit *rate.Limiter // limits the log lines about refused changes
 

@@ -55,6 +55,8 @@ type batch struct {
 	taken   time.Time  // the reference time of the ages in the body
 	mayWait bool       // whether it has only renewals, and is not full
 	altered []leaseKey // see sentLeases
+	memory  uint64     // the Statement.Memory of its changes
+	lost    bool       // whether it ends a resync that says Statement.Lost
 
 	receipts []chan struct{} // to be closed when this batch and all before it are acknowledged
 }
@@ -121,7 +123,7 @@ func (b *batch) records(yield func(record []byte) bool) {
 // filter returns a new batch with the changes of b for which keep returns true. The index i starts at 0. The ages stay the same.
 func (b *batch) filter(keep func(i int) bool) *batch {
 	var body []byte
-	out := &batch{content: changes, taken: b.taken}
+	out := &batch{content: changes, taken: b.taken, memory: b.memory}
 	i := 0
 	for record := range b.records {
 		if keep(i) {

@@ -99,6 +99,8 @@ type sink struct {
 	urgent     bool // whether the current batch has more than renewals
 	sent       sentLeases
 
+	undelivered undelivered // until a resync has ended
+
 	resync       Statement // the description of the newest resync
 	oldest       *int64    // time of the server's oldest transaction, from DataSince; nil if unknown
 	expiredUntil int64     // from ExpiredUntil; 0 if unknown
@@ -132,9 +134,19 @@ func (s *sink) EndResync(ctx context.Context) error {
 		return errClockSet
 	}
 	now := s.now()
+	if !s.resync.Lost && s.undelivered.showsLoss(s.resync, now) {
+		s.resync.Lost = true
+		s.config.Logger.Warn("the DHCP server may have lost leases; reporting that to the cluster", "source", s.config.Source,
+			"cause", "the server lacks leases that the cluster has lost or never got")
+	}
 	body := s.resync.encodeEnd(now, s.oldest, s.expiredUntil)
 	s.oldest, s.expiredUntil, s.resyncing = nil, 0, false
-	return s.window.push(ctx, &batch{content: resyncEnd, body: mem.SliceBuffer(body), taken: now, tally: tally{resyncs: 1}})
+	end := &batch{content: resyncEnd, body: mem.SliceBuffer(body), taken: now, tally: tally{resyncs: 1}, lost: s.resync.Lost}
+	if err := s.window.push(ctx, end); err != nil {
+		return err
+	}
+	s.undelivered = undelivered{}
+	return nil
 }
 
 // Now returns when the current batch was begun.
@@ -155,6 +167,7 @@ func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
 		s.leftOut.Remove(prefixOf(c))
 	}
 	taken := s.Now()
+	s.undelivered.settle(c, taken)
 	lease, lease4 := c.GetUpsert(), c.GetUpsert4()
 	var size int
 	switch {
@@ -210,7 +223,7 @@ func (s *sink) Flush(ctx context.Context) error {
 	if s.body == nil || len(*s.body) == 0 {
 		return nil
 	}
-	b := &batch{content: changes, body: s.takeBody(), tally: s.tally, taken: s.taken, mayWait: !s.urgent, altered: s.sent.altered}
+	b := &batch{content: changes, body: s.takeBody(), tally: s.tally, taken: s.taken, mayWait: !s.urgent, altered: s.sent.altered, memory: s.resync.Memory}
 	s.tally, s.urgent, s.sent.altered = tally{}, false, nil
 	s.onChanges(s.taken)
 	if s.onLeaseChanges != nil && !s.resyncing && b.tally.leases+b.tally.ends > 0 {

@@ -20,6 +20,7 @@ type window struct {
 	limit int // the maximum memory size of all pending batches, in octets
 
 	mu             sync.Mutex
+	history        history
 	pending        []*batch
 	held           heldBatches
 	base           uint64 // sequence number of pending[0]
@@ -137,6 +138,9 @@ func (w *window) take() (*batch, uint64) {
 func (w *window) resume(applied uint64, allowed int) (tally, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if applied+1 < w.base {
+		w.history.lacking = int(min(w.base-1-applied, uint64(len(w.history.batches))))
+	}
 	if applied+1 < w.base || applied > w.sent {
 		return tally{}, fmt.Errorf("the node says that its newest batch is %d, which is not between %d and %d: %w", applied, w.base-1, w.sent, errEpochLost)
 	}
@@ -170,7 +174,7 @@ func (w *window) drop(n int) (sum tally) {
 			w.octetsInFlight -= b.wireSize()
 		}
 		b.closeReceipts()
-		b.body.Free()
+		w.history.add(b)
 	}
 	clear(w.pending[:n])
 	w.pending = w.pending[n:]

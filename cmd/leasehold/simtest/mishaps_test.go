@@ -27,11 +27,14 @@ var mishaps = []struct {
 }{
 	{"unwritten", "block-file dhcp1; wait 8s; customers join 2; wait 4s", "stop dhcp1; start dhcp1", false},
 	{"replaced", "edit-file dhcp1; wait 4s; customers join 2; wait 4s", "stop dhcp1; start dhcp1", false},
+	{"replaced-then-unread", "edit-file dhcp1; wait 4s; customers join 2; wait 4s", "stop agent1; stop dhcp1; start dhcp1; start agent1", false},
 	{"emptied", "customers join 2; wait 2s; stop dhcp1; lose dhcp1", "start dhcp1", false},
 	{"restored", "backup dhcp1; customers join 2; wait 2s; stop dhcp1; restore dhcp1", "start dhcp1", false},
 	{"clock-forward", "clock server1 1h; wait 6s", "clock server1 0s", false},
 	{"clock-back", "clock server1 -1h; customers join 2; wait 6s", "clock server1 0s", false},
 	{"restart", "customers join 2; wait 2s; stop dhcp1", "start dhcp1", true},
+	// Customers take turns, so the new holder releases the address. Its last record then does not show the end of the first lease.
+	{"released-twice", "customers hand-over 1; wait 2s; customers move 3; wait 2s; customers release 1; wait 2s", "", true},
 	{"cleanup", "customers join 2; customers release 1; wait 2s; clean-up dhcp1; wait 6s", "", true},
 }
 
@@ -42,17 +45,22 @@ var circumstances = []struct{ name, before, between, after string }{
 	{name: "restart", between: "stop agent1; start agent1; wait 5s"},
 	// node3 misses a batch. So after the recovery the agent must begin anew, and drops what was not acknowledged.
 	{name: "away", before: "stop node3; customers join 1; wait 2s; stop node1 node2", after: "recover node3; start node1 node2 node3; wait 15s"},
+	// The cluster acknowledges everything, and then loses it.
+	{name: "forgotten", before: "stop node3", after: "wait 2s; stop node1 node2; recover node3; start node1 node2 node3; wait 15s"},
 }
 
 // limits are the cells that cannot hold, by the ends of their names. Each has its words in docs/internals/proofs.md. The judges still watch them.
 var limits = map[string]string{
-	"restored/away":         lostTwice,
-	"clock-back/away":       lostTwice,
-	"dhcpd/replaced/away":   lostTwice,
-	"kea-file/cleanup/away": "It looks the same if the newest lease was released in that time",
+	"replaced-then-unread/away":      lostByAll,
+	"replaced-then-unread/forgotten": lostByAll,
+	"kea-file/cleanup/away":          looksLost,
+	"kea-file/cleanup/forgotten":     looksLost,
 }
 
-const lostTwice = "a lease that both the server and a recovered cluster have lost"
+const (
+	lostByAll = "Nobody may notice such a lease if the agent has restarted too"
+	looksLost = "It looks the same if the newest lease was released in that time"
+)
 
 var completeIPv4 = regexp.MustCompile(`IPv4 complete (\d+) of (\d+)(.*)`)
 
@@ -70,6 +78,13 @@ func TestMishaps(t *testing.T) {
 				})
 			}
 		}
+	}
+	// While no agent runs, both Keas store an older version over the fifth lease, which the cluster has never had, and drop it.
+	for _, s := range sources[:2] {
+		t.Run(s.name+"/overwritten/pair", func(t *testing.T) {
+			playCell(t, false, s.settings, "set servers 2; stop agent1 agent2; customers join 1; customers move 4; wait 2s",
+				"clock server1,server2 -1h; customers move 1; clock server1,server2 0s; wait 3s; start agent1 agent2")
+		})
 	}
 }
 
