@@ -33,7 +33,7 @@ type Begin struct {
 	// SQL means that Kea's leases are in an SQL database, which may lose the newest ones while Kea keeps running, or that Kea has lost some in
 	// this way. So a lease that Kea does not find may be lost, and need not have ended.
 	SQL bool
-	// Overwritten has each running IPv4 lease after which the lease file has an older lease of the same address. Kea has only the older.
+	// Overwritten has each running lease after which the lease file has an older lease of the same address. Kea has only the older.
 	Overwritten []LeaseID
 
 	Database uint64 // of a Journal that reads an SQL database itself: see feed.Proof. It replaces Setup.Database
@@ -42,9 +42,9 @@ type Begin struct {
 	Informed bool   // Kea gets the leases of its HA partner, if it has one
 }
 
-// LeaseID names one version of an IPv4 lease.
+// LeaseID names one version of a lease.
 type LeaseID struct {
-	Address     [4]byte
+	Address     [16]byte
 	Transaction uint32 // seconds since 1970
 }
 

@@ -33,10 +33,10 @@ type FileIndex struct {
 	Last     map[[16]byte]place // by address alone, as in Kea: an address is never leased and a delegated prefix at once
 	Ends     bool               // whether Last also has lines that say that an address is not leased: true for a Follower
 	shared   shared.Leases[struct{}]
-	ranOut   map[[16]byte]int64       // the expiry time of each address whose last line has a lease that expired between since and now
-	released map[[16]byte]bool        // IPv4 addresses whose line in Last is a release
-	leased   map[[4]byte]runningLease // the newest running lease of each IPv4 address; nil turns noteOrder off
-	since    int64                    // the start of the period that ranOut covers, in seconds since 1970; if it is 0, ranOut stays empty
+	ranOut   map[[16]byte]int64        // the expiry time of each address whose last line has a lease that expired between since and now
+	released map[[16]byte]bool         // IPv4 addresses whose line in Last is a release
+	leased   map[[16]byte]runningLease // the newest running lease of each address; nil turns noteOrder off
+	since    int64                     // the start of the period that ranOut covers, in seconds since 1970; if it is 0, ranOut stays empty
 	now      int64
 	Totals   Totals
 	oldest   int64           // the oldest transaction of all lines, in seconds since 1970; 0 if there is none
@@ -150,7 +150,7 @@ type runningLease struct {
 	overwritten bool   // a later line has an older lease
 }
 
-// clientOf returns a checksum of the client of an IPv4 lease, which needs less memory than its identifiers.
+// clientOf returns a checksum of the client of a lease, which needs less memory than its identifiers.
 func clientOf(r *record.Row) uint32 {
 	return crc32.Update(crc32.ChecksumIEEE(r.DUID), crc32.IEEETable, r.ClientID)
 }
@@ -161,16 +161,16 @@ func (l runningLease) rebindsAt() int64 { return int64(l.transaction) + int64(l.
 // maxPartnerSkew is how many seconds the clock of Kea's HA partner may be ahead. Beyond that the two exchange no leases.
 const maxPartnerSkew = 60
 
-// noteOrder notes whether a line replaces a running IPv4 lease by an older one. This happens after Kea's connection to its HA partner was cut: Kea stores the
+// noteOrder notes whether a line replaces a running lease by an older one. This happens after Kea's connection to its HA partner was cut: Kea stores the
 // partner's late updates even over newer leases. A difference of one second is ignored, because Kea's threads may write such lines out of order.
 //
 // A renewal after Kea's clock was set back looks the same. So an older lease of the same client does not count if the newer one is dated in the
 // future, or if the older one still runs, and lasts until the client must have asked again.
 func (s *FileIndex) noteOrder(r *record.Row) {
-	if s.leased == nil || !r.IPv4() {
+	if s.leased == nil {
 		return
 	}
-	key := r.Prefix.Addr().As4()
+	key := r.Prefix.Addr().As16()
 	newest, client := s.leased[key], clientOf(r)
 	sameClient := r.Leased() && client == newest.client
 	clockWasAhead := sameClient && int64(newest.transaction) > s.now+maxPartnerSkew
@@ -185,7 +185,7 @@ func (s *FileIndex) noteOrder(r *record.Row) {
 	}
 }
 
-// findOverwritten returns the running IPv4 leases that an older lease has replaced in the file, as recorded by noteOrder.
+// findOverwritten returns the running leases that an older lease has replaced in the file, as recorded by noteOrder.
 func (s *FileIndex) findOverwritten() (found []input.LeaseID) {
 	for address, l := range s.leased {
 		if l.overwritten {

@@ -39,7 +39,7 @@ func TestLateUpdateOverwritesARunningLease(t *testing.T) {
 		"of a lease that has run out":  {[]record.Row{lease(890), lease(850)}, false},
 	} {
 		s := NewFileIndex(nil)
-		s.now, s.leased = now, map[[4]byte]runningLease{}
+		s.now, s.leased = now, map[[16]byte]runningLease{}
 		for _, r := range c.rows {
 			s.noteOrder(&r)
 		}
