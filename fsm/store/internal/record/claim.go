@@ -155,3 +155,13 @@ func (x *Claim) SetHolds(owner *Claim, holds bool) {
 		x.expires--
 	}
 }
+
+// IsInherited reports whether the owner of a lease has never reported its version. It then has a claim of its own beside the lease.
+func (e *Entry) IsInherited() bool {
+	for x := range e.OtherClaims.All {
+		if x.Source == e.Source && x.Generation == e.Generation {
+			return true
+		}
+	}
+	return false
+}

@@ -156,7 +156,7 @@ func (r *Rules) heldVersionWins(by *source.Reporter, duid []byte, old, e *record
 	other, holds := r.findHolders(old, e)
 	switch {
 	case other.Source == 0:
-		if order >= 0 || isLater || isInherited(old) || !by.IsOfOtherServer(old) {
+		if order >= 0 || isLater || old.IsInherited() || !by.IsOfOtherServer(old) {
 			return true
 		}
 		// The server may have lost data, as by the restoration of a backup, so it does not take its word back by listing a lease that is older in

@@ -28,6 +28,7 @@ import (
 //	still runs                                       has no holder, has run out  the report
 //	may be old data, and was seen to end             any                         the stored lease, whatever the clocks say
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
+//	the same, with a newer stamp                     any                         the report
 //	has just happened                                has no other holder         the report, whatever the clocks say
 //	is older by stamp, and by age or has none        any                         the stored lease
 //	is newer by its age, and by a future stamp       any                         the report
@@ -44,7 +45,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	}
 	other, holds := r.findHolders(old, e)
 	isHeld := other.Source != 0
-	continuesData := hadInSameData(by, old) || isInherited(old)
+	continuesData := hadInSameData(by, old) || old.IsInherited()
 	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient, !hasPastStamp && r.lacksAge(by, e))
 	isNoNews := by.IsStillListing() || order.isEarlier() || e.Stamp == endStamp
 	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 && order.isEarlier() // within a second or so, only the server's order tells
@@ -54,7 +55,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return true
 	case mayBeOldData && hasEnded:
 		return false
-	case !isHeld && continuesData:
+	case continuesData && (!isHeld || (holds && order.byStamp > 0)):
 		return true
 	case !isHeld && r.hasJustHappened(by, old, e, sameClient):
 		return true
@@ -220,7 +221,7 @@ func sameGrant(x, y *record.Entry) bool {
 func (r *Rules) findHolders(old, report *record.Entry) (other record.Claim, holds bool) {
 	owner, reporter := old.OwnerClaim(), r.sources.RunningAgent(report.Source, report.Generation)
 	for x := range old.Claims {
-		if x.Source != old.Source || x.Expiry() != owner.Expiry() || x.Generation == old.Generation && isInherited(old) {
+		if x.Source != old.Source || x.Expiry() != owner.Expiry() || x.Generation == old.Generation && old.IsInherited() {
 			continue
 		}
 		switch a := r.sources.RunningAgent(x.Source, x.Generation); {
@@ -232,16 +233,6 @@ func (r *Rules) findHolders(old, report *record.Entry) (other record.Claim, hold
 		}
 	}
 	return other, holds
-}
-
-// isInherited reports whether the owner of a lease has never reported its version.
-func isInherited(e *record.Entry) bool {
-	for x := range e.OtherClaims.All {
-		if x.Source == e.Source && x.Generation == e.Generation {
-			return true
-		}
-	}
-	return false
 }
 
 // noteInherited is called when the lease e has passed to the server with the claim heir. That server may have another version, or none.
@@ -276,7 +267,7 @@ func (r *Rules) claimsAfterWin(e, old *record.Entry) record.Claim {
 		claims = r.claimsExcept(&old.OtherClaims, e, old)
 	}
 	return r.markHolders(claims, e, func(x record.Claim) bool {
-		return isCopy && x.Expiry() == held.Expiry() && (x.Generation != old.Generation || !isInherited(old))
+		return isCopy && x.Expiry() == held.Expiry() && (x.Generation != old.Generation || !old.IsInherited())
 	})
 }
 
@@ -306,7 +297,7 @@ func (r *Rules) passToOtherHolder(key record.EntryKey, stored, loser *record.Ent
 // disown is called when the owner of the stored lease has overwritten it with old data. Its next resync lacks the lease, and must not end it.
 func (r *Rules) disown(by *source.Reporter, stored *table.Stored) {
 	old := &stored.Entry
-	if !r.Level.KeepsNewer || old.Source != by.Number || by.IsOfOtherServer(old) || isInherited(old) {
+	if !r.Level.KeepsNewer || old.Source != by.Number || by.IsOfOtherServer(old) || old.IsInherited() {
 		return
 	}
 	if heir, _ := r.findHolders(old, old); heir.Source == 0 { // otherwise noteLoser passes the lease on

@@ -201,6 +201,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			[][]report{both(seen, old, 0), at(b, reloaded, old, -600), at(a, reloaded, other, 0)}, other},
 		{"a standby that is cut off lists an old client, whose stamp is in the future", pair,
 			[][]report{at(a, seen, other, 0), at(b, reloaded, oldAhead, 0)}, other},
+		{"a server boots behind and is the first to list a lease, which its partner has since given away", pair,
+			[][]report{at(a, reloaded, old, -59), at(b, seen, old, 0), at(b, listed, other, 0)}, other},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 

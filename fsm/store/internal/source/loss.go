@@ -164,7 +164,7 @@ func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 	for _, a := range src.Proof.agents {
 		partner := !a.InMaintenance() && (a.informed() || s.Level.ClaimsPerServer && a.Partner == proof.Apart) // a server that restarts is apart until it has synchronized
 		looking := a.Complete.Add(VouchFor) > st.began || s.Level.ClaimsPerServer && a.Polls
-		watchedByPartner := a.Agent != st.Agent && partner && looking
+		watchedByPartner := a.Agent != st.Agent && partner && looking && !(s.Level.FirmDoubt && src.wereBothAway(st, a.Agent))
 		if watchedByPartner || a.Agent == st.Agent && a.returning() {
 			return true
 		}
@@ -173,6 +173,17 @@ func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 		sameData := x.Epoch == st.Epoch && st.Memory == 0 || x.Memory == st.Memory && st.Memory != 0
 		return x.gen != st.gen && x.began <= since && sameData
 	})
+}
+
+// wereBothAway reports whether the agent of st has restarted, and its partner has made a resync just after that agent's last look. wasWatched has
+// then taken the agent for a watcher, although it was gone.
+func (src *Source) wereBothAway(st *resync, partner string) bool {
+	own := src.Proof.agent(st.Agent)
+	ranBefore := func(x resync) bool { return x.Epoch == st.Epoch && x.began <= own.Complete }
+	reliedOnIt := func(x resync) bool {
+		return x.Agent == partner && x.began > own.Complete && x.began < own.Complete.Add(VouchFor)
+	}
+	return own != nil && !slices.ContainsFunc(src.resyncs, ranBefore) && slices.ContainsFunc(src.resyncs, reliedOnIt)
 }
 
 // NoteKept checks whether a lease that the sweep keeps is evidence of a loss (see suspicion). If so, the source is in doubt.

@@ -222,3 +222,18 @@ func TestWhichDoubtEndsWithRestoredData(t *testing.T) {
 		}
 	}
 }
+
+// Only b gets a renewal, and then deletes the lease. The server of a restarts with the version that it has always had.
+func TestInheritedVersionShowsNoLoss(t *testing.T) {
+	s := storetest.NewProving()
+	s.SetLevel(level.Max)
+	lease, renewal := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
+	resyncDated(s, storetest.Run("a", 1), 100, lease)
+	resyncDated(s, storetest.Run("b", 2), 100, lease)
+	s.LookAlone(3, proof.Apart, "a", "b")
+	s.Send("x", storetest.Run("b", 2).Epoch, renewal, s.EndOf(renewal, binding.Deleted))
+	s.Now += 20_000
+	if resyncDated(s, storetest.Run("a", 3), 100, lease); isInDoubt(s) {
+		t.Error("the source is in doubt")
+	}
+}

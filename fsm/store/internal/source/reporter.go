@@ -17,12 +17,13 @@ type Reporter struct {
 	awaitsResync  bool    // whether it has made no resync yet, although the source's agents make them
 	notesExpiry   bool    // see repeats.firstExpiry
 	comparesHosts bool    // see mayReplace
+	sparesHeirs   bool    // whether the version of an inherited lease says nothing about its owner
 }
 
 // ReporterOf returns the session of a source with this epoch.
 func (s *Set) ReporterOf(src *Source, epoch uint64) Reporter {
 	by := Reporter{Source: src, Generation: src.DefaultGeneration, Session: sessionOf(epoch), comparesHosts: s.Level.SignsPerServer,
-		notesExpiry: s.Level.SparesReplaced}
+		notesExpiry: s.Level.SparesReplaced, sparesHeirs: s.Level.SparesDoubt}
 	if !s.Level.ResyncsPerSession {
 		return by
 	}
@@ -107,6 +108,9 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 	switch d := int32(e.Stamp - old.Stamp); {
 	case d < 0:
 		p.wentBack = true
+		if by.sparesHeirs && old.IsInherited() { // only its partner has had the newer version
+			return
+		}
 		if of := by.resyncOf(old.Generation); len(by.Proof.agents) > 0 && of != nil && !of.isOfOtherAgent(by.Resync.Agent) {
 			by.Proof.wentBack = true
 		}

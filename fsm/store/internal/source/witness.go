@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
@@ -22,7 +23,7 @@ func (s *Set) callWitnesses(src *Source, agent string) {
 		src.dismissWitnesses()
 		for _, a := range src.Proof.agents {
 			if a.Agent != agent && a.sharesLeases() && !a.InMaintenance() {
-				src.Proof.edit(a.Agent).witnessOf = src.memoryOf(a.Agent)
+				src.Proof.edit(a.Agent).witnessOf = src.memoryAt(a.Agent, suspect.Complete)
 			}
 		}
 	}
@@ -33,7 +34,7 @@ func (src *Source) hearWitness(a *Agent) {
 	if !a.sharesLeases() { // its partner may have served alone
 		a.witnessOf = 0
 	}
-	hasSameData := a.witnessOf != 0 && a.witnessOf == src.memoryOf(a.Agent)
+	hasSameData := a.witnessOf != 0 && a.witnessOf == src.memoryAt(a.Agent, record.Never)
 	if hasSameData && a.Complete > src.LastResync && !src.Resyncing {
 		src.Trust.endDoubt()
 		src.Proof.suspicion = suspicion{}
@@ -52,11 +53,11 @@ func (src *Source) dismissWitnesses() {
 	}
 }
 
-// memoryOf returns the Memory of an agent's newest resync, or 0.
-func (src *Source) memoryOf(agent string) (memory uint64) {
+// memoryAt returns the Memory of an agent's newest resync up to the time t, or 0.
+func (src *Source) memoryAt(agent string, t binding.Time) (memory uint64) {
 	var newest binding.Time
 	for _, x := range src.resyncs {
-		if x.Agent == agent && x.began >= newest {
+		if x.Agent == agent && x.began >= newest && x.began <= t {
 			newest, memory = x.began, x.Memory
 		}
 	}
