@@ -211,6 +211,25 @@ func (s *FollowRun) isCurrent() bool {
 	return chainIsWhole && !s.resyncDue && !s.replaced && !s.abandoned
 }
 
+// saveTime is how long an editor may have the lease file open.
+const saveTime = 2 * time.Second
+
+// checkReopened trusts a replaced file again when Kea has opened it, as after a restore. An idle Kea would never show that by a new line.
+func (s *FollowRun) checkReopened() {
+	var isOpen bool
+	if s.replaced {
+		isOpen, _ = s.Kernel.HasWriter(s.Config.Path)
+	}
+	switch {
+	case !isOpen:
+		s.openSince = time.Time{}
+	case s.openSince.IsZero():
+		s.openSince = s.Clock()
+	case s.Clock().Sub(s.openSince) >= saveTime:
+		s.replaced = false
+	}
+}
+
 // checkAbandoned checks whether Kea runs without having the lease file open. Either the file was replaced, or Kea could not open it again for LFC, and
 // serves without a file from then on.
 func (s *FollowRun) checkAbandoned() {

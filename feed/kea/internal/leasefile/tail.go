@@ -29,6 +29,7 @@ type FollowRun struct {
 	pause       time.Duration
 	resyncErr   error     // why the last attempt failed
 	nextList    time.Time // when requestList may ask again; zero: at once
+	openSince   time.Time // since when a replaced file has had a writer
 
 	hasBegun  bool // this run has begun a resync
 	abandoned bool // Kea runs without having the file open
@@ -65,6 +66,7 @@ func (s *FollowRun) step() error {
 	if err := s.requestList(err); err != nil {
 		return err
 	}
+	s.checkReopened()
 	s.checkAbandoned()
 	if err := s.reportLoss(err); err != nil {
 		return err
