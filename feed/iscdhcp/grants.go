@@ -68,7 +68,7 @@ func (g grants) classify(l *lease, first bool, now int64) {
 		if before.own.isReplaced(l, now) {
 			l.setTimes4(true)
 		}
-		g[v.Address] = before.followedBy(l)
+		g[v.Address] = before.followedBy(l, now)
 		return
 	}
 	if g.isOverwrittenBy(l, now) {
@@ -129,13 +129,15 @@ func (g grants) isOverwrittenBy(l *lease, now int64) bool {
 //
 // A failover partner that returns may send an update which it could not send before it stopped. dhcpd stores that over a newer lease, and
 // keeps only its cltt. The client still has the newer lease.
-func (before grant) followedBy(l *lease) grant {
+func (before grant) followedBy(l *lease, now int64) grant {
 	v := l.v4
 	next := grant{starts: v.starts, ends: l.ends, own: before.own, client: string(binding.AppendDUID4(nil, v.HardwareType, v.HardwareAddress, nil))}
 	switch {
 	case next.client != before.client || before.ends == never:
+	case l.transaction < before.starts && l.ends <= before.starts: // a clock is wrong by more than the lease, and that error must not become a lifetime
 	case next.starts < before.starts && l.cltt >= before.starts:
-		next.promised = max(before.ends, before.promised)
+		ahead := max(before.starts-now-clockSlack, 0) // at least by so much the clock was wrong then
+		next.promised = max(before.ends-ahead, before.promised)
 	case next.starts == before.starts:
 		next.promised = before.promised
 	}

@@ -74,3 +74,8 @@ func TestAReleaseAfterTheClockWasSetBack(t *testing.T) {
 		t.Errorf("ends %v, want the release", f.ends())
 	}
 }
+
+func TestAGrantInTheFuturePromisesOnlyItsLength(t *testing.T) {
+	granted, update := pairBlock("50:00", "50:00", "50:00", "50:00", true), pairBlock("10:00", "50:00", "50:00", "10:00", true)
+	follow4(t, head+granted+update, "", at4("12:11:00")).expectGrant("two hours from now", "09:59+7263 ", false)
+}
