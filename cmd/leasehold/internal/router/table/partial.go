@@ -45,17 +45,21 @@ func (t *Table) mayReplace(l, old *Lease, same bool, now time.Time) bool {
 	if old == nil {
 		return true
 	}
+	if r := old.adopted; r != nil { // unlike the lease, an adopted route does not outlive its interface
+		route := t.place(l).route
+		return route != Route{} && (sameNextHop(route, *r) || t.ports[r.Index] == nil)
+	}
 	extends := same && old.end().Before(now) && !isNewer(old, l) && !t.hasMoved(old, l)
 	return (extends || isNewer(l, old)) && (t.place(l).route != Route{} || t.installed[l.Prefix] == Route{})
 }
 
-// isOutdated reports whether the router has seen l end, or has a newer lease of another client for some of its addresses.
+// isOutdated reports whether the router has seen l end, or has a newer lease of another client for a longer or shorter prefix.
 func (t *Table) isOutdated(l *Lease) bool {
 	if e := t.ended[l.Prefix]; e != nil && (!isNewer(l, e) || l.transactionTime.Sub(e.Until) <= time.Second) { // ages are whole seconds
 		return true
 	}
 	for p := range overlapping(&t.leaseTree, l.Prefix) {
-		if other := t.leases[p]; !bytes.Equal(other.DUID, l.DUID) && !isNewer(l, other) {
+		if other := t.leases[p]; p != l.Prefix && !bytes.Equal(other.DUID, l.DUID) && !isNewer(l, other) {
 			return true
 		}
 	}

@@ -49,3 +49,15 @@ func TestGraceIsOnlyForUnansweredLinks(t *testing.T) {
 	}
 	r.want("one link is answered", "remove "+p2)
 }
+
+func TestAdoptedRouteReturnsWithANewInterface(t *testing.T) {
+	r := newRig(t, Config{}, usual())
+	r.SetRoutes([]Route{{Prefix: netip.MustParsePrefix(p1), Via: netip.MustParseAddr("fe80::a"), Index: 2, Metric: r.config.Metric}})
+	r.Restore(nil, epoch())
+	for _, duid := range []string{"b", "a"} {
+		r.PartialAnswer(netip.MustParsePrefix(link1), epoch())(client(duid, p1, 60, "2001:db8:1::1 fe80::"+duid))
+		r.want("a partial answer has client " + duid)
+	}
+	r.Update(Update{Removed: []int{2}, Interfaces: []Interface{iface(4, "cust1", "2001:db8:1::1/64")}})
+	r.want("the interface is made anew", "add "+p1+" fe80::a 4")
+}
