@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -49,12 +50,14 @@ func TestUnwatchedServersBecomeAWarning(t *testing.T) {
 		`incomplete: "x" agents {connected: true} agents {report_age_ms: 119000}`:   false,
 		`incomplete: "x" agents {connected: true} agents {report_age_ms: 120000}`:   true,
 		`agents {connected: true} agents {maintenance_ms: 1 report_age_ms: 120000}`: false,
-		`agents {maintenance_ms: 1}`:                            true,
-		`agents {maintenance_ms: 1} agents {maintenance_ms: 1}`: true,
+		`incomplete: "x" complete_ms: 81000 agents {connected: true}`:               false,
+		`incomplete: "x" complete_ms: 80000 agents {connected: true}`:               true,
+		`agents {maintenance_ms: 1}`:                                                true,
+		`agents {maintenance_ms: 1} agents {maintenance_ms: 1}`:                     true,
 	} {
 		var o adminv1.Overview
-		errtest.Must(t, prototext.Unmarshal([]byte(`sources {sources {name: "k" `+source+`}}`), &o))
-		if got := Find(&o); len(got) != 1 || (got[0].GetSeverity() == Warning) != warns {
+		errtest.Must(t, prototext.Unmarshal([]byte(`sources {sources {name: "k" `+source+`}} status {clock_ms: 200000}`), &o))
+		if got := slices.DeleteFunc(Find(&o), func(f *Finding) bool { return f.GetAbout() != Source }); len(got) != 1 || (got[0].GetSeverity() == Warning) != warns {
 			t.Errorf("%s: %v, want one finding; a warning: %t", source, got, warns)
 		} else if !strings.Contains(AlertRules(), got[0].GetId()+`\"}`) {
 			t.Errorf("%s has no alert", got[0].GetId())

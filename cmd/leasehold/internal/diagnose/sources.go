@@ -69,13 +69,20 @@ func sourceUnproven(o *adminv1.Overview) (out []*Finding) {
 	for _, s := range o.GetSources().GetSources() {
 		if s.GetIncomplete() != "" {
 			f := &Finding{Subject: s.GetName(), Title: "The newest leases of " + s.GetName() + " may be missing", Evidence: s.GetIncomplete()}
-			if slices.ContainsFunc(s.GetAgents(), isGone) {
+			if slices.ContainsFunc(s.GetAgents(), isGone) || isStuck(s, o.GetStatus().GetClockMs()) {
 				f.Severity = Warning
 			}
 			out = append(out, f)
 		}
 	}
 	return out
+}
+
+// isStuck reports whether a source has not been complete for long, although it has agents. One may connect again and again, and deliver nothing.
+func isStuck(s *adminv1.Source, nowMS int64) bool {
+	counts := func(a *adminv1.Agent) bool { return a.GetMaintenanceMs() == 0 }
+	isLate := s.GetCompleteMs() > 0 && nowMS-s.GetCompleteMs() >= absenceGrace.Milliseconds()
+	return isLate && s.GetProofLimit() == "" && slices.ContainsFunc(s.GetAgents(), counts)
 }
 
 func poolsOverlap(o *adminv1.Overview) (out []*Finding) {
@@ -133,9 +140,9 @@ func sourceRules() []Rule {
 		Cure:   "If the source's agent is away, start it. If that takes longer, lengthen the time with `leasehold sources grace`. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceUnproven, About: Source, Severity: Note, Alert: 2 * time.Minute, Find: sourceUnproven, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable, SourceInDoubt, LeasesOverdue},
-		Means:  "Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent. It is a warning when an agent has been away for two minutes.",
+		Means:  "Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent. It is a warning when an agent has been away, or has delivered nothing, for two minutes.",
 		Effect: "Relays that ask now may miss its newest leases.",
-		Cure:   "If this lasts, look at the agent, and at its way to the nodes.", Commands: []string{"leasehold sources"},
+		Cure:   "If this lasts, look at the agent, and at its way to the nodes. " + cureMTU, Commands: []string{"leasehold sources"},
 	}, {
 		ID: SourceUnstored, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The DHCP server of %s may grant leases that it does not store", ingestv1.ProblemUnstored),
 		Means:  "A setting lets a DHCP server give a client more time than it stores, such as `cache-threshold` in Kea 3.",
