@@ -215,6 +215,14 @@ func (p *pair) excuseWrongTime(l *lease, late time.Duration) excuse {
 	return p.excuseLostLease(l)
 }
 
+// hasInFuture reports whether a server has a lease that was dated far into the future. Each resync lists it again (docs/failures.md, Wrong clocks).
+func (p *pair) hasInFuture(l *lease) bool {
+	return p.anyServer(func(s *server) bool {
+		r := s.records[l.address]
+		return r.lease == l && r.stamp > r.renewed.Add(p.world.settings.lifetime).Unix()
+	})
+}
+
 // hadWrongClockSince reports whether the clock of a server was wrong at some instant since t.
 func (p *pair) hadWrongClockSince(t time.Time) bool {
 	return p.anyServer(func(s *server) bool {

@@ -148,7 +148,7 @@ func (w *world) showRouter() []string {
 // still has, or has lost, may stay until it runs out, and one lifetime longer (docs/internals/lease-ends.md).
 func (w *world) calm() {
 	var doubt time.Duration
-	w.with(func() { w.churn, doubt = false, min(w.pairs[1].longestLease(), w.settings.lifetime+time.Hour) })
+	w.with(func() { w.churn, doubt = false, w.pairs[1].longestLease() })
 	pause(w.ctx, takeOver)
 	w.changeCustomers("join", 1) // a long outage of the servers may have left none
 	pause(w.ctx, 2*failover)     // so that the judges demand all that the servers have, before it is renewed
@@ -211,5 +211,10 @@ func (p *pair) tally(leases map[netip.Addr]holder, on *link) (t tally) {
 		}
 	}
 	t.ended = len(leases) - t.right - t.moved
+	for address, h := range leases {
+		if l := p.find(address, h.client); l != nil && !l.inUse() && p.hasInFuture(l) {
+			t.ended--
+		}
+	}
 	return t
 }
