@@ -65,7 +65,7 @@ type Switches struct {
 	KeepsNewer       bool // servers that have gone back to older data take no lease with them, even if they agree
 	EndsPresumedSoon bool // a lease that only an absent partner may have is judged as soon as that agent is back
 	SparesDoubt      bool // a source that has never had a lease has lost none; a partner's agent that returns ends a suspicion
-	FirmDoubt        bool // restored data does not end a doubt about leases that no backup or partner has
+	FirmDoubt        bool // neither restored data nor an absent agent ends the caution after a loss
 
 	// These change no rule. They say what every node of a cluster at this level understands.
 	PackedEntries   bool // log entries may be compressed

@@ -18,7 +18,16 @@ import (
 const recheckAfter = 30_000
 
 // isOverdue reports whether a lease that has run out must be kept.
-func (r *Rules) isOverdue(e *record.Entry) bool { return r.lacksProof(e, e.Expiry()) }
+func (r *Rules) isOverdue(e *record.Entry) bool { return r.lacksProof(e, r.latestEnd(e)) }
+
+// latestEnd returns up to when a renewal must be ruled out. If the server has lost one, the client could renew again until that ran out.
+func (r *Rules) latestEnd(e *record.Entry) binding.Time {
+	lost := r.sources.At(e.Source).KeepsLostUntil(&r.Level, e.Generation, e.LastTransaction, e.Valid)
+	if !r.Level.FirmDoubt || lost > r.Clock {
+		return e.Expiry()
+	}
+	return max(e.Expiry(), lost)
+}
 
 // lacksProof reports whether the lease may have been renewed before the time t without the cluster's knowledge, and is within its grace time.
 func (r *Rules) lacksProof(e *record.Entry, t binding.Time) bool {
@@ -41,7 +50,7 @@ func (r *Rules) keepOverdue(key record.EntryKey, old record.Entry) {
 	if old.Reprieve() != record.RanOut {
 		r.emitUnseen(leaseevent.Overdue, key.DUID, &old, min(cmp.Or(r.sources.UnseenSince(nil, &old), record.Never), old.Expiry()), record.Never)
 	}
-	if !src.AwaitProofPast(old.Expiry()) { // the source is complete, so the lease has a reason of its own
+	if !src.AwaitProofPast(r.latestEnd(&old)) { // the source is complete, so the lease has a reason of its own
 		e.Until = min(e.Until, r.Clock+recheckAfter)
 		if lost := src.KeepsLostUntil(&r.Level, old.Generation, old.LastTransaction, old.Valid); lost > r.Clock {
 			e.Until = min(e.Until, lost)
@@ -101,5 +110,5 @@ func (r *Rules) isDueEarlier(src *source.Source, e *record.Entry) bool {
 	if !r.isOverdue(e) || graceIsShorter {
 		return true
 	}
-	return !src.AwaitProofPast(e.Expiry()) && e.Until > r.Clock+recheckAfter
+	return !src.AwaitProofPast(r.latestEnd(e)) && e.Until > r.Clock+recheckAfter
 }

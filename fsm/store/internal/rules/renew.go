@@ -31,11 +31,15 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 		return changed
 	}
 	by.NoteRepeated(&old, e)
+	granted := e.Valid
 	if r.Level.HeldVersions {
 		r.keepLaterExpiry(by, &old, e)
 	}
 	if old.Generation != e.Generation || old.Source != e.Source || old.HasOtherClaims() {
 		e.OtherClaims = r.claimsAfterWin(e, &old)
+	}
+	if e.Valid != granted { // the server will drop it earlier, and its next resync must not end it
+		e.Generation = by.SharedGenerationAfter(old.Generation)
 	}
 	sameData := old.Source == e.Source && bytes.Equal(old.Chain, e.Chain) && bytes.Equal(old.LinkName, e.LinkName) && bytes.Equal(old.Options, e.Options)
 	if sameData && r.hasSameTimes(by, &old, e) {

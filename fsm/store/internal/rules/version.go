@@ -31,14 +31,15 @@ import (
 //	the same, with a newer stamp                     any                         the report
 //	has just happened                                has no other holder         the report, whatever the clocks say
 //	is older by stamp, and by age or has none        any                         the stored lease
-//	is newer by its age, and by a future stamp       any                         the report
+//	is newer, with only an age or only a past stamp  any                         the report
 //	any                                              has no other holder         the report
 //	any                                              has another holder          see winsAgainstHolder
 func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameClient bool) bool {
 	order := compareVersions(e, old)
 	hasPastStamp := !by.IsStillListing() || int32(e.Stamp-uint32(r.Clock/1000)) < record.AgeSlack/1000 // a stamp in the future always looks new
+	hasAge := !r.lacksAge(by, e)
 	switch {
-	case order.isNewer() && hasPastStamp, sameClient && isSameVersion(old, e), by.Overrides(old):
+	case order.isNewer() && hasPastStamp && hasAge, sameClient && isSameVersion(old, e), by.Overrides(old):
 		return true
 	case old.Ended():
 		return followsEnd(by, old, e, sameClient)
@@ -46,7 +47,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	other, holds := r.findHolders(old, e)
 	isHeld := other.Source != 0
 	continuesData := hadInSameData(by, old) || old.IsInherited()
-	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient, !hasPastStamp && r.lacksAge(by, e))
+	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient, !hasPastStamp && !hasAge)
 	isNoNews := by.IsStillListing() || order.isEarlier() || e.Stamp == endStamp
 	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 && order.isEarlier() // within a second or so, only the server's order tells
 	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy)
@@ -59,9 +60,9 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return true
 	case !isHeld && r.hasJustHappened(by, old, e, sameClient):
 		return true
-	case order.isOlder(), order.byStamp < 0 && r.lacksAge(by, e):
+	case order.isOlder(), order.byStamp < 0 && !hasAge:
 		return false
-	case !isHeld, order.isNewer() && !r.lacksAge(by, e):
+	case !isHeld, order.isNewer() && (hasAge || hasPastStamp):
 		return true
 	}
 	return r.winsAgainstHolder(by, old, e, other, holds, sameClient)

@@ -214,6 +214,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			[][]report{both(seen, oldAhead, 600), both(seen, renewed, 0), both(seen, other, 0), both(reloaded, oldAhead, 0)}, other},
 		{"a power cut loses a move, and the clock's battery is dead", single | pair | database,
 			[][]report{both(seen, moved, 0), both(reloaded, old, -600)}, moved},
+		{"an address changes hands by a clock that is behind, and the old lease is listed by another", pair,
+			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(b, reloaded, old, -600)}, otherBehind},
 		{"a synchronization prefers the old lease, by its stamp", pair,
 			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(a, seen, old, 0), both(listed, old, 0)}, otherBehind},
 		{"a restore, or a clock that nobody saw behind: the clocks count as right", single | pair | database,

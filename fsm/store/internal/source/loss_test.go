@@ -237,3 +237,41 @@ func TestInheritedVersionShowsNoLoss(t *testing.T) {
 		t.Error("the source is in doubt")
 	}
 }
+
+func TestLostLeaseStaysWhileNoAgentLooks(t *testing.T) {
+	s := storetest.NewProving()
+	s.SetLevel(level.Max)
+	lease := storetest.Grant6(1, s.Now)
+	lifetime := binding.Time(lease.Binding.Valid) * 1000
+	s.State6("x", storetest.Run("a", 1), lease)
+	s.Looked("x", "a", proof.None)
+	s.Now += lifetime + 1000
+	s.State6("x", storetest.Run("a", 2))
+	s.LookAfter(1000, "a")
+	s.LookAfter(2 * lifetime)
+	if e, ok := s.Active(1); !ok || e.GraceUntil <= s.Now {
+		t.Errorf("while the client may have renewed again, readers get %+v", e)
+	}
+	s.LookAfter(1000, "a")
+	s.WantLeases(t, "after the next look", 0)
+}
+
+func TestResyncKeepsALeaseThatItsServersHaveShortened(t *testing.T) {
+	s := storetest.NewProving()
+	s.SetLevel(level.Max)
+	a, b := storetest.Run("a", 1), storetest.Run("b", 2)
+	held, older := storetest.Grant6(1, s.Now), storetest.Grant6(1, s.Now-5000)
+	held.Binding.Stamp -= 20 // by a clock that is behind, so the pair prefers the older lease
+	held.Binding.Valid = 100
+	older.Binding.Preferred, older.Binding.Valid = 10, 10
+	s.State6("x", a, held)
+	s.State6("x", b)
+	s.LookAfter(0, "a", "b")
+	s.Send("x", b.Epoch, older)
+	s.LookAfter(10_000, "a", "b")
+	s.State6("x", storetest.Run("a", 3))
+	s.State6("x", b)
+	s.LookAfter(40_000, "a", "b")
+	s.LookAfter(1000, "a", "b")
+	s.WantLeases(t, "both servers have dropped it", 1)
+}

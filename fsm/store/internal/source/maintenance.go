@@ -107,7 +107,9 @@ func (s *Set) noteContact(src *Source, r *proof.Record) bool {
 	c := &src.Proof
 	regains := c.regainsContact(r.Agent, r.Partner)
 	for _, a := range c.agents {
-		if a.InMaintenance() && (regains && s.mayBeContactOf(src, &a, r.Agent) || c.wasHeard(&a, r)) {
+		isFromBefore := s.Level.SparesDoubt && r.Contact != 0 && r.Contact < a.maintenance && s.Clock < a.maintenance.Add(VouchFor)
+		isNewContact := regains && !isFromBefore && a.InMaintenance() && s.mayBeContactOf(src, &a, r.Agent)
+		if isNewContact || (a.InMaintenance() && c.wasHeard(&a, r)) {
 			s.EndMaintenance(src, a.Agent)
 		}
 	}

@@ -166,6 +166,9 @@ func (v *View) GraceUntil(p record.Packed, e *binding.Entry) binding.Time {
 		return expiry + v.sources[e.Source-1].GraceTime(v.Grace)
 	}
 	if lost := v.sources[e.Source-1].KeepsLostUntil(&v.Level, p.Generation(), e.LastTransaction, e.Valid); ends && lost > expiry {
+		if v.Level.FirmDoubt && v.waiting[e.Source-1].until < min(lost, v.Clock-MarkAfter) { // no agent shows whether it was renewed since
+			return expiry + v.Grace
+		}
 		return min(lost, expiry+v.Grace)
 	}
 	return 0
