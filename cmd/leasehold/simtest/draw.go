@@ -79,6 +79,25 @@ func faultKinds() map[string]func(drawing) fault {
 			f.begin = append(f.begin, fmt.Sprint("wait ", min(d.lifetime*3/4, 3*time.Minute)))
 			return f
 		},
+		"lone-server": func(d drawing) fault { // it renews leases that nobody else hears of
+			f := pick(d, cutOf("server1 server2,node1,node2,node3"), cutOf("server2 server1,node1,node2,node3"))
+			f.begin = append(f.begin, fmt.Sprint("wait ", min(d.lifetime, 2*time.Minute)))
+			return f
+		},
+		"stale-node": func(d drawing) fault { // the router knows more than the only node that it reaches
+			n := d.nodes()
+			f, later := cutOf(n[0]+" "+n[1]+","+n[2]), cutOf("router "+n[1]+","+n[2])
+			return fault{append(f.needs, later.needs[0], "router"), []string{f.begin[0], "wait 50s", later.begin[0], "stop routes", "start routes", "wait 20s"}, append(f.end, later.end...)}
+		},
+		"lone-router": func(d drawing) fault { // it has only its state file
+			f := cutOf("router node1,node2,node3")
+			f.needs, f.begin = append(f.needs, "router"), append(f.begin, "power-off router", "wait 1m", "power-on router", "wait 5s")
+			return f
+		},
+		"unread-loss": func(d drawing) fault {
+			return fault{[]string{"server1", "server2"}, []string{"stop agent1 agent2", "customers join 3"},
+				[]string{"kill dhcp1 dhcp2", "lose dhcp1", "lose dhcp2", "wait 10s", "start dhcp1 dhcp2 agent1 agent2"}}
+		},
 		"freeze": func(d drawing) fault { return simple("freeze", "thaw", d.node()) },
 		"power": func(d drawing) fault {
 			server, _, _ := d.server()
@@ -196,6 +215,9 @@ func Draw(seed uint64, length time.Duration, without ...string) string {
 	if entries := pick(d, 0, 64, 256, 1024); entries > 0 {
 		script = append(script, fmt.Sprint("set node raft.snapshot_threshold=", entries), fmt.Sprint("set node raft.trailing_logs=", entries/2))
 	}
+	if d.IntN(4) == 0 {
+		script = append(script, "set state-file no")
+	}
 	steps := d.drawFaults(length, without)
 	if d.IntN(5) == 0 {
 		script = append(script, fmt.Sprint("set level ", fsm.MaxLevel-1))
@@ -228,8 +250,9 @@ func (d drawing) drawFaults(length time.Duration, without []string) (steps []ste
 	slices.Sort(kinds)
 	d.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
 	kinds = kinds[:min(len(kinds), 3+d.IntN(6))]
-	if d.IntN(4) == 0 && !slices.Contains(without, "long-outage") { // it is what the product is for
-		kinds = append(kinds, "long-outage")
+	long := []string{"long-outage", "lone-server", "stale-node", "lone-router"}
+	if kind := pick(d, long...); d.IntN(2) == 0 && !slices.Contains(without, kind) { // they are what the product is for
+		kinds = append(kinds, kind)
 	}
 	upTo := func(most time.Duration) time.Duration {
 		return time.Duration(1+d.Int64N(int64(most/time.Second))) * time.Second
@@ -242,7 +265,7 @@ func (d drawing) drawFaults(length time.Duration, without []string) (steps []ste
 			continue
 		}
 		end := min(at+upTo(pick(d, 5*time.Second, time.Minute, 3*time.Minute, 6*time.Minute)), length)
-		if kind == "long-outage" && len(kinds) > 2 { // once is enough
+		if slices.Contains(long, kind) && len(kinds) > 2 { // once is enough
 			kinds = slices.DeleteFunc(kinds, func(k string) bool { return k == kind })
 		}
 		for _, thing := range f.needs {

@@ -152,8 +152,8 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 	switch {
 	case l.looksLost: // docs/internals/lease-ends.md, If a lease is missing in a resync
 		return "the release looks like a loss, because the server or its agent has restarted before it was delivered"
-	case p.hadWrongClockSince(l.began) && !p.dhcpd: // docs/failures.md, Wrong clocks
-		return "Kea may have deleted the lease only because its clock was set"
+	case p.hadWrongClockSince(l.began): // docs/failures.md, Wrong clocks
+		return "the server may have dropped the lease only because its clock was set"
 	case !p.ipv4 && p.world.slowDisk.After(l.until) && time.Since(l.until) < time.Minute: // docs/failures.md, all disks are slow
 		return "a slow disk makes the look late that confirms a release"
 	case p.world.recovered.After(l.until): // docs/recovery.md

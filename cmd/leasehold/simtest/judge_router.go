@@ -3,6 +3,7 @@ package simtest
 import (
 	"maps"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -44,7 +45,31 @@ func (w *world) judgeFollower(f *follower) {
 			f.witness.note(l, h)
 		}
 	}
+	if f == w.router.routes && !w.settings.noState {
+		w.judgeReturns(f)
+	}
 	maps.DeleteFunc(f.witness, func(l *lease, _ sighting) bool { return !l.inUse() })
+}
+
+// judgeReturns convicts a router that brings back the route of a released lease, although it reaches only nodes that are alone.
+func (w *world) judgeReturns(f *follower) {
+	mayHearNews := slices.ContainsFunc(w.nodes[:], func(n *node) bool {
+		return !n.alone.hasLasted(maxStaleness) && w.network.isOpen(f.computer.machine, n.computer.machine, leasequeryPort)
+	})
+	for l := range f.witness {
+		if l.released {
+			f.dropped[l] = false
+		}
+	}
+	for l, wasGone := range f.dropped {
+		h, has := f.table[l.address]
+		if wasGone && h.client == l.client && !mayHearNews {
+			w.convict("returned route", "%s has %v again, which it has seen end", f.name, l)
+		}
+		if f.dropped[l] = !has; time.Now().After(l.expires) {
+			delete(f.dropped, l)
+		}
+	}
 }
 
 func (f *follower) follows(on *link) bool { return f.link == nil || f.link == on }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"testing/fstest"
 	"time"
@@ -33,7 +34,8 @@ type follower struct {
 
 	current    time.Time            // it must have all that the cluster had before
 	stale      map[*lease]time.Time // its ended leases that the cluster lacks, and since when
-	flapped    time.Time            // see flap
+	dropped    map[*lease]bool      // the released leases that it has had, and whether it has dropped them
+	flapped    time.Time            // when its routes last went by a flap or a reboot
 	missedEnds time.Time            // when it last came to a cluster that had forgotten ends
 }
 
@@ -49,7 +51,10 @@ func (w *world) addRouter() *router {
 		w.with(func() {
 			f := r.routes
 			if f.kernel == nil || !c.booted.Equal(f.kernel.booted) {
-				f.reset()
+				before := f.witness
+				if f.reset(); f.kernel != nil && !w.settings.noState {
+					f.witness, f.flapped = before, time.Now()
+				}
 			} else { // copies, because a killed run goes on with its own
 				k.routes, k.flaps = maps.Clone(f.kernel.routes), f.kernel.flaps
 				f.table = maps.Clone(f.table)
@@ -58,7 +63,9 @@ func (w *world) addRouter() *router {
 			f.kernel = k
 		})
 		cfg := config.DefaultRoutes()
-		cfg.Servers, cfg.StateFile = servers, ""
+		if cfg.Servers, cfg.StateFile = servers, ""; !w.settings.noState {
+			cfg.StateFile = filepath.Join(w.dir, "routes.json") // even a killed run writes it at its end
+		}
 		proc := fstest.MapFS{"sys/net/ipv6/conf/all/forwarding": {Data: []byte("1\n")}}
 		return func(ctx context.Context) error {
 			return routes.RunOn(ctx, cfg, k, proc, p.dial, w.log.With("at", "routes"))
@@ -90,6 +97,7 @@ func (w *world) addRouter() *router {
 func (f *follower) reset() map[netip.Addr]holder {
 	f.table, f.witness = map[netip.Addr]holder{}, witness{}
 	f.current, f.stale = time.Time{}, map[*lease]time.Time{}
+	f.dropped = map[*lease]bool{}
 	return f.table
 }
 

@@ -29,6 +29,7 @@ type settings struct {
 	ipv4      string        // the DHCPv4 servers: dhcpd, kea or dnsmasq
 	servers   int           // of each family: 1 or 2
 	noControl bool          // the agents read only Kea's files
+	noState   bool          // `leasehold routes` has no state file
 	level     uint32        // the highest format level of a node until its upgrade; 0: the newest
 	node      []string      // key=value, for every node
 
@@ -54,6 +55,8 @@ func (s *settings) set(name, value string) (err error) {
 		s.servers, err = strconv.Atoi(value)
 	case name == "control" && value == "no":
 		s.noControl = true
+	case name == "state-file" && value == "no":
+		s.noState = true
 	case name == "node":
 		s.node = append(s.node, value)
 		if text, is := strings.CutPrefix(value, "read.max_isolation="); is {
