@@ -186,7 +186,7 @@ spec:
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unproven\"})"
           for: 120s
           annotations:
-            summary: "{{ $labels.subject }}: Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent. It is a warning when an agent has been away for two minutes."
+            summary: "{{ $labels.subject }}: Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent. It is a warning when an agent has been away, or has delivered nothing, for two minutes."
             description: "Relays that ask now may miss its newest leases. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unproven."
         - alert: LeaseholdSourceUnstored
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unstored\"})"
