@@ -31,7 +31,15 @@ type history struct {
 func (h *history) add(b *batch) {
 	h.batches = append(h.batches, b)
 	h.octets += b.memorySize()
-	for h.octets > maxHistory {
+	outdated := 0
+	if b.content == resyncEnd { // the cluster has judged what the resync lacks, and a later recovery must not raise that doubt anew
+		for i, earlier := range h.batches {
+			if earlier.content == resyncBegin {
+				outdated = i
+			}
+		}
+	}
+	for ; h.octets > maxHistory || outdated > 0; outdated-- {
 		h.octets -= h.batches[0].memorySize()
 		h.batches[0].body.Free()
 		h.batches[0] = nil
