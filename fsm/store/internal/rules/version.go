@@ -68,20 +68,31 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	return r.winsAgainstHolder(by, old, e, other, holds, sameClient)
 }
 
+// largestPairSkew is how far the clocks of two servers may differ while they exchange leases, in milliseconds.
+const largestPairSkew = 60_000
+
 // hasJustHappened reports whether the agent has seen the transaction e happen. In a pair, a change may also be an old lease that the server has
 // fetched from its partner. That is no newer than what the servers have reported of the client.
 func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
 	switch {
 	case by.IsStillListing():
 		return false
-	case !by.HasPartner() || !sameClient:
+	case !by.HasPartner():
 		return true
+	case !sameClient: // the agent may have held it back while it was cut off
+		return !compareVersions(e, old).isOlder()
 	}
-	var latest binding.Time
+	var latest, own binding.Time
 	for x := range old.OtherClaims.All {
-		if x.Source == e.Source && !r.sources.HasDropped(&x, old) {
-			latest = max(latest, x.Expiry())
+		if x.Source != e.Source || r.sources.HasDropped(&x, old) {
+			continue
 		}
+		if latest = max(latest, x.Expiry()); !r.sources.IsOtherServer(&x, e) {
+			own = x.Expiry()
+		}
+	}
+	if latest > own+record.ExpiryRounding { // the partner's agent has read it by another clock
+		latest += largestPairSkew
 	}
 	return latest != 0 && e.Expiry() > latest+record.ExpiryRounding
 }
@@ -123,7 +134,8 @@ func (o versionOrder) isOlder() bool   { return o.byStamp < 0 && o.byAge <= 0 }
 //	the report                        wins
 //	has the same stamp                if its server had the stored version before it, or if it lasts longer
 //	is later, at the same port        always: it only makes the lease last longer
-//	is a change                       always: it has just happened, and a clock is wrong
+//	is earlier, at another server     as if it were listed: its agent may have held it back
+//	is any other change               always: it has just happened, and a clock is wrong
 //	is only listed                    if the holder is only a second agent of the same database
 func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, holder record.Claim, holds, sameClient bool) bool {
 	switch {
@@ -131,6 +143,7 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return holds || (sameClient && e.Valid > old.Valid)
 	case sameClient && isAtSamePort(old, e) && e.LastTransaction > old.LastTransaction+record.AgeSlack:
 		return true
+	case r.Level.KeepsNewer && !holds && compareVersions(e, old).isEarlier():
 	case !by.IsStillListing():
 		return true
 	}

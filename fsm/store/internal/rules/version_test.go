@@ -101,7 +101,7 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 			isNewer := c.Binding.Stamp > before.Entry.Stamp && c.Binding.LastTransaction >= before.Entry.LastTransaction
 			lacksAge := s.Now-c.Binding.LastTransaction < record.HalfSecond
 			isOlder := c.Binding.Stamp < before.Entry.Stamp && (lacksAge || c.Binding.LastTransaction <= before.Entry.LastTransaction)
-			goesBack := (!isNewer || c.Binding.Stamp > uint32(s.Now/1000)) && wasStored[version{v.client, v.port, 0}]
+			goesBack := (!isNewer || lacksAge || c.Binding.Stamp > uint32(s.Now/1000)) && wasStored[version{v.client, v.port, 0}]
 			mayHaveLost = mayHaveLost || restart != "" || goesBack
 			switch {
 			case v == (version{}) && restart != "":
@@ -181,6 +181,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"a restore of one server", pair, [][]report{both(seen, moved, 0), at(b, reloaded, old, 0)}, moved},
 		{"a primary is rebuilt from a stale standby", pair, [][]report{both(seen, old, 0), at(a, seen, other, 0), at(a, reloaded, none, 0), at(b, reloaded, old, 0), at(a, seen, old, 0)}, other},
 		{"the same, with a port that the cluster never had", pair, [][]report{at(a, seen, moved, 0), at(a, reloaded, none, 0), at(b, reloaded, old, 0), at(a, seen, old, 0)}, moved},
+		{"a server loses a lease, and its partner's agent comes late with the client before", pair,
+			[][]report{at(a, seen, other, 0), at(a, reloaded, none, 0), at(b, seen, old, 0), at(b, deleted, old, 0)}, other},
 		{"a restore after a release", single | pair | database, [][]report{both(seen, old, 0), both(released, old, 0), both(reloaded, old, 0)}, none},
 		{"a restore after a wipe", pair, [][]report{both(seen, old, 0), both(deleted, old, 0), both(reloaded, old, 0)}, old},
 		{"a move after a restore", single | pair | database, [][]report{both(seen, renewed, 0), both(reloaded, old, 0), both(seen, moved, 0)}, moved},
@@ -203,6 +205,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			[][]report{at(a, seen, other, 0), at(b, reloaded, oldAhead, 0)}, other},
 		{"a server boots behind and is the first to list a lease, which its partner has since given away", pair,
 			[][]report{at(a, reloaded, old, -59), at(b, seen, old, 0), at(b, listed, other, 0)}, other},
+		{"an address changes hands by a clock that is behind, and the partner's agent comes late with the client before", pair,
+			[][]report{at(a, seen, otherBehind, -600), at(b, seen, old, 0), at(b, deleted, old, 0)}, otherBehind},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 
@@ -216,13 +220,17 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			[][]report{both(seen, moved, 0), both(reloaded, old, -600)}, moved},
 		{"an address changes hands by a clock that is behind, and the old lease is listed by another", pair,
 			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(b, reloaded, old, -600)}, otherBehind},
+		{"a power cut loses a move, the server boots ahead, and its partner fetches the old lease", pair,
+			[][]report{at(a, seen, moved, 0), at(a, reloaded, old, 25), at(b, seen, old, 0)}, moved},
 		{"a synchronization prefers the old lease, by its stamp", pair,
 			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(a, seen, old, 0), both(listed, old, 0)}, otherBehind},
 		{"a restore, or a clock that nobody saw behind: the clocks count as right", single | pair | database,
 			[][]report{both(seen, old, 0), both(reloaded, movedBehind, 0)}, old},
 		{"the next renewal settles that, although only the agents' clocks are right", single | pair | database,
 			[][]report{both(seen, old, 0), both(reloaded, movedBehind, 0), both(seen, version{1, 2, -590}, 0)}, moved},
-		{"the same after a change of hands", single | pair | database,
+		{"the same after a change of hands, whose granting server's agent has the same clock", pair,
+			[][]report{both(seen, old, 0), both(reloaded, otherBehind, 0), at(a, seen, version{2, 1, -590}, -590)}, other},
+		{"the same after a change of hands", single | database,
 			[][]report{both(seen, old, 0), both(reloaded, otherBehind, 0), both(seen, version{2, 1, -590}, 0)}, other},
 	} {
 		for kind, name := range map[int]string{single: "one server", pair: "a pair", database: "a database"} {

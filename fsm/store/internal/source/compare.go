@@ -42,7 +42,8 @@ type tally struct {
 const OnTheWay = 5_000
 
 func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
-	if record.ChangeTime(e.Change()) >= c.before {
+	isLost := c.countsOlder && src.Lacks(e.Generation()) && src.resyncOf(e.Generation()).Agent == c.agent // so it is not on its way to that server
+	if record.ChangeTime(e.Change()) >= c.before && !isLost {
 		return
 	}
 	x, reporters := &c.by[e.Generation()], r.OtherClaims(e)
