@@ -273,7 +273,7 @@ func (p *pair) noteClocks() {
 			if s.computer.clockOffset() < 0 && !l.givenUp.IsZero() { // older data looks new by this clock
 				p.skewed[address] = true
 			}
-			if p.skewed[address] && stampError == 0 && p.agreesOn(l) {
+			if p.skewed[address] && stampError == 0 && l.inUse() && p.agreesOn(l) {
 				delete(p.skewed, address)
 			}
 		}

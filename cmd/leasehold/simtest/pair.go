@@ -314,7 +314,8 @@ func (s *server) store(r record) {
 	if r.ended != 0 {
 		delete(s.records, l.address)
 		l.removed[s] = time.Now()
-		l.looksLost = l.looksLost || (old.lease != l && s.lost.After(l.renewed)) // it has lost the lease, so its file shows no release of it
+		isUnclear := old.lease != l || (old.renewed.Before(l.renewed) && !s.pair.world.agents[s.index].works())
+		l.looksLost = l.looksLost || (isUnclear && s.lost.After(l.renewed)) // its file shows no release of the lost version
 		s.append(s.format(r, released))
 		s.dropCircuit(l.address)
 		return
