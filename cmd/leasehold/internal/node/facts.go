@@ -25,7 +25,7 @@ import (
 func (n *Process) assembleMonitor(policy adminv1.PolicyServer, registry prometheus.Registerer) {
 	n.monitor = monitor.New(monitor.Deps{
 		Node: n.node, Admin: n.administration, Policy: policy, Relays: n.relays.Report, Dialer: n.pool, Config: n.currentCfg.Load, Own: n.ownFacts, Log: n.log.With("part", "findings"),
-		Archives: n.events.Archives.Merge, NoteSources: n.relays.NoteSources,
+		Archives: n.events.Archives.Merge, NoteSources: n.relays.NoteSources, SharedAddresses: n.countSharedAddresses,
 		Peers: func() []membership.Peer {
 			if n.gossip == nil {
 				return nil
@@ -86,4 +86,13 @@ func describeLimits(started, now *config.Config) string {
 		text += ", " + wording.ListensIPv4
 	}
 	return text
+}
+
+func (n *Process) countSharedAddresses() (count uint64) {
+	for _, c := range n.machine.Conflicts().Rows {
+		if c.Kind == binding.ClientKind {
+			count++
+		}
+	}
+	return count
 }

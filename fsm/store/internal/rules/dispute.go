@@ -42,6 +42,7 @@ type dispute struct {
 	kind      binding.ConflictKind
 	first     binding.Time
 	last      binding.Time
+	isDropped bool // the losing server no longer has the lease, and has not reported its end
 }
 
 // side is what one of the two servers in a dispute says of the address.
@@ -91,14 +92,56 @@ func (r *Rules) removeDispute(e *record.Entry) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.rows, disputeKey{e.Address(), e.Source, r.sources.AgentOf(e)})
+	key := disputeKey{e.Address(), e.Source, r.sources.AgentOf(e)}
+	if row := d.rows[key]; row != nil && row.outlastsItsServer(r.Clock) {
+		row.isDropped = true
+	} else {
+		delete(d.rows, key)
+	}
+}
+
+// endDispute removes the dispute of a lease whose end its server has reported. duid is empty if the report names no client.
+func (r *Rules) endDispute(duid []byte, end *record.Entry) {
+	d := &r.Disputes
+	if len(d.rows) == 0 {
+		return
+	}
+	key := disputeKey{end.Address(), end.Source, r.sources.AgentOf(end)}
+	if row := d.rows[key]; row != nil && (len(duid) == 0 || bytes.Equal(duid, row.lost.duid)) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		delete(d.rows, key)
+	}
+}
+
+// sharedAddressKept is how long the loser of a split pair is listed, in milliseconds. That is a little longer than the finding lasts.
+const sharedAddressKept = 16 * 60_000
+
+// outlastsItsServer reports whether the dispute stays when the losing server drops the lease. A pair that heals overwrites it, and tells the
+// client nothing.
+func (d *dispute) outlastsItsServer(now binding.Time) bool {
+	return d.kind == binding.ClientKind && d.lost.source == d.won.source && now < d.last+sharedAddressKept
+}
+
+// wasGivenBack reports whether a server has reported the end of the lease e. Its partner may have been down then, and so still have it.
+func (r *Rules) wasGivenBack(duid []byte, e *record.Entry) (found bool) {
+	address, records := e.Address(), 0
+	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
+		for end := range rec.All {
+			isReported := end.State() == binding.Released || end.State() == binding.Deleted
+			found = found || (isReported && end.Holds(&address) && int32(end.Stamp()-e.Stamp) >= 0)
+		}
+		records++
+		return !found && records < lookupCost
+	})
+	return found
 }
 
 func (d *disputes) add(k disputeKey, row dispute) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if old := d.rows[k]; old != nil {
-		if old.kind != row.kind {
+		if old.kind != row.kind || old.isDropped {
 			d.total[row.kind]++
 		}
 		row.first = old.first
@@ -181,6 +224,9 @@ func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte,
 	if r.Level.Contests && lost.IPv4() && twoClients {
 		r.sources.NoteContest(lostDUID, lost, sameSource)
 	}
+	if sameSource && r.wasGivenBack(lostDUID, lost) {
+		return
+	}
 	x.duid, y.duid = bytes.Clone(x.duid), bytes.Clone(y.duid)
 	r.Disputes.add(disputeKey{lost.Address(), lost.Source, x.agent}, dispute{lost: x, won: y, gen: lost.Generation, kind: kind, first: r.Clock, last: r.Clock})
 }
@@ -222,8 +268,9 @@ func (d *disputes) Unresolved(takeView func() (binding.View, *source.View)) Conf
 
 // check returns the dispute about an address as it stands now; ok is false if it is settled.
 func (d *dispute) check(leases binding.View, sources *source.View, a *record.Address) (c binding.Conflict, ok bool) {
-	if d.lost.expiry() <= leases.Clock() || sources.At(d.lost.source).HasResyncedSince(d.lost.agent, d.gen, d.last) {
-		return c, false // the losing lease has expired, or a later resync of its source did not list it
+	isDropped := d.isDropped || sources.At(d.lost.source).HasResyncedSince(d.lost.agent, d.gen, d.last)
+	if d.lost.expiry() <= leases.Clock() || (isDropped && !d.outlastsItsServer(leases.Clock())) {
+		return c, false
 	}
 	won, kind := d.won, d.kind
 	if active, is := findHolder(leases, a); is {
@@ -235,6 +282,8 @@ func (d *dispute) check(leases binding.View, sources *source.View, a *record.Add
 		if active.source == d.won.source {
 			won.agent = d.won.agent
 		}
+	} else if isDropped {
+		return c, false
 	} else if won.state == binding.Active {
 		won.state, kind = binding.Deleted, binding.EndedKind // the winning lease is gone, and the losing lease was not sent again
 	}

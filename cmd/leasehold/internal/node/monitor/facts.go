@@ -63,6 +63,9 @@ func (m *Monitor) facts() *adminv1.NodeFacts {
 	}
 	f := m.deps.Own()
 	m.own.applyWindow(f, ready, time.Now())
+	if f.GetConflicts() > 0 { // agents that catch up one after the other disagree for a moment
+		f.Conflicts = min(f.GetConflicts(), m.deps.SharedAddresses())
+	}
 	f.Name, f.UptimeMs = m.deps.Node.Name(), uint64(time.Since(m.started).Milliseconds())
 	f.SyncMs = uint64(m.deps.Node.SyncTime().Milliseconds())
 	f.StandstillMs = uint64(m.deps.Node.Standstill().Milliseconds())

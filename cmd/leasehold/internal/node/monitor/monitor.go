@@ -31,6 +31,8 @@ type Deps struct {
 
 	Archives    func(...*adminv1.Archive) []*adminv1.Archive // takes reports of archives, and returns the newest of each
 	NoteSources func(*adminv1.SourcesResponse)               // is given the sources of each gathering
+
+	SharedAddresses func() uint64 // how many conflicts between two clients the node lists
 }
 
 // Monitor is the gRPC service Monitor of a node. Make one with New.
