@@ -86,7 +86,7 @@ func (a *Agent) report() *ingestv1.Report {
 		PairState: clip(s.Condition.PairState, maxTrouble)}
 	out.Problems, out.ReadsChanges = s.Condition.problems(), s.Condition.ReadsChanges
 	if service := s.Condition.Service; service != nil {
-		out.Declined = service.Declined
+		out.Declined, out.Relationships = service.Declined, service.Relationships
 	}
 	if a.config.Certificate != nil {
 		end, lifetime := a.config.Certificate()

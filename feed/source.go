@@ -69,6 +69,8 @@ type Condition struct {
 type Service struct {
 	Problems []*ingestv1.Problem // with codes such as ingestv1.ProblemNoSocket, the most serious first
 	Declined []*ingestv1.Declined
+
+	Relationships []*ingestv1.Relationship // the cluster judges them, together with those of the partners
 }
 
 // Reporter is a Source that can report its Condition.

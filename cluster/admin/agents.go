@@ -111,6 +111,11 @@ func agent(r ingest.Report, now time.Time) *adminv1.Agent {
 	for _, p := range x.GetProblems() {
 		out.Problems = append(out.Problems, &adminv1.Problem{Code: p.GetCode(), Text: p.GetText(), Link: p.GetLink()})
 	}
+	for _, p := range x.GetRelationships() {
+		out.Relationships = append(out.Relationships, &adminv1.Relationship{Name: p.GetName(), Mode: p.GetMode(), State: p.GetState(), Scopes: p.GetScopes(),
+			Partner: p.GetPartner(), PartnerState: p.GetPartnerState(), PartnerScopes: p.GetPartnerScopes(), Interrupted: p.GetInterrupted(),
+			DisabledBy: p.GetDisabledBy(), SendsNoLeases: p.GetSendsNoLeases(), UnusualMs: p.GetUnusualMs(), PatienceMs: p.GetPatienceMs()})
+	}
 	for _, d := range x.GetDeclined() {
 		if out.Declined == nil {
 			out.Declined = map[string]uint64{}

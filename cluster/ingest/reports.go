@@ -17,6 +17,7 @@ const (
 	maxReports     = 4096             // reports of all agents together
 	reportKept     = 10 * time.Minute // how long a report is kept after its session has ended
 	maxInstance    = 255              // octets of an instance's name
+	maxScopes      = 4                // of one server in a relationship
 	maxLink        = 43               // octets of a prefix
 	maxTroubleText = 1024             // octets of a report's trouble
 )
@@ -69,6 +70,7 @@ func (r *reports) take(s *localSession, in *ingestv1.Report) {
 	in.Instance, in.Trouble = clip(in.GetInstance(), maxInstance), clip(in.GetTrouble(), maxTroubleText)
 	in.ProtoReflect().SetUnknown(nil)
 	in.Problems, in.Declined = problemsOf(in), declinedOf(in)
+	in.Relationships = relationshipsOf(in)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.gone {
@@ -124,6 +126,25 @@ func declinedOf(r *ingestv1.Report) (out []*ingestv1.Declined) {
 		out = append(out, &ingestv1.Declined{Link: clip(d.GetLink(), maxLink), Addresses: d.GetAddresses()})
 	}
 	return out
+}
+
+// relationshipsOf returns what is kept of the relationships in a report.
+func relationshipsOf(r *ingestv1.Report) []*ingestv1.Relationship {
+	clipScopes := func(all []string) (out []string) {
+		for _, scope := range all[:min(len(all), maxScopes)] {
+			out = append(out, clip(scope, maxInstance))
+		}
+		return out
+	}
+	kept := slices.Clone(r.GetRelationships()[:min(len(r.GetRelationships()), ingestv1.MaxRelationships)])
+	for _, x := range kept {
+		x.ProtoReflect().SetUnknown(nil)
+		for _, text := range []*string{&x.Name, &x.Mode, &x.State, &x.Partner, &x.PartnerState, &x.DisabledBy} {
+			*text = clip(*text, maxInstance)
+		}
+		x.Scopes, x.PartnerScopes = clipScopes(x.GetScopes()), clipScopes(x.GetPartnerScopes())
+	}
+	return kept
 }
 
 // agent returns the name of the session's agent, or "" if the agent has not sent its name yet.

@@ -70,7 +70,8 @@ type Source struct {
 	subOptions definitions // every sub-option that dhcpd's configuration has defined so far
 	names      resolver
 
-	looks look.Requests[feed.Proof]
+	looks         look.Requests[feed.Proof]
+	relationships relationships
 
 	family atomic.Int32                    // an ingestv1.Family
 	name   atomic.Pointer[feed.ServerName] // nil: the configuration was never read
@@ -149,7 +150,7 @@ func New(config Config) (*Source, error) {
 // Condition returns the source's current problems, and the number of records that it has refused. The skew is always 0, because dhcpd runs on
 // this machine.
 func (s *Source) Condition() feed.Condition {
-	c := feed.Condition{Refused: s.Totals().Refused, Measured: true}
+	c := feed.Condition{Refused: s.Totals().Refused, Measured: true, Service: s.relationships.report(time.Now())}
 	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.problems.List().Summary(s.IPv4())
 	return c
 }

@@ -76,6 +76,7 @@ func (f *follower) reportReadResult(err error) {
 func (f *follower) reportNotices() {
 	var apart, cached error
 	f.partnerState, apart = f.partner()
+	f.source.relationships.note(f.parser.pairs, len(f.parser.pairs) > 0 && f.stopped(), time.Now())
 	if read := f.config.read; read != nil {
 		cached = read.cache.notice(f.parser.option82)
 	}

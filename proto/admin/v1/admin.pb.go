@@ -2345,6 +2345,7 @@ type Agent struct {
 	Declined      map[string]uint64 `protobuf:"bytes,17,rep,name=declined,proto3" json:"declined,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // how many addresses in a link's pools are declined, by its first prefix; the 256 links with most
 	ReadsChanges  bool              `protobuf:"varint,18,opt,name=reads_changes,json=readsChanges,proto3" json:"reads_changes,omitempty"`                                               // whether it is set up to read Kea's lease file or the log of its database; false for an older agent
 	PairState     string            `protobuf:"bytes,19,opt,name=pair_state,json=pairState,proto3" json:"pair_state,omitempty"`                                                         // its server's state in a pair, in Kea's words, such as "partner-down"; empty: no pair, or not known
+	Relationships []*Relationship   `protobuf:"bytes,20,rep,name=relationships,proto3" json:"relationships,omitempty"`                                                                  // none while its server does not answer, or if the agent or the leader is older
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2512,6 +2513,147 @@ func (x *Agent) GetPairState() string {
 	return ""
 }
 
+func (x *Agent) GetRelationships() []*Relationship {
+	if x != nil {
+		return x.Relationships
+	}
+	return nil
+}
+
+// Relationship is what one server knows of its pair: one relationship of Kea's HA hook, or one failover peer of ISC dhcpd. States are in
+// the server's own words.
+type Relationship struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`                                     // the same at both servers, such as "kea1/kea2"; empty: not known
+	Mode          string                 `protobuf:"bytes,2,opt,name=mode,proto3" json:"mode,omitempty"`                                     // Kea's "hot-standby", "load-balancing" or "passive-backup"; "failover" for ISC dhcpd
+	State         string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`                                   // of this server; "stopped" for a dhcpd that does not run
+	Scopes        []string               `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`                                 // Kea: the servers whose clients it takes
+	Partner       string                 `protobuf:"bytes,5,opt,name=partner,proto3" json:"partner,omitempty"`                               // Kea: the partner's name; empty: not known
+	PartnerState  string                 `protobuf:"bytes,6,opt,name=partner_state,json=partnerState,proto3" json:"partner_state,omitempty"` // empty: the server does not hear its partner
+	PartnerScopes []string               `protobuf:"bytes,7,rep,name=partner_scopes,json=partnerScopes,proto3" json:"partner_scopes,omitempty"`
+	Interrupted   bool                   `protobuf:"varint,8,opt,name=interrupted,proto3" json:"interrupted,omitempty"`                             // Kea has not heard its partner for max-response-delay
+	DisabledBy    string                 `protobuf:"bytes,9,opt,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`              // why Kea answers no client: "user", "database" or "ha"; empty: it does, or does not say
+	SendsNoLeases bool                   `protobuf:"varint,10,opt,name=sends_no_leases,json=sendsNoLeases,proto3" json:"sends_no_leases,omitempty"` // Kea sends no lease updates, and has no database that its partner could share
+	UnusualMs     uint64                 `protobuf:"varint,11,opt,name=unusual_ms,json=unusualMs,proto3" json:"unusual_ms,omitempty"`               // for how long the server has been seen outside its normal state, since its start
+	PatienceMs    uint64                 `protobuf:"varint,12,opt,name=patience_ms,json=patienceMs,proto3" json:"patience_ms,omitempty"`            // how long an ordinary restart may take, by the server's timers
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Relationship) Reset() {
+	*x = Relationship{}
+	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Relationship) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Relationship) ProtoMessage() {}
+
+func (x *Relationship) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Relationship.ProtoReflect.Descriptor instead.
+func (*Relationship) Descriptor() ([]byte, []int) {
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *Relationship) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Relationship) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *Relationship) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Relationship) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *Relationship) GetPartner() string {
+	if x != nil {
+		return x.Partner
+	}
+	return ""
+}
+
+func (x *Relationship) GetPartnerState() string {
+	if x != nil {
+		return x.PartnerState
+	}
+	return ""
+}
+
+func (x *Relationship) GetPartnerScopes() []string {
+	if x != nil {
+		return x.PartnerScopes
+	}
+	return nil
+}
+
+func (x *Relationship) GetInterrupted() bool {
+	if x != nil {
+		return x.Interrupted
+	}
+	return false
+}
+
+func (x *Relationship) GetDisabledBy() string {
+	if x != nil {
+		return x.DisabledBy
+	}
+	return ""
+}
+
+func (x *Relationship) GetSendsNoLeases() bool {
+	if x != nil {
+		return x.SendsNoLeases
+	}
+	return false
+}
+
+func (x *Relationship) GetUnusualMs() uint64 {
+	if x != nil {
+		return x.UnusualMs
+	}
+	return 0
+}
+
+func (x *Relationship) GetPatienceMs() uint64 {
+	if x != nil {
+		return x.PatienceMs
+	}
+	return 0
+}
+
 // Problem is one problem of an agent, with a code for programs and a text for operators.
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2527,7 +2669,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_admin_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2539,7 +2681,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_admin_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2552,7 +2694,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Problem) GetCode() string {
@@ -2588,7 +2730,7 @@ type CertificateEnd struct {
 
 func (x *CertificateEnd) Reset() {
 	*x = CertificateEnd{}
-	mi := &file_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_admin_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2600,7 +2742,7 @@ func (x *CertificateEnd) String() string {
 func (*CertificateEnd) ProtoMessage() {}
 
 func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_admin_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2613,7 +2755,7 @@ func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateEnd.ProtoReflect.Descriptor instead.
 func (*CertificateEnd) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CertificateEnd) GetKey() string {
@@ -2657,7 +2799,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_admin_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2669,7 +2811,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_admin_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2682,7 +2824,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ForgetRequest) GetSource() string {
@@ -2739,7 +2881,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_admin_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2751,7 +2893,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_admin_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2764,7 +2906,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ForgetResponse) GetEnded() uint64 {
@@ -2789,7 +2931,7 @@ type LinksRequest struct {
 
 func (x *LinksRequest) Reset() {
 	*x = LinksRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_admin_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +2943,7 @@ func (x *LinksRequest) String() string {
 func (*LinksRequest) ProtoMessage() {}
 
 func (x *LinksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_admin_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +2956,7 @@ func (x *LinksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinksRequest.ProtoReflect.Descriptor instead.
 func (*LinksRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 type LinksResponse struct {
@@ -2826,7 +2968,7 @@ type LinksResponse struct {
 
 func (x *LinksResponse) Reset() {
 	*x = LinksResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_admin_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2838,7 +2980,7 @@ func (x *LinksResponse) String() string {
 func (*LinksResponse) ProtoMessage() {}
 
 func (x *LinksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_admin_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2851,7 +2993,7 @@ func (x *LinksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinksResponse.ProtoReflect.Descriptor instead.
 func (*LinksResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LinksResponse) GetLinks() []*Link {
@@ -2875,7 +3017,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_admin_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2887,7 +3029,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_admin_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2900,7 +3042,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Link) GetRepresentative() string {
@@ -2954,7 +3096,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_admin_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2966,7 +3108,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_admin_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2979,7 +3121,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SaveSnapshotRequest) GetConsistent() bool {
@@ -2998,7 +3140,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_admin_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3010,7 +3152,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_admin_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3023,7 +3165,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -3236,7 +3378,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\adeleted\x18\x15 \x01(\tR\adeleted\"9\n" +
 	"\vPoolOverlap\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
-	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xf9\x06\n" +
+	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xc1\a\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x1c\n" +
 	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\"\n" +
@@ -3258,14 +3400,32 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\bdeclined\x18\x11 \x03(\v2'.leasehold.admin.v1.Agent.DeclinedEntryR\bdeclined\x12#\n" +
 	"\rreads_changes\x18\x12 \x01(\bR\freadsChanges\x12\x1d\n" +
 	"\n" +
-	"pair_state\x18\x13 \x01(\tR\tpairState\x1a;\n" +
+	"pair_state\x18\x13 \x01(\tR\tpairState\x12F\n" +
+	"\rrelationships\x18\x14 \x03(\v2 .leasehold.admin.v1.RelationshipR\rrelationships\x1a;\n" +
 	"\rDeclinedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
 	"\x0e_resync_age_msB\x11\n" +
 	"\x0f_server_skew_msB\x0f\n" +
-	"\r_unchanged_ms\"E\n" +
+	"\r_unchanged_ms\"\xf5\x02\n" +
+	"\fRelationship\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12\x16\n" +
+	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12\x18\n" +
+	"\apartner\x18\x05 \x01(\tR\apartner\x12#\n" +
+	"\rpartner_state\x18\x06 \x01(\tR\fpartnerState\x12%\n" +
+	"\x0epartner_scopes\x18\a \x03(\tR\rpartnerScopes\x12 \n" +
+	"\vinterrupted\x18\b \x01(\bR\vinterrupted\x12\x1f\n" +
+	"\vdisabled_by\x18\t \x01(\tR\n" +
+	"disabledBy\x12&\n" +
+	"\x0fsends_no_leases\x18\n" +
+	" \x01(\bR\rsendsNoLeases\x12\x1d\n" +
+	"\n" +
+	"unusual_ms\x18\v \x01(\x04R\tunusualMs\x12\x1f\n" +
+	"\vpatience_ms\x18\f \x01(\x04R\n" +
+	"patienceMs\"E\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x12\n" +
@@ -3335,7 +3495,7 @@ func file_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_admin_v1_admin_proto_goTypes = []any{
 	(Absence)(0),                       // 0: leasehold.admin.v1.Absence
 	(*SetGraceRequest)(nil),            // 1: leasehold.admin.v1.SetGraceRequest
@@ -3369,16 +3529,17 @@ var file_admin_v1_admin_proto_goTypes = []any{
 	(*Source)(nil),                     // 29: leasehold.admin.v1.Source
 	(*PoolOverlap)(nil),                // 30: leasehold.admin.v1.PoolOverlap
 	(*Agent)(nil),                      // 31: leasehold.admin.v1.Agent
-	(*Problem)(nil),                    // 32: leasehold.admin.v1.Problem
-	(*CertificateEnd)(nil),             // 33: leasehold.admin.v1.CertificateEnd
-	(*ForgetRequest)(nil),              // 34: leasehold.admin.v1.ForgetRequest
-	(*ForgetResponse)(nil),             // 35: leasehold.admin.v1.ForgetResponse
-	(*LinksRequest)(nil),               // 36: leasehold.admin.v1.LinksRequest
-	(*LinksResponse)(nil),              // 37: leasehold.admin.v1.LinksResponse
-	(*Link)(nil),                       // 38: leasehold.admin.v1.Link
-	(*SaveSnapshotRequest)(nil),        // 39: leasehold.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),       // 40: leasehold.admin.v1.SaveSnapshotResponse
-	nil,                                // 41: leasehold.admin.v1.Agent.DeclinedEntry
+	(*Relationship)(nil),               // 32: leasehold.admin.v1.Relationship
+	(*Problem)(nil),                    // 33: leasehold.admin.v1.Problem
+	(*CertificateEnd)(nil),             // 34: leasehold.admin.v1.CertificateEnd
+	(*ForgetRequest)(nil),              // 35: leasehold.admin.v1.ForgetRequest
+	(*ForgetResponse)(nil),             // 36: leasehold.admin.v1.ForgetResponse
+	(*LinksRequest)(nil),               // 37: leasehold.admin.v1.LinksRequest
+	(*LinksResponse)(nil),              // 38: leasehold.admin.v1.LinksResponse
+	(*Link)(nil),                       // 39: leasehold.admin.v1.Link
+	(*SaveSnapshotRequest)(nil),        // 40: leasehold.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),       // 41: leasehold.admin.v1.SaveSnapshotResponse
+	nil,                                // 42: leasehold.admin.v1.Agent.DeclinedEntry
 }
 var file_admin_v1_admin_proto_depIdxs = []int32{
 	7,  // 0: leasehold.admin.v1.StatusResponse.nodes:type_name -> leasehold.admin.v1.NodeStatus
@@ -3395,42 +3556,43 @@ var file_admin_v1_admin_proto_depIdxs = []int32{
 	29, // 11: leasehold.admin.v1.SourcesResponse.sources:type_name -> leasehold.admin.v1.Source
 	31, // 12: leasehold.admin.v1.Source.agents:type_name -> leasehold.admin.v1.Agent
 	30, // 13: leasehold.admin.v1.Source.overlaps:type_name -> leasehold.admin.v1.PoolOverlap
-	32, // 14: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
-	33, // 15: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
-	41, // 16: leasehold.admin.v1.Agent.declined:type_name -> leasehold.admin.v1.Agent.DeclinedEntry
-	0,  // 17: leasehold.admin.v1.ForgetRequest.absence:type_name -> leasehold.admin.v1.Absence
-	38, // 18: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
-	3,  // 19: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
-	8,  // 20: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
-	11, // 21: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
-	13, // 22: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
-	15, // 23: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
-	17, // 24: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
-	19, // 25: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
-	23, // 26: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
-	27, // 27: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
-	36, // 28: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
-	39, // 29: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
-	34, // 30: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
-	1,  // 31: leasehold.admin.v1.Grace.SetGrace:input_type -> leasehold.admin.v1.SetGraceRequest
-	4,  // 32: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
-	9,  // 33: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
-	12, // 34: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
-	14, // 35: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
-	16, // 36: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
-	18, // 37: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
-	20, // 38: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
-	24, // 39: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
-	28, // 40: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
-	37, // 41: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
-	40, // 42: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
-	35, // 43: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
-	2,  // 44: leasehold.admin.v1.Grace.SetGrace:output_type -> leasehold.admin.v1.SetGraceResponse
-	32, // [32:45] is the sub-list for method output_type
-	19, // [19:32] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	33, // 14: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
+	34, // 15: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
+	42, // 16: leasehold.admin.v1.Agent.declined:type_name -> leasehold.admin.v1.Agent.DeclinedEntry
+	32, // 17: leasehold.admin.v1.Agent.relationships:type_name -> leasehold.admin.v1.Relationship
+	0,  // 18: leasehold.admin.v1.ForgetRequest.absence:type_name -> leasehold.admin.v1.Absence
+	39, // 19: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
+	3,  // 20: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
+	8,  // 21: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
+	11, // 22: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
+	13, // 23: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
+	15, // 24: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
+	17, // 25: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
+	19, // 26: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
+	23, // 27: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
+	27, // 28: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
+	37, // 29: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
+	40, // 30: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
+	35, // 31: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
+	1,  // 32: leasehold.admin.v1.Grace.SetGrace:input_type -> leasehold.admin.v1.SetGraceRequest
+	4,  // 33: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
+	9,  // 34: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
+	12, // 35: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
+	14, // 36: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
+	16, // 37: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
+	18, // 38: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
+	20, // 39: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
+	24, // 40: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
+	28, // 41: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
+	38, // 42: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
+	41, // 43: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
+	36, // 44: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
+	2,  // 45: leasehold.admin.v1.Grace.SetGrace:output_type -> leasehold.admin.v1.SetGraceResponse
+	33, // [33:46] is the sub-list for method output_type
+	20, // [20:33] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_admin_proto_init() }
@@ -3446,7 +3608,7 @@ func file_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_admin_proto_rawDesc), len(file_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   41,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

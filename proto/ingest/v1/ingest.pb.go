@@ -1518,7 +1518,8 @@ type Report struct {
 	UnchangedMs *uint64     `protobuf:"varint,15,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
 	Declined    []*Declined `protobuf:"bytes,16,rep,name=declined,proto3" json:"declined,omitempty"` // the links with most declined addresses; at most 256
 	// Whether the agent is set up to read its server's lease file or the log of its database, although it may prove by lists for a while.
-	ReadsChanges  bool `protobuf:"varint,17,opt,name=reads_changes,json=readsChanges,proto3" json:"reads_changes,omitempty"`
+	ReadsChanges  bool            `protobuf:"varint,17,opt,name=reads_changes,json=readsChanges,proto3" json:"reads_changes,omitempty"`
+	Relationships []*Relationship `protobuf:"bytes,18,rep,name=relationships,proto3" json:"relationships,omitempty"` // at most 64; none while the server does not answer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1672,6 +1673,147 @@ func (x *Report) GetReadsChanges() bool {
 	return false
 }
 
+func (x *Report) GetRelationships() []*Relationship {
+	if x != nil {
+		return x.Relationships
+	}
+	return nil
+}
+
+// Relationship is what one server knows of its pair: one relationship of Kea's HA hook, or one failover peer of ISC dhcpd. States are in
+// the server's own words.
+type Relationship struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`                                     // the same at both servers, such as "kea1/kea2"; empty: not known
+	Mode          string                 `protobuf:"bytes,2,opt,name=mode,proto3" json:"mode,omitempty"`                                     // Kea's "hot-standby", "load-balancing" or "passive-backup"; "failover" for ISC dhcpd
+	State         string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`                                   // of this server; "stopped" for a dhcpd that does not run
+	Scopes        []string               `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`                                 // Kea: the servers whose clients it takes
+	Partner       string                 `protobuf:"bytes,5,opt,name=partner,proto3" json:"partner,omitempty"`                               // Kea: the partner's name; empty: not known
+	PartnerState  string                 `protobuf:"bytes,6,opt,name=partner_state,json=partnerState,proto3" json:"partner_state,omitempty"` // empty: the server does not hear its partner
+	PartnerScopes []string               `protobuf:"bytes,7,rep,name=partner_scopes,json=partnerScopes,proto3" json:"partner_scopes,omitempty"`
+	Interrupted   bool                   `protobuf:"varint,8,opt,name=interrupted,proto3" json:"interrupted,omitempty"`                             // Kea has not heard its partner for max-response-delay
+	DisabledBy    string                 `protobuf:"bytes,9,opt,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`              // why Kea answers no client: "user", "database" or "ha"; empty: it does, or does not say
+	SendsNoLeases bool                   `protobuf:"varint,10,opt,name=sends_no_leases,json=sendsNoLeases,proto3" json:"sends_no_leases,omitempty"` // Kea sends no lease updates, and has no database that its partner could share
+	UnusualMs     uint64                 `protobuf:"varint,11,opt,name=unusual_ms,json=unusualMs,proto3" json:"unusual_ms,omitempty"`               // for how long the server has been seen outside its normal state, since its start
+	PatienceMs    uint64                 `protobuf:"varint,12,opt,name=patience_ms,json=patienceMs,proto3" json:"patience_ms,omitempty"`            // how long an ordinary restart may take, by the server's timers
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Relationship) Reset() {
+	*x = Relationship{}
+	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Relationship) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Relationship) ProtoMessage() {}
+
+func (x *Relationship) ProtoReflect() protoreflect.Message {
+	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Relationship.ProtoReflect.Descriptor instead.
+func (*Relationship) Descriptor() ([]byte, []int) {
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Relationship) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Relationship) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *Relationship) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Relationship) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *Relationship) GetPartner() string {
+	if x != nil {
+		return x.Partner
+	}
+	return ""
+}
+
+func (x *Relationship) GetPartnerState() string {
+	if x != nil {
+		return x.PartnerState
+	}
+	return ""
+}
+
+func (x *Relationship) GetPartnerScopes() []string {
+	if x != nil {
+		return x.PartnerScopes
+	}
+	return nil
+}
+
+func (x *Relationship) GetInterrupted() bool {
+	if x != nil {
+		return x.Interrupted
+	}
+	return false
+}
+
+func (x *Relationship) GetDisabledBy() string {
+	if x != nil {
+		return x.DisabledBy
+	}
+	return ""
+}
+
+func (x *Relationship) GetSendsNoLeases() bool {
+	if x != nil {
+		return x.SendsNoLeases
+	}
+	return false
+}
+
+func (x *Relationship) GetUnusualMs() uint64 {
+	if x != nil {
+		return x.UnusualMs
+	}
+	return 0
+}
+
+func (x *Relationship) GetPatienceMs() uint64 {
+	if x != nil {
+		return x.PatienceMs
+	}
+	return 0
+}
+
 // Declined counts the addresses in a link's pools that the DHCP server gives to nobody at present, because clients have declined them.
 type Declined struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1683,7 +1825,7 @@ type Declined struct {
 
 func (x *Declined) Reset() {
 	*x = Declined{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +1837,7 @@ func (x *Declined) String() string {
 func (*Declined) ProtoMessage() {}
 
 func (x *Declined) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +1850,7 @@ func (x *Declined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Declined.ProtoReflect.Descriptor instead.
 func (*Declined) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{14}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Declined) GetLink() string {
@@ -1737,7 +1879,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +1891,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +1904,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{15}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Problem) GetCode() string {
@@ -1801,7 +1943,7 @@ type FeedResponse struct {
 
 func (x *FeedResponse) Reset() {
 	*x = FeedResponse{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1813,7 +1955,7 @@ func (x *FeedResponse) String() string {
 func (*FeedResponse) ProtoMessage() {}
 
 func (x *FeedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1826,7 +1968,7 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{16}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FeedResponse) GetResponse() isFeedResponse_Response {
@@ -1916,7 +2058,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2070,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2083,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{17}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Welcome) GetAppliedSequence() uint64 {
@@ -1990,7 +2132,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2144,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2157,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{18}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Ack) GetSequence() uint64 {
@@ -2052,7 +2194,7 @@ type Counts struct {
 
 func (x *Counts) Reset() {
 	*x = Counts{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2064,7 +2206,7 @@ func (x *Counts) String() string {
 func (*Counts) ProtoMessage() {}
 
 func (x *Counts) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2077,7 +2219,7 @@ func (x *Counts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counts.ProtoReflect.Descriptor instead.
 func (*Counts) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{19}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Counts) GetChanged() uint64 {
@@ -2119,7 +2261,7 @@ type Rewind struct {
 
 func (x *Rewind) Reset() {
 	*x = Rewind{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[20]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2131,7 +2273,7 @@ func (x *Rewind) String() string {
 func (*Rewind) ProtoMessage() {}
 
 func (x *Rewind) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[20]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2144,7 +2286,7 @@ func (x *Rewind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rewind.ProtoReflect.Descriptor instead.
 func (*Rewind) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{20}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Rewind) GetNextSequence() uint64 {
@@ -2263,7 +2405,7 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\bcomplete\x18\x06 \x01(\bR\bcomplete\x12\x14\n" +
 	"\x05title\x18\a \x01(\tR\x05title\x12%\n" +
 	"\x0eshared_network\x18\b \x01(\tR\rsharedNetwork\x12#\n" +
-	"\raddress_pools\x18\t \x03(\tR\faddressPools\"\xdd\x05\n" +
+	"\raddress_pools\x18\t \x03(\tR\faddressPools\"\xa6\x06\n" +
 	"\x06Report\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x19\n" +
 	"\bclock_ms\x18\x02 \x01(\x12R\aclockMs\x12\x1c\n" +
@@ -2283,13 +2425,31 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x14certificate_lifetime\x18\x0e \x01(\rR\x13certificateLifetime\x12&\n" +
 	"\funchanged_ms\x18\x0f \x01(\x04H\x04R\vunchangedMs\x88\x01\x01\x129\n" +
 	"\bdeclined\x18\x10 \x03(\v2\x1d.leasehold.ingest.v1.DeclinedR\bdeclined\x12#\n" +
-	"\rreads_changes\x18\x11 \x01(\bR\freadsChangesB\n" +
+	"\rreads_changes\x18\x11 \x01(\bR\freadsChanges\x12G\n" +
+	"\rrelationships\x18\x12 \x03(\v2!.leasehold.ingest.v1.RelationshipR\rrelationshipsB\n" +
 	"\n" +
 	"\b_skew_msB\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
 	"\x0e_resync_age_msB\a\n" +
 	"\x05_awayB\x0f\n" +
-	"\r_unchanged_ms\"<\n" +
+	"\r_unchanged_ms\"\xf5\x02\n" +
+	"\fRelationship\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12\x16\n" +
+	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12\x18\n" +
+	"\apartner\x18\x05 \x01(\tR\apartner\x12#\n" +
+	"\rpartner_state\x18\x06 \x01(\tR\fpartnerState\x12%\n" +
+	"\x0epartner_scopes\x18\a \x03(\tR\rpartnerScopes\x12 \n" +
+	"\vinterrupted\x18\b \x01(\bR\vinterrupted\x12\x1f\n" +
+	"\vdisabled_by\x18\t \x01(\tR\n" +
+	"disabledBy\x12&\n" +
+	"\x0fsends_no_leases\x18\n" +
+	" \x01(\bR\rsendsNoLeases\x12\x1d\n" +
+	"\n" +
+	"unusual_ms\x18\v \x01(\x04R\tunusualMs\x12\x1f\n" +
+	"\vpatience_ms\x18\f \x01(\x04R\n" +
+	"patienceMs\"<\n" +
 	"\bDeclined\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\tR\x04link\x12\x1c\n" +
 	"\taddresses\x18\x02 \x01(\x04R\taddresses\"E\n" +
@@ -2351,7 +2511,7 @@ func file_ingest_v1_ingest_proto_rawDescGZIP() []byte {
 }
 
 var file_ingest_v1_ingest_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_ingest_v1_ingest_proto_goTypes = []any{
 	(Family)(0),          // 0: leasehold.ingest.v1.Family
 	(Kind)(0),            // 1: leasehold.ingest.v1.Kind
@@ -2370,21 +2530,22 @@ var file_ingest_v1_ingest_proto_goTypes = []any{
 	(*End4)(nil),         // 14: leasehold.ingest.v1.End4
 	(*Link)(nil),         // 15: leasehold.ingest.v1.Link
 	(*Report)(nil),       // 16: leasehold.ingest.v1.Report
-	(*Declined)(nil),     // 17: leasehold.ingest.v1.Declined
-	(*Problem)(nil),      // 18: leasehold.ingest.v1.Problem
-	(*FeedResponse)(nil), // 19: leasehold.ingest.v1.FeedResponse
-	(*Welcome)(nil),      // 20: leasehold.ingest.v1.Welcome
-	(*Ack)(nil),          // 21: leasehold.ingest.v1.Ack
-	(*Counts)(nil),       // 22: leasehold.ingest.v1.Counts
-	(*Rewind)(nil),       // 23: leasehold.ingest.v1.Rewind
-	(*Looked)(nil),       // 24: leasehold.ingest.v1.Looked
-	(*Look)(nil),         // 25: leasehold.ingest.v1.Look
+	(*Relationship)(nil), // 17: leasehold.ingest.v1.Relationship
+	(*Declined)(nil),     // 18: leasehold.ingest.v1.Declined
+	(*Problem)(nil),      // 19: leasehold.ingest.v1.Problem
+	(*FeedResponse)(nil), // 20: leasehold.ingest.v1.FeedResponse
+	(*Welcome)(nil),      // 21: leasehold.ingest.v1.Welcome
+	(*Ack)(nil),          // 22: leasehold.ingest.v1.Ack
+	(*Counts)(nil),       // 23: leasehold.ingest.v1.Counts
+	(*Rewind)(nil),       // 24: leasehold.ingest.v1.Rewind
+	(*Looked)(nil),       // 25: leasehold.ingest.v1.Looked
+	(*Look)(nil),         // 26: leasehold.ingest.v1.Look
 }
 var file_ingest_v1_ingest_proto_depIdxs = []int32{
 	4,  // 0: leasehold.ingest.v1.FeedRequest.hello:type_name -> leasehold.ingest.v1.Hello
 	5,  // 1: leasehold.ingest.v1.FeedRequest.batch:type_name -> leasehold.ingest.v1.Batch
 	16, // 2: leasehold.ingest.v1.FeedRequest.report:type_name -> leasehold.ingest.v1.Report
-	24, // 3: leasehold.ingest.v1.FeedRequest.looked:type_name -> leasehold.ingest.v1.Looked
+	25, // 3: leasehold.ingest.v1.FeedRequest.looked:type_name -> leasehold.ingest.v1.Looked
 	0,  // 4: leasehold.ingest.v1.Hello.family:type_name -> leasehold.ingest.v1.Family
 	6,  // 5: leasehold.ingest.v1.Batch.changes:type_name -> leasehold.ingest.v1.Changes
 	7,  // 6: leasehold.ingest.v1.Batch.resync_begin:type_name -> leasehold.ingest.v1.ResyncBegin
@@ -2400,20 +2561,21 @@ var file_ingest_v1_ingest_proto_depIdxs = []int32{
 	1,  // 16: leasehold.ingest.v1.End.kind:type_name -> leasehold.ingest.v1.Kind
 	2,  // 17: leasehold.ingest.v1.End.reason:type_name -> leasehold.ingest.v1.Reason
 	2,  // 18: leasehold.ingest.v1.End4.reason:type_name -> leasehold.ingest.v1.Reason
-	18, // 19: leasehold.ingest.v1.Report.problems:type_name -> leasehold.ingest.v1.Problem
-	17, // 20: leasehold.ingest.v1.Report.declined:type_name -> leasehold.ingest.v1.Declined
-	20, // 21: leasehold.ingest.v1.FeedResponse.welcome:type_name -> leasehold.ingest.v1.Welcome
-	21, // 22: leasehold.ingest.v1.FeedResponse.ack:type_name -> leasehold.ingest.v1.Ack
-	23, // 23: leasehold.ingest.v1.FeedResponse.rewind:type_name -> leasehold.ingest.v1.Rewind
-	25, // 24: leasehold.ingest.v1.FeedResponse.look:type_name -> leasehold.ingest.v1.Look
-	22, // 25: leasehold.ingest.v1.Ack.counts:type_name -> leasehold.ingest.v1.Counts
-	3,  // 26: leasehold.ingest.v1.Ingest.Feed:input_type -> leasehold.ingest.v1.FeedRequest
-	19, // 27: leasehold.ingest.v1.Ingest.Feed:output_type -> leasehold.ingest.v1.FeedResponse
-	27, // [27:28] is the sub-list for method output_type
-	26, // [26:27] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	19, // 19: leasehold.ingest.v1.Report.problems:type_name -> leasehold.ingest.v1.Problem
+	18, // 20: leasehold.ingest.v1.Report.declined:type_name -> leasehold.ingest.v1.Declined
+	17, // 21: leasehold.ingest.v1.Report.relationships:type_name -> leasehold.ingest.v1.Relationship
+	21, // 22: leasehold.ingest.v1.FeedResponse.welcome:type_name -> leasehold.ingest.v1.Welcome
+	22, // 23: leasehold.ingest.v1.FeedResponse.ack:type_name -> leasehold.ingest.v1.Ack
+	24, // 24: leasehold.ingest.v1.FeedResponse.rewind:type_name -> leasehold.ingest.v1.Rewind
+	26, // 25: leasehold.ingest.v1.FeedResponse.look:type_name -> leasehold.ingest.v1.Look
+	23, // 26: leasehold.ingest.v1.Ack.counts:type_name -> leasehold.ingest.v1.Counts
+	3,  // 27: leasehold.ingest.v1.Ingest.Feed:input_type -> leasehold.ingest.v1.FeedRequest
+	20, // 28: leasehold.ingest.v1.Ingest.Feed:output_type -> leasehold.ingest.v1.FeedResponse
+	28, // [28:29] is the sub-list for method output_type
+	27, // [27:28] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_ingest_v1_ingest_proto_init() }
@@ -2443,7 +2605,7 @@ func file_ingest_v1_ingest_proto_init() {
 		(*Change_End4)(nil),
 	}
 	file_ingest_v1_ingest_proto_msgTypes[13].OneofWrappers = []any{}
-	file_ingest_v1_ingest_proto_msgTypes[16].OneofWrappers = []any{
+	file_ingest_v1_ingest_proto_msgTypes[17].OneofWrappers = []any{
 		(*FeedResponse_Welcome)(nil),
 		(*FeedResponse_Ack)(nil),
 		(*FeedResponse_Rewind)(nil),
@@ -2455,7 +2617,7 @@ func file_ingest_v1_ingest_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ingest_v1_ingest_proto_rawDesc), len(file_ingest_v1_ingest_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

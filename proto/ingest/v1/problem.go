@@ -19,6 +19,7 @@ const (
 
 // The limits of the lists in a Report. The leader drops the rest.
 const (
-	MaxProblems = 32
-	MaxDeclined = 256
+	MaxProblems      = 32
+	MaxDeclined      = 256
+	MaxRelationships = 64
 )

@@ -23,6 +23,7 @@ type Health struct {
 	Leases   string           // the lease file that it writes; empty: it does not say (before 3.0), or has none
 
 	SocketErrors []string // why it could not open sockets for clients; empty: it has all, or does not say (before 2.2)
+	DisabledBy   string   // why it answers no client: see ingestv1.Relationship
 }
 
 // timeRange has the earliest and the latest possible time of an event.
@@ -43,13 +44,6 @@ func (s timeRange) After(other timeRange) bool { return s.earliest.After(other.l
 // replaces reports whether s is a newer event than before. If before lies ahead, a newer event seems to be earlier.
 func (s timeRange) replaces(before timeRange) bool {
 	return s.After(before) || before.ahead && before.After(s)
-}
-
-// HARelationship is one relationship of the HA hook.
-type HARelationship struct {
-	State       string // of this server
-	Interrupted bool   // its partner does not answer it
-	Unserved    bool   // that has lasted for max-response-delay, and it does not serve all clients of the pair; false if it does not say
 }
 
 // Loads returns a number that changes when Kea starts or reloads its configuration; 0 if Kea does not report that.
@@ -110,6 +104,7 @@ func (c *Control) noteHealth(h Health) Health {
 				h.syncs++
 			}
 		}
+		h.notePairTimes(last)
 		if c.Last.CompareAndSwap(last, &h) {
 			return h
 		}
@@ -156,25 +151,13 @@ func (c *Control) askStatus(ctx context.Context) (Health, error) {
 			Status string // ready, retrying or failed
 			Errors []string
 		}
-		HA []struct {
-			Mode    string `json:"ha-mode"`
-			Servers struct {
-				Local struct {
-					State  string
-					Scopes []string // the servers whose clients it serves; nil: it does not say
-				}
-				Remote struct {
-					Interrupted bool   `json:"communication-interrupted"` // since max-response-delay, 60 s by default
-					Age         int64  `json:"age"`                       // seconds since the partner's last state came
-					LastState   string `json:"last-state"`                // "unavailable" since the first heartbeat without answer
-				}
-			} `json:"ha-servers"`
-		} `json:"high-availability"`
+		DHCP dhcpState  `json:"dhcp-state"`
+		HA   []haStatus `json:"high-availability"`
 	}
 	if err := json.Unmarshal(r.Arguments, &content); err != nil {
 		return Health{}, fmt.Errorf("status-get: %w: %w", ErrReply, err)
 	}
-	h := Health{Asked: r.asked, Leases: content.Leases}
+	h := Health{Asked: r.asked, Leases: content.Leases, DisabledBy: content.DHCP.findCause()}
 	if content.Sockets.Status != "ready" {
 		h.SocketErrors = content.Sockets.Errors
 	}
@@ -191,12 +174,7 @@ func (c *Control) askStatus(ctx context.Context) (Health, error) {
 		} else if heard.Before(h.Contact) {
 			h.Contact = heard
 		}
-		local, remote, scopes := p.Servers.Local, p.Servers.Remote, 1 // a standby has no clients of its own
-		if p.Mode == "load-balancing" {
-			scopes = 2
-		}
-		h.Pairs = append(h.Pairs, HARelationship{State: local.State, Interrupted: remote.Interrupted || remote.LastState == "unavailable",
-			Unserved: remote.Interrupted && local.Scopes != nil && len(local.Scopes) < scopes})
+		h.Pairs = append(h.Pairs, p.toRelationship())
 	}
 	return h, nil
 }

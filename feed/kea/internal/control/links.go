@@ -186,7 +186,8 @@ func (s *LinkReader) Parse(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	s.Notice = notice
 	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)
 	s.setup = input.Setup{Known: s.Database.Known, Partner: hasPartner.Match(text.Text), NoUpdates: s.NoUpdates, Name: keaconfig.ReadServerName(text),
-		Database: s.Database.Identify(s.Control.machineID()), LongestLease: keaconfig.LongestLease(text), NamesInterfaces: !listensOnAll.Match(text.Text)}
+		Database: s.Database.Identify(s.Control.machineID()), LongestLease: keaconfig.LongestLease(text), NamesInterfaces: !listensOnAll.Match(text.Text),
+		Pairs: keaconfig.ReadPairs(text)}
 	return links, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -150,6 +151,7 @@ type Setup struct {
 	NamesInterfaces bool // Kea listens on the interfaces that are named, and not on all ("*")
 
 	Name     feed.ServerName
+	Pairs    []keaconfig.Pair
 	Database uint64 // see feed.Proof; 0: the leases are in no SQL database
 
 	Unstored string // see feed.Condition

@@ -2,8 +2,10 @@ package keaconfig
 
 import (
 	"cmp"
+	"math"
 	"regexp"
 	"strconv"
+	"time"
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -35,15 +37,45 @@ func textInto(r *scan.Reader, to *string) func() error {
 	}
 }
 
+// Pair is the configuration of one relationship of the HA hook.
+type Pair struct {
+	Own, Partner string // names; empty if Kea has no partner there, or is only a backup
+	IsPrimary    bool
+
+	HeartbeatDelay, MaxResponseDelay time.Duration
+}
+
+// DefaultPair returns a Pair with Kea's default timers.
+func DefaultPair() Pair { return Pair{HeartbeatDelay: 10 * time.Second, MaxResponseDelay: time.Minute} }
+
+// Name returns the names of both servers, the primary first, or "".
+func (p *Pair) Name() string {
+	switch {
+	case p.Own == "":
+		return ""
+	case p.IsPrimary:
+		return p.Own + "/" + p.Partner
+	}
+	return p.Partner + "/" + p.Own
+}
+
 // ReadServerName returns Kea's "this-server-name", if Kea serves clients with a partner. A hub has a name in each of its pairs. The first
 // counts, so that the hub keeps its name when a branch is added.
 func ReadServerName(text *FlatConfig) (n feed.ServerName) {
+	for _, p := range ReadPairs(text) {
+		if p.Own != "" {
+			n = feed.ServerName{Name: cmp.Or(n.Name, p.Own), Servers: max(n.Servers, 1) + 1}
+		}
+	}
+	return n
+}
+
+// ReadPairs returns the relationships of the HA hook, in the order in which Kea's status has them.
+func ReadPairs(text *FlatConfig) (pairs []Pair) {
 	r := &scan.Reader{Src: text.Text, Trailing: true, Octets: true}
 	pair := func() error {
-		name, err := readPair(r)
-		if name != "" {
-			n = feed.ServerName{Name: cmp.Or(n.Name, name), Servers: max(n.Servers, 1) + 1}
-		}
+		p, err := readPair(r)
+		pairs = append(pairs, p)
 		return err
 	}
 	parameters := func() error {
@@ -54,23 +86,35 @@ func ReadServerName(text *FlatConfig) (n feed.ServerName) {
 		return readMembers(r, scan.Members{"hooks-libraries": func() error { return r.Array(hook) }})
 	}
 	_ = readMembers(r, scan.Members{text.Server().Spell("Dhcp6"): server}) // Kea does not start with such an error
-	return n
+	return pairs
 }
 
-// readPair reads one relationship of the HA hook, and returns Kea's own name in it. The name is empty if Kea has no partner there, or is only a backup.
-func readPair(r *scan.Reader) (own string, err error) {
-	mode, roles := "", map[string]string{}
+// readPair reads one relationship of the HA hook.
+func readPair(r *scan.Reader) (Pair, error) {
+	var own, mode string
+	p, roles := DefaultPair(), map[string]string{}
 	peer := func() error {
 		var name, role string
 		err := readMembers(r, scan.Members{"name": textInto(r, &name), "role": textInto(r, &role)})
 		roles[name] = role
 		return err
 	}
-	err = readMembers(r, scan.Members{"this-server-name": textInto(r, &own), "mode": textInto(r, &mode), "peers": func() error { return r.Array(peer) }})
-	if mode == "passive-backup" || roles[own] == "backup" {
-		return "", err
+	delay := func() (time.Duration, error) {
+		ms, err := r.Unsigned(math.MaxUint32)
+		return time.Duration(ms) * time.Millisecond, err
 	}
-	return own, err
+	err := readMembers(r, scan.Members{"this-server-name": textInto(r, &own), "mode": textInto(r, &mode), "peers": func() error { return r.Array(peer) },
+		"heartbeat-delay": into(&p.HeartbeatDelay, delay), "max-response-delay": into(&p.MaxResponseDelay, delay)})
+	if mode == "passive-backup" || roles[own] == "backup" {
+		return p, err
+	}
+	p.Own, p.IsPrimary = own, roles[own] == "primary"
+	for name, role := range roles {
+		if name != own && role != "backup" {
+			p.Partner = name
+		}
+	}
+	return p, err
 }
 
 // defaultLifetime is Kea's default valid-lifetime for DHCPv4 and DHCPv6, in seconds.

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
+	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -33,8 +35,16 @@ type Checker struct {
 // NewChecker returns a Checker that knows nothing yet. It starts nothing.
 func NewChecker(kea *keastate.State) *Checker { return &Checker{kea: kea} }
 
-// Result returns what the last check has found, or nil. It is safe for concurrent use.
-func (c *Checker) Result() *feed.Service { return c.result.Load() }
+// Result returns what the last check has found, with the relationships in Kea's newest answer, or nil. It is safe for concurrent use.
+func (c *Checker) Result() *feed.Service {
+	found, h := c.result.Load(), c.kea.LastStatus()
+	if h == nil || c.kea.PairState() == "" {
+		return found
+	}
+	result := *cmp.Or(found, new(feed.Service))
+	result.Relationships = h.ReportPairs(cmp.Or(c.kea.Setup(), new(input.Setup)))
+	return &result
+}
 
 // Run checks Kea as often as its status is polled, until ctx ends.
 func (c *Checker) Run(ctx context.Context) {
@@ -92,7 +102,7 @@ func judgeDisk(leaseFile string, s *unix.Statfs_t) []*ingestv1.Problem {
 	return []*ingestv1.Problem{{Code: ingestv1.ProblemDiskFull, Text: fmt.Sprintf("the disk of Kea's lease file %s has %d KiB of free space", leaseFile, free>>10)}}
 }
 
-// findUnserved returns a problem if Kea has lost its partner, and has not taken over. Only the cluster can know whether the partner still runs.
+// findUnserved returns a problem if Kea has lost its partner, and has not taken over. Older nodes know no relationships, and need it.
 func findUnserved(h *control.Health) []*ingestv1.Problem {
 	i := slices.IndexFunc(h.Pairs, func(p control.HARelationship) bool { return p.Unserved })
 	if i < 0 {
