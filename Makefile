@@ -189,7 +189,8 @@ interop: packages $(if $(LEASEHOLD_MYSQL),,$(MYSQL)/bin/mysqld) ## the tests wit
 	@set -e; for suite in $(KEA); do \
 		bin=$$(internal/tools/kea/unpack $$suite .tools/kea/$$suite); echo "== Kea $$($$bin/kea-dhcp6 -v), of $$suite"; \
 		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -p 1 -parallel 3 -timeout 30m ./feed/feedtest ./feed/kea/...; \
-		PATH="$$bin:$$PATH" LEASEHOLD_WHOLE=1 CGO_ENABLED=0 $(GO) test -count=1 -timeout 10m -run '^TestDatabasePage$$' ./cmd/leasehold/systemtest; done
+		PATH="$$bin:$$PATH" LEASEHOLD_WHOLE=1 CGO_ENABLED=0 $(GO) test -count=1 -timeout 10m -run '^TestDatabasePage$$' ./cmd/leasehold/systemtest; \
+		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -parallel 5 -timeout 15m -run '^TestCuresOfAPair$$' ./cmd/leasehold/systemtest; done
 	LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -parallel 2 -timeout 20m -run '^TestRoutesPage$$' -v ./cmd/leasehold/systemtest
 
 # Debian has no MySQL. The tests run it as the user nobody, who must be able to read this folder.

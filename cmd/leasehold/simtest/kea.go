@@ -157,6 +157,14 @@ func (s *server) answer(c keaCommand) (result int, arguments any) {
 	return keaUnsupported, nil
 }
 
+// listScopes returns whose clients Kea serves. In hot-standby, all are those of the primary.
+func (s *server) listScopes() []string {
+	if s.state == alone || (s.index == 0 && s.state != starting) {
+		return []string{s.pair.servers[0].computer.name}
+	}
+	return []string{}
+}
+
 func (s *server) keaStatus() object {
 	seconds := func(t time.Time) int { return int(time.Since(t) / time.Second) }
 	state, partner := map[serverState]string{starting: "waiting", paired: "hot-standby", interrupted: "hot-standby", alone: "partner-down", terminated: "terminated"}[s.state], "unavailable"
@@ -165,13 +173,10 @@ func (s *server) keaStatus() object {
 	} else if s.state == terminated || s.pair.isConnected() && s.pair.isTerminated() {
 		partner = "terminated"
 	}
-	scopes := []string{} // in hot-standby, all clients are those of the primary
-	if s.state == alone || s.index == 0 && s.state != starting {
-		scopes = append(scopes, s.pair.servers[0].computer.name)
-	}
 	status := object{"pid": s.pid, "uptime": seconds(s.started), "reload": seconds(s.loaded), "sockets": object{"status": "ready"},
-		"high-availability": []object{{"ha-mode": "hot-standby", "ha-servers": object{"local": object{"state": state, "scopes": scopes},
-			"remote": object{"age": seconds(s.contact), "last-state": partner, "communication-interrupted": time.Since(s.contact) >= takeOver}}}}}
+		"high-availability": []object{{"ha-mode": "hot-standby", "ha-servers": object{"local": object{"state": state, "scopes": s.listScopes()},
+			"remote": object{"age": seconds(s.contact), "last-state": partner, "last-scopes": s.partner().listScopes(),
+				"communication-interrupted": time.Since(s.contact) >= takeOver}}}}}
 	if s.pair.isSingle() {
 		delete(status, "high-availability")
 	}

@@ -23,6 +23,7 @@ const (
 	SourcesDisagree   = "sources-disagree"
 	ServerNoSocket    = "server-no-socket"
 	PairNotServing    = "pair-not-serving"
+	PairDegraded      = "pair-degraded"
 	ServerDiskFull    = "server-disk-full"
 	PoolExhausted     = "pool-exhausted"
 	PoolFull          = "pool-full"

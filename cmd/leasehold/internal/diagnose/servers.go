@@ -32,11 +32,15 @@ func serverRules() []Rule {
 			"Kea may write leases that it has refused meanwhile: they count until they run out. Half a line stays until Kea's next cleanup (lfc-interval).",
 	}, {
 		ID: PairNotServing, About: Source, Severity: Warning, Alert: time.Minute, Find: pairNotServing,
-		Means: "A Kea has not heard its partner for max-response-delay, and does not serve the partner's clients. " +
-			"By default it first waits until more than ten of them have had no answer (max-unacked-clients).",
-		Effect: "If the partner is down, new customers get no lease, and the others go offline when theirs end. With load-balancing, that is half of them.",
-		Cure: "If the partner runs, repair the connection between the two. Otherwise start it, or send `ha-maintenance-start` to the Kea that runs. " +
-			"If that is in partner-down already (auto-failover is off), send it `ha-scopes`. See Hand the clients of a Kea over in docs/maintenance.md.",
+		Means:  "No server of a pair is seen to serve some of its clients, for longer than a restart takes.",
+		Effect: "New customers get no lease, and the others go offline when theirs end. With load-balancing, that may be half of them.",
+		Cure:   cureAnyPair,
+	}, {
+		ID: PairDegraded, About: Source, Severity: Warning, Alert: time.Minute, Find: func(o *adminv1.Overview) []*Finding { return findUnwellPairs(o, true) },
+		Means: "A pair is not in its normal state, for longer than a restart takes. Usually its servers do not exchange leases.",
+		Effect: "When the server that serves fails, its partner may not take over, or may give addresses in use to other customers. " +
+			"Customers whose relays do not reach the server that serves get no lease now.",
+		Cure: cureAnyPair,
 	}, {
 		ID: SubnetGone, About: Link, Severity: Warning, Alert: time.Minute,
 		Find:   findServerProblems(ingestv1.ProblemSubnetGone, "", "The DHCP server of %s no longer has the subnet %s"),
@@ -83,29 +87,6 @@ func findServerProblems(code, sourceTitle, linkTitle string) func(*adminv1.Overv
 		}
 		return out
 	}
-}
-
-func pairNotServing(o *adminv1.Overview) []*Finding {
-	all := findServerProblems(ingestv1.ProblemNotServing, "A server of the pair %s has not taken over its partner's clients", "")(o)
-	return slices.DeleteFunc(all, func(f *Finding) bool {
-		return slices.ContainsFunc(o.GetSources().GetSources(), func(s *adminv1.Source) bool { return s.GetName() == f.GetSubject() && allServe(s) })
-	})
-}
-
-// allServe reports whether all servers of a pair are seen to serve their own clients. Then only the connection between them has failed, and a
-// server that took over could give one address to two clients.
-func allServe(s *adminv1.Source) bool {
-	serving := 0
-	for _, a := range s.GetAgents() {
-		switch state := a.GetPairState(); {
-		case state == "backup":
-		case a.GetConnected() && slices.Contains([]string{"hot-standby", "load-balancing", "communication-recovery", "partner-down", "partner-in-maintenance"}, state):
-			serving++
-		default:
-			return false
-		}
-	}
-	return serving > 1
 }
 
 func poolExhausted(o *adminv1.Overview) []*Finding {

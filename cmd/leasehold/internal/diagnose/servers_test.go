@@ -29,7 +29,7 @@ func TestServerThatGivesNoLeasesFailsTheFirstStep(t *testing.T) {
 		{standby + `} agents {pair_state: "hot-standby"`, ``, "pair-not-serving k", PairNotServing},
 		{standby + `} agents {connected: true`, ``, "pair-not-serving k", PairNotServing},
 		{standby + `} agents {connected: true pair_state: "backup"`, ``, "pair-not-serving k", PairNotServing},
-		{standby + `} agents {connected: true pair_state: "hot-standby"`, ``, "", ""},
+		{standby + `} agents {connected: true pair_state: "hot-standby"`, ``, "pair-not-serving k", PairNotServing},
 		{`problems {code: "no-socket"}`, ``, "", ""},
 	} {
 		var o adminv1.Overview

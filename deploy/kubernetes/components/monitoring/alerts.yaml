@@ -72,8 +72,14 @@ spec:
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pair-not-serving\"})"
           for: 60s
           annotations:
-            summary: "{{ $labels.subject }}: A Kea has not heard its partner for max-response-delay, and does not serve the partner's clients. By default it first waits until more than ten of them have had no answer (max-unacked-clients)."
-            description: "If the partner is down, new customers get no lease, and the others go offline when theirs end. With load-balancing, that is half of them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pair-not-serving."
+            summary: "{{ $labels.subject }}: No server of a pair is seen to serve some of its clients, for longer than a restart takes."
+            description: "New customers get no lease, and the others go offline when theirs end. With load-balancing, that may be half of them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pair-not-serving."
+        - alert: LeaseholdPairDegraded
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pair-degraded\"})"
+          for: 60s
+          annotations:
+            summary: "{{ $labels.subject }}: A pair is not in its normal state, for longer than a restart takes. Usually its servers do not exchange leases."
+            description: "When the server that serves fails, its partner may not take over, or may give addresses in use to other customers. Customers whose relays do not reach the server that serves get no lease now. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pair-degraded."
         - alert: LeaseholdSubnetGone
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"subnet-gone\"})"
           for: 60s
