@@ -15,6 +15,9 @@ import (
 // restartTime is how long a pair may be outside the state normal when one dhcpd restarts.
 const restartTime = time.Minute
 
+// reportLag is how much later the partner's agent may report the state normal. Until then the cluster must see that this side is new.
+const reportLag = 10 * time.Second
+
 // stoppedState stands for the state of a dhcpd that does not run. Its lease file still has the last one.
 const stoppedState = "stopped"
 
@@ -26,7 +29,8 @@ type relationships struct {
 
 type relationship struct {
 	state, partner string    // partner is empty if dhcpd does not hear it
-	unusualSince   time.Time // zero while both are normal
+	unusualSince   time.Time // zero once both have been normal for reportLag
+	lastUnusual    time.Time
 }
 
 // heardState returns the partner's state if it is current. The file keeps the last one that dhcpd has heard.
@@ -55,8 +59,11 @@ func (r *relationships) note(states failoverStates, stopped bool, now time.Time)
 		if stopped {
 			next = relationship{state: stoppedState}
 		}
-		switch {
+		switch next.lastUnusual = now; {
 		case next.state == "normal" && next.partner == "normal":
+			if next.lastUnusual = cmp.Or(before.lastUnusual, now); now.Sub(next.lastUnusual) < reportLag {
+				next.unusualSince = next.lastUnusual
+			}
 		case stopped != (before.state == stoppedState):
 			next.unusualSince = now
 		default:

@@ -20,7 +20,10 @@ func pairNotServing(o *adminv1.Overview) []*Finding {
 		if p == nil || len(a.GetRelationships()) > 0 || a.GetPairState() == "" || isFound {
 			return nil
 		}
-		return &Finding{Title: "A server of the pair " + s.GetName() + " has not taken over its partner's clients", Evidence: "agent " + a.GetInstance() + ": " + p.GetText()}
+		r := relationship{own: server{name: a.GetInstance(), state: a.GetPairState(), missesPartner: true, isHub: len(s.GetAgents()) > 2}}
+		r.other.learnFrom(slices.DeleteFunc(slices.Clone(s.GetAgents()), func(b *adminv1.Agent) bool { return b == a }), s)
+		return &Finding{Title: "A server of the pair " + s.GetName() + " has not taken over its partner's clients",
+			Evidence: "agent " + a.GetInstance() + ": " + p.GetText(), Cure: r.cure(verdict{})}
 	})
 	return append(out, ofOlderAgents...)
 }

@@ -84,6 +84,7 @@ func TestFindingsAboutRelationships(t *testing.T) {
 		"the same, after a resync":  {agent("a", side("a/b", syncing, alone), `change_age_ms: 1000 resync_age_ms: 3000`) + givesLeases, PairNotServing, "MTU"},
 		"a report is out of date":   {agent("a", side("a/b", hotStandby, normal)) + takenOver, "", ""},
 		"a server starts alone":     {announced + agent("b", side("a/b", "waiting", `interrupted: true unusual_ms: 59000`)), "", ""},
+		"both agents are older":     {gone + agent("b", `pair_state: "hot-standby" problems {code: "not-serving"}`), PairNotServing, "`ha-maintenance-start` to b"},
 		"a disabled standby":        {gone + agent("b", side("a/b", hotStandby, `disabled_by: "user"`+normal+long)), PairDegraded, "`dhcp-enable` to b"},
 		"no updates":                {gone + agent("b", side("a/b", hotStandby, `sends_no_leases: true`+normal)), PairDegraded, "send-lease-updates"},
 		"a branch fails":            {gone + hub(side("a/h1", hotStandby, alone)), PairNotServing, "Send no command to h"},

@@ -19,6 +19,7 @@ type HARelationship struct {
 
 	status       *haStatus // nil if Kea allows only ha-heartbeat
 	unusualSince time.Time // zero while all is normal
+	troubleSince time.Time // the same, but a start of Kea does not reset it
 	aloneSince   time.Time // zero while the partner answers
 }
 
@@ -82,7 +83,7 @@ func (s *dhcpState) findCause() string {
 	return "ha"
 }
 
-// longAbsence tells a partner that returns from a line that comes and goes.
+// longAbsence tells a server that returns from one that comes and goes.
 const longAbsence = time.Minute
 
 // notePairTimes notes since when each relationship has been unusual. That time runs on while its states change, because a sync that fails
@@ -91,8 +92,15 @@ func (h *Health) notePairTimes(last *Health) {
 	h.Pairs = slices.Clone(h.Pairs)
 	for i := range h.Pairs {
 		p, before := &h.Pairs[i], HARelationship{}
-		if last != nil && last.reloads == h.reloads && i < len(last.Pairs) {
+		if last != nil && i < len(last.Pairs) {
 			before = last.Pairs[i]
+		}
+		p.troubleSince = cmp.Or(before.troubleSince, h.Asked)
+		if last != nil && last.reloads != h.reloads {
+			before = HARelationship{}
+			if h.Asked.Sub(last.Reloaded.latest) < longAbsence && h.Asked.Sub(p.troubleSince) >= 2*longAbsence { // it crashes again and again
+				before.unusualSince = p.troubleSince
+			}
 		}
 		p.unusualSince, p.aloneSince = cmp.Or(before.unusualSince, h.Asked), time.Time{}
 		switch {
@@ -100,7 +108,7 @@ func (h *Health) notePairTimes(last *Health) {
 		case p.Interrupted:
 			p.aloneSince = cmp.Or(before.aloneSince, h.Asked)
 		case p.isNormal() && h.DisabledBy == "":
-			p.unusualSince = time.Time{}
+			p.unusualSince, p.troubleSince = time.Time{}, time.Time{}
 		case !before.aloneSince.IsZero() && h.Asked.Sub(before.aloneSince) >= longAbsence:
 			p.unusualSince = h.Asked
 		}
