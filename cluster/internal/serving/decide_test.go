@@ -89,7 +89,7 @@ func TestTableOfFailures(t *testing.T) {
 			testCase{"a line that loses packets", []change{lastConfirmed(time.Minute)}, outcome{answer: Partial, reasons: "partial, stale"}}),
 		"the leader's line loses large packets": {unaffected,
 			{"the former leader", []change{lastConfirmed(time.Minute)}, outcome{answer: Partial, reasons: "partial, stale"}}},
-		"all disks are slow, up to 0.5 s for an fsync": {{"some seconds behind", []change{lastConfirmed(5 * time.Second)}, outcome{answer: Complete}}},
+		"disks are slow, up to 0.5 s for an fsync": {{"some seconds behind", []change{lastConfirmed(5 * time.Second)}, outcome{answer: Complete}}},
 
 		// Reads are still confirmed.
 		"all lines between the nodes lose large packets": {unaffected},

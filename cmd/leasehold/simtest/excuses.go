@@ -154,7 +154,7 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 		return "the release looks like a loss, because the server or its agent has restarted before it was delivered"
 	case p.hadWrongClockSince(l.began): // docs/failures.md, Wrong clocks
 		return "the server may have dropped the lease only because its clock was set"
-	case !p.ipv4 && p.world.slowDisk.After(l.until) && time.Since(l.until) < time.Minute: // docs/failures.md, all disks are slow
+	case !p.ipv4 && p.world.slowDisk.After(l.until) && time.Since(l.until) < time.Minute: // docs/failures.md, disks are slow
 		return "a slow disk makes the look late that confirms a release"
 	case p.world.recovered.After(l.until): // docs/recovery.md
 		return "a recovery may have lost the release"
@@ -248,6 +248,13 @@ func (w *world) mayEndEarly(t time.Time) bool {
 	return !t.IsZero() && time.Until(t) < w.settings.lifetime/10+leaderStep && w.hasHadWrongNodeClock()
 }
 
+// isOverdueByJump reports whether an IPv4 lease may be withheld, because cluster time has jumped forward and an agent has not reported since
+// (docs/failures.md, Wrong clocks).
+func (p *pair) isOverdueByJump(l *lease) bool {
+	jumped := p.world.jumped
+	return p.ipv4 && l.renewed.Before(jumped) && p.anyServer(func(s *server) bool { return !s.hasDelivered(jumped) })
+}
+
 // takesForRunOut reports whether a node that has started alone may take a lease that lasts until t for run out, because its clock is ahead
 // (docs/failures.md, Wrong clocks).
 func (n *node) takesForRunOut(t time.Time) bool {
@@ -321,6 +328,8 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 	switch {
 	case !n.upToDate.covers(a.asked): // docs/failures.md, Partial answers
 		return "the node has no working majority, or that is changing"
+	case a.only.IsValid() && n.disk.Load().delay > slowestDisk/2: // docs/failures.md, disks are slow
+		return "the node's disk is too slow to catch up while a query over UDP waits"
 	case !p.ipv4:
 		return ""
 	case slices.ContainsFunc(w.nodes[:], func(m *node) bool { return m.leads() && !w.reaches(n.program, m.program, grpcPort) }):

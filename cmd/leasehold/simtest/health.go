@@ -59,6 +59,9 @@ func (w *world) reaches(a, b *program, ports ...uint16) bool {
 func (w *world) noteHealth() {
 	if !slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.process != nil }) {
 		w.allDown = time.Now()
+		if len(slices.DeleteFunc(slices.Clone(w.nodes[:]), func(n *node) bool { return n.computer.clockOffset() <= 0 })) > 1 {
+			w.jumped = w.allDown
+		}
 	}
 	if w.longestSync() > wellDisk {
 		w.slowDisk = time.Now()

@@ -60,6 +60,7 @@ type world struct {
 	electing    time.Time           // until then the nodes may be replacing their leader
 	nodeTrouble time.Time           // when the line, disk or power supply of a node last changed, or it was frozen or thawed
 	slowDisk    time.Time           // when a disk was slow for the last time
+	jumped      time.Time           // the same as allDown, while most of their clocks were ahead
 	allDown     time.Time           // when no node ran for the last time
 	recovered   time.Time           // when the cluster was last recovered
 	states      map[uint64][32]byte // the hashes of the nodes' states, by the index of their newest entries
