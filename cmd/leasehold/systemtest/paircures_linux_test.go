@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"context"
 	"encoding/json"
 	"net/netip"
 	"os"
@@ -67,6 +68,17 @@ func TestCuresOfAPair(t *testing.T) {
 			}
 			p.call(p.a, "dhcp-disable", "")
 			p.typeCure(p.awaitWarning(diagnose.PairNotServing))
+		}},
+		"updates are lost": {"keapair", []string{`"max-response-delay": 2500`, `"max-response-delay": 60000`}, func(p *curedPair) {
+			p.b.host.Run("nft", "table ip line { chain in { type filter hook input priority 0; tcp dport 8001 meta length > 400 drop; }; }")
+			stop := p.startWork(func(ctx context.Context) {
+				for pace := time.Tick(12 * time.Second); ctx.Err() == nil; <-pace { // more updates would hold up the heartbeats, too
+					p.book.acquire(p.site.nameClient(0), p.a)
+				}
+			})
+			p.awaitWarning(diagnose.PairNotServing, "confirms none")
+			stop()
+			p.b.host.Run("nft", "flush ruleset")
 		}},
 		"Kea is cut apart":   {"kea6pair", waits, (*curedPair).cutAndRepair},
 		"dhcpd is cut apart": {"dhcpdpair", nil, (*curedPair).cutAndRepair},

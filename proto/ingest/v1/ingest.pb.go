@@ -1692,9 +1692,9 @@ type Relationship struct {
 	PartnerState  string                 `protobuf:"bytes,6,opt,name=partner_state,json=partnerState,proto3" json:"partner_state,omitempty"` // empty: the server does not hear its partner
 	PartnerScopes []string               `protobuf:"bytes,7,rep,name=partner_scopes,json=partnerScopes,proto3" json:"partner_scopes,omitempty"`
 	Interrupted   bool                   `protobuf:"varint,8,opt,name=interrupted,proto3" json:"interrupted,omitempty"`                             // Kea has not heard its partner for max-response-delay
-	DisabledBy    string                 `protobuf:"bytes,9,opt,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`              // why Kea answers no client: "user", "database" or "ha"; empty: it does, or does not say
+	DisabledBy    string                 `protobuf:"bytes,9,opt,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`              // why Kea gives no lease: "user", "database", "ha", or "updates" that fail; empty: it does, or does not say
 	SendsNoLeases bool                   `protobuf:"varint,10,opt,name=sends_no_leases,json=sendsNoLeases,proto3" json:"sends_no_leases,omitempty"` // Kea sends no lease updates, and has no database that its partner could share
-	UnusualMs     uint64                 `protobuf:"varint,11,opt,name=unusual_ms,json=unusualMs,proto3" json:"unusual_ms,omitempty"`               // for how long the server has been seen outside its normal state, since its start
+	UnusualMs     uint64                 `protobuf:"varint,11,opt,name=unusual_ms,json=unusualMs,proto3" json:"unusual_ms,omitempty"`               // for how long the server has been seen outside its normal state, without progress
 	PatienceMs    uint64                 `protobuf:"varint,12,opt,name=patience_ms,json=patienceMs,proto3" json:"patience_ms,omitempty"`            // how long an ordinary restart may take, by the server's timers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -39,14 +39,9 @@ type server struct {
 
 	isAnnounced  bool // an operator has said that it is down
 	isUnreadable bool // its agent warns of it already
-	storesLeases bool // its agent has just read new leases
 }
 
 func (s *server) runs() bool { return s.state != "" && s.state != stoppedState }
-
-func (s *server) getsOnWithSync() bool {
-	return s.storesLeases && (s.state == syncing || s.state == "ready")
-}
 
 // verdict has the two answers about a relationship, and whether it needs a warning by now.
 type verdict struct{ serves, shares, warns bool }
@@ -55,7 +50,6 @@ type verdict struct{ serves, shares, warns bool }
 //
 //	the pair                                                         a warning
 //	serves all clients, and shares its leases in its normal state    never
-//	has a server that fetches leases, and gets on with it            not while that lasts
 //	serves all, and its absent server is announced or warned of      never
 //	serves all, and a new dhcpd waits for the MCLT                   never
 //	is set up to share nothing, or has given up a dead partner       at once, unless that partner's clients are served
@@ -65,7 +59,6 @@ func (r *relationship) judge() verdict {
 	isAbsent := !r.other.runs()
 	switch {
 	case v.serves && v.shares && r.isNormal(&r.own) && (r.isNormal(&r.other) || r.mode == passiveBackup):
-	case r.find((*server).getsOnWithSync) != nil:
 	case v.serves && isAbsent && (r.other.isAnnounced || r.other.isUnreadable):
 	case v.serves && r.findState("recover-wait") != nil && !r.isCut():
 	case r.own.sendsNoLeases, r.other.sendsNoLeases, !v.serves && isAbsent && r.own.hasGivenUp:
@@ -147,7 +140,8 @@ func (r *relationship) find(is func(*server) bool) *server {
 	return nil
 }
 
-// unusualFor returns how long the present trouble has lasted. A server that has just started begins anew, whatever its partner has seen before.
+// unusualFor returns how long the present trouble has lasted. A server that starts, or gets on with a sync, begins anew,
+// whatever its partner has seen before.
 func (r *relationship) unusualFor() time.Duration {
 	seesAllNormal := r.find(func(s *server) bool { return s.reports && s.unusualFor == 0 }) != nil
 	if seesAllNormal && r.own.state != r.other.state && r.mode != dhcpdFailover { // Kea is asked seldom, so one report is out of date

@@ -32,12 +32,14 @@ func (r *relationship) cure(v verdict) string {
 	case r.isCut() && r.mode != passiveBackup:
 		return "Both servers run, so do not hand any clients over. Repair the connection between the two: look at firewalls, and at their logs. " +
 			"Also look whether the relays reach both. " + seePairStates
+	case r.own.disabledBy == "updates", r.other.disabledBy == "updates":
+		return "Kea answers a client only when its partner has the lease. Look for HA_LEASE_UPDATE in their logs, and whether their line loses large packets (MTU)."
 	case r.findState(inMaintenance) != nil && r.findState(partnerInMaintenance) != nil: // after ha-maintenance-cancel, Kea may return to these states
 		return fmt.Sprintf("Stop Kea at %s. If it needs no maintenance, start it again when %s is in the state partner-down.",
 			r.findState(inMaintenance).name, r.findState(partnerInMaintenance).name)
 	case r.findState(syncing) != nil, r.findState("waiting") != nil:
-		return "They hear each other, but the sync of leases does not end. Look for HA_SYNC_FAILED in their logs. " +
-			"Check whether their line loses large packets (MTU), and whether both have the hook lease_cmds."
+		return "They hear each other, but the sync of leases does not end. If their logs have no HA_SYNC_FAILED, it may only be slow. " +
+			"Otherwise check whether their line loses large packets (MTU), and whether both have the hook lease_cmds."
 	}
 	return cureAnyPair
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -72,6 +71,8 @@ func (s *server) describe(partnerRuns bool) string {
 		return s.name + " is not heard"
 	case s.state == stoppedState:
 		return s.name + " has stopped"
+	case s.disabledBy == "updates":
+		text += ", and confirms none of the leases that it offers"
 	case s.disabledBy != "":
 		text += ", and its DHCP service is disabled"
 	}
@@ -121,7 +122,7 @@ func newRelationship(a *adminv1.Agent, x *adminv1.Relationship) *relationship {
 	return &relationship{name: x.GetName(), mode: x.GetMode(), patience: milliseconds(x.GetPatienceMs()),
 		own: server{name: a.GetInstance(), state: x.GetState(), scopes: x.GetScopes(), disabledBy: x.GetDisabledBy(), reports: true,
 			unusualFor: milliseconds(x.GetUnusualMs()), missesPartner: x.GetPartnerState() == "" && sendsHeartbeats,
-			hasGivenUp: x.GetInterrupted() && !isStarting, storesLeases: readsNewLeases(a),
+			hasGivenUp:    x.GetInterrupted() && !isStarting,
 			sendsNoLeases: x.GetSendsNoLeases(), isHub: len(a.GetRelationships()) > 1},
 		other: server{name: x.GetPartner(), state: x.GetPartnerState(), scopes: x.GetPartnerScopes()}}
 }
@@ -141,16 +142,6 @@ func (r *relationship) join(second *relationship) {
 	}
 }
 
-// readsNewLeases reports whether an agent has just sent leases that were not part of a resync.
-func readsNewLeases(a *adminv1.Agent) bool {
-	const (
-		syncPause  = 30 * time.Second // from the last lease of a sync until the agent sees the normal state
-		secondRead = 5 * time.Second  // an agent reads a pair's list again after its resync
-	)
-	age := milliseconds(a.GetChangeAgeMs())
-	return a.ChangeAgeMs != nil && age < syncPause && (a.ResyncAgeMs == nil || age+secondRead < milliseconds(a.GetResyncAgeMs()))
-}
-
 // learnFrom adds what is known of a server whose agent is one of the silent ones, if it has any.
 func (s *server) learnFrom(silent []*adminv1.Agent, source *adminv1.Source) {
 	if i := slices.IndexFunc(silent, func(a *adminv1.Agent) bool { return a.GetInstance() == s.name }); i >= 0 {
@@ -161,7 +152,6 @@ func (s *server) learnFrom(silent []*adminv1.Agent, source *adminv1.Source) {
 		s.isAnnounced = s.isAnnounced || a.GetMaintenanceMs() != 0
 		if a.GetConnected() && a.GetMaintenanceMs() == 0 {
 			s.isUnreadable = s.isUnreadable || agentProblem(a, ingestv1.ProblemUnreadable) != nil
-			s.storesLeases = s.storesLeases || readsNewLeases(a)
 		}
 	}
 	if s.name = cmp.Or(s.name, unnamedPartner); len(silent) == 1 {

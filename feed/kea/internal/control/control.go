@@ -77,6 +77,8 @@ type Control struct {
 	watch     configWatch
 	Last      atomic.Pointer[Health] // Kea's latest status; nil: none yet
 	PairState atomic.Pointer[string] // the HA state in Kea's last answer; nil or empty if the answer had no HA state
+
+	hasFetched atomic.Bool // a sync has advanced since the last status
 }
 
 // NewControl returns a Control. It opens no connection. The error wraps ErrConfig.

@@ -24,6 +24,8 @@ type Health struct {
 
 	SocketErrors []string // why it could not open sockets for clients; empty: it has all, or does not say (before 2.2)
 	DisabledBy   string   // why it answers no client: see ingestv1.Relationship
+
+	behindSince time.Time // when Kea was first seen to wait for its partner's leases; zero once it is informed
 }
 
 // timeRange has the earliest and the latest possible time of an event.
@@ -104,7 +106,7 @@ func (c *Control) noteHealth(h Health) Health {
 				h.syncs++
 			}
 		}
-		h.notePairTimes(last)
+		h.notePairTimes(last, c.hasFetched.Swap(false))
 		if c.Last.CompareAndSwap(last, &h) {
 			return h
 		}

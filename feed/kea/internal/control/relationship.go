@@ -87,9 +87,15 @@ func (s *dhcpState) findCause() string {
 const longAbsence = time.Minute
 
 // notePairTimes notes since when each relationship has been unusual. That time runs on while its states change, because a sync that fails
-// goes round for ever. It begins again when Kea starts, or its partner returns. last is the status before, or nil.
-func (h *Health) notePairTimes(last *Health) {
-	h.Pairs = slices.Clone(h.Pairs)
+// goes round for ever. It begins again when Kea starts, its partner returns, or it has fetched leases. last is the status before, or nil.
+func (h *Health) notePairTimes(last *Health, hasFetched bool) {
+	h.Pairs, h.behindSince = slices.Clone(h.Pairs), time.Time{}
+	if last != nil && !h.Informed() {
+		h.behindSince = last.behindSince
+	}
+	if h.Behind() {
+		h.behindSince = cmp.Or(h.behindSince, h.Asked)
+	}
 	for i := range h.Pairs {
 		p, before := &h.Pairs[i], HARelationship{}
 		if last != nil && i < len(last.Pairs) {
@@ -102,6 +108,9 @@ func (h *Health) notePairTimes(last *Health) {
 				before.unusualSince = p.troubleSince
 			}
 		}
+		if hasFetched && before.State == "syncing" {
+			before.unusualSince = h.Asked
+		}
 		p.unusualSince, p.aloneSince = cmp.Or(before.unusualSince, h.Asked), time.Time{}
 		switch {
 		case p.State == "syncing": // it sends no heartbeats, so its partner only seems to be away
@@ -112,6 +121,17 @@ func (h *Health) notePairTimes(last *Health) {
 		case !before.aloneSince.IsZero() && h.Asked.Sub(before.aloneSince) >= longAbsence:
 			p.unusualSince = h.Asked
 		}
+	}
+}
+
+// NoteStored takes the transaction time of a lease that Kea has just stored. Only a lease from before a sync shows that the sync advances: newer
+// ones also come between two attempts that fail. c may be nil.
+func (c *Control) NoteStored(transaction time.Time) {
+	if c == nil {
+		return
+	}
+	if h := c.Last.Load(); h != nil && transaction.Before(h.behindSince) {
+		c.hasFetched.Store(true)
 	}
 }
 

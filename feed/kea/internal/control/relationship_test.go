@@ -10,9 +10,12 @@ import (
 
 func TestHowLongARelationshipHasBeenUnusual(t *testing.T) {
 	// Kea is asked every 10 s. It is normal (n), waiting (w), syncing (s), alone (a), or has just started (!).
+	// Between two polls it stores an old lease (o), or a fresh one (f).
 	for polls, want := range map[string]time.Duration{
 		"nwswsn":                 0,
 		"nwssssssssws":           100 * time.Second,
+		"nwsososs":               10 * time.Second,
+		"nwsfsfss":               40 * time.Second,
 		"nwwwww!w":               10 * time.Second,
 		"nawawaw":                50 * time.Second,
 		"naaaaaaaww":             10 * time.Second,
@@ -22,6 +25,10 @@ func TestHowLongARelationshipHasBeenUnusual(t *testing.T) {
 		var c Control
 		h := Health{Asked: time.Unix(1e9, 0)}
 		for _, poll := range polls {
+			if age, stores := map[rune]time.Duration{'o': time.Hour, 'f': 0}[poll]; stores {
+				c.NoteStored(h.Asked.Add(-age))
+				continue
+			}
 			if h.Asked = h.Asked.Add(10 * time.Second); poll == '!' {
 				h.reloads, h.Reloaded = h.reloads+1, TimeRangeOf(h.Asked, h.Asked, 0)
 			}

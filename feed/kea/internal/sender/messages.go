@@ -200,6 +200,7 @@ func (r *Run) sendChanges(ctx context.Context, changes input.Changes, now time.T
 		row := &changes.Rows[i]
 		if row.Leased() {
 			r.Kea.Clock.Stored.Note(row.Transaction(), now.Add(r.Kea.Host.Offset()))
+			r.Kea.Control.NoteStored(time.Unix(row.Transaction(), 0))
 		}
 		r.Kea.Unread.Remove(row)
 		if !r.Merge.AcceptChange(row) {

@@ -23,13 +23,15 @@ import (
 type Checker struct {
 	Leases Leases // the sender fills it
 
-	kea    *keastate.State
-	result atomic.Pointer[feed.Service]
+	kea          *keastate.State
+	result       atomic.Pointer[feed.Service]
+	dropsAnswers atomic.Bool
 
 	// Only Check uses these fields.
 	loads    uint64 // control.Health.Loads at the last check
 	sockets  socketWatch
 	failures failureWatch
+	answers  answerWatch
 }
 
 // NewChecker returns a Checker that knows nothing yet. It starts nothing.
@@ -43,6 +45,11 @@ func (c *Checker) Result() *feed.Service {
 	}
 	result := *cmp.Or(found, new(feed.Service))
 	result.Relationships = h.ReportPairs(cmp.Or(c.kea.Setup(), new(input.Setup)))
+	for _, r := range result.Relationships {
+		if r.GetState() == r.GetMode() && len(r.GetScopes()) > 0 && r.GetDisabledBy() == "" && c.dropsAnswers.Load() {
+			r.DisabledBy, r.UnusualMs = "updates", max(r.GetUnusualMs(), r.GetPatienceMs())
+		}
+	}
 	return &result
 }
 
@@ -68,6 +75,7 @@ func (c *Checker) Check(ctx context.Context) {
 		if h.Loads() != c.loads { // the cause may be gone, and the counters begin again
 			c.loads, c.sockets, c.failures = h.Loads(), socketWatch{}, failureWatch{}
 		}
+		c.dropsAnswers.Store(h.Paired() && c.answers.check(ctx, c.kea.Control, now))
 		problems = slices.Concat(problems, findUnserved(h), c.sockets.check(ctx, c.kea, h), c.failures.check(ctx, c.kea.Control, c.Leases.linksByID(), now))
 	}
 	keaTime := now.Add(c.kea.Clock.Correction())
