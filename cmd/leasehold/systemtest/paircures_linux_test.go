@@ -72,8 +72,10 @@ func TestCuresOfAPair(t *testing.T) {
 		"updates are lost": {"keapair", []string{`"max-response-delay": 2500`, `"max-response-delay": 60000`}, func(p *curedPair) {
 			p.b.host.Run("nft", "table ip line { chain in { type filter hook input priority 0; tcp dport 8001 meta length > 400 drop; }; }")
 			stop := p.startWork(func(ctx context.Context) {
-				for pace := time.Tick(12 * time.Second); ctx.Err() == nil; <-pace { // more updates would hold up the heartbeats, too
-					p.book.acquire(p.site.nameClient(0), p.a)
+				pace := time.Tick(12 * time.Second)           // more updates would hold up the heartbeats, too
+				for client := 0; ctx.Err() == nil; client++ { // Kea 3 answers a known client from its cache, without an update
+					p.book.acquire(p.site.nameClient(client), p.a)
+					<-pace
 				}
 			})
 			p.awaitWarning(diagnose.PairNotServing, "confirms none")

@@ -29,11 +29,11 @@ func (r *relationship) cure(v verdict) string {
 			"Then stop both Keas, and start them again. Do not restart only one: it would serve nobody."
 	case !r.other.runs() && r.own.state != passiveBackup:
 		return r.cureAbsence(v)
+	case r.own.disabledBy == "updates", r.other.disabledBy == "updates":
+		return "Kea answers a client only when its partner has the lease. Look for HA_LEASE_UPDATE in their logs, and whether their line loses large packets (MTU)."
 	case r.isCut() && r.mode != passiveBackup:
 		return "Both servers run, so do not hand any clients over. Repair the connection between the two: look at firewalls, and at their logs. " +
 			"Also look whether the relays reach both. " + seePairStates
-	case r.own.disabledBy == "updates", r.other.disabledBy == "updates":
-		return "Kea answers a client only when its partner has the lease. Look for HA_LEASE_UPDATE in their logs, and whether their line loses large packets (MTU)."
 	case r.findState(inMaintenance) != nil && r.findState(partnerInMaintenance) != nil: // after ha-maintenance-cancel, Kea may return to these states
 		return fmt.Sprintf("Stop Kea at %s. If it needs no maintenance, start it again when %s is in the state partner-down.",
 			r.findState(inMaintenance).name, r.findState(partnerInMaintenance).name)
@@ -58,7 +58,7 @@ func (r *relationship) cureAbsence(v verdict) string {
 	case r.mode == dhcpdFailover:
 		return start + "Read the log of " + own + "."
 	case r.own.isHub:
-		return start + "Send no command to " + own + ": it is a hub, and would apply it to all branches. See Hub and spokes in docs/details/kea.md."
+		return start + "Send no command to " + own + ": it is a hub, and would apply it to all branches. See docs/details/kea.md#hub-and-spokes."
 	case r.own.state == inMaintenance:
 		return "The clients were handed to the wrong server. Restart Kea at " + own + ". It takes over after max-response-delay."
 	case r.own.state == partnerDown && r.name != "":
