@@ -204,6 +204,7 @@ func TestConflictsOfTwoAgents(t *testing.T) {
 	if got := conflictsOf(f); len(got) != 1 {
 		t.Errorf("conflicts %q", got)
 	}
+	b.clock += 16 * 60_000 // for so long the loser of a split stays in any case
 	state(1, upsert(2), upsert(4))
 	f.ApplyBatch(b.logs[logs:])
 	if got := conflictsOf(f); len(got) != 0 {

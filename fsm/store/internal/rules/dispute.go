@@ -42,6 +42,7 @@ type dispute struct {
 	kind      binding.ConflictKind
 	first     binding.Time
 	last      binding.Time
+	isSplit   bool // two servers of one source have given the address to two clients; from format level 14 on
 	isDropped bool // the losing server no longer has the lease, and has not reported its end
 }
 
@@ -120,7 +121,7 @@ const sharedAddressKept = 16 * 60_000
 // outlastsItsServer reports whether the dispute stays when the losing server drops the lease. A pair that heals overwrites it, and tells the
 // client nothing.
 func (d *dispute) outlastsItsServer(now binding.Time) bool {
-	return d.kind == binding.ClientKind && d.lost.source == d.won.source && now < d.last+sharedAddressKept
+	return d.isSplit && now < d.last+sharedAddressKept
 }
 
 // wasGivenBack reports whether a server has reported the end of the lease e. Its partner may have been down then, and so still have it.
@@ -224,11 +225,12 @@ func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte,
 	if r.Level.Contests && lost.IPv4() && twoClients {
 		r.sources.NoteContest(lostDUID, lost, sameSource)
 	}
-	if sameSource && r.wasGivenBack(lostDUID, lost) {
+	isSplit := sameSource && r.Level.KeepsNewer
+	if isSplit && r.wasGivenBack(lostDUID, lost) {
 		return
 	}
 	x.duid, y.duid = bytes.Clone(x.duid), bytes.Clone(y.duid)
-	r.Disputes.add(disputeKey{lost.Address(), lost.Source, x.agent}, dispute{lost: x, won: y, gen: lost.Generation, kind: kind, first: r.Clock, last: r.Clock})
+	r.Disputes.add(disputeKey{lost.Address(), lost.Source, x.agent}, dispute{lost: x, won: y, gen: lost.Generation, kind: kind, first: r.Clock, last: r.Clock, isSplit: isSplit})
 }
 
 // Totals returns the number of conflicts since the node started, by kind. Any goroutine may call it.
