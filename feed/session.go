@@ -131,6 +131,9 @@ func (s *session) handshake() error {
 	if s.ipv4 = family == ingestv1.Family_FAMILY_IPV4; s.ipv4 && !welcome.GetTakesIpv4() {
 		return ErrNeedsUpgrade
 	}
+	if welcome.GetAppliedSequence() == 0 { // else a later recovery may yet lose that resync
+		s.window.forgetHistoryBefore(welcome.GetResyncMemory())
+	}
 	done, err := s.window.resume(welcome.GetAppliedSequence(), int(welcome.GetMaxBytesInFlight()))
 	if err != nil {
 		return err

@@ -141,7 +141,7 @@ func (s *sink) EndResync(ctx context.Context) error {
 	}
 	body := s.resync.encodeEnd(now, s.oldest, s.expiredUntil)
 	s.oldest, s.expiredUntil, s.resyncing = nil, 0, false
-	end := &batch{content: resyncEnd, body: mem.SliceBuffer(body), taken: now, tally: tally{resyncs: 1}, lost: s.resync.Lost}
+	end := &batch{content: resyncEnd, body: mem.SliceBuffer(body), taken: now, tally: tally{resyncs: 1}, lost: s.resync.Lost, memory: s.resync.Memory}
 	if err := s.window.push(ctx, end); err != nil {
 		return err
 	}

@@ -31,19 +31,25 @@ type history struct {
 func (h *history) add(b *batch) {
 	h.batches = append(h.batches, b)
 	h.octets += b.memorySize()
-	outdated := 0
-	if b.content == resyncEnd { // the cluster has judged what the resync lacks, and a later recovery must not raise that doubt anew
-		for i, earlier := range h.batches {
-			if earlier.content == resyncBegin {
-				outdated = i
-			}
-		}
+	for h.octets > maxHistory {
+		h.dropOldest()
 	}
-	for ; h.octets > maxHistory || outdated > 0; outdated-- {
-		h.octets -= h.batches[0].memorySize()
-		h.batches[0].body.Free()
-		h.batches[0] = nil
-		h.batches = h.batches[1:]
+}
+
+func (h *history) dropOldest() {
+	h.octets -= h.batches[0].memorySize()
+	h.batches[0].body.Free()
+	h.batches[0] = nil
+	h.batches = h.batches[1:]
+}
+
+// forgetHistoryBefore drops the batches before the first resync with this Memory, which the cluster has. A recovered cluster has no sequence
+// numbers, and would else seem to lack them too. 0 drops nothing.
+func (w *window) forgetHistoryBefore(memory uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for range slices.IndexFunc(w.history.batches, func(b *batch) bool { return memory != 0 && b.memory == memory }) {
+		w.history.dropOldest()
 	}
 }
 

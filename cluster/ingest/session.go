@@ -112,6 +112,9 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 	defer s.local.end(l)
 	welcome := &ingestv1.Welcome{AppliedSequence: applied, MaxBytesInFlight: uint32(l.limit), TakesReports: true, TakesIpv4: s.allows().IPv4,
 		MayHold: l.decideHolding(ctx, others)}
+	v := s.view()
+	welcome.ResyncMemory = v.ResyncMemory(session.Source, session.Epoch)
+	v.Release()
 	if err := stream.Send(&ingestv1.FeedResponse{Response: &ingestv1.FeedResponse_Welcome{Welcome: welcome}}); err != nil {
 		return err
 	}

@@ -89,6 +89,11 @@ func (v *View) Stating(name string, epoch uint64, within time.Duration) bool {
 // HasBegun reports whether the source's session with this epoch has begun a resync.
 func (v *View) HasBegun(name string, epoch uint64) bool { return v.sources.HasBegun(name, epoch) }
 
+// ResyncMemory returns the Memory of the newest resync of the source's session with this epoch, if that has ended; else 0.
+func (v *View) ResyncMemory(name string, epoch uint64) uint64 {
+	return v.sources.ResyncMemory(name, epoch)
+}
+
 // AgentOfSession returns the name under which the source's session with this epoch has begun a resync; "" if it has begun none.
 func (v *View) AgentOfSession(name string, epoch uint64) string {
 	return v.sources.AgentOfSession(name, epoch)

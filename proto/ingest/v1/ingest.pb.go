@@ -2051,7 +2051,9 @@ type Welcome struct {
 	TakesIpv4    bool `protobuf:"varint,4,opt,name=takes_ipv4,json=takesIpv4,proto3" json:"takes_ipv4,omitempty"` // whether IPv4 leases and links may be sent; false until all nodes have been upgraded
 	// Whether the feeder may hold back renewals for up to a second, to send them together. It must then obey Look.stop_holding. False if a
 	// late renewal could undo a change of another feeder of the source.
-	MayHold       bool `protobuf:"varint,5,opt,name=may_hold,json=mayHold,proto3" json:"may_hold,omitempty"`
+	MayHold bool `protobuf:"varint,5,opt,name=may_hold,json=mayHold,proto3" json:"may_hold,omitempty"`
+	// The memory of the newest resync of this epoch, if that has ended; else 0. Unlike applied_sequence, it outlasts a recovery of the cluster.
+	ResyncMemory  uint64 `protobuf:"fixed64,6,opt,name=resync_memory,json=resyncMemory,proto3" json:"resync_memory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2119,6 +2121,13 @@ func (x *Welcome) GetMayHold() bool {
 		return x.MayHold
 	}
 	return false
+}
+
+func (x *Welcome) GetResyncMemory() uint64 {
+	if x != nil {
+		return x.ResyncMemory
+	}
+	return 0
 }
 
 type Ack struct {
@@ -2463,14 +2472,15 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x06rewind\x18\x03 \x01(\v2\x1b.leasehold.ingest.v1.RewindH\x00R\x06rewind\x12/\n" +
 	"\x04look\x18\x04 \x01(\v2\x19.leasehold.ingest.v1.LookH\x00R\x04lookB\n" +
 	"\n" +
-	"\bresponse\"\xc2\x01\n" +
+	"\bresponse\"\xe7\x01\n" +
 	"\aWelcome\x12)\n" +
 	"\x10applied_sequence\x18\x01 \x01(\x04R\x0fappliedSequence\x12-\n" +
 	"\x13max_bytes_in_flight\x18\x02 \x01(\rR\x10maxBytesInFlight\x12#\n" +
 	"\rtakes_reports\x18\x03 \x01(\bR\ftakesReports\x12\x1d\n" +
 	"\n" +
 	"takes_ipv4\x18\x04 \x01(\bR\ttakesIpv4\x12\x19\n" +
-	"\bmay_hold\x18\x05 \x01(\bR\amayHold\"l\n" +
+	"\bmay_hold\x18\x05 \x01(\bR\amayHold\x12#\n" +
+	"\rresync_memory\x18\x06 \x01(\x06R\fresyncMemory\"l\n" +
 	"\x03Ack\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x123\n" +

@@ -107,6 +107,16 @@ func (v *View) HasBegun(name string, epoch uint64) bool {
 	return slices.ContainsFunc(v.sources, func(x Source) bool { return x.Name == name && x.newestResync(epoch) != nil })
 }
 
+// ResyncMemory returns the Memory of the newest resync of the source's session with this epoch, if that has ended; else 0.
+func (v *View) ResyncMemory(name string, epoch uint64) uint64 {
+	if src := v.sourceNamed(name); src != nil {
+		if st := src.newestResync(epoch); st != nil && !st.Open {
+			return st.Memory
+		}
+	}
+	return 0
+}
+
 // AgentOfSession returns the name under which the source's session with this epoch has begun a resync; "" if it has begun none.
 func (v *View) AgentOfSession(name string, epoch uint64) string {
 	if src := v.sourceNamed(name); src != nil && src.newestResync(epoch) != nil {
