@@ -31,8 +31,13 @@ func (s *Set) callWitnesses(src *Source, agent string) {
 
 // hearWitness is called after a look of the agent a.
 func (src *Source) hearWitness(a *Agent) {
-	if !a.sharesLeases() { // its partner may have served alone
-		a.witnessOf = 0
+	if !a.sharesLeases() {
+		// Its partner may have served alone. But an agent that was frozen says the same, until it has asked its server again.
+		seesPairWell := func(b Agent) bool { return b.sharesLeases() && b.Complete > src.LastResync }
+		if a.witnessOf != 0 && !slices.ContainsFunc(src.Proof.agents, seesPairWell) {
+			a.witnessOf = 0
+		}
+		return
 	}
 	hasSameData := a.witnessOf != 0 && a.witnessOf == src.memoryAt(a.Agent, record.Never)
 	if hasSameData && a.Complete > src.LastResync && !src.Resyncing {
