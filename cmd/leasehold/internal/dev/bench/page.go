@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -70,6 +71,7 @@ func fillTables(page []byte, rows []Row) ([]byte, error) {
 const unmeasured = "Not measured here: `leasehold bench --growth` prints it.\n"
 
 // pageLine describes one line of the Markdown table of results: the key of the result, its label, and the label of its reference.
+// Where the reference depends on the flags, its label is empty, and the note of the result names it.
 type pageLine struct{ key, what, reference string }
 
 func pageLines() []pageLine {
@@ -81,7 +83,7 @@ func pageLines() []pageLine {
 		{"against.ingest.processor", "processor time of a new binding", "the build of `--against`"},
 		{"against.renewals.processor", "processor time of a renewal", "the build of `--against`"},
 		{"against.memory", "memory of the largest node, in a new cluster", "the build of `--against`"},
-		{"kea-file", "Kea's lease file with half of the bindings, until all are acknowledged", "without a file, or the build of `--against`"},
+		{"kea-file", "Kea's lease file with half of the bindings, until all are acknowledged", ""},
 		{"addresses", "changes of a client that has had 16,000 addresses", "clients with 16 each"},
 		{"restart", "ready after a planned restart of all nodes, with half of the bindings", "Raft alone has a leader"},
 		{"memory.smallest", "memory of the smallest node", ""},
@@ -113,7 +115,7 @@ func pageLines() []pageLine {
 		{"policy.add", "a relay is added to a policy with 20,000, until all nodes obey", "an empty policy"},
 		{"ui.p50", "the overview of the web UI with 2,000 relays, p50", "its style sheet"},
 		{"ui.tabs", "seven tabs that fetch it once a second, at the busiest node", "what it takes anyway"},
-		{"failover.killed", "leader killed, until both followers have answered", "without probes, or the build of `--against`"},
+		{"failover.killed", "leader killed, until both followers have answered", ""},
 		{"failover.frozen", "leader frozen, until both followers have answered", "the same"},
 		{"failover.udp", "leader killed: unanswered of 4,800 queries over UDP", "the same"},
 		{"rest.leader", "the leader at rest, with a fifth of the bindings", "the build of `--against`"},
@@ -147,7 +149,7 @@ func figuresTable(rows []Row, prefix string) string {
 			processor = formatNumber(r.Processor) + " µs"
 		}
 		if r.Reference != 0 {
-			reference = formatNumber(r.Reference) + ": " + l.reference
+			reference = formatNumber(r.Reference) + ": " + cmp.Or(l.reference, r.Note)
 		}
 		fmt.Fprintf(&b, "|%s|%s %s|%s|%s|\n", l.what, formatNumber(r.Value), r.Unit, processor, reference)
 	}
@@ -157,14 +159,10 @@ func figuresTable(rows []Row, prefix string) string {
 // dayTable returns a Markdown table of the ordinary day. It names its own size, so its figures may come from another run than the others.
 func dayTable(rows []Row) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "|%s customers|Leasehold|the build of `--against`|\n|---|---|---|\n", formatCount(findRow(rows, "day.customers").Value))
+	fmt.Fprintf(&b, "|%s customers|Leasehold|\n|---|---|\n", formatCount(findRow(rows, "day.customers").Value))
 	for _, r := range rows {
 		if what, ok := strings.CutPrefix(r.Name, dayName); ok && r.Key != "day.customers" {
-			reference := ""
-			if r.Reference != 0 {
-				reference = formatNumber(r.Reference)
-			}
-			fmt.Fprintf(&b, "|%s|%s %s|%s|\n", what, formatNumber(r.Value), r.Unit, reference)
+			fmt.Fprintf(&b, "|%s|%s %s|\n", what, formatNumber(r.Value), r.Unit)
 		}
 	}
 	return b.String()
