@@ -10,7 +10,7 @@ import (
 
 // This file judges the opposite of a wrong "no": an answer with a lease that its client has released, and that no server has.
 
-// heldEnd is how long the agent of a database may hold an end back (docs/internals/lease-ends.md).
+// heldEnd is how long the agent of a database may hold an end back (feed/DESIGN.md).
 const heldEnd = 2 * time.Second
 
 // releaseCount counts the released leases of a site for which an answer was judged.
