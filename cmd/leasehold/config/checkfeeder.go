@@ -17,7 +17,8 @@ func (c *checker) checkFeeder(f *Feeder) {
 	c.checkNodeAddresses(f.Cluster)
 	c.checkIdentity(&f.TLS)
 	if f.HTTP.Listen != "" {
-		if host, ok := c.checkHostPort("http.listen", f.HTTP.Listen); ok {
+		// The metrics have nothing of customers, and Prometheus must reach them. Profiles show the command line, and cost processor time.
+		if host, ok := c.checkHostPort("http.listen", f.HTTP.Listen); ok && f.HTTP.Pprof {
 			c.warnIfNotLoopback("http.listen", host)
 		}
 	}
@@ -80,7 +81,7 @@ func (c *checker) checkDialAddress(key, s string) {
 
 func (c *checker) warnIfNotLoopback(key, host string) {
 	if a, err := netip.ParseAddr(host); err == nil && !a.IsLoopback() {
-		c.warnf(key, "%s is not on loopback, and there is no authentication", host)
+		c.warnf(key, "%s is not on loopback, and there is no authentication for http.pprof", host)
 	}
 }
 

@@ -55,6 +55,19 @@ func TestFeederReferenceHoldsEveryKey(t *testing.T) {
 	}
 }
 
+func TestOnlyOpenProfilesOfAnAgentAreDoubtful(t *testing.T) {
+	for http, want := range map[string]int{
+		`{listen: "[::]:5474"}`:               0, // as init --reader writes it
+		`{listen: "[::]:5474", pprof: true}`:  1,
+		`{listen: "[::1]:5474", pprof: true}`: 0,
+	} {
+		_, warnings, err := ParseFeeder("feed.yaml", []byte(oneSource+"  isc_dhcp: {leases: /l, config: /c}\nhttp: "+http), nil)
+		if err != nil || len(warnings) != want {
+			t.Errorf("%s: %v, and the warnings %v; want %d", http, err, warnings, want)
+		}
+	}
+}
+
 func TestFeederRefused(t *testing.T) {
 	for name, tc := range map[string]struct{ file, want string }{
 		"empty":                  {"", "sources: is empty"},

@@ -26,7 +26,7 @@ func TestKubernetesConfigurations(t *testing.T) {
 	requireRun(t, "tls", "feeder", "kea", "--dir", dir)
 	text, err := os.ReadFile(filepath.Join(clitest.Repository(t), "deploy/kubernetes/components/kea-agent/feed.yaml"))
 	errtest.Must(t, err)
-	if _, warnings, err := config.ParseFeeder(filepath.Join(dir, "feed.yaml"), text, nil); err != nil || len(warnings) != 1 || warnings[0].Key != "http.listen" {
+	if _, warnings, err := config.ParseFeeder(filepath.Join(dir, "feed.yaml"), text, nil); err != nil || len(warnings) != 0 {
 		t.Errorf("the agent: %v, warnings %v", err, warnings)
 	}
 }
