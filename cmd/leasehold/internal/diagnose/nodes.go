@@ -211,7 +211,7 @@ func describeClockSkew(whose string, ms int64, from string) string {
 	if off < 0 {
 		side = "behind"
 	}
-	if off.Abs() <= time.Minute {
+	if off.Abs() <= clockTolerance {
 		return ""
 	}
 	return fmt.Sprintf("The wall clock of %s is %v %s %s", whose, off.Abs().Round(time.Second), side, from)
@@ -223,16 +223,28 @@ func clockSkew(o *adminv1.Overview) (out []*Finding) {
 			out = append(out, &Finding{Subject: n.GetName(), Title: off})
 		}
 	}
+	var named []*adminv1.Agent
 	return append(out, findAtAgents(o, func(_ *adminv1.Source, a *adminv1.Agent) *Finding {
 		off := describeClockSkew("agent "+a.GetInstance(), a.GetAgentSkewMs(), "the leader's")
 		if off == "" {
 			off = describeClockSkew("the DHCP server of agent "+a.GetInstance(), a.GetServerSkewMs(), "the leader's")
 		}
-		if off == "" {
+		if off == "" || slices.ContainsFunc(named, func(b *adminv1.Agent) bool { return haveSameClocks(a, b) }) {
 			return nil
 		}
+		named = append(named, a)
 		return &Finding{About: Source, Title: off}
 	})...)
+}
+
+// clockTolerance is by how much two clocks may differ before one counts as wrong.
+const clockTolerance = time.Minute
+
+// haveSameClocks reports whether two sources' reports are of one agent, and show the same errors. One agent may read servers on several machines.
+func haveSameClocks(a, b *adminv1.Agent) bool {
+	isNear := func(x, y int64) bool { return milliseconds(x-y).Abs() <= clockTolerance }
+	isOneAgent := a.GetInstance() == b.GetInstance() && a.GetHost() == b.GetHost()
+	return isOneAgent && isNear(a.GetAgentSkewMs(), b.GetAgentSkewMs()) && isNear(a.GetServerSkewMs(), b.GetServerSkewMs())
 }
 
 // certificateFinding returns a finding if a certificate expires soon or has expired, and nil otherwise.

@@ -52,11 +52,20 @@ func leasesOverdue(o *adminv1.Overview) (out []*Finding) {
 		if age := o.GetStatus().GetClockMs() - oldest; 0 <= age && age < doubtGrace.Milliseconds() { // as while the agent restarts
 			continue
 		}
-		until := time.UnixMilli(s.GetOverdueUntilMs()).UTC().Format(time.RFC3339)
 		out = append(out, &Finding{Subject: s.GetName(), Effect: effectOf(s), Evidence: s.GetIncomplete(), Customers: s.GetOverdue(),
-			Title: fmt.Sprintf("%s has %s, kept at least until %s", s.GetName(), binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases"), until)})
+			Title: DescribeOverdue(s, time.UnixMilli(o.GetStatus().GetClockMs()))})
 	}
 	return out
+}
+
+// DescribeOverdue says how many overdue leases a source has, and until when they are kept. A node that knows no such time, as after a
+// loss of data, sends the present one. That is left out.
+func DescribeOverdue(s *adminv1.Source, now time.Time) string {
+	text := s.GetName() + " has " + binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases")
+	if until := time.UnixMilli(s.GetOverdueUntilMs()); until.Sub(now) > clockTolerance {
+		text += ", kept at least until " + until.UTC().Format(time.RFC3339)
+	}
+	return text
 }
 
 // absenceGrace is how long one of a source's agents may be away without a warning, as while its machine restarts.

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -71,8 +72,7 @@ func SourcesCommand() *cobra.Command {
 func printWarnings(w io.Writer, r *adminv1.SourcesResponse) {
 	for _, s := range r.GetSources() {
 		if s.GetOverdue() > 0 && s.GetIncomplete() != "" {
-			terminal.Fprintf(w, "\n%s has %s, kept at least until %s: %s\n", s.GetName(), binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases"),
-				formatTime(s.GetOverdueUntilMs()), s.GetIncomplete())
+			terminal.Fprintf(w, "\n%s: %s\n", diagnose.DescribeOverdue(s, time.Now()), s.GetIncomplete())
 		}
 		if n := s.GetOverdueElsewhere(); n > 0 {
 			terminal.Fprintf(w, "\n%s keeps %s of other sources overdue: %s\n", s.GetName(), binding.FormatCount(n, "lease", "leases"), s.GetIncomplete())
