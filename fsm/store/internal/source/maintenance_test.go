@@ -45,6 +45,18 @@ func TestAServerInMaintenanceCountsAgainAtAnySignOfLife(t *testing.T) {
 	}
 }
 
+// Just after its start, an agent's first look at a working pair may arrive after the operator's command.
+func TestAnEarlierContactEndsNoMaintenance(t *testing.T) {
+	s, _, _ := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	s.Looked("x", "a", proof.Apart)
+	s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Agent: "b", Maintenance: true})
+	s.HeardPartnerAt("a", s.Now-500)
+	if s.Status("x").Agents[1].Maintenance == 0 {
+		t.Error("b counts, although nobody has heard it since")
+	}
+}
+
 func TestMaintenanceEndsIfNobodyHasNoticedTheStop(t *testing.T) {
 	for _, hub := range []bool{false, true} {
 		s, _, _ := storetest.NewPair(storetest.PairPool())
