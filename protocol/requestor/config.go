@@ -97,6 +97,8 @@ type Config struct {
 	// Attempt.Err then wraps ErrSilent. Watch also calls Report for every subscription that ends. QueryAny and Watch never call Report
 	// concurrently.
 	Report func(Attempt)
+	// Device, if not empty, is the VRF or interface through which TCP connections leave. Only Linux obeys it.
+	Device string
 	// Dial, if not nil, replaces the default TCP dialer. Dial then receives host names unresolved.
 	Dial func(ctx context.Context, server string) (net.Conn, error)
 	// Lookup, if not nil, replaces the system's resolver for host names.

@@ -13,6 +13,12 @@ func control(config Config) func(context.Context, string, string, syscall.RawCon
 	return func(_ context.Context, _, _ string, raw syscall.RawConn) error {
 		var failed error
 		err := raw.Control(func(fd uintptr) {
+			if config.Device != "" {
+				if err := unix.BindToDevice(int(fd), config.Device); err != nil {
+					failed = fmt.Errorf("use the device %s: %w", config.Device, err)
+					return
+				}
+			}
 			ms := int(max(config.UserTimeout.Milliseconds(), 1))
 			if err := unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, ms); err != nil {
 				failed = fmt.Errorf("set TCP_USER_TIMEOUT: %w", err)

@@ -14,8 +14,9 @@ import (
 
 // Routes is the configuration of `leasehold routes`; routesreference.yaml explains each key.
 type Routes struct {
-	Servers        []string       `yaml:"servers"` // host or host:port (the default port is 547); they are tried in order
-	TLS            ClientTLS      `yaml:"tls"`     // STARTTLS is used if a certificate is set
+	Servers        []string       `yaml:"servers"`     // host or host:port (the default port is 547); they are tried in order
+	ServersVRF     string         `yaml:"servers_vrf"` // the VRF through which the servers are reached; empty: none
+	TLS            ClientTLS      `yaml:"tls"`         // STARTTLS is used if a certificate is set
 	Interfaces     []string       `yaml:"interfaces"`
 	FurtherLinks   []FurtherLink  `yaml:"further_links"`
 	UpstreamRelays int            `yaml:"upstream_relays" range:"0,8"`

@@ -2,6 +2,8 @@
 
 # Leasequery servers of one cluster, host or host:port. They are tried in turn.
 servers: []
+# The VRF through which the servers are reached. Their names are looked up outside it.
+servers_vrf: ""
 # With a certificate every connection uses TLS. Paths are of PEM files; relative ones start from this file's folder.
 tls: {ca: "", certificate: "", key: "", server_name: ""}
 

@@ -52,7 +52,7 @@ func TestEveryNumberHasARange(t *testing.T) {
 func TestEveryPathHasAFileTag(t *testing.T) {
 	// The names of the text keys that are not paths. data_dir is a path, but relative to the working directory.
 	texts := strings.Fields(`active advertise data_dir format hex id instance interface level listen mode name place publication reason relay_id relayed role
-		server_duid server_name subject user vrf`)
+		server_duid server_name servers_vrf subject user vrf`)
 	kinds := []fileKind{fileRead, fileWrite, fileServer, fileURL, filePassword, fileCA, fileCertificate, fileKey}
 	eachFieldOfAllFiles(func(key string, field reflect.StructField) {
 		kind := fileKind(field.Tag.Get("file"))

@@ -28,7 +28,7 @@ func routerRules() []Rule {
 		ID: RoutesUnanswered, About: Machine, Severity: Critical, Alert: 2 * time.Minute,
 		Means:  "No server of routes.yaml gives a complete answer to this router's query for a link.",
 		Effect: "New customers get no route. The routes that exist stay until their leases would have ended, and then for the grace time of routes.yaml.",
-		Cure:   "Check servers and tls in routes.yaml, and that the servers allow bulk leasequery from this router's address, on TCP port 547.",
+		Cure:   "Check servers, servers_vrf and tls in routes.yaml, and that the servers allow bulk leasequery from this router's address, on TCP port 547.",
 	}, {
 		ID: RoutesForwarding, About: Machine, Severity: Critical, Alert: time.Minute,
 		Means:  "This router does not forward IPv6.",
@@ -63,7 +63,7 @@ func routerRules() []Rule {
 		Cure:   "Add the interface to interfaces in routes.yaml, and restart the service.", Commands: []string{"systemctl restart leasehold-routes"},
 	}, {
 		ID: RoutesUnplaced, About: Machine, Severity: Warning, Alert: 5 * time.Minute,
-		Means:  "This router cannot find the interface or the next hop of a delegated prefix, or the kernel refuses its route. It is a note if the customer's session has ended.",
+		Means:  "This router cannot find the interface or the next hop of a delegated prefix or a leased address, or the kernel refuses its route. It is a note if the customer has hung up.",
 		Effect: "These customers have no route.",
 		Cure:   "Each reason has its own cure, which `leasehold doctor` prints on the router.",
 	}, {

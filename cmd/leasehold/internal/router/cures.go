@@ -8,7 +8,7 @@ const cureKeepAddress = "Let the network manager keep addresses without a carrie
 func cureOf(cause table.Cause) (cure string, commands []string) {
 	switch cause {
 	case table.NoRelayData:
-		return "Let the DHCP server store relay data: in Kea, set store-extended-info. A lease gets it at its next renewal.", nil
+		return "Let the DHCP server store relay data: in Kea, set store-extended-info; for ISC dhcpd, see docs/isc-dhcpd.md. A lease gets it at its next renewal.", nil
 	case table.WrongLease:
 		return "Correct the DHCP server's pool or reservation, or the relay that wrote the peer-address. Then end the lease.", nil
 	case table.NoAddress:
@@ -28,7 +28,10 @@ func cureOf(cause table.Cause) (cure string, commands []string) {
 	case table.NoPeer:
 		return "Let the PPP server give each session its peer's link-local address, as in `fe80::1 peer fe80::1:3`.", []string{"ip -6 address"}
 	case table.SessionOver:
-		return "Nothing: the route comes when the customer asks for its prefix in a new session. If the interface is no session, give it its address back.", nil
+		return "Nothing, while these customers stay away. If the interface is no session, give it its address back.", nil
+	case table.OtherSession:
+		return "The route comes with the client's next Renew or Rebind; a new session does not bring it. " +
+			"So that it comes at once next time, give each subscriber a fixed link-local address, and an address of its own on this router. See An interface for each session in docs/details/routes.md.", nil
 	case table.NotInAnswer:
 		return "Check that this router's stanza in the policy has all its links, and that the agents run. " +
 			"To remove a route that is known to be wrong, stop the service, and delete the route and the state file. If a link was renumbered, first give it its old address back, or its routes are lost.", []string{"leasehold policy get", "leasehold sources"}

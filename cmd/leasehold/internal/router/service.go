@@ -92,6 +92,7 @@ func newService(cfg config.Routes, k Kernel, log *slog.Logger, out *output) (*se
 		askingLinks: make(chan struct{}, 1),
 	}
 	s.client = requestor.Config{ClientID: cli.NewDUID(), Tolerant: true, Rounds: 1, Patience: nextServerDelay, DataTimeout: dataTimeout, Lookup: s.lookup}
+	s.client.Device = cfg.ServersVRF
 	s.client.MaxAnswer = int64(cfg.MaxAnswerMiB) << 20
 	s.client.SpoolMemory = int(min(s.client.MaxAnswer, math.MaxInt)) // a router may have no disk to spare
 	for _, given := range cfg.Servers {

@@ -21,6 +21,7 @@ const (
 	FurtherRelay                      // it came through a relay that Config.Further does not allow
 	NoPeer                            // the kernel does not know who is at the other end of the session
 	SessionOver                       // the session in which the client got it has ended
+	OtherSession                      // the same, and the client has asked for it in another session, which is not known
 	NotInAnswer                       // the servers lack it
 	UnknownLink                       // the servers do not know its link
 	KernelRefuses                     // see Table.Refused
@@ -30,6 +31,13 @@ func (t *Table) problem(p netip.Prefix, x placement) Problem {
 	// A session takes its interface and its address with it, and its lease stays. Nothing shows afterwards that the interface was a session.
 	if gone := x.cause == NoInterface || x.cause == NoAddress; gone && t.hasSessions && x.route == (Route{}) {
 		x.cause = SessionOver
+	}
+	switch l := t.leases[p]; {
+	case x.cause != SessionOver || l == nil || l.adopted != nil:
+	case len(l.Levels) == 0:
+		x.cause, x.why = NoRelayData, "the server has no relay data for it, so its session is not known"
+	case t.waitsInOtherSession(l):
+		x.cause, x.why = OtherSession, "its client has dialled in again, and the lease names the former session"
 	}
 	return Problem{p, x.route, x.why, x.cause}
 }

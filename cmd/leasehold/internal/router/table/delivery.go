@@ -88,7 +88,7 @@ func (t *Table) DeadPorts() (dead []DeadPort) {
 func (t *Table) UnlistedLinks() (links []netip.Prefix) {
 	for a := range t.own {
 		if p := t.unlistedPort(a); p != nil {
-			links = append(links, linkOf(p.Addresses[slices.IndexFunc(p.Addresses, func(own netip.Prefix) bool { return own.Addr() == a })]))
+			links = append(links, t.linkOf(p.Addresses[slices.IndexFunc(p.Addresses, func(own netip.Prefix) bool { return own.Addr() == a })]))
 		}
 	}
 	slices.SortFunc(links, netip.Prefix.Compare)

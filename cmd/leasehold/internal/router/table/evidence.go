@@ -67,7 +67,6 @@ func isOlder(c *requestor.Client, l *Lease, asked netip.Prefix) bool {
 // applyOlder handles a reported lease (l) that is older than the stored lease (lease). If both have the same client at the same place, they are
 // merged. Otherwise the stored lease stays, and is marked as in doubt.
 func (t *Table) applyOlder(l, lease *Lease) {
-	sameLevel := func(a, b Level) bool { return a.Link == b.Link && a.Peer == b.Peer && bytes.Equal(a.ID, b.ID) }
 	if bytes.Equal(l.DUID, lease.DUID) && l.Address == lease.Address && slices.EqualFunc(l.Levels, lease.Levels, sameLevel) {
 		if l.Transaction = lease.Transaction; l.Until.Before(lease.Until) {
 			l.Until, l.Lifetime, l.AddressUntil = lease.Until, lease.Lifetime, lease.AddressUntil

@@ -118,6 +118,12 @@ func (t *Table) rebuildPort(index int) {
 	if old != nil && p != nil && samePortState(old, p) {
 		return
 	}
+	if hasEnded := p == nil || !p.isCustomerSession(); hasEnded && old != nil && t.isUnrouted(old) {
+		t.lastUnroutedEnd = t.now()
+	}
+	if p != nil && p.customer && p.Session {
+		t.noteSession(p)
+	}
 	t.indexPort(old, false)
 	t.indexPort(p, true)
 	if i := t.reported[index]; i == nil || !i.Up {
@@ -125,7 +131,6 @@ func (t *Table) rebuildPort(index int) {
 	}
 	if p != nil && p.customer {
 		t.takeOverAddresses(p, old)
-		t.hasSessions = t.hasSessions || p.Session
 	}
 }
 
@@ -226,8 +231,12 @@ func (t *Table) indexCustomerAddress(a netip.Prefix, index int, add bool) {
 		t.replanRoutesOn(t.onLink[a.Masked()])
 	}
 	t.onLengths = withLength(t.onLengths, a.Bits())
-	if l := t.addLink(linkOf(a)); add {
-		l.address, l.shared = a.Addr(), l.shared || len(t.onLink[a.Masked()]) > 1
+	if l := t.addLink(t.linkOf(a)); add {
+		if !l.shared && len(t.onLink[a.Masked()]) > 1 {
+			l.shared = true
+			t.askAgain(t.linkOf(a).Masked()) // for its addresses
+		}
+		l.address = a.Addr()
 		l.interfaces++
 	} else {
 		l.interfaces--

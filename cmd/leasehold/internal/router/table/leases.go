@@ -27,7 +27,8 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (u
 	if l := t.links[asked]; l != nil {
 		l.lastAnswer.add(&found)
 	}
-	for _, p := range c.Prefixes {
+	for p, isAddress := range t.listRouted(c, &found) {
+		found.IsAddress = isAddress
 		l, old, same := t.reportedLease(found, c, p, now)
 		switch {
 		case p.Valid == 0 && (old == nil || !same && old.adopted == nil): // the end of a former client's lease has come late
@@ -57,6 +58,9 @@ func (t *Table) reportedLease(l Lease, c *requestor.Client, p requestor.Prefix, 
 	old = t.leases[l.Prefix]
 	if same = old != nil && bytes.Equal(old.DUID, c.DUID); same {
 		l.inheritFrom(old, c.LastTransaction, p.Valid)
+		t.noteRedial(&l, old, now)
+	} else {
+		l.askSeen = now
 	}
 	return l, old, same
 }
@@ -137,6 +141,7 @@ func (t *Table) locateClient(c *requestor.Client, asked netip.Prefix, now time.T
 		inner, _ := longestMatch(t.links, t.lengths, clientLink(l.Levels))
 		own, _ := longestMatch(t.links, t.lengths, l.Levels[t.ownLevel(l.Levels)].Link) // a match keeps the lease, whatever its inner link is
 		l.Link = cmp.Or(asked, inner, own)
+		l.InSession = t.sessionAddresses[clientLink(l.Levels)]
 	case len(c.Addresses) == 0 && bytes.Equal(before.DUID, c.DUID) && before.AddressUntil.After(now): // a client that needs several messages
 		l.Link, l.Address, l.AddressUntil = cmp.Or(asked, before.Link), before.Address, before.AddressUntil
 	}
@@ -175,6 +180,7 @@ func (t *Table) putLease(l *Lease) {
 	t.leases[l.Prefix], t.dirty[l.Prefix], t.moved[l.Prefix] = l, struct{}{}, moved
 	delete(t.ended, l.Prefix)
 	t.leaseTree.Insert(l.Prefix)
+	t.indexPeer(l, true)
 	t.version++
 	if l.Overdue {
 		t.overdue++
@@ -203,6 +209,7 @@ func (t *Table) removeLease(p netip.Prefix) {
 	delete(t.leases, p)
 	delete(t.doubts, p)
 	t.leaseTree.Delete(p)
+	t.indexPeer(l, false)
 	t.dirty[p] = struct{}{}
 	t.version++
 	if l.Overdue {

@@ -20,10 +20,30 @@ type link struct {
 	lastAnswer evidence   // the transaction times in the newest answer for this link
 }
 
+// mostHostLinks is how many /128 addresses of sessions within one /64 count as links of their own. A few may select different subnets at the
+// DHCP server. More are those of single subscribers, and each query would fetch the same subnet again.
+const mostHostLinks = 16
+
 // linkOf returns the link that an interface's address is on. A prefix shorter than /64 is narrowed to /64, because a server may divide a larger
 // prefix into several links.
-func linkOf(address netip.Prefix) netip.Prefix {
+func (t *Table) linkOf(address netip.Prefix) netip.Prefix {
+	if address.IsSingleIP() && t.joined[address.Addr()] {
+		return netip.PrefixFrom(address.Addr(), dependencyBits)
+	}
 	return netip.PrefixFrom(address.Addr(), max(address.Bits(), 64))
+}
+
+// noteSessionAddress must be called before a session's address becomes a link.
+func (t *Table) noteSessionAddress(a netip.Addr) {
+	if t.sessionAddresses[a] {
+		return
+	}
+	t.sessionAddresses[a] = true
+	around := linkDependency(a).link
+	t.hostLinks[around]++
+	if t.hostLinks[around] > mostHostLinks && t.links[netip.PrefixFrom(a, a.BitLen())] == nil {
+		t.joined[a] = true
+	}
 }
 
 // addLink returns the link with the prefix, and creates it if it is new. Queries for a new link use the address in p.
@@ -34,6 +54,13 @@ func (t *Table) addLink(p netip.Prefix) *link {
 		t.links[p.Masked()], t.lengths, t.newLinks = l, withLength(t.lengths, p.Bits()), append(t.newLinks, p.Masked())
 	}
 	return l
+}
+
+// askAgain makes a link new again.
+func (t *Table) askAgain(p netip.Prefix) {
+	if !slices.Contains(t.newLinks, p) {
+		t.newLinks = append(t.newLinks, p)
+	}
 }
 
 func withLength(lengths []int, bits int) []int {

@@ -26,7 +26,8 @@ func (t *Table) PartialAnswer(link netip.Prefix, asked time.Time) func(*requesto
 		}
 		found := t.locateClient(c, link.Masked(), asked, &previous)
 		found.Partial, found.round = true, 0 // it confirms nothing
-		for _, p := range c.Prefixes {
+		for p, isAddress := range t.listRouted(c, &found) {
+			found.IsAddress = isAddress
 			if l, old, same := t.reportedLease(found, c, p, asked); p.Valid > 0 && t.mayReplace(&l, old, same, asked) && !t.isOutdated(&l) {
 				t.putLease(&l)
 			}

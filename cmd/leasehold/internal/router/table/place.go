@@ -24,6 +24,7 @@ type placement struct {
 	cause        Cause
 	unsure       bool          // the interface or next hop cannot be found, but nothing shows that the customer has moved
 	last         Route         // the previous route, set only if unsure is true; it is remembered while its interface is down
+	since        time.Time     // when the lease lost its route; zero if it has come without one
 	dependencies [2]dependency // when one of these dependencies changes, the lease is placed again
 }
 
@@ -52,6 +53,18 @@ func unknownPlace(c dependency, cause Cause, format string, args ...any) placeme
 
 // place finds the route of a lease.
 func (t *Table) place(l *Lease) placement {
+	if l.IsAddress && !t.needsHostRoute(l.Prefix.Addr(), l.Levels) {
+		return placement{}
+	}
+	x := t.placeAsReported(l)
+	if t.hasSessions && x.cause != WrongLease {
+		return t.placeOnSession(l, x)
+	}
+	return x
+}
+
+// placeAsReported finds the route that a lease itself names.
+func (t *Table) placeAsReported(l *Lease) placement {
 	if r := l.adopted; r != nil {
 		if i := t.ports[r.Index]; i != nil && i.customer {
 			return t.routeOn(l, r.Via, i)
@@ -198,6 +211,8 @@ func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 	switch {
 	case !via.IsLinkLocalUnicast() && !via.IsGlobalUnicast():
 		return noRoute(c, WrongLease, "its peer-address %v is no next hop", via)
+	case l.IsAddress && len(t.own[l.Prefix.Addr()]) > 0:
+		return noRoute(c, WrongLease, "it is an address of this router")
 	case !i.Up:
 		return noRoute(c, InterfaceDown, "its interface %s is down", i.Name)
 	// A point-to-point interface has no neighbour discovery: whoever is at the other end gets the packets.
@@ -205,11 +220,12 @@ func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 		return noRoute(c, NoPeer, "the kernel has no link-local peer address for %s, so the session may be another customer's", i.Name)
 	case len(i.Peers) > 0 && !slices.Contains(i.Peers, via):
 		return noRoute(c, SessionOver, "the peer of %s is %v, not %v", i.Name, i.Peers[0], via)
-	case i.Session && t.sharedPeers[via] && l.adopted == nil && l.transactionTime.Add(sessionSlack).Before(i.PeerSince):
+	case i.Session && t.mayBeAnothers(i, via, l):
 		return noRoute(c, SessionOver, "the session of %s is newer than the lease, and several sessions have the peer %v", i.Name, via)
 	}
 	for link := range overlapping(&t.linkTree, l.Prefix) {
-		if _, own := t.ownLinks[link][i.Index]; !own {
+		isItsLink := l.IsAddress && link.Overlaps(l.Link) // sessions may borrow their address from another interface
+		if _, own := t.ownLinks[link][i.Index]; !own && !isItsLink {
 			return noRoute(c, WrongLease, "it overlaps %v, the link of another interface", link)
 		}
 	}

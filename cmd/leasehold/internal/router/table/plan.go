@@ -80,6 +80,10 @@ func (t *Table) Plan() (changes []Change, problems []Problem) {
 		changes = append(changes, Change{Old: r})
 	}
 	var removals []Change
+	for _, p := range t.contested {
+		t.dirty[p] = struct{}{}
+	}
+	t.contested, t.rivals = nil, nil
 	prefixes := slices.AppendSeq(make([]netip.Prefix, 0, len(t.dirty)), maps.Keys(t.dirty))
 	slices.SortFunc(prefixes, netip.Prefix.Compare)
 	for i, p := range prefixes {
@@ -137,6 +141,9 @@ func (t *Table) recordProblem(p netip.Prefix, x placement) bool {
 	}
 	if delete(t.problems, p); x.why == "" {
 		return false
+	}
+	if x.since = old.since; !had && !t.moved[p] {
+		x.since = t.now()
 	}
 	t.problems[p] = x
 	t.indexProblem(p, x, true)

@@ -25,8 +25,15 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 			}
 			clients[peer] = string(l.DUID)
 		}
+		if l.InSession {
+			t.expectSessions()
+			t.noteSessionAddress(clientLink(l.Levels))
+		}
 		_, routed := t.installed[l.Prefix]
 		if l.end().Add(t.config.Grace).After(now) {
+			if l.Link.IsSingleIP() {
+				l.Link = t.linkOf(l.Link).Masked()
+			}
 			if t.addLink(l.Link); !l.Overdue {
 				l.transactionTime = l.Until.Add(-time.Duration(l.Lifetime) * time.Second)
 			}

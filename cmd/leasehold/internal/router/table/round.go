@@ -82,7 +82,7 @@ func (t *Table) Missing(complete bool) map[netip.Prefix]uint32 {
 // ApplyChange applies a client from a query for changes since a time that Missing has returned. Such data about a missing lease is newer than
 // the stored lease.
 func (t *Table) ApplyChange(c *requestor.Client) {
-	for _, reported := range c.Prefixes {
+	for reported := range t.listRouted(c, new(Lease)) {
 		p := reported.Prefix.Masked()
 		l, d := t.leases[p], t.doubts[p]
 		if l == nil || l.round == t.round || !c.HasBaseTime || isOlder(c, l, netip.Prefix{}) {
@@ -132,7 +132,7 @@ func (t *Table) missingLeases(complete bool) map[netip.Prefix][]netip.Prefix {
 // linksBehind returns the links of an interface, and the further links that are configured for it.
 func (t *Table) linksBehind(i *port) (links []netip.Prefix) {
 	for _, a := range i.Addresses {
-		links = append(links, linkOf(a).Masked())
+		links = append(links, t.linkOf(a).Masked())
 	}
 	for _, f := range t.config.Further {
 		if f.Interface == "" || f.Interface == i.Name {

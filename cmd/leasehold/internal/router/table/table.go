@@ -1,6 +1,7 @@
 package table
 
 import (
+	"bytes"
 	"net/netip"
 	"slices"
 	"time"
@@ -26,7 +27,7 @@ type FurtherLink struct {
 	Interface string // the interface that leads to the relay; empty allows any interface
 }
 
-// Lease is a delegated prefix, and where its client is. The state file has it as JSON.
+// Lease is a delegated prefix or a leased address, and where its client is. The state file has it as JSON.
 type Lease struct {
 	Prefix netip.Prefix `json:"prefix"`
 	DUID   []byte       `json:"duid"`
@@ -49,10 +50,20 @@ type Lease struct {
 	// Partial is true if this report comes from a partial answer. Any complete answer for the link overrules it.
 	Partial bool `json:"partial,omitempty"`
 
+	// IsAddress is true if Prefix is a leased address: see address.go.
+	IsAddress bool `json:"is_address,omitempty"`
+
+	// InSession is true if the link-address in the relay data is one that a session of this router has had.
+	InSession bool `json:"in_session,omitempty"`
+
+	// Redialed is true if the client has asked for the lease after the session in its relay data had ended.
+	Redialed bool `json:"redialed,omitempty"`
+
 	// Ended marks a note that the prefix had no lease on this router at the time Until. Older releases take it for a lease that has run out.
 	Ended bool `json:"ended,omitempty"`
 
 	transactionTime time.Time // the last transaction by this router's clock
+	askSeen         time.Time // when this process learned of that transaction; zero if the lease had a route then
 	round           uint32    // the round in which the lease was last reported
 	adopted         *Route    // the route that the kernel had at the start; set only until a server reports the lease
 	unchecked       *Route    // the same, for a lease of the state file whose interface was not found at the start
@@ -63,6 +74,10 @@ type Level struct {
 	Link netip.Addr `json:"link"`
 	Peer netip.Addr `json:"peer"`
 	ID   []byte     `json:"interface_id,omitempty"`
+}
+
+func sameLevel(a, b Level) bool {
+	return a.Link == b.Link && a.Peer == b.Peer && bytes.Equal(a.ID, b.ID)
 }
 
 // end returns the time at which the lease's route must be removed. That is Until, or earlier if the lease of the next hop's address ends first,
@@ -95,12 +110,24 @@ type Table struct {
 	own         sets[netip.Addr, int]   // all interfaces, by address
 	ownLinks    sets[netip.Prefix, int] // all interfaces, by link
 	linkTree    bart.Lite               // the keys of ownLinks
-	hasSessions bool                    // a customer interface has been a session, as with PPP
+
+	// The code for these fields is in session.go.
+	hasSessions      bool                           // a customer interface has been a session, as with PPP
+	sessionAddresses map[netip.Addr]bool            // the global addresses that sessions have had
+	leasesOfPeer     sets[netip.Addr, netip.Prefix] // empty unless hasSessions
+	now              func() time.Time
+
+	// The code for these fields is in rivals.go.
+	rivals          *rivals        // nil until a Plan needs them
+	contested       []netip.Prefix // the next Plan places them again
+	lastUnroutedEnd time.Time      // when a session without a route last ended
 
 	// The code for these fields is in links.go.
-	links    map[netip.Prefix]*link
-	lengths  []int // the prefix lengths in links, the longest first
-	newLinks []netip.Prefix
+	links     map[netip.Prefix]*link
+	lengths   []int // the prefix lengths in links, the longest first
+	newLinks  []netip.Prefix
+	hostLinks map[netip.Prefix]int // how many of sessionAddresses each /64 has
+	joined    map[netip.Addr]bool  // those beyond mostHostLinks
 
 	// The code for these fields is in leases.go.
 	leases    map[netip.Prefix]*Lease
@@ -137,11 +164,12 @@ func New(c Config) *Table {
 	t := &Table{
 		config: c, fixed: map[string]bool{}, reported: map[int]*Interface{}, byName: map[string]int{}, virtual: sets[int, int]{}, ports: map[int]*port{},
 		byAddress: sets[netip.Addr, int]{}, onLink: sets[netip.Prefix, int]{}, lostOn: sets[netip.Prefix, int]{}, byPeer: sets[netip.Addr, int]{},
-		sharedPeers: map[netip.Addr]bool{},
-		own:         sets[netip.Addr, int]{}, ownLinks: sets[netip.Prefix, int]{}, links: map[netip.Prefix]*link{}, leases: map[netip.Prefix]*Lease{},
+		sharedPeers: map[netip.Addr]bool{}, sessionAddresses: map[netip.Addr]bool{}, leasesOfPeer: sets[netip.Addr, netip.Prefix]{}, now: time.Now,
+		own: sets[netip.Addr, int]{}, ownLinks: sets[netip.Prefix, int]{}, links: map[netip.Prefix]*link{}, leases: map[netip.Prefix]*Lease{},
 		byNextHop: map[netip.Addr][]netip.Prefix{}, unreadableClients: map[string]bool{}, doubts: map[netip.Prefix]doubt{}, installed: map[netip.Prefix]Route{},
 		routesOn: sets[int, netip.Prefix]{}, dirty: map[netip.Prefix]struct{}{}, moved: map[netip.Prefix]bool{}, problems: map[netip.Prefix]placement{},
 		waiting: sets[dependency, netip.Prefix]{}, refused: map[netip.Prefix]string{}, ended: map[netip.Prefix]*Lease{},
+		hostLinks: map[netip.Prefix]int{}, joined: map[netip.Addr]bool{},
 	}
 	for _, name := range c.IDs {
 		t.fixed[name] = true
