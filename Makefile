@@ -182,9 +182,9 @@ simulate-days: ## the scenarios of the simulation that last a day and more
 	LEASEHOLD_LONG=1 $(SIMULATION) -run '^TestLongScenarios$$' ./cmd/leasehold/simtest
 
 # No part of make test-all: Debian replaces these packages, so the result can change without a commit.
-interop: DEBIAN += galera-4 wide-dhcpv6-relay dibbler-relay
+interop: DEBIAN += galera-4 wide-dhcpv6-relay dibbler-relay ppp pppoe dhcpcd-base wide-dhcpv6-client qemu-system-x86 busybox-static kmod
 interop: export LEASEHOLD_MYSQL := $(or $(LEASEHOLD_MYSQL),$(MYSQL)/bin)
-interop: packages $(if $(LEASEHOLD_MYSQL),,$(MYSQL)/bin/mysqld) ## the tests with real servers against each Kea in KEA, also with PostgreSQL, MariaDB, Galera and MySQL, and with four relay programs; needs root on Debian
+interop: packages $(if $(LEASEHOLD_MYSQL),,$(MYSQL)/bin/mysqld) ## the tests with real servers against each Kea in KEA, also with PostgreSQL, MariaDB, Galera and MySQL, and with four relay programs, PPPoE, QinQ and a VRF; needs root on Debian
 	@[ "$$(id -u)" = 0 ] || { echo "make interop needs root, for network namespaces"; exit 1; }
 	@set -e; for suite in $(KEA); do \
 		bin=$$(internal/tools/kea/unpack $$suite .tools/kea/$$suite); echo "== Kea $$($$bin/kea-dhcp6 -v), of $$suite"; \
@@ -192,6 +192,7 @@ interop: packages $(if $(LEASEHOLD_MYSQL),,$(MYSQL)/bin/mysqld) ## the tests wit
 		PATH="$$bin:$$PATH" LEASEHOLD_WHOLE=1 CGO_ENABLED=0 $(GO) test -count=1 -timeout 10m -run '^TestDatabasePage$$' ./cmd/leasehold/systemtest; \
 		PATH="$$bin:$$PATH" LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -parallel 5 -timeout 15m -run '^TestCuresOfAPair$$' ./cmd/leasehold/systemtest; done
 	LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -parallel 2 -timeout 20m -run '^TestRoutesPage$$' -v ./cmd/leasehold/systemtest
+	LEASEHOLD_INTEROP=1 CGO_ENABLED=0 $(GO) test -count=1 -timeout 30m -run '^TestAccessNetworks$$' -v ./cmd/leasehold/systemtest
 
 # Debian has no MySQL. The tests run it as the user nobody, who must be able to read this folder.
 $(MYSQL)/bin/mysqld:

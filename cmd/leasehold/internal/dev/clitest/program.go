@@ -42,11 +42,17 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
+// ProgramVariable names a program for Binary that is built already, for tests on an emulated machine.
+const ProgramVariable = "LEASEHOLD_TEST_PROGRAM"
+
 // Binary returns the path of the program, built as its users build it, without cgo. It skips the test in short runs.
 func Binary(t testing.TB) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("whole processes are left out of short runs")
+	}
+	if program := os.Getenv(ProgramVariable); program != "" {
+		return program
 	}
 	built.once.Do(func() {
 		if built.dir, built.err = os.MkdirTemp("", "leasehold-test-"); built.err == nil {

@@ -1,0 +1,290 @@
+package systemtest
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+)
+
+// noRenewal is a T1 that no test reaches: a Renew would mend what the test looks for.
+const noRenewal = 30 * time.Minute
+
+// TestAccessNetworks: customers with real clients answer at their prefixes and leased addresses, behind real PPPoE, and behind QinQ in a VRF.
+func TestAccessNetworks(t *testing.T) {
+	if os.Getenv("LEASEHOLD_INTEROP") == "" {
+		t.Skip("runs with LEASEHOLD_INTEROP=1 (make interop)")
+	}
+	for program, debian := range map[string]string{
+		"pppd": "ppp", "pppoe-server": "pppoe", "dhcpcd": "dhcpcd-base", "dhcp6c": "wide-dhcpv6-client", "/lib/systemd/systemd-networkd": "systemd",
+		"dnsmasq": "dnsmasq-base", "dhcrelay": "isc-dhcp-relay", "kea-dhcp6": "kea-dhcp6-server", "dhcpd": "isc-dhcp-server", "ping": "iputils-ping",
+	} {
+		needs(t, program, debian)
+	}
+	const probe = "ip link add inet type vrf table 10; ip link add link eth0 type vlan id 1; : </dev/ppp; test -e /proc/net/pppoe"
+	if out, err := netlab.New(t).Host("probe").TryRun("sh", "-ec", probe); err != nil {
+		t.Logf("this kernel lacks PPPoE, VLANs or VRFs: %s", out)
+		runInGuest(t)
+		return
+	}
+	t.Run("PPPoE-kea", func(t *testing.T) {
+		a := newAccessNetwork(t, "kea", noRenewal)
+		a.checkPPPoE()
+		a.checkWarning()
+	})
+	t.Run("PPPoE-dhcpd", func(t *testing.T) {
+		a := newAccessNetwork(t, "dhcpd", noRenewal)
+		a.checkPPPoE()
+		a.checkOthersIdentifier()
+	})
+	for _, server := range []string{"kea", "dhcpd"} {
+		t.Run("QinQ-VRF-"+server, func(t *testing.T) { newAccessNetwork(t, server, noRenewal).checkQinQ() })
+	}
+	t.Run("random-identifiers", func(t *testing.T) {
+		newAccessNetwork(t, "kea", 10*time.Second).checkOtherPPPoE(`ipv6 ::1,\S+`, "")
+	})
+}
+
+// accessNetwork is a node, a DHCP server with its agent, and a router with three customers behind its interface eth1.
+type accessNetwork struct {
+	*routesPage
+	server *netlab.Host // pings come from here too
+	homes  []*accessHome
+}
+
+// accessHome is a customer's router.
+type accessHome struct {
+	*netlab.Host
+	number    int
+	client    string
+	process   *netlab.Process
+	addresses []string // the leased one, and one of the prefix
+}
+
+func newAccessNetwork(t *testing.T, server string, renew time.Duration) *accessNetwork {
+	a := &accessNetwork{routesPage: &routesPage{t: t, dir: t.TempDir(), nsCluster: startNSCluster(t, 1, "cluster.join=[]")}}
+	a.server, a.router = a.Lab.Host("server"), a.Lab.Host("router")
+	a.files = ownFileSystems(t, clitest.Deadline(t, time.Minute), a.server, a.dir)
+	a.router.Sysctl("net/ipv6/conf/all/forwarding", "1")
+	a.run(a.router, `ip address add 2001:db8::7/64 dev eth0; ip link add eth1 up type bridge mcast_snooping 0
+rm -rf /etc/leasehold /var/lib/leasehold-routes; mkdir /etc/leasehold; install -d -o nobody /var/lib/leasehold-routes
+: >/run/leasehold; mount --bind "$(command -v leasehold)" /run/leasehold`) // only root may enter the program's folder
+	a.run(a.server, "ip address add 2001:db8::10/64 dev eth0 nodad; ip -6 route add default via 2001:db8::7")
+	a.awaitLink(a.server, "eth0")
+	a.show(a.start(a.server, fmt.Sprintf("exec %s %s %.0f", a.script("server"), server, renew.Seconds())))
+	for i, c := range []struct{ login, client string }{{"alice", "dhcpcd"}, {"bob", "WIDE"}, {"carol", "networkd"}} {
+		h := &accessHome{Host: a.Lab.Host(c.login), number: i + 1, client: c.client}
+		h.Run("sh", "-ec", fmt.Sprintf(`ip link delete eth0; ip link add lan up type veth peer name pc; ip link set pc up
+ip link add line up type veth peer name %[1]s netns %[2]s; ip -n %[2]s link set %[1]s master eth1 up`, h.Name, a.router.Namespace()))
+		a.homes = append(a.homes, h)
+	}
+	a.await("the agent has sent the link", a.server, "leasehold links | grep 2001:db8:1::/64")
+	t.Cleanup(func() {
+		if t.Failed() {
+			out, _ := a.try(a.router, "ip -6 -o address; ip -6 route show table all proto 139; leasehold bindings --json --relay-data")
+			t.Logf("the router has:\n%s", out)
+		}
+	})
+	return a
+}
+
+// checkPPPoE follows the manual.
+func (a *accessNetwork) checkPPPoE() {
+	a.setUpPPPoE(a.block("sh", "chap-secrets"))
+	a.dialAll("at first")
+	a.dialAll("in a new session") // the router has not noticed that the former one is dead
+	a.switchOffRouter()
+	a.startPPPoE()
+	a.dialAll("after a reboot")
+	a.awaitDoctor("^No fault is seen.* 6 routes")
+}
+
+// checkOtherPPPoE replaces a part of the manual's set-up.
+func (a *accessNetwork) checkOtherPPPoE(pattern, replacement string) {
+	manual := a.block("sh", "chap-secrets")
+	changed := regexp.MustCompile(pattern).ReplaceAllLiteralString(manual, replacement)
+	if changed == manual {
+		a.t.Fatalf("the manual has no %s", pattern)
+	}
+	a.setUpPPPoE(changed)
+	a.dialAll("at first")
+	a.switchOffRouter()
+	a.startPPPoE()
+	a.dialAll("after a reboot")
+}
+
+// checkWarning lets a customer insist on a new link-local address, which Kea does not store.
+func (a *accessNetwork) checkWarning() {
+	h := a.homes[1]
+	a.restartHome(h, h.login()+" ipv6 ::99,::1")
+	a.awaitDoctor("^WARNING.*routes-unplaced")
+}
+
+// checkOthersIdentifier lets a customer insist on the link-local address of one who is away.
+func (a *accessNetwork) checkOthersIdentifier() {
+	away, h := a.homes[2], a.homes[1]
+	a.switchOffRouter()
+	a.startPPPoE()
+	a.connect("with another's identifier", h, fmt.Sprintf("%s ipv6 ::1:%d,::1", h.login(), away.number))
+	if routes := a.router.Run("ip", "-6", "route", "show", "proto", "139"); strings.Count(routes, fmt.Sprintf("via fe80::1:%d ", away.number)) != 2 {
+		a.t.Errorf("want only the two routes of %s, by the address of %s:\n%s", h.Name, away.Name, routes)
+	}
+}
+
+func (a *accessNetwork) setUpPPPoE(script string) {
+	a.run(a.router, script)
+	a.configureRoutes(`interfaces: ["ppp*"]`)
+	a.startPPPoE()
+}
+
+func (a *accessNetwork) startPPPoE() {
+	for line := range strings.Lines(a.block("sh", "pppoe-server -F")) {
+		a.services = append(a.services, a.startWithChildren(a.router, line))
+	}
+	a.startUnprivilegedRoutes()
+}
+
+// dialAll lets the customers dial in, each time in the opposite order.
+func (a *accessNetwork) dialAll(when string) {
+	for _, h := range a.homes {
+		a.connect(when, h, h.login())
+	}
+	a.awaitAnswers(a.homes...)
+	slices.Reverse(a.homes)
+}
+
+func (h *accessHome) login() string {
+	return fmt.Sprintf("user %s password secret%d", h.Name, h.number)
+}
+
+func (a *accessNetwork) checkQinQ() {
+	a.router.Sysctl("net/ipv4/udp_l3mdev_accept", "1") // for the relay
+	a.router.Sysctl("net/ipv6/conf/eth0/keep_addr_on_down", "1")
+	a.run(a.router, "ip link add inet up type vrf table 10; ip link set eth0 master inet")
+	a.configureRoutes(`interfaces: ["cust*"]
+vrf: inet
+servers_vrf: inet
+interface_ids: {fixed: [{interface: cust1, number: 101}, {interface: cust2, number: 102}, {interface: cust3, number: 103}]}`)
+	a.startQinQ("1 2 3")
+	for _, h := range a.homes {
+		a.connect("at first", h, "")
+	}
+	a.awaitAnswers(a.homes...)
+	a.switchOffRouter()
+	a.router.Run("ip", "link", "delete", "outer")
+	a.startQinQ("3 2 1")
+	began := time.Now()
+	a.awaitAnswers(a.homes...) // they have noticed nothing, and do not ask
+	a.t.Logf("after a reboot: all answer %.1f s after the command's start", time.Since(began).Seconds())
+	a.awaitDoctor("^No fault is seen.* 6 routes")
+}
+
+func (a *accessNetwork) startQinQ(order string) {
+	a.run(a.router, `ip link add outer up link eth1 type vlan protocol 802.1ad id 100
+for n in `+order+`; do
+	ip link add cust$n link outer master inet type vlan id 10$n; ip link set cust$n up
+	ip address add 2001:db8:1::1/64 dev cust$n; ip address add fe80::1/64 dev cust$n
+done`)
+	a.services = append(a.services, a.startWithChildren(a.router, "dhcrelay -6 -d --no-pid -I -l cust1#101 -l cust2#102 -l cust3#103 -u 2001:db8::10%eth0"))
+	a.startUnprivilegedRoutes()
+}
+
+func (a *accessNetwork) configureRoutes(keys string) {
+	a.run(a.router, fmt.Sprintf("echo 'servers: [%q]\nlog: {level: debug}\n%s' >/etc/leasehold/routes.yaml", a.Nodes[0].Leasequery, keys))
+}
+
+// startUnprivilegedRoutes gives the command the rights of the shipped unit.
+func (a *accessNetwork) startUnprivilegedRoutes() {
+	a.services = append(a.services, a.show(a.start(a.router, "exec setpriv --reuid nobody --regid nogroup --clear-groups --no-new-privs --pdeathsig keep "+
+		"--{inh-caps,ambient-caps,bounding-set}=-all,+net_admin /run/leasehold routes --config /etc/leasehold/routes.yaml")))
+}
+
+// switchOffRouter ends its programs, sessions and routes. The state file stays.
+func (a *accessNetwork) switchOffRouter() {
+	for _, s := range slices.Backward(a.services) {
+		s.KillGroup()
+	}
+	a.services = nil
+	a.await("sessions and relay are gone", a.router, "! grep -E 'ppp|:0223 ' /proc/net/dev /proc/net/udp6")
+	a.router.Run("ip", "-6", "route", "flush", "table", "all", "proto", "139")
+	for _, h := range a.homes {
+		if a.answers(h) {
+			a.t.Fatalf("%s answers without routes", h.Name)
+		}
+	}
+}
+
+// connect restarts a customer's router, and logs how soon it answers.
+func (a *accessNetwork) connect(when string, h *accessHome, options string) {
+	began := time.Now()
+	a.restartHome(h, options)
+	leased := time.Now()
+	a.awaitAnswers(h)
+	a.t.Logf("%s: %s answers at %v %.1f s after its lease, %.1f s after its start", when, h.client, h.addresses, time.Since(leased).Seconds(), time.Since(began).Seconds())
+}
+
+// restartHome cuts the power of a customer's router, starts it, and waits for its lease. Without options of pppd it uses its VLAN.
+func (a *accessNetwork) restartHome(h *accessHome, options string) {
+	if h.process != nil {
+		h.process.KillGroup()
+		a.await(h.Name+" is off", h.Host, "ip -6 address flush scope global; ! ip link show wan")
+	}
+	h.process = a.startWithChildren(h.Host, fmt.Sprintf("%s %d %s %s", a.script("customer"), h.number, h.client, options))
+	clitest.Until(a.t, clitest.Deadline(a.t, time.Minute), h.Name+" has an address and a prefix", func() bool {
+		if !h.process.Running() {
+			a.t.Fatalf("%s has ended", h.client)
+		}
+		errtest.Must(a.t, h.Do(h.readAddresses))
+		return len(h.addresses) == 2
+	})
+}
+
+// readAddresses starts no program, which would take much of an emulated processor.
+func (h *accessHome) readAddresses() error {
+	all, err := net.InterfaceAddrs()
+	h.addresses = nil
+	for _, a := range all {
+		if ip := a.(*net.IPNet).IP; ip.IsGlobalUnicast() {
+			h.addresses = append(h.addresses, ip.String())
+		}
+	}
+	return err
+}
+
+func (a *accessNetwork) awaitAnswers(homes ...*accessHome) {
+	for _, h := range homes {
+		clitest.Until(a.t, clitest.Deadline(a.t, time.Minute), fmt.Sprint(h.Name, " answers at ", h.addresses), func() bool { return a.answers(h) })
+	}
+}
+
+func (a *accessNetwork) answers(h *accessHome) bool {
+	for _, address := range h.addresses {
+		if _, err := a.server.TryRun("ping", "-n", "-c1", "-W0.3", address); err != nil {
+			return false
+		}
+	}
+	return true
+}
+
+func (a *accessNetwork) awaitDoctor(pattern string) {
+	a.await("doctor says "+pattern, a.router,
+		fmt.Sprintf(`said=$(env -u %s leasehold doctor) || true; echo "$said"; grep -q %q <<<"$said"`, cli.ClusterVariable, pattern))
+}
+
+// startWithChildren starts a command whose end also ends the programs that have detached from it, as pppd does.
+func (a *accessNetwork) startWithChildren(h *netlab.Host, command string) *netlab.Process {
+	return a.show(a.start(h, "exec unshare --uts --pid --mount-proc --kill-child "+command))
+}
+
+func (a *accessNetwork) script(name string) string {
+	return clitest.Repository(a.t) + "/cmd/leasehold/systemtest/testdata/access/" + name
+}
