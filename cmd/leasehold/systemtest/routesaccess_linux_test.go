@@ -49,6 +49,10 @@ func TestAccessNetworks(t *testing.T) {
 	for _, server := range []string{"kea", "dhcpd"} {
 		t.Run("QinQ-VRF-"+server, func(t *testing.T) { newAccessNetwork(t, server, noRenewal).checkQinQ() })
 	}
+	// The link-address that Kea keeps is then that of another customer's session.
+	t.Run("address-by-interface", func(t *testing.T) {
+		newAccessNetwork(t, "kea", noRenewal).checkOtherPPPoE(`\$PPP_IPPARAM`, "$((${PPP_IFACE#ppp} + 1))")
+	})
 	t.Run("random-identifiers", func(t *testing.T) {
 		newAccessNetwork(t, "kea", 10*time.Second).checkOtherPPPoE(`ipv6 ::1,\S+`, "")
 	})
