@@ -402,7 +402,7 @@ spec:
           expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-unplaced\"})"
           for: 300s
           annotations:
-            summary: "{{ $labels.instance }}, {{ $labels.subject }}: This router cannot find the interface or the next hop of a delegated prefix, or the kernel refuses its route. It is a note if the customer's session has ended."
+            summary: "{{ $labels.instance }}, {{ $labels.subject }}: This router cannot find the interface or the next hop of a delegated prefix or a leased address, or the kernel refuses its route. It is a note if the customer has hung up."
             description: "These customers have no route. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-unplaced."
         - alert: LeaseholdRoutesKept
           expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-kept\"})"
