@@ -33,6 +33,8 @@ type Routes struct {
 	Findings       RoutesFindings `yaml:"findings"`
 	HTTP           RoutesHTTP     `yaml:"http"`
 	Log            Log            `yaml:"log"`
+
+	SubscriberAddresses bool `yaml:"subscriber_addresses"`
 }
 
 // RoutesFindings configures which problems `leasehold routes` reports. The subject of a Silence is an interface, or a prefix that contains the
@@ -106,6 +108,7 @@ func ParseRoutes(file string, data []byte, sets []string) (Routes, []Problem, er
 func (r *Routes) Table() table.Config {
 	c := table.Config{Interfaces: r.Interfaces, IDsAreNames: r.InterfaceIDs.Names, IDs: map[string]string{}, Unreachable: r.Unreachable, Metric: r.Metric}
 	c.Upstream, c.Grace = r.UpstreamRelays, r.Grace
+	c.SubscriberAddresses = r.SubscriberAddresses
 	for _, l := range r.FurtherLinks {
 		c.Further = append(c.Further, table.FurtherLink(l))
 	}

@@ -22,6 +22,9 @@ interface_ids:
   #   - {interface: cust1, number: 101}
   #   - {interface: cust2, hex: "0a0b"}
   fixed: []
+# Each PPP session gets its global address from the subscriber's login, and no two subscribers ever get the same. Routes then follow that address.
+# If addresses are shared, or belong to interfaces, this sends prefixes to other customers.
+subscriber_addresses: false
 # Pools that are routed to this router. Each gets an unreachable route, so that packets for prefixes that nobody has do not loop.
 unreachable: []
 

@@ -36,25 +36,22 @@ func TestAccessNetworks(t *testing.T) {
 		runInGuest(t)
 		return
 	}
-	t.Run("PPPoE-kea", func(t *testing.T) {
-		a := newAccessNetwork(t, "kea", noRenewal)
-		a.checkPPPoE()
-		a.checkWarning()
-	})
-	t.Run("PPPoE-dhcpd", func(t *testing.T) {
-		a := newAccessNetwork(t, "dhcpd", noRenewal)
-		a.checkPPPoE()
-		a.checkOthersIdentifier()
-	})
 	for _, server := range []string{"kea", "dhcpd"} {
+		t.Run("PPPoE-"+server, func(t *testing.T) {
+			a := newAccessNetwork(t, server, noRenewal)
+			a.checkPPPoE()
+			a.checkOthersIdentifier()
+		})
 		t.Run("QinQ-VRF-"+server, func(t *testing.T) { newAccessNetwork(t, server, noRenewal).checkQinQ() })
 	}
 	// The link-address that Kea keeps is then that of another customer's session.
 	t.Run("address-by-interface", func(t *testing.T) {
-		newAccessNetwork(t, "kea", noRenewal).checkOtherPPPoE(`\$PPP_IPPARAM`, "$((${PPP_IFACE#ppp} + 1))")
+		a := newAccessNetwork(t, "kea", noRenewal)
+		a.checkOtherPPPoE("ipv6 ::1,::1:")
+		a.checkWarning()
 	})
 	t.Run("random-identifiers", func(t *testing.T) {
-		newAccessNetwork(t, "kea", 10*time.Second).checkOtherPPPoE(`ipv6 ::1,\S+`, "")
+		newAccessNetwork(t, "kea", 10*time.Second).checkOtherPPPoE("ipparam ")
 	})
 }
 
@@ -103,7 +100,7 @@ ip link add line up type veth peer name %[1]s netns %[2]s; ip -n %[2]s link set 
 
 // checkPPPoE follows the manual.
 func (a *accessNetwork) checkPPPoE() {
-	a.setUpPPPoE(a.block("sh", "chap-secrets"))
+	a.setUpPPPoE(a.block("sh", "chap-secrets"), "subscriber_addresses: true")
 	a.dialAll("at first")
 	a.dialAll("in a new session") // the router has not noticed that the former one is dead
 	a.switchOffRouter()
@@ -112,14 +109,13 @@ func (a *accessNetwork) checkPPPoE() {
 	a.awaitDoctor("^No fault is seen.* 6 routes")
 }
 
-// checkOtherPPPoE replaces a part of the manual's set-up.
-func (a *accessNetwork) checkOtherPPPoE(pattern, replacement string) {
+// checkOtherPPPoE gives the router an address for each interface instead. option is one of pppd, and is followed by the subscriber's number.
+func (a *accessNetwork) checkOtherPPPoE(option string) {
 	manual := a.block("sh", "chap-secrets")
-	changed := regexp.MustCompile(pattern).ReplaceAllLiteralString(manual, replacement)
-	if changed == manual {
-		a.t.Fatalf("the manual has no %s", pattern)
+	if !strings.Contains(manual, "$PPP_IPPARAM") {
+		a.t.Fatal("the manual does not use $PPP_IPPARAM")
 	}
-	a.setUpPPPoE(changed)
+	a.setUpPPPoE(strings.NewReplacer("$PPP_IPPARAM", "$((${PPP_IFACE#ppp} + 1))", "ipparam ", option).Replace(manual), "")
 	a.dialAll("at first")
 	a.switchOffRouter()
 	a.startPPPoE()
@@ -136,17 +132,19 @@ func (a *accessNetwork) checkWarning() {
 // checkOthersIdentifier lets a customer insist on the link-local address of one who is away.
 func (a *accessNetwork) checkOthersIdentifier() {
 	away, h := a.homes[2], a.homes[1]
+	route := a.router.Run("ip", "-6", "route", "get", away.addresses[0])
+	identifier := regexp.MustCompile(`fe80(::[0-9a-f:]+)`).FindStringSubmatch(route)[1]
 	a.switchOffRouter()
 	a.startPPPoE()
-	a.connect("with another's identifier", h, fmt.Sprintf("%s ipv6 ::1:%d,::1", h.login(), away.number))
-	if routes := a.router.Run("ip", "-6", "route", "show", "proto", "139"); strings.Count(routes, fmt.Sprintf("via fe80::1:%d ", away.number)) != 2 {
+	a.connect("with another's identifier", h, fmt.Sprintf("%s ipv6 %s,::1", h.login(), identifier))
+	if routes := a.router.Run("ip", "-6", "route", "show", "proto", "139"); strings.Count(routes, "via fe80"+identifier+" ") != 2 {
 		a.t.Errorf("want only the two routes of %s, by the address of %s:\n%s", h.Name, away.Name, routes)
 	}
 }
 
-func (a *accessNetwork) setUpPPPoE(script string) {
+func (a *accessNetwork) setUpPPPoE(script, keys string) {
 	a.run(a.router, script)
-	a.configureRoutes(`interfaces: ["ppp*"]`)
+	a.configureRoutes(`interfaces: ["ppp*"]` + "\n" + keys)
 	a.startPPPoE()
 }
 

@@ -31,7 +31,7 @@ func cureOf(cause table.Cause) (cure string, commands []string) {
 		return "Nothing, while these customers stay away. If the interface is no session, give it its address back.", nil
 	case table.OtherSession:
 		return "The route comes with the client's next Renew or Rebind; a new session does not bring it. " +
-			"So that it comes at once next time, give each subscriber a fixed link-local address, and an address of its own on this router. See An interface for each session in docs/details/routes.md.", nil
+			"So that it comes at once next time, give each subscriber an address of its own on this router, and set subscriber_addresses. See An interface for each session in docs/details/routes.md.", nil
 	case table.NotInAnswer:
 		return "Check that this router's stanza in the policy has all its links, and that the agents run. " +
 			"To remove a route that is known to be wrong, stop the service, and delete the route and the state file. If a link was renumbered, first give it its old address back, or its routes are lost.", []string{"leasehold policy get", "leasehold sources"}

@@ -36,7 +36,7 @@ func (t *Table) problem(p netip.Prefix, x placement) Problem {
 	case x.cause != SessionOver || l == nil || l.adopted != nil:
 	case len(l.Levels) == 0:
 		x.cause, x.why = NoRelayData, "the server has no relay data for it, so its session is not known"
-	case t.waitsInOtherSession(l):
+	case !t.config.SubscriberAddresses && t.waitsInOtherSession(l):
 		x.cause, x.why = OtherSession, "its client has dialled in again, and the lease names the former session"
 	}
 	return Problem{p, x.route, x.why, x.cause}

@@ -119,6 +119,9 @@ func (t *Table) decideRoute(p netip.Prefix) placement {
 	}
 	l = t.checkRestored(l)
 	x := t.place(l)
+	if l.Redialed && x.route != (Route{}) {
+		t.endRedial(l)
+	}
 	last := cmp.Or(t.problems[p].last, t.installed[p])
 	if i := t.ports[last.Index]; x.unsure && !t.moved[p] && i != nil {
 		x.last, x.dependencies[1] = Route{Prefix: p, Via: last.Via, Index: last.Index, Metric: t.config.Metric}, dependency{name: i.Name}

@@ -22,6 +22,13 @@ const (
 
 // placeOnSession corrects x, the placement by the relay data, on a router with sessions.
 func (t *Table) placeOnSession(l *Lease, x placement) placement {
+	if t.config.SubscriberAddresses {
+		if i := t.findSubscriberSession(l); i != nil {
+			x = t.routeOn(l, i.Peers[0], i)
+			x.dependencies[1] = linkDependency(clientLink(l.Levels)) // a newer session may come
+		}
+		return x
+	}
 	if x.route != (Route{}) {
 		return t.checkSharedPeer(l, x)
 	}
@@ -29,6 +36,21 @@ func (t *Table) placeOnSession(l *Lease, x placement) placement {
 		return t.routeOn(l, level.Peer, i)
 	}
 	return x
+}
+
+// findSubscriberSession returns the session that has the link-address of a client behind no further relay, or nil. After a line has dropped, the
+// former session has that address too, for a while. An address on more sessions is not a subscriber's own.
+func (t *Table) findSubscriberSession(l *Lease) (newest *port) {
+	own := t.ownLevel(l.Levels)
+	if own != len(l.Levels)-1 || len(t.byAddress[l.Levels[own].Link]) > 2 {
+		return nil
+	}
+	for index := range t.byAddress[l.Levels[own].Link] {
+		if i := t.ports[index]; i.isCustomerSession() && (newest == nil || i.PeerSince.After(newest.PeerSince)) {
+			newest = i
+		}
+	}
+	return newest
 }
 
 // findPeerSession returns the relay data of a client that is behind no further relay, and the session on its link that has its peer-address.
@@ -86,7 +108,7 @@ func (t *Table) checkSharedPeer(l *Lease, x placement) placement {
 // mayBeAnothers reports whether a session that has the peer-address of a lease is newer than the lease, and others use that address too.
 func (t *Table) mayBeAnothers(session *port, peer netip.Addr, l *Lease) bool {
 	isNewer := l.adopted == nil && l.transactionTime.Add(sessionSlack).Before(session.PeerSince)
-	return isNewer && (t.sharedPeers[peer] || t.hasOtherClient(peer, l.DUID, session))
+	return isNewer && !t.config.SubscriberAddresses && (t.sharedPeers[peer] || t.hasOtherClient(peer, l.DUID, session))
 }
 
 func (p *port) isCustomerSession() bool { return p.Session && p.customer && len(p.Peers) > 0 }
@@ -150,21 +172,29 @@ func (t *Table) replanPeer(peer netip.Addr) {
 
 // noteRedial sets Redialed and askSeen in the report l, which has arrived at the time now. old is the same client's stored lease.
 func (t *Table) noteRedial(l, old *Lease, now time.Time) {
-	x, hasProblem := t.problems[l.Prefix]
+	_, hasRoute := t.installed[l.Prefix]
 	switch {
-	case !hasProblem || !slices.EqualFunc(l.Levels, old.Levels, sameLevel):
+	case hasRoute || !slices.EqualFunc(l.Levels, old.Levels, sameLevel):
 	case l.transactionTime.Sub(old.transactionTime) <= ageRounding: // the same transaction
 		l.Redialed, l.askSeen = old.Redialed, old.askSeen
-	case l.transactionTime.Add(ageRounding).After(x.since):
+	case l.transactionTime.Add(ageRounding).After(t.problems[l.Prefix].since):
 		l.Redialed, l.askSeen = true, now
 	}
+}
+
+// endRedial is called when a lease has got a route again. Its transaction then says nothing about a later session.
+func (t *Table) endRedial(l *Lease) {
+	routed := *l
+	routed.Redialed = false
+	t.leases[l.Prefix] = &routed
+	t.version++
 }
 
 // waitsInOtherSession reports whether the client of a lease whose session is over has asked for it since, and may be in a session that has no
 // route. If nobody has watched that, it shows by a transaction that is newer than the interface which the lease names.
 func (t *Table) waitsInOtherSession(l *Lease) bool {
 	level, i := t.findPeerSession(l)
-	if i != nil && t.isUnrouted(i) && l.wasUsedDuring(i) {
+	if i != nil && l.wasUsedDuring(i) && (t.isUnrouted(i) || !t.hasOtherClient(level.Peer, l.DUID, i)) {
 		return true
 	}
 	if !t.sessionAddresses[level.Link] { // it is another router's customer

@@ -20,6 +20,7 @@ func TestCustomerDialsInAgain(t *testing.T) {
 		"the lease comes before the interface":     {"ask a, dial 1 a", "ppp1"},
 		"the DHCP server answers late":             {"dial 1 a, wait, ask a", "ppp1"},
 		"it hangs up again":                        {"dial 1 a, ask a, wait, hang-up 1", "note"},
+		"the same, beside one without a lease":     {"dial 2 c, wait, dial 1 a, ask a, wait, hang-up 1", "note"},
 		"with another address":                     {"dial 1 c, ask a", "warning"},
 		"the same, across a restart":               {"dial 1 c, ask a, restart", "warning"},
 		"the same, without a state file":           {"forget, dial 0 b, dial 1 c, ask a", "warning"},
@@ -107,5 +108,32 @@ func TestSubscribersAddressesShareAQuery(t *testing.T) {
 		r = newRig(t, Config{}, nil)
 		r.Restore(saved, epoch())
 		r.SetInterfaces(sessions)
+	}
+}
+
+// The lease of subscriber 1 has the peer-address fe80::a. A session is the number of its subscriber, and its peer.
+func TestRoutesFollowASubscribersAddress(t *testing.T) {
+	for name, tc := range map[string]struct{ sessions, want string }{
+		"with a new peer address":        {"1c", "fe80::c ppp0"},
+		"another has the former one":     {"2a", "invalid IP "},
+		"both are there":                 {"2a 1c", "fe80::c ppp1"},
+		"both have the same":             {"2a 1a", "fe80::a ppp1"},
+		"its former session is still up": {"1a 1c", "fe80::c ppp1"},
+	} {
+		r := newRig(t, Config{SubscriberAddresses: true}, nil)
+		r.Apply(client("a", p1, 3600, "2001:db8:1::1 fe80::a"), netip.MustParsePrefix("2001:db8:1::1/128"), epoch())
+		var sessions []Interface
+		for n, s := range strings.Fields(tc.sessions) {
+			i := iface(n+1, fmt.Sprint("ppp", n), "2001:db8:1::"+s[:1]+"/128")
+			i.Session, i.Peers = true, []netip.Addr{netip.MustParseAddr("fe80::" + s[1:])}
+			i.PeerSince = epoch().Add(time.Duration(n+1) * time.Hour)
+			sessions = append(sessions, i)
+			r.SetInterfaces(sessions)
+			r.plan()
+		}
+		route := r.installed[netip.MustParsePrefix(p1)]
+		if got := fmt.Sprint(route.Via, " ", r.InterfaceName(route.Index)); got != tc.want {
+			t.Errorf("%s: %q, want %q", name, got, tc.want)
+		}
 	}
 }

@@ -19,6 +19,8 @@ type Config struct {
 	Unreachable []netip.Prefix    // pools that get an unreachable route
 	Metric      uint32
 	Grace       time.Duration // how long a lease stays after its end, while its link has no complete answer
+
+	SubscriberAddresses bool // the global address of each session belongs to one subscriber
 }
 
 // FurtherLink is a link whose relay forwards to this router's relay.
