@@ -53,7 +53,7 @@ func (e *Engine) Dispatch() (woken int) {
 		return 0
 	}
 	d := &e.dispatcher
-	var held heldView
+	var held historyView
 	defer held.release()
 	for more, until := true, uint64(0); more; {
 		d.mu.Lock() // for one page, so that subscriptions can go on between the pages
@@ -67,32 +67,23 @@ func (e *Engine) Dispatch() (woken int) {
 	return woken
 }
 
-// heldView is the view that one call of Dispatch uses for many pages. To take a view waits for the log entry that is being applied. With one
-// for each page, the dispatcher would fall ever further behind a resync, whose entries are larger than a page.
-type heldView struct{ view binding.History }
-
-// viewFor returns a view that has the marks, and the change newest. For the last page it is the newest view.
-func (held *heldView) viewFor(h History, marks []binding.Mark, newest uint64) binding.History {
-	if held.view == nil || len(marks) < feedPage || held.view.Change() < max(newest, marks[len(marks)-1].Change) {
+// renewView makes sure that held has the changes of a page. It keeps the view for many pages, because taking a view waits for the log entry that is
+// being applied. The last page always gets the newest view.
+func (d *dispatcher) renewView(h History, held *historyView, page []binding.Mark) {
+	if held.History == nil || len(page) < feedPage || held.Change() < max(d.newest, page[len(page)-1].Change) {
 		held.release()
-		held.view = h.Latest()
-	}
-	return held.view
-}
-
-func (held *heldView) release() {
-	if held.view != nil {
-		held.view.Release()
+		*held = takeLatest(h)
 	}
 }
 
 // dispatchPage dispatches the next changes of the feed, and reports whether there may be more.
-func (d *dispatcher) dispatchPage(e *Engine, h History, held *heldView) (more bool) {
+func (d *dispatcher) dispatchPage(e *Engine, h History, held *historyView) (more bool) {
 	marks, kept := h.Feed().After(d.position, d.page[:0])
-	v := held.viewFor(h, marks, d.newest)
+	d.renewView(h, held, marks)
+	v := held.History
 	back := v.Change() < d.newest
 	d.newest = v.Change()
-	if back || !kept || d.position < v.HistoryAfter() || e.stale(h, false) {
+	if back || !kept || d.position < v.HistoryAfter() || e.isStale(false) {
 		for i := range d.all { // each finds out by itself what that means for it
 			if d.hit(i, d.position+1, unbounded); back {
 				i.from = unbounded
@@ -108,7 +99,7 @@ func (d *dispatcher) dispatchPage(e *Engine, h History, held *heldView) (more bo
 			d.hit(i, first, last)
 		}
 		if len(d.byTopic[everything]) < len(d.all) {
-			d.dispatch(e, v, marks)
+			d.dispatch(e, held, marks)
 		}
 		d.position = last
 	}
@@ -137,21 +128,21 @@ func (d *dispatcher) checkLinks(v binding.History) {
 }
 
 // dispatch finds the subscriptions for the clients of the changes. A change that the view no longer has concerns nobody.
-func (d *dispatcher) dispatch(e *Engine, v binding.History, marks []binding.Mark) {
+func (d *dispatcher) dispatch(e *Engine, v *historyView, marks []binding.Mark) {
 	var large []uint64 // places of clients that are read only once, because each read takes long
 	for _, m := range marks {
 		if slices.Contains(large, m.Place) || !v.At(m, &d.client) {
 			continue
 		}
-		if i := slices.IndexFunc(d.client.Entries, func(x binding.Entry) bool { return x.Change == m.Change }); e.relays.slots.Load() != nil {
-			e.relays.note(&d.client.Entries[i]) // busy subscriptions have few stretches to pass over
+		if e.relays.slots.Load() != nil {
+			e.relays.note(findChange(d.client.Entries, m.Change)) // busy subscriptions have few stretches to pass over
 		}
 		d.topics = e.appendTopics(d.topics[:0], &d.client)
 		if d.restricted {
-			d.topics = e.appendRestrictions(d.topics, v, &d.client, d.lengths)
+			d.topics = e.appendRestrictions(d.topics, v.History, &d.client, d.lengths)
 		}
 		last := m.Change
-		if t, tracks := v.(binding.Tracker); tracks && len(d.client.Entries) > wholeClient && t.Since(binding.Mark{Place: m.Place}, &d.client) {
+		if v.tracker != nil && len(d.client.Entries) > wholeClient && v.tracker.Since(binding.Mark{Place: m.Place}, &d.client) {
 			large, last = append(large, m.Place), marks[len(marks)-1].Change
 		}
 		for _, t := range d.topics {
@@ -192,7 +183,7 @@ func (d *dispatcher) wait(s *Subscription) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	i := &s.interest
-	if _, ok := d.all[i]; !ok || i.last == unbounded || i.left || len(s.left) > 0 || !slices.Equal(i.links, s.links) {
+	if _, ok := d.all[i]; !ok || i.last == unbounded || i.left || len(s.links.left) > 0 || !slices.Equal(i.links, s.links.selected) {
 		d.enter(s)
 	}
 	switch {
@@ -210,14 +201,15 @@ func (d *dispatcher) enter(s *Subscription) {
 	i := &s.interest
 	if d.remove(i); len(d.all) == 0 {
 		d.all, d.byTopic = map[*interest]struct{}{}, map[topic][]*interest{}
-		d.position, d.newest, d.links = s.position, s.newest, s.linksAsked
+		d.position, d.newest, d.links = s.position, s.newest, s.links.version
 	}
 	d.all[i] = struct{}{}
-	i.topics, i.linkAddress, i.links, i.left = s.appendTopics(i.topics[:0]), s.linkAddress, append(i.links[:0], s.links...), len(s.left) > 0
+	i.topics, i.linkAddress = s.appendTopics(i.topics[:0]), s.links.address
+	i.links, i.left = append(i.links[:0], s.links.selected...), len(s.links.left) > 0
 	for _, t := range i.topics {
 		d.byTopic[t] = append(d.byTopic[t], i)
 	}
-	if x := s.answer.restrictor; x != nil {
+	if x := &s.filter.restrictor; x.applies {
 		d.restricted = true
 		for _, p := range x.links {
 			if !slices.Contains(d.lengths, p.Bits()) {
@@ -226,7 +218,7 @@ func (d *dispatcher) enter(s *Subscription) {
 		}
 	}
 	i.hits = hits{from: max(d.position, s.position)}
-	if s.linkAddress.IsValid() && s.linksAsked < d.links {
+	if s.links.address.IsValid() && s.links.version < d.links {
 		i.hits = hits{from: unbounded, last: unbounded}
 	}
 }
@@ -260,16 +252,16 @@ func (s *Subscription) passOver() {
 	if s.position < s.hits.last {
 		to = min(to, max(s.hits.first, 1)-1)
 	}
-	if s.position >= s.hits.from && to > s.position && !s.answer.pending && s.missing == "" {
+	if s.position >= s.hits.from && to > s.position && !s.isMidClient && s.missing == "" {
 		s.position, s.seen = to, max(s.seen, binding.ChangeTime(to+1))
-		s.marks, s.next, s.upTo, s.behind = s.marks[:0], 0, 0, false
+		s.dropMarks()
 	}
 }
 
 // askDispatcher gets the stretches of changes that the subscription can pass over. Call it only without a view.
 func (s *Subscription) askDispatcher() {
 	if s.interest.wake != nil {
-		s.hits, s.dispatched = s.answer.engine.dispatcher.known(&s.interest)
+		s.hits, s.dispatched = s.engine.dispatcher.known(&s.interest)
 		s.passOver()
 	}
 }
@@ -277,7 +269,7 @@ func (s *Subscription) askDispatcher() {
 // leaveDispatcher makes the subscription read all changes itself, until it waits again.
 func (s *Subscription) leaveDispatcher() {
 	if s.interest.wake != nil {
-		s.answer.engine.dispatcher.leave(&s.interest)
+		s.engine.dispatcher.leave(&s.interest)
 		s.hits, s.dispatched = hits{}, 0
 	}
 }

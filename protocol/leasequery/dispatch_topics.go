@@ -46,7 +46,7 @@ func (e *Engine) appendTopics(dst []topic, c *binding.Client) []topic {
 		for id := range x.Chain.RemoteIDs {
 			dst = append(dst, e.topicOf(binding.ByRemoteID, id))
 		}
-		if at, ok := x.Chain.LinkAddress(); ok && x.State != binding.Active { // see wasSelected
+		if at, ok := x.Chain.LinkAddress(); ok && x.State != binding.Active { // see scope.hasEnd
 			dst = append(dst, e.topicOfPrefix(binding.ByLinkAddress, at, 128))
 		}
 	}
@@ -81,29 +81,29 @@ func (e *Engine) appendRestrictions(dst []topic, v binding.View, c *binding.Clie
 
 // appendTopics appends the topics of a subscription.
 func (s *Subscription) appendTopics(dst []topic) []topic {
-	a, e := &s.answer, s.answer.engine
-	switch by := a.selection.By; {
-	case len(s.left) > 0: // only until it has read the ends on these links
+	f, e := &s.filter, s.engine
+	switch by := f.sought.By; {
+	case len(s.links.left) > 0: // only until it has read the ends on these links
 	case by == binding.ByAddress:
 		for _, bits := range topicLengths() {
-			dst = append(dst, e.topicOfPrefix(by, a.around, bits))
+			dst = append(dst, e.topicOfPrefix(by, f.address, bits))
 		}
 		return dst
-	case by == binding.ByClientID || a.byRelay():
-		return append(dst, e.topicOf(by, a.selection.Value))
-	case s.linkAddress.IsValid():
-		for _, id := range s.links {
+	case by == binding.ByClientID || f.isByRelay():
+		return append(dst, e.topicOf(by, f.sought.Value))
+	case s.links.address.IsValid():
+		for _, id := range s.links.selected {
 			dst = append(dst, topicOfLink(id))
 		}
-		return append(dst, e.topicOfPrefix(binding.ByLinkAddress, s.linkAddress, 128))
-	case a.restrictor != nil: // a router with several links asks for everything
-		for _, p := range a.restrictor.links {
+		return append(dst, e.topicOfPrefix(binding.ByLinkAddress, s.links.address, 128))
+	case f.restrictor.applies: // a router with several links asks for everything
+		for _, p := range f.restrictor.links {
 			dst = append(dst, e.topicOfPrefix(byLinkPrefix, p.Addr(), p.Bits()))
 		}
-		for _, id := range a.restrictor.relayIDs {
+		for _, id := range f.restrictor.relayIDs {
 			dst = append(dst, e.topicOf(binding.ByRelayID, id))
 		}
-		for _, at := range a.restrictor.addresses {
+		for _, at := range f.restrictor.addresses {
 			dst = append(dst, e.topicOfPrefix(byRelayAddress, at, 128))
 		}
 		return dst

@@ -10,7 +10,7 @@ func (e *Engine) RecallAtOnce(n int) {
 }
 
 // ReadWhole sets how many entries a client may have that the subscription always reads whole.
-func (s *Subscription) ReadWhole(n int) { s.whole = n }
+func (s *Subscription) ReadWhole(n int) { s.excerpt.wholeUpTo = n }
 
 // LeftOut is how many entries of a client the subscription has left out when it read one whole the last time.
 func (s *Subscription) LeftOut() int { return max(0, s.excerpt.size-len(s.excerpt.Entries)) }
@@ -23,10 +23,10 @@ func (s *Subscription) Skips() (n int) {
 	if s.relay == 0 {
 		return 0
 	}
-	v := s.history.Latest()
+	v := s.engine.history.Latest()
 	defer v.Release()
 	for _, m := range v.Oldest(0, make([]binding.Mark, 0, 1000)) {
-		if s.answer.engine.relays.others(m.Change, s.relay) {
+		if s.engine.relays.isOfOther(m.Change, s.relay) {
 			n++
 		}
 	}

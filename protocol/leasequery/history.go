@@ -23,20 +23,23 @@ type History interface {
 // defaultStaleness is the default of Config.MaxStaleness.
 const defaultStaleness = 10 * time.Second
 
-// stale reports whether this node has failed for too long to prove that it is up to date. It may be cut off from the cluster, and
+// isStale reports whether this node has failed for too long to prove that it is up to date. It may be cut off from the cluster, and
 // subscribers would then trust its idle messages forever. A node that knows that it is alone is stale, however long MaxStaleness is.
 //
 // While a subscription catches up, the age of the proof does not matter. The changes that it must send were proven when it was accepted,
 // and the requestor does not trust its base times yet. If the subscription ended, the requestor would have to begin again from its old base
 // time (RFC 7653 8.4.1), at this node or another. After an overload a hundred subscribers catch up at once, which itself may delay the
 // proofs, so they would never finish.
-func (e *Engine) stale(h History, catchingUp bool) bool {
+func (e *Engine) isStale(catchingUp bool) bool {
 	bound := e.config.MaxStaleness
 	if bound <= 0 {
 		bound = defaultStaleness
 	}
-	age, ok := h.Fresh()
-	return !ok || !catchingUp && (age > bound || e.source.IsAlone())
+	age, ok := e.history.Fresh()
+	if !ok {
+		return true
+	}
+	return !catchingUp && (age > bound || e.source.IsAlone())
 }
 
 // Newest returns a view of this node's newest state. Use it when the view of a running answer has become old. The caller must release the
@@ -44,7 +47,7 @@ func (e *Engine) stale(h History, catchingUp bool) bool {
 // up to date.
 func (e *Engine) Newest() (_ binding.View, ok bool) {
 	h := e.history
-	if h == nil || e.stale(h, false) {
+	if h == nil || e.isStale(false) {
 		return nil, false
 	}
 	return h.Latest(), true
@@ -57,9 +60,8 @@ func clockOf(h History) binding.Time {
 	return v.Clock()
 }
 
-// clock is clockOf for a message that is made without a view. It returns false when this node does not know the time: its state has no
-// history, or nothing was applied yet.
-func (e *Engine) clock() (at binding.Time, ok bool) {
+// readBaseTime returns the base time for a refusal that has no view. ok is false if the state has no history, or no entry yet.
+func (e *Engine) readBaseTime() (at binding.Time, ok bool) {
 	if e.history == nil {
 		return 0, false
 	}

@@ -65,18 +65,18 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	return m
 }
 
-func (m *Metrics) lost(why lost)           { m.missing.WithLabelValues(string(why)).Inc() }
-func (m *Metrics) caughtUp()               { m.catchUps.Inc() }
-func (m *Metrics) refused(s dhcpv6.Status) { m.statuses.WithLabelValues(s.String()).Inc() }
+func (m *Metrics) countDataMissing(why lost)   { m.missing.WithLabelValues(string(why)).Inc() }
+func (m *Metrics) countCatchUp()               { m.catchUps.Inc() }
+func (m *Metrics) countStatus(s dhcpv6.Status) { m.statuses.WithLabelValues(s.String()).Inc() }
 
-// told counts one answer to a leasequery that has ended.
-func (m *Metrics) told(q dhcpv6.QueryType, clients, bindings uint64) {
-	m.queries.WithLabelValues(typeLabel(q)).Inc()
-	m.add(clients, bindings)
+// countAnswers counts n answers to one type of query, and what they have sent together.
+func (m *Metrics) countAnswers(q dhcpv6.QueryType, n int, sent counts) {
+	m.queries.WithLabelValues(typeLabel(q)).Add(float64(n))
+	m.countSent(sent)
 }
 
-// subscribed counts a subscription that was accepted, by its type of query.
-func (m *Metrics) subscribed(q dhcpv6.QueryType) {
+// countSubscription counts a subscription that was accepted, by its type of query.
+func (m *Metrics) countSubscription(q dhcpv6.QueryType) {
 	label := "everything"
 	if q != 0 {
 		label = typeLabel(q)
@@ -84,10 +84,9 @@ func (m *Metrics) subscribed(q dhcpv6.QueryType) {
 	m.subscriptions.WithLabelValues(label).Inc()
 }
 
-// add counts the clients and bindings in answers to leasequeries.
-func (m *Metrics) add(clients, bindings uint64) {
-	m.clients.Add(float64(clients))
-	m.bindings.Add(float64(bindings))
+func (m *Metrics) countSent(sent counts) {
+	m.clients.Add(float64(sent.clients))
+	m.bindings.Add(float64(sent.bindings))
 }
 
 // typeLabel returns a query type as a label of the metrics of answers; all unknown types share one.

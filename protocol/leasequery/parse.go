@@ -1,22 +1,12 @@
 package leasequery
 
 import (
-	"fmt"
+	"encoding/binary"
 	"net/netip"
 	"slices"
 
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
-
-// refusal is an answer that is only a status.
-type refusal struct {
-	status dhcpv6.Status
-	text   string
-}
-
-func refuse(s dhcpv6.Status, format string, args ...any) *refusal {
-	return &refusal{status: s, text: fmt.Sprintf(format, args...)}
-}
 
 // query is what a LEASEQUERY asks for, copied out of the message.
 type query struct {
@@ -35,13 +25,8 @@ func (q *query) asks(c dhcpv6.OptionCode) bool {
 	return asked
 }
 
-// parse reads a LEASEQUERY. If it cannot be answered, the result is a refusal. baseTime is set even then, as far as it could be read.
-func parse(m dhcpv6.Message, over Transport) (q query, r *refusal) {
-	r = q.parse(m, over)
-	return q, r
-}
-
-// parse reads a LEASEQUERY as the function of that name does, into a query that may have been used before.
+// parse reads a LEASEQUERY into q, and reuses the memory of q. If the query is wrong, it returns a refusal. q.baseTime is set even then, because
+// the refusal needs it.
 func (q *query) parse(m dhcpv6.Message, over Transport) *refusal {
 	*q = query{value: q.value[:0], requested: q.requested[:0]}
 	if over == TCP {
@@ -107,7 +92,7 @@ func (q *query) parseRequested(message, inner dhcpv6.Options) *refusal {
 		}
 	}
 	v, _ := inner.First(dhcpv6.OptionORO)
-	q.requested = sortedCodes(q.requested[:0], v)
+	q.requested = appendSortedCodes(q.requested[:0], v)
 	return nil
 }
 
@@ -166,4 +151,38 @@ func checkVSS(levels ...dhcpv6.Options) *refusal {
 		}
 	}
 	return nil
+}
+
+// appendSortedCodes appends the option codes in the value of an OPTION_ORO, sorted, and each only once.
+func appendSortedCodes(dst []dhcpv6.OptionCode, oro []byte) []dhcpv6.OptionCode {
+	for ; len(oro) >= 2; oro = oro[2:] {
+		dst = append(dst, dhcpv6.OptionCode(binary.BigEndian.Uint16(oro)))
+	}
+	slices.Sort(dst)
+	return slices.Compact(dst)
+}
+
+// parseActive reads an ACTIVELEASEQUERY. It is like a LEASEQUERY, or has no OPTION_LQ_QUERY, and then asks for everything.
+func parseActive(m dhcpv6.Message) (q query, r *refusal) {
+	if m.Options.Count(dhcpv6.OptionLQQuery) > 0 {
+		r = q.parse(m, TCP)
+	} else {
+		r = q.parseEverything(m.Options)
+	}
+	if r == nil && q.span.hasEnd {
+		r = refuse(dhcpv6.StatusMalformedQuery, "OPTION_LQ_END_TIME in ACTIVELEASEQUERY")
+	}
+	return q, r
+}
+
+// parseEverything reads an ACTIVELEASEQUERY without OPTION_LQ_QUERY.
+func (q *query) parseEverything(o dhcpv6.Options) *refusal {
+	q.link = netip.IPv6Unspecified()
+	if r := q.parseRequested(nil, o); r != nil {
+		return r
+	}
+	if r := q.span.parseTimes(o, nil); r != nil {
+		return r
+	}
+	return checkVSS(o)
 }

@@ -158,11 +158,3 @@ func (r *Requestor) SameRights(other *Requestor) bool {
 	}
 	return r == other || reflect.DeepEqual(rights(r), rights(other))
 }
-
-// place returns the position of relay data over UDP: the stanza's setting if it has one, otherwise general.
-func (r *Requestor) place(general RelayDataPlace) RelayDataPlace {
-	if r != nil && r.RelayDataPlace != RelayDataPlaceDefault {
-		return r.RelayDataPlace
-	}
-	return general
-}

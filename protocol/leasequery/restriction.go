@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 // Restriction limits which bindings a requestor can see, normally to the bindings of the clients behind that relay. A binding is visible if
@@ -24,52 +25,42 @@ func (r *Restriction) MatchesIPv4() bool {
 // HoldsLink reports whether the restriction makes all bindings on a link visible. The argument lists the prefixes of the link.
 func (r *Restriction) HoldsLink(prefixes []netip.Prefix) bool { return holdsLink(r.Links, prefixes) }
 
-// restrictor applies a Restriction to the bindings of one answer.
+// restrictor applies a Restriction to the bindings of one answer. It remembers its result for the last link and the last relay chain.
 type restrictor struct {
+	applies   bool // false if the requestor may see everything
 	links     []netip.Prefix
 	relayIDs  [][]byte
 	addresses []netip.Addr
-
-	link      binding.LinkID // the link that was checked last
-	linkSeen  bool           // cached result: whether all bindings on link are visible
-	chain     *byte          // the chain that was checked last; a client's bindings mostly share one
-	chainSeen bool
 	own       [1]netip.Addr // the requestor's source address, used if the Restriction is empty
+
+	chain     *byte          // the first octet of the last chain
+	link      binding.LinkID // the last link
+	linkSeen  bool           // whether the requestor sees all bindings on that link
+	chainSeen bool           // whether it sees the bindings with that chain
 }
 
-// of makes x the restrictor for a request and returns it; nil when the requestor may see everything.
-func (x *restrictor) of(r *Requestor, peer netip.Addr) *restrictor {
+// begin makes x the restrictor for a requestor that asks from the address peer.
+func (x *restrictor) begin(r *Requestor, peer netip.Addr) {
 	if r == nil || r.Restricted == nil {
-		return nil
+		x.applies = false
+		return
 	}
 	to := r.Restricted
-	*x = restrictor{links: to.Links, relayIDs: to.RelayIDs, addresses: to.Addresses, own: x.own}
+	*x = restrictor{applies: true, links: to.Links, relayIDs: to.RelayIDs, addresses: to.Addresses}
 	if len(to.Links) == 0 && len(to.RelayIDs) == 0 && len(to.Addresses) == 0 {
 		x.own[0] = peer.Unmap().WithZone("")
 		x.addresses = x.own[:]
 	}
-	return x
 }
 
-// forget clears the cached chain before the next client, because the previous client's octets may have been overwritten.
-func (x *restrictor) forget() {
-	if x != nil {
-		x.chain = nil
-	}
-}
+// forgetChain must be called before each client, because a cursor may reuse the memory of the last chain.
+func (x *restrictor) forgetChain() { x.chain = nil }
 
-// renew clears the cached link before another view is used, in which the link can have other prefixes.
-func (x *restrictor) renew() {
-	if x != nil {
-		x.link, x.linkSeen = 0, false
-	}
-}
+// forgetLink must be called before each new view, because the last link may have other prefixes there.
+func (x *restrictor) forgetLink() { x.link, x.linkSeen = 0, false }
 
-// permits reports whether the policy lets the requestor see the entry, which is on the link.
-func (x *restrictor) permits(view binding.View, link binding.LinkID, e *binding.Entry) bool {
-	if x == nil {
-		return true
-	}
+// permits reports whether the requestor may see a binding on the link.
+func (x *restrictor) permits(view leaseview.View, link binding.LinkID, e *binding.Entry) bool {
 	if x.link != link {
 		x.link, x.linkSeen = link, holdsLink(x.links, view.LinkPrefixes(link))
 	}

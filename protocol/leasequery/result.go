@@ -16,21 +16,19 @@ type Result struct {
 	DataMissing time.Time // when a subscription last sent DataMissing; zero if it never did
 }
 
-// Result returns a summary of what the answer has sent so far. It may be called after Close.
-func (a *Answer) Result() Result {
-	r := Result{Type: a.kind, Status: a.aborted.status, Text: a.aborted.text, Bindings: a.bindings, RelayData: a.relayData}
-	if a.refused != nil {
-		r.Status, r.Text = a.refused.status, a.refused.text
+// newResult returns a Result. status may be nil.
+func newResult(kind dhcpv6.QueryType, status *refusal, bindings uint64, relayData bool) Result {
+	r := Result{Type: kind, Bindings: bindings, RelayData: relayData}
+	if status != nil {
+		r.Status, r.Text = status.Status, status.Text
 	}
 	return r
 }
 
-// Result returns a summary of what the subscription has sent so far. It may be called after Close.
-func (s *Subscription) Result() Result {
-	r := s.answer.Result()
-	r.Bindings, r.DataMissing = r.Bindings+s.counted, s.lostAt
-	return r
-}
+// counts says how many clients and bindings have been sent.
+type counts struct{ clients, bindings uint64 }
 
-// Result returns a summary of the batch's most recent answer.
-func (b *Batch) Result() Result { return b.answer.Result() }
+func (c *counts) add(clients, bindings int) {
+	c.clients += uint64(clients)
+	c.bindings += uint64(bindings)
+}

@@ -11,7 +11,7 @@ func (e *Engine) AcceptStartTLS(dst []byte, m dhcpv6.Message) []byte {
 // appendIdentities appends the client-id of m, if it has one, and the server-id.
 func (e *Engine) appendIdentities(dst []byte, m dhcpv6.Message) []byte {
 	if client, _ := m.Options.First(dhcpv6.OptionClientID); len(client) > 0 && len(client) <= maxDUID {
-		dst = append(appendHeader(dst, dhcpv6.OptionClientID, len(client)), client...)
+		dst = appendOption(dst, dhcpv6.OptionClientID, client)
 	}
-	return e.appendServerID(dst, e.state.ServerDUID())
+	return appendOption(dst, dhcpv6.OptionServerID, e.state.ServerDUID())
 }

@@ -1,12 +1,13 @@
 package leasequery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 // ahead is how far a start time may lie in the future of the cluster's clock, in milliseconds (RFC 7653 leaves this open): the requestor
@@ -20,145 +21,95 @@ func (e *Engine) Subscribe(ctx context.Context, r Request) (*Subscription, error
 	if r.Message.Type != dhcpv6.MessageActiveLeasequery {
 		return nil, &DiscardError{Reason: DiscardType}
 	}
-	if err := e.addressed(r.Message); err != nil {
+	if err := e.checkIdentities(r.Message); err != nil {
 		return nil, err
 	}
-	client, _ := r.Message.Options.First(dhcpv6.OptionClientID)
-	s := &Subscription{whole: wholeClient, answer: Answer{engine: e, over: TCP, base: true, id: r.Message.TransactionID,
-		clientID: slices.Clone(client), serverDUID: e.state.ServerDUID()}}
-	if e.history == nil {
-		return s.refuse(refuse(dhcpv6.StatusNotSupported, "this server has no history of changes")), nil
-	}
-	s.history = e.history
-	q, refused := parseActive(r.Message)
-	s.answer.kind = q.kind
-	if refused == nil {
-		refused = r.Requestor.subscribes(q.kind)
-	}
-	if refused != nil {
-		return s.refuse(refused), nil
-	}
-	if err := s.begin(ctx, r, &q); err != nil {
+	r.Over = TCP
+	s := &Subscription{engine: e, excerpt: excerpt{wholeUpTo: wholeClient}}
+	s.reporter = changeReporter{filter: &s.filter, isSubscription: true, lastChange: allChanges.to}
+	s.messages.begin(r.Message)
+	var err error
+	if s.refused, err = s.begin(ctx, &r); err != nil {
 		return nil, err
+	}
+	s.messages.serverDUID = e.state.ServerDUID()
+	if e.history != nil && !s.messages.hasBaseTime { // a refusal has one too (RFC 7653 9.3)
+		s.messages.setBaseTime(clockOf(e.history))
 	}
 	return s, nil
 }
 
-// subscribes returns why the requestor may not subscribe with a query of this type; 0 means everything.
-func (r *Requestor) subscribes(q dhcpv6.QueryType) *refusal {
-	switch {
-	case r != nil && r.NoActive:
-		return refuse(dhcpv6.StatusNotAllowed, "this requestor may not subscribe")
-	case r.Allows(q):
-		return nil
-	case q == 0:
-		return refuse(dhcpv6.StatusNotAllowed, "this requestor may not subscribe to everything")
+// begin parses the query, checks the requestor's rights, and finds the first change. It returns an error only if ctx ends.
+func (s *Subscription) begin(ctx context.Context, r *Request) (*refusal, error) {
+	if s.engine.history == nil {
+		return refuseWithoutHistory(), nil
 	}
-	return refuse(dhcpv6.StatusNotAllowed, "this requestor may not use %v", q)
-}
-
-// parseActive reads an ACTIVELEASEQUERY. It is like a LEASEQUERY, or has no OPTION_LQ_QUERY, and then asks for everything.
-func parseActive(m dhcpv6.Message) (q query, r *refusal) {
-	if m.Options.Count(dhcpv6.OptionLQQuery) > 0 {
-		r = q.parse(m, TCP)
-	} else {
-		r = q.parseEverything(m.Options)
+	q, refused := parseActive(r.Message)
+	s.kind = q.kind
+	if refused = cmp.Or(refused, r.Requestor.checkSubscription(q.kind)); refused != nil {
+		return refused, nil
 	}
-	if r == nil && q.span.hasEnd {
-		r = refuse(dhcpv6.StatusMalformedQuery, "OPTION_LQ_END_TIME in ACTIVELEASEQUERY")
+	first, err := s.engine.awaitFirstView(ctx)
+	if err != nil && ctx.Err() != nil {
+		return nil, context.Cause(ctx)
 	}
-	return q, r
-}
-
-// parseEverything reads an ACTIVELEASEQUERY without OPTION_LQ_QUERY.
-func (q *query) parseEverything(o dhcpv6.Options) *refusal {
-	q.link = unspecified
-	if r := q.parseRequested(nil, o); r != nil {
-		return r
-	}
-	if r := q.span.parseTimes(o, nil); r != nil {
-		return r
-	}
-	return checkVSS(o)
-}
-
-// begin takes the view at the moment when the subscription is accepted, and finds where the subscription starts. It returns an error only
-// if ctx ends.
-func (s *Subscription) begin(ctx context.Context, r Request, q *query) error {
-	a := &s.answer
-	view, err := a.engine.viewForSubscription(ctx)
-	a.serverDUID = s.history.ServerDUID()
 	if err != nil {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		a.engine.config.Logger.Debug("cannot prove that this node is up to date; refusing a subscription with QueryTerminated", "error", err)
-		s.refuse(refuse(dhcpv6.StatusQueryTerminated, "this server is not up to date; ask another"))
-		return nil
+		s.engine.config.Logger.Debug("cannot prove that this node is up to date; refusing a subscription with QueryTerminated", "error", err)
+		return refuseOutdated(), nil
 	}
-	defer view.Release()
-	h, ok := view.(binding.History)
+	defer first.Release()
+	view, ok := first.(binding.History)
 	if !ok {
-		s.refuse(refuse(dhcpv6.StatusNotSupported, "this server has no history of changes"))
-		return nil
+		return refuseWithoutHistory(), nil
 	}
-	a.view, a.now, a.baseAt, a.dated = view, view.Clock(), view.Clock(), true
-	a.obey(r, q)
-	a.hideActive(r.Requestor)
-	if refused := s.resolve(h, q); refused != nil {
-		s.refuse(refused)
-	} else {
-		s.start(h, q)
-		s.beginSharing()
+	s.messages.setBaseTime(view.Clock())
+	s.filter.restrictor.begin(r.Requestor, r.Peer.Addr())
+	s.encoder.options.choose(&s.engine.config, r, &q)
+	s.encoder.room = maxMessage
+	if refused := s.selectChanges(view, &q); refused != nil {
+		return refused, nil
 	}
-	a.view, a.holders = nil, nil
-	return nil
+	s.start(view, &q)
+	s.beginSharing()
+	return nil, nil
 }
 
-// hideActive hides the options that subscriptions must not show (RFC 7653 9.3).
-func (a *Answer) hideActive(r *Requestor) {
-	hidden := slices.Concat(a.hidden, hiddenOptions(a.engine.config.ActiveSensitive))
-	if r != nil {
-		hidden = append(hidden, r.ActiveSensitive...)
-	}
-	a.hidden = hidden
-	a.relayData = a.relayData && !hidden.has(uint16(dhcpv6.OptionLQRelayData))
+func refuseWithoutHistory() *refusal {
+	return refuse(dhcpv6.StatusNotSupported, "this server has no history of changes")
 }
 
-// resolve finds out which changes the subscription must send. The links that a link-address selects are read again when they change. When a
-// requestor comes back, its link-address may select no link any more, because the last leases there have ended meanwhile. That is no error:
-// these ends must still be sent.
-func (s *Subscription) resolve(view binding.History, q *query) *refusal {
-	a := &s.answer
+// selectChanges sets the filter and the links, which together decide whether a change is sent.
+func (s *Subscription) selectChanges(view binding.History, q *query) *refusal {
 	if !q.link.IsUnspecified() {
-		s.linkAddress, s.linksAsked = q.link, view.LinksChanged()
-		s.asked = []binding.LinkID{} // not nil, and neither is s.links: nil would select every link
-		if s.links = view.SelectLinks([]binding.LinkID{}, q.link); len(s.links) == 0 && !q.span.hasStart {
-			return refuse(dhcpv6.StatusNotConfigured, "no link has the link-address %v", q.link)
+		s.links.begin(view, q.link)
+		// With a start time, the link's last leases may have ended since. Those ends must still be sent.
+		if len(s.links.selected) == 0 && !q.span.hasStart {
+			return refuseUnknownLink(q.link)
 		}
 	}
-	if q.kind == dhcpv6.QueryByRelayID {
-		s.relay = a.engine.relays.begin(q.value)
+	s.filter.sought = binding.Query{By: binding.By(q.kind), Value: q.value}
+	switch q.kind {
+	case dhcpv6.QueryByRelayID:
+		s.relay = s.engine.relays.begin(q.value)
+	case dhcpv6.QueryByAddress:
+		s.filter.address, s.excerpt.address = q.address, q.address
+		return s.checkAddress(view, q)
 	}
-	if q.kind == dhcpv6.QueryByAddress {
-		find := a.resolveAddress
-		if q.span.hasStart { // an end may have to be sent
-			since := q.span.changes(view.Clock())
-			a.span, find = &since, a.resolveChanged
-		}
-		if r := find(q.address, s.links); r != nil {
-			return r
-		}
-		a.span, a.cursor, a.spare.cursor = nil, nil, nil
-		a.around = q.address
-	}
-	a.selection = binding.Query{By: binding.By(q.kind), Value: q.value}
 	return nil
+}
+
+// checkAddress returns the refusal that a bulk query for the same address would get.
+func (s *Subscription) checkAddress(view binding.View, q *query) *refusal {
+	bulk := selection{filter: filter{view: leaseview.Of(view), now: view.Clock(), restrictor: s.filter.restrictor}}
+	if q.span.hasStart {
+		return bulk.selectChangedAddress(q.address, s.links.selected, newSpanReporter(s.engine, &bulk.filter, q.span, false).hasReport)
+	}
+	return bulk.selectAddress(q.address, s.links.selected)
 }
 
 // start finds the change after which the subscription begins (RFC 7653 8.4.1).
 func (s *Subscription) start(view binding.History, q *query) {
-	s.answer.engine.config.Metrics.subscribed(q.kind)
+	s.engine.config.Metrics.countSubscription(q.kind)
 	now := view.Clock()
 	s.skipTo(view)
 	s.newest = view.Change()
@@ -171,23 +122,15 @@ func (s *Subscription) start(view binding.History, q *query) {
 		s.lose(lostAtStart, "changes before base time %d are no longer kept", baseTimeAbove(view.HistorySince()))
 	case from > now+ahead:
 		s.lose(lostAhead, "the start time is %d s in the future", (from-now)/1000)
-	case from <= s.answer.engine.policyChanged():
+	case from <= s.engine.policyChanged():
 		s.lose(lostSight, "the policy has changed since the start time")
-	case s.linkAddress.IsValid() && from <= reselected(view):
-		s.lose(lostLinks, "the link-address %v may have selected other links at the start time", s.linkAddress)
+	case s.links.address.IsValid() && from <= findReselection(view):
+		s.lose(lostLinks, "the link-address %v may have selected other links at the start time", s.links.address)
 	default:
 		s.catchingUp, s.target = true, view.Change()
 		s.position = min(binding.ChangesFrom(from), s.position)
 		s.seen = min(from, now)
 	}
-}
-
-// reselected returns when a link-address last began or ceased to select a link with clients; 0 if the view does not know.
-func reselected(view binding.History) binding.Time {
-	if v, ok := view.(interface{ Reselected() binding.Time }); ok {
-		return v.Reselected()
-	}
-	return 0
 }
 
 // skipTo moves the position after everything that the view contains.
@@ -201,11 +144,11 @@ func baseTimeAbove(t binding.Time) uint32 { return (t + 999).BaseTime() }
 // lose records that the subscription cannot send some changes. The next message reports this with DataMissing.
 func (s *Subscription) lose(why lost, format string, args ...any) {
 	s.missing, s.catchingUp = fmt.Sprintf(format, args...), false
-	s.marks, s.next, s.upTo, s.answer.pending = s.marks[:0], 0, 0, false
-	s.excerpt.place = 0
+	s.isMidClient, s.excerpt.place = false, 0
+	s.dropMarks()
 	s.forgetPast()
 	s.leaveDispatcher()
-	s.answer.engine.config.Metrics.lost(why)
+	s.engine.config.Metrics.countDataMissing(why)
 }
 
 // LoseSight appends a message with the status DataMissing (RFC 7653 8.4.1). Call it when the requestor's rights have changed. The requestor

@@ -2,91 +2,94 @@ package leasequery
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 const (
-	wholeClient = 64      // entries that a client may have to be always read whole
-	fewEntries  = 64      // an excerpt with fewer is followed by one for a longer time,
-	manyEntries = 256     // and one with more by one for a shorter time
-	firstAhead  = 60_000  // milliseconds that an excerpt is for at first
-	mostAhead   = 1 << 40 // milliseconds
+	wholeClient = 64      // a client with at most this many entries needs no excerpt
+	fewEntries  = 64      // after an excerpt with fewer entries, the next covers a longer time
+	manyEntries = 256     // after an excerpt with more entries, the next covers a shorter time
+	firstAhead  = 60_000  // the time that an excerpt covers when it first grows, in milliseconds
+	mostAhead   = 1 << 40 // the longest time that it covers, in milliseconds
 )
 
-// excerpt is the part of a client with thousands of ends that a subscription needs for its next changes. If each change read the whole
-// client again, the work would grow with the square of the changes. The excerpt stays in use in later views: what has happened to the
-// client since is added.
+// excerpt is a short copy of a client that has thousands of ends. Without it, a subscription would read the whole client for each of its changes.
+// The excerpt stays in use in later views, and gets the client's new entries added.
 //
-// It has the bindings in force, and the ends in the range of changes. Of the other ends it keeps three for each relay chain: the first in
-// the client's order, the newest, and the one after the range from which an answer would take its relay chain. With these, every question
-// about all ends gets the same answer as from the whole client, except after the last end that matches the query (see needsRest).
+// It has the bindings in force, the ends in a range of changes, and a sample of the other ends for each relay chain. A report from these is the
+// same as one from the whole client, with one exception: see needsWholeClient.
 type excerpt struct {
-	binding.Client        // with copies of the octets
-	place          uint64 // of the client's changes; 0 without a client
-	alone          bool   // whether no other client has this place
-	size           int    // how many entries the client had when it was read whole
-	as             uint64 // the newest change in the newest view that was looked at; 0 if the client is to be read whole
-	current        bool   // whether that is the present view
-	during         changes
-	ahead          binding.Time // how long the range is
-	added          int          // entries since the excerpt was made
+	wholeUpTo int        // a client with at most this many entries is read whole
+	address   netip.Addr // of a subscription by address; all ends that contain it are kept
+
+	binding.Client              // its slices point into octets
+	place          uint64       // Mark.Place of the client's changes; 0 without a client
+	alone          bool         // whether no other client has this place
+	size           int          // how many entries the client had when it was read whole
+	asOf           uint64       // the excerpt shows the client after this change; 0 if it must be made anew
+	isCurrent      bool         // whether it has been updated for the present view
+	during         changes      // it has all ends in this range
+	ahead          binding.Time // how long the next range will be
+	added          int          // how many entries were added since it was made
 	octets         []byte
 	chains         map[string]int // indexes in samples; used while an excerpt is made
 	samples        []sample
 }
 
-// sample is the changes of the ends behind one relay chain that stand for the others.
+// sample names the three ends that an excerpt keeps for a relay chain, in place of all ends outside its range.
 type sample struct {
-	first, newest uint64
-	late          *binding.Entry // in the client that was read
+	first  uint64         // the change of the first end in the client's order
+	newest uint64         // the change of the newest end
+	late   *binding.Entry // the end with the newest transaction, of those after the range
 }
 
-// read reads the client of the change s.mark, whole or as an excerpt, and returns how many entries it has. ok is false when the change is no
-// longer there.
-func (s *Subscription) read() (size int, whole, ok bool) {
-	c, x := &s.answer.current.client, &s.excerpt
-	if v, tracks := s.view.(binding.Tracker); tracks && x.place == s.mark.Place && x.place != 0 {
-		s.renew(v)
-		if slices.ContainsFunc(x.Entries, func(e binding.Entry) bool { return e.Change == s.mark.Change }) {
-			c.Link, c.DUID, c.Entries = x.Link, x.DUID, append(c.Entries[:0], x.Entries...)
-			return x.size, false, true
+// read reads the client of a change into c, whole or as an excerpt. size is the number of entries of the whole client. It is 0 if the view no
+// longer has the change.
+func (x *excerpt) read(view *historyView, m binding.Mark, c *binding.Client) (size int, isWhole bool) {
+	if x.place == m.Place && x.place != 0 && view.tracker != nil {
+		x.prepare(view.tracker, m, c)
+		if findChange(x.Entries, m.Change) != nil {
+			*c = binding.Client{Link: x.Link, DUID: x.DUID, Entries: append(c.Entries[:0], x.Entries...)}
+			return max(x.size, 1), false
 		}
 		if x.alone {
-			return 0, false, false
+			return 0, false
 		}
 	}
-	if !s.view.At(s.mark, c) {
-		return 0, false, false
+	if !view.At(m, c) {
+		return 0, false
 	}
-	if len(c.Entries) > s.whole {
-		x.place, x.as, x.DUID = s.mark.Place, 0, slices.Clone(c.DUID)
+	if len(c.Entries) > x.wholeUpTo {
+		x.place, x.asOf = m.Place, 0
+		x.DUID = slices.Clone(c.DUID)
 	}
-	return len(c.Entries), true, true
+	return len(c.Entries), true
 }
 
-// renew makes the excerpt one of the present view, for the change s.mark.
-func (s *Subscription) renew(v binding.Tracker) {
-	x, c := &s.excerpt, &s.answer.current.client
-	serves := x.as != 0 && x.during.has(s.mark.Change) && x.during.has(s.endsTo())
-	if serves && x.added > 4*s.whole { // an excerpt of the excerpt, without the ends of before
+// prepare updates the excerpt for a view and a change, or makes it anew. It uses c as scratch memory.
+func (x *excerpt) prepare(v binding.Tracker, m binding.Mark, c *binding.Client) {
+	covers := x.asOf != 0 && x.during.has(m.Change) && x.during.has(lastEndWith(m))
+	if covers && x.added > 4*x.wholeUpTo { // drop the ends that have been sent
 		c.Link, c.Entries = x.Link, append(c.Entries[:0], x.Entries...)
-		x.octets, x.added, x.during.from = nil, 0, s.mark.Change
-		x.take(&s.answer, c)
+		x.octets, x.during.from = nil, m.Change
+		x.take(c)
 	}
-	if serves && (x.current || x.update(v, c)) {
-		x.current = true
+	isUsable := covers && (x.isCurrent || x.update(v, c))
+	x.isCurrent = true
+	if isUsable {
 		return
 	}
 	c.DUID = x.DUID
 	x.alone = v.Since(binding.Mark{Place: x.place}, c)
-	x.size, x.added, x.as, x.current = len(c.Entries), 0, v.Change(), true
-	x.during = changes{s.mark.Change, max(s.endsTo(), endOfSecond(binding.ChangeTime(s.mark.Change)+x.ahead))}
-	if x.during.to >= x.as {
+	x.size, x.asOf = len(c.Entries), v.Change()
+	x.during = changes{m.Change, max(lastEndWith(m), endOfSecond(binding.ChangeTime(m.Change)+x.ahead))}
+	if x.during.to >= x.asOf {
 		x.during.to = allChanges.to // all that is still to come is added
 	}
-	x.take(&s.answer, c)
+	x.take(c)
 	switch {
 	case len(x.Entries) < fewEntries:
 		x.ahead = min(max(2*x.ahead, firstAhead), mostAhead)
@@ -96,12 +99,14 @@ func (s *Subscription) renew(v binding.Tracker) {
 }
 
 // take makes the excerpt of a client that was read whole.
-func (x *excerpt) take(a *Answer, c *binding.Client) {
+func (x *excerpt) take(c *binding.Client) {
 	if x.chains == nil {
 		x.chains = map[string]int{}
 	}
 	clear(x.chains)
-	x.samples, x.octets, x.Link, x.Entries = x.samples[:0], x.octets[:0], c.Link, x.Entries[:0]
+	x.samples, x.octets = x.samples[:0], x.octets[:0]
+	x.Link, x.Entries = c.Link, x.Entries[:0]
+	x.added = 0
 	n := 0
 	for i := range c.Entries {
 		e := &c.Entries[i]
@@ -114,7 +119,7 @@ func (x *excerpt) take(a *Answer, c *binding.Client) {
 			p.first = e.Change
 		}
 		if p.newest = max(p.newest, e.Change); e.Change > x.during.to {
-			p.late = tells(p.late, e)
+			p.late = pickNewer(p.late, e)
 		}
 	}
 	var before *binding.Entry // the last one in the excerpt
@@ -124,17 +129,17 @@ func (x *excerpt) take(a *Answer, c *binding.Client) {
 			n = x.sampleOf(c, i, n)
 			p := &x.samples[n]
 			stands := e.Change == p.first || e.Change == p.newest || e == p.late
-			if !stands && !x.during.has(e.Change) && !(a.around.IsValid() && e.Prefix.Contains(a.around)) {
+			if !stands && !x.during.has(e.Change) && !e.Prefix.Contains(x.address) {
 				continue
 			}
 		}
-		x.Entries = append(x.Entries, x.copy(e, before))
+		x.Entries = append(x.Entries, x.copyEntry(e, before))
 		before = e
 	}
 	clear(x.samples) // they point to what will be overwritten
 }
 
-// sampleOf returns the index of the sample for the i-th entry of the client; last is that of an entry before it.
+// sampleOf returns the index in x.samples for the end c.Entries[i]. last is the result for the previous end, which mostly has the same chain.
 func (x *excerpt) sampleOf(c *binding.Client, i, last int) int {
 	e := &c.Entries[i]
 	if i > 0 && c.Entries[i-1].State != binding.Active && shareChain(&c.Entries[i-1], e) {
@@ -148,19 +153,19 @@ func (x *excerpt) sampleOf(c *binding.Client, i, last int) int {
 	return n
 }
 
-// copy returns an entry with its own octets. before is the entry of the same view that was copied last, or nil.
-func (x *excerpt) copy(e, before *binding.Entry) binding.Entry {
+// copyEntry returns a copy of e that does not point into the view. before is the entry that was copied last, or nil; the two may share a chain.
+func (x *excerpt) copyEntry(e, before *binding.Entry) binding.Entry {
 	own := *e
 	if before != nil && shareChain(before, e) {
 		own.Chain = x.Entries[len(x.Entries)-1].Chain
 	} else {
-		own.Chain = x.own(e.Chain)
+		own.Chain = x.copyOctets(e.Chain)
 	}
-	own.Options = x.own(e.Options)
+	own.Options = x.copyOctets(e.Options)
 	return own
 }
 
-func (x *excerpt) own(b []byte) []byte {
+func (x *excerpt) copyOctets(b []byte) []byte {
 	n := len(x.octets)
 	x.octets = append(x.octets, b...)
 	return x.octets[n:len(x.octets):len(x.octets)]
@@ -168,14 +173,14 @@ func (x *excerpt) own(b []byte) []byte {
 
 // update adds what has happened to the client since the view that the excerpt is from. It returns false when the client must be read whole.
 func (x *excerpt) update(v binding.Tracker, news *binding.Client) bool {
-	if v.Change() == x.as {
-		return x.kept(v)
+	if v.Change() == x.asOf {
+		return x.isStillStored(v)
 	}
-	if v.Change() < x.as || v.HistoryAfter() > x.as {
+	if v.Change() < x.asOf || v.HistoryAfter() > x.asOf {
 		return false
 	}
 	news.DUID = x.DUID
-	if !v.Since(binding.Mark{Place: x.place, Change: x.as}, news) {
+	if !v.Since(binding.Mark{Place: x.place, Change: x.asOf}, news) {
 		x.alone = false
 	}
 	if len(news.Entries) > fewEntries {
@@ -189,22 +194,22 @@ func (x *excerpt) update(v binding.Tracker, news *binding.Client) bool {
 		}
 		for j := len(x.Entries) - 1; j >= 0; j-- {
 			switch e := &x.Entries[j]; {
-			case e.Change > x.as || !sameKey(e, n):
+			case e.Change > x.asOf || !haveSameKey(e, n):
 			case e.State == binding.Active: // it has changed, or ended
 				x.Entries = slices.Delete(x.Entries, j, j+1)
 			case string(e.Chain) == string(n.Chain): // this end is no longer kept; it may have stood for others
 				return false
 			}
 		}
-		at, _ := slices.BinarySearchFunc(x.Entries, n, func(e binding.Entry, n *binding.Entry) int { return inClient(&e, n) })
-		x.Entries = slices.Insert(x.Entries, at, x.copy(n, nil))
+		at, _ := slices.BinarySearchFunc(x.Entries, n, func(e binding.Entry, n *binding.Entry) int { return compareEntries(&e, n) })
+		x.Entries = slices.Insert(x.Entries, at, x.copyEntry(n, nil))
 	}
-	x.as = v.Change()
-	return x.kept(v)
+	x.asOf = v.Change()
+	return x.isStillStored(v)
 }
 
-// kept reports whether all ends of the excerpt are still kept.
-func (x *excerpt) kept(v binding.Tracker) bool {
+// isStillStored reports whether the view still has all ends of the excerpt. The store removes old ends.
+func (x *excerpt) isStillStored(v binding.Tracker) bool {
 	for i := range x.Entries {
 		if e := &x.Entries[i]; e.State != binding.Active && e.Change <= v.HistoryAfter() && !v.Keeps(x.place, &x.Client, e) {
 			return false
@@ -213,10 +218,10 @@ func (x *excerpt) kept(v binding.Tracker) bool {
 	return true
 }
 
-// inClient compares two entries of a client in its order.
-func inClient(x, y *binding.Entry) int {
-	k := keyed{x.Kind, x.Prefix}
-	if c := k.compare(y); c != 0 || x.State == binding.Active && y.State == binding.Active {
+// compareEntries orders entries as a client has them: by sort key, then the lease before its ends, then the older end first.
+func compareEntries(x, y *binding.Entry) int {
+	k := sortKey{x.Kind, x.Prefix}
+	if c := k.compare(y); c != 0 || (!isEnd(x) && !isEnd(y)) {
 		return c
 	}
 	switch {
@@ -226,18 +231,4 @@ func inClient(x, y *binding.Entry) int {
 		return 1
 	}
 	return cmp.Compare(x.Change, y.Change)
-}
-
-// needsRest reports whether the message depends on more than the excerpt: after the last end that matches the query, all other ends are sent.
-func (s *Subscription) needsRest() bool {
-	a, p := &s.answer, &s.answer.current
-	if !p.exit {
-		return false
-	}
-	for i := range p.entries {
-		if e := &p.entries[i]; e.State != binding.Active && e.Change > s.endsTo() && a.matches(e) && a.wasSelected(e) {
-			return false
-		}
-	}
-	return true
 }

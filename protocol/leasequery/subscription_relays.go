@@ -56,8 +56,8 @@ func (r *relaysOfChanges) note(e *binding.Entry) {
 	slot.check.Store(e.Change ^ hash)
 }
 
-// others reports whether the change is known to have another relay-id than the one with the hash.
-func (r *relaysOfChanges) others(change, hash uint64) bool {
+// isOfOther reports whether the change is known to have another relay-id than the one with the hash.
+func (r *relaysOfChanges) isOfOther(change, hash uint64) bool {
 	slot := r.place(change)
 	has := slot.hash.Load()
 	return has != hash && slot.check.Load()^has == change

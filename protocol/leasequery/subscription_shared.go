@@ -24,7 +24,7 @@ type sharedMessages struct {
 
 // sharedKey has all that the client data of a change depends on.
 type sharedKey struct {
-	kind           unique.Handle[string] // see beginSharing
+	kind           unique.Handle[string] // stands for the query and the rights
 	change, newest uint64                // newest and clock identify the view
 	clock          binding.Time
 }
@@ -33,7 +33,7 @@ type sharedSlot struct {
 	mu       sync.Mutex
 	key      sharedKey
 	data     []byte // OPTION_CLIENT_DATA; empty if the change needs no message
-	baseAt   binding.Time
+	baseTime binding.Time
 	bindings int
 }
 
@@ -45,70 +45,77 @@ type sharing struct {
 	copied []byte // the client data of the next message, if another subscription has made it
 }
 
-// beginSharing finds the kind of a subscription. Those with a link-address or a restriction share nothing: few have the same.
+// beginSharing lets the subscription share messages with others that have the same query and rights. One with a link-address or a restriction
+// shares nothing, because few others are like it.
 func (s *Subscription) beginSharing() {
-	a := &s.answer
-	if s.linkAddress.IsValid() || a.restrictor != nil {
+	f, o := &s.filter, &s.encoder.options
+	if s.links.address.IsValid() || f.restrictor.applies {
 		return
 	}
-	if shared := &a.engine.shared; shared.slots.Load() == nil {
+	if shared := &s.engine.shared; shared.slots.Load() == nil {
 		shared.slots.CompareAndSwap(nil, new([sharedSlots]sharedSlot))
 	}
-	kind := fmt.Sprint(a.selection.By, a.selection.Value, a.around, a.requested, a.hidden, a.relayData)
-	s.sharing = sharing{kind: unique.Make(kind), offset: maphash.String(a.engine.relays.seed, kind) | 1}
+	kind := fmt.Sprint(f.sought.By, f.sought.Value, f.address, o.requested, o.hidden, o.relayData)
+	s.sharing = sharing{kind: unique.Make(kind), offset: maphash.String(s.engine.relays.seed, kind) | 1}
 }
 
-// slotOf returns the locked slot for a change, and the key of the subscription's message about it.
-func (s *Subscription) slotOf(change uint64) (*sharedSlot, sharedKey) {
-	slot := &s.answer.engine.shared.slots.Load()[(change+s.sharing.offset)*golden>>32%sharedSlots]
+// lockSlot returns the locked slot for a change, and the key of the subscription's message about it.
+func (s *Subscription) lockSlot(change uint64) (*sharedSlot, sharedKey) {
+	slot := &s.engine.shared.slots.Load()[(change+s.sharing.offset)*golden>>32%sharedSlots]
 	slot.mu.Lock()
 	return slot, sharedKey{s.sharing.kind, change, s.view.Change(), s.clock}
 }
 
-// examineShared is examine, but takes the result of another subscription if there is one. It returns how many bindings are to be sent.
-func (s *Subscription) examineShared(m binding.Mark) (bindings int) {
-	a, shares := &s.answer, s.sharing.offset != 0 && !s.catchingUp
+// reportOrCopy copies the client data for a change from another subscription, if that has made it, and otherwise calls reportChange. It returns how
+// many bindings are to be sent.
+func (s *Subscription) reportOrCopy(m binding.Mark) (bindings int) {
+	shares := s.sharing.offset != 0 && !s.catchingUp
 	if s.sharing.makes = false; shares {
-		slot, key := s.slotOf(m.Change)
+		slot, key := s.lockSlot(m.Change)
 		has := slot.key == key
 		if has && slot.bindings > 0 {
 			s.sharing.copied, bindings = append(s.sharing.copied[:0], slot.data...), slot.bindings
-			a.baseAt, s.last.ends = slot.baseAt, 0
+			s.messages.setBaseTime(slot.baseTime)
+			s.last.endsUpTo = 0
 		}
 		if slot.mu.Unlock(); has {
 			return bindings
 		}
 	}
-	a.current.client.Entries = a.current.client.Entries[:0]
-	found := s.examine(m)
+	s.client.Entries = s.client.Entries[:0]
+	found := s.reportChange(m)
 	// What is sent about ends depends on what the subscription has sent before.
-	entries := a.current.client.Entries
+	entries := s.client.Entries
 	s.sharing.makes = shares && m.Place != s.excerpt.place &&
 		!slices.ContainsFunc(entries, func(e binding.Entry) bool { return e.State != binding.Active && e.Change >= m.Change })
 	if !found {
 		s.share(nil, 0)
 		return 0
 	}
-	return len(a.current.shown)
+	return len(s.reporter.report.chosen)
 }
 
-// appendClient appends the client data for the change that examineShared has found, to a message that begins at dst[start].
+// appendClient appends the client data for the change that reportOrCopy has found, to a message that begins at dst[start].
 func (s *Subscription) appendClient(dst []byte, start int) []byte {
 	if copied := s.sharing.copied; len(copied) > 0 {
 		s.sharing.copied = copied[:0]
 		return append(dst, copied...)
 	}
 	from := len(dst)
-	dst = s.answer.tell(dst, start)
-	s.share(dst[from:], len(s.answer.current.shown))
+	dst = s.encoder.appendClientData(dst, start, s.filter.now)
+	if s.isMidClient = s.encoder.hasRest(); s.isMidClient {
+		s.last.written = s.encoder.lastWritten()
+	}
+	s.share(dst[from:], len(s.reporter.report.chosen))
 	return dst
 }
 
 // share offers the client data for the change s.mark to other subscriptions.
 func (s *Subscription) share(data []byte, bindings int) {
-	if s.sharing.makes && !s.answer.pending && len(data) <= sharedOctets {
-		slot, key := s.slotOf(s.mark.Change)
-		slot.key, slot.data, slot.baseAt, slot.bindings = key, append(slot.data[:0], data...), s.answer.baseAt, bindings
+	if s.sharing.makes && !s.isMidClient && len(data) <= sharedOctets {
+		slot, key := s.lockSlot(s.mark.Change)
+		slot.key, slot.data = key, append(slot.data[:0], data...)
+		slot.baseTime, slot.bindings = s.messages.baseTime, bindings
 		slot.mu.Unlock()
 	}
 	s.sharing.makes = false

@@ -11,11 +11,9 @@ import (
 	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
-
-// freshFor is how long, in milliseconds, an answer uses only its view. Nearly all answers are complete by then.
-const freshFor = 1000
 
 // proofWait is how long an answer waits for a slow agent.
 const proofWait = 2 * time.Second
@@ -31,19 +29,19 @@ type Answer struct {
 	span   span
 	server netip.Addr // until the first message has it
 	sight  sight
-	view   binding.View4 // nil if the query is refused
-	judge  proof.Judge   // the view, if the answer needs a proof; else nil
-	alone  partial.View  // the view, if the node is cut off; else nil
+	view   view4        // zero if the query is refused
+	judge  proof.Judge  // the view, if the answer needs a proof; else nil
+	alone  partial.View // the view, if the node is cut off; else nil
 	proof  *proof.Set
-	began  binding.Time  // leases are in force if they were so then
-	now    binding.Time  // times in the messages count from it
-	late   bool          // whether the view is older than freshFor
-	newest binding.View4 // only within a call of Run or Next
+	began  binding.Time // leases are in force if they were so then
+	now    binding.Time // times in the messages count from it
+	late   bool         // whether the view is older than leaseview.FreshFor
+	newest view4        // only within a call of Run or Next
 
-	walk   walk // over the leases
-	entry  int  // the next one of walk.client
+	walk   leaseview.Walk // over the leases
+	entry  int            // the next one of walk.Client
 	walked bool
-	lookup walk           // for single addresses
+	lookup leaseview.Walk // for single addresses
 	pools  []binding.Pool // that are left
 	free   netip.Addr     // the last address of pools[0] that was looked at
 
@@ -71,8 +69,8 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 		a.status = notFresh()
 		return a, context.Cause(ctx)
 	}
-	a.view, a.judge, a.proof, a.began = view4(view), judgeOf(e, view), evidence.set, evidence.at
-	a.alone, a.now, a.sight = alone, e.Source().Now(alone), sight{to: r.Requestor.Restricted, view: view}
+	a.view, a.judge, a.proof, a.began = newView4(view), judgeOf(e, view), evidence.set, evidence.at
+	a.alone, a.now, a.sight = alone, e.Source().Now(alone), sight{to: r.Requestor.Restricted, view: a.view.View}
 	if alone != nil {
 		a.began = a.now
 	} else if a.query.shown.has(dhcpv4.OptionBaseTime) { // a requestor asks for later changes with this time: it must not be after the view's
@@ -83,11 +81,11 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 		a.status = noVPN()
 	case a.alone != nil: // it knows of no address that it is free
 	case a.judge == nil && all:
-		a.pools = a.view.AppendPools(nil, a.began)
+		a.pools = a.view.ipv4.AppendPools(nil, a.began)
 	case all:
 		a.pools = a.judge.AppendAllPools(nil)
 	}
-	a.walk.begin(view, a.query.selection)
+	a.walk.Begin(a.view.View, a.query.selection)
 	return a, nil
 }
 
@@ -122,7 +120,7 @@ func (a *Answer) lastDoubt() Refusal {
 			return (e.State == binding.Active || a.leases == 0) && a.query.matches(duid, e)
 		}
 		return refusalOf(a.judge.JudgeClients(a.proof, a.query.key(), lacks, a.began))
-	case !a.view.Stated4():
+	case !a.view.ipv4.Stated4():
 		return inDoubt(doubtUnstated)
 	}
 	return Refusal{}
@@ -131,7 +129,7 @@ func (a *Answer) lastDoubt() Refusal {
 // ReadClock makes the next messages count from the present time, unless they have a base-time.
 func (a *Answer) ReadClock() {
 	now := a.engine.Source().Now(a.alone)
-	if a.late = now > a.began+freshFor; !a.query.shown.has(dhcpv4.OptionBaseTime) {
+	if a.late = now > a.began+leaseview.FreshFor; !a.query.shown.has(dhcpv4.OptionBaseTime) {
 		a.now = now
 	}
 }
@@ -155,7 +153,7 @@ func (a *Answer) Next(dst []byte) (out []byte, more bool, err error) {
 	if out = a.appendAddress(dst); len(out) > len(dst) {
 		return out, true, nil
 	}
-	if a.status.Reason == "" && a.view != nil {
+	if a.status.Reason == "" && a.view.View != nil {
 		a.status = a.lastDoubt()
 	}
 	out, err = a.done(dst)
@@ -174,7 +172,7 @@ func (a *Answer) done(dst []byte) ([]byte, error) {
 	}
 	a.ended = true
 	dst = begin(dst, &a.query.header, dhcpv4.MessageLeasequeryDone, a.server)
-	if a.view != nil { // also an empty answer tells the requestor from when to ask next
+	if a.view.View != nil { // also an empty answer tells the requestor from when to ask next
 		dst = a.query.appendSeconds(dst, dhcpv4.OptionBaseTime, uint32(a.now.Seconds()))
 	}
 	return endWith(dst, a.status.Status, a.status.Text), nil
@@ -223,9 +221,9 @@ func (a *Answer) appendAddress(dst []byte) []byte {
 	return dst
 }
 
-// nextLease returns the next lease of the view that the answer is about, which is an entry of a.walk.client; nil after the last.
+// nextLease returns the next lease of the view that the answer is about, which is an entry of a.walk.Client; nil after the last.
 func (a *Answer) nextLease() *binding.Entry {
-	for c := &a.walk.client; !a.walked; {
+	for c := &a.walk.Client; !a.walked; {
 		for a.entry < len(c.Entries) {
 			e := &c.Entries[a.entry]
 			a.entry++
@@ -236,10 +234,10 @@ func (a *Answer) nextLease() *binding.Entry {
 			a.claimed = a.claimed || matches && a.began < e.OtherExpiry && !inForce(e, a.began)
 		}
 		switch {
-		case a.walk.next():
+		case a.walk.Next():
 			a.entry = 0
 		case a.leases == 0 && a.query.widen():
-			a.walk.begin(a.view, a.query.selection)
+			a.walk.Begin(a.view.View, a.query.selection)
 			a.entry, c.Entries = 0, c.Entries[:0]
 		default:
 			a.walked = true
@@ -250,19 +248,19 @@ func (a *Answer) nextLease() *binding.Entry {
 
 // appendLease appends the message about a lease of the view. If it has run out since, the newest state decides.
 func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
-	c := &a.walk.client
+	c := &a.walk.Client
 	if !inForce(e, a.now) && a.alone == nil {
 		address, last := e.Prefix.Addr(), e.LastTransaction
 		if !a.takeNewest() {
 			return dst
 		}
-		if e, c = a.lookup.holder(a.newest, address, a.now), &a.lookup.client; e == nil {
+		if e, c = findHolder(&a.lookup, a.newest.View, address, a.now), &a.lookup.Client; e == nil {
 			e = a.overdue(address)
 		}
 		if e == nil && a.query.kind == leasequery.QueryForAll {
 			return a.appendUnassigned(dst, address, freed{state: dhcpv4.StateExpired, since: a.now, last: last})
 		}
-		if there := (sight{to: a.sight.to, view: a.newest}); e == nil || !a.query.matches(c.DUID, e) || !there.sees(c.Link, e) {
+		if there := (sight{to: a.sight.to, view: a.newest.View}); e == nil || !a.query.matches(c.DUID, e) || !there.sees(c.Link, e) {
 			return dst
 		}
 	}
@@ -278,12 +276,12 @@ func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 	return lease.end(a.appendState(dst, dhcpv4.StateActive, e.LastTransaction), &a.query, math.MaxInt)
 }
 
-// overdue returns the overdue lease of an address in the newest state, which is an entry of a.lookup.client; nil if there is none. The lease was
+// overdue returns the overdue lease of an address in the newest state, which is an entry of a.lookup.Client; nil if there is none. The lease was
 // in force when the agents looked, so the answer's proof does not show that it has ended. It is sent with one second left.
 func (a *Answer) overdue(address netip.Addr) *binding.Entry {
-	for a.lookup.begin(a.newest, byAddress(address)); a.lookup.next(); {
-		for i := range a.lookup.client.Entries {
-			if e := &a.lookup.client.Entries[i]; e.Prefix.Addr() == address && e.Overdue(a.now) {
+	for a.lookup.Begin(a.newest.View, byAddress(address)); a.lookup.Next(); {
+		for i := range a.lookup.Client.Entries {
+			if e := &a.lookup.Client.Entries[i]; e.Prefix.Addr() == address && e.Overdue(a.now) {
 				return e
 			}
 		}
@@ -295,18 +293,18 @@ func (a *Answer) overdue(address netip.Addr) *binding.Entry {
 // that state, since is its last transaction.
 func (a *Answer) appendState(dst []byte, state dhcpv4.State, since binding.Time) []byte {
 	dst = a.query.appendSeconds(dst, dhcpv4.OptionBaseTime, uint32(a.now.Seconds()))
-	dst = a.query.appendSeconds(dst, dhcpv4.OptionStartOfState, secondsSince(since, a.now))
+	dst = a.query.appendSeconds(dst, dhcpv4.OptionStartOfState, leaseview.SecondsSince(since, a.now))
 	return a.query.appendOption(dst, dhcpv4.OptionState, []byte{byte(state)}, math.MaxInt)
 }
 
 // takeNewest makes a.newest the newest state. If this node is cut off from the cluster, it ends the answer, which would look complete.
 func (a *Answer) takeNewest() bool {
-	if a.newest != nil {
+	if a.newest.View != nil {
 		return true
 	}
 	view, ok := a.engine.Newest()
 	if ok {
-		a.newest = view4(view)
+		a.newest = newView4(view)
 	} else {
 		a.status = notFresh()
 	}
@@ -314,10 +312,9 @@ func (a *Answer) takeNewest() bool {
 }
 
 func (a *Answer) releaseNewest() {
-	if a.newest != nil {
-		a.lookup.forget()
-		a.newest.Release()
-		a.newest = nil
+	if a.newest.View != nil {
+		a.lookup.Forget()
+		a.newest.release()
 	}
 }
 
@@ -327,27 +324,11 @@ func (a *Answer) Failed() bool { return a.status.Reason == leasequery.DiscardNot
 // Partial reports whether the answer comes from a node that is cut off.
 func (a *Answer) Partial() bool { return a.alone != nil }
 
-// A view may also report how much memory it holds. optional_test.go checks that *store.View does.
-type (
-	pinCounter  interface{ Pinned() int64 }
-	keptCounter interface{ Kept() int64 }
-)
-
 // Pinned is how many octets of old state are in memory only because of this answer's view.
-func (a *Answer) Pinned() int64 {
-	if p, ok := a.view.(pinCounter); ok {
-		return p.Pinned()
-	}
-	return 0
-}
+func (a *Answer) Pinned() int64 { return leaseview.Pinned(a.view.View) }
 
 // Kept is how many octets of old state are in memory because of the views of this answer and of newer ones.
-func (a *Answer) Kept() int64 {
-	if p, ok := a.view.(keptCounter); ok {
-		return p.Kept()
-	}
-	return 0
-}
+func (a *Answer) Kept() int64 { return leaseview.Kept(a.view.View) }
 
 // Result returns what the answer has said so far. It may be called after Close.
 func (a *Answer) Result() leasequery.Result {
@@ -358,8 +339,8 @@ func (a *Answer) Result() leasequery.Result {
 
 // Close releases the view. A second call does nothing.
 func (a *Answer) Close() {
-	if a.view != nil {
-		a.view.Release()
-	}
-	a.ended, a.view, a.alone, a.judge, a.sight, a.walk, a.lookup = true, nil, nil, nil, sight{}, walk{}, walk{}
+	a.view.release()
+	a.ended, a.sight = true, sight{}
+	a.alone, a.judge = nil, nil
+	a.walk, a.lookup = leaseview.Walk{}, leaseview.Walk{}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 // nextPooled makes a.free the next address of the pools that the requestor may see, and reports whether there is one.
@@ -35,9 +36,9 @@ type freed struct {
 // have become free then. If the span begins before the oldest end that is kept, it may have: otherwise a requestor would miss a release.
 func (a *Answer) appendFree(dst []byte, address netip.Addr) []byte {
 	f, change, inSpan := freed{state: dhcpv4.StateAvailable, since: a.now}, uint64(0), false
-	selection, c := byAddress(address), &a.lookup.client
+	selection, c := byAddress(address), &a.lookup.Client
 	selection.Ended = true
-	for a.lookup.begin(a.view, selection); a.lookup.next(); {
+	for a.lookup.Begin(a.view.View, selection); a.lookup.Next(); {
 		for i := range c.Entries {
 			switch e := &c.Entries[i]; {
 			case e.Prefix.Addr() != address:
@@ -55,7 +56,7 @@ func (a *Answer) appendFree(dst []byte, address netip.Addr) []byte {
 			}
 		}
 	}
-	if change > 0 && !inSpan || change == 0 && !a.span.forgotten(a.view) {
+	if change > 0 && !inSpan || change == 0 && !a.span.forgotten(a.view.history) {
 		return dst
 	}
 	return a.appendUnassigned(dst, address, f)
@@ -83,10 +84,10 @@ func (a *Answer) appendUnassigned(dst []byte, address netip.Addr, f freed) []byt
 			return dst
 		}
 	}
-	if a.late || a.newest != nil {
+	if a.late || a.newest.View != nil {
 		now := a.engine.State().Now()
-		if !a.takeNewest() || a.lookup.holder(a.newest, address, now) != nil || !a.sight.seesFree(address) ||
-			a.judge == nil && a.newest.Vacancy(address, now) != binding.Free {
+		if !a.takeNewest() || findHolder(&a.lookup, a.newest.View, address, now) != nil || !a.sight.seesFree(address) ||
+			a.judge == nil && a.newest.ipv4.Vacancy(address, now) != binding.Free {
 			return dst
 		}
 	}
@@ -94,7 +95,7 @@ func (a *Answer) appendUnassigned(dst []byte, address netip.Addr, f freed) []byt
 	h.ClientAddress = address
 	dst, a.server = begin(dst, &h, dhcpv4.MessageLeaseUnassigned, a.server), netip.Addr{}
 	if f.last != 0 && a.query.asked.has(dhcpv4.OptionLastTransaction) {
-		dst = a.query.appendSeconds(dst, dhcpv4.OptionLastTransaction, secondsSince(f.last, a.now))
+		dst = a.query.appendSeconds(dst, dhcpv4.OptionLastTransaction, leaseview.SecondsSince(f.last, a.now))
 	}
 	return dhcpv4.AppendEnd(a.appendState(dst, f.state, f.since))
 }

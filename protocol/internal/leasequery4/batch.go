@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -18,14 +19,14 @@ import (
 // again and again: Open, any number of Answer, Close. Only one goroutine at a time may use it.
 type Batch struct {
 	engine   *leasequery.Engine
-	view     binding.View4 // nil when there is none
-	judge    proof.Judge   // the view, if negative answers need a proof; else nil
+	view     view4       // zero when there is none
+	judge    proof.Judge // the view, if negative answers need a proof; else nil
 	alone    bool
 	now      binding.Time
 	evidence evidence
 	query    query
 	sight    sight
-	walk     walk
+	walk     leaseview.Walk
 
 	// The leases that the query has found, the newest first.
 	addresses []netip.Addr
@@ -67,7 +68,7 @@ func (b *Batch) Open(ctx context.Context) error {
 	source := b.engine.Source()
 	view, alone, err := source.BestView(ctx, partial.DatagramPatience)
 	if err == nil {
-		b.view, b.alone, b.judge, b.now = view4(view), alone != nil, judgeOf(b.engine, view), source.Now(alone)
+		b.view, b.alone, b.judge, b.now = newView4(view), alone != nil, judgeOf(b.engine, view), source.Now(alone)
 		if b.evidence.set != nil && !b.Alone() {
 			b.now = b.evidence.at
 		}
@@ -80,11 +81,10 @@ func (b *Batch) Alone() bool { return b.alone }
 
 // Close releases the view.
 func (b *Batch) Close() {
-	if b.view != nil {
-		b.view.Release()
-	}
-	b.view, b.alone, b.judge, b.sight, b.evidence = nil, false, nil, sight{}, evidence{}
-	b.walk.forget()
+	b.view.release()
+	b.alone, b.judge = false, nil
+	b.sight, b.evidence = sight{}, evidence{}
+	b.walk.Forget()
 }
 
 // Answer appends the message that answers a DHCPLEASEQUERY, or nothing.
@@ -94,7 +94,7 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, Result) {
 	if refused.Reason == "" {
 		refused = q.obey(r.Requestor)
 	}
-	if refused.Reason == "" && b.view == nil {
+	if refused.Reason == "" && b.view.View == nil {
 		refused = notFresh()
 	}
 	if refused.Reason == "" && q.vpn && b.judge == nil {
@@ -104,7 +104,7 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, Result) {
 	if refused.Reason != "" {
 		return dst, out
 	}
-	b.sight = sight{to: r.Requestor.Restricted, view: b.view}
+	b.sight = sight{to: r.Requestor.Restricted, view: b.view.View}
 	if out.Answer, out.Refusal = b.decide(); out.Answer == 0 {
 		out.Unproven = out.Refusal.Reason == ""
 		return dst, out
@@ -159,9 +159,9 @@ func (b *Batch) decideVouched(hidden bool) (dhcpv4.MessageType, Refusal) {
 	q := &b.query
 	if q.kind == dhcpv6.QueryByAddress {
 		a := q.selection.Key.Prefix.Addr()
-		switch vacancy := b.view.Vacancy(a, b.now); {
+		switch vacancy := b.view.ipv4.Vacancy(a, b.now); {
 		case hidden:
-		case vacancy == binding.InDoubt && !b.view.Stated4():
+		case vacancy == binding.InDoubt && !b.view.ipv4.Stated4():
 			return 0, inDoubt(doubtUnstated)
 		case vacancy == binding.InDoubt:
 			return 0, inDoubt(doubtSource)
@@ -176,7 +176,7 @@ func (b *Batch) decideVouched(hidden bool) (dhcpv4.MessageType, Refusal) {
 		if t, refused := b.decide(); t != dhcpv4.MessageLeaseUnknown || !doubt {
 			return t, refused
 		}
-	case !b.view.Stated4():
+	case !b.view.ipv4.Stated4():
 		return 0, inDoubt(doubtUnstated)
 	case !doubt:
 		return dhcpv4.MessageLeaseUnknown, Refusal{}
@@ -188,8 +188,8 @@ func (b *Batch) decideVouched(hidden bool) (dhcpv4.MessageType, Refusal) {
 // source of a matching lease that has run out and not ended yet, or 0. claimed says that another server still has such a lease.
 func (b *Batch) search() (hidden, claimed bool, holder uint16) {
 	b.addresses, b.times = b.addresses[:0], b.times[:0]
-	c := &b.walk.client
-	for b.walk.begin(b.view, b.query.selection); b.walk.next(); {
+	c := &b.walk.Client
+	for b.walk.Begin(b.view.View, b.query.selection); b.walk.Next(); {
 		for i := range c.Entries {
 			switch e := &c.Entries[i]; {
 			case e.State != binding.Active || !b.query.matches(c.DUID, e):
@@ -231,13 +231,13 @@ func (b *Batch) add(duid []byte, e *binding.Entry) {
 
 // mayBeRenewed reports whether the query matches a lease that has run out while its source is in doubt. It may only seem to have.
 func (b *Batch) mayBeRenewed() bool {
-	selection, c := b.query.selection, &b.walk.client
+	selection, c := b.query.selection, &b.walk.Client
 	selection.Ended = true
-	for b.walk.begin(b.view, selection); b.walk.next(); {
+	for b.walk.Begin(b.view.View, selection); b.walk.Next(); {
 		for i := range c.Entries {
 			e := &c.Entries[i]
 			if (e.State == binding.Active || e.State == binding.Expired) && b.query.matches(c.DUID, e) && b.sight.sees(c.Link, e) &&
-				b.view.Vacancy(e.Prefix.Addr(), b.now) == binding.InDoubt {
+				b.view.ipv4.Vacancy(e.Prefix.Addr(), b.now) == binding.InDoubt {
 				return true
 			}
 		}

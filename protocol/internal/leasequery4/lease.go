@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 // inForce reports whether a lease was not ended, and has not run out.
@@ -13,43 +14,11 @@ func inForce(e *binding.Entry, at binding.Time) bool {
 	return e.State == binding.Active && binding.Remaining(e.Valid, e.LastTransaction, at) > 0
 }
 
-func secondsSince(t, now binding.Time) uint32 {
-	return uint32(min(max(0, (now-t)/1000), math.MaxUint32))
-}
-
-// walk goes over the clients that a query selects. Its memory is used for one walk after another.
-type walk struct {
-	cursor binding.Cursor
-	client binding.Client
-}
-
-// reselecter is a view whose cursors can be used again.
-type reselecter interface {
-	Reselect(old binding.Cursor, q binding.Query) binding.Cursor
-}
-
-func (w *walk) begin(view binding.View, q binding.Query) {
-	if r, ok := view.(reselecter); ok && w.cursor != nil {
-		w.cursor = r.Reselect(w.cursor, q)
-	} else {
-		w.cursor = view.Select(q)
-	}
-}
-
-func (w *walk) next() bool { return w.cursor.Next(&w.client) }
-
-// forget drops all that points into a view: it would keep old state in memory.
-func (w *walk) forget() {
-	entries := w.client.Entries[:cap(w.client.Entries)]
-	clear(entries)
-	*w = walk{client: binding.Client{Entries: entries[:0]}}
-}
-
-// holder returns the lease in force of an address, which is an entry of w.client; nil if there is none.
-func (w *walk) holder(view binding.View, a netip.Addr, at binding.Time) *binding.Entry {
-	for w.begin(view, byAddress(a)); w.next(); {
-		for i := range w.client.Entries {
-			if e := &w.client.Entries[i]; e.Prefix.Addr() == a && inForce(e, at) {
+// findHolder returns the lease in force of an address, which is an entry of w.Client; nil if there is none.
+func findHolder(w *leaseview.Walk, view leaseview.View, a netip.Addr, at binding.Time) *binding.Entry {
+	for w.Begin(view, byAddress(a)); w.Next(); {
+		for i := range w.Client.Entries {
+			if e := &w.Client.Entries[i]; e.Prefix.Addr() == a && inForce(e, at) {
 				return e
 			}
 		}
@@ -75,7 +44,7 @@ type active struct {
 
 func (a *active) read(duid []byte, e *binding.Entry, now binding.Time) {
 	a.lease = binding.ReadLease4(e.Prefix.Addr(), duid, e.Options)
-	a.left, a.age = binding.Remaining(e.Valid, e.LastTransaction, now), secondsSince(e.LastTransaction, now)
+	a.left, a.age = binding.Remaining(e.Valid, e.LastTransaction, now), leaseview.SecondsSince(e.LastTransaction, now)
 }
 
 // begin appends the header, the times and the client-id.
@@ -117,17 +86,3 @@ func (q *query) appendSeconds(dst []byte, code dhcpv4.OptionCode, seconds uint32
 	}
 	return dhcpv4.AppendUint32(dst, code, seconds)
 }
-
-// view4 returns a view with what IPv4 needs. One that does not have it is in doubt about everything.
-func view4(v binding.View) binding.View4 {
-	if four, ok := v.(binding.View4); ok {
-		return four
-	}
-	return doubtful{v}
-}
-
-type doubtful struct{ binding.View }
-
-func (doubtful) Stated4() bool                                                 { return false }
-func (doubtful) Vacancy(netip.Addr, binding.Time) binding.Vacancy              { return binding.InDoubt }
-func (doubtful) AppendPools(dst []binding.Pool, _ binding.Time) []binding.Pool { return dst }

@@ -8,7 +8,5 @@ import (
 // The engine finds these methods by type assertion. They are checked in a test, so that the engine does not depend on the store.
 var (
 	_ binding.History = (*store.View)(nil)
-	_ pinCounter      = (*store.View)(nil)
-	_ keptCounter     = (*store.View)(nil)
-	_ reselecter      = (*store.View)(nil)
+	_ binding.View4   = (*store.View)(nil)
 )

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
+	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -26,7 +27,7 @@ func (q *query) obey(r *leasequery.Requestor) Refusal {
 // sight is what a requestor may see in one view.
 type sight struct {
 	to   *leasequery.Restriction // nil: everything
-	view binding.View
+	view leaseview.View
 	link binding.LinkID // that seen is about; no link has the id 0
 	seen bool
 }

@@ -34,7 +34,6 @@ func (s span) has(e *binding.Entry) bool {
 func (s span) contains(t binding.Time) bool { return s.from <= t && t <= s.to }
 
 // forgotten reports whether leases may have ended in the span that the view no longer has.
-func (s span) forgotten(view binding.View) bool {
-	h, ok := view.(binding.History)
-	return !ok || s.from == 0 || s.from < h.HistorySince()
+func (s span) forgotten(h binding.History) bool {
+	return h == nil || s.from == 0 || s.from < h.HistorySince()
 }

@@ -95,12 +95,3 @@ func (h hiddenOptions) appendShown(dst, options []byte) []byte {
 	}
 	return dst
 }
-
-func appendHeader(dst []byte, code dhcpv6.OptionCode, n int) []byte {
-	return append(dst, byte(code>>8), byte(code), byte(n>>8), byte(n))
-}
-
-func appendAddr(dst []byte, a netip.Addr) []byte {
-	b := a.As16()
-	return append(dst, b[:]...)
-}

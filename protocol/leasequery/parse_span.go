@@ -13,6 +13,8 @@ type span struct {
 	hasStart, hasEnd bool
 }
 
+func (s *span) isSet() bool { return s.hasStart || s.hasEnd }
+
 // parseTimes reads OPTION_LQ_START_TIME and OPTION_LQ_END_TIME, which mean the same at both levels.
 func (s *span) parseTimes(message, inner dhcpv6.Options) (r *refusal) {
 	if s.start, s.hasStart, r = parseTime(dhcpv6.OptionLQStartTime, message, inner); r != nil {
@@ -59,8 +61,8 @@ var allChanges = changes{0, math.MaxUint64}
 
 func (c changes) has(n uint64) bool { return c.from <= n && n <= c.to }
 
-// changes returns the range of changes that were made in the time that the query asks for.
-func (s *span) changes(clock binding.Time) changes {
+// toChanges returns the range of changes that were made in the time that the query asks for.
+func (s *span) toChanges(clock binding.Time) changes {
 	c := allChanges
 	if s.hasStart {
 		c.from = binding.ChangesFrom(timeNear(s.start, clock)) + 1

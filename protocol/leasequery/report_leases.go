@@ -1,0 +1,89 @@
+package leasequery
+
+import "github.com/leasehold/leasehold/fsm/binding"
+
+// leaseReporter makes the reports of an ordinary answer, which has only bindings in force.
+type leaseReporter struct {
+	over      Transport
+	relayData bool // whether the requestor gets relay data
+	parts     parts
+	renewals  renewals
+	report    report
+}
+
+// begin prepares for the first client of a query.
+func (l *leaseReporter) begin(over Transport, relayData bool) {
+	l.over, l.relayData = over, relayData
+	l.parts.skipRest()
+}
+
+// next returns the next report about the selected clients, or nil if the answer must end. outdated is true if it must end early, because the node
+// cannot say whether a lease was renewed.
+func (l *leaseReporter) next(s *selection, clock *clock) (_ *report, outdated bool) {
+	f := &s.filter
+	for {
+		f.now = clock.tick()
+		if l.parts.next() {
+			l.renewals.renewParts(f, &l.parts)
+		} else if c := s.next(); c != nil {
+			l.renewals.renewClient(f, c)
+			l.divide(f, c)
+		} else {
+			return nil, false
+		}
+		if l.renewals.outdated {
+			return nil, true
+		}
+		if l.chooseBindings(f) {
+			return &l.report, false
+		}
+	}
+}
+
+// divide divides a client into parts, if its relay data would otherwise be wrong for some of its bindings.
+func (l *leaseReporter) divide(f *filter, c *binding.Client) {
+	if haveOneChain(c.Entries) || (l.over == UDP && !l.relayData) {
+		l.parts.takeWhole(c)
+		return
+	}
+	f.keepPermitted(c)
+	if l.over == TCP {
+		l.parts.divide(f, c, f.isInForce)
+	} else if match, _ := f.findMatch(c); match != nil { // a datagram has room for one part
+		l.parts.takePartOf(f, c, match)
+	} else {
+		l.parts.takeWhole(c)
+	}
+}
+
+// chooseBindings makes the report about the current part: all its bindings in force that the requestor may see. It returns false if none of them
+// matches the query.
+func (l *leaseReporter) chooseBindings(f *filter) bool {
+	r := &l.report
+	r.begin(&l.parts)
+	f.restrictor.forgetChain()
+	var match, withOptions, previous *binding.Entry
+	matches := false
+	for i := range r.entries {
+		e := &r.entries[i]
+		if !isInForce(e, f.now) || !f.permits(l.parts.client.Link, e) {
+			continue
+		}
+		r.add(i)
+		if previous == nil || f.sought.By == binding.ByAddress || !shareChain(previous, e) { // else the result is as for the previous entry
+			matches = f.matches(e)
+		}
+		if matches {
+			match = pickNewer(match, e)
+		}
+		previous, withOptions = e, pickNewerOptions(withOptions, e)
+	}
+	r.describe(f, match, withOptions)
+	return match != nil
+}
+
+// forget drops all pointers into the view, and keeps the memory for the next query.
+func (l *leaseReporter) forget() {
+	l.parts.forget()
+	l.report = report{chosen: l.report.chosen}
+}

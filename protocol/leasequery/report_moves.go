@@ -1,0 +1,160 @@
+package leasequery
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/internal/leaseview"
+)
+
+// An end must not be sent if its address or prefix is still leased, and the requestor gets that lease too. The lease may be sent before the end,
+// or much later. In both cases the address would seem to be free.
+
+// goesOn reports whether an end must be left out, because its address or prefix is still leased. lastInForce is the last binding in force that
+// comes before the end in the current part.
+func (c *changeReporter) goesOn(end, lastInForce *binding.Entry) bool {
+	inSamePart := haveSameKey(lastInForce, end) || (c.hasTemporary && c.filter.findInForce(c.parts.entries, end) >= 0)
+	return inSamePart || c.goesOnAtOtherHolder(end) || c.goesOnInOtherPart(end)
+}
+
+// goesOnInOtherPart reports whether the client still has the lease, on the same link but with another relay chain.
+func (c *changeReporter) goesOnInOtherPart(end *binding.Entry) bool {
+	p := &c.parts
+	if !p.isDivided {
+		return false
+	}
+	i := c.filter.findInForce(p.client.Entries, end)
+	switch {
+	case i < 0:
+		return false
+	case c.scope.onlyEnds: // the lease is not sent, but a bulk answer must not call it ended
+		return !c.isSubscription
+	case bytes.Equal(p.chainAt(i), p.chain):
+		return false
+	}
+	if len(c.chains) == 0 {
+		c.chains.summarize(c.filter, &p.defaults, p.client.Entries)
+	}
+	return c.chains.find(p.chainAt(i)).isSent
+}
+
+// goesOnAtOtherHolder reports whether the lease goes on outside the current client's entries. There are two cases:
+//
+//   - The same client has it on another link.
+//   - Another client has it, and changed after the query's end time. Such a query fills a gap of a subscription, which may already have sent that
+//     client.
+func (c *changeReporter) goesOnAtOtherHolder(end *binding.Entry) bool {
+	f, client := c.filter, c.parts.client
+	if !c.mayHaveOtherHolder(end) {
+		return false
+	}
+	walk := c.walkHolders(end, binding.Query{Links: f.sought.Links})
+	if !walk.Next() { // at most one client has it in force
+		return false
+	}
+	holder := &walk.Client
+	isSameClient := bytes.Equal(holder.DUID, client.DUID)
+	if isSameClient && holder.Link == client.Link {
+		return false
+	}
+	if !isSameClient && (!c.hasEndTime() || f.sought.By == binding.ByClientID) {
+		return false
+	}
+	f.keepPermitted(holder)
+	i := slices.IndexFunc(holder.Entries, func(e binding.Entry) bool { return haveSameKey(&e, end) && f.isInForce(&e) })
+	if i < 0 {
+		return false
+	}
+	chain := c.holders.summarizeChain(f, holder, &holder.Entries[i])
+	return chain.isSent && (isSameClient || chain.newestChange > c.lastChange)
+}
+
+func (c *changeReporter) hasEndTime() bool { return c.lastChange != allChanges.to }
+
+// mayHaveOtherHolder is a quick first check for goesOnAtOtherHolder. It reads no client, because a client may have thousands of entries.
+func (c *changeReporter) mayHaveOtherHolder(end *binding.Entry) bool {
+	view, link := c.filter.view, c.parts.client.Link
+	if end.Kind == binding.PD {
+		longest, on, ok := view.FindDelegated(end.Prefix.Addr())
+		return ok && (on != link || longest.Prefix != end.Prefix || c.hasEndTime())
+	}
+	_, on, ok := view.FindAddress(end.Prefix.Addr())
+	return ok && (on != link || c.hasEndTime())
+}
+
+// walkHolders begins a walk over the clients that have the address or prefix of an entry. q may limit the links, or add ends. The walk may leave
+// out the other entries of these clients.
+func (c *changeReporter) walkHolders(e *binding.Entry, q binding.Query) *leaseview.Walk {
+	if c.holders == nil {
+		c.holders = new(holders)
+	}
+	q.By, q.Key = binding.ByAddress, keyOf(e)
+	q.Only = true
+	c.holders.byAddress.Begin(c.filter.view, q)
+	return &c.holders.byAddress
+}
+
+// holders looks up other clients than the current one. It remembers the last client that it has read whole, because that client may be needed for
+// thousands of ends. It is valid for one view.
+type holders struct {
+	byAddress leaseview.Walk
+
+	whole    leaseview.Walk
+	link     [1]binding.LinkID // of the remembered client; 0 if there is none
+	duid     []byte
+	now      binding.Time // the time of the filter when the client was read
+	defaults defaultChains
+	chains   chainSummaries
+}
+
+// summarizeChain returns the summary for the relay chain under which a client's entry is sent.
+func (h *holders) summarizeChain(f *filter, c *binding.Client, e *binding.Entry) *chainSummary {
+	if h.link[0] != c.Link || !bytes.Equal(h.duid, c.DUID) || h.now != f.now {
+		h.link[0], h.now = c.Link, f.now
+		h.duid = append(h.duid[:0], c.DUID...)
+		h.whole.Begin(f.view, binding.Query{By: binding.ByClientID, Value: h.duid, Links: h.link[:]})
+		h.whole.Next()
+		f.keepPermitted(&h.whole.Client)
+		h.defaults = findDefaultChains(f, h.whole.Client.Entries)
+		h.chains.summarize(f, &h.defaults, h.whole.Client.Entries)
+	}
+	return h.chains.find(h.defaults.chainOf(e))
+}
+
+// chainSummary describes those entries of a client that are sent under one relay chain.
+type chainSummary struct {
+	chain        binding.Chain
+	newestChange uint64
+	isSent       bool // whether a subscription with the same query gets their bindings in force
+}
+
+// chainSummaries has a summary for each relay chain of one client.
+type chainSummaries []chainSummary
+
+// summarize replaces s by the summaries of a client's entries. The requestor must be permitted to see them all.
+func (s *chainSummaries) summarize(f *filter, defaults *defaultChains, entries []binding.Entry) {
+	*s = (*s)[:0]
+	var c *chainSummary
+	for i := range entries {
+		e := &entries[i]
+		if chain := defaults.chainOf(e); c == nil || !bytes.Equal(c.chain, chain) {
+			if c = s.find(chain); c == nil {
+				*s = append(*s, chainSummary{chain: chain})
+				c = &(*s)[len(*s)-1]
+			}
+		}
+		c.newestChange = max(c.newestChange, e.Change)
+		c.isSent = c.isSent || (f.isInForce(e) && f.matchesSubscription(e))
+	}
+}
+
+// find returns the summary for a relay chain, or nil.
+func (s chainSummaries) find(chain binding.Chain) *chainSummary {
+	for i := range s {
+		if bytes.Equal(s[i].chain, chain) {
+			return &s[i]
+		}
+	}
+	return nil
+}

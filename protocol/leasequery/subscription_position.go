@@ -1,0 +1,134 @@
+package leasequery
+
+import (
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/protocol/internal/leaseview"
+)
+
+const (
+	feedPage    = 256  // how many changes are read from the feed at once: 4 KiB in each subscription
+	historyPage = 4096 // how many old changes are read at once: 64 KiB, only while a subscription catches up
+	maxExamined = 1024 // how many changes one call of Next examines, at most
+)
+
+func (s *Subscription) hasView() bool { return s.view.History != nil }
+
+// takeView takes the node's newest view, and checks that the subscription can go on in it.
+func (s *Subscription) takeView() {
+	if s.askDispatcher(); s.behind {
+		s.readOldChanges()
+	}
+	s.changed = s.engine.history.Feed().Changed()
+	s.view = takeLatest(s.engine.history)
+	s.filter.view, s.clock = leaseview.Of(s.view.History), s.view.Clock()
+	s.filter.restrictor.forgetLink()
+	s.excerpt.isCurrent, s.links.knowsEnds = false, false
+	if s.missing != "" {
+		s.links.update(s.view.History, s.position, s.isMidClient) // further messages are about the links of this view
+		return
+	}
+	switch {
+	case s.view.Change() < s.newest:
+		s.lose(lostState, "this server has gone back to an older state")
+	case s.position < s.view.HistoryAfter():
+		s.lose(lostMidway, "changes before base time %d are no longer kept", baseTimeAbove(s.view.HistorySince()))
+	case s.links.update(s.view.History, s.position, s.isMidClient):
+		s.lose(lostLinks, "the link-address %v now selects other links", s.links.address)
+	case s.isMidClient:
+		s.isMidClient = s.resumeReport()
+	}
+	s.newest = s.view.Change()
+}
+
+// findNextReport moves the position to the next change that must be sent. It returns false if it has found none in this call.
+func (s *Subscription) findNextReport() bool {
+	for s.examined = 0; s.examined < maxExamined; s.examined++ {
+		s.passOver()
+		m, ok := s.peekChange()
+		if !ok && !s.hasView() {
+			return false
+		}
+		if !ok {
+			s.waiting = true
+			if s.position >= s.view.Change() || len(s.marks) > s.next {
+				s.seen = max(s.seen, s.view.Clock())
+				s.position = max(s.position, binding.ChangesFrom(s.view.Clock()))
+			}
+			return false
+		}
+		if s.catchingUp && m.Change > s.target {
+			return false
+		}
+		s.next++
+		s.position, s.seen = m.Change, max(s.seen, binding.ChangeTime(m.Change))
+		isOfOtherRelay := s.relay != 0 && s.engine.relays.isOfOther(m.Change, s.relay)
+		if isOfOtherRelay || s.links.excludes(s.view.links, m) {
+			continue
+		}
+		if n := s.reportOrCopy(m); n > 0 {
+			s.sent.add(1, n)
+			return true
+		}
+	}
+	return false
+}
+
+// hasCaughtUp reports whether the subscription has sent everything that had changed when it was accepted.
+func (s *Subscription) hasCaughtUp() bool {
+	return s.position >= s.target || (s.next < len(s.marks) && s.marks[s.next].Change > s.target)
+}
+
+// peekChange returns the next change after the position that the view contains.
+func (s *Subscription) peekChange() (m binding.Mark, ok bool) {
+	if s.next == len(s.marks) {
+		s.readFeed()
+	}
+	if s.next == len(s.marks) || s.marks[s.next].Change > s.view.Change() {
+		return binding.Mark{}, false
+	}
+	return s.marks[s.next], true
+}
+
+// readFeed reads the next changes from the feed. If the feed no longer has them, it releases the view, and the next takeView reads them.
+func (s *Subscription) readFeed() {
+	s.position = max(s.position, min(s.upTo, s.view.Change()))
+	s.dropMarks()
+	marks, ok := s.engine.history.Feed().After(s.position, s.page[:0])
+	if !ok {
+		s.behind = true
+		s.Pause()
+		return
+	}
+	s.marks = marks
+	s.forgetPast()
+}
+
+// dropMarks forgets the changes that were read ahead.
+func (s *Subscription) dropMarks() {
+	s.marks, s.next = s.marks[:0], 0
+	s.upTo, s.behind = 0, false
+}
+
+// readOldChanges reads the next changes from Engine.past. That may take long, so call it only without a view.
+func (s *Subscription) readOldChanges() {
+	past := &s.engine.past
+	if !s.recalling {
+		s.recalling = true
+		past.enter()
+	}
+	if cap(s.marks) < historyPage {
+		s.marks = make([]binding.Mark, 0, historyPage)
+	}
+	s.behind, s.next = false, 0
+	if s.marks, s.upTo = past.take(s.engine.history, s.position, s.marks[:0]); len(s.marks) == 0 {
+		s.position, s.upTo = max(s.position, s.upTo), 0
+	}
+}
+
+// forgetPast tells Engine.past that this subscription no longer needs old changes.
+func (s *Subscription) forgetPast() {
+	if s.behind = false; s.recalling {
+		s.recalling = false
+		s.engine.past.leave()
+	}
+}
