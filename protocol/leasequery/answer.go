@@ -115,7 +115,7 @@ func (a *Answer) selectClients(r *Request) {
 	} else {
 		a.leases.begin(r.Over, a.encoder.options.relayData)
 		if r.Over == TCP && !q.baseTime && !a.facts.mayLack { // else lifetimes do not run out meanwhile, or the node has nothing newer
-			a.leases.renewals.engine = a.engine
+			a.leases.renewals.begin(a.engine, f.view.Clock())
 		}
 		refused = a.selection.begin(q, r.Over)
 	}

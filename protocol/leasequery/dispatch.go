@@ -9,9 +9,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// dispatcher reads each change once for all subscriptions of an engine, and wakes only those that it may concern. It makes no message and
-// queues nothing: it tells a subscription which stretches of changes to pass over. To wake too many is harmless, because each subscription
-// decides by itself what it sends.
+// dispatcher reads each change once, and wakes only the subscriptions that the change may concern. It also tells each subscription which changes
+// it can skip. Waking too many is harmless, because each subscription decides by itself what it sends.
 type dispatcher struct {
 	mu         sync.Mutex
 	all        map[*interest]struct{}
@@ -20,8 +19,8 @@ type dispatcher struct {
 	newest     uint64 // the newest change in the newest view so far
 	links      uint64 // History.LinksChanged of that view
 	restricted bool   // whether a subscription has had a Restriction
-	lengths    []int  // of the prefixes in these
-	woken      int    // in the present call of Dispatch
+	lengths    []int  // the prefix lengths in the Links of those restrictions
+	woken      int    // how many subscriptions the present call of Dispatch has woken
 
 	page     [feedPage]binding.Mark
 	client   binding.Client
@@ -29,20 +28,23 @@ type dispatcher struct {
 	selected []binding.LinkID
 }
 
-// interest is what the dispatcher knows of one subscription. Its mutex guards all fields but wake.
+// interest is what the dispatcher knows of one subscription. dispatcher.mu guards all fields except wake.
 type interest struct {
 	wake        func()
 	topics      []topic
 	linkAddress netip.Addr
-	links       []binding.LinkID // that linkAddress selected when the topics were made
-	left        bool             // whether it had left links then
+	links       []binding.LinkID // the links that linkAddress selected when the topics were made
+	left        bool             // whether subscribedLinks.left had links at that time
 	hits
 }
 
-// hits says where the changes after from that may concern a subscription lie: from first to last. Both are 0 if there is none.
-type hits struct{ from, first, last uint64 }
+// hits is the range of changes that may concern a subscription.
+type hits struct {
+	from        uint64 // the dispatcher has checked only the changes after this one
+	first, last uint64 // both are 0 if no change concerns the subscription
+}
 
-// unbounded as hits.last means that the topics may be out of date, so that any later change may concern the subscription.
+// unbounded is the value of hits.last when the subscription's topics may be out of date. Any later change may then concern it.
 const unbounded = math.MaxUint64
 
 // Dispatch reads the changes since its last call, and wakes the subscriptions that they may concern: see Subscription.WakeWith. It returns
@@ -61,7 +63,8 @@ func (e *Engine) Dispatch() (woken int) {
 		if until == 0 {
 			until = d.newest
 		}
-		more, woken, d.woken = more && d.position < until, woken+d.woken, 0
+		more = more && d.position < until
+		woken, d.woken = woken+d.woken, 0
 		d.mu.Unlock()
 	}
 	return woken
@@ -109,7 +112,7 @@ func (d *dispatcher) dispatchPage(e *Engine, h History, held *historyView) (more
 	return len(marks) == feedPage
 }
 
-// horizon returns the number after which the changes begin that a view lacks. They have numbers of its clock or later.
+// horizon returns a change number that divides past from future: the view has all changes up to it, and all later changes get higher numbers.
 func horizon(v binding.History) uint64 { return max(v.Change(), binding.ChangesFrom(v.Clock())) }
 
 // checkLinks wakes the subscriptions whose link-address selects other links than before.
@@ -127,7 +130,7 @@ func (d *dispatcher) checkLinks(v binding.History) {
 	}
 }
 
-// dispatch finds the subscriptions for the clients of the changes. A change that the view no longer has concerns nobody.
+// dispatch reads the client of each change, and wakes the subscriptions that have one of its topics. It skips changes that the view no longer has.
 func (d *dispatcher) dispatch(e *Engine, v *historyView, marks []binding.Mark) {
 	var large []uint64 // places of clients that are read only once, because each read takes long
 	for _, m := range marks {
@@ -155,7 +158,7 @@ func (d *dispatcher) dispatch(e *Engine, v *historyView, marks []binding.Mark) {
 	d.client.DUID = nil
 }
 
-// hit records that the changes from first to last may concern a subscription. One that has hits already is awake.
+// hit records that the changes from first to last may concern a subscription. It wakes the subscription at its first hit.
 func (d *dispatcher) hit(i *interest, first, last uint64) {
 	if last <= i.from && last != unbounded { // it has read further than the dispatcher
 		return
@@ -168,8 +171,8 @@ func (d *dispatcher) hit(i *interest, first, last uint64) {
 	i.last = max(i.last, last)
 }
 
-// known returns which changes a subscription can pass over. They are all in a view that is taken afterwards.
-func (d *dispatcher) known(i *interest) (_ hits, upTo uint64) {
+// readHits returns the hits of a subscription, and the last change that has been dispatched.
+func (d *dispatcher) readHits(i *interest) (_ hits, upTo uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, ok := d.all[i]; !ok {
@@ -195,8 +198,7 @@ func (d *dispatcher) wait(s *Subscription) {
 	}
 }
 
-// enter makes the dispatcher follow the present topics of a subscription. The subscription itself must read the changes that were dispatched
-// before.
+// enter registers the present topics of a subscription. They apply only to changes that are dispatched from now on.
 func (d *dispatcher) enter(s *Subscription) {
 	i := &s.interest
 	if d.remove(i); len(d.all) == 0 {
@@ -261,7 +263,7 @@ func (s *Subscription) passOver() {
 // askDispatcher gets the stretches of changes that the subscription can pass over. Call it only without a view.
 func (s *Subscription) askDispatcher() {
 	if s.interest.wake != nil {
-		s.hits, s.dispatched = s.engine.dispatcher.known(&s.interest)
+		s.hits, s.dispatched = s.engine.dispatcher.readHits(&s.interest)
 		s.passOver()
 	}
 }

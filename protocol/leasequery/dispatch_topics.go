@@ -15,7 +15,7 @@ type topic uint64
 // everything is the topic of the subscriptions that any change may concern.
 const everything topic = 0
 
-// topicLengths returns the lengths of the prefixes that are topics. A binding counts for the longest one that contains it.
+// topicLengths returns the prefix lengths that topics use. A binding's prefix is shortened to the nearest of them.
 func topicLengths() [6]int { return [...]int{128, 64, 56, 48, 32, 0} }
 
 func (e *Engine) topicOf(by binding.By, value []byte) topic {
@@ -29,7 +29,7 @@ func (e *Engine) topicOfPrefix(by binding.By, a netip.Addr, bits int) topic {
 
 func topicOfLink(id binding.LinkID) topic { return topic(id) + 1 }
 
-// appendTopics appends the topics of a client. All its entries count, also the ends: a client's bindings are sent together if one matches.
+// appendTopics appends the topics of all entries of a client. One matching entry, even an end, can cause the others to be sent.
 func (e *Engine) appendTopics(dst []topic, c *binding.Client) []topic {
 	dst = append(dst, topicOfLink(c.Link), e.topicOf(binding.ByClientID, c.DUID))
 	lengths := topicLengths()

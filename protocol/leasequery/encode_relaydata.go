@@ -1,44 +1,40 @@
 package leasequery
 
 import (
+	"encoding/binary"
 	"net/netip"
+	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
 const (
-	optionHeader = 4  // octets of an option's code and length
-	relayHeader  = 34 // octets of a relay message in front of its options
+	optionHeader = 4 // octets of an option's code and length
 	addressSize  = 16
 )
 
-// appendRelayData appends OPTION_LQ_RELAY_DATA (RFC 5007 4.1.2.4): where the server received the message from, and the chain as
-// it was received, each level's message within the one outside it, without what the innermost carried. Sensitive options are
-// left out of every level. A chain that maxTrailer has no room for is left out.
+// appendRelayData appends OPTION_LQ_RELAY_DATA (RFC 5007 4.1.2.4). It has the address of the outermost relay, and then the Relay-forward messages,
+// each inside the one before. It lacks the client's own message and the hidden options. If dst would get longer than maxTrailer, nothing is appended.
 func appendRelayData(dst []byte, c binding.Chain, hidden hiddenOptions) []byte {
-	size := addressSize
+	start := len(dst)
+	values := make([]int, 0, 4) // where the values of the nested options begin; they all end together
 	for l := range c.Levels {
-		if size > addressSize {
-			size += optionHeader // of the OPTION_RELAY_MSG around this level
+		values = append(values, len(dst)+optionHeader)
+		if len(values) == 1 {
+			dst = appendAddr(appendHeader(dst, dhcpv6.OptionLQRelayData, 0), peerOf(c))
+		} else {
+			dst = appendHeader(dst, dhcpv6.OptionRelayMessage, 0)
 		}
-		size += relayHeader + hidden.shownOctets(l.Options)
-	}
-	if size == addressSize || len(dst)+optionHeader+size > maxTrailer {
-		return dst
-	}
-	dst = appendHeader(dst, dhcpv6.OptionLQRelayData, size)
-	dst = appendAddr(dst, peerOf(c))
-	size -= addressSize
-	for l := range c.Levels {
 		dst = append(dst, byte(dhcpv6.MessageRelayForward), l.HopCount)
 		dst = appendAddr(appendAddr(dst, l.Link), l.Peer)
 		dst = hidden.appendShown(dst, l.Options)
-		size -= relayHeader + hidden.shownOctets(l.Options)
-		if size > 0 {
-			size -= optionHeader
-			dst = appendHeader(dst, dhcpv6.OptionRelayMessage, size)
-		}
+	}
+	if len(dst) > maxTrailer {
+		return dst[:start]
+	}
+	for _, value := range values {
+		binary.BigEndian.PutUint16(dst[value-2:], uint16(len(dst)-value))
 	}
 	return dst
 }
@@ -60,28 +56,7 @@ func peerOf(c binding.Chain) netip.Addr {
 // hiddenOptions are the codes of options that are never shown.
 type hiddenOptions []dhcpv6.OptionCode
 
-func (h hiddenOptions) has(code uint16) bool {
-	for _, c := range h {
-		if uint16(c) == code {
-			return true
-		}
-	}
-	return false
-}
-
-// shownOctets is how long a relay's options are in an answer, without the hidden ones.
-func (h hiddenOptions) shownOctets(options []byte) int {
-	if len(h) == 0 {
-		return len(options)
-	}
-	n := 0
-	for code, v := range binding.Options(options) {
-		if !h.has(code) {
-			n += optionHeader + len(v)
-		}
-	}
-	return n
-}
+func (h hiddenOptions) has(code uint16) bool { return slices.Contains(h, dhcpv6.OptionCode(code)) }
 
 // appendShown appends a relay's options to an answer, without the hidden ones.
 func (h hiddenOptions) appendShown(dst, options []byte) []byte {
@@ -90,7 +65,7 @@ func (h hiddenOptions) appendShown(dst, options []byte) []byte {
 	}
 	for code, v := range binding.Options(options) {
 		if !h.has(code) {
-			dst = append(appendHeader(dst, dhcpv6.OptionCode(code), len(v)), v...)
+			dst = appendOption(dst, dhcpv6.OptionCode(code), v)
 		}
 	}
 	return dst

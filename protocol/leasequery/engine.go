@@ -57,7 +57,7 @@ func (e *Engine) ServerIDIPv4(local netip.Addr) netip.Addr {
 	return cmp.Or(e.config.ServerIDIPv4, local)
 }
 
-// checkQuery returns why a message gets no answer at all.
+// checkQuery returns a DiscardError if a message is no LEASEQUERY that this server must answer (RFC 5007 4.2.1).
 func (e *Engine) checkQuery(m dhcpv6.Message) error {
 	if m.Type != dhcpv6.MessageLeasequery {
 		return &DiscardError{Reason: DiscardType}
@@ -71,7 +71,7 @@ func (e *Engine) checkQuery(m dhcpv6.Message) error {
 	return nil
 }
 
-// checkIdentities returns why a message cannot be answered: its sender does not identify itself, or means another server.
+// checkIdentities returns a DiscardError if a message has no valid client-id, or has the server-id of another server.
 func (e *Engine) checkIdentities(m dhcpv6.Message) error {
 	switch v, _ := m.Options.First(dhcpv6.OptionClientID); {
 	case len(v) == 0:

@@ -23,13 +23,10 @@ type History interface {
 // defaultStaleness is the default of Config.MaxStaleness.
 const defaultStaleness = 10 * time.Second
 
-// isStale reports whether this node has failed for too long to prove that it is up to date. It may be cut off from the cluster, and
-// subscribers would then trust its idle messages forever. A node that knows that it is alone is stale, however long MaxStaleness is.
+// isStale reports whether the node is cut off, or has not proved within Config.MaxStaleness that it is up to date.
 //
-// While a subscription catches up, the age of the proof does not matter. The changes that it must send were proven when it was accepted,
-// and the requestor does not trust its base times yet. If the subscription ended, the requestor would have to begin again from its old base
-// time (RFC 7653 8.4.1), at this node or another. After an overload a hundred subscribers catch up at once, which itself may delay the
-// proofs, so they would never finish.
+// For a subscription that catches up, any earlier proof is enough. Its requestor does not trust the base times yet. And if the subscription ended,
+// the requestor would have to begin again (RFC 7653 8.4.1), so that after an overload it might never finish.
 func (e *Engine) isStale(catchingUp bool) bool {
 	bound := e.config.MaxStaleness
 	if bound <= 0 {

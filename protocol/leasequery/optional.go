@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// optional has what a State may offer beyond its own methods. State is released, so it cannot get more. New looks for them once.
+// optional has the further methods that a State may have. They cannot be added to that interface, because it is released. New looks for them once.
 type optional struct {
 	source  partial.Source
 	history History      // nil: there are no subscriptions

@@ -48,7 +48,7 @@ func parseTime(code dhcpv6.OptionCode, message, inner dhcpv6.Options) (at uint32
 	return uint32(t), true, nil
 }
 
-// timeNear converts an absolute time in a query (RFC 7653 6.3.1), which wraps around, into the time nearest to the clock that it can mean.
+// timeNear converts a time from a query into cluster time. The 32 bits wrap around (RFC 7653 6.3.1), so it takes the value nearest to the clock.
 func timeNear(absolute uint32, clock binding.Time) binding.Time {
 	return binding.Time(clock.Seconds()+int64(int32(absolute-clock.BaseTime()))) * 1000
 }

@@ -23,11 +23,10 @@ func (l *leaseReporter) next(s *selection, clock *clock) (_ *report, outdated bo
 	f := &s.filter
 	for {
 		f.now = clock.tick()
-		if l.parts.next() {
-			l.renewals.renewParts(f, &l.parts)
+		if l.parts.hasNext() {
+			l.nextPart(f)
 		} else if c := s.next(); c != nil {
-			l.renewals.renewClient(f, c)
-			l.divide(f, c)
+			l.beginClient(f, c)
 		} else {
 			return nil, false
 		}
@@ -40,8 +39,18 @@ func (l *leaseReporter) next(s *selection, clock *clock) (_ *report, outdated bo
 	}
 }
 
-// divide divides a client into parts, if its relay data would otherwise be wrong for some of its bindings.
-func (l *leaseReporter) divide(f *filter, c *binding.Client) {
+func (l *leaseReporter) nextPart(f *filter) {
+	l.parts.next()
+	if l.renewals.areNeeded(f.now) {
+		l.renewals.renewParts(f, &l.parts)
+	}
+}
+
+// beginClient goes to the first part of a client. The client is divided only if one relay chain would be wrong for some of its bindings.
+func (l *leaseReporter) beginClient(f *filter, c *binding.Client) {
+	if l.renewals.areNeeded(f.now) {
+		l.renewals.renewClient(f, c)
+	}
 	if haveOneChain(c.Entries) || (l.over == UDP && !l.relayData) {
 		l.parts.takeWhole(c)
 		return

@@ -10,8 +10,21 @@ import (
 // renewals reads a client again if one of its leases runs out during the answer. A requestor may read for minutes. By then the lease may have been
 // renewed, and the answer's old view would leave it out.
 type renewals struct {
-	engine   *Engine // nil if the answer uses only its view
-	outdated bool    // whether the newest state was needed, and the node was not up to date
+	engine   *Engine      // nil if the answer uses only its view
+	taken    binding.Time // the time of the answer's view
+	outdated bool         // whether the newest state was needed, and the node was not up to date
+}
+
+// begin lets an answer read the newest state, if the engine has one.
+func (r *renewals) begin(e *Engine, taken binding.Time) {
+	if e.history != nil {
+		r.engine, r.taken = e, taken
+	}
+}
+
+// areNeeded reports whether the answer has lasted so long that renewals matter.
+func (r *renewals) areNeeded(now binding.Time) bool {
+	return r.engine != nil && now > r.taken+leaseview.FreshFor
 }
 
 // renewClient replaces the entries of a client by its newest ones, if a lease has run out.
@@ -41,12 +54,8 @@ func (r *renewals) renewParts(f *filter, p *parts) {
 // readNewest returns the client's entries in the node's newest state, if one of the old entries has run out since the view was taken. Otherwise,
 // or if the client is gone, it returns nil.
 func (r *renewals) readNewest(f *filter, c *binding.Client, old []binding.Entry) []binding.Entry {
-	if r.engine == nil || r.engine.history == nil {
-		return nil
-	}
-	taken := f.view.Clock()
-	runsOutSince := func(e binding.Entry) bool { return isInForce(&e, taken) && hasRunOut(&e, f.now) }
-	if f.now <= taken+leaseview.FreshFor || !slices.ContainsFunc(old, runsOutSince) {
+	runsOutSince := func(e binding.Entry) bool { return isInForce(&e, r.taken) && hasRunOut(&e, f.now) }
+	if !slices.ContainsFunc(old, runsOutSince) {
 		return nil
 	}
 	view, ok := r.engine.Newest()

@@ -107,7 +107,7 @@ func (x *restrictor) holdsChain(c binding.Chain) bool {
 	return false
 }
 
-// names reports whether an address is one of the requestor's. The unspecified address, which stands for an unknown one, never is.
+// names reports whether an address is one of the restriction's. It is false for ::, which stands for an unknown address.
 func (x *restrictor) names(a netip.Addr) bool {
 	return !a.IsUnspecified() && slices.Contains(x.addresses, a)
 }

@@ -13,24 +13,24 @@ const relayChanges = 1 << 18
 // golden is a factor that spreads numbers which are close to each other.
 const golden = 0x9E3779B97F4A7C15
 
-// relaysOfChanges remembers which relay-id the newest changes have. Mostly each relay subscribes to its own clients, so that a hundred
-// subscriptions would look up each change in the state, and one would send it. Instead the dispatcher or the first looks it up, and the others skip it.
+// relaysOfChanges is a cache of the relay-ids of the newest changes. With it, a subscription by relay-id skips the changes of other relays without
+// reading their clients.
 type relaysOfChanges struct {
 	seed  maphash.Seed
 	slots atomic.Pointer[[relayChanges]relaySlot] // nil until there is a subscription by relay-id
 }
 
-// relaySlot has the hash of a relay-id, and the number of its change XOR that hash. If two changes are written at the same time, the values
-// may be of different changes; then the check fails, and a reader finds neither change.
+// relaySlot has the hash of the relay-id of one change. It needs no lock: check is the change number XOR the hash, so a reader notices a half-written
+// slot.
 type relaySlot struct{ hash, check atomic.Uint64 }
 
-// place returns where a change belongs. Four that follow each other share a cache line.
+// place returns the slot of a change. Four consecutive changes share a line of the processor's cache.
 func (r *relaysOfChanges) place(change uint64) *relaySlot {
 	slots := r.slots.Load()
 	return &slots[(change>>2*golden>>32<<2|change&3)%relayChanges]
 }
 
-// begin makes room, for subscriptions by relay-id, and returns the hash of the one that is asked for.
+// begin allocates the cache at the first call, and returns the hash of a relay-id.
 func (r *relaysOfChanges) begin(relayID []byte) (hash uint64) {
 	if r.slots.Load() == nil {
 		r.slots.CompareAndSwap(nil, new([relayChanges]relaySlot))
@@ -38,8 +38,8 @@ func (r *relaysOfChanges) begin(relayID []byte) (hash uint64) {
 	return maphash.Bytes(r.seed, relayID)
 }
 
-// note remembers the relay-id of a change, if the relay chain of its binding has exactly one. Without a chain the binding may belong to another
-// one of its client.
+// note stores the relay-id of a changed entry, if its relay chain has exactly one. An entry without a chain is not stored, because it may be sent
+// with any chain of its client.
 func (r *relaysOfChanges) note(e *binding.Entry) {
 	var id []byte
 	for v := range e.Chain.RelayIDs {

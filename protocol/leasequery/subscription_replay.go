@@ -8,18 +8,16 @@ import (
 )
 
 const (
-	pastMarks    = 1 << 18 // marks of a stretch at most: 4 MiB
-	maxStretches = 4       // kept at once
+	pastMarks    = 1 << 18 // the most changes in one stretch: 4 MiB
+	maxStretches = 4       // the most stretches in the cache
 )
 
-// past has the old changes, in order, that the feed no longer has. All subscriptions of an engine that are so far behind share it. The
-// state has no such order: finding a stretch of it means a walk over every client, which costs the same for a few changes as for many. So
-// one walk returns many, for all subscriptions: they all need the same ones, and after a node was away a hundred come at once.
+// past is a cache of old changes that the feed no longer has. Finding them takes a walk over all clients, so the subscriptions that catch up share
+// the result.
 //
-// A stretch may come from an older state than the view in which its changes are looked up. Still nothing is missed: everything that must be
-// sent up to the end of the stretch has a mark in it, or a later one after it.
+// The cache may be older than a subscription's view. That loses nothing: an entry that has changed again is sent at its newer change.
 type past struct {
-	size   int        // marks of a stretch; 0 is pastMarks
+	size   int        // the most changes in one stretch; 0 means pastMarks
 	making sync.Mutex // one walk at a time, for all that wait
 
 	mu        sync.Mutex
@@ -28,7 +26,7 @@ type past struct {
 	spare     []binding.Mark
 }
 
-// stretch is the changes from one number up to another.
+// stretch has the changes in a range of numbers, in order.
 type stretch struct {
 	after, upTo uint64
 	marks       []binding.Mark
@@ -50,9 +48,8 @@ func (p *past) leave() {
 	}
 }
 
-// take appends to dst, up to its capacity, the changes after the number after, like History.Oldest, but perhaps from a slightly older
-// state. They are everything that must be sent up to upTo. upTo is greater than after, unless the state is older than that. take may wait
-// for a walk.
+// take appends to dst the changes that follow the number after, until dst is at its capacity. The list is complete up to the number upTo. If the
+// cache lacks these changes, take waits for a walk.
 func (p *past) take(h History, after uint64, dst []binding.Mark) (marks []binding.Mark, upTo uint64) {
 	marks, upTo, ok := p.copy(after, dst)
 	if ok {
@@ -68,7 +65,7 @@ func (p *past) take(h History, after uint64, dst []binding.Mark) (marks []bindin
 	return s.copy(after, dst)
 }
 
-// copy is take for the old changes that are still in memory for other subscriptions.
+// copy is like take, but returns false instead of waiting for a walk.
 func (p *past) copy(after uint64, dst []binding.Mark) (marks []binding.Mark, upTo uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -123,7 +120,7 @@ func (p *past) walk(h History, after uint64) stretch {
 	return s
 }
 
-// keep keeps a stretch of old changes for other subscriptions, in place of the one that was not used for the longest time.
+// keep adds a stretch to the cache. If the cache is full, it drops the stretch that was used least recently.
 func (p *past) keep(s stretch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

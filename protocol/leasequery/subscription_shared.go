@@ -13,7 +13,7 @@ import (
 
 const (
 	sharedSlots  = 1 << 12
-	sharedOctets = 1 << 10 // of the client data in a slot, at most
+	sharedOctets = 1 << 10 // longer client data is not shared
 )
 
 // sharedMessages has the client data of the newest changes. Subscriptions with the same query and rights are woken together, and mostly

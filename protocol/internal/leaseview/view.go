@@ -48,7 +48,13 @@ func Of(v binding.View) View {
 	if whole, ok := v.(View); ok {
 		return whole
 	}
-	return &completed{v, find[pinCounter](v), find[keptCounter](v), find[reselecter](v), find[addressFetcher](v), find[endSelecter](v)}
+	c := &completed{View: v, standIn: standIn{v}}
+	c.pinCounter = find[pinCounter](v, &c.standIn)
+	c.keptCounter = find[keptCounter](v, &c.standIn)
+	c.reselecter = find[reselecter](v, &c.standIn)
+	c.addressFetcher = find[addressFetcher](v, &c.standIn)
+	c.endSelecter = find[endSelecter](v, &c.standIn)
+	return c
 }
 
 // completed is a view with stand-ins.
@@ -59,14 +65,15 @@ type completed struct {
 	reselecter
 	addressFetcher
 	endSelecter
+	standIn standIn
 }
 
-// find returns v if it has the method of the interface T, and otherwise a stand-in.
-func find[T any](v binding.View) T {
+// find returns v if it has the method of the interface T, and otherwise the stand-in.
+func find[T any](v binding.View, standIn T) T {
 	if found, ok := v.(T); ok {
 		return found
 	}
-	return View(standIn{v}).(T)
+	return standIn
 }
 
 // standIn has the simplest correct form of each further method.
