@@ -12,7 +12,7 @@ import (
 // ErrClosed is returned when an Answer or a Subscription is used after its last message or after Close.
 var ErrClosed = errors.New("answer is closed")
 
-// Answer builds the answer to one query over TCP, one message at a time. It is not safe for concurrent use.
+// Answer builds the answer to one query, one message at a time. Over UDP there is only one. It is not safe for concurrent use.
 type Answer struct {
 	engine *Engine
 	clock  clock
@@ -39,6 +39,7 @@ func (e *Engine) Begin(ctx context.Context, r Request) (*Answer, error) {
 	}
 	r.Envelope = 0 // only a Batch answers queries that came through relays
 	a := &Answer{engine: e}
+	a.messages.begin(r.Message)
 	a.readRequest(&r)
 	if a.facts.refused == nil || a.query.baseTime { // a refusal needs a view only for its base time
 		if err := a.takeView(ctx); err != nil {
@@ -54,12 +55,11 @@ func (e *Engine) Begin(ctx context.Context, r Request) (*Answer, error) {
 
 // readRequest parses the query, and checks that the requestor may send it.
 func (a *Answer) readRequest(r *Request) {
-	a.messages.begin(r.Message)
 	refused := a.query.parse(r.Message, r.Over)
 	if refused == nil {
 		refused = r.Requestor.checkQueryType(a.query.kind)
 	}
-	a.facts = endFacts{over: r.Over, refused: refused}
+	a.facts.over, a.facts.refused = r.Over, refused
 }
 
 // takeView gets the view that the whole answer is made from. The error is as that of Begin.
@@ -76,7 +76,7 @@ func (a *Answer) takeView(ctx context.Context) error {
 		if alone != nil { // the view may be hours old, and no requestor continues from a partial answer
 			at = a.clock.now
 		}
-		a.clock = stopClock(at) // lifetimes count from the base time (RFC 7653 6.3.1)
+		a.clock = newFixedClock(at) // lifetimes count from the base time (RFC 7653 6.3.1)
 		a.messages.setBaseTime(at)
 	}
 	return nil
@@ -114,7 +114,7 @@ func (a *Answer) selectClients(r *Request) {
 		refused, a.facts.refusedIfEmpty = a.selection.beginSpan(q, a.span.hasReport)
 	} else {
 		a.leases.begin(r.Over, a.encoder.options.relayData)
-		if r.Over == TCP && !q.baseTime && !a.facts.mayLack { // else lifetimes do not run out meanwhile, or the node has nothing newer
+		if r.Over == TCP && !q.baseTime && !a.facts.mayLack { // renewals do not matter with a fixed clock, or on a node that is cut off
 			a.leases.renewals.begin(a.engine, f.view.Clock())
 		}
 		refused = a.selection.begin(q, r.Over)
@@ -198,7 +198,7 @@ func (a *Answer) appendEnding(dst []byte) ([]byte, error) {
 	status, isSilent := decideEnding(&a.facts)
 	if isSilent {
 		a.messages.ended = true
-		return dst, a.engine.mayLack
+		return dst, a.engine.errPartial
 	}
 	return a.messages.appendLast(dst, status, a.engine.config.Metrics)
 }
@@ -265,17 +265,21 @@ func (a *Answer) Close() {
 	if view := a.selection.filter.view; view != nil {
 		view.Release()
 	}
-	a.selection, a.facts.alone = selection{}, nil
+	a.selection, a.clock = selection{}, clock{}
+	a.facts.alone = nil
 }
 
-// reset prepares for another query in the same view.
+// reset forgets the last query of a Batch. The view stays.
 func (a *Answer) reset() {
 	a.selection.reset()
 	a.sent, a.encoder.options.relayData = counts{}, false
+	a.query.kind, a.facts = 0, endFacts{over: UDP}
+	a.messages.status = nil
 }
 
 // releaseView releases the view of a Batch. It keeps the buffers, but no pointer into the view, which would keep old state in memory.
 func (a *Answer) releaseView() {
+	a.reset()
 	a.selection.release()
 	a.leases.forget()
 }

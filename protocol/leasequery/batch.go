@@ -45,7 +45,7 @@ func (b *Batch) Open(ctx context.Context) error {
 		b.stale = &DiscardError{Reason: DiscardNotFresh, Err: err}
 		return err
 	}
-	a.selection.filter.view, a.clock = leaseview.Of(view), stopClock(e.source.Now(alone))
+	a.selection.filter.view, a.clock = leaseview.Of(view), newFixedClock(e.source.Now(alone))
 	b.isAlone = alone != nil
 	b.mayLack = b.isAlone || e.source.ExpectsLeases(view)
 	return nil
@@ -79,9 +79,11 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, error) {
 		view.FetchAddresses(b.expected)
 	}
 	b.expected = b.expected[:0]
-	if err := b.readRequest(&r); err != nil {
+	if err := b.begin(r.Message); err != nil {
 		return dst, err
 	}
+	r.Over = UDP
+	a.readRequest(&r)
 	switch {
 	case a.facts.refused != nil:
 	case view == nil:
@@ -95,23 +97,21 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, error) {
 // Refuse builds a reply that refuses a LEASEQUERY over UDP with the status s, and appends the reply to dst. The error wraps ErrDiscard if
 // the query must get no reply.
 func (b *Batch) Refuse(dst []byte, r Request, s dhcpv6.Status, text string) ([]byte, error) {
-	if err := b.readRequest(&r); err != nil {
+	if err := b.begin(r.Message); err != nil {
 		return dst, err
 	}
-	b.answer.query.kind = 0 // the metrics count it as an unknown type
 	b.answer.facts.refused = &refusal{Status: s, Text: text}
 	return b.appendReply(dst)
 }
 
-// readRequest begins the answer to r, in the memory of the previous answer. The error wraps ErrDiscard.
-func (b *Batch) readRequest(r *Request) error {
+// begin starts the answer to a message, in the memory of the previous answer. The error wraps ErrDiscard.
+func (b *Batch) begin(m dhcpv6.Message) error {
 	a := &b.answer
-	if err := a.engine.checkQuery(r.Message); err != nil {
+	if err := a.engine.checkQuery(m); err != nil {
 		return err
 	}
-	r.Over = UDP
 	a.reset()
-	a.readRequest(r)
+	a.messages.begin(m)
 	a.messages.serverDUID, a.facts.mayLack = b.serverDUID, b.mayLack
 	return nil
 }

@@ -12,7 +12,7 @@ const clockEvery = 16
 // client would be slow.
 type clock struct {
 	now       binding.Time
-	source    *partial.Source // nil if the clock is stopped
+	source    *partial.Source // nil if the clock is fixed
 	alone     partial.View    // a node that is cut off estimates the time from this view
 	ticksLeft int             // until the time is read again
 	buffered  int             // the last known length of the caller's buffer
@@ -22,8 +22,8 @@ func startClock(source *partial.Source, alone partial.View) clock {
 	return clock{now: source.Now(alone), source: source, alone: alone}
 }
 
-// stopClock returns a clock that always shows the same time.
-func stopClock(at binding.Time) clock { return clock{now: at} }
+// newFixedClock returns a clock that always shows the same time.
+func newFixedClock(at binding.Time) clock { return clock{now: at} }
 
 // tick returns the time for the next client.
 func (c *clock) tick() binding.Time {

@@ -46,7 +46,7 @@ func (e *Engine) appendTopics(dst []topic, c *binding.Client) []topic {
 		for id := range x.Chain.RemoteIDs {
 			dst = append(dst, e.topicOf(binding.ByRemoteID, id))
 		}
-		if at, ok := x.Chain.LinkAddress(); ok && x.State != binding.Active { // see scope.hasEnd
+		if at, ok := x.Chain.LinkAddress(); ok && x.State != binding.Active { // see scope.includesEnd
 			dst = append(dst, e.topicOfPrefix(binding.ByLinkAddress, at, 128))
 		}
 	}

@@ -18,7 +18,7 @@ const (
 // each inside the one before. It lacks the client's own message and the hidden options. If dst would get longer than maxTrailer, nothing is appended.
 func appendRelayData(dst []byte, c binding.Chain, hidden hiddenOptions) []byte {
 	start := len(dst)
-	values := make([]int, 0, 4) // where the values of the nested options begin; they all end together
+	values := make([]int, 0, binding.MaxHops) // where the values of the nested options begin; they all end together
 	for l := range c.Levels {
 		values = append(values, len(dst)+optionHeader)
 		if len(values) == 1 {

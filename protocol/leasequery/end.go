@@ -38,7 +38,7 @@ type endFacts struct {
 //	what has happened                                    status                             connection
 //	the caller aborts, as at a limit or a shutdown       the caller's                       closed
 //	the node is outdated, at the start or midway         QueryTerminated                    closed
-//	the query is wrong, forbidden, or names no link      that of the refusal
+//	the query is wrong or forbidden, or its link unknown that of the refusal
 //	UDP: the reply is too large                          UnspecFail
 //	UDP: a partial answer has found nothing              no message at all
 //	TCP: partial, within a long read.max_staleness       Success, with a text
@@ -46,8 +46,8 @@ type endFacts struct {
 //	a span of time has nothing on a link that is gone    NotConfigured
 //	all clients have been sent, or there are none        none
 //
-// Two cases do not come here. A message may be discarded before it has an Answer: see DiscardError. And a reply over UDP that has a client or
-// links ends with them.
+// A reply over UDP that has a client or links needs no ending. Some messages get no Answer at all: see DiscardError and Engine.Refuse. A
+// subscription ends only by a refusal, or by Subscription.Abort.
 func decideEnding(f *endFacts) (status *refusal, isSilent bool) {
 	switch {
 	case f.aborted != nil:

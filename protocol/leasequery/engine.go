@@ -35,7 +35,7 @@ type Engine struct {
 
 	shared     sharedMessages
 	dispatcher dispatcher
-	mayLack    error // for a query over UDP that finds nothing in a partial view; made once, because there may be many
+	errPartial error // for a query over UDP that finds nothing in a partial view; made once, because there may be many
 }
 
 // New returns an Engine that answers leasequeries with data from the given State.
@@ -46,7 +46,7 @@ func New(config Config, state State) *Engine {
 	if config.Logger == nil {
 		config.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Engine{config: config, state: state, optional: findOptional(state), relays: relaysOfChanges{seed: maphash.MakeSeed()}, mayLack: &DiscardError{Reason: DiscardNotFresh}}
+	return &Engine{config: config, state: state, optional: findOptional(state), relays: relaysOfChanges{seed: maphash.MakeSeed()}, errPartial: &DiscardError{Reason: DiscardNotFresh}}
 }
 
 // State returns the state that the engine answers from.

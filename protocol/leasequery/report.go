@@ -27,8 +27,8 @@ func (r *report) add(i int) {
 	r.chosen = append(r.chosen, i)
 }
 
-// describe takes the relay chain from the entry match, and the client's options from the entry withOptions. Either may be nil.
-func (r *report) describe(f *filter, match, withOptions *binding.Entry) {
+// setChainAndOptions takes the relay chain from the entry match, and the client's options from the entry withOptions. Either may be nil.
+func (r *report) setChainAndOptions(f *filter, match, withOptions *binding.Entry) {
 	r.chain, r.options = nil, nil
 	if withOptions != nil {
 		r.options = withOptions.Options

@@ -20,7 +20,7 @@ type changeReporter struct {
 	// About the current client.
 	parts        parts
 	scope        scope
-	chains       chainSummaries // empty until goesOnInOtherPart needs them
+	chains       chainSummaries // empty until isLeasedInOtherPart needs them
 	hasTemporary bool           // whether the current part has an entry for a temporary address
 	report       report
 }
@@ -31,8 +31,8 @@ type scope struct {
 	linkAddress netip.Addr // if set, only the ends with this link-address in their relay chain match the query
 }
 
-// hasEnd reports whether an end is within the scope.
-func (s *scope) hasEnd(e *binding.Entry) bool {
+// includesEnd reports whether an end is within the scope.
+func (s *scope) includesEnd(e *binding.Entry) bool {
 	if !s.linkAddress.IsValid() {
 		return true
 	}
@@ -94,7 +94,7 @@ func (c *changeReporter) findMatches(d due) (m partMatches) {
 			m.inForce = true
 		case !isEnd(e):
 			m.runOut = e
-		case !d.allEnds.has(e.Change) || !f.matches(e) || !c.scope.hasEnd(e):
+		case !d.allEnds.has(e.Change) || !f.matches(e) || !c.scope.includesEnd(e):
 		case d.ends.has(e.Change):
 			m.end = pickNewer(m.end, e)
 		default:
@@ -111,7 +111,7 @@ func (c *changeReporter) chooseLeasesAndEnds(d due, fallback *binding.Entry) {
 	for i := range c.parts.entries {
 		switch e := &c.parts.entries[i]; {
 		case isEnd(e):
-			if d.ends.has(e.Change) && !c.goesOn(e, lastInForce) {
+			if d.ends.has(e.Change) && !c.isStillLeased(e, lastInForce) {
 				c.addOnce(i)
 			}
 		case f.isInForce(e):
@@ -126,7 +126,7 @@ func (c *changeReporter) chooseLeasesAndEnds(d due, fallback *binding.Entry) {
 			}
 		}
 	}
-	c.report.describe(f, cmp.Or(match, fallback), withOptions)
+	c.report.setChainAndOptions(f, cmp.Or(match, fallback), withOptions)
 }
 
 // chooseEnds chooses the ends in a range of changes. match is an end that matches the query.
@@ -136,7 +136,7 @@ func (c *changeReporter) chooseEnds(ends changes, match *binding.Entry) {
 	for i := range c.parts.entries {
 		switch e := &c.parts.entries[i]; {
 		case isEnd(e):
-			if ends.has(e.Change) && !c.goesOn(e, lastInForce) {
+			if ends.has(e.Change) && !c.isStillLeased(e, lastInForce) {
 				c.addOnce(i)
 			}
 		case hasLeft && len(e.Chain) == 0: // it has moved with the client, so for this relay it has ended
@@ -146,7 +146,7 @@ func (c *changeReporter) chooseEnds(ends changes, match *binding.Entry) {
 		}
 	}
 	c.report.allEnded, c.report.lastTransaction = true, match.LastTransaction
-	c.report.describe(c.filter, match, match)
+	c.report.setChainAndOptions(c.filter, match, match)
 }
 
 // hasLeftRelay reports whether the query is by relay, and the client now has a lease behind another relay.

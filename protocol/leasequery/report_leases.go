@@ -87,7 +87,7 @@ func (l *leaseReporter) chooseBindings(f *filter) bool {
 		}
 		previous, withOptions = e, pickNewerOptions(withOptions, e)
 	}
-	r.describe(f, match, withOptions)
+	r.setChainAndOptions(f, match, withOptions)
 	return match != nil
 }
 

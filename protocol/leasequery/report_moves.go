@@ -11,15 +11,15 @@ import (
 // An end must not be sent if its address or prefix is still leased, and the requestor gets that lease too. The lease may be sent before the end,
 // or much later. In both cases the address would seem to be free.
 
-// goesOn reports whether an end must be left out, because its address or prefix is still leased. lastInForce is the last binding in force that
+// isStillLeased reports whether an end must be left out, because its address or prefix is still leased. lastInForce is the last binding in force that
 // comes before the end in the current part.
-func (c *changeReporter) goesOn(end, lastInForce *binding.Entry) bool {
+func (c *changeReporter) isStillLeased(end, lastInForce *binding.Entry) bool {
 	inSamePart := haveSameKey(lastInForce, end) || (c.hasTemporary && c.filter.findInForce(c.parts.entries, end) >= 0)
-	return inSamePart || c.goesOnAtOtherHolder(end) || c.goesOnInOtherPart(end)
+	return inSamePart || c.isLeasedToOtherHolder(end) || c.isLeasedInOtherPart(end)
 }
 
-// goesOnInOtherPart reports whether the client still has the lease, on the same link but with another relay chain.
-func (c *changeReporter) goesOnInOtherPart(end *binding.Entry) bool {
+// isLeasedInOtherPart reports whether the client still has the lease, on the same link but with another relay chain.
+func (c *changeReporter) isLeasedInOtherPart(end *binding.Entry) bool {
 	p := &c.parts
 	if !p.isDivided {
 		return false
@@ -39,12 +39,12 @@ func (c *changeReporter) goesOnInOtherPart(end *binding.Entry) bool {
 	return c.chains.find(p.chainAt(i)).isSent
 }
 
-// goesOnAtOtherHolder reports whether the lease goes on outside the current client's entries. There are two cases:
+// isLeasedToOtherHolder reports whether the lease goes on outside the current client's entries. There are two cases:
 //
 //   - The same client has it on another link.
 //   - Another client has it, and changed after the query's end time. Such a query fills a gap of a subscription, which may already have sent that
 //     client.
-func (c *changeReporter) goesOnAtOtherHolder(end *binding.Entry) bool {
+func (c *changeReporter) isLeasedToOtherHolder(end *binding.Entry) bool {
 	f, client := c.filter, c.parts.client
 	if !c.mayHaveOtherHolder(end) {
 		return false
@@ -72,7 +72,7 @@ func (c *changeReporter) goesOnAtOtherHolder(end *binding.Entry) bool {
 
 func (c *changeReporter) hasEndTime() bool { return c.lastChange != allChanges.to }
 
-// mayHaveOtherHolder is a quick first check for goesOnAtOtherHolder. It reads no client, because a client may have thousands of entries.
+// mayHaveOtherHolder is a quick first check for isLeasedToOtherHolder. It reads no client, because a client may have thousands of entries.
 func (c *changeReporter) mayHaveOtherHolder(end *binding.Entry) bool {
 	view, link := c.filter.view, c.parts.client.Link
 	if end.Kind == binding.PD {

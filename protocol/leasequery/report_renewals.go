@@ -10,9 +10,10 @@ import (
 // renewals reads a client again if one of its leases runs out during the answer. A requestor may read for minutes. By then the lease may have been
 // renewed, and the answer's old view would leave it out.
 type renewals struct {
-	engine   *Engine      // nil if the answer uses only its view
-	taken    binding.Time // the time of the answer's view
-	outdated bool         // whether the newest state was needed, and the node was not up to date
+	engine   *Engine        // nil if the answer uses only its view
+	taken    binding.Time   // the time of the answer's view
+	outdated bool           // whether the newest state was needed, and the node was not up to date
+	newest   binding.Client // memory for readNewest
 }
 
 // begin lets an answer read the newest state, if the engine has one.
@@ -64,8 +65,8 @@ func (r *renewals) readNewest(f *filter, c *binding.Client, old []binding.Entry)
 		return nil
 	}
 	defer view.Release()
-	var newest binding.Client
-	if !view.Select(binding.Query{By: binding.ByClientID, Value: c.DUID, Links: []binding.LinkID{c.Link}}).Next(&newest) {
+	newest := &r.newest
+	if !view.Select(binding.Query{By: binding.ByClientID, Value: c.DUID, Links: []binding.LinkID{c.Link}}).Next(newest) {
 		for i := range old { // they have ended or moved, and must not count as overdue
 			old[i].GraceUntil = 0
 		}

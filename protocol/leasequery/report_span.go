@@ -17,7 +17,8 @@ type spanReporter struct {
 	span         changes
 	relayData    bool // whether the requestor gets relay data
 	isSecondPass bool
-	hasArrival   []bool // for each part of the client, at the index of its first entry: see findArrivals
+	hasArrival   []bool         // for each part of the client, at the index of its first entry: see findArrivals
+	newest       binding.Client // memory for renewLease
 }
 
 // newSpanReporter sets the time of f to that of its view, so that both passes find the same bindings in force.
@@ -161,8 +162,8 @@ func (s *spanReporter) renewLeases(now binding.Time) bool {
 // renewLease gives a lease its lifetimes from the newest state; they are 0 if it has ended. It returns false if the lease must be left out,
 // because it now belongs to another client or relay.
 func (s *spanReporter) renewLease(newest binding.View, e *binding.Entry) bool {
-	var holder binding.Client
-	if !newest.Select(binding.Query{By: binding.ByAddress, Key: keyOf(e), Only: true}).Next(&holder) {
+	holder := &s.newest
+	if !newest.Select(binding.Query{By: binding.ByAddress, Key: keyOf(e), Only: true}).Next(holder) {
 		e.GraceUntil = 0
 		return true
 	}

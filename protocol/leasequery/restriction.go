@@ -33,10 +33,10 @@ type restrictor struct {
 	addresses []netip.Addr
 	own       [1]netip.Addr // the requestor's source address, used if the Restriction is empty
 
-	chain     *byte          // the first octet of the last chain
-	link      binding.LinkID // the last link
-	linkSeen  bool           // whether the requestor sees all bindings on that link
-	chainSeen bool           // whether it sees the bindings with that chain
+	chain        *byte          // the first octet of the last chain
+	link         binding.LinkID // the last link
+	linkVisible  bool           // whether the requestor sees all bindings on that link
+	chainVisible bool           // whether it sees the bindings with that chain
 }
 
 // begin makes x the restrictor for a requestor that asks from the address peer.
@@ -57,23 +57,23 @@ func (x *restrictor) begin(r *Requestor, peer netip.Addr) {
 func (x *restrictor) forgetChain() { x.chain = nil }
 
 // forgetLink must be called before each new view, because the last link may have other prefixes there.
-func (x *restrictor) forgetLink() { x.link, x.linkSeen = 0, false }
+func (x *restrictor) forgetLink() { x.link, x.linkVisible = 0, false }
 
 // permits reports whether the requestor may see a binding on the link.
 func (x *restrictor) permits(view leaseview.View, link binding.LinkID, e *binding.Entry) bool {
 	if x.link != link {
-		x.link, x.linkSeen = link, holdsLink(x.links, view.LinkPrefixes(link))
+		x.link, x.linkVisible = link, holdsLink(x.links, view.LinkPrefixes(link))
 	}
-	if x.linkSeen {
+	if x.linkVisible {
 		return true
 	}
 	if len(e.Chain) == 0 {
 		return false
 	}
 	if x.chain != &e.Chain[0] {
-		x.chain, x.chainSeen = &e.Chain[0], x.holdsChain(e.Chain)
+		x.chain, x.chainVisible = &e.Chain[0], x.holdsChain(e.Chain)
 	}
-	return x.chainSeen
+	return x.chainVisible
 }
 
 func holdsLink(allowed, prefixes []netip.Prefix) bool {

@@ -137,7 +137,6 @@ func (s *selection) reset() {
 
 // release releases the view, if there is one.
 func (s *selection) release() {
-	s.reset()
 	s.walk.Forget()
 	if s.filter.view != nil {
 		s.filter.view.Release()

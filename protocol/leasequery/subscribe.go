@@ -10,9 +10,9 @@ import (
 	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
-// ahead is how far a start time may lie in the future of the cluster's clock, in milliseconds (RFC 7653 leaves this open): the requestor
+// maxStartAhead is how far a start time may lie in the future of the cluster's clock, in milliseconds (RFC 7653 leaves this open): the requestor
 // may have got a base time that this node has not reached yet.
-const ahead = 5000
+const maxStartAhead = 5000
 
 // Subscribe starts a subscription for an ACTIVELEASEQUERY (RFC 7653 6.2.1). The caller must close the Subscription. If the request is
 // refused, Subscribe still returns a Subscription, whose only message contains the error status. The error wraps ErrDiscard if the message
@@ -119,13 +119,13 @@ func (s *Subscription) start(view binding.History, q *query) {
 	from := timeNear(q.span.start, now)
 	switch {
 	case from < view.HistorySince():
-		s.lose(lostAtStart, "changes before base time %d are no longer kept", baseTimeAbove(view.HistorySince()))
-	case from > now+ahead:
-		s.lose(lostAhead, "the start time is %d s in the future", (from-now)/1000)
+		s.markDataMissing(lostAtStart, "changes before base time %d are no longer kept", baseTimeAbove(view.HistorySince()))
+	case from > now+maxStartAhead:
+		s.markDataMissing(lostAhead, "the start time is %d s in the future", (from-now)/1000)
 	case from <= s.engine.policyChanged():
-		s.lose(lostSight, "the policy has changed since the start time")
+		s.markDataMissing(lostSight, "the policy has changed since the start time")
 	case s.links.address.IsValid() && from <= findReselection(view):
-		s.lose(lostLinks, "the link-address %v may have selected other links at the start time", s.links.address)
+		s.markDataMissing(lostLinks, "the link-address %v may have selected other links at the start time", s.links.address)
 	default:
 		s.catchingUp, s.target = true, view.Change()
 		s.position = min(binding.ChangesFrom(from), s.position)
@@ -141,8 +141,8 @@ func (s *Subscription) skipTo(view binding.History) {
 // baseTimeAbove returns the first whole second at or after t, as a subscription's base time (RFC 7653 6.3.1).
 func baseTimeAbove(t binding.Time) uint32 { return (t + 999).BaseTime() }
 
-// lose records that the subscription cannot send some changes. The next message reports this with DataMissing.
-func (s *Subscription) lose(why lost, format string, args ...any) {
+// markDataMissing records that the subscription cannot send some changes. The next message reports this with DataMissing.
+func (s *Subscription) markDataMissing(why lost, format string, args ...any) {
 	s.missing, s.catchingUp = fmt.Sprintf(format, args...), false
 	s.isMidClient, s.excerpt.place = false, 0
 	s.dropMarks()
@@ -164,7 +164,7 @@ func (s *Subscription) LoseSight(dst []byte) (out []byte, more bool, err error) 
 	if s.missing == "" { // otherwise DataMissing is already pending
 		s.Pause()
 		s.askDispatcher()
-		s.lose(lostSight, "what this requestor may see has changed")
+		s.markDataMissing(lostSight, "what this requestor may see has changed")
 	}
 	out, err = s.appendMissing(dst)
 	return out, true, err

@@ -27,7 +27,7 @@ type excerpt struct {
 
 	binding.Client              // its slices point into octets
 	place          uint64       // Mark.Place of the client's changes; 0 without a client
-	alone          bool         // whether no other client has this place
+	ownsPlace      bool         // whether no other client has this place
 	size           int          // how many entries the client had when it was read whole
 	asOf           uint64       // the excerpt shows the client after this change; 0 if it must be made anew
 	isCurrent      bool         // whether it has been updated for the present view
@@ -55,7 +55,7 @@ func (x *excerpt) read(view *historyView, m binding.Mark, c *binding.Client) (si
 			*c = binding.Client{Link: x.Link, DUID: x.DUID, Entries: append(c.Entries[:0], x.Entries...)}
 			return max(x.size, 1), false
 		}
-		if x.alone {
+		if x.ownsPlace {
 			return 0, false
 		}
 	}
@@ -83,7 +83,7 @@ func (x *excerpt) prepare(v binding.Tracker, m binding.Mark, c *binding.Client) 
 		return
 	}
 	c.DUID = x.DUID
-	x.alone = v.Since(binding.Mark{Place: x.place}, c)
+	x.ownsPlace = v.Since(binding.Mark{Place: x.place}, c)
 	x.size, x.asOf = len(c.Entries), v.Change()
 	x.during = changes{m.Change, max(lastEndWith(m), endOfSecond(binding.ChangeTime(m.Change)+x.ahead))}
 	if x.during.to >= x.asOf {
@@ -181,7 +181,7 @@ func (x *excerpt) update(v binding.Tracker, news *binding.Client) bool {
 	}
 	news.DUID = x.DUID
 	if !v.Since(binding.Mark{Place: x.place, Change: x.asOf}, news) {
-		x.alone = false
+		x.ownsPlace = false
 	}
 	if len(news.Entries) > fewEntries {
 		return false

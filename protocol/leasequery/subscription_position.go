@@ -29,11 +29,11 @@ func (s *Subscription) takeView() {
 	}
 	switch {
 	case s.view.Change() < s.newest:
-		s.lose(lostState, "this server has gone back to an older state")
+		s.markDataMissing(lostState, "this server has gone back to an older state")
 	case s.position < s.view.HistoryAfter():
-		s.lose(lostMidway, "changes before base time %d are no longer kept", baseTimeAbove(s.view.HistorySince()))
+		s.markDataMissing(lostMidway, "changes before base time %d are no longer kept", baseTimeAbove(s.view.HistorySince()))
 	case s.links.update(s.view.History, s.position, s.isMidClient):
-		s.lose(lostLinks, "the link-address %v now selects other links", s.links.address)
+		s.markDataMissing(lostLinks, "the link-address %v now selects other links", s.links.address)
 	case s.isMidClient:
 		s.isMidClient = s.resumeReport()
 	}

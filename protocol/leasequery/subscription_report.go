@@ -129,7 +129,7 @@ func (s *Subscription) isSentAlready(changed *binding.Entry) bool {
 func (s *Subscription) needsWholeClient() bool {
 	r := &s.reporter
 	return r.report.allEnded && !slices.ContainsFunc(r.parts.entries, func(e binding.Entry) bool {
-		return isEnd(&e) && e.Change > lastEndWith(s.mark) && s.filter.matches(&e) && r.scope.hasEnd(&e)
+		return isEnd(&e) && e.Change > lastEndWith(s.mark) && s.filter.matches(&e) && r.scope.includesEnd(&e)
 	})
 }
 
