@@ -21,7 +21,7 @@ type Answer struct {
 	query     query
 	selection selection
 	leases    leaseReporter
-	span      *spanReporter // takes the place of leases if the query has a start time or an end time
+	span      *spanReporter // used instead of the field leases if the query has a start time or an end time
 	encoder   encoder
 	messages  messages
 	facts     endFacts
@@ -62,7 +62,8 @@ func (a *Answer) readRequest(r *Request) {
 	a.facts.over, a.facts.refused = r.Over, refused
 }
 
-// takeView gets the view that the whole answer is made from. The error is as that of Begin.
+// takeView gets the view from which the whole answer is built, and sets the answer's clock. The error wraps ErrDiscard if the query must get no
+// answer. Any other error comes from ctx.
 func (a *Answer) takeView(ctx context.Context) error {
 	view, alone, err := a.engine.awaitView(ctx, a.query.span.isSet())
 	if err != nil {
@@ -82,7 +83,9 @@ func (a *Answer) takeView(ctx context.Context) error {
 	return nil
 }
 
-// refuseWithoutView handles the error of a node that cannot prove that it is up to date.
+// refuseWithoutView refuses the query because the node cannot prove that it is up to date. Over TCP, it records the status QueryTerminated and
+// returns nil. Over UDP, it returns a DiscardError. A query that is already refused keeps its status. If ctx has ended, the result is the error of
+// ctx.
 func (a *Answer) refuseWithoutView(ctx context.Context, why error) error {
 	switch {
 	case ctx.Err() != nil:
@@ -161,7 +164,8 @@ func (a *Answer) nextClient() bool {
 	return true
 }
 
-// appendClient appends a message with one client: the LEASEQUERY-REPLY for the first, and then a LEASEQUERY-DATA for each (RFC 5460 7.2).
+// appendClient appends a message with the data of one client. The first message of an answer is a LEASEQUERY-REPLY. Each later message is a
+// LEASEQUERY-DATA (RFC 5460 7.2).
 func (a *Answer) appendClient(dst []byte) []byte {
 	start, isFirst := len(dst), !a.messages.started
 	dst = a.messages.appendNext(dst)
@@ -171,7 +175,8 @@ func (a *Answer) appendClient(dst []byte) []byte {
 	return a.encoder.appendClientData(dst, start, a.clock.now)
 }
 
-// appendDatagram appends the only message of an answer over UDP. It has one client, or the links of one client (RFC 5007 4.4.1), or an ending.
+// appendDatagram appends the only message of an answer over UDP. The message contains either the data of one client, or the list of the client's
+// links (RFC 5007 4.4.1). If there is nothing to send, or too much for a datagram, appendEnding builds the message.
 func (a *Answer) appendDatagram(dst []byte) ([]byte, error) {
 	start := len(dst)
 	switch links := a.selection.clientLinks; {
@@ -192,7 +197,8 @@ func (a *Answer) appendDatagram(dst []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// appendEnding appends the last message, as decideEnding says.
+// appendEnding appends the last message of the answer, with the status that decideEnding chooses. If the query must get no reply, the error wraps
+// ErrDiscard.
 func (a *Answer) appendEnding(dst []byte) ([]byte, error) {
 	a.facts.hasClients = a.messages.started
 	status, isSilent := decideEnding(&a.facts)
@@ -269,7 +275,7 @@ func (a *Answer) Close() {
 	a.facts.alone = nil
 }
 
-// reset forgets the last query of a Batch. The view stays.
+// reset clears the data of the previous query, so that a Batch can reuse the Answer. The view stays open.
 func (a *Answer) reset() {
 	a.selection.reset()
 	a.sent, a.encoder.options.relayData = counts{}, false
@@ -277,7 +283,8 @@ func (a *Answer) reset() {
 	a.messages.status = nil
 }
 
-// releaseView releases the view of a Batch. It keeps the buffers, but no pointer into the view, which would keep old state in memory.
+// releaseView releases the view of a Batch, and keeps the buffers for reuse. It also clears all pointers into the view, because these pointers would
+// keep old state in memory.
 func (a *Answer) releaseView() {
 	a.reset()
 	a.selection.release()

@@ -12,11 +12,11 @@ import (
 // Batch answers queries over UDP (RFC 5007). Queries that arrive together are answered from one view, with no memory allocation per query.
 // A Batch is reusable: call Open, then Answer or Refuse for each query, then Close. It is not safe for concurrent use.
 type Batch struct {
-	answer     Answer // reused for each query; it has the view while the batch is open
+	answer     Answer // reused for each query; holds the view while the batch is open
 	isAlone    bool
 	mayLack    bool // whether the view may lack leases
 	serverDUID []byte
-	stale      *DiscardError                           // why Open has got no view
+	stale      *DiscardError                           // the error that Answer returns if Open could not get a view
 	expected   []netip.Addr                            // addresses that the next queries ask for
 	answered   [dhcpv6.QueryByClientID + 1]batchCounts // by query type; index 0 is for the types that UDP does not support
 }
@@ -25,7 +25,7 @@ type Batch struct {
 // announced, the data prefetched for the first ones would be evicted from the CPU caches before it is used.
 const ExpectAhead = 64
 
-// batchCounts counts the answers to one type of query, and what they have sent.
+// batchCounts counts the answers to one type of query, and the clients and bindings in these answers.
 type batchCounts struct {
 	answers int
 	sent    counts
@@ -104,7 +104,7 @@ func (b *Batch) Refuse(dst []byte, r Request, s dhcpv6.Status, text string) ([]b
 	return b.appendReply(dst)
 }
 
-// begin starts the answer to a message, in the memory of the previous answer. The error wraps ErrDiscard.
+// begin starts the answer to the message m. It reuses the memory of the previous answer. If m must get no reply, the error wraps ErrDiscard.
 func (b *Batch) begin(m dhcpv6.Message) error {
 	a := &b.answer
 	if err := a.engine.checkQuery(m); err != nil {
@@ -116,7 +116,7 @@ func (b *Batch) begin(m dhcpv6.Message) error {
 	return nil
 }
 
-// appendReply appends the reply, and counts it.
+// appendReply appends the reply to the current query, and counts the reply for the metrics.
 func (b *Batch) appendReply(dst []byte) ([]byte, error) {
 	a := &b.answer
 	dst, err := a.appendDatagram(dst)

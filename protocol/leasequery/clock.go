@@ -5,16 +5,16 @@ import (
 	"github.com/leasehold/leasehold/internal/partial"
 )
 
-// clockEvery is the maximum number of clients between two reads of the cluster's time.
+// clockEvery is the maximum number of clients that an answer handles before it reads the cluster's time again.
 const clockEvery = 16
 
-// clock has the time from which an answer counts lifetimes. A slow requestor must not get old lifetimes, but to read the cluster's time for each
-// client would be slow.
+// clock caches the cluster's time for an answer, which needs the time to calculate remaining lifetimes. Reading the time for each client would be
+// slow. Reading it only once would give outdated lifetimes to a slow requestor. So the clock reads the time at intervals.
 type clock struct {
 	now       binding.Time
 	source    *partial.Source // nil if the clock is fixed
 	alone     partial.View    // a node that is cut off estimates the time from this view
-	ticksLeft int             // until the time is read again
+	ticksLeft int             // calls of tick that remain until the time is read again
 	buffered  int             // the last known length of the caller's buffer
 }
 
@@ -25,7 +25,7 @@ func startClock(source *partial.Source, alone partial.View) clock {
 // newFixedClock returns a clock that always shows the same time.
 func newFixedClock(at binding.Time) clock { return clock{now: at} }
 
-// tick returns the time for the next client.
+// tick returns the time to use for the next client. It reads the cluster's time once in every clockEvery calls.
 func (c *clock) tick() binding.Time {
 	if c.ticksLeft--; c.ticksLeft < 0 {
 		c.read()
@@ -43,7 +43,8 @@ func (c *clock) read() {
 // readAgain makes the next tick read the cluster's time.
 func (c *clock) readAgain() { c.ticksLeft = 0 }
 
-// noteBuffer calls readAgain if the caller's buffer has become shorter. The caller has then sent it, which may have taken long.
+// noteBuffer records the length of the caller's buffer. If the buffer has become shorter, the caller has sent messages. Sending may take a long
+// time, so the next tick then reads the cluster's time again.
 func (c *clock) noteBuffer(buffer []byte) {
 	if len(buffer) < c.buffered {
 		c.readAgain()

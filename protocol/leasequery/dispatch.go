@@ -9,18 +9,18 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// dispatcher reads each change once, and wakes only the subscriptions that the change may concern. It also tells each subscription which changes
-// it can skip. Waking too many is harmless, because each subscription decides by itself what it sends.
+// dispatcher wakes the subscriptions that a change may concern. It reads each change once for all subscriptions. It also tells each subscription
+// which changes the subscription can skip. Waking too many subscriptions is harmless, because each subscription decides by itself what to send.
 type dispatcher struct {
 	mu         sync.Mutex
 	all        map[*interest]struct{}
 	byTopic    map[topic][]*interest
-	position   uint64 // all changes up to this one were dispatched
-	newest     uint64 // the newest change in the newest view so far
-	links      uint64 // History.LinksChanged of that view
-	restricted bool   // whether a subscription has had a Restriction
-	lengths    []int  // the prefix lengths in the Links of those restrictions
-	woken      int    // how many subscriptions the present call of Dispatch has woken
+	position   uint64 // the number of the change up to which all changes were dispatched
+	newest     uint64 // the number of the newest change in the view that was read last
+	links      uint64 // History.LinksChanged of the view that was read last
+	restricted bool   // whether any subscription so far has had a Restriction
+	lengths    []int  // the prefix lengths in Restriction.Links of all subscriptions so far
+	woken      int    // how many subscriptions were woken for the current page of changes
 
 	page     [feedPage]binding.Mark
 	client   binding.Client
@@ -28,19 +28,19 @@ type dispatcher struct {
 	selected []binding.LinkID
 }
 
-// interest is what the dispatcher knows of one subscription. dispatcher.mu guards all fields except wake.
+// interest is the dispatcher's record of one subscription. dispatcher.mu guards all fields except wake.
 type interest struct {
 	wake        func()
 	topics      []topic
 	linkAddress netip.Addr
 	links       []binding.LinkID // the links that linkAddress selected when the topics were made
-	left        bool             // whether subscribedLinks.left had links at that time
+	left        bool             // whether subscribedLinks.left contained links when the topics were made
 	hits
 }
 
 // hits is the range of changes that may concern a subscription.
 type hits struct {
-	from        uint64 // the dispatcher has checked only the changes after this one
+	from        uint64 // the dispatcher has checked only the changes with a higher number than this
 	first, last uint64 // both are 0 if no change concerns the subscription
 }
 
@@ -70,8 +70,8 @@ func (e *Engine) Dispatch() (woken int) {
 	return woken
 }
 
-// renewView makes sure that held has the changes of a page. It keeps the view for many pages, because taking a view waits for the log entry that is
-// being applied. The last page always gets the newest view.
+// renewView replaces the view in held by the newest view, if that is necessary for this page of changes. A view is reused as long as it contains the
+// changes of the page. The reason is that taking a view must wait while a log entry is being applied. The last page always gets the newest view.
 func (d *dispatcher) renewView(h History, held *historyView, page []binding.Mark) {
 	if held.History == nil || len(page) < feedPage || held.Change() < max(d.newest, page[len(page)-1].Change) {
 		held.release()
@@ -79,7 +79,8 @@ func (d *dispatcher) renewView(h History, held *historyView, page []binding.Mark
 	}
 }
 
-// dispatchPage dispatches the next changes of the feed, and reports whether there may be more.
+// dispatchPage reads one page of changes from the feed, and wakes the subscriptions that these changes may concern. It reports whether the feed may
+// have more changes.
 func (d *dispatcher) dispatchPage(e *Engine, h History, held *historyView) (more bool) {
 	marks, kept := h.Feed().After(d.position, d.page[:0])
 	d.renewView(h, held, marks)
@@ -112,10 +113,10 @@ func (d *dispatcher) dispatchPage(e *Engine, h History, held *historyView) (more
 	return len(marks) == feedPage
 }
 
-// horizon returns a change number that divides past from future: the view has all changes up to it, and all later changes get higher numbers.
+// horizon returns the change number up to which the view is complete. Every change that is made after the view gets a higher number.
 func horizon(v binding.History) uint64 { return max(v.Change(), binding.ChangesFrom(v.Clock())) }
 
-// checkLinks wakes the subscriptions whose link-address selects other links than before.
+// checkLinks wakes each subscription whose link-address now selects a different set of links.
 func (d *dispatcher) checkLinks(v binding.History) {
 	if d.links == v.LinksChanged() {
 		return
@@ -130,7 +131,8 @@ func (d *dispatcher) checkLinks(v binding.History) {
 	}
 }
 
-// dispatch reads the client of each change, and wakes the subscriptions that have one of its topics. It skips changes that the view no longer has.
+// dispatch wakes the subscriptions that the changes in marks may concern. For each change, it reads the client and looks up the subscriptions by the
+// client's topics. It skips changes that the view no longer contains.
 func (d *dispatcher) dispatch(e *Engine, v *historyView, marks []binding.Mark) {
 	var large []uint64 // places of clients that are read only once, because each read takes long
 	for _, m := range marks {
@@ -158,7 +160,8 @@ func (d *dispatcher) dispatch(e *Engine, v *historyView, marks []binding.Mark) {
 	d.client.DUID = nil
 }
 
-// hit records that the changes from first to last may concern a subscription. It wakes the subscription at its first hit.
+// hit records that the changes from first to last may concern a subscription. It wakes the subscription, unless the subscription already has
+// recorded hits.
 func (d *dispatcher) hit(i *interest, first, last uint64) {
 	if last <= i.from && last != unbounded { // it has read further than the dispatcher
 		return
@@ -171,7 +174,7 @@ func (d *dispatcher) hit(i *interest, first, last uint64) {
 	i.last = max(i.last, last)
 }
 
-// readHits returns the hits of a subscription, and the last change that has been dispatched.
+// readHits returns the range of changes that may concern a subscription. upTo is the number of the last change that has been dispatched.
 func (d *dispatcher) readHits(i *interest) (_ hits, upTo uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -181,7 +184,8 @@ func (d *dispatcher) readHits(i *interest) (_ hits, upTo uint64) {
 	return i.hits, d.position
 }
 
-// wait records that a subscription has sent all changes up to its position, and must be woken for the next that concerns it.
+// wait registers a subscription as waiting. The subscription has sent all changes up to its position. The dispatcher wakes it at the next change
+// that may concern it. If such a change may already have happened, wait wakes the subscription immediately.
 func (d *dispatcher) wait(s *Subscription) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -198,7 +202,7 @@ func (d *dispatcher) wait(s *Subscription) {
 	}
 }
 
-// enter registers the present topics of a subscription. They apply only to changes that are dispatched from now on.
+// enter registers a subscription under its current topics. The topics apply only to changes that are dispatched from now on.
 func (d *dispatcher) enter(s *Subscription) {
 	i := &s.interest
 	if d.remove(i); len(d.all) == 0 {
@@ -225,7 +229,7 @@ func (d *dispatcher) enter(s *Subscription) {
 	}
 }
 
-// leave forgets a subscription.
+// leave removes a subscription from the dispatcher.
 func (d *dispatcher) leave(i *interest) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -248,7 +252,8 @@ func (d *dispatcher) remove(i *interest) {
 // neither Changed nor a call of Next each second. wake must not block, or use the subscription. Call WakeWith before Next.
 func (s *Subscription) WakeWith(wake func()) { s.interest.wake = wake }
 
-// passOver moves the position over the changes that the dispatcher has found not to concern the subscription.
+// passOver advances the subscription's position to skip irrelevant changes. The dispatcher has already checked that these changes do not concern the
+// subscription.
 func (s *Subscription) passOver() {
 	to := s.dispatched
 	if s.position < s.hits.last {
@@ -260,7 +265,7 @@ func (s *Subscription) passOver() {
 	}
 }
 
-// askDispatcher gets the stretches of changes that the subscription can pass over. Call it only without a view.
+// askDispatcher asks the dispatcher which changes the subscription can skip, and skips them. Call it only while the subscription holds no view.
 func (s *Subscription) askDispatcher() {
 	if s.interest.wake != nil {
 		s.hits, s.dispatched = s.engine.dispatcher.readHits(&s.interest)
@@ -268,7 +273,8 @@ func (s *Subscription) askDispatcher() {
 	}
 }
 
-// leaveDispatcher makes the subscription read all changes itself, until it waits again.
+// leaveDispatcher removes the subscription from the dispatcher. The subscription then examines every change itself, until the next time that it
+// waits.
 func (s *Subscription) leaveDispatcher() {
 	if s.interest.wake != nil {
 		s.engine.dispatcher.leave(&s.interest)

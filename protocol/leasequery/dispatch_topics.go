@@ -8,14 +8,15 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// topic is the hash of something that subscriptions ask for: a link, a link-address, a client, a relay-id, a remote-id, or a prefix around an
-// address. A change may concern a subscription only if its client has one of the subscription's topics.
+// topic is a key by which the dispatcher finds the subscriptions for a change. It is the hash of a link, a link-address, a client's DUID, a
+// relay-id, a remote-id, or a prefix that contains an address. A change can concern a subscription only if the changed client and the subscription
+// have a topic in common.
 type topic uint64
 
-// everything is the topic of the subscriptions that any change may concern.
+// everything is a special topic. A subscription with this topic is woken for every change.
 const everything topic = 0
 
-// topicLengths returns the prefix lengths that topics use. A binding's prefix is shortened to the nearest of them.
+// topicLengths returns the prefix lengths that topics use. A binding's prefix with any other length is cut to the next shorter length in this list.
 func topicLengths() [6]int { return [...]int{128, 64, 56, 48, 32, 0} }
 
 func (e *Engine) topicOf(by binding.By, value []byte) topic {
@@ -29,7 +30,8 @@ func (e *Engine) topicOfPrefix(by binding.By, a netip.Addr, bits int) topic {
 
 func topicOfLink(id binding.LinkID) topic { return topic(id) + 1 }
 
-// appendTopics appends the topics of all entries of a client. One matching entry, even an end, can cause the others to be sent.
+// appendTopics appends the topics of a client. It uses all entries of the client, including ended bindings. The reason is that one matching entry
+// can cause the client's other entries to be sent.
 func (e *Engine) appendTopics(dst []topic, c *binding.Client) []topic {
 	dst = append(dst, topicOfLink(c.Link), e.topicOf(binding.ByClientID, c.DUID))
 	lengths := topicLengths()
@@ -53,14 +55,14 @@ func (e *Engine) appendTopics(dst []topic, c *binding.Client) []topic {
 	return dst
 }
 
-// Kinds of topic for restrictions, beside the values of binding.By.
+// Kinds of topic that only restrictions use. They extend the values of binding.By.
 const (
 	byRelayAddress binding.By = 100 + iota
 	byLinkPrefix
 )
 
-// appendRestrictions appends the topics by which a Restriction may make the client visible: see restrictor.permits. lengths are those of the
-// prefixes in Restriction.Links.
+// appendRestrictions appends the topics of a client that are needed for subscriptions with a Restriction. These topics are the prefixes of the
+// client's link and the addresses of the client's relays (see restrictor.permits). lengths lists the prefix lengths that occur in Restriction.Links.
 func (e *Engine) appendRestrictions(dst []topic, v binding.View, c *binding.Client, lengths []int) []topic {
 	for _, p := range v.LinkPrefixes(c.Link) {
 		for _, bits := range lengths {

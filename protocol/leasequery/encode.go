@@ -17,25 +17,26 @@ const (
 	cltOctets     = optionHeader + 4  // OPTION_CLT_TIME (RFC 5007 4.1.2.3)
 )
 
-// maxTrailer limits the client options and relay data in one message, in octets, so that bindings always have room beside them. A source may
-// send less than half of this with a binding.
+// maxTrailer is the maximum size, in octets, of the client options and the relay data in one message. The limit ensures that a message always has
+// room for bindings. It is more than twice the size that a source of leases is allowed to send with one binding.
 const maxTrailer = 48 << 10
 
-// maxHeaders is an upper bound, in octets, for everything in a message except the bindings and the trailer. Most of it is three DUIDs.
+// maxHeaders is an upper bound, in octets, for the size of a message without its bindings, client options and relay data. Three DUIDs take most of
+// this space.
 const maxHeaders = 1 << 10
 
-// encoder writes a report as OPTION_CLIENT_DATA (RFC 5007 4.1.2.2). A report that is too large for one message goes on in the next.
+// encoder writes a report as OPTION_CLIENT_DATA (RFC 5007 4.1.2.2). A report that is too large for one message continues in the next message.
 type encoder struct {
 	options shownOptions
-	room    int // the longest message, in octets
+	room    int // the maximum length of a message, in octets
 
 	report  *report
-	rest    []int  // the end of report.chosen that is not written yet
-	trailer []byte // client options and relay data; each message about the report repeats them
-	inside  int    // how many octets of trailer go inside OPTION_CLIENT_DATA; the others follow it
+	rest    []int  // the elements of report.chosen that are not written yet
+	trailer []byte // the encoded client options and relay data; repeated in each message of the report
+	inside  int    // how many octets of trailer go inside OPTION_CLIENT_DATA; the remaining octets follow that option
 }
 
-// begin starts with a report, which must not change until it is written.
+// begin prepares the encoder to write the report r. The caller must not modify r until the whole report is written.
 func (e *encoder) begin(r *report) {
 	e.report, e.rest = r, r.chosen
 	e.trailer = e.trailer[:0]
@@ -66,14 +67,15 @@ func (e *encoder) lastWritten() sortKey {
 	return sortKey{last.Kind, last.Prefix}
 }
 
-// skipUpTo passes over the report's entries up to the one with this key.
+// skipUpTo skips the report's entries up to and including the entry with this key.
 func (e *encoder) skipUpTo(key sortKey) {
 	for e.hasRest() && key.compare(&e.report.entries[e.rest[0]]) >= 0 {
 		e.rest = e.rest[1:]
 	}
 }
 
-// appendClientData appends one OPTION_CLIENT_DATA to the message that begins at dst[start], with as many bindings as fit. Lifetimes count from now.
+// appendClientData appends one OPTION_CLIENT_DATA with as many bindings as fit into the message. The message begins at dst[start]. The remaining
+// lifetimes are calculated for the time now.
 func (e *encoder) appendClientData(dst []byte, start int, now binding.Time) []byte {
 	r := e.report
 	dst = appendHeader(dst, dhcpv6.OptionClientData, 0)
@@ -109,7 +111,7 @@ func appendBinding(dst []byte, e *binding.Entry, preferred, valid uint32) []byte
 	return appendAddr(dst, e.Prefix.Addr())
 }
 
-// appendClientOptions appends those of a client's options that the query asks for, unless they are hidden.
+// appendClientOptions appends the client options that the query asks for. It leaves out the options that are hidden from the requestor.
 func (e *encoder) appendClientOptions(dst, options []byte) []byte {
 	for number, value := range binding.Options(options) {
 		code := dhcpv6.OptionCode(number)
@@ -123,7 +125,7 @@ func (e *encoder) appendClientOptions(dst, options []byte) []byte {
 	return dst
 }
 
-// isClientOption reports whether an option may be sent as one of the client's own.
+// isClientOption reports whether an option with this code may be copied from a client's stored options into OPTION_CLIENT_DATA.
 func isClientOption(c dhcpv6.OptionCode) bool {
 	switch c {
 	case dhcpv6.OptionInterfaceID, dhcpv6.OptionRemoteID, dhcpv6.OptionSubscriberID, dhcpv6.OptionRelayID, dhcpv6.OptionVSS,

@@ -14,8 +14,9 @@ const (
 	addressSize  = 16
 )
 
-// appendRelayData appends OPTION_LQ_RELAY_DATA (RFC 5007 4.1.2.4). It has the address of the outermost relay, and then the Relay-forward messages,
-// each inside the one before. It lacks the client's own message and the hidden options. If dst would get longer than maxTrailer, nothing is appended.
+// appendRelayData appends OPTION_LQ_RELAY_DATA (RFC 5007 4.1.2.4). The option contains the address of the outermost relay, followed by the nested
+// Relay-forward messages. The client's own message and the hidden options are left out. If dst would get longer than maxTrailer, nothing is
+// appended.
 func appendRelayData(dst []byte, c binding.Chain, hidden hiddenOptions) []byte {
 	start := len(dst)
 	values := make([]int, 0, binding.MaxHops) // where the values of the nested options begin; they all end together
@@ -39,8 +40,8 @@ func appendRelayData(dst []byte, c binding.Chain, hidden hiddenOptions) []byte {
 	return dst
 }
 
-// peerOf returns the address that sent the outermost relay message to the server. If the source does not know it, the outermost relay's
-// global link-address is used instead, or that of the next relay inside.
+// peerOf returns the address from which the DHCP server received the outermost relay message. The source of the lease may not know this address. In
+// that case peerOf returns the first global link-address in the chain, starting at the outermost relay. If there is none, it returns the address ::.
 func peerOf(c binding.Chain) netip.Addr {
 	if a := c.Sender(); !a.IsUnspecified() {
 		return a
@@ -53,7 +54,7 @@ func peerOf(c binding.Chain) netip.Addr {
 	return netip.IPv6Unspecified()
 }
 
-// hiddenOptions are the codes of options that are never shown.
+// hiddenOptions lists the codes of the options that a requestor must not see.
 type hiddenOptions []dhcpv6.OptionCode
 
 func (h hiddenOptions) has(code uint16) bool { return slices.Contains(h, dhcpv6.OptionCode(code)) }

@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// refusal is a status that is sent in place of leases.
+// refusal is the status with which a query is refused or an answer is ended.
 type refusal = dhcpv6.StatusCode
 
 func refuse(s dhcpv6.Status, format string, args ...any) *refusal {
@@ -18,18 +18,18 @@ func refuseOutdated() *refusal {
 	return refuse(dhcpv6.StatusQueryTerminated, "this server is not up to date; ask another")
 }
 
-// endFacts has all that decides how an answer ends.
+// endFacts holds the facts from which decideEnding chooses the last message of an answer.
 type endFacts struct {
 	over       Transport
 	hasClients bool // a client has been sent over TCP
 	tooLarge   bool // the reply does not fit into a datagram
-	outdated   bool // the answer needs the newest state, and the node cannot prove that it has that
+	outdated   bool // the answer needs the newest state, but the node cannot prove that it is up to date
 	mayLack    bool // the view may lack leases, so the answer is partial
 
 	alone          partial.View // the view, if the node is cut off from the cluster
-	aborted        *refusal     // from the caller of Answer.Abort
-	refused        *refusal     // from the parser, the requestor's rights or the selection
-	refusedIfEmpty *refusal     // NotConfigured for a link that is gone, but may have ended leases to report
+	aborted        *refusal     // the status that the caller gave to Answer.Abort
+	refused        *refusal     // the refusal from parsing, from checking the requestor's rights, or from selecting the clients
+	refusedIfEmpty *refusal     // NotConfigured for a link that is gone; sent only if the link has no ended bindings to report
 }
 
 // decideEnding returns the status in the last message of an answer, or nil if that message has none. The last message is a LEASEQUERY-DONE if

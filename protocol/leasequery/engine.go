@@ -35,7 +35,7 @@ type Engine struct {
 
 	shared     sharedMessages
 	dispatcher dispatcher
-	errPartial error // for a query over UDP that finds nothing in a partial view; made once, because there may be many
+	errPartial error // returned if a UDP query finds nothing in a partial view; allocated once, because this can happen often
 }
 
 // New returns an Engine that answers leasequeries with data from the given State.
@@ -57,7 +57,7 @@ func (e *Engine) ServerIDIPv4(local netip.Addr) netip.Addr {
 	return cmp.Or(e.config.ServerIDIPv4, local)
 }
 
-// checkQuery returns a DiscardError if a message is no LEASEQUERY that this server must answer (RFC 5007 4.2.1).
+// checkQuery checks that m is a LEASEQUERY that this server must answer (RFC 5007 4.2.1). If not, it returns a DiscardError.
 func (e *Engine) checkQuery(m dhcpv6.Message) error {
 	if m.Type != dhcpv6.MessageLeasequery {
 		return &DiscardError{Reason: DiscardType}
@@ -84,7 +84,7 @@ func (e *Engine) checkIdentities(m dhcpv6.Message) error {
 	return nil
 }
 
-// maxDUID is the longest DUID, in octets (RFC 8415 11.1).
+// maxDUID is the maximum length of a DUID, in octets (RFC 8415 11.1).
 const maxDUID = 130
 
 // isForOtherServer reports whether a message is meant for another server.

@@ -11,12 +11,13 @@ import (
 // isEnd reports whether an entry is the record of a binding that has ended.
 func isEnd(e *binding.Entry) bool { return e.State != binding.Active }
 
-// hasRunOut reports whether the valid lifetime of a binding is over at the time.
+// hasRunOut reports whether the valid lifetime of a binding has expired at the given time.
 func hasRunOut(e *binding.Entry, at binding.Time) bool {
 	return binding.Remaining(e.Valid, e.LastTransaction, at) == 0
 }
 
-// isInForce reports whether a binding counts as a lease at the time: it has not ended, and is within its valid lifetime or its grace time.
+// isInForce reports whether a binding counts as a lease at the given time. The binding must not have ended. It must also be within its valid
+// lifetime or its grace time.
 func isInForce(e *binding.Entry, at binding.Time) bool {
 	return e.State == binding.Active && (binding.Remaining(e.Valid, e.LastTransaction, at) > 0 || at < e.GraceUntil)
 }
@@ -28,13 +29,13 @@ func keyOf(e *binding.Entry) binding.Key {
 // haveSameKey reports whether two entries have the same address or delegated prefix. a may be nil.
 func haveSameKey(a, b *binding.Entry) bool { return a != nil && keyOf(a) == keyOf(b) }
 
-// shareChain reports whether the relay chains of two entries are the same memory, or both empty. That is usual within a client, and much faster to
-// check than the octets.
+// shareChain reports whether the relay chains of two entries point to the same memory, or are both empty. This check is much faster than comparing
+// the octets. The entries of one client usually share their chain in this way.
 func shareChain(a, b *binding.Entry) bool {
 	return len(a.Chain) == len(b.Chain) && (len(a.Chain) == 0 || &a.Chain[0] == &b.Chain[0])
 }
 
-// haveOneChain reports whether all entries have the same relay chain, or all have none. That is so for nearly every client.
+// haveOneChain reports whether all entries have the same relay chain, which may be empty. This is true for nearly every client.
 func haveOneChain(entries []binding.Entry) bool {
 	for i := 1; i < len(entries); i++ {
 		if a, b := &entries[i-1], &entries[i]; !shareChain(a, b) && !bytes.Equal(a.Chain, b.Chain) {
@@ -44,7 +45,8 @@ func haveOneChain(entries []binding.Entry) bool {
 	return true
 }
 
-// pickNewer returns the entry with the newer transaction. At equal times it returns old, unless old has no relay chain. old may be nil.
+// pickNewer returns the entry with the newer last transaction. If the times are equal, it returns old if old has a relay chain, and otherwise e. If
+// old is nil, it returns e.
 func pickNewer(old, e *binding.Entry) *binding.Entry {
 	switch {
 	case old == nil || e.LastTransaction > old.LastTransaction:
@@ -63,7 +65,7 @@ func pickNewerOptions(old, e *binding.Entry) *binding.Entry {
 	return old
 }
 
-// sortKey is what the entries of a client are sorted by.
+// sortKey is the key by which the entries of a client are sorted.
 type sortKey struct {
 	kind   binding.Kind
 	prefix netip.Prefix

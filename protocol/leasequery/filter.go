@@ -11,10 +11,10 @@ import (
 // filter answers three questions about one binding: is it in force, may the requestor see it, and does it match the query?
 type filter struct {
 	view       leaseview.View
-	now        binding.Time // bindings are in force or not at this time
+	now        binding.Time // the time for which isInForce checks a binding
 	restrictor restrictor
 	sought     binding.Query
-	address    netip.Addr // of a query by address
+	address    netip.Addr // the address that a query by address asks for
 }
 
 func (f *filter) isInForce(e *binding.Entry) bool { return isInForce(e, f.now) }
@@ -69,8 +69,8 @@ func (f *filter) keepPermitted(c *binding.Client) {
 	c.Entries = kept
 }
 
-// findMatch returns the client's newest binding that is in force, matches the query, and is permitted; nil if there is none. isHidden is true if a
-// binding was passed over only because the requestor may not see it.
+// findMatch returns the client's newest binding that is in force, matches the query, and is visible to the requestor. It returns nil if there is no
+// such binding. isHidden is true if a binding was skipped only because the requestor may not see it.
 func (f *filter) findMatch(c *binding.Client) (newest *binding.Entry, isHidden bool) {
 	f.restrictor.forgetChain()
 	for i := range c.Entries {

@@ -23,10 +23,12 @@ type History interface {
 // defaultStaleness is the default of Config.MaxStaleness.
 const defaultStaleness = 10 * time.Second
 
-// isStale reports whether the node is cut off, or has not proved within Config.MaxStaleness that it is up to date.
+// isStale reports whether the node's state may be too old to use. This is the case if the node is cut off from the cluster. It is also the case if
+// the node has not proved within Config.MaxStaleness that it is up to date.
 //
-// For a subscription that catches up, any earlier proof is enough. Its requestor does not trust the base times yet. And if the subscription ended,
-// the requestor would have to begin again (RFC 7653 8.4.1), so that after an overload it might never finish.
+// If catchingUp is true, the node is stale only if it has never proved that it is up to date. There are two reasons. First, a requestor does not
+// rely on the base times while its subscription catches up. Second, ending the subscription would force the requestor to start again
+// (RFC 7653 8.4.1). After an overload, the requestor might then never finish catching up.
 func (e *Engine) isStale(catchingUp bool) bool {
 	bound := e.config.MaxStaleness
 	if bound <= 0 {
@@ -57,7 +59,8 @@ func clockOf(h History) binding.Time {
 	return v.Clock()
 }
 
-// readBaseTime returns the base time for a refusal that has no view. ok is false if the state has no history, or no entry yet.
+// readBaseTime returns the base time for a query that is refused without a view. ok is false if the state does not implement History, or has not
+// applied any log entry yet.
 func (e *Engine) readBaseTime() (at binding.Time, ok bool) {
 	if e.history == nil {
 		return 0, false

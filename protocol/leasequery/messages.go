@@ -10,7 +10,7 @@ import (
 type messages struct {
 	clientID    []byte // the requestor's DUID
 	serverDUID  []byte
-	status      *refusal // of the last message; nil if that had none, or is still to come
+	status      *refusal // the status in the final message; nil if that message has no status, or is not written yet
 	baseTime    binding.Time
 	hasBaseTime bool // whether each message has OPTION_LQ_BASE_TIME
 	started     bool // whether the LEASEQUERY-REPLY has been written
@@ -19,7 +19,7 @@ type messages struct {
 	header      [12]byte // memory for makeDataHeader
 }
 
-// begin copies from a query what its answer must repeat.
+// begin resets m for a new answer. It copies the transaction-id and the client-id of the query, because the answer must repeat them.
 func (m *messages) begin(query dhcpv6.Message) {
 	clientID, _ := query.Options.First(dhcpv6.OptionClientID)
 	*m = messages{id: query.TransactionID, clientID: append(m.clientID[:0], clientID...)}
@@ -28,7 +28,8 @@ func (m *messages) begin(query dhcpv6.Message) {
 // setBaseTime gives the next messages an OPTION_LQ_BASE_TIME with this value.
 func (m *messages) setBaseTime(at binding.Time) { m.baseTime, m.hasBaseTime = at, true }
 
-// appendNext appends the header of a message that is not the last: first of the LEASEQUERY-REPLY, then of a LEASEQUERY-DATA.
+// appendNext appends the header of the next message. The first call starts a LEASEQUERY-REPLY, and each later call starts a LEASEQUERY-DATA. For the
+// final message, use appendLast.
 func (m *messages) appendNext(dst []byte) []byte {
 	if m.started {
 		return m.appendBaseTime(dhcpv6.AppendHeader(dst, dhcpv6.MessageLeasequeryData, m.id))
@@ -40,8 +41,8 @@ func (m *messages) appendNext(dst []byte) []byte {
 // makeDataHeader returns the header of a LEASEQUERY-DATA. Call it only after the LEASEQUERY-REPLY.
 func (m *messages) makeDataHeader() []byte { return m.appendNext(m.header[:0]) }
 
-// appendLast appends the last message, and counts its status, which may be nil. The message is a LEASEQUERY-REPLY if it is also the first, and
-// otherwise a LEASEQUERY-DONE.
+// appendLast appends the final message with the given status, which may be nil. The message is a LEASEQUERY-DONE, or a LEASEQUERY-REPLY if no
+// message came before it. A status other than Success is counted in the metrics.
 func (m *messages) appendLast(dst []byte, status *refusal, metrics *Metrics) ([]byte, error) {
 	m.ended, m.status = true, status
 	if m.started {

@@ -22,12 +22,12 @@ type Metrics struct {
 type lost string
 
 const (
-	lostAtStart lost = "start-too-old"   // its start time is before the oldest change that is kept
-	lostAhead   lost = "start-ahead"     // its start time is in the future
-	lostMidway  lost = "pruned"          // changes that it had not received are no longer kept
-	lostLinks   lost = "links-redefined" // its link-address now selects other links
-	lostState   lost = "state-restored"  // the state is older than what it has received
-	lostSight   lost = "rights-changed"  // its requestor may now see other leases
+	lostAtStart lost = "start-too-old"   // the start time is before the oldest change that is kept
+	lostAhead   lost = "start-ahead"     // the start time is in the future
+	lostMidway  lost = "pruned"          // changes were deleted before the subscription had sent them
+	lostLinks   lost = "links-redefined" // the query's link-address now selects different links
+	lostState   lost = "state-restored"  // the node has gone back to an older state than the subscription has seen
+	lostSight   lost = "rights-changed"  // the requestor's rights have changed, so it may see different leases
 )
 
 // Names of the Prometheus metrics of answers and subscriptions.
@@ -69,7 +69,7 @@ func (m *Metrics) countDataMissing(why lost)   { m.missing.WithLabelValues(strin
 func (m *Metrics) countCatchUp()               { m.catchUps.Inc() }
 func (m *Metrics) countStatus(s dhcpv6.Status) { m.statuses.WithLabelValues(s.String()).Inc() }
 
-// countAnswers counts n answers to one type of query, and what they have sent together.
+// countAnswers adds n answers of one query type to the metrics. sent is the total of the clients and bindings in these answers.
 func (m *Metrics) countAnswers(q dhcpv6.QueryType, n int, sent counts) {
 	m.queries.WithLabelValues(typeLabel(q)).Add(float64(n))
 	m.countSent(sent)
@@ -89,7 +89,7 @@ func (m *Metrics) countSent(sent counts) {
 	m.bindings.Add(float64(sent.bindings))
 }
 
-// typeLabel returns a query type as a label of the metrics of answers; all unknown types share one.
+// typeLabel returns the metric label for a query type. All unknown types get the label "unknown".
 func typeLabel(q dhcpv6.QueryType) string {
 	if q >= dhcpv6.QueryByAddress && q <= dhcpv6.QueryByRemoteID {
 		return q.String()

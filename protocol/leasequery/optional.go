@@ -8,13 +8,14 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// optional has the further methods that a State may have. They cannot be added to that interface, because it is released. New looks for them once.
+// optional holds the optional features of a State. New detects them once, with type assertions. Their methods cannot be added to the State
+// interface, because that would break a released API.
 type optional struct {
 	source  partial.Source
-	history History      // nil: there are no subscriptions
-	prover  proof.Prover // nil: agents cannot be asked
-	// policyChanged returns when the cluster's policy last changed; 0 if the state does not know. A requestor that was away then may have had
-	// other rights, and no change of a binding reports that.
+	history History      // nil if the state does not support subscriptions
+	prover  proof.Prover // nil if the state cannot send requests to the agents
+	// policyChanged returns the time of the last change of the cluster's policy, or 0 if the state does not know it. A requestor's rights may have
+	// changed while the requestor was disconnected. The changes of bindings do not show this, so a subscription checks this time.
 	policyChanged func() binding.Time
 }
 
@@ -34,14 +35,14 @@ func (e *Engine) Source() partial.Source { return e.source }
 // Prover returns the state if it can ask the agents for a look, and otherwise nil. It is for the DHCPv4 side of this module.
 func (e *Engine) Prover() proof.Prover { return e.prover }
 
-// historyView is a view for subscriptions, with the further methods that it may have.
+// historyView holds a view for subscriptions, together with the optional interfaces that the view implements.
 type historyView struct {
 	binding.History                 // nil if there is no view
-	tracker         binding.Tracker // may be nil
-	links           linkFinder      // may be nil
+	tracker         binding.Tracker // nil if the view does not implement this interface
+	links           linkFinder      // nil if the view does not implement this interface
 }
 
-// linkFinder is a view that can find the link of a change without reading its client.
+// linkFinder is an optional interface of a view. It finds the link on which a change happened, without reading the changed client.
 type linkFinder interface {
 	LinkOf(binding.Mark) binding.LinkID
 	SelectEnded(dst []binding.LinkID, linkAddress netip.Addr) []binding.LinkID
@@ -65,7 +66,8 @@ func (v *historyView) release() {
 
 type reselectionDater interface{ Reselected() binding.Time }
 
-// findReselection returns when any link-address last gained or lost a link with clients; 0 if the view does not know.
+// findReselection returns the last time when any link-address began or stopped selecting a link that has clients. It returns 0 if the view does not
+// know this time.
 func findReselection(view binding.History) binding.Time {
 	if v, ok := view.(reselectionDater); ok {
 		return v.Reselected()

@@ -8,15 +8,15 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// query is what a LEASEQUERY asks for, copied out of the message.
+// query holds the parsed content of a LEASEQUERY. The values are copies, and do not point into the message.
 type query struct {
 	kind      dhcpv6.QueryType
 	link      netip.Addr
-	address   netip.Addr          // QueryByAddress
-	value     []byte              // QueryByClientID, QueryByRelayID, QueryByRemoteID
-	requested []dhcpv6.OptionCode // by the option request option inside OPTION_LQ_QUERY; sorted
+	address   netip.Addr          // the address to look for, with QueryByAddress
+	value     []byte              // the id to look for, with QueryByClientID, QueryByRelayID and QueryByRemoteID
+	requested []dhcpv6.OptionCode // the codes in the OPTION_ORO inside OPTION_LQ_QUERY; sorted
 	baseTime  bool                // whether OPTION_LQ_BASE_TIME was asked for
-	span      span                // of the times of change that are asked for
+	span      span                // the query's start time and end time, if it has them
 }
 
 // asks reports whether the leasequery asks for an option, by naming its code in OPTION_ORO.
@@ -25,8 +25,8 @@ func (q *query) asks(c dhcpv6.OptionCode) bool {
 	return asked
 }
 
-// parse reads a LEASEQUERY into q, and reuses the memory of q. If the query is wrong, it returns a refusal. q.baseTime is set even then, because
-// the refusal needs it.
+// parse reads a LEASEQUERY into q, and reuses the memory of q. It returns a refusal if the query is invalid. q.baseTime is set even for an invalid
+// query, because a refusal must also contain the base time if the query asks for it.
 func (q *query) parse(m dhcpv6.Message, over Transport) *refusal {
 	*q = query{value: q.value[:0], requested: q.requested[:0]}
 	if over == TCP {
@@ -64,14 +64,14 @@ func (q *query) parse(m dhcpv6.Message, over Transport) *refusal {
 	return checkVSS(m.Options, lq.Options)
 }
 
-// asksBaseTime reports whether a well-formed option request option names OPTION_LQ_BASE_TIME (RFC 7653 6.3.1).
+// asksBaseTime reports whether o contains a well-formed OPTION_ORO that requests OPTION_LQ_BASE_TIME (RFC 7653 6.3.1).
 func asksBaseTime(o dhcpv6.Options) bool {
 	v, ok := o.First(dhcpv6.OptionORO)
 	return ok && len(v)%2 == 0 && dhcpv6.ORO(v).Has(dhcpv6.OptionLQBaseTime)
 }
 
-// wantsBaseTime reports whether a LEASEQUERY that is refused before it is parsed asks for OPTION_LQ_BASE_TIME, in the message itself or
-// inside OPTION_LQ_QUERY.
+// wantsBaseTime reports whether a LEASEQUERY asks for OPTION_LQ_BASE_TIME. It looks both at the top level of the message and inside OPTION_LQ_QUERY.
+// It is used for queries that are refused before they are parsed.
 func wantsBaseTime(m dhcpv6.Message) bool {
 	if asksBaseTime(m.Options) {
 		return true
@@ -81,7 +81,8 @@ func wantsBaseTime(m dhcpv6.Message) bool {
 	return err == nil && asksBaseTime(lq.Options)
 }
 
-// parseRequested reads the option request option of the query, and checks that of the message.
+// parseRequested reads the OPTION_ORO in inner (the query-options) into q.requested. An OPTION_ORO in message (the top-level options) is only
+// checked for errors.
 func (q *query) parseRequested(message, inner dhcpv6.Options) *refusal {
 	for _, o := range []dhcpv6.Options{message, inner} {
 		if o.Count(dhcpv6.OptionORO) > 1 {
@@ -96,7 +97,8 @@ func (q *query) parseRequested(message, inner dhcpv6.Options) *refusal {
 	return nil
 }
 
-// parseSubject reads what the query looks for: exactly one option of the kind that its type needs.
+// parseSubject reads the address, client-id, relay-id or remote-id that the query looks for. The option with this value must appear exactly once in
+// o. A query by link-address needs no such option, but its link-address must not be the unspecified address.
 func (q *query) parseSubject(o dhcpv6.Options) *refusal {
 	var code dhcpv6.OptionCode
 	var name string
@@ -135,7 +137,8 @@ func (q *query) parseSubject(o dhcpv6.Options) *refusal {
 	return nil
 }
 
-// checkVSS refuses a query for any address space except the global one: the answer would put routes into the wrong VPN (RFC 6607 7).
+// checkVSS refuses a query whose OPTION_VSS names an address space other than the global address space. An answer to such a query would put routes
+// into the wrong VPN (RFC 6607 7).
 func checkVSS(levels ...dhcpv6.Options) *refusal {
 	for _, o := range levels {
 		for code, v := range o.All() {
@@ -153,7 +156,7 @@ func checkVSS(levels ...dhcpv6.Options) *refusal {
 	return nil
 }
 
-// appendSortedCodes appends the option codes in the value of an OPTION_ORO, sorted, and each only once.
+// appendSortedCodes decodes the value of an OPTION_ORO, and appends the option codes to dst. The result is sorted and has no duplicates.
 func appendSortedCodes(dst []dhcpv6.OptionCode, oro []byte) []dhcpv6.OptionCode {
 	for ; len(oro) >= 2; oro = oro[2:] {
 		dst = append(dst, dhcpv6.OptionCode(binary.BigEndian.Uint16(oro)))
@@ -162,7 +165,8 @@ func appendSortedCodes(dst []dhcpv6.OptionCode, oro []byte) []dhcpv6.OptionCode 
 	return slices.Compact(dst)
 }
 
-// parseActive reads an ACTIVELEASEQUERY. It is like a LEASEQUERY, or has no OPTION_LQ_QUERY, and then asks for everything.
+// parseActive parses an ACTIVELEASEQUERY. A message with OPTION_LQ_QUERY is parsed like a LEASEQUERY. A message without that option asks for all
+// clients. A message with OPTION_LQ_END_TIME is refused.
 func parseActive(m dhcpv6.Message) (q query, r *refusal) {
 	if m.Options.Count(dhcpv6.OptionLQQuery) > 0 {
 		r = q.parse(m, TCP)
@@ -175,7 +179,7 @@ func parseActive(m dhcpv6.Message) (q query, r *refusal) {
 	return q, r
 }
 
-// parseEverything reads an ACTIVELEASEQUERY without OPTION_LQ_QUERY.
+// parseEverything parses an ACTIVELEASEQUERY that has no OPTION_LQ_QUERY. Such a message asks for all clients.
 func (q *query) parseEverything(o dhcpv6.Options) *refusal {
 	q.link = netip.IPv6Unspecified()
 	if r := q.parseRequested(nil, o); r != nil {

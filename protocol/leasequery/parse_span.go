@@ -7,7 +7,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// span is the time range that a query asks for (RFC 7653 6.3.2, 6.3.3): seconds since 2000, modulo 2^32, both ends included.
+// span is the time range that a query asks for (RFC 7653 6.3.2, 6.3.3). The range includes its start time and its end time. Both are in seconds
+// since the year 2000, modulo 2^32.
 type span struct {
 	start, end       uint32
 	hasStart, hasEnd bool
@@ -15,7 +16,8 @@ type span struct {
 
 func (s *span) isSet() bool { return s.hasStart || s.hasEnd }
 
-// parseTimes reads OPTION_LQ_START_TIME and OPTION_LQ_END_TIME, which mean the same at both levels.
+// parseTimes reads OPTION_LQ_START_TIME and OPTION_LQ_END_TIME. Each option may be at the top level of the message or inside OPTION_LQ_QUERY. The
+// meaning is the same in both places.
 func (s *span) parseTimes(message, inner dhcpv6.Options) (r *refusal) {
 	if s.start, s.hasStart, r = parseTime(dhcpv6.OptionLQStartTime, message, inner); r != nil {
 		return r
@@ -48,20 +50,21 @@ func parseTime(code dhcpv6.OptionCode, message, inner dhcpv6.Options) (at uint32
 	return uint32(t), true, nil
 }
 
-// timeNear converts a time from a query into cluster time. The 32 bits wrap around (RFC 7653 6.3.1), so it takes the value nearest to the clock.
+// timeNear converts a 32-bit time from a query into cluster time. The 32-bit value wraps around (RFC 7653 6.3.1), so it can stand for several times.
+// timeNear returns the time that is nearest to clock.
 func timeNear(absolute uint32, clock binding.Time) binding.Time {
 	return binding.Time(clock.Seconds()+int64(int32(absolute-clock.BaseTime()))) * 1000
 }
 
-// changes is a range of numbers of changes, both ends included.
+// changes is a range of change numbers. The range includes both from and to.
 type changes struct{ from, to uint64 }
 
-// allChanges holds every change.
+// allChanges is the range that includes every change.
 var allChanges = changes{0, math.MaxUint64}
 
 func (c changes) has(n uint64) bool { return c.from <= n && n <= c.to }
 
-// toChanges returns the range of changes that were made in the time that the query asks for.
+// toChanges converts the time range into the range of change numbers that belong to this time.
 func (s *span) toChanges(clock binding.Time) changes {
 	c := allChanges
 	if s.hasStart {

@@ -6,13 +6,14 @@ import (
 	"github.com/leasehold/leasehold/internal/certificate"
 )
 
-// named is the entry for a certificate name: its stanza, and the stanza's index in the policy.
+// named holds the policy entry that a certificate name belongs to. place is the index of that entry in the policy.
 type named struct {
 	requestor *Requestor
 	place     int
 }
 
-// addNames indexes a stanza by its certificate names. The error wraps ErrPolicy.
+// addNames adds the certificate names of the policy entry r to p.names. place is the index of r in the policy. If a name is empty or already in use,
+// the error wraps ErrPolicy.
 func (p *Policy) addNames(place int, r *Requestor) error {
 	for _, name := range r.Names {
 		folded := certificate.Fold(name)

@@ -2,7 +2,8 @@ package leasequery
 
 import "github.com/leasehold/leasehold/fsm/binding"
 
-// report is what is sent about one client, or about its bindings with one relay chain. It is the content of OPTION_CLIENT_DATA (RFC 5007 4.1.2.2).
+// report holds the data to send about one client in OPTION_CLIENT_DATA (RFC 5007 4.1.2.2). If the client is divided by relay chain (see parts), each
+// part gets its own report.
 type report struct {
 	duid            []byte
 	entries         []binding.Entry
@@ -10,7 +11,7 @@ type report struct {
 	allEnded        bool  // whether all chosen entries are sent with lifetimes of 0
 	lastTransaction binding.Time
 	chain           binding.Chain // for the relay data; may be empty
-	options         []byte        // of the client; may be empty
+	options         []byte        // the client's options; may be empty
 }
 
 // begin makes r an empty report about the current part of a client.
@@ -19,7 +20,7 @@ func (r *report) begin(p *parts) {
 	r.chosen, r.allEnded = r.chosen[:0], false
 }
 
-// add chooses the entry with the index i.
+// add adds r.entries[i] to the entries to send, and updates r.lastTransaction.
 func (r *report) add(i int) {
 	if at := r.entries[i].LastTransaction; len(r.chosen) == 0 || at > r.lastTransaction {
 		r.lastTransaction = at
@@ -27,7 +28,8 @@ func (r *report) add(i int) {
 	r.chosen = append(r.chosen, i)
 }
 
-// setChainAndOptions takes the relay chain from the entry match, and the client's options from the entry withOptions. Either may be nil.
+// setChainAndOptions sets the report's relay chain and client options. The chain comes from the entry match, and the options come from the entry
+// withOptions. Either entry may be nil.
 func (r *report) setChainAndOptions(f *filter, match, withOptions *binding.Entry) {
 	r.chain, r.options = nil, nil
 	if withOptions != nil {
@@ -43,7 +45,8 @@ func (r *report) setChainAndOptions(f *filter, match, withOptions *binding.Entry
 	r.chain = match.Chain
 }
 
-// findNewestLike returns the newest chosen end if match is an end, and otherwise the newest binding in force.
+// findNewestLike returns the newest entry that is in the same state as match. If match is an ended binding, it searches the ended bindings that were
+// chosen for the report. Otherwise it searches the bindings in force.
 func (r *report) findNewestLike(f *filter, match *binding.Entry) *binding.Entry {
 	if isEnd(match) {
 		for _, i := range r.chosen {

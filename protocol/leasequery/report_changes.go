@@ -9,12 +9,12 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// changeReporter makes reports that also have ends, with lifetimes of 0. Subscriptions and queries for a span of time use it. RFC 7653 section 7
-// does not say which entries to send; DESIGN.md has the reasons for these rules.
+// changeReporter makes the reports for subscriptions, and for queries with a start time or an end time. These reports also contain ended bindings,
+// which are sent with lifetimes of 0. RFC 7653 section 7 does not say which entries to send. DESIGN.md explains the rules that are used here.
 type changeReporter struct {
 	filter         *filter
 	isSubscription bool
-	lastChange     uint64 // the last change before the query's end time; allChanges.to if it has none
+	lastChange     uint64 // the highest change number within the query's end time; allChanges.to without an end time
 	holders        *holders
 
 	// About the current client.
@@ -25,13 +25,14 @@ type changeReporter struct {
 	report       report
 }
 
-// scope limits the reports about a link that the query no longer selects. The zero value limits nothing.
+// scope limits which entries of a client are reported. It is needed for clients on a link that the query no longer selects. The zero value sets no
+// limit.
 type scope struct {
 	onlyEnds    bool
-	linkAddress netip.Addr // if set, only the ends with this link-address in their relay chain match the query
+	linkAddress netip.Addr // if set, only ended bindings with this link-address in their relay chain match the query
 }
 
-// includesEnd reports whether an end is within the scope.
+// includesEnd reports whether the ended binding e is within the scope.
 func (s *scope) includesEnd(e *binding.Entry) bool {
 	if !s.linkAddress.IsValid() {
 		return true
@@ -47,17 +48,19 @@ func (c *changeReporter) beginClient(client *binding.Client, s scope) {
 	c.report.allEnded = false
 }
 
-// due says which entries belong into one report, by the numbers of their changes.
+// due says which entries belong in the current report. It selects the entries by their change numbers.
 type due struct {
-	leasesUpTo uint64  // bindings in force that changed later get a later report
-	ends       changes // the ends for this report
-	allEnds    changes // those, and the ends for later reports
+	leasesUpTo uint64  // bindings in force with a higher change number wait for a later report
+	ends       changes // the range of the ended bindings for this report
+	allEnds    changes // the range of the ended bindings for this report and for all later reports
 }
 
-// choose makes the report about the current part. It returns false if there is nothing to send.
+// choose fills c.report with the entries to send from the current part of the client. It returns false if there is nothing to send.
 //
-// If a binding in force matches the query, the report has the bindings in force and the ends. If only an end matches, it has only ends. The
-// requestor then keeps the client's other leases until they run out.
+// If a binding in force matches the query, the report contains both bindings in force and ended bindings.
+//
+// If only ended bindings match the query, the report contains only ended bindings. In that case the requestor keeps the client's other leases until
+// their lifetimes expire.
 func (c *changeReporter) choose(d due) bool {
 	c.report.begin(&c.parts)
 	switch m := c.findMatches(d); {
@@ -71,12 +74,12 @@ func (c *changeReporter) choose(d due) bool {
 	return len(c.report.chosen) > 0
 }
 
-// partMatches says which kinds of entries in a part match the query. A nil entry means that none of its kind does.
+// partMatches describes which entries in one part of a client match the query. A pointer field is nil if no such entry matches.
 type partMatches struct {
 	inForce  bool
-	runOut   *binding.Entry // a binding whose lifetime is over, and which has no end yet
-	end      *binding.Entry // the newest end for this report
-	laterEnd *binding.Entry // the newest end for a later report
+	runOut   *binding.Entry // a binding that has expired, but is not yet recorded as ended
+	end      *binding.Entry // the newest ended binding that belongs in this report
+	laterEnd *binding.Entry // the newest ended binding that belongs in a later report
 }
 
 func (c *changeReporter) findMatches(d due) (m partMatches) {
@@ -104,7 +107,8 @@ func (c *changeReporter) findMatches(d due) (m partMatches) {
 	return m
 }
 
-// chooseLeasesAndEnds chooses the bindings in force and the ends that are due. If no binding in force gives the relay chain, fallback does.
+// chooseLeasesAndEnds fills the report with the bindings in force and the ended bindings that d selects. The report's relay chain comes from the
+// newest binding in force that matches the query. If there is no such binding, the chain comes from fallback.
 func (c *changeReporter) chooseLeasesAndEnds(d due, fallback *binding.Entry) {
 	f := c.filter
 	var match, withOptions, lastInForce *binding.Entry
@@ -129,7 +133,8 @@ func (c *changeReporter) chooseLeasesAndEnds(d due, fallback *binding.Entry) {
 	c.report.setChainAndOptions(f, cmp.Or(match, fallback), withOptions)
 }
 
-// chooseEnds chooses the ends in a range of changes. match is an end that matches the query.
+// chooseEnds fills the report with the ended bindings whose change numbers are in the given range. match is an ended binding that matches the query.
+// It provides the report's relay chain, client options and last transaction time.
 func (c *changeReporter) chooseEnds(ends changes, match *binding.Entry) {
 	hasLeft := c.hasLeftRelay()
 	var lastInForce *binding.Entry
@@ -149,7 +154,8 @@ func (c *changeReporter) chooseEnds(ends changes, match *binding.Entry) {
 	c.report.setChainAndOptions(c.filter, match, match)
 }
 
-// hasLeftRelay reports whether the query is by relay, and the client now has a lease behind another relay.
+// hasLeftRelay reports whether the client now has a lease through a different relay than the query asks for. It is always false unless the query is
+// by relay-id or by remote-id.
 func (c *changeReporter) hasLeftRelay() bool {
 	f := c.filter
 	return f.isByRelay() && slices.ContainsFunc(c.parts.client.Entries, func(e binding.Entry) bool {
@@ -157,7 +163,8 @@ func (c *changeReporter) hasLeftRelay() bool {
 	})
 }
 
-// addOnce adds an entry to the report, unless the report already has its address or prefix. One address can have several ends.
+// addOnce adds the entry with the index i to the report, unless the report already has the same address or prefix. The check is needed because a
+// client can have several ended bindings for one address.
 func (c *changeReporter) addOnce(i int) {
 	r := &c.report
 	e, n := &r.entries[i], len(r.chosen)

@@ -2,7 +2,7 @@ package leasequery
 
 import "github.com/leasehold/leasehold/fsm/binding"
 
-// leaseReporter makes the reports of an ordinary answer, which has only bindings in force.
+// leaseReporter makes the reports for a query without a start time or an end time. These reports contain only bindings in force.
 type leaseReporter struct {
 	over      Transport
 	relayData bool // whether the requestor gets relay data
@@ -17,8 +17,8 @@ func (l *leaseReporter) begin(over Transport, relayData bool) {
 	l.parts.skipRest()
 }
 
-// next returns the next report about the selected clients, or nil if the answer must end. outdated is true if it must end early, because the node
-// cannot say whether a lease was renewed.
+// next returns the next report about the selected clients, or nil if the answer must end. outdated is true if the answer must end early. This
+// happens when a lease may have been renewed, but the node is not up to date and so cannot check.
 func (l *leaseReporter) next(s *selection, clock *clock) (_ *report, outdated bool) {
 	f := &s.filter
 	for {
@@ -46,7 +46,8 @@ func (l *leaseReporter) nextPart(f *filter) {
 	}
 }
 
-// beginClient goes to the first part of a client. The client is divided only if one relay chain would be wrong for some of its bindings.
+// beginClient prepares l.parts for a new client, and goes to the first part. The client is divided into several parts only if a single relay chain
+// would be wrong for some of the client's bindings.
 func (l *leaseReporter) beginClient(f *filter, c *binding.Client) {
 	if l.renewals.areNeeded(f.now) {
 		l.renewals.renewClient(f, c)
@@ -65,8 +66,8 @@ func (l *leaseReporter) beginClient(f *filter, c *binding.Client) {
 	}
 }
 
-// chooseBindings makes the report about the current part: all its bindings in force that the requestor may see. It returns false if none of them
-// matches the query.
+// chooseBindings fills the report from the current part of the client. It adds every binding in force that the requestor may see. It returns false
+// if none of these bindings matches the query.
 func (l *leaseReporter) chooseBindings(f *filter) bool {
 	r := &l.report
 	r.begin(&l.parts)

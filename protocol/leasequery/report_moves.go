@@ -8,17 +8,18 @@ import (
 	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
-// An end must not be sent if its address or prefix is still leased, and the requestor gets that lease too. The lease may be sent before the end,
-// or much later. In both cases the address would seem to be free.
+// An ended binding must not be sent if its address or prefix is still leased, and the requestor also gets that lease. The lease may be sent before
+// the ended binding, or much later. In both cases the address would seem to be free.
 
-// isStillLeased reports whether an end must be left out, because its address or prefix is still leased. lastInForce is the last binding in force that
-// comes before the end in the current part.
+// isStillLeased reports whether the address or prefix of an ended binding is still leased. If so, the ended binding must not be sent. lastInForce is
+// the nearest binding in force that comes before the ended binding in the current part, or nil.
 func (c *changeReporter) isStillLeased(end, lastInForce *binding.Entry) bool {
 	inSamePart := haveSameKey(lastInForce, end) || (c.hasTemporary && c.filter.findInForce(c.parts.entries, end) >= 0)
 	return inSamePart || c.isLeasedToOtherHolder(end) || c.isLeasedInOtherPart(end)
 }
 
-// isLeasedInOtherPart reports whether the client still has the lease, on the same link but with another relay chain.
+// isLeasedInOtherPart reports whether the client still leases the address or prefix of an ended binding through another relay chain. It checks only
+// the same link.
 func (c *changeReporter) isLeasedInOtherPart(end *binding.Entry) bool {
 	p := &c.parts
 	if !p.isDivided {
@@ -39,11 +40,11 @@ func (c *changeReporter) isLeasedInOtherPart(end *binding.Entry) bool {
 	return c.chains.find(p.chainAt(i)).isSent
 }
 
-// isLeasedToOtherHolder reports whether the lease goes on outside the current client's entries. There are two cases:
+// isLeasedToOtherHolder reports whether the address or prefix of an ended binding is now leased elsewhere. There are two cases:
 //
-//   - The same client has it on another link.
-//   - Another client has it, and changed after the query's end time. Such a query fills a gap of a subscription, which may already have sent that
-//     client.
+//   - The same client has the lease on another link.
+//   - Another client has the lease, and that client changed after the query's end time. A requestor uses a query with an end time to fill a gap
+//     in a subscription. The subscription may already have sent the other client's lease.
 func (c *changeReporter) isLeasedToOtherHolder(end *binding.Entry) bool {
 	f, client := c.filter, c.parts.client
 	if !c.mayHaveOtherHolder(end) {
@@ -72,7 +73,8 @@ func (c *changeReporter) isLeasedToOtherHolder(end *binding.Entry) bool {
 
 func (c *changeReporter) hasEndTime() bool { return c.lastChange != allChanges.to }
 
-// mayHaveOtherHolder is a quick first check for isLeasedToOtherHolder. It reads no client, because a client may have thousands of entries.
+// mayHaveOtherHolder is a quick first check for isLeasedToOtherHolder. If it returns false, the full check is not needed. It avoids reading a
+// client, because a client may have thousands of entries.
 func (c *changeReporter) mayHaveOtherHolder(end *binding.Entry) bool {
 	view, link := c.filter.view, c.parts.client.Link
 	if end.Kind == binding.PD {
@@ -83,8 +85,8 @@ func (c *changeReporter) mayHaveOtherHolder(end *binding.Entry) bool {
 	return ok && (on != link || c.hasEndTime())
 }
 
-// walkHolders begins a walk over the clients that have the address or prefix of an entry. q may limit the links, or add ends. The walk may leave
-// out the other entries of these clients.
+// walkHolders begins a walk over the clients that have the address or prefix of e. The caller can set q.Links to limit the links, and q.Ended to
+// include ended bindings. The walk may leave out a client's entries for other addresses and prefixes.
 func (c *changeReporter) walkHolders(e *binding.Entry, q binding.Query) *leaseview.Walk {
 	if c.holders == nil {
 		c.holders = new(holders)
@@ -95,20 +97,21 @@ func (c *changeReporter) walkHolders(e *binding.Entry, q binding.Query) *leasevi
 	return &c.holders.byAddress
 }
 
-// holders looks up other clients than the current one. It remembers the last client that it has read whole, because that client may be needed for
-// thousands of ends. It is valid for one view.
+// holders looks up which other clients have an address or prefix. It caches the last client that it has read completely, because thousands of ended
+// bindings may lead to the same client. The cache is valid for only one view.
 type holders struct {
 	byAddress leaseview.Walk
 
 	whole    leaseview.Walk
-	link     [1]binding.LinkID // of the remembered client; 0 if there is none
+	link     [1]binding.LinkID // the link of the cached client; 0 if no client is cached
 	duid     []byte
-	now      binding.Time // the time of the filter when the client was read
+	now      binding.Time // filter.now at the moment when the cached client was read
 	defaults defaultChains
 	chains   chainSummaries
 }
 
-// summarizeChain returns the summary for the relay chain under which a client's entry is sent.
+// summarizeChain returns the chainSummary for the relay chain with which the entry e is sent. It reads all entries of the client c, unless that
+// client is already cached.
 func (h *holders) summarizeChain(f *filter, c *binding.Client, e *binding.Entry) *chainSummary {
 	if h.link[0] != c.Link || !bytes.Equal(h.duid, c.DUID) || h.now != f.now {
 		h.link[0], h.now = c.Link, f.now
@@ -122,17 +125,18 @@ func (h *holders) summarizeChain(f *filter, c *binding.Client, e *binding.Entry)
 	return h.chains.find(h.defaults.chainOf(e))
 }
 
-// chainSummary describes those entries of a client that are sent under one relay chain.
+// chainSummary describes a group of a client's entries that are all sent with the same relay chain.
 type chainSummary struct {
 	chain        binding.Chain
 	newestChange uint64
-	isSent       bool // whether a subscription with the same query gets their bindings in force
+	isSent       bool // whether a subscription with the same query would send the group's bindings in force
 }
 
 // chainSummaries has a summary for each relay chain of one client.
 type chainSummaries []chainSummary
 
-// summarize replaces s by the summaries of a client's entries. The requestor must be permitted to see them all.
+// summarize fills s with one summary for each relay chain in a client's entries. The caller must first remove the entries that the requestor may not
+// see.
 func (s *chainSummaries) summarize(f *filter, defaults *defaultChains, entries []binding.Entry) {
 	*s = (*s)[:0]
 	var c *chainSummary

@@ -12,28 +12,28 @@ import (
 // old bindings. Relays make routes from relay data, so it has to describe exactly the bindings beside it. Therefore a client's bindings are
 // sent in parts: each part has the bindings with one relay chain, which must be the same in all octets.
 
-// parts divides the entries of a client by their relay chains, and goes through these parts one by one.
+// parts divides the entries of a client into parts, and iterates over the parts. A part is a group of entries with the same relay chain.
 type parts struct {
 	client    *binding.Client
-	entries   []binding.Entry // of the current part, in the client's order
-	chain     binding.Chain   // of the current part; not set by takeWhole
+	entries   []binding.Entry // the entries of the current part, in the same order as in the client
+	chain     binding.Chain   // the relay chain of the current part; not set by takeWhole
 	isDivided bool            // false if the whole client is one part
 	defaults  defaultChains
 
-	order  []int           // indexes of the client's entries, part by part
-	rest   int             // where in order the next part begins
+	order  []int           // indexes of the client's entries, grouped by part
+	rest   int             // the index in p.order at which the next part begins
 	first  []int           // for each entry of the client, the index of the first entry of its part
-	memory []binding.Entry // for entries
+	memory []binding.Entry // reusable buffer for p.entries
 }
 
-// takeWhole makes all entries of a client one part.
+// takeWhole puts all entries of a client into a single part, which becomes the current part.
 func (p *parts) takeWhole(c *binding.Client) {
 	p.client, p.entries = c, c.Entries
 	p.isDivided = false
 	p.skipRest()
 }
 
-// takePartOf makes the part with the given entry the current and only one.
+// takePartOf sets the current part to the part that contains the given entry. The client's other parts are skipped.
 func (p *parts) takePartOf(f *filter, c *binding.Client, entry *binding.Entry) {
 	p.takeWhole(c)
 	if haveOneChain(c.Entries) {
@@ -50,7 +50,7 @@ func (p *parts) takePartOf(f *filter, c *binding.Client, entry *binding.Entry) {
 	p.entries = p.memory
 }
 
-// divide makes parts of the entries for which keep returns true, and goes to the first part.
+// divide groups the client's entries into parts by relay chain, and goes to the first part. It leaves out the entries for which keep returns false.
 func (p *parts) divide(f *filter, c *binding.Client, keep func(*binding.Entry) bool) {
 	p.client, p.entries = c, nil
 	p.isDivided, p.defaults = true, findDefaultChains(f, c.Entries)
@@ -61,7 +61,8 @@ func (p *parts) divide(f *filter, c *binding.Client, keep func(*binding.Entry) b
 	p.divideRest(keep)
 }
 
-// divideRest is like divide, for the entries of the current part and of the later parts. keep may change an entry.
+// divideRest regroups the entries of the current part and of all later parts, and goes to the first new part. It leaves out the entries for which
+// keep returns false. keep is allowed to modify an entry.
 func (p *parts) divideRest(keep func(*binding.Entry) bool) {
 	kept := p.order[:0]
 	for _, i := range p.order[p.rest-len(p.entries):] {
@@ -106,22 +107,23 @@ func (p *parts) next() bool {
 	return true
 }
 
-// firstOfCurrent returns the index, in the client, of the first entry of the current part. Call it only after divide.
+// firstOfCurrent returns the index in p.client.Entries of the current part's first entry. Call it only after divide.
 func (p *parts) firstOfCurrent() int { return p.order[p.rest-len(p.entries)] }
 
-// chainAt returns the relay chain under which the client's entry with the index i is sent.
+// chainAt returns the relay chain with which p.client.Entries[i] is sent.
 func (p *parts) chainAt(i int) binding.Chain { return p.defaults.chainOf(&p.client.Entries[i]) }
 
-// forget drops all pointers into the view, and keeps the memory.
+// forget clears all pointers into the view, and keeps the buffers for reuse.
 func (p *parts) forget() {
 	clear(p.memory[:cap(p.memory)])
 	*p = parts{memory: p.memory, order: p.order[:0], first: p.first}
 }
 
-// defaultChains has the relay chains for those entries of a client that have none of their own. A source may send the chain with only some bindings.
+// defaultChains holds the relay chains to use for entries that have no relay chain of their own. Such entries exist because a source of leases may
+// send the chain with only some of a client's bindings.
 type defaultChains struct{ forActive, forEnds binding.Chain }
 
-// chainOf returns the relay chain under which an entry is sent.
+// chainOf returns the relay chain with which an entry is sent. This is the entry's own chain, or the default chain if the entry has none.
 func (d *defaultChains) chainOf(e *binding.Entry) binding.Chain {
 	switch {
 	case len(e.Chain) > 0:
@@ -132,8 +134,11 @@ func (d *defaultChains) chainOf(e *binding.Entry) binding.Chain {
 	return d.forActive
 }
 
-// findDefaultChains returns the default chains of a client with these entries. The default is the client's only chain. A client with several has
-// none. In a query by relay, a chain that matches the query is preferred, because an entry may have been sent with that chain before.
+// findDefaultChains chooses the relay chains to use for a client's entries that have no chain of their own. Normally the client has one chain (see
+// findOnlyChain), and that chain is the default. If the bindings in force have several different chains, there is no default.
+//
+// Queries by relay-id or remote-id are an exception. They prefer a chain that matches the query, because an entry may have been sent with that chain
+// before. If the bindings in force have several chains, this exception applies only to ended bindings.
 func findDefaultChains(f *filter, entries []binding.Entry) defaultChains {
 	only, hasSeveral := findOnlyChain(f, entries)
 	if only == nil {
@@ -155,8 +160,8 @@ func findDefaultChains(f *filter, entries []binding.Entry) defaultChains {
 	return defaultChains{}
 }
 
-// findOnlyChain returns an entry with a relay chain: the first in force, or else the one that changed last. hasSeveral is true if the bindings in
-// force have different chains.
+// findOnlyChain returns the entry that provides the client's relay chain, or nil. It ignores entries without a chain. It chooses the first binding
+// in force. If no binding is in force, it chooses the entry that changed last. hasSeveral is true if the bindings in force have different chains.
 func findOnlyChain(f *filter, entries []binding.Entry) (_ *binding.Entry, hasSeveral bool) {
 	var inForce, ended *binding.Entry
 	for i := range entries {

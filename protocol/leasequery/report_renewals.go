@@ -7,8 +7,9 @@ import (
 	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
-// renewals reads a client again if one of its leases runs out during the answer. A requestor may read for minutes. By then the lease may have been
-// renewed, and the answer's old view would leave it out.
+// renewals finds leases that were renewed while an answer is being sent. A requestor may take minutes to read an answer. During that time, a lease
+// may expire in the answer's old view, although the client has renewed it. The answer would then leave the lease out. So a client with an expired
+// lease is read again from the newest state.
 type renewals struct {
 	engine   *Engine        // nil if the answer uses only its view
 	taken    binding.Time   // the time of the answer's view
@@ -16,27 +17,28 @@ type renewals struct {
 	newest   binding.Client // memory for readNewest
 }
 
-// begin lets an answer read the newest state, if the engine has one.
+// begin enables the check for renewals, if the engine's state implements History. taken is the time of the answer's view.
 func (r *renewals) begin(e *Engine, taken binding.Time) {
 	if e.history != nil {
 		r.engine, r.taken = e, taken
 	}
 }
 
-// areNeeded reports whether the answer has lasted so long that renewals matter.
+// areNeeded reports whether the answer's view is so old that expired leases must be checked for renewals.
 func (r *renewals) areNeeded(now binding.Time) bool {
 	return r.engine != nil && now > r.taken+leaseview.FreshFor
 }
 
-// renewClient replaces the entries of a client by its newest ones, if a lease has run out.
+// renewClient replaces c.Entries by the client's entries in the newest state. It does so only if one of the client's leases has expired since the
+// view was taken.
 func (r *renewals) renewClient(f *filter, c *binding.Client) {
 	if newest := r.readNewest(f, c, c.Entries); newest != nil {
 		c.Entries = append(c.Entries[:0], newest...)
 	}
 }
 
-// renewParts renews the current part of a client and the later parts, if a lease in the current part has run out. It divides them again, because a
-// renewal may have come through another relay.
+// renewParts updates the client's current part and later parts from the newest state. It does so only if a lease in the current part has expired.
+// The entries are then divided into parts again, because a renewal may have come through another relay.
 func (r *renewals) renewParts(f *filter, p *parts) {
 	newest := r.readNewest(f, p.client, p.entries)
 	if newest == nil {
@@ -52,8 +54,8 @@ func (r *renewals) renewParts(f *filter, p *parts) {
 	})
 }
 
-// readNewest returns the client's entries in the node's newest state, if one of the old entries has run out since the view was taken. Otherwise,
-// or if the client is gone, it returns nil.
+// readNewest returns the client's entries in the node's newest state. It returns nil if no entry in old has expired since the view was taken, or if
+// the client no longer exists. If the node is not up to date, it sets r.outdated and returns nil.
 func (r *renewals) readNewest(f *filter, c *binding.Client, old []binding.Entry) []binding.Entry {
 	runsOutSince := func(e binding.Entry) bool { return isInForce(&e, r.taken) && hasRunOut(&e, f.now) }
 	if !slices.ContainsFunc(old, runsOutSince) {

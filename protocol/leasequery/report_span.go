@@ -7,28 +7,30 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// spanReporter makes the reports of a query with a start time or an end time. It reports the clients that have changed in that span of time.
+// spanReporter makes the reports for a query with a start time or an end time. It reports the clients that have changed in that span of time.
 //
-// When an address has moved to another client, the end of the old lease must be sent before the new lease. So there are two passes over the
-// clients: the first has those that have lost an address to another client, and the second has the rest.
+// When an address has moved to another client, the ended binding must be sent before the new lease. So the reporter makes two passes over the
+// clients. The first pass reports the clients that have lost an address to another client. The second pass reports the rest.
 type spanReporter struct {
 	changeReporter
 	engine       *Engine
 	span         changes
 	relayData    bool // whether the requestor gets relay data
 	isSecondPass bool
-	hasArrival   []bool         // for each part of the client, at the index of its first entry: see findArrivals
+	hasArrival   []bool         // whether a lease has moved into a part (see findArrivals); indexed by the part's first entry
 	newest       binding.Client // memory for renewLease
 }
 
-// newSpanReporter sets the time of f to that of its view, so that both passes find the same bindings in force.
+// newSpanReporter returns a reporter for the given span of time. It also sets f.now to the time of the view, so that both passes over the clients
+// find the same bindings in force.
 func newSpanReporter(e *Engine, f *filter, asked span, relayData bool) *spanReporter {
 	f.now = f.view.Clock()
 	span := asked.toChanges(f.now)
 	return &spanReporter{changeReporter: changeReporter{filter: f, lastChange: span.to}, engine: e, span: span, relayData: relayData}
 }
 
-// next returns the next report about the selected clients. Its results are as those of leaseReporter.next.
+// next returns the next report about the selected clients, or nil if the answer must end. outdated is true if the answer must end early. This
+// happens when a lease may have been renewed, but the node is not up to date and so cannot check.
 func (s *spanReporter) next(clients *selection, clock *clock) (_ *report, outdated bool) {
 	for {
 		now := clock.tick()
@@ -48,7 +50,8 @@ func (s *spanReporter) next(clients *selection, clock *clock) (_ *report, outdat
 	}
 }
 
-// nextClient goes to the first part of the next client. It returns false after the second pass.
+// nextClient goes to the first part of the next client. After the last client of the first pass, it starts the second pass. It returns false when
+// the second pass is complete.
 func (s *spanReporter) nextClient(clients *selection) bool {
 	c := clients.next()
 	if c == nil && !s.isSecondPass {
@@ -74,7 +77,7 @@ func (s *spanReporter) hasReport(c *binding.Client) bool {
 	return true
 }
 
-// divide divides a client into parts, and goes to the first.
+// divide groups a client's entries into parts by relay chain, and goes to the first part.
 func (s *spanReporter) divide(c *binding.Client, scope scope) {
 	s.beginClient(c, scope)
 	if haveOneChain(c.Entries) {
@@ -85,8 +88,8 @@ func (s *spanReporter) divide(c *binding.Client, scope scope) {
 	s.findArrivals(c.Entries)
 }
 
-// findArrivals marks the parts into which a lease has moved from another relay chain during the span. The end at the old chain is not sent, so the
-// new part must be.
+// findArrivals fills s.hasArrival. An arrival is a lease that has moved into a part from another relay chain during the span of time. A part with an
+// arrival must be sent, because the ended binding with the old chain is not sent.
 func (s *spanReporter) findArrivals(entries []binding.Entry) {
 	s.hasArrival = append(s.hasArrival[:0], make([]bool, len(entries))...)
 	for i := range entries {
@@ -98,12 +101,14 @@ func (s *spanReporter) findArrivals(entries []binding.Entry) {
 	}
 }
 
-// chooseChanged makes the report about the current part. It returns false if there is nothing to send.
+// chooseChanged makes the report about the current part, if the part has changed within the span of time. It returns false if there is nothing to
+// send.
 func (s *spanReporter) chooseChanged() bool {
 	return s.hasChanged() && s.choose(due{leasesUpTo: allChanges.to, ends: s.span, allEnds: s.span})
 }
 
-// hasChanged reports whether the current part has its newest change, an end, or an arrival within the span.
+// hasChanged reports whether the current part has changed within the span of time. Three events count: the part's newest change, the ending of a
+// binding, and the arrival of a lease from another relay chain.
 func (s *spanReporter) hasChanged() bool {
 	newest := uint64(0)
 	for i := range s.parts.entries {
@@ -116,8 +121,9 @@ func (s *spanReporter) hasChanged() bool {
 	return s.span.has(newest) || (s.parts.isDivided && s.hasArrival[s.parts.firstOfCurrent()])
 }
 
-// keepForThisPass removes from the report what belongs to the other pass. If two clients have exchanged addresses, each has both lost and taken
-// one. The first pass then has only the lost addresses.
+// keepForThisPass removes the entries from the report that belong to the other of the two passes (see spanReporter). Normally a whole report belongs
+// to one pass. The exception is a client that has both lost an address and taken an address, as when two clients exchange addresses. Its lost
+// addresses belong to the first pass, and its other entries belong to the second pass.
 func (s *spanReporter) keepForThisPass() {
 	r := &s.report
 	isLost := func(i int) bool { return isEnd(&r.entries[i]) && s.hasOtherHolder(&r.entries[i], binding.Query{}) }
@@ -132,7 +138,7 @@ func (s *spanReporter) keepForThisPass() {
 	})
 }
 
-// hasOtherHolder reports whether another client has the address or prefix of an entry. With q.Ended, a client that once had it counts too.
+// hasOtherHolder reports whether another client has the address or prefix of e. If q.Ended is set, the ended bindings of other clients also count.
 func (s *spanReporter) hasOtherHolder(e *binding.Entry, q binding.Query) bool {
 	own := s.parts.client
 	for walk := s.walkHolders(e, q); walk.Next(); {
@@ -143,7 +149,8 @@ func (s *spanReporter) hasOtherHolder(e *binding.Entry, q binding.Query) bool {
 	return false
 }
 
-// renewLeases looks up the report's leases in the node's newest state, if they have run out by now. It returns false if the node is not up to date.
+// renewLeases updates the report's expired leases from the node's newest state, because they may have been renewed. It returns false if it needs the
+// newest state and the node is not up to date.
 func (s *spanReporter) renewLeases(now binding.Time) bool {
 	r := &s.report
 	isOver := func(i int) bool { return !isEnd(&r.entries[i]) && hasRunOut(&r.entries[i], now) }
@@ -159,8 +166,8 @@ func (s *spanReporter) renewLeases(now binding.Time) bool {
 	return true
 }
 
-// renewLease gives a lease its lifetimes from the newest state; they are 0 if it has ended. It returns false if the lease must be left out,
-// because it now belongs to another client or relay.
+// renewLease updates the lifetimes of the lease e from the newest state. If the lease has ended, its lifetimes are 0. renewLease returns false if
+// the lease now belongs to another client or relay. The caller must then leave the lease out.
 func (s *spanReporter) renewLease(newest binding.View, e *binding.Entry) bool {
 	holder := &s.newest
 	if !newest.Select(binding.Query{By: binding.ByAddress, Key: keyOf(e), Only: true}).Next(holder) {

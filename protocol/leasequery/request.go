@@ -29,13 +29,13 @@ const (
 	UDP                  // RFC 5007
 )
 
-// Longest messages, in octets.
+// Maximum lengths of a message, in octets.
 const (
 	maxMessage  = 65535 // over TCP: the length prefix has 16 bits (RFC 5460 5.1)
 	maxDatagram = 65527 // over UDP: 65,535 minus the UDP header (RFC 8200 4.5, RFC 768)
 )
 
-// room is the longest message that a leasequery answer may have over this transport, in octets.
+// room returns the maximum length of a message over this transport, in octets.
 func (t Transport) room() int {
 	if t == UDP {
 		return maxDatagram

@@ -25,7 +25,8 @@ func (r *Restriction) MatchesIPv4() bool {
 // HoldsLink reports whether the restriction makes all bindings on a link visible. The argument lists the prefixes of the link.
 func (r *Restriction) HoldsLink(prefixes []netip.Prefix) bool { return holdsLink(r.Links, prefixes) }
 
-// restrictor applies a Restriction to the bindings of one answer. It remembers its result for the last link and the last relay chain.
+// restrictor decides which bindings a requestor with a Restriction may see. It caches the results for the link and the relay chain that it checked
+// last.
 type restrictor struct {
 	applies   bool // false if the requestor may see everything
 	links     []netip.Prefix
@@ -33,13 +34,13 @@ type restrictor struct {
 	addresses []netip.Addr
 	own       [1]netip.Addr // the requestor's source address, used if the Restriction is empty
 
-	chain        *byte          // the first octet of the last chain
-	link         binding.LinkID // the last link
-	linkVisible  bool           // whether the requestor sees all bindings on that link
-	chainVisible bool           // whether it sees the bindings with that chain
+	chain        *byte          // identifies the relay chain that was checked last; points to its first octet
+	link         binding.LinkID // the link that was checked last
+	linkVisible  bool           // whether the requestor may see all bindings on x.link
+	chainVisible bool           // whether the requestor may see the bindings with x.chain
 }
 
-// begin makes x the restrictor for a requestor that asks from the address peer.
+// begin initializes x with the Restriction of the requestor r. peer is the source address of the query.
 func (x *restrictor) begin(r *Requestor, peer netip.Addr) {
 	if r == nil || r.Restricted == nil {
 		x.applies = false
@@ -53,10 +54,12 @@ func (x *restrictor) begin(r *Requestor, peer netip.Addr) {
 	}
 }
 
-// forgetChain must be called before each client, because a cursor may reuse the memory of the last chain.
+// forgetChain clears the cached result for the last relay chain. Call it before each client. The cache identifies a chain by its memory address, and
+// a cursor may reuse that memory for a different chain.
 func (x *restrictor) forgetChain() { x.chain = nil }
 
-// forgetLink must be called before each new view, because the last link may have other prefixes there.
+// forgetLink clears the cached result for the last link. Call it before using a new view, because the link's prefixes may be different in the new
+// view.
 func (x *restrictor) forgetLink() { x.link, x.linkVisible = 0, false }
 
 // permits reports whether the requestor may see a binding on the link.
@@ -87,8 +90,8 @@ func holdsLink(allowed, prefixes []netip.Prefix) bool {
 	return false
 }
 
-// holdsChain looks for the requestor in a relay chain. A relay is there as the link-address of its own level, or as the peer-address of the
-// level outside it.
+// holdsChain reports whether a relay chain contains one of the restriction's addresses or relay-ids. A relay's address can appear in two places. It
+// can be the link-address in the relay's own Relay-forward message, or the peer-address in the enclosing message.
 func (x *restrictor) holdsChain(c binding.Chain) bool {
 	source := c.Sender()
 	for l := range c.Levels {
@@ -107,7 +110,7 @@ func (x *restrictor) holdsChain(c binding.Chain) bool {
 	return false
 }
 
-// names reports whether an address is one of the restriction's. It is false for ::, which stands for an unknown address.
+// names reports whether the restriction lists the address a. It returns false for ::, which stands for an unknown address.
 func (x *restrictor) names(a netip.Addr) bool {
 	return !a.IsUnspecified() && slices.Contains(x.addresses, a)
 }

@@ -33,12 +33,13 @@ func (r *Requestor) checkSubscription(kind dhcpv6.QueryType) *refusal {
 type shownOptions struct {
 	requested []dhcpv6.OptionCode // sorted
 	hidden    hiddenOptions
-	relayData bool // whether it gets OPTION_LQ_RELAY_DATA
+	relayData bool // whether the requestor gets OPTION_LQ_RELAY_DATA
 	beside    bool // whether the relay data follows OPTION_CLIENT_DATA, instead of being inside it
-	none      bool // whether it gets neither relay data nor options of clients
+	none      bool // true if the requestor gets neither relay data nor client options
 }
 
-// choose sets all fields, from the general settings, the requestor's entry in the policy, and the query.
+// choose decides which options the requestor gets, and stores the result in o. The decision depends on the engine's Config, the requestor's entry in
+// the policy, and the query.
 func (o *shownOptions) choose(config *Config, r *Request, q *query) {
 	own := cmp.Or(r.Requestor, &Requestor{})
 	o.requested = q.requested

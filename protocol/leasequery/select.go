@@ -9,30 +9,30 @@ import (
 	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
-// selection finds the clients that a query selects in a view, and reads them one after the other. The view's Select has an index for each type of
+// selection finds the clients that a query selects in a view, and iterates over them. It uses View.Select, which has an index for each type of
 // query.
 type selection struct {
 	filter  filter
 	walk    leaseview.Walk
 	isOpen  bool        // false if the query selects no client
-	isAhead bool        // whether the walk has already read the client that next must return
-	plain   plainCursor // the walk's cursor, if it may write the messages itself; else nil
+	isAhead bool        // true if walk.Client already holds the client for the next call of the method next
+	plain   plainCursor // the walk's cursor, for the fast path in Answer.Run; nil if the fast path cannot be used
 
 	links       []binding.LinkID // memory for selectLinks
-	emptied     *emptiedLinks    // only for a span of time, and mostly nil
+	emptied     *emptiedLinks    // set only for a query with a start time or an end time, and usually nil even then
 	clientOn    []binding.LinkID // memory for selectOneLink
-	clientLinks []netip.Addr     // over UDP: the links of a client that is on several; they are sent in its place
+	clientLinks []netip.Addr     // UDP only: if the client is on several links, their addresses are sent instead of client data
 }
 
-// plainCursor is a cursor that encodes the messages about plain clients itself. A client is plain if all its bindings are in force, and have one
-// relay chain.
+// plainCursor is a cursor that can encode messages directly, but only for plain clients. A client is plain if all its bindings are in force and have
+// the same relay chain.
 type plainCursor interface {
 	// AppendPlain appends one framed message for each client, until dst has stop octets or the next client is not plain. Each message begins
 	// with head. Lifetimes count from now.
 	AppendPlain(dst []byte, stop int, head []byte, now binding.Time) (out []byte, clients, bindings int)
 }
 
-// begin selects the clients of a query that has neither a start time nor an end time. For the others, see beginSpan.
+// begin selects the clients of a query that has neither a start time nor an end time. A query with such a time uses beginSpan.
 func (s *selection) begin(q *query, over Transport) *refusal {
 	links, refused := s.selectLinks(q.link)
 	if refused != nil {
@@ -74,7 +74,7 @@ func refuseUnknownLink(linkAddress netip.Addr) *refusal {
 	return refuse(dhcpv6.StatusNotConfigured, "no link has the link-address %v", linkAddress)
 }
 
-// open begins a walk over the clients that the view has for q.
+// open begins a walk over the clients in the view that match q.
 func (s *selection) open(q binding.Query) {
 	s.filter.sought = q
 	if s.emptied != nil {
@@ -93,8 +93,8 @@ func (s *selection) next() *binding.Client {
 	return nil
 }
 
-// selectAddress selects the client that has exactly this address, or else the longest delegated prefix that contains it. If links are given, the
-// client must be on one of them.
+// selectAddress selects the client that has a lease of exactly this address. If there is none, it selects the client with the longest delegated
+// prefix that contains the address. If links is not empty, the client must be on one of these links.
 func (s *selection) selectAddress(address netip.Addr, links []binding.LinkID) *refusal {
 	if !canBeLeased(address) {
 		return refuse(dhcpv6.StatusNotConfigured, "%v is not a global unicast address", address)
@@ -119,7 +119,8 @@ func canBeLeased(a netip.Addr) bool {
 	return !a.IsUnspecified() && !a.IsMulticast() && !a.IsLinkLocalUnicast() && !a.Is4In6()
 }
 
-// readHolder reads the client that has a lease of an address or prefix. If the requestor may not see that lease, only isHidden is true.
+// readHolder looks up the client that leases the address or prefix in key, and reads the client into s.walk.Client. found is true if the lease
+// exists and the requestor may see it. isHidden is true if the lease exists but the requestor may not see it.
 func (s *selection) readHolder(key binding.Key) (found, isHidden bool) {
 	s.open(binding.Query{By: binding.ByAddress, Key: key})
 	if s.isAhead = s.walk.Next(); !s.isAhead {

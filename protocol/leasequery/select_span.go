@@ -10,7 +10,8 @@ import (
 )
 
 // beginSpan selects the clients of a query with a start time or an end time (RFC 7653 6.3.2, 6.3.3). Unlike begin, it also finds clients by their
-// ended bindings. hasReport says whether a client has anything to report in that span of time. The second refusal applies only if no client has.
+// ended bindings. hasReport must return whether there is anything to report about a client in that span of time. The caller sends the status
+// refusedIfEmpty only if the answer contains no client.
 func (s *selection) beginSpan(q *query, hasReport func(*binding.Client) bool) (refused, refusedIfEmpty *refusal) {
 	links, unknownLink := s.selectLinks(q.link)
 	if q.kind == dhcpv6.QueryByLinkAddress {
@@ -26,14 +27,15 @@ func (s *selection) beginSpan(q *query, hasReport func(*binding.Client) bool) (r
 	return nil, unknownLink
 }
 
-// emptiedLinks are links that a link-address no longer selects, because all bindings with that link-address have ended. These ends must still be
-// reported, but nothing else from such a link.
+// emptiedLinks holds the links that a link-address no longer selects, because all bindings with that link-address have ended. These ended bindings
+// must still be reported. Nothing else on such a link is reported.
 type emptiedLinks struct {
 	linkAddress  netip.Addr
-	withSelected []binding.LinkID // these links and the selected ones, sorted
+	withSelected []binding.LinkID // the emptied links together with the links that are still selected; sorted
 }
 
-// findEmptiedLinks returns nil if the link-address has no such links.
+// findEmptiedLinks finds the links that have ended bindings with this link-address, but are not in selected. It returns nil if there are no such
+// links.
 func findEmptiedLinks(view leaseview.View, linkAddress netip.Addr, selected []binding.LinkID) *emptiedLinks {
 	all := view.SelectEnded(slices.Clone(selected), linkAddress)
 	slices.Sort(all)
@@ -43,7 +45,7 @@ func findEmptiedLinks(view leaseview.View, linkAddress netip.Addr, selected []bi
 	return &emptiedLinks{linkAddress, all}
 }
 
-// scopeOf returns what may be reported about the clients on a link.
+// scopeOf returns the scope that limits the reports about the clients on a link. Only an emptied link has a limit (see emptiedLinks).
 func (s *selection) scopeOf(link binding.LinkID) scope {
 	if s.emptied == nil || hasLink(s.filter.sought.Links, link) {
 		return scope{}
@@ -57,8 +59,9 @@ func hasLink(list []binding.LinkID, id binding.LinkID) bool {
 	return found
 }
 
-// selectChangedAddress selects the clients that have or had exactly this address. If none of them has a report, it tries the delegated prefixes
-// that contain the address, the longest first. If that finds nothing either, the status is that of selectAddress.
+// selectChangedAddress selects the clients for a query by address that has a start time or an end time. It first tries the clients that have or had
+// exactly this address. If they have nothing to report and the address is not leased now, it tries the delegated prefixes that contain the address,
+// longest first. If it finds nothing to report, it returns the result of selectAddress.
 func (s *selection) selectChangedAddress(address netip.Addr, links []binding.LinkID, hasReport func(*binding.Client) bool) *refusal {
 	refused := s.selectAddress(address, links)
 	if !canBeLeased(address) {

@@ -7,11 +7,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// selectOneLink narrows a query by client-id to one link, because a reply over UDP has room for one (RFC 5007 4.4.1). If the client is on several
-// links and the query has no link-address, the requestor gets the list of these links instead. If the query has a link-address, these rules
-// choose, in this order:
+// selectOneLink narrows a query by client-id to one link, because a reply over UDP can describe only one link (RFC 5007 4.4.1).
+// If the client is on several links and the query has no link-address, the requestor gets the list of these links instead.
+// If the query has a link-address, the link is chosen in this order of preference:
 //
-//  1. the link that has this link-address in such a list
+//  1. the link that this link-address represents in a list of links (see View.Representative)
 //  2. the link with the longest prefix that contains the link-address
 //  3. the link with the client's newest transaction
 func (s *selection) selectOneLink(linkAddress netip.Addr) {
@@ -38,8 +38,8 @@ func (s *selection) selectOneLink(linkAddress netip.Addr) {
 	s.open(narrowed)
 }
 
-// findClientLinks fills s.clientOn with the links on which the client has a lease. It returns the index of the best one, by the last two rules of
-// selectOneLink.
+// findClientLinks fills s.clientOn with the links on which the client has a lease. It returns the index of the best link. The best link has the
+// longest prefix that contains linkAddress. Among equal links, the link with the client's newest transaction is best.
 func (s *selection) findClientLinks(linkAddress netip.Addr) (best int) {
 	s.clientOn = s.clientOn[:0]
 	longest, newest := -1, binding.Time(0)

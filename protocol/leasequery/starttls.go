@@ -8,7 +8,7 @@ func (e *Engine) AcceptStartTLS(dst []byte, m dhcpv6.Message) []byte {
 	return e.appendIdentities(dhcpv6.AppendHeader(dst, dhcpv6.MessageReply, m.TransactionID), m)
 }
 
-// appendIdentities appends the client-id of m, if it has one, and the server-id.
+// appendIdentities appends the client-id of m and this server's server-id. The client-id is left out if it is missing or too long.
 func (e *Engine) appendIdentities(dst []byte, m dhcpv6.Message) []byte {
 	if client, _ := m.Options.First(dhcpv6.OptionClientID); len(client) > 0 && len(client) <= maxDUID {
 		dst = appendOption(dst, dhcpv6.OptionClientID, client)

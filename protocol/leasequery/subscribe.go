@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
-// maxStartAhead is how far a start time may lie in the future of the cluster's clock, in milliseconds (RFC 7653 leaves this open): the requestor
-// may have got a base time that this node has not reached yet.
+// maxStartAhead is how far a start time may be ahead of the cluster's clock, in milliseconds. RFC 7653 sets no such limit. Some tolerance is needed,
+// because the requestor may have received a base time that this node has not reached yet.
 const maxStartAhead = 5000
 
 // Subscribe starts a subscription for an ACTIVELEASEQUERY (RFC 7653 6.2.1). The caller must close the Subscription. If the request is
@@ -98,7 +98,7 @@ func (s *Subscription) selectChanges(view binding.History, q *query) *refusal {
 	return nil
 }
 
-// checkAddress returns the refusal that a bulk query for the same address would get.
+// checkAddress checks the address of a subscription by address. It returns the refusal that a bulk query for the same address would get, or nil.
 func (s *Subscription) checkAddress(view binding.View, q *query) *refusal {
 	bulk := selection{filter: filter{view: leaseview.Of(view), now: view.Clock(), restrictor: s.filter.restrictor}}
 	if q.span.hasStart {
@@ -107,7 +107,8 @@ func (s *Subscription) checkAddress(view binding.View, q *query) *refusal {
 	return bulk.selectAddress(q.address, s.links.selected)
 }
 
-// start finds the change after which the subscription begins (RFC 7653 8.4.1).
+// start sets the subscription's first position in the sequence of changes (RFC 7653 8.4.1). If the subscription cannot catch up from the query's
+// start time, the requestor gets DataMissing.
 func (s *Subscription) start(view binding.History, q *query) {
 	s.engine.config.Metrics.countSubscription(q.kind)
 	now := view.Clock()
@@ -133,12 +134,12 @@ func (s *Subscription) start(view binding.History, q *query) {
 	}
 }
 
-// skipTo moves the position after everything that the view contains.
+// skipTo advances the subscription's position past all changes that the view contains.
 func (s *Subscription) skipTo(view binding.History) {
 	s.position, s.seen = horizon(view), view.Clock()
 }
 
-// baseTimeAbove returns the first whole second at or after t, as a subscription's base time (RFC 7653 6.3.1).
+// baseTimeAbove rounds t up to a whole second, and returns the result as a base time (RFC 7653 6.3.1).
 func baseTimeAbove(t binding.Time) uint32 { return (t + 999).BaseTime() }
 
 // markDataMissing records that the subscription cannot send some changes. The next message reports this with DataMissing.

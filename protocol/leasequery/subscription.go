@@ -17,52 +17,52 @@ type Subscription struct {
 	kind    dhcpv6.QueryType
 	refused *refusal
 
-	// The steps that an Answer has too. The changes take the place of its selection.
+	// These steps are the same as in an Answer. A subscription needs no selection, because it finds its clients through the changes.
 	filter   filter
 	reporter changeReporter
 	encoder  encoder
 	messages messages
 
 	links subscribedLinks
-	relay uint64 // hash of the relay-id of the query; 0 without one
+	relay uint64 // the hash of the query's relay-id; 0 if the query is not by relay-id
 
 	// The code for these fields is in subscription_position.go.
-	position   uint64       // all changes up to this one were sent
+	position   uint64       // the number of the change up to which all changes were sent
 	seen       binding.Time // all changes before this time were sent
-	newest     uint64       // the newest change in the newest state so far
-	clock      binding.Time // the Clock of the newest state so far
+	newest     uint64       // the number of the newest change in the view that was taken last
+	clock      binding.Time // the Clock of the view that was taken last
 	catchingUp bool         // whether CatchUpComplete is still to come
-	target     uint64       // the newest change at the time of acceptance
+	target     uint64       // the newest change when the subscription was accepted; catching up ends at this change
 	missing    string       // the text for DataMissing in the next message, or ""
 
 	view    historyView     // released while the subscription waits
 	changed <-chan struct{} // the feed's Changed channel, fetched before the view was taken
 	marks   []binding.Mark  // the changes after position, in order
-	next    int             // index of the next one in marks
-	upTo    uint64          // if marks holds old changes: the change up to which the list is complete
+	next    int             // the index in marks of the next change to examine
+	upTo    uint64          // if marks comes from Engine.past: the change number up to which marks is complete
 	page    [feedPage]binding.Mark
 
 	behind    bool // whether the feed no longer has the changes after position
-	recalling bool // whether behind is true, or was a moment ago; the engine then keeps its shared list of old changes
+	recalling bool // whether the subscription is registered as a reader of Engine.past, which then keeps its cache
 
-	interest   interest // belongs to the dispatcher
-	hits       hits     // a copy of the interest's, from before the view was taken
-	dispatched uint64   // the dispatcher's position at that time
+	interest   interest // the dispatcher's record of this subscription; owned by the dispatcher
+	hits       hits     // a copy of interest.hits, made before the view was taken
+	dispatched uint64   // the dispatcher's position when hits was copied
 	sharing    sharing
 
 	// The code for these fields is in subscription_report.go.
 	mark        binding.Mark   // the change that is being reported
-	client      binding.Client // of that change
+	client      binding.Client // the client that this change belongs to
 	excerpt     excerpt
 	last        lastReport
-	isMidClient bool // whether the report needs more messages
+	isMidClient bool // whether the current report is only partly sent, and needs more messages
 
 	waiting  bool
 	closed   bool
-	examined int       // changes in the current call of Next
+	examined int       // how many changes the current call of Next has examined
 	buffered int       // the length of the caller's buffer after the last message
-	sent     counts    // not yet in the metrics
-	counted  uint64    // bindings that are in the metrics
+	sent     counts    // the clients and bindings that were sent, but not yet added to the metrics
+	counted  uint64    // how many bindings were already added to the metrics
 	lostAt   time.Time // when DataMissing was last sent
 }
 
@@ -135,8 +135,9 @@ func (s *Subscription) appendMessage(dst []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// baseTime returns the base time of a message without client data. Until CatchUpComplete it is the time when the message is made (RFC 7653
-// 6.3.1). After that, requestors store it to continue from there (8.4.1), so everything before it must have been sent.
+// baseTime returns the base time for a message without client data. Before CatchUpComplete, this is the time when the message is built
+// (RFC 7653 6.3.1). After CatchUpComplete, it is the time before which all changes were sent. The reason is that a requestor then stores the base
+// time, and later resumes from it (RFC 7653 8.4.1).
 func (s *Subscription) baseTime() binding.Time {
 	switch {
 	case !s.catchingUp:
@@ -210,7 +211,7 @@ func (s *Subscription) Abort(dst []byte, status dhcpv6.Status, text string) ([]b
 	return s.messages.appendLast(dst, &refusal{Status: status, Text: text}, s.engine.config.Metrics)
 }
 
-// countSent adds to the metrics what the subscription has sent since the last call.
+// countSent updates the metrics with the clients and bindings that were sent since the last call.
 func (s *Subscription) countSent() {
 	s.engine.config.Metrics.countSent(s.sent)
 	s.counted += s.sent.bindings

@@ -10,44 +10,45 @@ import (
 
 const (
 	wholeClient = 64      // a client with at most this many entries needs no excerpt
-	fewEntries  = 64      // after an excerpt with fewer entries, the next covers a longer time
-	manyEntries = 256     // after an excerpt with more entries, the next covers a shorter time
-	firstAhead  = 60_000  // the time that an excerpt covers when it first grows, in milliseconds
-	mostAhead   = 1 << 40 // the longest time that it covers, in milliseconds
+	fewEntries  = 64      // if an excerpt has fewer entries than this, the next excerpt covers a longer time
+	manyEntries = 256     // if an excerpt has more entries than this, the next excerpt covers a shorter time
+	firstAhead  = 60_000  // the value of excerpt.ahead after its first increase, in milliseconds
+	mostAhead   = 1 << 40 // the maximum value of excerpt.ahead, in milliseconds
 )
 
-// excerpt is a short copy of a client that has thousands of ends. Without it, a subscription would read the whole client for each of its changes.
-// The excerpt stays in use in later views, and gets the client's new entries added.
+// excerpt is a shortened copy of a client that has thousands of ended bindings. Without an excerpt, a subscription would read the whole client for
+// each change of the client. The excerpt is reused in later views, and the client's new entries are added to it.
 //
-// It has the bindings in force, the ends in a range of changes, and a sample of the other ends for each relay chain. A report from these is the
-// same as one from the whole client, with one exception: see needsWholeClient.
+// An excerpt contains the bindings in force, and all ended bindings in one range of changes. Of the other ended bindings, it contains only a sample
+// for each relay chain. The excerpt gives the same report as the whole client. needsWholeClient describes the only exception.
 type excerpt struct {
 	wholeUpTo int        // a client with at most this many entries is read whole
-	address   netip.Addr // of a subscription by address; all ends that contain it are kept
+	address   netip.Addr // the address of a subscription by address; all ended bindings that contain the address are kept
 
-	binding.Client              // its slices point into octets
+	binding.Client              // the copied client; its relay chains and options point into the field octets
 	place          uint64       // Mark.Place of the client's changes; 0 without a client
 	ownsPlace      bool         // whether no other client has this place
 	size           int          // how many entries the client had when it was read whole
-	asOf           uint64       // the excerpt shows the client after this change; 0 if it must be made anew
-	isCurrent      bool         // whether it has been updated for the present view
-	during         changes      // it has all ends in this range
-	ahead          binding.Time // how long the next range will be
-	added          int          // how many entries were added since it was made
+	asOf           uint64       // the change up to which the excerpt is up to date; 0 if the excerpt must be rebuilt
+	isCurrent      bool         // whether the excerpt has been updated for the current view
+	during         changes      // the excerpt contains all ended bindings in this range
+	ahead          binding.Time // how much time the range of the next excerpt will cover
+	added          int          // how many entries were added since the excerpt was built
 	octets         []byte
-	chains         map[string]int // indexes in samples; used while an excerpt is made
+	chains         map[string]int // maps a relay chain to its index in samples; used while an excerpt is built
 	samples        []sample
 }
 
-// sample names the three ends that an excerpt keeps for a relay chain, in place of all ends outside its range.
+// sample identifies up to three ended bindings that an excerpt keeps for one relay chain. They represent all ended bindings of that chain that are
+// outside the excerpt's range of changes.
 type sample struct {
-	first  uint64         // the change of the first end in the client's order
-	newest uint64         // the change of the newest end
-	late   *binding.Entry // the end with the newest transaction, of those after the range
+	first  uint64         // the change number of the first ended binding in the client's entries
+	newest uint64         // the highest change number of the ended bindings
+	late   *binding.Entry // among the ended bindings after the range, the binding with the newest transaction
 }
 
-// read reads the client of a change into c, whole or as an excerpt. size is the number of entries of the whole client. It is 0 if the view no
-// longer has the change.
+// read reads the client of the change m into c. isWhole says whether c is the whole client or only an excerpt. size is the number of entries of the
+// whole client, or 0 if the view no longer contains the change.
 func (x *excerpt) read(view *historyView, m binding.Mark, c *binding.Client) (size int, isWhole bool) {
 	if x.place == m.Place && x.place != 0 && view.tracker != nil {
 		x.prepare(view.tracker, m, c)
@@ -69,7 +70,8 @@ func (x *excerpt) read(view *historyView, m binding.Mark, c *binding.Client) (si
 	return len(c.Entries), true
 }
 
-// prepare updates the excerpt for a view and a change, or makes it anew. It uses c as scratch memory.
+// prepare makes the excerpt usable for the change m in the view v. It updates the existing excerpt if possible, and otherwise builds a new excerpt.
+// It uses c as scratch memory.
 func (x *excerpt) prepare(v binding.Tracker, m binding.Mark, c *binding.Client) {
 	covers := x.asOf != 0 && x.during.has(m.Change) && x.during.has(lastEndWith(m))
 	if covers && x.added > 4*x.wholeUpTo { // drop the ends that have been sent
@@ -98,7 +100,7 @@ func (x *excerpt) prepare(v binding.Tracker, m binding.Mark, c *binding.Client) 
 	}
 }
 
-// take makes the excerpt of a client that was read whole.
+// take builds the excerpt from the entries of c. c is either the whole client, or a copy of the previous excerpt.
 func (x *excerpt) take(c *binding.Client) {
 	if x.chains == nil {
 		x.chains = map[string]int{}
@@ -139,7 +141,8 @@ func (x *excerpt) take(c *binding.Client) {
 	clear(x.samples) // they point to what will be overwritten
 }
 
-// sampleOf returns the index in x.samples for the end c.Entries[i]. last is the result for the previous end, which mostly has the same chain.
+// sampleOf returns the index in x.samples for the relay chain of the ended binding c.Entries[i]. It adds a sample if the chain is new. last is the
+// result of the previous call. It saves a map lookup, because consecutive entries usually have the same chain.
 func (x *excerpt) sampleOf(c *binding.Client, i, last int) int {
 	e := &c.Entries[i]
 	if i > 0 && c.Entries[i-1].State != binding.Active && shareChain(&c.Entries[i-1], e) {
@@ -153,7 +156,8 @@ func (x *excerpt) sampleOf(c *binding.Client, i, last int) int {
 	return n
 }
 
-// copyEntry returns a copy of e that does not point into the view. before is the entry that was copied last, or nil; the two may share a chain.
+// copyEntry returns a copy of e that does not point into the view. The argument before is the entry that was copied last, or nil. If both entries
+// share a relay chain, their copies also share a chain.
 func (x *excerpt) copyEntry(e, before *binding.Entry) binding.Entry {
 	own := *e
 	if before != nil && shareChain(before, e) {
@@ -171,7 +175,8 @@ func (x *excerpt) copyOctets(b []byte) []byte {
 	return x.octets[n:len(x.octets):len(x.octets)]
 }
 
-// update adds what has happened to the client since the view that the excerpt is from. It returns false when the client must be read whole.
+// update applies the client's new changes in the view v to the excerpt. It returns false if this is not possible. The caller must then read the
+// whole client. news is scratch memory.
 func (x *excerpt) update(v binding.Tracker, news *binding.Client) bool {
 	if v.Change() == x.asOf {
 		return x.isStillStored(v)
@@ -208,7 +213,8 @@ func (x *excerpt) update(v binding.Tracker, news *binding.Client) bool {
 	return x.isStillStored(v)
 }
 
-// isStillStored reports whether the view still has all ends of the excerpt. The store removes old ends.
+// isStillStored reports whether the view still contains all ended bindings of the excerpt. The check is needed because the store deletes old ended
+// bindings.
 func (x *excerpt) isStillStored(v binding.Tracker) bool {
 	for i := range x.Entries {
 		if e := &x.Entries[i]; e.State != binding.Active && e.Change <= v.HistoryAfter() && !v.Keeps(x.place, &x.Client, e) {
@@ -218,7 +224,8 @@ func (x *excerpt) isStillStored(v binding.Tracker) bool {
 	return true
 }
 
-// compareEntries orders entries as a client has them: by sort key, then the lease before its ends, then the older end first.
+// compareEntries defines the order of a client's entries. Entries are ordered by their sortKey. If the keys are equal, the active binding comes
+// first. The ended bindings follow, oldest first.
 func compareEntries(x, y *binding.Entry) int {
 	k := sortKey{x.Kind, x.Prefix}
 	if c := k.compare(y); c != 0 || (!isEnd(x) && !isEnd(y)) {

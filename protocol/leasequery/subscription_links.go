@@ -10,28 +10,29 @@ import (
 
 const (
 	maxLeftLinks = 1024 // the maximum size of subscribedLinks.left
-	oldClients   = 64   // how many clients of a newly selected link are checked, at most
+	oldClients   = 64   // the maximum number of clients that mayHaveOldClients checks on a newly selected link
 )
 
-// subscribedLinks follows which links the link-address of a subscription selects. That can change from view to view.
+// subscribedLinks tracks the links that the link-address of a subscription selects. The set of links can be different in each view.
 type subscribedLinks struct {
-	address  netip.Addr                // the query's link-address; the zero Addr if it has none
-	selected []binding.LinkID          // nil only without a link-address, because nil means all links
-	version  uint64                    // the value of History.LinksChanged when selected was read
-	left     map[binding.LinkID]uint64 // links that are no longer selected; their ends up to this change must still be sent
-	memory   []binding.LinkID          // for selectAgain
+	address  netip.Addr       // the query's link-address; the zero Addr if it has none
+	selected []binding.LinkID // the links that are selected now; nil (all links) only if the query has no link-address
+	version  uint64           // the value of History.LinksChanged when selected was read
+	// left holds the links that are no longer selected, each with a change number. The link's ended bindings up to that number must still be sent.
+	left   map[binding.LinkID]uint64
+	memory []binding.LinkID // reusable buffer for selectAgain
 
-	withEnds  []binding.LinkID // the links that have an end with the link-address
-	knowsEnds bool             // whether withEnds is from the present view
+	withEnds  []binding.LinkID // the links that have an ended binding with the query's link-address
+	knowsEnds bool             // whether withEnds was read from the current view
 }
 
-// begin reads the links of a link-address from the first view.
+// begin looks up the links that the link-address selects in the subscription's first view.
 func (l *subscribedLinks) begin(view binding.History, address netip.Addr) {
 	l.address, l.version = address, view.LinksChanged()
 	l.selected, l.memory = view.SelectLinks([]binding.LinkID{}, address), []binding.LinkID{}
 }
 
-// scopeOf returns what may be reported about a change on a link.
+// scopeOf returns the scope that limits the report about a change on a link. If the link is not selected, only ended bindings are reported.
 func (l *subscribedLinks) scopeOf(link binding.LinkID, change uint64) scope {
 	switch {
 	case !l.address.IsValid() || hasLink(l.selected, link):
@@ -42,7 +43,8 @@ func (l *subscribedLinks) scopeOf(link binding.LinkID, change uint64) scope {
 	return scope{onlyEnds: true, linkAddress: l.address}
 }
 
-// excludes reports whether a change is on a link about which nothing is reported. It is quick, because it reads no client.
+// excludes reports whether the subscription can skip a change, because the change is on an irrelevant link. The check is fast, because it does not
+// read the client.
 func (l *subscribedLinks) excludes(view linkFinder, m binding.Mark) bool {
 	if !l.address.IsValid() || view == nil {
 		return false
@@ -57,8 +59,10 @@ func (l *subscribedLinks) excludes(view linkFinder, m binding.Mark) bool {
 	return !hasLink(l.withEnds, link)
 }
 
-// update reads the links from a new view. It returns true if the requestor must get DataMissing, because the subscription has gained or lost
-// clients that have not changed themselves. position is that of the subscription; isMidClient is true if its last client is only partly sent.
+// update looks up the selected links in a new view. It returns true if the requestor must get DataMissing. This happens when a change of the links
+// adds clients to the subscription, or removes clients, although the clients themselves have not changed.
+//
+// position is the subscription's position. isMidClient is true if the subscription's last client is only partly sent.
 func (l *subscribedLinks) update(view binding.History, position uint64, isMidClient bool) (missesData bool) {
 	if !l.address.IsValid() {
 		return false
@@ -77,7 +81,9 @@ func (l *subscribedLinks) update(view binding.History, position uint64, isMidCli
 	return missesData
 }
 
-// selectAgain reads which links the link-address selects now. Its result is as that of update.
+// selectAgain looks up which links the link-address selects now. It adds the links that are no longer selected to l.left. It returns true if the
+// requestor must get DataMissing. This happens if a removed link still has clients, or if an added link may have clients that the subscription would
+// never send.
 func (l *subscribedLinks) selectAgain(view binding.History, position uint64) (missesData bool) {
 	before := l.selected
 	l.version = view.LinksChanged()
@@ -107,7 +113,8 @@ func hasClients(view binding.View, link binding.LinkID) bool {
 	return view.Select(binding.Query{By: binding.ByLinkAddress, Links: []binding.LinkID{link}}).Next(&c)
 }
 
-// mayHaveOldClients reports whether the link may have a client whose last change is not after the position. A subscription would never reach it.
+// mayHaveOldClients reports whether the link may have a client that last changed at or before position. A subscription would never send such a
+// client, because it reads only the changes after its position.
 func mayHaveOldClients(view binding.View, link binding.LinkID, position uint64) bool {
 	var c binding.Client
 	cursor := view.Select(binding.Query{By: binding.ByLinkAddress, Links: []binding.LinkID{link}})

@@ -13,7 +13,8 @@ const (
 
 func (s *Subscription) hasView() bool { return s.view.History != nil }
 
-// takeView takes the node's newest view, and checks that the subscription can go on in it.
+// takeView takes the node's newest view. If the subscription cannot continue in this view without missing changes, the next message reports
+// DataMissing.
 func (s *Subscription) takeView() {
 	if s.askDispatcher(); s.behind {
 		s.readOldChanges()
@@ -40,7 +41,8 @@ func (s *Subscription) takeView() {
 	s.newest = s.view.Change()
 }
 
-// findNextReport moves the position to the next change that must be sent. It returns false if it has found none in this call.
+// findNextReport advances the position to the next change that must be sent, and prepares the report for that change. It returns false if it finds
+// no such change. One call examines at most maxExamined changes.
 func (s *Subscription) findNextReport() bool {
 	for s.examined = 0; s.examined < maxExamined; s.examined++ {
 		s.passOver()
@@ -73,12 +75,12 @@ func (s *Subscription) findNextReport() bool {
 	return false
 }
 
-// hasCaughtUp reports whether the subscription has sent everything that had changed when it was accepted.
+// hasCaughtUp reports whether the subscription has sent all changes that were made before the subscription was accepted.
 func (s *Subscription) hasCaughtUp() bool {
 	return s.position >= s.target || (s.next < len(s.marks) && s.marks[s.next].Change > s.target)
 }
 
-// peekChange returns the next change after the position that the view contains.
+// peekChange returns the next change, without consuming it. ok is false if there is no next change, or if the view does not contain that change yet.
 func (s *Subscription) peekChange() (m binding.Mark, ok bool) {
 	if s.next == len(s.marks) {
 		s.readFeed()
@@ -89,7 +91,8 @@ func (s *Subscription) peekChange() (m binding.Mark, ok bool) {
 	return s.marks[s.next], true
 }
 
-// readFeed reads the next changes from the feed. If the feed no longer has them, it releases the view, and the next takeView reads them.
+// readFeed reads the next changes from the feed into s.marks. If the feed has already dropped these changes, readFeed releases the view. The next
+// call of takeView then reads the changes from Engine.past.
 func (s *Subscription) readFeed() {
 	s.position = max(s.position, min(s.upTo, s.view.Change()))
 	s.dropMarks()
@@ -109,7 +112,8 @@ func (s *Subscription) dropMarks() {
 	s.upTo, s.behind = 0, false
 }
 
-// readOldChanges reads the next changes from Engine.past. That may take long, so call it only without a view.
+// readOldChanges reads the next changes from Engine.past into s.marks. This may take a long time, so call it only while the subscription holds no
+// view.
 func (s *Subscription) readOldChanges() {
 	past := &s.engine.past
 	if !s.recalling {

@@ -7,21 +7,21 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// relayChanges is how many changes relaysOfChanges remembers: those of many seconds. They need 4 MiB.
+// relayChanges is the number of changes that the cache relaysOfChanges can hold. This is enough for many seconds of changes, and takes 4 MiB.
 const relayChanges = 1 << 18
 
-// golden is a factor that spreads numbers which are close to each other.
+// golden is the multiplier for Fibonacci hashing. It spreads consecutive numbers over the slots of a table.
 const golden = 0x9E3779B97F4A7C15
 
-// relaysOfChanges is a cache of the relay-ids of the newest changes. With it, a subscription by relay-id skips the changes of other relays without
-// reading their clients.
+// relaysOfChanges caches the relay-id of each recent change. A subscription by relay-id uses the cache to skip the changes of other relays, without
+// reading the changed clients.
 type relaysOfChanges struct {
 	seed  maphash.Seed
 	slots atomic.Pointer[[relayChanges]relaySlot] // nil until there is a subscription by relay-id
 }
 
-// relaySlot has the hash of the relay-id of one change. It needs no lock: check is the change number XOR the hash, so a reader notices a half-written
-// slot.
+// relaySlot stores the hash of the relay-id of one change. The field check is the change number XOR the hash. A reader uses check to detect a
+// half-written slot, so the slot needs no lock.
 type relaySlot struct{ hash, check atomic.Uint64 }
 
 // place returns the slot of a change. Four consecutive changes share a line of the processor's cache.
@@ -38,8 +38,8 @@ func (r *relaysOfChanges) begin(relayID []byte) (hash uint64) {
 	return maphash.Bytes(r.seed, relayID)
 }
 
-// note stores the relay-id of a changed entry, if its relay chain has exactly one. An entry without a chain is not stored, because it may be sent
-// with any chain of its client.
+// note stores the relay-id of a changed entry in the cache. It does so only if the entry's relay chain has exactly one relay-id. An entry without a
+// chain is not stored, because such an entry may be sent with any chain of its client.
 func (r *relaysOfChanges) note(e *binding.Entry) {
 	var id []byte
 	for v := range e.Chain.RelayIDs {
@@ -56,7 +56,8 @@ func (r *relaysOfChanges) note(e *binding.Entry) {
 	slot.check.Store(e.Change ^ hash)
 }
 
-// isOfOther reports whether the change is known to have another relay-id than the one with the hash.
+// isOfOther reports whether a change belongs to a different relay than the caller wants. hash is the hash of the wanted relay-id. The result is
+// false if the change is not in the cache.
 func (r *relaysOfChanges) isOfOther(change, hash uint64) bool {
 	slot := r.place(change)
 	has := slot.hash.Load()

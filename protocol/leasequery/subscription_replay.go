@@ -8,17 +8,18 @@ import (
 )
 
 const (
-	pastMarks    = 1 << 18 // the most changes in one stretch: 4 MiB
-	maxStretches = 4       // the most stretches in the cache
+	pastMarks    = 1 << 18 // the maximum number of changes in one stretch; they take 4 MiB
+	maxStretches = 4       // the maximum number of stretches in the cache
 )
 
-// past is a cache of old changes that the feed no longer has. Finding them takes a walk over all clients, so the subscriptions that catch up share
-// the result.
+// past is a cache of old changes that the feed has already dropped. Subscriptions need these changes to catch up. Finding old changes requires a
+// scan of all clients, so all subscriptions share this cache.
 //
-// The cache may be older than a subscription's view. That loses nothing: an entry that has changed again is sent at its newer change.
+// The cache may be older than a subscription's view, but no update is lost. If an entry has changed again, the subscription sends the entry when it
+// reaches the newer change.
 type past struct {
-	size   int        // the most changes in one stretch; 0 means pastMarks
-	making sync.Mutex // one walk at a time, for all that wait
+	size   int        // the maximum number of changes in one stretch; 0 means pastMarks
+	making sync.Mutex // allows only one scan at a time; waiting subscriptions can then use its result
 
 	mu        sync.Mutex
 	readers   int
@@ -26,20 +27,20 @@ type past struct {
 	spare     []binding.Mark
 }
 
-// stretch has the changes in a range of numbers, in order.
+// stretch is a sorted list of old changes. It covers the change numbers n with after < n <= upTo.
 type stretch struct {
 	after, upTo uint64
 	marks       []binding.Mark
 }
 
-// enter says that a subscription begins to read old changes; they are kept until all subscriptions have left.
+// enter registers a subscription as a reader of the cache. The cached changes are kept as long as there is a reader.
 func (p *past) enter() {
 	p.mu.Lock()
 	p.readers++
 	p.mu.Unlock()
 }
 
-// leave says that a subscription no longer reads old changes.
+// leave unregisters a reader of the cache. When the last reader leaves, the cache is emptied.
 func (p *past) leave() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,8 +49,8 @@ func (p *past) leave() {
 	}
 }
 
-// take appends to dst the changes that follow the number after, until dst is at its capacity. The list is complete up to the number upTo. If the
-// cache lacks these changes, take waits for a walk.
+// take appends old changes to dst, until dst is at its capacity. It appends only changes with a number > after. The returned list is complete up to
+// the change number upTo. If the changes are not in the cache, take blocks until a scan of all clients has found them.
 func (p *past) take(h History, after uint64, dst []binding.Mark) (marks []binding.Mark, upTo uint64) {
 	marks, upTo, ok := p.copy(after, dst)
 	if ok {
@@ -65,7 +66,8 @@ func (p *past) take(h History, after uint64, dst []binding.Mark) (marks []bindin
 	return s.copy(after, dst)
 }
 
-// copy is like take, but returns false instead of waiting for a walk.
+// copy appends the cached changes with a number > after to dst, until dst is at its capacity. The returned list is complete up to the change number
+// upTo. ok is false if the changes are not in the cache.
 func (p *past) copy(after uint64, dst []binding.Mark) (marks []binding.Mark, upTo uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,7 +81,8 @@ func (p *past) copy(after uint64, dst []binding.Mark) (marks []binding.Mark, upT
 	return dst, 0, false
 }
 
-// copy appends as many of the old changes for a subscription as fit into dst.
+// copy appends the stretch's changes with a number > after to dst, until dst is at its capacity. The returned list is complete up to the change
+// number upTo.
 func (s *stretch) copy(after uint64, dst []binding.Mark) (marks []binding.Mark, upTo uint64) {
 	i, _ := slices.BinarySearchFunc(s.marks, after+1, func(m binding.Mark, n uint64) int {
 		if m.Change < n {
@@ -95,7 +98,7 @@ func (s *stretch) copy(after uint64, dst []binding.Mark) (marks []binding.Mark, 
 	return append(dst, rest...), s.upTo
 }
 
-// walk finds a stretch of old changes for subscriptions in the newest state.
+// walk scans all clients in the newest state. It returns a stretch with the oldest changes that have a number > after.
 func (p *past) walk(h History, after uint64) stretch {
 	v := h.Latest()
 	defer v.Release()

@@ -7,20 +7,23 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// entriesPerChange is how many entries of a client count as one change for maxExamined. A client may have thousands of ends.
+// entriesPerChange converts the size of a client into work for the limit maxExamined. Reading this many entries counts as examining one change. The
+// size matters because a client may have thousands of ended bindings.
 const entriesPerChange = 8
 
-// lastReport describes the last report that a subscription has made. A report has all ends of one second, so the next changes may be sent already.
+// lastReport records what a subscription's most recent report contained. The subscription uses it to avoid sending an ended binding twice. This
+// could happen because the report for a change also includes the bindings that ended later in the same second.
 type lastReport struct {
 	link       binding.LinkID
 	duid       []byte
 	chain      []byte
-	leasesUpTo uint64  // it had the bindings in force up to this change
-	endsUpTo   uint64  // it had the ends up to this change
+	leasesUpTo uint64  // the report contained the bindings in force up to this change number
+	endsUpTo   uint64  // the report contained the ended bindings up to this change number
 	written    sortKey // the last entry that was sent, if the report needs more messages
 }
 
-// reportChange gives the encoder the report about a change, and sets the base time of its messages. It returns false if there is nothing to send.
+// reportChange makes the report about the change m, and gives the report to the encoder. It also sets the base time for the report's messages. It
+// returns false if there is nothing to send.
 func (s *Subscription) reportChange(m binding.Mark) bool {
 	changed := binding.ChangeTime(m.Change)
 	s.mark, s.filter.now = m, changed
@@ -44,8 +47,8 @@ func (s *Subscription) reportChange(m binding.Mark) bool {
 	return true
 }
 
-// resumeReport goes on with a client that was only partly sent from the previous view. It returns false if nothing is left. If the client has
-// changed since, it is sent whole at that newer change.
+// resumeReport continues a report that was only partly sent from the previous view. It returns false if nothing is left to send. If the client has
+// changed in the meantime, the subscription sends the whole client when it reaches the newer change.
 func (s *Subscription) resumeReport() bool {
 	if s.catchingUp {
 		s.filter.now = s.clock
@@ -59,7 +62,8 @@ func (s *Subscription) resumeReport() bool {
 	return s.encoder.hasRest()
 }
 
-// makeReport reads the client of the change s.mark, and gives the encoder its report. It returns false if there is nothing to send.
+// makeReport reads the client of the change s.mark, makes the report, and gives the report to the encoder. It returns false if there is nothing to
+// send.
 func (s *Subscription) makeReport() bool {
 	size, isWhole := s.excerpt.read(&s.view, s.mark, &s.client)
 	if sought := &s.filter.sought; size == 0 || (sought.By == binding.ByClientID && !bytes.Equal(s.client.DUID, sought.Value)) {
@@ -76,7 +80,8 @@ func (s *Subscription) makeReport() bool {
 	return found
 }
 
-// chooseEntries makes the report about the changed entry of s.client, and the other entries with the same relay chain.
+// chooseEntries chooses which entries of s.client to report for the change s.mark. It considers the changed entry, and the other entries with the
+// same relay chain. It returns false if there is nothing to send.
 func (s *Subscription) chooseEntries() bool {
 	c, change := &s.client, s.mark.Change
 	s.filter.sought.Links = s.links.selected
@@ -95,8 +100,10 @@ func (s *Subscription) chooseEntries() bool {
 	return s.reporter.choose(due{leasesUpTo: change, ends: changes{change, lastEndWith(s.mark)}, allEnds: changes{change, allChanges.to}})
 }
 
-// isSentLater reports whether a changed lease can wait, because its part has a later change. Entries with and without a relay chain do not wait
-// for each other: they may be in different parts by then.
+// isSentLater reports whether a later report will include the changed lease, so that no report is needed now. This is the case if another entry in
+// the same part of the client has a newer change.
+//
+// The two entries must either both have a relay chain, or both have none. Otherwise they might be in different parts when the later report is made.
 func (s *Subscription) isSentLater(changed *binding.Entry) bool {
 	if isEnd(changed) {
 		return false
@@ -110,7 +117,8 @@ func (s *Subscription) isSentLater(changed *binding.Entry) bool {
 	return false
 }
 
-// isSentAlready reports whether a change is an end that the last report had, and no lease has to be sent with it.
+// isSentAlready reports whether the changed entry is an ended binding that the previous report already contained. If so, the change needs no report.
+// But the result is false if the same part has a changed lease that still must be sent.
 func (s *Subscription) isSentAlready(changed *binding.Entry) bool {
 	p, last := &s.reporter.parts, &s.last
 	if !isEnd(changed) || s.isMidClient || changed.Change > last.endsUpTo {
@@ -124,8 +132,8 @@ func (s *Subscription) isSentAlready(changed *binding.Entry) bool {
 	return isSamePart && !slices.ContainsFunc(p.entries, func(e binding.Entry) bool { return !isEnd(&e) && unsent.has(e.Change) })
 }
 
-// needsWholeClient reports whether an excerpt is not enough for the report. That is so for the last report about a client, which has all its
-// remaining ends.
+// needsWholeClient reports whether the report must be made from the whole client instead of an excerpt. This is necessary for the final report about
+// a client, because that report contains all of the client's remaining ended bindings.
 func (s *Subscription) needsWholeClient() bool {
 	r := &s.reporter
 	return r.report.allEnded && !slices.ContainsFunc(r.parts.entries, func(e binding.Entry) bool {
@@ -133,8 +141,11 @@ func (s *Subscription) needsWholeClient() bool {
 	})
 }
 
-// lastEndWith returns the number of the last end that is sent together with a change: the last in the same second. This saves messages for a
-// client with many ends. A later end must not be sent early: a bulk answer from a second in between would seem newer, and bring the lease back.
+// lastEndWith returns the highest possible change number in the same second as the change m. The client's ended bindings up to this number are sent
+// together with m. This saves messages for a client with many ended bindings.
+//
+// A binding that ended in a later second must not be sent early. The requestor might have a bulk answer from a time between m and the end of the
+// binding. That answer would seem newer, so the requestor would restore the lease.
 func lastEndWith(m binding.Mark) uint64 { return endOfSecond(binding.ChangeTime(m.Change)) }
 
 // endOfSecond returns the highest number that a change in the second of t can have.

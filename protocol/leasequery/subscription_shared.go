@@ -16,15 +16,15 @@ const (
 	sharedOctets = 1 << 10 // longer client data is not shared
 )
 
-// sharedMessages has the client data of the newest changes. Subscriptions with the same query and rights are woken together, and mostly
-// get the same view. The first of them reads the client and makes the data, and the others copy it.
+// sharedMessages caches the encoded client data of recent changes. Subscriptions with the same query and rights are woken together, and usually get
+// the same view. The first subscription reads the client and encodes the data. The other subscriptions copy the data from this cache.
 type sharedMessages struct {
 	slots atomic.Pointer[[sharedSlots]sharedSlot] // nil until a subscription can share
 }
 
-// sharedKey has all that the client data of a change depends on.
+// sharedKey is the key of the cache sharedMessages. It contains every value that affects the client data of a change.
 type sharedKey struct {
-	kind           unique.Handle[string] // stands for the query and the rights
+	kind           unique.Handle[string] // identifies the query and the requestor's rights
 	change, newest uint64                // newest and clock identify the view
 	clock          binding.Time
 }
@@ -37,16 +37,16 @@ type sharedSlot struct {
 	bindings int
 }
 
-// sharing is a subscription's part in sharedMessages.
+// sharing holds the state that one subscription needs to use the cache sharedMessages.
 type sharing struct {
 	kind   unique.Handle[string]
-	offset uint64 // a hash of kind, so that kinds use different slots for one change; 0 if the subscription shares nothing
-	makes  bool   // whether others can use the message that is about to be made
+	offset uint64 // a hash of kind, so that different kinds use different slots for the same change; 0 if sharing is off
+	makes  bool   // whether other subscriptions can use the client data that this subscription encodes next
 	copied []byte // the client data of the next message, if another subscription has made it
 }
 
-// beginSharing lets the subscription share messages with others that have the same query and rights. One with a link-address or a restriction
-// shares nothing, because few others are like it.
+// beginSharing lets the subscription share client data with other subscriptions that have the same query and rights. Sharing stays off for a
+// subscription with a link-address or a restriction, because few other subscriptions would need the same data.
 func (s *Subscription) beginSharing() {
 	f, o := &s.filter, &s.encoder.options
 	if s.links.address.IsValid() || f.restrictor.applies {
@@ -59,15 +59,16 @@ func (s *Subscription) beginSharing() {
 	s.sharing = sharing{kind: unique.Make(kind), offset: maphash.String(s.engine.relays.seed, kind) | 1}
 }
 
-// lockSlot returns the locked slot for a change, and the key of the subscription's message about it.
+// lockSlot locks and returns the cache slot for a change. It also returns this subscription's cache key for the change. The caller must unlock the
+// slot.
 func (s *Subscription) lockSlot(change uint64) (*sharedSlot, sharedKey) {
 	slot := &s.engine.shared.slots.Load()[(change+s.sharing.offset)*golden>>32%sharedSlots]
 	slot.mu.Lock()
 	return slot, sharedKey{s.sharing.kind, change, s.view.Change(), s.clock}
 }
 
-// reportOrCopy copies the client data for a change from another subscription, if that has made it, and otherwise calls reportChange. It returns how
-// many bindings are to be sent.
+// reportOrCopy prepares the client data for the change m. If another subscription has already encoded the data, reportOrCopy copies the data from
+// the shared cache. Otherwise it calls reportChange. It returns the number of bindings to send.
 func (s *Subscription) reportOrCopy(m binding.Mark) (bindings int) {
 	shares := s.sharing.offset != 0 && !s.catchingUp
 	if s.sharing.makes = false; shares {
@@ -95,7 +96,8 @@ func (s *Subscription) reportOrCopy(m binding.Mark) (bindings int) {
 	return len(s.reporter.report.chosen)
 }
 
-// appendClient appends the client data for the change that reportOrCopy has found, to a message that begins at dst[start].
+// appendClient appends the OPTION_CLIENT_DATA for the current change to dst. The message begins at dst[start]. If reportOrCopy has copied the data
+// from another subscription, appendClient uses the copy. Otherwise it encodes the report, and offers the result to other subscriptions.
 func (s *Subscription) appendClient(dst []byte, start int) []byte {
 	if copied := s.sharing.copied; len(copied) > 0 {
 		s.sharing.copied = copied[:0]
@@ -110,7 +112,7 @@ func (s *Subscription) appendClient(dst []byte, start int) []byte {
 	return dst
 }
 
-// share offers the client data for the change s.mark to other subscriptions.
+// share stores the client data for the change s.mark in the shared cache, if other subscriptions can use the data.
 func (s *Subscription) share(data []byte, bindings int) {
 	if s.sharing.makes && !s.isMidClient && len(data) <= sharedOctets {
 		slot, key := s.lockSlot(s.mark.Change)

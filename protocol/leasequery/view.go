@@ -10,14 +10,17 @@ import (
 	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
-// errAlone is why a node that is cut off refuses to send changes.
+// errAlone is the error for a query that asks for changes while the node is cut off from the cluster.
 var errAlone = errors.New("this node is not in touch with a leader")
 
-// agentsInterval is how often a waiting query checks whether the agents have delivered what they kept during an outage.
+// agentsInterval is the polling interval of awaitView. After an outage, awaitView waits until the agents have delivered the leases that they have
+// buffered.
 const agentsInterval = 50 * time.Millisecond
 
-// awaitView returns the view for an answer. If the node is cut off, alone is the same view. Such a node refuses a query that needs ends, because
-// the ended leases may be in use again.
+// awaitView waits for a view from which a query can be answered.
+//
+// The result alone is nil unless the node is cut off from the cluster. A node that is cut off returns its view in both results. But if the query
+// needs ended bindings (needsEnds), such a node returns errAlone, because the ended leases may be in use again.
 func (e *Engine) awaitView(ctx context.Context, needsEnds bool) (_ leaseview.View, alone partial.View, _ error) {
 	for {
 		view, alone, err := e.source.BestView(ctx, partial.StreamPatience)
@@ -40,7 +43,7 @@ func (e *Engine) awaitView(ctx context.Context, needsEnds bool) (_ leaseview.Vie
 	}
 }
 
-// awaitFirstView returns the view at which a subscription begins. A node that is cut off refuses without a wait.
+// awaitFirstView returns the view at which a subscription begins. If the node is cut off from the cluster, it returns errAlone immediately.
 func (e *Engine) awaitFirstView(ctx context.Context) (binding.View, error) {
 	if e.source.IsAlone() {
 		return nil, errAlone

@@ -59,7 +59,7 @@ func (s *State) SetBindings(bindings ...Binding) {
 	s.bindings = sorted
 }
 
-// compare orders the test state's entries as answers do: by link, client, kind, address, length; ended entries of one key last.
+// compare orders bindings as answers do: by link, client, kind, address and prefix length. If all these are equal, ended bindings come last.
 func compare(a, b Binding) int {
 	return cmp.Or(cmp.Compare(a.Link, b.Link), strings.Compare(a.DUID, b.DUID), cmp.Compare(a.Kind, b.Kind),
 		a.Prefix.Addr().Compare(b.Prefix.Addr()), cmp.Compare(a.Prefix.Bits(), b.Prefix.Bits()), cmp.Compare(a.State, b.State))

@@ -166,7 +166,7 @@ func (c *cursor) Next(out *binding.Client) bool {
 	return false
 }
 
-// fill overwrites out with one of the test's clients.
+// fill overwrites out with the client whose bindings are in group.
 func (c *cursor) fill(out *binding.Client, group []Binding) {
 	c.duid = append(c.duid[:0], group[0].DUID...)
 	out.Link, out.DUID, out.Entries = group[0].Link, c.duid, out.Entries[:0]
@@ -182,7 +182,7 @@ func (c *cursor) fill(out *binding.Client, group []Binding) {
 	}
 }
 
-// copy appends b to the text of the test state's cursor, which has room for it, and returns the copy.
+// copy appends b to c.text, and returns the appended copy. c.text must already have enough capacity.
 func (c *cursor) copy(b []byte) []byte {
 	c.text = append(c.text, b...)
 	return c.text[len(c.text)-len(b) : len(c.text) : len(c.text)]
