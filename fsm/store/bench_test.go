@@ -78,6 +78,7 @@ func BenchmarkStore(b *testing.B) {
 	})
 	b.Run("view after inserts", func(b *testing.B) { benchView(b, x.store) })
 	b.Run("relays", func(b *testing.B) { benchRelaysScan(b, x.store) })
+	b.Run("plain messages", func(b *testing.B) { benchPlain(b, x.store) })
 	b.Run("everything", func(b *testing.B) { benchScan(b, x.store, binding.Query{}) })
 	b.Run("address", func(b *testing.B) { benchFind(b, x.store) })
 	b.Run("addresses one by one", func(b *testing.B) { benchFindMany(b, x.store, false) })
@@ -151,6 +152,21 @@ func benchRelaysScan(b *testing.B, s *store.Store) {
 		relay++
 		for cur := v.Walk(binding.Query{By: binding.ByRelayID, Value: storetest.BenchRelayID(relay % storetest.BenchRelays)}); cur.Next(&c); {
 			n += len(c.Entries)
+		}
+	}
+	perSecond(b, n, storetest.CPU(b)-begin)
+}
+
+// benchPlain writes the messages of answers by relay-id.
+func benchPlain(b *testing.B, s *store.Store) {
+	v := s.View()
+	defer v.Release()
+	buffer, head := make([]byte, 0, 260<<10), make([]byte, 4)
+	n, begin := 0, storetest.CPU(b)
+	for relay := 0; b.Loop(); relay++ {
+		cursor := v.Walk(binding.Query{By: binding.ByRelayID, Value: storetest.BenchRelayID(relay % storetest.BenchRelays)})
+		for bindings := -1; bindings != 0; n += bindings {
+			_, _, bindings = cursor.AppendPlain(buffer, 256<<10, head, v.Clock())
 		}
 	}
 	perSecond(b, n, storetest.CPU(b)-begin)
