@@ -125,6 +125,8 @@ func (a *accessNetwork) checkOtherPPPoE(option string) {
 // checkWarning lets a customer insist on a new link-local address, which Kea does not store.
 func (a *accessNetwork) checkWarning() {
 	h := a.homes[1]
+	a.switchOffRouter() // else its dead session would keep the routes until pppd gives up
+	a.startPPPoE()
 	a.restartHome(h, h.login()+" ipv6 ::99,::1")
 	a.awaitDoctor("^WARNING.*routes-unplaced")
 }
