@@ -70,8 +70,8 @@ func (e *Engine) Dispatch() (woken int) {
 	return woken
 }
 
-// renewView replaces the view in held by the newest view, if that is necessary for this page of changes. A view is reused as long as it contains the
-// changes of the page. The reason is that taking a view must wait while a log entry is being applied. The last page always gets the newest view.
+// renewView sets *held to the newest view, unless the old view can be reused. The old view is reused if it contains all changes of the page, and
+// the page is not the last one. Reuse avoids waiting: a new view cannot be taken while a log entry is being applied.
 func (d *dispatcher) renewView(h History, held *historyView, page []binding.Mark) {
 	if held.History == nil || len(page) < feedPage || held.Change() < max(d.newest, page[len(page)-1].Change) {
 		held.release()

@@ -66,8 +66,8 @@ func (v *historyView) release() {
 
 type reselectionDater interface{ Reselected() binding.Time }
 
-// findReselection returns the last time when any link-address began or stopped selecting a link that has clients. It returns 0 if the view does not
-// know this time.
+// findReselection returns the time of the most recent reselection, or 0 if the view does not know it. Each link-address selects a set of links.
+// A reselection happens when a link with clients is added to such a set, or removed from it.
 func findReselection(view binding.History) binding.Time {
 	if v, ok := view.(reselectionDater); ok {
 		return v.Reselected()

@@ -46,8 +46,8 @@ func (l *leaseReporter) nextPart(f *filter) {
 	}
 }
 
-// beginClient prepares l.parts for a new client, and goes to the first part. The client is divided into several parts only if a single relay chain
-// would be wrong for some of the client's bindings.
+// beginClient prepares l.parts for a new client, and goes to the first part. Normally there is one part for each relay chain of the client. Over
+// UDP, only the part that matches the query is used. If a query over UDP gets no relay data, the whole client is one part.
 func (l *leaseReporter) beginClient(f *filter, c *binding.Client) {
 	if l.renewals.areNeeded(f.now) {
 		l.renewals.renewClient(f, c)

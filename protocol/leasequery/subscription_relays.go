@@ -20,8 +20,8 @@ type relaysOfChanges struct {
 	slots atomic.Pointer[[relayChanges]relaySlot] // nil until there is a subscription by relay-id
 }
 
-// relaySlot stores the hash of the relay-id of one change. The field check is the change number XOR the hash. A reader uses check to detect a
-// half-written slot, so the slot needs no lock.
+// relaySlot stores the hash of the relay-id of one change. It also stores a checksum: the change number XOR the hash. The slot needs no lock,
+// because a reader can use the checksum to detect a half-written slot.
 type relaySlot struct{ hash, check atomic.Uint64 }
 
 // place returns the slot of a change. Four consecutive changes share a line of the processor's cache.

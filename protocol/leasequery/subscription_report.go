@@ -117,8 +117,9 @@ func (s *Subscription) isSentLater(changed *binding.Entry) bool {
 	return false
 }
 
-// isSentAlready reports whether the changed entry is an ended binding that the previous report already contained. If so, the change needs no report.
-// But the result is false if the same part has a changed lease that still must be sent.
+// isSentAlready reports whether a change can be skipped because it was already sent. Both of these conditions must hold:
+//   - The changed entry is an ended binding that the previous report contained.
+//   - The entry's part has no changed lease that must still be sent.
 func (s *Subscription) isSentAlready(changed *binding.Entry) bool {
 	p, last := &s.reporter.parts, &s.last
 	if !isEnd(changed) || s.isMidClient || changed.Change > last.endsUpTo {
@@ -148,7 +149,7 @@ func (s *Subscription) needsWholeClient() bool {
 // binding. That answer would seem newer, so the requestor would restore the lease.
 func lastEndWith(m binding.Mark) uint64 { return endOfSecond(binding.ChangeTime(m.Change)) }
 
-// endOfSecond returns the highest number that a change in the second of t can have.
+// endOfSecond returns the highest possible change number for the one-second interval that contains the time t.
 func endOfSecond(t binding.Time) uint64 {
 	return binding.ChangesFrom(binding.Time(t.Seconds()+1) * 1000)
 }
