@@ -105,14 +105,16 @@ func TestOnlyASourceThatHasHadALeaseCanLoseOne(t *testing.T) {
 // While the agent a is away, b restarts without the newest lease.
 func TestPartnersAgentEndsASuspicion(t *testing.T) {
 	for name, tc := range map[string]struct {
-		before                                proof.Partner
-		restarts, lostFile, splits, wantDoubt bool
+		before                        proof.Partner
+		apart                         []string // the agents that report a split for a while, when a returns
+		restarts, lostFile, wantDoubt bool
 	}{
-		"it returns":                   {before: proof.Updated},
-		"the pair was apart":           {before: proof.Apart, wantDoubt: true},
-		"its server has restarted too": {before: proof.Updated, restarts: true, wantDoubt: true},
-		"the pair has split since":     {before: proof.Updated, splits: true, wantDoubt: true},
-		"the file is new":              {before: proof.Updated, lostFile: true, wantDoubt: true},
+		"it returns":                      {before: proof.Updated},
+		"the pair was apart":              {before: proof.Apart, wantDoubt: true},
+		"its server has restarted too":    {before: proof.Updated, restarts: true, wantDoubt: true},
+		"the pair has split since":        {before: proof.Updated, apart: []string{"a", "b"}, wantDoubt: true},
+		"it has not asked its server yet": {before: proof.Updated, apart: []string{"a"}},
+		"the file is new":                 {before: proof.Updated, lostFile: true, wantDoubt: true},
 	} {
 		s := storetest.NewProving()
 		s.SetLevel(level.Max)
@@ -131,8 +133,8 @@ func TestPartnersAgentEndsASuspicion(t *testing.T) {
 		if s.Restart(t); tc.restarts {
 			resyncDated(s, storetest.Run("a", 4), 100, leases[0])
 		}
-		if tc.splits {
-			s.LookAlone(1, proof.Apart, "a")
+		if s.LookAlone(2, proof.Apart, tc.apart...); !isInDoubt(s) {
+			t.Errorf("%s: no doubt before a sees the pair well", name)
 		}
 		if s.LookAfter(2000, "a", "b"); isInDoubt(s) != tc.wantDoubt {
 			t.Errorf("%s: in doubt: %v", name, !tc.wantDoubt)
