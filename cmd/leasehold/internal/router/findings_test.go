@@ -168,7 +168,7 @@ func TestEndedSessionsAreNoWarning(t *testing.T) {
 	session.NoCarrier = true
 	c.setInterfaces(session)
 	c.require("while it ends")
-	session.Peers = []netip.Addr{netip.MustParseAddr("fe80::d")}
+	session.Peers, session.PeerSince = []netip.Addr{netip.MustParseAddr("fe80::d")}, time.Now().Add(time.Minute)
 	c.setInterfaces(session)
 	c.require("when another customer has the name", "note routes-unplaced")
 	c.setInterfaces()
