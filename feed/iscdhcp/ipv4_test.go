@@ -162,6 +162,16 @@ func TestIPv4WhatEndsALease(t *testing.T) {
 	}
 }
 
+func TestIPv4ReleaseJustAfterARewrite(t *testing.T) {
+	granted := head + leaseBlock("12:00:00", "13:00:00", "active", client4)
+	f := follow4(t, granted, "", at4("12:30:00"))
+	errtest.Must(t, os.Remove(f.source.config.Leases))
+	errtest.Must(t, f.write(granted+leaseBlock("12:00:00", "12:29:59", "free", client4), 0))
+	if got := f.ends(); !slices.Equal(got, []string{"REASON_RELEASED 192.0.2.7/32"}) {
+		t.Errorf("the ends are %q", got)
+	}
+}
+
 func TestIPv4LeaseOutlastsALateUpdateOfThePartner(t *testing.T) {
 	const renewed = client4 + " cltt 6 2026/12/26 12:20:00;"
 	late := leaseBlock("12:00:00", "13:00:00", "active", renewed)

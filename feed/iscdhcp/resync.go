@@ -35,6 +35,7 @@ func (f *follower) resync(ctx context.Context) error {
 	if f.earlier.continues() || f.successor.continues() {
 		f.source.loss.Note(loss.Continued, "the lease file has lost nothing")
 	}
+	isNewFile := f.successor != nil
 	f.earlier, f.successor = nil, nil
 	f.source.marks = f.marks
 	f.dropExpired(last)
@@ -43,7 +44,9 @@ func (f *follower) resync(ctx context.Context) error {
 		return err
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(last), netip.Prefix.Compare) {
-		if l := last[key]; l.activeAt(f.dhcpdTime().Unix()) || st.Memory != f.resyncMemory {
+		l := last[key]
+		isNewRelease := isNewFile && l.v4 != nil && l.v4.releasedAt != 0 // a lease that is only missing would pass to the partner
+		if l.activeAt(f.dhcpdTime().Unix()) || isNewRelease || st.Memory != f.resyncMemory {
 			if err := f.sendLease(ctx, &l); err != nil {
 				return err
 			}
