@@ -36,8 +36,10 @@ import (
 //	any                                              has another holder          see winsAgainstHolder
 func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameClient bool) bool {
 	order := compareVersions(e, old)
-	hasPastStamp := !by.IsStillListing() || int32(e.Stamp-uint32(r.Clock/1000)) < record.AgeSlack/1000 // a stamp in the future always looks new
-	hasAge := !r.lacksAge(by, e)
+	isRewrite := r.isWrittenAgain(by, e)
+	isRepeated := by.IsStillListing() || isRewrite
+	hasPastStamp := !isRepeated || int32(e.Stamp-uint32(r.Clock/1000)) < record.AgeSlack/1000 // a stamp in the future always looks new
+	hasAge := !r.lacksAge(by, e) && !isRewrite
 	switch {
 	case order.isNewer() && hasPastStamp && hasAge, sameClient && isSameVersion(old, e), by.Overrides(old):
 		return true
@@ -48,7 +50,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	isHeld := other.Source != 0
 	continuesData := hadInSameData(by, old) || old.IsInherited()
 	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient, !hasPastStamp && !hasAge)
-	isNoNews := by.IsStillListing() || order.isEarlier() || e.Stamp == endStamp
+	isNoNews := isRepeated || order.isEarlier() || e.Stamp == endStamp
 	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 && order.isEarlier() // within a second or so, only the server's order tells
 	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy)
 	switch {
@@ -103,6 +105,22 @@ func (r *Rules) lacksAge(by *source.Reporter, e *record.Entry) bool {
 	return by.IsStillListing() && e.LastTransaction > r.Clock-record.HalfSecond
 }
 
+// wasListedWithoutAge is lacksAge for a stored lease. Its transaction then has exactly the time at which it was stored.
+func wasListedWithoutAge(by *source.Reporter, old *record.Entry) bool {
+	return old.LastTransaction == record.ChangeTime(old.Change) && old.LastTransaction <= by.LastResync
+}
+
+// hasTrueStamp reports whether the stamp and the age of a lease give the same time by the cluster's clock.
+func hasTrueStamp(e *record.Entry) bool {
+	return isNear(binding.Time(e.Stamp)*1000, e.LastTransaction, record.AgeSlack)
+}
+
+// isWrittenAgain reports whether a change lies in the future of its own server, further than the partner's clock explains. A wrong clock has
+// dated it earlier, and the server writes it again when the pair exchanges leases.
+func (r *Rules) isWrittenAgain(by *source.Reporter, e *record.Entry) bool {
+	return e.LastTransaction >= r.Clock && int32(e.Stamp-uint32(r.Clock/1000)) > largestPairSkew/1000 && by.HasPartner()
+}
+
 // hadInSameData reports whether the reporter has held the stored version, and has lost no data since.
 func hadInSameData(by *source.Reporter, old *record.Entry) bool {
 	owner, held := old.OwnerClaim(), *old
@@ -134,6 +152,7 @@ func (o versionOrder) isOlder() bool   { return o.byStamp < 0 && o.byAge <= 0 }
 //	the report                        wins
 //	has the same stamp                if its server had the stored version before it, or if it lasts longer
 //	is later, at the same port        always: it only makes the lease last longer
+//	has a newer stamp, which is true  if the stored lease was listed without an age: it only looks new
 //	is earlier, at another server     as if it were listed: its agent may have held it back
 //	is any other change               always: it has just happened, and a clock is wrong
 //	is only listed                    if the holder is only a second agent of the same database
@@ -142,6 +161,8 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 	case e.Stamp == old.Stamp:
 		return holds || (sameClient && e.Valid > old.Valid)
 	case sameClient && isAtSamePort(old, e) && e.LastTransaction > old.LastTransaction+record.AgeSlack:
+		return true
+	case r.Level.KeepsNewer && compareVersions(e, old).byStamp > 0 && hasTrueStamp(e) && wasListedWithoutAge(by, old):
 		return true
 	case r.Level.KeepsNewer && !holds && compareVersions(e, old).isEarlier():
 	case !by.IsStillListing():
