@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
@@ -98,6 +99,17 @@ func TestADeletionLeavesAnOverduePrefixThatThePartnerMayHaveRenewed(t *testing.T
 	s.WantLeases(t, "the line may have been cut while both agents were away", 2)
 	s.LookAfter(1000, "a", "b")
 	s.WantLeases(t, "b has renewed neither", 0)
+}
+
+func TestAgentsThatAreAwayInTurnsEndNoPrefix(t *testing.T) {
+	s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewProving().Now))
+	s.SetLevel(level.Max)
+	s.LookAlone(60, proof.Apart, "a")
+	s.LookAfter(60_000)
+	s.LookAlone(5, proof.Apart, "b")
+	s.WantLeases(t, "the client may have renewed at b, and then at a", 1)
+	s.LookAlone(2, proof.Apart, "a", "b")
+	s.WantLeases(t, "neither has it", 0)
 }
 
 func TestADeletedPrefixWaitsForThePartnersNextLook(t *testing.T) {

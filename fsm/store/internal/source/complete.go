@@ -3,6 +3,7 @@ package source
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
@@ -132,7 +133,10 @@ func (c *completeness) provenFor(a *Agent) binding.Time {
 func (c *completeness) awaited(a *Agent) bool { return !a.InMaintenance() && (a.Runs || !c.expected()) }
 
 // advance makes the source complete up to the oldest proof of its agents. That time never goes back.
-func (src *Source) advance() {
+func (s *Set) advance(src *Source) {
+	if s.Level.FirmDoubt && src.Family == binding.IPv6 && src.Proof.hasLooksFarApart() {
+		return
+	}
 	c, t := &src.Proof, record.Never
 	for i := range c.agents {
 		if c.awaited(&c.agents[i]) {
@@ -145,6 +149,24 @@ func (src *Source) advance() {
 			src.Trust.Vouched = t.Add(VouchFor)
 		}
 	}
+}
+
+// longPollPause is after how long an agent that polls counts as away, if its server was apart from its partner.
+const longPollPause = 15 * time.Minute
+
+// hasLooksFarApart reports whether one server of a pair was last seen long before the other. The two looks then prove nothing together. A client
+// may have renewed at the one that was seen later, and then have gone on at the other. Its lease at the first has run out before the look.
+func (c *completeness) hasLooksFarApart() bool {
+	var newest binding.Time
+	for i := range c.agents {
+		if c.awaited(&c.agents[i]) {
+			newest = max(newest, c.agents[i].Complete)
+		}
+	}
+	return slices.ContainsFunc(c.agents, func(a Agent) bool {
+		isBetweenPolls := a.Polls && (a.informed() || newest < a.Complete.Add(longPollPause))
+		return c.awaited(&a) && a.Partner != proof.None && !isBetweenPolls && c.provenFor(&a).Add(VouchFor) < newest
+	})
 }
 
 // expect records that a resync has begun, and adds its feeder to the source's agents. A feeder that runs only once is not added, because it
@@ -205,7 +227,7 @@ func (s *Set) RecordLooks(records []proof.Record) {
 // AdvanceAll works out up to when each source is complete, after RecordLooks.
 func (s *Set) AdvanceAll() {
 	for _, src := range s.All {
-		src.advance()
+		s.advance(src)
 		if !src.Resyncing { // a file that is copied back may come without a resync
 			src.reviewLoss()
 		}

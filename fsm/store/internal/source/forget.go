@@ -87,7 +87,7 @@ func (s *Set) forgetProofs(src *Source, what Forget, hadLost bool) {
 			return x.source == src.Number && !(s.Level.ClaimsPerServer && (what.Keep || c.agent(x.agent) != nil))
 		})
 	}
-	src.advance()
+	s.advance(src)
 }
 
 // forgetAgent stops waiting for an agent, retires its IPv4 links, and removes its stale contests. It also removes its other contests, unless

@@ -30,7 +30,7 @@ func (s *Set) BeginMaintenance(src *Source, name string) {
 		a.maintenance, a.needsResync = s.Clock, false
 		s.contests.removeIf(func(x contest) bool { return x.stale && x.source == src.Number && x.agent == name })
 	}
-	src.advance()
+	s.advance(src)
 }
 
 // declarePartnerGone records an operator's decision that the source need not wait for a partner server that has no agent.
