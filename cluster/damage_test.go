@@ -62,6 +62,17 @@ func fillUntilSnapshots(t testing.TB, c *clustertest.Cluster, m *clustertest.Mem
 	}
 }
 
+// needsNewestSnapshot reports whether the log of a stopped node does not reach back to its older snapshot. A follower that lags may take two
+// snapshots only a few entries apart.
+func needsNewestSnapshot(t testing.TB, dir string) bool {
+	t.Helper()
+	log, err := raftlog.Open(filepath.Join(dir, "raft.db"))
+	errtest.Must(t, err)
+	first, err := log.FirstIndex()
+	errtest.Must(t, errors.Join(err, log.Close()))
+	return first > order(snapshotDirs(t, dir)[1])[1]+1
+}
+
 // rebuilt is what a directory's files make, in words.
 func rebuilt(dir string) (string, error) {
 	sm := fsm.New(fsm.Config{Logger: slog.New(slog.DiscardHandler), Halt: func(err error) { panic(err) }})
@@ -197,7 +208,10 @@ func TestDamagedDirectories(t *testing.T) {
 	for _, d := range damages {
 		t.Run(d.name, func(t *testing.T) {
 			fillUntilSnapshots(t, c, m, &seq)
-			m.Kill()
+			for m.Kill(); !needsNewestSnapshot(t, m.Dir); m.Kill() {
+				m.Start()
+				fillUntilSnapshots(t, c, m, &seq)
+			}
 			kept := filepath.Join(t.TempDir(), "kept")
 			errtest.Must(t, os.CopyFS(kept, os.DirFS(m.Dir)))
 			errtest.Must(t, d.do(filepath.Join(m.Dir, "raft.db"), snapshotDirs(t, m.Dir)))
