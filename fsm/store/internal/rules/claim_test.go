@@ -112,6 +112,20 @@ func TestAgentsThatAreAwayInTurnsEndNoPrefix(t *testing.T) {
 	s.WantLeases(t, "neither has it", 0)
 }
 
+func TestADismissedServersPrefixWaitsForThePartnersNextLook(t *testing.T) {
+	for name, what := range map[string]store.Forget{"maintenance": {Agent: "b", Maintenance: true}, "retire": {Agent: "b", Keep: true}} {
+		s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewProving().Now))
+		s.SetLevel(level.Max)
+		s.LookAlone(60, proof.Apart, "a")
+		s.LookAfter(30_000)
+		s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", what)
+		s.LookAfter(5000)
+		s.WantLeases(t, name+": the client may have gone on at a", 1)
+		s.LookAlone(2, proof.Apart, "a")
+		s.WantLeases(t, name+": a does not have it", 0)
+	}
+}
+
 func TestADeletedPrefixWaitsForThePartnersNextLook(t *testing.T) {
 	for then, want := range map[string]uint64{"finds nothing": 0, "reports it": 1, "reports an older one": 1, "goes away": 1} {
 		s, a, b := storetest.NewPair()

@@ -134,14 +134,14 @@ func (c *completeness) awaited(a *Agent) bool { return !a.InMaintenance() && (a.
 
 // advance makes the source complete up to the oldest proof of its agents. That time never goes back.
 func (s *Set) advance(src *Source) {
-	if s.Level.FirmDoubt && src.Family == binding.IPv6 && src.Proof.hasLooksFarApart() {
-		return
-	}
 	c, t := &src.Proof, record.Never
 	for i := range c.agents {
 		if c.awaited(&c.agents[i]) {
 			t = min(t, c.provenFor(&c.agents[i]))
 		}
+	}
+	if s.Level.FirmDoubt && src.Family == binding.IPv6 && (t < c.lastDismissal() || c.hasLooksFarApart()) {
+		return
 	}
 	if t != record.Never && t > c.complete {
 		c.complete = t
@@ -149,6 +149,16 @@ func (s *Set) advance(src *Source) {
 			src.Trust.Vouched = t.Add(VouchFor)
 		}
 	}
+}
+
+// lastDismissal returns when an operator last said that a server does not count. Its clients may have gone on at another server until then, so
+// an earlier look at that one proves nothing.
+func (c *completeness) lastDismissal() binding.Time {
+	t := c.goneSince
+	for i := range c.agents {
+		t = max(t, c.agents[i].maintenance)
+	}
+	return t
 }
 
 // longPollPause is after how long an agent that polls counts as away, if its server was apart from its partner.
