@@ -44,15 +44,6 @@ func TestStoppedRenewalsAreFound(t *testing.T) {
 	awaitAll("the clients are watched", isQuiet)
 
 	for _, v := range s.servers {
-		h.stopAgent(v)
-	}
-	historyPause(t.Context(), 3*interval)
-	if out := doctor(h.Nodes[0]); !isQuiet(out) {
-		t.Fatalf("without agents:\n%s", out)
-	}
-	h.heal()
-
-	for _, v := range s.servers {
 		h.Lab.CutBoth(s.relayHost, v.host)
 	}
 	warns := func(out string) bool {
@@ -68,4 +59,13 @@ func TestStoppedRenewalsAreFound(t *testing.T) {
 		h.Lab.Mend(s.relayHost, v.host)
 	}
 	awaitAll("the finding ends", isQuiet)
+
+	// This comes last. While only one agent is back, a server may be down, and clients are then late only when they do not rebind.
+	for _, v := range s.servers {
+		h.stopAgent(v)
+	}
+	historyPause(t.Context(), 3*interval)
+	if out := doctor(h.Nodes[0]); !isQuiet(out) {
+		t.Fatalf("without agents:\n%s", out)
+	}
 }
