@@ -31,6 +31,7 @@ type Merge struct {
 	authority      Role   // the input whose resyncs end missing leases
 	memory         uint64 // the feed.Statement.Memory of the latest resync that had a memory
 	sql            bool   // Kea's leases are in an SQL database, which may lose the newest ones (input.Begin.SQL)
+	mayBeBackup    bool   // the Journal may have been replaced since Kea's last complete list
 	lostWhenRepair uint64 // the number of lost pushes when a resync was last requested for them
 }
 
@@ -113,7 +114,8 @@ func (m *Merge) PlanResync(from Role, b *input.Begin, pair Pair) Plan {
 	m.sql = b.SQL
 	if from != m.authority {
 		p.CompareTimes, p.Memory = m.open == Nobody, pair.SpareMemory
-		if b.Followed && !pair.BothPush { // with another memory, the next list could not end the leases of this file
+		m.mayBeBackup = m.mayBeBackup || !b.Followed
+		if !m.mayBeBackup && !pair.BothPush { // with another memory, the next list could not end the leases of this file
 			p.Memory = cmp.Or(m.memory, p.Memory)
 		}
 		return p
@@ -212,6 +214,7 @@ func (m *Merge) EndResync(from Role) (ended bool, next Role) {
 		next = from
 	}
 	m.AbandonResync()
+	m.mayBeBackup = false
 	return true, next
 }
 

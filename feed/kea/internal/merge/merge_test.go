@@ -77,7 +77,8 @@ func TestWhichResyncCountsAndWhenOneIsDue(t *testing.T) {
 			{begin(Journal, first, Pair{SpareMemory: 9}), "memory 9 compare"}, {end(Journal), "ended false, next lister"},
 			{begin(Lister, first, Pair{}), "memory 1 new begin open"}, {begin(Journal, first, Pair{SpareMemory: 8}), "memory 8"}, {end(Lister), "ended true, next nobody"},
 			{begin(Journal, input.Begin{Followed: true}, Pair{SpareMemory: 7}), "memory 1 compare"},
-			{begin(Journal, first, Pair{SpareMemory: 6}), "memory 6 compare"}}},
+			{begin(Journal, first, Pair{SpareMemory: 6}), "memory 6 compare"},
+			{begin(Journal, input.Begin{Followed: true}, Pair{SpareMemory: 5}), "memory 5 compare"}}},
 		"a partial resync never ends": {journalOnly, []row{
 			{begin(Journal, input.Begin{Memory: 1, Partial: true}, Pair{}), "memory 1 new begin"}, {end(Journal), "ended false, next nobody"},
 			{begin(Journal, input.Begin{Memory: 1, Partial: true}, Pair{}), "memory 1"}}},
