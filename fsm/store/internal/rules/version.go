@@ -27,6 +27,7 @@ import (
 //	any                                              has ended                   see followsEnd
 //	still runs                                       has no holder, has run out  the report
 //	may be old data, and was seen to end             any                         the stored lease, whatever the clocks say
+//	is another client's, and older by stamp and age  any                         the stored lease, if the partner may be restored
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
 //	the same, with a newer stamp                     any                         the report
 //	has just happened                                has no other holder         the report, whatever the clocks say
@@ -52,11 +53,13 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient, !hasPastStamp && !hasAge)
 	isNoNews := isRepeated || order.isEarlier() || e.Stamp == endStamp
 	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 && order.isEarlier() // within a second or so, only the server's order tells
-	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy)
+	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy || isRewrite)
 	switch {
 	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock:
 		return true
 	case mayBeOldData && hasEnded:
+		return false
+	case mayBeOldCopy && order.isOlder() && !sameClient && by.HasReloadedPartner():
 		return false
 	case continuesData && (!isHeld || (holds && order.byStamp > 0)):
 		return true

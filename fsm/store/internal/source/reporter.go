@@ -181,6 +181,14 @@ func (by *Reporter) HasPartner() bool {
 	})
 }
 
+// HasReloadedPartner reports whether another server has loaded other data, while the store still has a resync of its former data. Call it only
+// if HasPartner.
+func (by *Reporter) HasReloadedPartner() bool {
+	return slices.ContainsFunc(by.resyncs, func(x resync) bool {
+		return x.Agent != by.Resync.Agent && x.Memory != by.memoryAt(x.Agent, record.Never)
+	})
+}
+
 // Special values of record.Entry.Ender, for a lease that cannot be attributed to one server. The ids of real servers begin at firstServer.
 const (
 	unknownServer uint32 = iota
