@@ -85,6 +85,10 @@ func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 	if p.dhcpd && h.client == l.client && h.port == 0 && l.lapsed && !p.agreesOn(l) { // docs/isc-dhcpd.md, A failover pair
 		return "the lease has run out in the cluster, and only the partner of its dhcpd has reported it since"
 	}
+	hasDeliveredNewest := func(s *server) bool { return s.hasNewest(l) && s.hasDelivered(s.records[l.address].written) }
+	if h.client == l.client && l.mayBeEnded && !p.anyServer(hasDeliveredNewest) { // docs/internals/lease-ends.md
+		return "an operator has deleted the lease at one server, and only the other's older copy has come since"
+	}
 	if p.skewed[l.address] { // docs/failures.md, Wrong clocks
 		return "a wrong clock has dated a lease of the address, and the servers have not both had a renewal since"
 	}
@@ -124,7 +128,8 @@ func (p *pair) promisesDoubt(l *lease, asked time.Time) bool {
 func (p *pair) mayBeWithheld(l *lease) bool {
 	return p.ipv4 && l.mayBeEnded && p.anyServer(func(s *server) bool {
 		r := s.records[l.address]
-		return r.lease == l && !s.hasDelivered(r.since)
+		mayHaveRunOut := time.Since(s.delivered) > p.world.settings.lifetime/3 // the version that was delivered
+		return r.lease == l && (!s.hasDelivered(r.since) || (mayHaveRunOut && !s.hasDelivered(r.written)))
 	})
 }
 

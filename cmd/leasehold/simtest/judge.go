@@ -28,6 +28,14 @@ func (seen witness) note(l *lease, h holder) {
 	seen[l] = s
 }
 
+// noteGrant takes back the demand for a later end than that of the lease's newest grant. A restored dhcpd grants a shorter time than before.
+func (seen witness) noteGrant(l *lease) {
+	if s := seen[l]; s.until.After(l.until) {
+		s.until = l.until
+		seen[l] = s
+	}
+}
+
 // demand is the least that an answer must say of a lease.
 type demand struct {
 	why  string // empty: the answer may lack the lease

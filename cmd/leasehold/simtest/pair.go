@@ -314,7 +314,8 @@ func (s *server) store(r record) {
 	if r.ended != 0 {
 		delete(s.records, l.address)
 		l.removed[s] = time.Now()
-		isUnclear := old.lease != l || (old.renewed.Before(l.renewed) && !s.pair.world.agents[s.index].works())
+		isInResync := !s.pair.world.agents[s.index].works() || time.Since(s.started) < askPause
+		isUnclear := old.lease != l || (old.renewed.Before(l.renewed) && isInResync)
 		l.looksLost = l.looksLost || (isUnclear && s.lost.After(l.renewed)) // its file shows no release of the lost version
 		s.append(s.format(r, released))
 		s.dropCircuit(l.address)
@@ -390,6 +391,9 @@ func (p *pair) renew(l *lease, port int) bool {
 	}
 	l.renewed, l.until = time.Now(), time.Now().Add(seconds(valid))
 	extend(&l.expires, seconds(valid))
+	for _, n := range p.world.nodes {
+		n.witness.noteGrant(l)
+	}
 	s.commit(record{lease: l, port: port, stamp: s.computer.now().Unix(), valid: valid, renewed: l.renewed})
 	return true
 }
