@@ -146,6 +146,9 @@ func (s *server) wipe() {
 	if s.state == stopped || !s.pair.isKea() {
 		return
 	}
+	if w := s.pair.world; w.network.losesLargePackets() { // these deletions may be the first large packet, so the failover begins only now
+		extend(&w.agents[s.index].searching, halfLineFailover)
+	}
 	for _, r := range s.sortedRecords() {
 		r.lease.mayBeEnded = true
 		if s.state == paired && time.Since(s.stateSince) < askPause { // its agent may not know yet of the contact
