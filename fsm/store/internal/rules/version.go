@@ -155,15 +155,19 @@ func (o versionOrder) isOlder() bool   { return o.byStamp < 0 && o.byAge <= 0 }
 //	the report                        wins
 //	has the same stamp                if its server had the stored version before it, or if it lasts longer
 //	is later, at the same port        always: it only makes the lease last longer
+//	is any other later lease          if the stored lease has run out
 //	has a newer stamp, which is true  if the stored lease was listed without an age: it only looks new
 //	is earlier, at another server     as if it were listed: its agent may have held it back
 //	is any other change               always: it has just happened, and a clock is wrong
 //	is only listed                    if the holder is only a second agent of the same database
 func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, holder record.Claim, holds, sameClient bool) bool {
+	isLater := e.LastTransaction > old.LastTransaction+record.AgeSlack
 	switch {
 	case e.Stamp == old.Stamp:
 		return holds || (sameClient && e.Valid > old.Valid)
-	case sameClient && isAtSamePort(old, e) && e.LastTransaction > old.LastTransaction+record.AgeSlack:
+	case isLater && sameClient && isAtSamePort(old, e):
+		return true
+	case r.Level.KeepsNewer && isLater && old.Expiry() <= r.Clock && !r.lacksAge(by, e):
 		return true
 	case r.Level.KeepsNewer && compareVersions(e, old).byStamp > 0 && hasTrueStamp(e) && wasListedWithoutAge(by, old):
 		return true
@@ -357,6 +361,9 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 		}
 		if r.Level.KeepsNewer && isEarlier && e.Expiry() < old.Expiry() {
 			e.Valid = old.Valid
+		}
+		if r.Level.KeepsNewer && r.lacksAge(by, e) && e.Expiry() < old.Expiry() && old.Valid != binding.Infinity { // it may be the older one
+			e.Valid = uint32((old.Expiry() - e.LastTransaction + 999) / 1000)
 		}
 	case r.Level.KeepsNewer && e.Stamp == old.Stamp && r.lacksAge(by, e): // an old lease would look newer than its successor
 		e.LastTransaction = old.LastTransaction

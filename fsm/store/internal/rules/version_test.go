@@ -437,3 +437,30 @@ func TestServerInMaintenanceHoldsNoVersion(t *testing.T) {
 		t.Error("the move at the only server that counts is ignored")
 	}
 }
+
+func TestAListedLeaseReplacesOneThatHasRunOut(t *testing.T) {
+	for client := 1; client <= 2; client++ {
+		s := newPairOfServers()
+		s.valid = 100
+		for server := range 2 {
+			s.send(server, s.report(version{1, 1, -10}, 0))
+		}
+		s.Now += 200_000
+		next := version{client, 2, 170 - 86400} // by a clock that is a day behind
+		s.State6("x", storetest.Run(servers[0].Agent, 10), s.report(next, -86400))
+		if _, is := s.stored(next); !is {
+			t.Errorf("the store lacks %+v", next)
+		}
+	}
+}
+
+func TestAnUndatedCopyShortensNoLease(t *testing.T) {
+	s, renewed := newPairOfServers(), version{1, 1, -10}
+	s.valid = 1000
+	s.send(0, s.report(renewed, 0))
+	s.valid = 100
+	s.State6("x", storetest.Run(servers[0].Agent, 10), s.report(version{1, 1, 86400}, 0))
+	if e, _ := s.stored(renewed); e.LastTransaction+binding.Time(e.Valid)*1000 != s.start+990_000 {
+		t.Errorf("the store has %+v", e)
+	}
+}
