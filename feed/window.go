@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // errProtocol is wrapped when a node's answers contradict what was sent.
@@ -27,7 +29,7 @@ type window struct {
 	next           int    // index in pending of the next batch to send
 	sent           uint64 // the highest sequence number that was sent and still refers to the same batch
 	octets         int    // memory size of all pending and held batches
-	octetsInFlight int    // wire size of pending[:next]
+	octetsInFlight int    // sizeInFlight of pending[:next]
 	maxInFlight    int    // the node's limit for octetsInFlight
 	suspects       int    // number of batches at the start of pending that are sent one at a time, to find the batch that the node refuses
 	closed         bool   // whether the source has pushed its last batch
@@ -121,15 +123,21 @@ func (w *window) take() (*batch, uint64) {
 		return nil, 0
 	}
 	b := w.pending[w.next]
-	if w.next > 0 && w.octetsInFlight+b.wireSize() > w.maxInFlight {
+	if w.next > 0 && w.octetsInFlight+w.sizeInFlight(b) > w.maxInFlight {
 		return nil, 0
 	}
 	sequence := w.base + uint64(w.next)
 	w.next++
-	w.octetsInFlight += b.wireSize()
+	w.octetsInFlight += w.sizeInFlight(b)
 	w.sent = max(w.sent, sequence)
 	b.body.Ref()
 	return b, sequence
+}
+
+// sizeInFlight returns for how many octets b counts against the node's limit. The node does not read a batch beyond that limit, and the time
+// until it does is missing from the ages of the leases.
+func (w *window) sizeInFlight(b *batch) int {
+	return max(b.wireSize(), w.maxInFlight/ingestv1.MaxBatchesInFlight)
 }
 
 // resume prepares the window for a new session, with two values from the node's welcome. applied is the sequence number of the last batch that the cluster
@@ -171,7 +179,7 @@ func (w *window) drop(n int) (sum tally) {
 		sum.resyncs += b.tally.resyncs
 		w.octets -= b.memorySize()
 		if i < w.next {
-			w.octetsInFlight -= b.wireSize()
+			w.octetsInFlight -= w.sizeInFlight(b)
 		}
 		b.closeReceipts()
 		w.history.add(b)
@@ -194,7 +202,7 @@ func (w *window) rewind(sequence uint64) error {
 		return fmt.Errorf("the node asks for batch %d again, and only %d to %d are unacknowledged: %w", sequence, w.base, w.base+uint64(w.next)-1, errProtocol)
 	}
 	for _, b := range w.pending[int(sequence-w.base):w.next] {
-		w.octetsInFlight -= b.wireSize()
+		w.octetsInFlight -= w.sizeInFlight(b)
 	}
 	w.next = int(sequence - w.base)
 	signal(w.ready)

@@ -52,15 +52,16 @@ func takeWhileNoneIsProposed(t *testing.T, others int64) {
 	n, s, _ := lonely(t)
 	s.open.Add(others)
 	stream := &script{}
-	for i := range maxArrivals {
+	for i := range ingestv1.MaxBatchesInFlight {
 		stream.requests = append(stream.requests, &ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Batch{Batch: &ingestv1.Batch{
 			Sequence: uint64(i + 1), HeldMs: 500, Content: &ingestv1.Batch_Changes{Changes: &ingestv1.Changes{Changes: leases(i, 1)}}}}})
 	}
+	stream.requests[1].GetBatch().Content = &ingestv1.Batch_ResyncEnd{ResyncEnd: &ingestv1.ResyncEnd{}} // it waits for the batch before it
 	l := newLocalSession(s, stream, fsm.Session{Source: "kea", Epoch: 1, Sequence: 1}, "")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if err := l.receive(ctx); err != nil || len(l.arrivals) != maxArrivals {
-		t.Fatalf("%v; %d of %d batches are taken", err, len(l.arrivals), maxArrivals)
+	if err := l.receive(ctx); err != nil || len(l.arrivals) != ingestv1.MaxBatchesInFlight {
+		t.Fatalf("%v; %d of %d batches are taken", err, len(l.arrivals), ingestv1.MaxBatchesInFlight)
 	}
 	if count, _ := n.proposals(); count != 0 {
 		t.Fatalf("%d proposals", count)

@@ -23,7 +23,6 @@ const (
 	maxBytesInFlight = 4 << 20         // octets of batches taken and not yet acknowledged
 	minBytesInFlight = 256 << 10       // lower limit of the same when there are many sessions: at least one batch
 	allBytesInFlight = 32 << 20        // octets shared by all sessions: as much as the log accepts at once
-	maxArrivals      = 512             // batches taken and not yet acknowledged; each counts as at least 1/512 of the octets
 	maxInFlight      = 64              // batches proposed and not yet acknowledged
 	sweepLimit       = 16384           // bindings that one tick handles while a session waits for a sweep
 	leaderHold       = 7 * time.Second // how long a session waits for a leader

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
@@ -71,8 +72,8 @@ type arrival struct {
 
 func newLocalSession(s *Service, stream ingestv1.Ingest_FeedServer, session fsm.Session, instance string) *localSession {
 	limit := sessionLimit(s.open.Load())
-	return &localSession{service: s, stream: stream, session: session, hello: clip(instance, maxInstance), arrivals: make(chan arrival, maxArrivals),
-		flights: make(chan pendingBatch, maxInFlight), limit: limit, room: semaphore.NewWeighted(limit),
+	return &localSession{service: s, stream: stream, session: session, hello: clip(instance, maxInstance),
+		arrivals: make(chan arrival, ingestv1.MaxBatchesInFlight), flights: make(chan pendingBatch, maxInFlight), limit: limit, room: semaphore.NewWeighted(limit),
 		looks: looks{due: make(chan struct{}, 1)}, began: time.Now(), since: max(s.now(), 1), ended: make(chan struct{})}
 }
 
@@ -157,7 +158,8 @@ func (l *localSession) receive(ctx context.Context) error {
 	}
 }
 
-// take keeps a feeder's report or proof, or accepts its batch, which came at the time received.
+// take keeps a feeder's report or proof, or accepts its batch, which came at the time received. It must not wait while the feeder keeps to its
+// limit: the next batches would grow older on the way, where nobody counts that.
 func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, received time.Time) error {
 	if report := r.GetReport(); report != nil {
 		l.progress.heard(away(report), received)
@@ -176,13 +178,14 @@ func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, receive
 		return status.Error(codes.InvalidArgument, "every request after the Hello must be a Batch, a Report or a Looked")
 	}
 	l.progress.took(batch, received)
-	octets := min(max(int64(proto.Size(batch)), l.limit/maxArrivals), l.limit)
+	octets := min(max(int64(proto.Size(batch)), l.limit/ingestv1.MaxBatchesInFlight), l.limit)
 	a := arrival{pendingBatch{sequence: batch.GetSequence(), octets: octets, sweep: batch.GetResyncEnd() != nil}, batch, received}
-	if err := l.enter(ctx, &a.pendingBatch); err != nil {
-		return err
+	if err := l.room.Acquire(ctx, octets); err != nil {
+		return fmt.Errorf("wait for room for batch %d: %w", a.sequence, context.Cause(ctx))
 	}
+	l.taken.Add(octets)
 	select {
-	case l.arrivals <- a: // does not block: enter has reserved room
+	case l.arrivals <- a: // does not block: its room is reserved
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -194,13 +197,18 @@ func (l *localSession) unknown() error {
 }
 
 // propose proposes the received batches until there are no more, or one is invalid. Batches that were already proposed are still acknowledged.
-func (l *localSession) propose(ctx context.Context) error {
+func (l *localSession) propose(ctx context.Context) (err error) {
+	var last *cluster.Pending
 	for a := range l.arrivals {
-		pending, err := l.proposeBatch(ctx, a)
-		if err != nil {
+		if a.sweep {
+			if a.before, err = l.countBindingsAfter(ctx, last); err != nil {
+				return err
+			}
+		}
+		if last, err = l.proposeBatch(ctx, a); err != nil {
 			return err
 		}
-		a.pending, a.recent = pending, l.progress.happens
+		a.pending, a.recent = last, l.progress.happens
 		select {
 		case l.flights <- a.pendingBatch:
 		case <-ctx.Done():
@@ -210,22 +218,16 @@ func (l *localSession) propose(ctx context.Context) error {
 	return nil
 }
 
-// enter waits until the session has room for a batch. The end of a resync waits for all earlier batches, so that it can count the source's
-// bindings before the sweep.
-func (l *localSession) enter(ctx context.Context, f *pendingBatch) error {
-	need := f.octets
-	if f.sweep {
-		need = l.limit
+// countBindingsAfter returns how many bindings the source has when the batch last is applied. last may be nil.
+func (l *localSession) countBindingsAfter(ctx context.Context, last *cluster.Pending) (uint64, error) {
+	if last != nil {
+		select {
+		case <-last.Done():
+		case <-ctx.Done():
+			return 0, context.Cause(ctx)
+		}
 	}
-	if err := l.room.Acquire(ctx, need); err != nil {
-		return fmt.Errorf("wait for room for batch %d: %w", f.sequence, context.Cause(ctx))
-	}
-	l.taken.Add(f.octets)
-	if f.sweep {
-		l.room.Release(need - f.octets)
-		f.before = l.service.source(l.session.Source).Bindings
-	}
-	return nil
+	return l.service.source(l.session.Source).Bindings, nil
 }
 
 // entry makes the log entry of a feeder's batch.
