@@ -51,7 +51,8 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	isHeld := other.Source != 0
 	continuesData := hadInSameData(by, old) || old.IsInherited()
 	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient, !hasPastStamp && !hasAge)
-	isNoNews := isRepeated || order.isEarlier() || e.Stamp == endStamp
+	isEndedVersion := e.Stamp == endStamp || e.Stamp+1 == endStamp // dhcpd's partner may date its copy a second earlier
+	isNoNews := isRepeated || order.isEarlier() || isEndedVersion
 	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 && order.isEarlier() // within a second or so, only the server's order tells
 	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy || isRewrite)
 	switch {

@@ -170,6 +170,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"both come late, after a wipe of the partner", pair,
 			[][]report{at(a, seen, movedAtOnce, 0), at(a, deleted, movedAtOnce, 0), at(b, seen, old, 0), at(b, seen, movedAtOnce, 0)}, movedAtOnce},
 		{"a late update at one server", pair, [][]report{both(seen, moved, 0), at(b, seen, old, 0)}, moved},
+		{"a line holds up the client before, whose copy is dated a second earlier", pair,
+			[][]report{at(a, seen, old, 0), at(a, seen, other, 0), at(b, seen, version{1, 1, -61}, -60)}, other},
 		{"a resync after a late update", pair, [][]report{at(a, seen, moved, 0), at(a, seen, old, 0), at(b, listed, moved, 0)}, moved},
 		{"an operator enters the old lease again", single | database, [][]report{both(seen, old, 0), both(seen, moved, 0), both(seen, old, 0)}, old},
 
