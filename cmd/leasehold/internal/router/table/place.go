@@ -220,6 +220,8 @@ func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 		return noRoute(c, NoPeer, "the kernel has no link-local peer address for %s, so the session may be another customer's", i.Name)
 	case len(i.Peers) > 0 && !slices.Contains(i.Peers, via):
 		return noRoute(c, SessionOver, "the peer of %s is %v, not %v", i.Name, i.Peers[0], via)
+	case i.Session && t.isOtherSubscribers(i, l):
+		return noRoute(c, SessionOver, "the session of %s does not have its subscriber's address", i.Name)
 	case i.Session && t.mayBeAnothers(i, via, l):
 		return noRoute(c, SessionOver, "the session of %s is newer than the lease, and several sessions have the peer %v", i.Name, via)
 	}

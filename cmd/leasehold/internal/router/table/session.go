@@ -23,11 +23,7 @@ const (
 // placeOnSession corrects x, the placement by the relay data, on a router with sessions.
 func (t *Table) placeOnSession(l *Lease, x placement) placement {
 	if t.config.SubscriberAddresses {
-		if i := t.findSubscriberSession(l); i != nil {
-			x = t.routeOn(l, i.Peers[0], i)
-			x.dependencies[1] = linkDependency(clientLink(l.Levels)) // a newer session may come
-		}
-		return x
+		return t.placeOnSubscriber(l, x)
 	}
 	if x.route != (Route{}) {
 		return t.checkSharedPeer(l, x)
@@ -38,19 +34,43 @@ func (t *Table) placeOnSession(l *Lease, x placement) placement {
 	return x
 }
 
-// findSubscriberSession returns the session that has the link-address of a client behind no further relay, or nil. After a line has dropped, the
-// former session has that address too, for a while. An address on more sessions is not a subscriber's own.
-func (t *Table) findSubscriberSession(l *Lease) (newest *port) {
+// placeOnSubscriber places the lease of a client that is behind no further relay on the session that has its link-address.
+func (t *Table) placeOnSubscriber(l *Lease, x placement) placement {
 	own := t.ownLevel(l.Levels)
-	if own != len(l.Levels)-1 || len(t.byAddress[l.Levels[own].Link]) > 2 {
+	if own != len(l.Levels)-1 {
+		return x
+	}
+	address := l.Levels[own].Link
+	if i := t.findSubscriberSession(address); i != nil {
+		x = t.routeOn(l, i.Peers[0], i)
+	}
+	x.dependencies = [2]dependency{linkDependency(address), x.dependencies[0]} // the next session may have any interface
+	return x
+}
+
+// findSubscriberSession returns the session that has an address, or nil. After a line has dropped, the former session has that address too, for
+// a while. An address on more sessions is not a subscriber's own.
+func (t *Table) findSubscriberSession(address netip.Addr) (newest *port) {
+	if len(t.own[address]) > 2 {
 		return nil
 	}
-	for index := range t.byAddress[l.Levels[own].Link] {
+	for index := range t.own[address] {
 		if i := t.ports[index]; i.isCustomerSession() && (newest == nil || i.PeerSince.After(newest.PeerSince)) {
 			newest = i
 		}
 	}
 	return newest
+}
+
+// isOtherSubscribers reports whether a session lacks the subscriber's address that a lease names. The addresses that its interface had before
+// do not count, because a PPP server may keep an interface for the next customer.
+func (t *Table) isOtherSubscribers(session *port, l *Lease) bool {
+	if !t.config.SubscriberAddresses || len(l.Levels) == 0 {
+		return false
+	}
+	address := l.Levels[t.ownLevel(l.Levels)].Link
+	_, hasAddress := t.own[address][session.Index]
+	return address.IsGlobalUnicast() && !hasAddress
 }
 
 // findPeerSession returns the relay data of a client that is behind no further relay, and the session on its link that has its peer-address.

@@ -27,6 +27,7 @@ func TestNoPrefixGoesToAnotherCustomer(t *testing.T) {
 		choosePeer func(random *rand.Rand, customer int) int
 	}{
 		"customers choose each other's addresses": {Config{SubscriberAddresses: true}, func(r *rand.Rand, _ int) int { return r.IntN(3) }},
+		"the same, with the names of interfaces":  {Config{SubscriberAddresses: true, IDsAreNames: true}, func(r *rand.Rand, _ int) int { return r.IntN(3) }},
 		"each has a fixed address":                {Config{IDsAreNames: true}, func(_ *rand.Rand, customer int) int { return customer }},
 		"each has several":                        {Config{IDsAreNames: true}, func(r *rand.Rand, customer int) int { return customer<<4 + r.IntN(3) }},
 	} {
@@ -43,6 +44,11 @@ func playSessions(t *testing.T, random *rand.Rand, config Config, choosePeer fun
 	r.now = func() time.Time { return now }
 	customers := make([]dialer, 4)
 	var story []string
+	keepsUnits := random.IntN(2) == 0 // as with accel-ppp's unit-cache
+	length := "/128"
+	if config.SubscriberAddresses && random.IntN(2) == 0 {
+		length = "/64"
+	}
 	for step := 1; step <= 60; step++ {
 		now = now.Add(time.Duration(random.IntN(8000)) * time.Millisecond)
 		n := random.IntN(len(customers))
@@ -55,10 +61,23 @@ func playSessions(t *testing.T, random *rand.Rand, config Config, choosePeer fun
 		switch {
 		case c.session.Index == 0:
 			action = "dials"
-			c.session = iface(step, findFreeUnit(customers), link+"/128")
+			unit := findFreeUnit(customers)
+			c.session = iface(step, fmt.Sprint("ppp", unit), link+length)
+			if keepsUnits {
+				c.session.Index = unit + 1
+			}
 			c.session.Session, c.session.PeerSince = true, now
 			c.session.Peers = []netip.Addr{netip.MustParseAddr(fmt.Sprintf("fe80::1:%x", choosePeer(random, n)))}
+			begun := c.session
+			begun.Addresses = nil // a script adds them later
+			r.Update(Update{Interfaces: []Interface{begun}})
+			r.plan()
+			r.Update(Update{Interfaces: []Interface{c.session}})
+		case action == "hangs up" && keepsUnits:
+			r.Update(Update{Interfaces: []Interface{{Index: c.session.Index, Name: c.session.Name, Session: true}}})
+			c.session = Interface{}
 		case action == "hangs up":
+			r.Update(Update{Removed: []int{c.session.Index}})
 			c.session = Interface{}
 		default:
 			if action == "renews" || c.relayData == "" {
@@ -68,7 +87,6 @@ func playSessions(t *testing.T, random *rand.Rand, config Config, choosePeer fun
 			r.Apply(client(fmt.Sprint(n), c.prefix.String(), 3600, c.relayData), netip.Prefix{}, now)
 		}
 		story = append(story, fmt.Sprintf("%v: %d %s, %s %v", now.Sub(epoch()), n, action, c.session.Name, c.session.Peers))
-		r.SetInterfaces(listSessions(customers))
 		r.plan()
 		for i, x := range customers {
 			route, hasRoute := r.installed[x.prefix]
@@ -80,21 +98,12 @@ func playSessions(t *testing.T, random *rand.Rand, config Config, choosePeer fun
 	}
 }
 
-// findFreeUnit returns the lowest free name, as Linux does.
-func findFreeUnit(customers []dialer) string {
+// findFreeUnit returns the lowest free number of an interface, as Linux does.
+func findFreeUnit(customers []dialer) int {
 	for unit := 0; ; unit++ {
 		name := fmt.Sprint("ppp", unit)
 		if !slices.ContainsFunc(customers, func(c dialer) bool { return c.session.Name == name }) {
-			return name
+			return unit
 		}
 	}
-}
-
-func listSessions(customers []dialer) (sessions []Interface) {
-	for _, c := range customers {
-		if c.session.Index != 0 {
-			sessions = append(sessions, c.session)
-		}
-	}
-	return sessions
 }
