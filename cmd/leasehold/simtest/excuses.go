@@ -86,7 +86,7 @@ func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 		return "the lease has run out in the cluster, and only the partner of its dhcpd has reported it since"
 	}
 	hasDeliveredNewest := func(s *server) bool { return s.hasNewest(l) && s.hasDelivered(s.records[l.address].written) }
-	if h.client == l.client && l.mayBeEnded && !p.anyServer(hasDeliveredNewest) { // docs/internals/lease-ends.md
+	if h.client == l.client && !l.wiped.IsZero() && !p.anyServer(hasDeliveredNewest) { // docs/internals/lease-ends.md
 		return "an operator has deleted the lease at one server, and only the other's older copy has come since"
 	}
 	if p.skewed[l.address] { // docs/failures.md, Wrong clocks

@@ -244,6 +244,9 @@ func (p *pair) noteDeliveries() {
 			if l := r.lease; r.written.Before(due) && s.hasNewest(l) && l.renewalDue.Before(l.renewed) {
 				l.renewalDue = time.Now()
 			}
+			if l := r.lease; l.renewed.After(l.wiped) && s.hasNewest(l) && s.hasDelivered(r.written) {
+				l.wiped = time.Time{}
+			}
 		}
 	}
 }

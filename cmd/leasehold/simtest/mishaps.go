@@ -150,7 +150,7 @@ func (s *server) wipe() {
 		extend(&w.agents[s.index].searching, halfLineFailover)
 	}
 	for _, r := range s.sortedRecords() {
-		r.lease.mayBeEnded = true
+		r.lease.mayBeEnded, r.lease.wiped = true, time.Now()
 		if s.state == paired && time.Since(s.stateSince) < askPause { // its agent may not know yet of the contact
 			r.lease.grantedAgain = s.partner()
 		}
