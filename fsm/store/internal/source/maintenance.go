@@ -107,7 +107,8 @@ func (s *Set) noteContact(src *Source, r *proof.Record) bool {
 	c := &src.Proof
 	regains := c.regainsContact(r.Agent, r.Partner)
 	for _, a := range c.agents {
-		isFromBefore := s.Level.SparesDoubt && r.Contact != 0 && r.Contact < a.maintenance && s.Clock < a.maintenance.Add(VouchFor)
+		mayHideNewer := len(c.agents) > 2 && s.Clock >= a.maintenance.Add(VouchFor) // a server with several partners reports its oldest contact
+		isFromBefore := s.Level.SparesDoubt && r.Contact != 0 && r.Contact < a.maintenance && !mayHideNewer
 		isNewContact := regains && !isFromBefore && a.InMaintenance() && s.mayBeContactOf(src, &a, r.Agent)
 		if isNewContact || (a.InMaintenance() && c.wasHeard(&a, r)) {
 			s.EndMaintenance(src, a.Agent)
