@@ -50,7 +50,7 @@ func (rep *Replica) Run(ctx context.Context, hooks Hooks) (err error) {
 	}
 	layer.UseNames(rep.deps.Names)
 	tr := transport.New(layer, rep.raftLogger())
-	tr.Hold(func() bool { return rep.DiskStalled() != nil || rep.isStuck() })
+	tr.Hold(func() bool { return rep.DiskStalled() != nil || rep.isStuck() || rep.yields() })
 	tr.KnowTerm(rep.Term)
 	tr.KnowLog(func(index, leads uint64) (uint64, bool) {
 		term, ok := st.Term(index)
@@ -163,7 +163,7 @@ const (
 // But if there has been no leader for a while, there may be no better node, so it may lead too.
 func (rep *Replica) MayLead() bool {
 	r := rep.raft.Load()
-	if r == nil {
+	if r == nil || rep.yields() {
 		return false
 	}
 	heard := r.LastContact()

@@ -17,6 +17,7 @@ type commitWatch struct {
 	term, commit uint64 // term is 0 while no entry waits
 	since        time.Duration
 	logged       bool
+	yieldsUntil  time.Duration // until when the node leaves elections to the others
 }
 
 // isStuck reports whether this node leads, and has committed nothing for a long time although entries wait. That happens behind a line that loses
@@ -39,7 +40,20 @@ func (rep *Replica) isStuck() bool {
 			w.logged = true
 			rep.log.Warn("the other nodes answer, but get no entries of the log; giving up leadership. Check whether the network loses large packets (MTU)")
 		}
+		w.yieldsUntil = rep.Instant() + yieldTimeouts*rep.cfg.ElectionTimeout
 		return true
 	}
 	return false
+}
+
+// yieldTimeouts is for how many election timeouts a leader that has given up does not stand.
+const yieldTimeouts = 6
+
+// yields reports whether this node has just given up its leadership. It then neither stands nor sends. Raft would go on with heartbeats while an
+// entry is stuck on the line, so that no other node stands, and this one would win again.
+func (rep *Replica) yields() bool {
+	w := &rep.commitWatch
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return rep.Instant() < w.yieldsUntil
 }
