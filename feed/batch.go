@@ -16,6 +16,7 @@ import (
 // the changes. Each transmission adds a header with the batch's sequence number and age.
 const (
 	fieldRequestBatch  = 2 // FeedRequest.batch
+	fieldRequestSent   = 5 // FeedRequest.sent_ms
 	fieldBatchSequence = 1 // Batch.sequence
 	fieldBatchHeld     = 2 // Batch.held_ms
 	fieldBatchChanges  = 3 // Batch.changes
@@ -88,6 +89,11 @@ func (b *batch) closeReceipts() {
 		close(c)
 	}
 	b.receipts = nil
+}
+
+// appendSent appends the field sent_ms of a FeedRequest.
+func appendSent(dst []byte, ms uint64) []byte {
+	return protowire.AppendVarint(protowire.AppendTag(dst, fieldRequestSent, protowire.VarintType), ms)
 }
 
 // appendHeader appends the encoded FeedRequest that carries b, without the body of b:

@@ -35,7 +35,8 @@ type session struct {
 	now    func() time.Time
 	stream grpc.ClientStream
 	watch  *watchdog
-	node   string // the node's address
+	node   string    // the node's address
+	hello  time.Time // when the Hello was sent
 
 	looks  chan *ingestv1.Look   // capacity 1: the node's request for a look
 	looked chan *ingestv1.Looked // capacity 1: passes the result of a look to the sending goroutine
@@ -117,6 +118,7 @@ func (s *session) handshake() error {
 		Hello: &ingestv1.Hello{Source: s.config.Source, Epoch: s.epoch, Instance: s.config.Instance, Family: family, Looks: true,
 			Server: s.agent.server.Name, Servers: uint32(s.agent.server.Servers)},
 	}}
+	s.hello = time.Now()
 	if err := s.stream.SendMsg(hello); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
@@ -201,7 +203,8 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 		if s.window.inFlight() <= 1 {
 			s.watch.update()
 		}
-		r := &request{header: b.appendHeader(make([]byte, 0, 32), sequence, s.now()), body: b.body}
+		header := appendSent(make([]byte, 0, 48), s.sinceHello())
+		r := &request{header: b.appendHeader(header, sequence, s.now()), body: b.body}
 		octets := uint64(len(r.header) + r.body.Len())
 		// Count the batch before it is sent, because its acknowledgement may be counted before SendMsg returns.
 		s.agent.totals.add(func(t *Totals) { t.Batches++; t.Octets += octets })
@@ -212,6 +215,9 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 		}
 	}
 }
+
+// sinceHello returns the value of FeedRequest.sent_ms.
+func (s *session) sinceHello() uint64 { return uint64(time.Since(s.hello).Milliseconds()) }
 
 // closeSend sends a last report, and closes the sending side of the stream. If the stream is broken, the receiver gets the error.
 func (s *session) closeSend() error {
@@ -240,7 +246,7 @@ func (s *session) report() error {
 func (s *session) sendLooked() error {
 	select {
 	case looked := <-s.looked:
-		return s.stream.SendMsg(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Looked{Looked: looked}})
+		return s.stream.SendMsg(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Looked{Looked: looked}, SentMs: s.sinceHello()})
 	default:
 		return nil
 	}

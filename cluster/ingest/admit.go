@@ -30,7 +30,7 @@ func (l *localSession) proposeBatch(ctx context.Context, a arrival) (pending *cl
 		return nil, fmt.Errorf("propose batch %d: %w", a.sequence, err)
 	}
 	defer func() { proposed(pending) }()
-	entry, err := l.entry(a.batch, a.received)
+	entry, err := l.entry(a.batch, a.sent)
 	if err != nil {
 		return nil, err
 	}

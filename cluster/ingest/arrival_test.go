@@ -58,6 +58,8 @@ func takeWhileNoneIsProposed(t *testing.T, others int64) {
 	}
 	stream.requests[1].GetBatch().Content = &ingestv1.Batch_ResyncEnd{ResyncEnd: &ingestv1.ResyncEnd{}} // it waits for the batch before it
 	l := newLocalSession(s, stream, fsm.Session{Source: "kea", Epoch: 1, Sequence: 1}, "")
+	l.transit.hello = time.Now().Add(-50 * time.Second)
+	stream.requests[0].SentMs = 10_000
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if err := l.receive(ctx); err != nil || len(l.arrivals) != ingestv1.MaxBatchesInFlight {
@@ -67,11 +69,11 @@ func takeWhileNoneIsProposed(t *testing.T, others int64) {
 		t.Fatalf("%d proposals", count)
 	}
 	a := <-l.arrivals
-	entry, err := l.entry(a.batch, a.received.Add(-time.Minute))
+	entry, err := l.entry(a.batch, a.sent.Add(-time.Minute))
 	errtest.Must(t, err)
 	const clock = 10_000_000
 	got, _ := applied(t, entry, clock)
-	const age = 60_000 + 500 + 1000 // in the queue, at the feeder, in the batch
+	const age = 60_000 + 40_000 + 500 + 1000 // in the queue, on the way, at the feeder, in the batch
 	if late := clock - age - int64(got.LastTransaction); late < 0 || late > patience.Milliseconds() {
 		t.Errorf("last transaction at %d, %d ms before %d, want %d", got.LastTransaction, clock-int64(got.LastTransaction), clock, age)
 	}

@@ -102,7 +102,7 @@ func (l *localSession) sendLook() error {
 }
 
 // takeLooked records the agent's answer, and gives it to the requests that wait.
-func (l *localSession) takeLooked(in *ingestv1.Looked) error {
+func (l *localSession) takeLooked(in *ingestv1.Looked, sinceHello time.Duration) error {
 	k := &l.looks
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -110,6 +110,7 @@ func (l *localSession) takeLooked(in *ingestv1.Looked) error {
 	if r == nil {
 		return status.Error(codes.InvalidArgument, "a Looked must answer a Look")
 	}
+	l.transit.noteAnswer(sinceHello, r.sentAt)
 	look := lookFromWire(in, l.ipv4.Load())
 	if age := in.GetAgeMs(); in.AgeMs != nil && age < uint64(r.clock) && !in.GetHolds() {
 		k.newest = proof.Record{Complete: max(k.newest.Complete, r.clock-binding.Time(age)), Partner: look.Partner, Polls: age > 0, LeftOut: look.LeftOut,

@@ -133,7 +133,7 @@ func TestSlowLooksAreShownUntilOneIsInTime(t *testing.T) {
 	r.take(l, &ingestv1.Report{Instance: "a"})
 	for i, took := range []time.Duration{time.Hour, time.Hour, time.Hour, -time.Hour} {
 		l.looks.sent = &round{sentAt: time.Now().Add(-took), done: make(chan struct{})}
-		errtest.Must(t, l.takeLooked(&ingestv1.Looked{}))
+		errtest.Must(t, l.takeLooked(&ingestv1.Looked{}, 0))
 		if problems := r.list()[0].Report.GetProblems(); (len(problems) == 1 && problems[0].GetCode() == SlowLooks) != (i == 2) {
 			t.Errorf("after look %d: %v", i, problems)
 		}

@@ -39,6 +39,7 @@ type localSession struct {
 	gone     bool    // whether the session has ended; reports.mu guards it
 	reported bool    // whether a report has come; reports.mu guards it
 	progress progress
+	transit  transit
 
 	family    binding.Family // of the Hello or of the first change; binding.AnyFamily until then. Only the proposing goroutine uses it
 	settled   bool           // whether the source was seen to have that family; likewise
@@ -66,15 +67,16 @@ type localSession struct {
 // arrival is a batch that is to be proposed.
 type arrival struct {
 	pendingBatch
-	batch    *ingestv1.RawBatch
-	received time.Time
+	batch *ingestv1.RawBatch
+	sent  time.Time
 }
 
 func newLocalSession(s *Service, stream ingestv1.Ingest_FeedServer, session fsm.Session, instance string) *localSession {
 	limit := sessionLimit(s.open.Load())
 	return &localSession{service: s, stream: stream, session: session, hello: clip(instance, maxInstance),
 		arrivals: make(chan arrival, ingestv1.MaxBatchesInFlight), flights: make(chan pendingBatch, maxInFlight), limit: limit, room: semaphore.NewWeighted(limit),
-		looks: looks{due: make(chan struct{}, 1)}, began: time.Now(), since: max(s.now(), 1), ended: make(chan struct{})}
+		looks: looks{due: make(chan struct{}, 1)}, began: time.Now(), since: max(s.now(), 1), ended: make(chan struct{}),
+		transit: transit{hello: time.Now()}}
 }
 
 // sessionLimit returns how many octets a new session may have in flight, given the number of sessions including the new one. The limit stays
@@ -159,7 +161,7 @@ func (l *localSession) receive(ctx context.Context) error {
 }
 
 // take keeps a feeder's report or proof, or accepts its batch, which came at the time received. It must not wait while the feeder keeps to its
-// limit: the next batches would grow older on the way, where nobody counts that.
+// limit: the next batches would grow older on the way, and not every feeder tells for how long.
 func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, received time.Time) error {
 	if report := r.GetReport(); report != nil {
 		l.progress.heard(away(report), received)
@@ -170,8 +172,10 @@ func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, receive
 		}
 		return nil
 	}
+	sinceHello := time.Duration(min(r.GetSentMs(), maxAge)) * time.Millisecond
+	sent := l.transit.dateRequest(sinceHello, received)
 	if looked := r.GetLooked(); looked != nil {
-		return l.takeLooked(looked)
+		return l.takeLooked(looked, sinceHello)
 	}
 	batch := r.GetBatch()
 	if batch == nil {
@@ -179,7 +183,7 @@ func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, receive
 	}
 	l.progress.took(batch, received)
 	octets := min(max(int64(proto.Size(batch)), l.limit/ingestv1.MaxBatchesInFlight), l.limit)
-	a := arrival{pendingBatch{sequence: batch.GetSequence(), octets: octets, sweep: batch.GetResyncEnd() != nil}, batch, received}
+	a := arrival{pendingBatch{sequence: batch.GetSequence(), octets: octets, sweep: batch.GetResyncEnd() != nil}, batch, sent}
 	if err := l.room.Acquire(ctx, octets); err != nil {
 		return fmt.Errorf("wait for room for batch %d: %w", a.sequence, context.Cause(ctx))
 	}
@@ -231,7 +235,7 @@ func (l *localSession) countBindingsAfter(ctx context.Context, last *cluster.Pen
 }
 
 // entry makes the log entry of a feeder's batch.
-func (l *localSession) entry(batch *ingestv1.RawBatch, received time.Time) ([]byte, error) {
+func (l *localSession) entry(batch *ingestv1.RawBatch, sent time.Time) ([]byte, error) {
 	s := l.session
 	s.Sequence = batch.GetSequence()
 	if l.family != binding.AnyFamily && !l.settled { // a session of the other family may have been the first to feed a new source
@@ -245,7 +249,7 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, received time.Time) ([]by
 	case len(batch.GetChanges()) > 0 && batch.GetContent() != nil:
 		return nil, status.Errorf(codes.InvalidArgument, "batch %d has both changes and a resync", s.Sequence)
 	case len(batch.GetChanges()) > 0:
-		held := int64(batch.GetHeldMs()) + time.Since(received).Milliseconds()
+		held := int64(batch.GetHeldMs()) + time.Since(sent).Milliseconds()
 		l.convert.pools, l.convert.packs = l.service.takesPools(), l.service.allows().PackedEntries
 		l.convert.details = l.service.allows().Proofs
 		var changes []byte

@@ -181,7 +181,10 @@ type FeedRequest struct {
 	//	*FeedRequest_Batch
 	//	*FeedRequest_Report
 	//	*FeedRequest_Looked
-	Request       isFeedRequest_Request `protobuf_oneof:"request"`
+	Request isFeedRequest_Request `protobuf_oneof:"request"`
+	// Milliseconds from sending the Hello to sending this request, by a monotonic clock; 0 if unknown. Set it with each Batch and each
+	// Looked, or never. The leader then adds to the ages of a batch the time for which it was held up on its way.
+	SentMs        uint64 `protobuf:"varint,5,opt,name=sent_ms,json=sentMs,proto3" json:"sent_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -257,6 +260,13 @@ func (x *FeedRequest) GetLooked() *Looked {
 		}
 	}
 	return nil
+}
+
+func (x *FeedRequest) GetSentMs() uint64 {
+	if x != nil {
+		return x.SentMs
+	}
+	return 0
 }
 
 type isFeedRequest_Request interface {
@@ -2309,12 +2319,13 @@ var File_ingest_v1_ingest_proto protoreflect.FileDescriptor
 
 const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\n" +
-	"\x16ingest/v1/ingest.proto\x12\x13leasehold.ingest.v1\x1a\x14ingest/v1/look.proto\"\xee\x01\n" +
+	"\x16ingest/v1/ingest.proto\x12\x13leasehold.ingest.v1\x1a\x14ingest/v1/look.proto\"\x87\x02\n" +
 	"\vFeedRequest\x122\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1a.leasehold.ingest.v1.HelloH\x00R\x05hello\x122\n" +
 	"\x05batch\x18\x02 \x01(\v2\x1a.leasehold.ingest.v1.BatchH\x00R\x05batch\x125\n" +
 	"\x06report\x18\x03 \x01(\v2\x1b.leasehold.ingest.v1.ReportH\x00R\x06report\x125\n" +
-	"\x06looked\x18\x04 \x01(\v2\x1b.leasehold.ingest.v1.LookedH\x00R\x06lookedB\t\n" +
+	"\x06looked\x18\x04 \x01(\v2\x1b.leasehold.ingest.v1.LookedH\x00R\x06looked\x12\x17\n" +
+	"\asent_ms\x18\x05 \x01(\x04R\x06sentMsB\t\n" +
 	"\arequest\"\xec\x01\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x14\n" +

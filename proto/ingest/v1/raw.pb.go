@@ -34,6 +34,7 @@ type RawRequest struct {
 	//	*RawRequest_Report
 	//	*RawRequest_Looked
 	Request       isRawRequest_Request `protobuf_oneof:"request"`
+	SentMs        uint64               `protobuf:"varint,5,opt,name=sent_ms,json=sentMs,proto3" json:"sent_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -109,6 +110,13 @@ func (x *RawRequest) GetLooked() *Looked {
 		}
 	}
 	return nil
+}
+
+func (x *RawRequest) GetSentMs() uint64 {
+	if x != nil {
+		return x.SentMs
+	}
+	return 0
 }
 
 type isRawRequest_Request interface {
@@ -251,13 +259,14 @@ var File_ingest_v1_raw_proto protoreflect.FileDescriptor
 
 const file_ingest_v1_raw_proto_rawDesc = "" +
 	"\n" +
-	"\x13ingest/v1/raw.proto\x12\x13leasehold.ingest.v1\x1a\x16ingest/v1/ingest.proto\x1a\x14ingest/v1/look.proto\"\xf0\x01\n" +
+	"\x13ingest/v1/raw.proto\x12\x13leasehold.ingest.v1\x1a\x16ingest/v1/ingest.proto\x1a\x14ingest/v1/look.proto\"\x89\x02\n" +
 	"\n" +
 	"RawRequest\x122\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1a.leasehold.ingest.v1.HelloH\x00R\x05hello\x125\n" +
 	"\x05batch\x18\x02 \x01(\v2\x1d.leasehold.ingest.v1.RawBatchH\x00R\x05batch\x125\n" +
 	"\x06report\x18\x03 \x01(\v2\x1b.leasehold.ingest.v1.ReportH\x00R\x06report\x125\n" +
-	"\x06looked\x18\x04 \x01(\v2\x1b.leasehold.ingest.v1.LookedH\x00R\x06lookedB\t\n" +
+	"\x06looked\x18\x04 \x01(\v2\x1b.leasehold.ingest.v1.LookedH\x00R\x06looked\x12\x17\n" +
+	"\asent_ms\x18\x05 \x01(\x04R\x06sentMsB\t\n" +
 	"\arequest\"\xec\x01\n" +
 	"\bRawBatch\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
