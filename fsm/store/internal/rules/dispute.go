@@ -222,12 +222,12 @@ func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte,
 		}
 		return
 	}
-	if r.Level.Contests && lost.IPv4() && twoClients {
-		r.sources.NoteContest(lostDUID, lost, sameSource)
-	}
 	isSplit := sameSource && r.Level.KeepsNewer
 	if isSplit && r.wasGivenBack(lostDUID, lost) {
 		return
+	}
+	if r.Level.Contests && lost.IPv4() && twoClients {
+		r.sources.NoteContest(lostDUID, lost, sameSource)
 	}
 	x.duid, y.duid = bytes.Clone(x.duid), bytes.Clone(y.duid)
 	r.Disputes.add(disputeKey{lost.Address(), lost.Source, x.agent}, dispute{lost: x, won: y, gen: lost.Generation, kind: kind, first: r.Clock, last: r.Clock, isSplit: isSplit})

@@ -1,6 +1,12 @@
 package rules_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+)
 
 func TestWhoIsListedAfterASplit(t *testing.T) {
 	type report struct {
@@ -28,5 +34,23 @@ func TestWhoIsListedAfterASplit(t *testing.T) {
 		if s.LookAfter(60_000); len(s.Conflicts().Rows) > 0 {
 			t.Errorf("%s: afterwards it has %+v", name, s.Conflicts().Rows)
 		}
+	}
+}
+
+// A contest would end the bulk answers of the former client's relay with an error.
+func TestRestoredLeaseThatWasReleasedIsNoContest(t *testing.T) {
+	s, a, b := storetest.NewPair()
+	s.SetLevel(level.Max)
+	former := storetest.Host4("192.0.2.7", 1, s.Now)
+	s.Now += 10_000
+	for _, c := range []binding.Change{former, s.EndOf(former, binding.Released), storetest.Host4("192.0.2.7", 2, s.Now+1000)} {
+		s.Send("x", a.Epoch, c)
+		s.Send("x", b.Epoch, c)
+		s.Now += 1000
+	}
+	s.State("x", storetest.Run(a.Agent, 10), storetest.PairPool(), former)
+	s.State("x", storetest.Run(b.Agent, 11), storetest.PairPool(), former)
+	if n := s.Status("x").Contested; n != 0 {
+		t.Errorf("%d contests", n)
 	}
 }

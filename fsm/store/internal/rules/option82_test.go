@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
 
@@ -95,4 +96,23 @@ func TestTheNewestOption82WinsInAnyOrder(t *testing.T) {
 			t.Fatalf("found on the lines %q, want %q", got, want)
 		}
 	})
+}
+
+// A restored dhcpd sends old updates again. Its partner stores them over newer leases, and that one's agent keeps only their ends.
+func TestRestoredPartnerBringsBackNoFormerPort(t *testing.T) {
+	s, a, b := storetest.NewPair()
+	s.SetLevel(level.Max)
+	former, copied := infoReport(1, "a", s.Now), infoReport(1, "", s.Now-1000)
+	s.Send("x", b.Epoch, former)
+	s.Now += 120_000
+	s.Send("x", a.Epoch, infoReport(1, "b", s.Now))
+	s.Now += 10_000
+	b = storetest.Run(b.Agent, 10)
+	s.State("x", b, former)
+	copied.Binding.Valid += 121
+	s.Send("x", a.Epoch, copied)
+	s.Send("x", b.Epoch, former)
+	if got := lineOf(s); got != "b" {
+		t.Errorf("the lease is on line %q, want b", got)
+	}
 }

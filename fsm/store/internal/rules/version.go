@@ -27,7 +27,7 @@ import (
 //	any                                              has ended                   see followsEnd
 //	still runs                                       has no holder, has run out  the report
 //	may be old data, and was seen to end             any                         the stored lease, whatever the clocks say
-//	is another client's, and older by stamp and age  any                         the stored lease, if the partner may be restored
+//	is older by stamp and age                        any                         the stored lease, if the partner may be restored
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
 //	the same, with a newer stamp                     any                         the report
 //	has just happened                                has no other holder         the report, whatever the clocks say
@@ -60,7 +60,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return true
 	case mayBeOldData && hasEnded:
 		return false
-	case mayBeOldCopy && order.isOlder() && !sameClient && by.HasReloadedPartner():
+	case mayBeOldCopy && order.isOlder() && by.HasReloadedPartner() && !r.hasJustHappened(by, old, e, sameClient):
 		return false
 	case continuesData && (!isHeld || (holds && order.byStamp > 0)):
 		return true
@@ -87,6 +87,8 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 		return true
 	case !sameClient: // the agent may have held it back while it was cut off
 		return !compareVersions(e, old).isOlder()
+	case compareVersions(e, old).isEarlier() && isNear(e.Expiry(), old.Expiry(), record.AgeSlack) && e.Valid > old.Valid:
+		return false // dhcpd's agent gives an old lease the end of the one that it has overwritten
 	}
 	var latest, own binding.Time
 	for x := range old.OtherClaims.All {
