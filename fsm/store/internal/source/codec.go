@@ -19,6 +19,7 @@ const (
 	flagIPv4
 	flagRecalled
 	flagFirm
+	flagLossFound
 )
 
 // maxSourceName bounds the name of a source in a snapshot.
@@ -36,7 +37,8 @@ func (v *View) AppendSources(b []byte) []byte {
 func appendSource(b []byte, src *Source) []byte {
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(src.Name)))
 	b = append(b, src.Name...)
-	b = append(b, src.DefaultGeneration, flagsOf(src.Resyncing, src.Sweeping, src.ResyncHasLinks, src.Family == binding.IPv4, src.Trust.recalled, src.Trust.firmUntil != 0))
+	b = append(b, src.DefaultGeneration, flagsOf(src.Resyncing, src.Sweeping, src.ResyncHasLinks, src.Family == binding.IPv4, src.Trust.recalled,
+		src.Trust.firmUntil != 0, src.Trust.lossFound != 0))
 	b = binary.LittleEndian.AppendUint64(b, uint64(src.LastResync))
 	b = record.AppendKey(b, &src.Swept)
 	if src.Family == binding.IPv4 {
@@ -46,6 +48,9 @@ func appendSource(b []byte, src *Source) []byte {
 	}
 	if src.Trust.firmUntil != 0 {
 		b = binary.LittleEndian.AppendUint64(b, uint64(src.Trust.firmUntil))
+	}
+	if src.Trust.lossFound != 0 {
+		b = binary.LittleEndian.AppendUint64(b, uint64(src.Trust.lossFound))
 	}
 	return b
 }
@@ -77,6 +82,9 @@ func (s *Set) ReadSource(next func(n int) []byte) error {
 	}
 	if flags&flagFirm != 0 {
 		src.Trust.firmUntil = readTime()
+	}
+	if flags&flagLossFound != 0 {
+		src.Trust.lossFound = readTime()
 	}
 	return nil
 }

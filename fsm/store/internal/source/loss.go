@@ -45,7 +45,8 @@ func (src *Source) noteFound(old, e *record.Entry) {
 		return
 	}
 	x.older = x.older || int32(e.Stamp-old.Stamp) < 0
-	if e.Stamp == old.Stamp {
+	isOfLaterData := src.Trust.lossFound != 0 && old.LastTransaction > src.Trust.lossFound // it has gone missing in a second loss
+	if e.Stamp == old.Stamp && !isOfLaterData {
 		x.kept.add(old.Stamp)
 		x.began = max(x.began, src.resyncOf(old.Generation).began)
 	}
@@ -69,6 +70,11 @@ func (s *Set) makeDoubtFirm(src *Source) {
 	}
 }
 
+// mayHaveLost reports whether a DHCPv4 source is in doubt after a loss, or a sweep is about to decide that.
+func (src *Source) mayHaveLost(now binding.Time) bool {
+	return src.Trust.LostUntil > now || src.Proof.suspicion.until != 0
+}
+
 // judgedUpTo returns the time up to which an agent's resyncs have already been checked for a loss of data. This is when its newest resync with
 // missing leases began. If a sweep is still checking a suspicion, the result is suspicion.after.
 func (src *Source) judgedUpTo(agent string) (t binding.Time) {
@@ -88,6 +94,9 @@ func (src *Source) judgedUpTo(agent string) (t binding.Time) {
 func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.Time) {
 	t, since := &src.Trust, max(cmp.Or(src.Proof.complete, src.Trust.Vouched), src.LastResync)
 	until := s.Clock.Add(time.Duration(t.longest) * time.Second)
+	if s.Level.FirmDoubt && src.Family == binding.IPv4 && !src.mayHaveLost(s.Clock) {
+		t.lossFound = s.Clock
+	}
 	switch {
 	case end.Lost && src.Family == binding.IPv4:
 		t.LostUntil = until

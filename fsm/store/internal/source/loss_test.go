@@ -277,3 +277,24 @@ func TestResyncKeepsALeaseThatItsServersHaveShortened(t *testing.T) {
 	s.LookAfter(1000, "a", "b")
 	s.WantLeases(t, "both servers have dropped it", 1)
 }
+
+// A lease from after the loss is missing for a moment, too. Its return says nothing about the data that was lost first.
+func TestLeaseFromAfterALossEndsNoDoubt(t *testing.T) {
+	s := storetest.NewProving()
+	s.SetLevel(level.Max)
+	resyncDated(s, storetest.Run("a", 1), 100, storetest.Host4("192.0.2.1", 1, s.Now))
+	s.LookAlone(3, proof.None, "a")
+	s.Now += 20_000
+	resyncDated(s, storetest.Run("a", 2), 0)
+	kept := storetest.Host4("192.0.2.2", 2, s.Now)
+	s.LookAlone(10, proof.None, "a")
+	later := storetest.Host4("192.0.2.3", 3, s.Now)
+	s.Send("x", storetest.Run("a", 2).Epoch, kept, later)
+	s.LookAlone(1, proof.None, "a")
+	s.Restart(t)
+	resyncDated(s, storetest.Run("a", 3), 11, kept)
+	s.Send("x", storetest.Run("a", 3).Epoch, later)
+	if s.LookAlone(3, proof.None, "a"); !isInDoubt(s) {
+		t.Error("the doubt has ended")
+	}
+}

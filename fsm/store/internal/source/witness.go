@@ -14,12 +14,11 @@ import (
 // callWitnesses is called before a resync of the agent raises a suspicion. No witness can end an earlier doubt.
 func (s *Set) callWitnesses(src *Source, agent string) {
 	suspect := src.Proof.agent(agent)
-	isInDoubt := src.Trust.LostUntil > s.Clock || src.Proof.suspicion.until != 0
 	switch {
 	case !s.Level.SparesDoubt:
 	case suspect == nil || !suspect.sharesLeases():
 		src.dismissWitnesses()
-	case !isInDoubt:
+	case !src.mayHaveLost(s.Clock):
 		src.dismissWitnesses()
 		for _, a := range src.Proof.agents {
 			if a.Agent != agent && a.sharesLeases() && !a.InMaintenance() {
