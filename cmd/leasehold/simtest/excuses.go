@@ -119,7 +119,8 @@ func (p *pair) excuseLostLease(l *lease) excuse {
 // "no", unless a server of the pair has brought data back (docs/internals/proofs.md, A source in doubt).
 func (p *pair) promisesDoubt(l *lease, asked time.Time) bool {
 	isNoticed := !l.givenUp.IsZero() && p.lossNoticed.After(l.givenUp) && p.lossNoticed.Before(asked)
-	mayBeBack := len(p.servers) > 1 && p.anyServer(func(s *server) bool { return s.started.After(p.lossNoticed) && len(s.records) > 0 })
+	hasBroughtData := func(s *server) bool { return s.started.After(p.lossNoticed) && (!s.startedEmpty || len(s.records) > 0) }
+	mayBeBack := len(p.servers) > 1 && p.anyServer(hasBroughtData)
 	return isNoticed && !mayBeBack && !l.mayBeEnded && !p.world.mayEndEarly(l.until)
 }
 
