@@ -27,7 +27,7 @@ import (
 //	any                                              has ended                   see followsEnd
 //	still runs                                       has no holder, has run out  the report
 //	may be old data, and was seen to end             any                         the stored lease, whatever the clocks say
-//	is older by stamp and age                        any                         the stored lease, if the partner may be restored
+//	is older by stamp and age                        any                         the stored lease, if mayComeFromRestore
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
 //	the same, with a newer stamp                     any                         the report
 //	has just happened                                has no other holder         the report, whatever the clocks say
@@ -60,7 +60,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return true
 	case mayBeOldData && hasEnded:
 		return false
-	case mayBeOldCopy && order.isOlder() && by.HasReloadedPartner() && !r.hasJustHappened(by, old, e, sameClient):
+	case mayBeOldCopy && order.isOlder() && r.mayComeFromRestore(by, old, e, sameClient):
 		return false
 	case continuesData && (!isHeld || (holds && order.byStamp > 0)):
 		return true
@@ -87,8 +87,6 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 		return true
 	case !sameClient: // the agent may have held it back while it was cut off
 		return !compareVersions(e, old).isOlder()
-	case compareVersions(e, old).isEarlier() && isNear(e.Expiry(), old.Expiry(), record.AgeSlack) && e.Valid > old.Valid:
-		return false // dhcpd's agent gives an old lease the end of the one that it has overwritten
 	}
 	var latest, own binding.Time
 	for x := range old.OtherClaims.All {
@@ -103,6 +101,17 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 		latest += largestPairSkew
 	}
 	return latest != 0 && e.Expiry() > latest+record.ExpiryRounding
+}
+
+// mayComeFromRestore reports whether a restored partner may have written the older lease e over the stored one, as dhcpd does. Its copies have
+// no option 82. Beside a stamp in the future, each lease looks older.
+func (r *Rules) mayComeFromRestore(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
+	mayBeCopy := !sameClient || (e.IPv4() && e.HasOlderOption82())
+	return mayBeCopy && !r.hasFutureStamp(old) && by.HasReloadedPartner()
+}
+
+func (r *Rules) hasFutureStamp(e *record.Entry) bool {
+	return int32(e.Stamp-uint32(r.Clock/1000)) > largestPairSkew/1000
 }
 
 // lacksAge reports whether a listed lease is probably in the future of its agent's clock, as after a boot with a dead battery. Its age is then
@@ -124,7 +133,7 @@ func hasTrueStamp(e *record.Entry) bool {
 // isWrittenAgain reports whether a change lies in the future of its own server, further than the partner's clock explains. A wrong clock has
 // dated it earlier, and the server writes it again when the pair exchanges leases.
 func (r *Rules) isWrittenAgain(by *source.Reporter, e *record.Entry) bool {
-	return e.LastTransaction >= r.Clock && int32(e.Stamp-uint32(r.Clock/1000)) > largestPairSkew/1000 && by.HasPartner()
+	return e.LastTransaction >= r.Clock && r.hasFutureStamp(e) && by.HasPartner()
 }
 
 // hadInSameData reports whether the reporter has held the stored version, and has lost no data since.

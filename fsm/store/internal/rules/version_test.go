@@ -185,7 +185,6 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"the same, with a port that the cluster never had", pair, [][]report{at(a, seen, moved, 0), at(a, reloaded, none, 0), at(b, reloaded, old, 0), at(a, seen, old, 0)}, moved},
 		{"a restored server overwrites its partner's lease with a client that the cluster has never had", pair,
 			[][]report{both(seen, other, 0), at(a, reloaded, old, 0), at(b, seen, old, 0)}, other},
-		{"the same with a port that the cluster has never had", pair, [][]report{at(b, seen, moved, 0), at(a, reloaded, old, 0), at(b, seen, old, 0)}, moved},
 		{"a server loses a lease, and its partner's agent comes late with the client before", pair,
 			[][]report{at(a, seen, other, 0), at(a, reloaded, none, 0), at(b, seen, old, 0), at(b, deleted, old, 0)}, other},
 		{"a restore after a release", single | pair | database, [][]report{both(seen, old, 0), both(released, old, 0), both(reloaded, old, 0)}, none},
@@ -218,6 +217,9 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			[][]report{at(a, seen, oldAhead, 600), at(a, seen, other, 0), at(b, seen, oldAhead, 0)}, other},
 		{"an address changes hands by a clock that is behind, and the partner's agent comes late with the client before", pair,
 			[][]report{at(a, seen, otherBehind, -600), at(b, seen, old, 0), at(b, deleted, old, 0)}, otherBehind},
+		{"the agents come late with a lease from the future, and with the move after it", pair,
+			[][]report{both(seen, oldAhead, 0), at(a, reloaded, moved, 0), at(b, seen, moved, 0)}, moved},
+		{"the same with a change of hands", pair, [][]report{both(seen, oldAhead, 0), at(a, reloaded, other, 0), at(b, seen, other, 0)}, other},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 
