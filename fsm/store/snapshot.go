@@ -26,10 +26,10 @@ import (
 //	sources      2   how many; then each, by number:
 //	  name           2 octets of length, then the name
 //	  generation 1
-//	  flags      1   1 resyncing, 2 sweeping, 4 its resync states the links, 8 IPv4, 16 recalled (see source.trust)
+//	  flags      1   1 resyncing, 2 sweeping, 4 its resync states the links, 8 IPv4, 16 recalled, 32 firm, 64 loss found (see source.trust)
 //	  last       8   end of its last resync
 //	  swept          how far its sweep has got: place 8, kind 1, address 16, length 1, mark 8, DUID behind 1 octet of length
-//	  trust          of an IPv4 source: vouched 8, lost until 8, longest 4
+//	  trust          of an IPv4 source: vouched 8, lost until 8, longest 4; with their flags: firm until 8, loss found 8
 //	links            4 octets of length, then the link table
 //	resyncs          from version 2 on: 4 octets of length, then what internal/source/codec_resync.go says
 //	completeness     of version 3: 4 octets of length, then what internal/source/codec_complete.go says

@@ -60,7 +60,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return true
 	case mayBeOldData && hasEnded:
 		return false
-	case mayBeOldCopy && order.isOlder() && r.mayComeFromRestore(by, old, e, sameClient):
+	case mayBeOldCopy && order.isOlder() && mayComeFromRestore(by, old, e, sameClient):
 		return false
 	case continuesData && (!isHeld || (holds && order.byStamp > 0)):
 		return true
@@ -104,14 +104,12 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 }
 
 // mayComeFromRestore reports whether a restored partner may have written the older lease e over the stored one, as dhcpd does. Its copies have
-// no option 82. Beside a stamp in the future, each lease looks older.
-func (r *Rules) mayComeFromRestore(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
+// no option 82.
+func mayComeFromRestore(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
 	mayBeCopy := !sameClient || (e.IPv4() && e.HasOlderOption82())
-	return mayBeCopy && !r.hasFutureStamp(old) && by.HasReloadedPartner()
-}
-
-func (r *Rules) hasFutureStamp(e *record.Entry) bool {
-	return int32(e.Stamp-uint32(r.Clock/1000)) > largestPairSkew/1000
+	order := compareVersions(e, old)
+	wasDatedAhead := binding.Time(order.byStamp)*1000 < order.byAge-largestPairSkew // then each lease looks older than the stored one
+	return mayBeCopy && !wasDatedAhead && by.HasReloadedPartner()
 }
 
 // lacksAge reports whether a listed lease is probably in the future of its agent's clock, as after a boot with a dead battery. Its age is then
@@ -133,7 +131,7 @@ func hasTrueStamp(e *record.Entry) bool {
 // isWrittenAgain reports whether a change lies in the future of its own server, further than the partner's clock explains. A wrong clock has
 // dated it earlier, and the server writes it again when the pair exchanges leases.
 func (r *Rules) isWrittenAgain(by *source.Reporter, e *record.Entry) bool {
-	return e.LastTransaction >= r.Clock && r.hasFutureStamp(e) && by.HasPartner()
+	return e.LastTransaction >= r.Clock && int32(e.Stamp-uint32(r.Clock/1000)) > largestPairSkew/1000 && by.HasPartner()
 }
 
 // hadInSameData reports whether the reporter has held the stored version, and has lost no data since.

@@ -185,6 +185,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"the same, with a port that the cluster never had", pair, [][]report{at(a, seen, moved, 0), at(a, reloaded, none, 0), at(b, reloaded, old, 0), at(a, seen, old, 0)}, moved},
 		{"a restored server overwrites its partner's lease with a client that the cluster has never had", pair,
 			[][]report{both(seen, other, 0), at(a, reloaded, old, 0), at(b, seen, old, 0)}, other},
+		{"the same, if both clocks are always ahead", pair,
+			[][]report{both(seen, version{2, 1, 595}, 600), at(a, reloaded, oldAhead, 600), at(b, seen, oldAhead, 600)}, other},
 		{"a server loses a lease, and its partner's agent comes late with the client before", pair,
 			[][]report{at(a, seen, other, 0), at(a, reloaded, none, 0), at(b, seen, old, 0), at(b, deleted, old, 0)}, other},
 		{"a restore after a release", single | pair | database, [][]report{both(seen, old, 0), both(released, old, 0), both(reloaded, old, 0)}, none},

@@ -45,10 +45,14 @@ func (src *Source) noteFound(old, e *record.Entry) {
 		return
 	}
 	x.older = x.older || int32(e.Stamp-old.Stamp) < 0
-	isOfLaterData := src.Trust.lossFound != 0 && old.LastTransaction > src.Trust.lossFound // it has gone missing in a second loss
-	if e.Stamp == old.Stamp && !isOfLaterData {
+	if e.Stamp != old.Stamp {
+		return
+	}
+	began := src.resyncOf(old.Generation).began
+	x.began = max(x.began, began)
+	isOfLaterData := src.Trust.lossFound != 0 && max(began, old.LastTransaction) >= src.Trust.lossFound // it has gone missing in a second loss
+	if !isOfLaterData {
 		x.kept.add(old.Stamp)
-		x.began = max(x.began, src.resyncOf(old.Generation).began)
 	}
 }
 
@@ -95,7 +99,7 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 	t, since := &src.Trust, max(cmp.Or(src.Proof.complete, src.Trust.Vouched), src.LastResync)
 	until := s.Clock.Add(time.Duration(t.longest) * time.Second)
 	if s.Level.FirmDoubt && src.Family == binding.IPv4 && !src.mayHaveLost(s.Clock) {
-		t.lossFound = s.Clock
+		t.lossFound = st.began
 	}
 	switch {
 	case end.Lost && src.Family == binding.IPv4:

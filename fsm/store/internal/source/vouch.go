@@ -22,7 +22,7 @@ type trust struct {
 	Vouched   binding.Time // end of the last vouch; 0 if there was none; never if a command made the resync, and no agent is expected
 	LostUntil binding.Time // until when leases may be valid that the server has lost, and the cluster never had
 	firmUntil binding.Time // the part of LostUntil that restored data does not end; from format level 14 on
-	lossFound binding.Time // during a doubt: the end of the resync that began it; from format level 14 on
+	lossFound binding.Time // during a doubt: when the resync began that has raised it; from format level 14 on
 	longest   uint32       // the longest finite lease time that the source has reported, in seconds
 	recalled  bool         // whether the newest resync repeated a lease that was reported while the leader vouched, or there never was one
 }
