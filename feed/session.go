@@ -203,8 +203,9 @@ func (s *session) send(ctx context.Context, answered chan error) error {
 		if s.window.inFlight() <= 1 {
 			s.watch.update()
 		}
+		now := s.now() // first, so that a pause before the next line does not count twice
 		header := appendSent(make([]byte, 0, 48), s.sinceHello())
-		r := &request{header: b.appendHeader(header, sequence, s.now()), body: b.body}
+		r := &request{header: b.appendHeader(header, sequence, now), body: b.body}
 		octets := uint64(len(r.header) + r.body.Len())
 		// Count the batch before it is sent, because its acknowledgement may be counted before SendMsg returns.
 		s.agent.totals.add(func(t *Totals) { t.Batches++; t.Octets += octets })

@@ -8,9 +8,10 @@ const trustClockFor = time.Minute
 // transit works out when a feeder has sent a request. A frozen node or a bad line holds batches up for many seconds. If their ages lacked that
 // time, an old lease would look newer than its successor, which the partner's agent has reported.
 //
-// The result is rather too late than too early, because an age that is too high ends a lease early. Only the receiving goroutine uses a transit.
+// The result is too early only if the feeder's clock has stood still, until the second look after that. The DHCP server on that machine dates
+// these leases just as early. Only the receiving goroutine uses a transit.
 type transit struct {
-	hello    time.Time     // the latest instant at which the feeder can have sent its Hello
+	hello    time.Time     // when the feeder's time was 0, by this node's clock
 	compared time.Duration // the feeder's time of its last answer to a look
 }
 

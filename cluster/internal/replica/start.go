@@ -160,7 +160,7 @@ const (
 )
 
 // MayLead reports whether this node could soon work as the leader. A node with much of the log still to apply would make the cluster wait.
-// But if there has been no leader for a while, there may be no better node, so it may lead too.
+// But if there has been no leader for a while, there may be no better node, so it may lead too. A leader that has just given up may not.
 func (rep *Replica) MayLead() bool {
 	r := rep.raft.Load()
 	if r == nil || rep.yields() {
