@@ -104,7 +104,7 @@ func (s failoverStates) getsUpdates() bool {
 	return false
 }
 
-// normalSince returns when dhcpd entered the state normal. dhcpd must have heard its partner at that time. With several pairs it returns the
+// normalSince returns when dhcpd entered the state normal, rounded up. dhcpd must have heard its partner at that time. With several pairs it returns the
 // earliest time. It returns the zero time if a pair is in another state, or if the clock was set back since. offset is that of host.Host.
 func (s failoverStates) normalSince(now time.Time, offset time.Duration) time.Time {
 	since := never
@@ -116,7 +116,10 @@ func (s failoverStates) normalSince(now time.Time, offset time.Duration) time.Ti
 	if since == 0 || since > now.Add(offset).Unix() {
 		return time.Time{}
 	}
-	return time.Unix(since, 0).Add(-offset)
+	if latest := time.Unix(since+1, 0).Add(-offset); latest.Before(now) { // a return in the second of a maintenance must end that
+		return latest
+	}
+	return now
 }
 
 var errCutOff = errors.New("its partner may give leases that this server does not get, so this agent alone cannot tell which addresses are free")

@@ -32,7 +32,7 @@ func TestOnlyAWorkingPairSharesByUpdates(t *testing.T) {
 	config := writeConfig(t, `failover peer "pair" { primary; }`+subnet4)
 	for state, want := range map[string]bool{"normal": true, "partner-down": false, "communications-interrupted": false} {
 		if p := follow4(t, head+pairState(state, "normal"), config, at4("12:30:00")).prove(""); p.ByUpdates != want ||
-			p.PartnerDown != (state == "partner-down") || p.Contact.Equal(at4("12:00:00")) != want {
+			p.PartnerDown != (state == "partner-down") || p.Contact.Equal(at4("12:00:01")) != want {
 			t.Errorf("%s: %+v", state, p)
 		}
 	}
