@@ -185,13 +185,15 @@ func (s *FileIndex) noteOrder(r *record.Row) {
 	}
 }
 
-// findOverwritten returns the running leases that an older lease has replaced in the file, as recorded by noteOrder.
-func (s *FileIndex) findOverwritten() (found []input.LeaseID) {
+// takeOverwritten returns the running leases that an older lease has replaced in the file, as recorded by noteOrder. It drops that record,
+// which is as large as the index, before the leases are sent.
+func (s *FileIndex) takeOverwritten() (found []input.LeaseID) {
 	for address, l := range s.leased {
 		if l.overwritten {
 			found = append(found, input.LeaseID{Address: address, Transaction: l.transaction})
 		}
 	}
+	s.leased = nil
 	return found
 }
 

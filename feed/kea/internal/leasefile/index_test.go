@@ -43,7 +43,7 @@ func TestLateUpdateOverwritesARunningLease(t *testing.T) {
 		for _, r := range c.rows {
 			s.noteOrder(&r)
 		}
-		if got := len(s.findOverwritten()) > 0; got != c.want {
+		if got := len(s.takeOverwritten()) > 0; got != c.want {
 			t.Errorf("%s: overwritten = %v", name, got)
 		}
 	}

@@ -23,7 +23,7 @@ func (t *resync) newBegin() *input.Begin {
 	first := !t.hasBegun
 	isUnknown := first && !t.continuesIn(t.next.Files[0])
 	compacted := slices.ContainsFunc(t.older, func(f LeaseFile) bool { return !strings.HasSuffix(f.Name(), ".1") })
-	b := &input.Begin{Partial: !isUnknown && t.compacted && !compacted, Since: t.Clock(), Overwritten: t.index.findOverwritten()}
+	b := &input.Begin{Partial: !isUnknown && t.compacted && !compacted, Since: t.Clock(), Overwritten: t.index.takeOverwritten()}
 	if t.Tail != nil && t.Tail.Broken != nil && !t.Tail.Broken.at.IsZero() {
 		b.Since = t.Tail.Broken.at // lines appended since then were sent, although Kea may have lost leases: see input.Begin
 	}
