@@ -158,10 +158,16 @@ func (x *Claim) SetHolds(owner *Claim, holds bool) {
 
 // IsInherited reports whether the owner of a lease has never reported its version. It then has a claim of its own beside the lease.
 func (e *Entry) IsInherited() bool {
+	_, found := e.FindHeirClaim()
+	return found
+}
+
+// FindHeirClaim returns the claim that the owner of an inherited lease has beside it.
+func (e *Entry) FindHeirClaim() (claim Claim, found bool) {
 	for x := range e.OtherClaims.All {
 		if x.Source == e.Source && x.Generation == e.Generation {
-			return true
+			return x, true
 		}
 	}
-	return false
+	return Claim{}, false
 }

@@ -62,6 +62,9 @@ func (r *Rules) noteLoser(stored *table.Stored, e *record.Entry, sameLease bool)
 		claims = r.claimsAfterLoss(&stored.Entry, e)
 	case r.Level.ClaimsPerServer:
 		claims = r.claimsExcept(&claims, &stored.Entry, e)
+		if own, isInherited := stored.Entry.FindHeirClaim(); isInherited && r.Level.KeepsNewer { // or the owner would count as a holder
+			claims.Add(own, own.Source)
+		}
 	case !r.sources.IsOtherServer(&claims, e):
 		claims = record.Claim{}
 	}

@@ -87,6 +87,8 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 		return true
 	case !sameClient: // the agent may have held it back while it was cut off
 		return !compareVersions(e, old).isOlder()
+	case compareVersions(e, old).isOlder() && r.mayBeHeldSince(by, old.LastTransaction):
+		return false
 	}
 	var latest, own binding.Time
 	for x := range old.OtherClaims.All {
@@ -101,6 +103,12 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 		latest += largestPairSkew
 	}
 	return latest != 0 && e.Expiry() > latest+record.ExpiryRounding
+}
+
+// mayBeHeldSince reports whether the reporter's agent may still have had to deliver what its server did before t.
+func (r *Rules) mayBeHeldSince(by *source.Reporter, t binding.Time) bool {
+	a := r.sources.RunningAgent(by.Number, by.Generation)
+	return a != nil && a.Complete < t
 }
 
 // mayComeFromRestore reports whether a restored partner may have written the older lease e over the stored one, as dhcpd does. Its copies have

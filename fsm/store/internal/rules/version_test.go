@@ -222,6 +222,9 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"the agents come late with a lease from the future, and with the move after it", pair,
 			[][]report{both(seen, oldAhead, 0), at(a, reloaded, moved, 0), at(b, seen, moved, 0)}, moved},
 		{"the same with a change of hands", pair, [][]report{both(seen, oldAhead, 0), at(a, reloaded, other, 0), at(b, seen, other, 0)}, other},
+		{"a server inherits a lease and repeats the client before, then both have a move in the same second", pair, [][]report{
+			at(a, seen, version{2, 1, -70}, 0), at(a, released, version{2, 1, -70}, 0), at(b, seen, old, -60), at(b, deleted, old, -60),
+			at(a, seen, version{2, 1, -70}, 0), at(b, seen, movedAtOnce, -60), at(a, seen, movedAtOnce, -60)}, movedAtOnce},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 
@@ -374,6 +377,18 @@ func TestLooksThatBeginBeforeTheirTicksEndAPresumedLease(t *testing.T) {
 	}
 	if _, is := s.stored(v); is {
 		t.Error("the deleted lease stays")
+	}
+}
+
+func TestHeldChangesReplaceNoLeaseThatThePartnerHasLost(t *testing.T) {
+	s, moved := newPairOfServers(), version{1, 3, 30}
+	s.Now += 40_000
+	s.play(0, seen, moved, 0, 0)
+	s.play(0, reloaded, version{}, 0, 10)
+	s.play(1, seen, version{1, 1, 10}, 0, 0)
+	s.play(1, seen, version{1, 2, 20}, 0, 0)
+	if _, is := s.stored(moved); !is {
+		t.Error("the client is back at a former port")
 	}
 }
 
