@@ -24,16 +24,17 @@ const (
 
 // round is the result of one bulk query for each link.
 type round struct {
-	links    []netip.Prefix
-	answered int
-	unknown  []netip.Prefix // the links for which the server answered NotConfigured
-	err      error          // the error of the first link that failed
-	aborted  bool           // no server answered, so the remaining links were not queried
-	partial  bool           // a link has had only partial answers
-	open     []netip.Prefix // the links without a complete answer
-	inGrace  int            // how many leases stay although they have run out
-	base     *uint32        // a base time from before the first query; nil if the answers had no base time
-	took     time.Duration
+	links     []netip.Prefix
+	answered  int
+	unknown   []netip.Prefix // the links for which the server answered NotConfigured
+	err       error          // the error of the first link that failed
+	aborted   bool           // no server answered, so the remaining links were not queried
+	partial   bool           // a link has had only partial answers
+	lacksEnds bool           // a query for the ends of missing leases has failed
+	open      []netip.Prefix // the links without a complete answer
+	inGrace   int            // how many leases stay although they have run out
+	base      *uint32        // a base time from before the first query; nil if the answers had no base time
+	took      time.Duration
 }
 
 // runRound queries every link once, and then removes the leases that have ended. The routes of a link are installed as soon as its answer
@@ -47,7 +48,7 @@ func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r ro
 	s.askLinks(ctx, client, &r)
 	complete := r.err == nil && r.answered > 0
 	if !r.aborted {
-		s.askMissing(ctx, client, r.links, complete)
+		r.lacksEnds = !s.askMissing(ctx, client, r.links, complete)
 	}
 	if ctx.Err() == nil {
 		s.withTable(func(t *table.Table) {
@@ -116,9 +117,10 @@ func (s *service) askLinks(ctx context.Context, client requestor.Config, r *roun
 	}
 }
 
-// askMissing queries again for known leases that were missing from the answers of a round, to find out whether they have ended. It ignores
-// failed queries: a failure only means that less is known about these leases.
-func (s *service) askMissing(ctx context.Context, client requestor.Config, links []netip.Prefix, complete bool) {
+// askMissing queries again for known leases that were missing from the answers of a round, to find out whether they have ended. It returns false
+// if a query for their ends has failed. The subscription does not bring these ends, and the servers soon forget them.
+func (s *service) askMissing(ctx context.Context, client requestor.Config, links []netip.Prefix, complete bool) (hasEnds bool) {
+	hasEnds = true
 	var missing map[netip.Prefix]uint32
 	s.withTable(func(t *table.Table) { missing = t.Missing(complete) })
 	for link, since := range missing { // a server that keeps the ends of leases reports them for a span of time (RFC 7653 9.2)
@@ -127,6 +129,7 @@ func (s *service) askMissing(ctx context.Context, client requestor.Config, links
 		}
 		since-- // see table.Lease.Transaction: it may be a second late
 		err := s.askLink(ctx, client, link, &since, func(c *requestor.Client) { s.withTable(func(t *table.Table) { t.ApplyChange(c) }) })
+		hasEnds = hasEnds && err == nil
 		if err != nil && !affectsOneLink(err) {
 			break
 		}
@@ -138,6 +141,7 @@ func (s *service) askMissing(ctx context.Context, client requestor.Config, links
 			break
 		}
 	}
+	return hasEnds
 }
 
 // askLink sends a bulk query for the clients of one link. If since is not nil, it asks only for clients that have changed since that base time.

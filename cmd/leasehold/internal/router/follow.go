@@ -82,7 +82,7 @@ func (s *service) follow(ctx context.Context) {
 			pause(ctx, f.nextBackoff(time.Second))
 		case r.aborted:
 			pause(ctx, f.nextBackoff(maxRoundBackoff))
-		case r.err != nil || r.answered == 0 && len(r.links) > 0: // the servers may learn of the links at any moment
+		case r.err != nil, r.lacksEnds, r.answered == 0 && len(r.links) > 0: // the servers may learn of the links at any moment
 			f.waitForNextRound(ctx, r, f.nextBackoff(s.cfg.PollInterval))
 		default:
 			f.waitForNextRound(ctx, r, 0)

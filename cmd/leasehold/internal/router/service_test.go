@@ -35,6 +35,7 @@ type site struct {
 	ends    map[int]time.Time // of the server's leases, by customer
 	gone    bool              // the server
 	away    bool              // the agent: leases that have run out are overdue
+	noSpans bool              // a query for a span of time gets no answer
 	alone   bool              // the server gives partial answers
 	others  map[string]*site  // further servers, by address
 	log     logtest.Buffer
@@ -128,8 +129,12 @@ func (s *site) answer(c net.Conn) {
 	}
 	id, _ := dhcpv6.Options(query[4:]).First(dhcpv6.OptionClientID)
 	kind, head := dhcpv6.MessageLeasequeryReply, lq.Cat(lq.Opt(1, id), lq.Opt(2, []byte("server")))
+	_, isSpan := dhcpv6.Options(query[4:]).First(dhcpv6.OptionLQStartTime)
 	var status []byte
 	s.with(func() {
+		if isSpan && s.noSpans {
+			c.Close()
+		}
 		if s.queries++; s.alone {
 			status = lq.Opt(13, lq.U16(int(dhcpv6.StatusQueryTerminated)), []byte(wording.PartialAnswer))
 		}
@@ -258,6 +263,19 @@ func TestOverdueLeasesKeepTheirRoutes(t *testing.T) {
 			after(65*time.Second, 1)
 			require(8, 0, 2, 1)
 		})
+	})
+}
+
+func TestFailedQueryForEndsIsRepeatedSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		end := time.Now().Add(time.Hour)
+		s := &site{routes: map[netip.Prefix]table.Route{}, ends: map[int]time.Time{1: end}, noSpans: true}
+		s.run(t, "", func(after func(time.Duration, int)) {
+			s.with(func() { clear(s.ends) })
+			after(5*time.Minute+5*time.Second, 1)
+			s.with(func() { s.noSpans, s.ends[2], s.ends[3] = false, end, end })
+			after(10*time.Second, 2)
+		}, "poll_interval=5m")
 	})
 }
 
