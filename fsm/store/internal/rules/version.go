@@ -78,7 +78,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 const largestPairSkew = 60_000
 
 // hasJustHappened reports whether the agent has seen the transaction e happen. In a pair, a change may also be an old lease that the server has
-// fetched from its partner. That is no newer than what the servers have reported of the client.
+// fetched from its partner. That is no newer than what the servers have reported of the client, unless an agent is behind.
 func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
 	switch {
 	case by.IsStillListing():
@@ -87,7 +87,7 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 		return true
 	case !sameClient: // the agent may have held it back while it was cut off
 		return !compareVersions(e, old).isOlder()
-	case compareVersions(e, old).isOlder() && r.mayBeHeldSince(by, old.LastTransaction):
+	case compareVersions(e, old).isOlder() && by.MayLackReportsBefore(old.LastTransaction):
 		return false
 	}
 	var latest, own binding.Time
@@ -103,12 +103,6 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 		latest += largestPairSkew
 	}
 	return latest != 0 && e.Expiry() > latest+record.ExpiryRounding
-}
-
-// mayBeHeldSince reports whether the reporter's agent may still have had to deliver what its server did before t.
-func (r *Rules) mayBeHeldSince(by *source.Reporter, t binding.Time) bool {
-	a := r.sources.RunningAgent(by.Number, by.Generation)
-	return a != nil && a.Complete < t
 }
 
 // mayComeFromRestore reports whether a restored partner may have written the older lease e over the stored one, as dhcpd does. Its copies have

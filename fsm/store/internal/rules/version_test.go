@@ -380,15 +380,22 @@ func TestLooksThatBeginBeforeTheirTicksEndAPresumedLease(t *testing.T) {
 	}
 }
 
-func TestHeldChangesReplaceNoLeaseThatThePartnerHasLost(t *testing.T) {
-	s, moved := newPairOfServers(), version{1, 3, 30}
-	s.Now += 40_000
-	s.play(0, seen, moved, 0, 0)
-	s.play(0, reloaded, version{}, 0, 10)
-	s.play(1, seen, version{1, 1, 10}, 0, 0)
-	s.play(1, seen, version{1, 2, 20}, 0, 0)
-	if _, is := s.stored(moved); !is {
-		t.Error("the client is back at a former port")
+// The moves at a server that was cut off come from its agent, or from its restored partner, which has fetched them.
+func TestLateMovesReplaceNoLeaseThatARestoreHasLost(t *testing.T) {
+	for first := range 2 {
+		s, newest := newPairOfServers(), version{1, 4, 30}
+		s.Now += 40_000
+		s.play(0, seen, newest, 0, 0)
+		s.play(0, reloaded, version{1, 1, -60}, 0, 10)
+		s.Looked("x", servers[0].Agent, proof.Updated)
+		for _, server := range []int{first, 1 - first} {
+			s.play(server, seen, version{1, 2, 10}, 0, 0)
+			s.play(server, seen, version{1, 3, 20}, 0, 0)
+			s.Looked("x", servers[server].Agent, proof.Updated)
+		}
+		if _, is := s.stored(newest); !is {
+			t.Errorf("if server %d reports first, the client is back at a former port", first)
+		}
 	}
 }
 

@@ -189,6 +189,11 @@ func (by *Reporter) HasReloadedPartner() bool {
 	})
 }
 
+// MayLackReportsBefore reports whether an agent of the source may not yet have delivered all that its server did before t.
+func (src *Source) MayLackReportsBefore(t binding.Time) bool {
+	return slices.ContainsFunc(src.Proof.agents, func(a Agent) bool { return a.Complete < t })
+}
+
 // Special values of record.Entry.Ender, for a lease that cannot be attributed to one server. The ids of real servers begin at firstServer.
 const (
 	unknownServer uint32 = iota
