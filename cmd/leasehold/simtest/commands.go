@@ -188,6 +188,7 @@ func (w *world) setClocks(machines, text string) error {
 			c.clockSet = time.Now()
 			for _, p := range w.pairs {
 				p.noteClocks()
+				p.noteGivenUp(p.leases...) // a server drops what has run out by its new clock
 			}
 		})
 	}))

@@ -66,7 +66,8 @@ func (s *server) sendUpdates() {
 			}
 			other.unsent = slices.Delete(other.unsent, i, i+1)
 		}
-		if has := other.records[address].lease; r.ended == 0 && s.hasRunOut(r) || r.ended != 0 && has != nil && has.client > r.lease.client {
+		hasExpired := r.ended == 0 && (s.hasRunOut(r) || s.records[address].lease == nil) // also by a clock that is right again
+		if has := other.records[address].lease; hasExpired || (r.ended != 0 && has != nil && has.client > r.lease.client) {
 			continue
 		}
 		other.storeCopy(r)
