@@ -213,7 +213,7 @@ func (p *pair) excuseWrongTime(l *lease, late time.Duration) excuse {
 	w := p.world
 	hasDrifted := late.Abs() < w.settings.lifetime/10+leaderStep+p.longestTransit(l.renewed)
 	switch {
-	case p.hadWrongClockSince(l.renewed.Add(-w.settings.lifetime)):
+	case p.hadWrongClockSince(l.renewed.Add(-w.settings.lifetime)), late > 0 && p.hasInFuture(l):
 		return "a server's wrong clock has moved the end of the lease"
 	case w.hasHadWrongNodeClock() && (hasDrifted || slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.started.After(l.renewed) })):
 		return "a node's wrong clock has moved the end of the lease"
