@@ -334,7 +334,7 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 	switch {
 	case !n.upToDate.covers(a.asked): // docs/failures.md, Partial answers
 		return "the node has no working majority, or that is changing"
-	case a.only.IsValid() && n.disk.Load().delay > slowestDisk/2: // docs/failures.md, disks are slow
+	case a.only.IsValid() && n.isTooSlowForUDP():
 		return "the node's disk is too slow to catch up while a query over UDP waits"
 	case !p.ipv4:
 		return ""
@@ -353,6 +353,9 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 	}
 	return ""
 }
+
+// isTooSlowForUDP reports whether a node may need longer to catch up than a query over UDP waits (docs/failures.md, disks are slow).
+func (n *node) isTooSlowForUDP() bool { return n.disk.Load().delay > slowestDisk/2 }
 
 // longestLease returns how long a doubt may last (docs/internals/proofs.md, A source in doubt). A lease in dhcpd's file can have its start by
 // one server's clock, and its end by the other's.

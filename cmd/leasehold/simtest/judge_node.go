@@ -106,6 +106,9 @@ func (w *world) judgeIncomplete(a *answer) {
 // election.
 func (w *world) judgeSilence(a *answer, l *lease) {
 	const often = 4
+	if a.node.isTooSlowForUDP() { // judgeIncomplete has counted the excuse
+		return
+	}
 	silences := &a.node.silences[slices.Index(w.pairs[:], a.pair)]
 	*silences = append(slices.DeleteFunc(*silences, func(t time.Time) bool { return time.Since(t) > time.Minute }), time.Now())
 	if len(*silences) >= often && time.Since(w.nodeTrouble) > time.Minute+longestRefusal {
