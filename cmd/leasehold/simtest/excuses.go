@@ -155,6 +155,7 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 	wasAwayToTheEnd := func(s *server) bool {
 		return s.resumed.After(l.until) && l.expires.Sub(s.resumed) < p.world.settings.lifetime/6+promptly
 	}
+	isDownAfterOutage := func(s *server) bool { return s.resumed.After(l.until) && !s.proves() }
 	switch {
 	case l.looksLost: // docs/internals/lease-ends.md, If a lease is missing in a resync
 		return "the release looks like a loss, because the server or its agent has restarted before it was delivered"
@@ -166,6 +167,8 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 		return "a recovery may have lost the release"
 	case !p.ipv4 && p.anyServer(wasAwayToTheEnd): // docs/internals/lease-ends.md
 		return "an agent was away until the released prefix was about to run out"
+	case !p.ipv4 && p.anyServer(isDownAfterOutage): // the same
+		return "an agent has delivered the release late, and cannot confirm it because its Kea is down"
 	case p.anyServer(func(s *server) bool { return !s.hasDelivered(l.until) }) && l.unseenLoss, // docs/internals/lease-ends.md
 		p.anyServer(func(s *server) bool {
 			return s.partner().resumed.After(l.until) && s.delivered.Before(s.partner().resumed.Add(-failover))
@@ -181,7 +184,7 @@ func (p *pair) excuseExpiredLease(l *lease) excuse {
 	switch lifetimeAgo := time.Now().Add(-w.settings.lifetime - lateExpiry); {
 	case !p.ipv4 && p.lossReported.After(lifetimeAgo): // docs/internals/lease-ends.md, Overdue leases
 		return "a server has lost its data, so the lease may have been renewed"
-	case p.hadWrongClockSince(l.began): // docs/failures.md, Wrong clocks
+	case p.hadWrongClockSince(l.began), p.hasInFuture(l): // docs/failures.md, Wrong clocks
 		return "a server's clock was wrong, so the lease may stay for one more lifetime"
 	case w.hasHadWrongNodeClock() && time.Since(l.expires) < w.settings.lifetime/10+lateExpiry+bulkPatience: // the same
 		return "cluster time runs up to a tenth slow while it follows the clocks of the nodes"
