@@ -168,7 +168,7 @@ func (o versionOrder) isOlder() bool   { return o.byStamp < 0 && o.byAge <= 0 }
 //	has the same stamp                if its server had the stored version before it, or if it lasts longer
 //	is later, at the same port        always: it only makes the lease last longer
 //	is any other later lease          if the stored lease has run out
-//	has a newer stamp, which is true  if the stored lease was listed without an age: it only looks new
+//	has a newer stamp, which is true  if a server has deleted the stored lease, or it was listed without an age: it only looks new
 //	is earlier, at another server     as if it were listed: its agent may have held it back
 //	is any other change               always: it has just happened, and a clock is wrong
 //	is only listed                    if the holder is only a second agent of the same database
@@ -181,7 +181,7 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return true
 	case r.Level.KeepsNewer && isLater && old.Expiry() <= r.Clock && !r.lacksAge(by, e):
 		return true
-	case r.Level.KeepsNewer && compareVersions(e, old).byStamp > 0 && hasTrueStamp(e) && wasListedWithoutAge(by, old):
+	case r.Level.KeepsNewer && compareVersions(e, old).byStamp > 0 && hasTrueStamp(e) && (old.Replaced || wasListedWithoutAge(by, old)):
 		return true
 	case r.Level.KeepsNewer && !holds && compareVersions(e, old).isEarlier():
 	case !by.IsStillListing():

@@ -225,6 +225,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"a server inherits a lease and repeats the client before, then both have a move in the same second", pair, [][]report{
 			at(a, seen, version{2, 1, -70}, 0), at(a, released, version{2, 1, -70}, 0), at(b, seen, old, -60), at(b, deleted, old, -60),
 			at(a, seen, version{2, 1, -70}, 0), at(b, seen, movedAtOnce, -60), at(a, seen, movedAtOnce, -60)}, movedAtOnce},
+		{"a server boots behind and lists a lease, then its partner's agent comes late with the release and the next client", pair,
+			[][]report{at(b, reloaded, old, -58), at(a, seen, old, 0), at(a, deleted, old, 0), at(a, seen, other, 0)}, other},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 
