@@ -367,6 +367,9 @@ func (p *pair) longestLease() time.Duration { return p.world.settings.lifetime +
 // isDisputed reports whether the query concerns a lease that has ended, although a server has not removed it before it ran out.
 func (p *pair) isDisputed(a *answer) bool {
 	return slices.ContainsFunc(p.leases, func(l *lease) bool {
+		if a.covers(l) && !l.inUse() && p.hasInFuture(l) {
+			return true
+		}
 		if !a.covers(l) || l.inUse() || a.asked.Sub(l.expires) > lateExpiry {
 			return false
 		}
