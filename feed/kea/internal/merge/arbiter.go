@@ -123,13 +123,14 @@ func (a *arbiter) comparePush(last *report, r *record.Row, arrived time.Time, co
 	return Decision{Send: !r.Leased() || last.leased} // the end wins
 }
 
-// acceptChange reports whether to send a change of the Journal.
-func (a *arbiter) acceptChange(r *record.Row) bool {
+// acceptChange reports whether to send a change of the Journal. offset is that of host.Host.
+func (a *arbiter) acceptChange(r *record.Row, offset time.Duration) bool {
 	a.journalLive = true
 	a.markRelease(r)
 	last := a.known[r.Prefix.Addr()]
 	behind := last != nil && !last.fromJournal && r.Transaction() < last.cltt
-	if behind && (!a.lateUpdates || len(last.journaled) == 0) {
+	wasSetBack := behind && last.cltt > a.now.Add(offset).Unix()+1 // the clock: then every new change looks older
+	if behind && !wasSetBack && (!a.lateUpdates || len(last.journaled) == 0) {
 		return false
 	}
 	if last = a.remember(r, a.now, 0, true); len(last.journaled) < maxContents {

@@ -71,6 +71,7 @@ func TestRulings(t *testing.T) {
 		"late news of what the file has ended":  {followed: true, pieces: []piece{event(0, x0, take), {kind: "push", conn: 1, row: a0, at: 1, late: true, want: leave}}},
 		"an end of long ago, the file has told": {followed: true, pieces: []piece{event(0, a1, take), push(1, 130, x0, leave)}},
 		"late news, nobody else tells":          {pieces: []piece{{kind: "push", conn: 1, row: a0, late: true, want: take}}},
+		"the file after the clock was set back": {followed: true, pieces: []piece{push(1, 0, leaseRow('b', someCLTT+600), take), event(1, a0, take)}},
 		"the file repeats a push":               {followed: true, pieces: []piece{push(1, 0, a0, take), event(1, a0, take)}},
 		"the file is behind a push":             {followed: true, pieces: []piece{push(1, 0, a1, take), event(1, a0, leave), event(1, a1, take), event(2, x0, take)}},
 		"the file's order in one second":        {followed: true, pieces: []piece{push(1, 0, x0, take), event(1, a0, take), event(1, x0, take)}},
@@ -96,7 +97,7 @@ func TestRulings(t *testing.T) {
 				case "push":
 					got = c.DecidePush(&p.row, at(p.at), p.conn, p.late)
 				case "event":
-					got.Send = c.AcceptChange(&p.row)
+					got.Send = c.AcceptChange(&p.row, 0)
 				case "look":
 					got = c.compareSnapshot(&p.row, at(p.at), false)
 				case "survey":
@@ -136,7 +137,7 @@ func TestAPushedReleaseMarksItsLine(t *testing.T) {
 		c.Advance(time.Unix(someCLTT+100, 0))
 		c.DecidePush(&pushed, c.now, 1, false)
 		for i := range tc.lines {
-			c.AcceptChange(&tc.lines[i])
+			c.AcceptChange(&tc.lines[i], 0)
 		}
 		if got := tc.lines[len(tc.lines)-1].State; got != tc.want {
 			t.Errorf("%s: state %d, want %d", name, got, tc.want)
@@ -203,14 +204,14 @@ func TestRecentIsBounded(t *testing.T) {
 func TestOlderLeaseOverANewerOneIsSent(t *testing.T) {
 	now, newer, older := time.Now(), leaseRow('a', someCLTT), leaseRow('a', someCLTT-5)
 	for kind, sent := range map[string]func(*Merge) bool{
-		"line": func(c *Merge) bool { return c.AcceptChange(&older) },
+		"line": func(c *Merge) bool { return c.AcceptChange(&older, 0) },
 		"page": func(c *Merge) bool { return c.compareSnapshot(&older, now.Add(time.Second), false).Send },
 		"key":  func(c *Merge) bool { return c.AcceptFound(&older, now.Add(time.Second)) },
 	} {
 		c := New(input.Roles{Journal: true, Lister: true})
 		c.lateUpdates = true
 		c.Advance(now)
-		c.AcceptChange(&newer)
+		c.AcceptChange(&newer, 0)
 		c.DecidePush(&newer, now, 1, false)
 		if c.compareSnapshot(&older, now.Add(-time.Second), false).Send || !sent(c) {
 			t.Errorf("%s: left out, or a page from before the push was sent", kind)

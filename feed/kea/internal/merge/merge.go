@@ -144,10 +144,10 @@ func (m *Merge) BeginResync(p Plan) (open bool) {
 // AbandonResync gives up the open resync, if there is one. Its End will end no lease.
 func (m *Merge) AbandonResync() { m.open, m.keepSince = Nobody, time.Time{} }
 
-// AcceptChange reports whether to send a change of the Journal.
-func (m *Merge) AcceptChange(r *record.Row) bool {
+// AcceptChange reports whether to send a change of the Journal. offset is that of host.Host.
+func (m *Merge) AcceptChange(r *record.Row, offset time.Duration) bool {
 	m.journalGrew = true
-	return m.acceptChange(r)
+	return m.acceptChange(r, offset)
 }
 
 // AcceptSnapshot reports whether to use a snapshot at all. While Kea's own list is read, that is newer than the Journal.

@@ -47,7 +47,7 @@ func onSchedule(paired bool) step {
 	return func(m *Merge) string { return roleNames[m.ResyncOnSchedule(paired)] }
 }
 
-func change(m *Merge) string { return fmt.Sprint(m.AcceptChange(new(leaseRow('a', someCLTT)))) }
+func change(m *Merge) string { return fmt.Sprint(m.AcceptChange(new(leaseRow('a', someCLTT)), 0)) }
 
 func loss(second int64, lost uint64, stalled bool) step {
 	return func(m *Merge) string {

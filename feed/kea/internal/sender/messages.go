@@ -203,7 +203,7 @@ func (r *Run) sendChanges(ctx context.Context, changes input.Changes, now time.T
 			r.Kea.Control.NoteStored(time.Unix(row.Transaction(), 0))
 		}
 		r.Kea.Unread.Remove(row)
-		if !r.Merge.AcceptChange(row) {
+		if !r.Merge.AcceptChange(row, r.Kea.Host.Offset()) {
 			r.Report.LeftOut.Add(1)
 			continue
 		}
