@@ -110,7 +110,6 @@ func savedOverdue(stateFile string, now time.Time) (prefixes []netip.Prefix) {
 }
 
 // onceRounds is the maximum number of rounds that syncOnce tries while no server answers. It tries again because the cluster may be electing a leader.
-// A round that has stalled is not repeated: an election would be over by then.
 const onceRounds = 3
 
 // syncOnce queries each link once, and changes the routes. saved has the leases that are already known.
@@ -132,7 +131,7 @@ func (s *service) syncOnce(ctx context.Context, saved []*table.Lease) (Report, e
 	asked := make(chan round)
 	go func() {
 		r := s.runRound(ctx, requestor.DefaultDialTimeout)
-		for n := 1; n < onceRounds && r.aborted && r.took < dataTimeout && pause(ctx, time.Duration(n)*firstBackoff); n++ {
+		for n := 1; n < onceRounds && r.aborted && pause(ctx, time.Duration(n)*firstBackoff); n++ {
 			r = s.runRound(ctx, requestor.DefaultDialTimeout)
 		}
 		asked <- r

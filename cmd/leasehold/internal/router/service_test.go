@@ -317,15 +317,3 @@ func TestSecondExaminationDoesNotHideAnUnansweredLink(t *testing.T) {
 		}
 	})
 }
-
-func TestStalledRoundOfAnExaminationIsNotRepeated(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := &site{routes: map[netip.Prefix]table.Route{}}
-		service, began := s.newService(t, "", "servers=[hangs]"), time.Now()
-		e, err := service.examine(t.Context(), nil)
-		errtest.Must(t, err)
-		if took := time.Since(began); e.Unanswered == nil || took > service.lastRound.took {
-			t.Errorf("after %v, with %v for a round: %v", took, service.lastRound.took, e.Unanswered)
-		}
-	})
-}
