@@ -19,11 +19,13 @@ import (
 
 // Leases reach the leader by gRPC, and Raft keeps a leader whose gRPC port is closed. A firewall may block only one direction, so the leader
 // cannot test that itself. Its followers call it, and it gives way if no call arrives and leases are missing. It also gives way if its
-// line loses large packets: a batch that never arrives makes no large entry, so Raft notices nothing.
+// line loses large packets: no large batch arrives, and a node that is behind never catches up. Raft goes on committing the small entries.
 
 const (
 	callInterval = 3 * time.Second
 	callPatience = 15 * time.Second
+	// probeInterval is how often a leader that lacks no agent tests its line.
+	probeInterval = 15 * time.Second
 	// mostDoublings limits how far callPatience grows. If all nodes have the same fault, another leader is no better.
 	mostDoublings = 6
 )
@@ -42,13 +44,20 @@ func (l *Leader) CallLeaders(ctx context.Context) {
 // NoteCall records that another node has reached this one by gRPC.
 func (l *Leader) NoteCall() { l.calledAt.Store(int64(l.replica.Instant())) }
 
-// watchReach hands over leadership if leases cannot reach this node for a while.
+// watchReach hands over leadership if leases cannot reach this node for a while, or if its line loses large packets.
 func (t *term) watchReach(ctx context.Context) {
 	since := t.replica.Instant()
+	var nextProbe time.Duration
 	for routine.Pause(ctx, callInterval) {
 		why := "no other node reaches the leader's gRPC port"
-		if calledAt := time.Duration(t.calledAt.Load()); calledAt > since {
-			if !t.lacksAgent() || t.getsLargePackets(ctx) {
+		calledAt := time.Duration(t.calledAt.Load())
+		isCalled := calledAt > since
+		if isCalled {
+			isWell := t.replica.Instant() < nextProbe && !t.lacksAgent()
+			if !isWell && t.getsLargePackets(ctx) {
+				isWell, nextProbe = true, t.replica.Instant()+probeInterval
+			}
+			if isWell {
 				since = calledAt
 				t.gaveWay.Store(0)
 				continue
@@ -58,7 +67,7 @@ func (t *term) watchReach(ctx context.Context) {
 		if t.replica.Instant()-since < callPatience<<min(t.gaveWay.Load(), mostDoublings) {
 			continue
 		}
-		if t.lacksAgent() && !t.hearsOlderNode(ctx) && t.giveWay(ctx, why) {
+		if (isCalled || t.lacksAgent()) && !t.hearsOlderNode(ctx) && t.giveWay(ctx, why) {
 			t.gaveWay.Add(1)
 		}
 		since = t.replica.Instant()
@@ -101,17 +110,16 @@ func (t *term) hearsOlderNode(ctx context.Context) bool {
 // giveWay hands leadership to any other voter, if possible to one that is alive by gossip. It reports whether the term has ended.
 func (t *term) giveWay(ctx context.Context, why string) bool {
 	others := slices.DeleteFunc(t.replica.Members(), func(m contract.Member) bool { return !m.Voter || m.ID == t.replica.ID() })
-	if len(others) == 0 {
-		return false
-	}
 	if alive := slices.DeleteFunc(slices.Clone(others), func(m contract.Member) bool { return m.Gossip != membership.Alive }); len(alive) > 0 {
 		others = alive
 	}
-	next := others[rand.IntN(len(others))]
-	t.log.Warn(why+"; handing over leadership", "to", next.Name)
-	if err := t.replica.HandOver(ctx, next); err != nil && ctx.Err() == nil {
+	for _, i := range rand.Perm(len(others)) { // a voter that is behind cannot take over
+		t.log.Warn(why+"; handing over leadership", "to", others[i].Name)
+		err := t.replica.HandOver(ctx, others[i])
+		if err == nil || ctx.Err() != nil {
+			return true
+		}
 		t.log.Warn("cannot hand over leadership yet; retrying", "error", err)
-		return false
 	}
-	return true
+	return false
 }
