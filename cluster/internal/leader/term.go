@@ -60,18 +60,19 @@ func (t *term) run(ctx context.Context, duty func(context.Context)) {
 		routine.Pause(ctx, routine.RetryPause)
 	}
 	t.stage.Store(stamping)
+	var work sync.WaitGroup
+	defer work.Wait()
+	work.Go(func() { t.keepClock(ctx) }) // its first step must come before the first leases, or it shortens them
 	if !t.createCluster(ctx) || !t.commitFirstEntry(ctx) || t.documents.Wait(ctx) != nil { // the leader judges callers by the newest revocations
 		return
 	}
-	var work sync.WaitGroup
 	work.Go(func() { t.notifyCommits(ctx) })
 	t.stage.Store(ready)
 	t.replica.Notify()
 	t.log.Info("node leads the cluster", "term", t.number)
-	for _, loop := range []func(context.Context){t.keepClock, t.keepList, t.maintain, duty, t.raiseLevel, t.keepCheckpoints, t.watchReach, t.paceFeeders} {
+	for _, loop := range []func(context.Context){t.keepList, t.maintain, duty, t.raiseLevel, t.keepCheckpoints, t.watchReach, t.paceFeeders} {
 		work.Go(func() { loop(ctx) })
 	}
-	work.Wait()
 }
 
 // findTime asks the members what time it is, and reports whether enough of them have answered.
