@@ -286,7 +286,7 @@ func (p *pair) noteClocks() {
 			if l.shownUntil.Add(roundingSlack).Before(l.until) && s.hasNewest(l) {
 				l.readAhead = max(l.readAhead, s.computer.clockOffset()-stampError)
 			}
-			if s.computer.clockOffset() < 0 && !l.givenUp.IsZero() { // older data looks new by this clock
+			if s.computer.clockOffset() < 0 && (!l.givenUp.IsZero() || s.hasLostOnlyReport(l)) { // older data looks new by this clock
 				p.skewed[address] = true
 			}
 			if p.skewed[address] && stampError == 0 && l.inUse() && p.agreesOn(l) {
@@ -294,6 +294,14 @@ func (p *pair) noteClocks() {
 			}
 		}
 	}
+}
+
+// hasLostOnlyReport reports whether the server has lost the newest transaction of a lease, and no other server's agent has delivered it.
+func (s *server) hasLostOnlyReport(l *lease) bool {
+	hasReported := func(other *server) bool {
+		return other.hasNewest(l) && other.records[l.address].written.Before(other.delivered)
+	}
+	return l.inUse() && s.lost.After(l.renewed) && !s.hasNewest(l) && !s.pair.anyServer(hasReported)
 }
 
 // agreesOn reports whether both servers have the newest transaction of a lease, and their agents have delivered it.
