@@ -52,6 +52,7 @@ type Agent struct {
 	hasInstance bool       // whether the operator has set Config.Instance
 	server      ServerName // the DHCP server's name in the current epoch
 
+	clusterTime clusterTime  // as the newest Look has told it
 	leftOut     look.LeftOut // the leases that the cluster has refused
 	undelivered undelivered  // between two epochs; during one, its sink has it
 
@@ -103,7 +104,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		case errors.Is(err, errRenamed):
 			a.log().Info("starting the source again", "reason", err)
 			continue
-		case errors.Is(err, errClockSet):
+		case errors.Is(err, errClockSet), errors.Is(err, errTimeJumped):
 			a.log().Warn("starting the source again", "error", err)
 			continue
 		case !errors.Is(err, errEpochLost):
@@ -169,7 +170,7 @@ func (a *Agent) awaitUpgrade(ctx context.Context, epoch uint64) error {
 func (a *Agent) handleSessionError(ctx context.Context, w *window, err error, welcomed bool) error {
 	code := status.Code(err)
 	switch {
-	case errors.Is(err, errEpochLost):
+	case errors.Is(err, errEpochLost), errors.Is(err, errTimeJumped):
 		return err
 	case code == codes.FailedPrecondition:
 		return fmt.Errorf("%w: %w", errEpochLost, err)

@@ -37,6 +37,7 @@ type session struct {
 	watch  *watchdog
 	node   string    // the node's address
 	hello  time.Time // when the Hello was sent
+	asked  time.Time // when the newest Look arrived
 
 	looks  chan *ingestv1.Look   // capacity 1: the node's request for a look
 	looked chan *ingestv1.Looked // capacity 1: passes the result of a look to the sending goroutine
@@ -48,7 +49,7 @@ type session struct {
 }
 
 // run sends batches to the node at the address. It returns nil when everything is acknowledged. Otherwise the error is a gRPC status, or wraps
-// errEpochLost, errProtocol, errSilent, errNewHandshake or ErrNeedsUpgrade.
+// errEpochLost, errTimeJumped, errProtocol, errSilent, errNewHandshake or ErrNeedsUpgrade.
 func (s *session) run(ctx context.Context, address string) error {
 	conn, err := grpc.NewClient(address, append(dialOptions(), s.config.DialOptions...)...)
 	if err != nil {
@@ -292,6 +293,9 @@ func (s *session) handleAnswer(answer *ingestv1.FeedResponse) error {
 		s.agent.totals.add(func(t *Totals) { t.Rewinds++ })
 		return s.window.rewind(r.Rewind.GetNextSequence())
 	case *ingestv1.FeedResponse_Look:
+		if err := s.checkClusterTime(r.Look); err != nil {
+			return err
+		}
 		select {
 		case s.looks <- r.Look:
 		default:

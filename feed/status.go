@@ -170,6 +170,13 @@ func (s *agentStatus) recordNoResync() {
 	s.noResync = true
 }
 
+// makesResyncs reports whether the source can send all its leases.
+func (s *agentStatus) makesResyncs() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.noResync
+}
+
 // hasResynced reports whether the cluster has acknowledged a resync of this epoch, and the source has not failed since. The result is always true for a
 // source that never sends resyncs.
 func (s *agentStatus) hasResynced() bool {

@@ -85,7 +85,10 @@ type Look struct {
 	// Whether the answer is needed only for the keys. The feeder may then go on holding back renewals of other leases: see Looked.holds.
 	OnlyKeys bool `protobuf:"varint,3,opt,name=only_keys,json=onlyKeys,proto3" json:"only_keys,omitempty"`
 	// Withdraws Welcome.may_hold, because the source has got another feeder. That one waits for the Looked, which must follow the held renewals' Ack.
-	StopHolding   bool `protobuf:"varint,4,opt,name=stop_holding,json=stopHolding,proto3" json:"stop_holding,omitempty"`
+	StopHolding bool `protobuf:"varint,4,opt,name=stop_holding,json=stopHolding,proto3" json:"stop_holding,omitempty"`
+	// Cluster time, in milliseconds since 1970; 0 from an older leader. If it has jumped forward since the previous Look, the stored leases would
+	// end too early. The feeder should then make a resync before it answers a Look with a proof.
+	ClusterTimeMs uint64 `protobuf:"varint,5,opt,name=cluster_time_ms,json=clusterTimeMs,proto3" json:"cluster_time_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -146,6 +149,13 @@ func (x *Look) GetStopHolding() bool {
 		return x.StopHolding
 	}
 	return false
+}
+
+func (x *Look) GetClusterTimeMs() uint64 {
+	if x != nil {
+		return x.ClusterTimeMs
+	}
+	return 0
 }
 
 // Keys lists what DHCPv4 queries ask for.
@@ -500,12 +510,13 @@ var File_ingest_v1_look_proto protoreflect.FileDescriptor
 
 const file_ingest_v1_look_proto_rawDesc = "" +
 	"\n" +
-	"\x14ingest/v1/look.proto\x12\x13leasehold.ingest.v1\"\x87\x01\n" +
+	"\x14ingest/v1/look.proto\x12\x13leasehold.ingest.v1\"\xaf\x01\n" +
 	"\x04Look\x12-\n" +
 	"\x04keys\x18\x01 \x01(\v2\x19.leasehold.ingest.v1.KeysR\x04keys\x12\x10\n" +
 	"\x03all\x18\x02 \x01(\bR\x03all\x12\x1b\n" +
 	"\tonly_keys\x18\x03 \x01(\bR\bonlyKeys\x12!\n" +
-	"\fstop_holding\x18\x04 \x01(\bR\vstopHolding\"r\n" +
+	"\fstop_holding\x18\x04 \x01(\bR\vstopHolding\x12&\n" +
+	"\x0fcluster_time_ms\x18\x05 \x01(\x04R\rclusterTimeMs\"r\n" +
 	"\x04Keys\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\fR\taddresses\x12-\n" +
 	"\x12hardware_addresses\x18\x02 \x03(\fR\x11hardwareAddresses\x12\x1d\n" +
