@@ -15,6 +15,8 @@ type block struct {
 	atsfp   int64 // the same, but missing until the partner has acknowledged this server's last change
 	cltt    int64 // when a client last talked to this server
 	circuit int   // the port of that client. The protocol carries no option 82, so a copy keeps the old one
+
+	last record // the lease that has ended last. A new file still has it
 }
 
 // mclt is by how many seconds a lease may outlast what the partner knows of it.
@@ -25,10 +27,11 @@ func (s *server) longestGrant(address netip.Addr) int64 {
 	return min(s.pair.lifetime(), agreed+s.pair.mclt())
 }
 
-func (s *server) dropCircuit(address netip.Addr) {
-	if b, ok := s.blocks[address]; ok {
-		b.circuit = 0
-		s.blocks[address] = b
+// freeBlock is called when the lease r has ended.
+func (s *server) freeBlock(r record) {
+	if b, ok := s.blocks[r.lease.address]; ok {
+		b.circuit, b.last = 0, r
+		s.blocks[r.lease.address] = b
 	}
 }
 

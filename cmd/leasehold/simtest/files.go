@@ -3,6 +3,7 @@ package simtest
 import (
 	"errors"
 	"maps"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -93,7 +94,7 @@ func (s *server) configure() {
 	}
 }
 
-// cleanUp begins to write the lease file anew, without released leases.
+// cleanUp begins to write the lease file anew. Kea leaves out released leases.
 func (s *server) cleanUp() {
 	if s.pair.dnsmasq || !s.writesFile() {
 		return
@@ -110,6 +111,15 @@ func (s *server) rewriteDhcpdFile() {
 	all := dhcpdHeader
 	for _, r := range s.sortedRecords() {
 		all += s.format(r, active)
+	}
+	for _, address := range slices.SortedFunc(maps.Keys(s.blocks), netip.Addr.Compare) {
+		switch r := s.blocks[address].last; {
+		case r.lease == nil || s.records[address].lease != nil:
+		case r.ended != 0:
+			all += s.format(r, released)
+		default:
+			all += s.format(r, expired)
+		}
 	}
 	replaceFile(s.leaseFile(), all+s.formatFailoverState())
 	s.openLeaseFile()

@@ -257,7 +257,7 @@ func (s *server) tick(hearsPartner bool) {
 		if s.hasRunOut(r) {
 			delete(s.records, r.lease.address)
 			s.append(s.format(r, expired))
-			s.dropCircuit(r.lease.address)
+			s.freeBlock(r)
 			if time.Until(r.renewed.Add(seconds(r.valid))) > roundingSlack {
 				s.lost = time.Now()
 			}
@@ -318,7 +318,7 @@ func (s *server) store(r record) {
 		isUnclear := old.lease != l || (old.renewed.Before(l.renewed) && isInResync)
 		l.looksLost = l.looksLost || (isUnclear && s.lost.After(l.renewed)) // its file shows no release of the lost version
 		s.append(s.format(r, released))
-		s.dropCircuit(l.address)
+		s.freeBlock(r)
 		return
 	}
 	if r.since, r.written = old.since, time.Now(); old.lease != l || old.port != r.port || old.since.Before(l.began) {
