@@ -42,8 +42,10 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, stored 
 	expiry := r.Level.ExpiryIsNoTransaction && c.Reason == binding.Expired
 	// A server that has got the lease by withdrawClaim may know only an older transaction.
 	inherited := r.Level.ClaimsPerServer && old.Replaced && ownLease && old.Generation == by.Generation
-	newEnough := !expiry && (inherited || r.endWinsByOrder(by, old)) ||
-		r.reportWins(binding.News{Event: binding.End, Expiry: expiry}, by, old, record.ClampTime(b.LastTransaction), false)
+	// An end without a client means the lease that the server had last. After a restore, that is not the stored one.
+	mayMeanOlder := r.Level.KeepsNewer && !namesClient && ownLease && r.sources.At(old.Source).Lacks(old.Generation)
+	winsByOrder := !expiry && !mayMeanOlder && (inherited || r.endWinsByOrder(by, old))
+	newEnough := winsByOrder || r.reportWins(binding.News{Event: binding.End, Expiry: expiry}, by, old, record.ClampTime(b.LastTransaction), false)
 	switch {
 	case namesClient && (!bytes.Equal(b.DUID, stored.DUID) || b.IAID != old.IAID):
 		return endIsForOtherLease

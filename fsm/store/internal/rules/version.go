@@ -31,6 +31,7 @@ import (
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
 //	the same, with a newer stamp                     any                         the report
 //	has just happened                                has no other holder         the report, whatever the clocks say
+//	is as young, with an older but true stamp        has no other holder         the report: a clock that was ahead has been corrected
 //	is older by stamp, and by age or has none        any                         the stored lease
 //	is newer, with only an age or only a past stamp  any                         the report
 //	any                                              has no other holder         the report
@@ -40,7 +41,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	isRewrite := r.isWrittenAgain(by, e)
 	isRepeated := by.IsStillListing() || isRewrite
 	hasPastStamp := !isRepeated || int32(e.Stamp-uint32(r.Clock/1000)) < record.AgeSlack/1000 // a stamp in the future always looks new
-	hasAge := !r.lacksAge(by, e) && !isRewrite
+	hasAge := (!r.lacksAge(by, e) || hasTrueStamp(e)) && !isRewrite
 	switch {
 	case order.isNewer() && hasPastStamp && hasAge, sameClient && isSameVersion(old, e), by.Overrides(old):
 		return true
@@ -65,6 +66,8 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	case continuesData && (!isHeld || (holds && order.byStamp > 0)):
 		return true
 	case !isHeld && r.hasJustHappened(by, old, e, sameClient):
+		return true
+	case !isHeld && !order.isEarlier() && hasTrueStamp(e) && order.lagsByStamp(record.ExpiryRounding):
 		return true
 	case order.isOlder(), order.byStamp < 0 && !hasAge:
 		return false
@@ -109,8 +112,7 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 // no option 82.
 func mayComeFromRestore(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
 	mayBeCopy := !sameClient || (e.IPv4() && e.HasOlderOption82())
-	order := compareVersions(e, old)
-	wasDatedAhead := binding.Time(order.byStamp)*1000 < order.byAge-largestPairSkew // then each lease looks older than the stored one
+	wasDatedAhead := compareVersions(e, old).lagsByStamp(largestPairSkew) // then each lease looks older than the stored one
 	return mayBeCopy && !wasDatedAhead && by.HasReloadedPartner()
 }
 
@@ -161,6 +163,11 @@ func compareVersions(e, old *record.Entry) versionOrder {
 func (o versionOrder) isEarlier() bool { return o.byAge < -record.ExpiryRounding }
 func (o versionOrder) isNewer() bool   { return o.byStamp > 0 && !o.isEarlier() }
 func (o versionOrder) isOlder() bool   { return o.byStamp < 0 && o.byAge <= 0 }
+
+// lagsByStamp reports whether the report's stamp is older than its age explains, by more than slack.
+func (o versionOrder) lagsByStamp(slack binding.Time) bool {
+	return binding.Time(o.byStamp)*1000 < o.byAge-slack
+}
 
 // winsAgainstHolder decides while two servers disagree. holds says whether the reporter has held the stored version, too.
 //

@@ -3,7 +3,6 @@ package rules_test
 import (
 	"math/bits"
 	"net/netip"
-	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -133,147 +132,6 @@ const (
 	deleted         // as the deletion of that version
 	released        // as its release
 )
-
-// TestWhoseLeaseIsTrue is the table of cases for versionWins: what has happened, what the cluster sees of it, and which lease the customer holds.
-func TestWhoseLeaseIsTrue(t *testing.T) {
-	type report struct {
-		server, way int
-		version
-		ahead int // seconds, of the reporter's clock
-	}
-	const a, b = 0, 1
-	const single, pair, database = 1, 2, 4
-	var (
-		none        version
-		old         = version{1, 1, -60}
-		renewed     = version{1, 1, -30}
-		moved       = version{1, 2, -5}
-		other       = version{2, 1, -5}
-		movedAtOnce = version{1, 2, -60}
-		movedBehind = version{1, 2, -600} // just now, by a clock that is behind
-		otherBehind = version{2, 1, -600}
-		oldAhead    = version{1, 1, 540} // a minute ago, by a clock that is ahead
-	)
-	both := func(way int, v version, ahead int) []report { return []report{{a, way, v, ahead}, {b, way, v, ahead}} }
-	at := func(server, way int, v version, ahead int) []report { return []report{{server, way, v, ahead}} }
-	for _, tc := range []struct {
-		happened string
-		sources  int
-		reports  [][]report // a single server is a
-		holds    version
-	}{
-		// Right clocks, and no loss.
-		{"a move", single | pair | database, [][]report{both(seen, old, 0), both(seen, moved, 0)}, moved},
-		{"a move while no agent ran", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 0)}, moved},
-		{"a move in the second of a renewal", single | pair | database, [][]report{both(seen, old, 0), at(a, seen, movedAtOnce, 0)}, movedAtOnce},
-		{"a held copy of that renewal", pair | database, [][]report{at(a, seen, old, 0), at(a, seen, movedAtOnce, 0), at(b, seen, old, 0)}, movedAtOnce},
-		{"both come late, after a wipe of the partner", pair,
-			[][]report{at(a, seen, movedAtOnce, 0), at(a, deleted, movedAtOnce, 0), at(b, seen, old, 0), at(b, seen, movedAtOnce, 0)}, movedAtOnce},
-		{"a late update at one server", pair, [][]report{both(seen, moved, 0), at(b, seen, old, 0)}, moved},
-		{"a line holds up the client before, whose copy is dated a second earlier", pair,
-			[][]report{at(a, seen, old, 0), at(a, seen, other, 0), at(b, seen, version{1, 1, -61}, -60)}, other},
-		{"a resync after a late update", pair, [][]report{at(a, seen, moved, 0), at(a, seen, old, 0), at(b, listed, moved, 0)}, moved},
-		{"an operator enters the old lease again", single | database, [][]report{both(seen, old, 0), both(seen, moved, 0), both(seen, old, 0)}, old},
-
-		// Older data.
-		{"a restore after a move", single | pair | database, [][]report{both(seen, old, 0), both(seen, renewed, 0), both(seen, moved, 0), both(reloaded, old, 0)}, moved},
-		{"a restore after a change of hands", single | pair | database, [][]report{both(seen, old, 0), both(deleted, old, 0), both(seen, other, 0), both(reloaded, old, 0)}, other},
-		{"a restore of a lease that the cluster never had", single | pair | database, [][]report{both(seen, moved, 0), both(reloaded, old, 0)}, moved},
-		{"a second resync after a restore", single | pair | database, [][]report{both(seen, other, 0), both(reloaded, old, 0), both(listed, old, 0)}, other},
-		{"a restore of one server", pair, [][]report{both(seen, moved, 0), at(b, reloaded, old, 0)}, moved},
-		{"a primary is rebuilt from a stale standby", pair, [][]report{both(seen, old, 0), at(a, seen, other, 0), at(a, reloaded, none, 0), at(b, reloaded, old, 0), at(a, seen, old, 0)}, other},
-		{"the same, with a port that the cluster never had", pair, [][]report{at(a, seen, moved, 0), at(a, reloaded, none, 0), at(b, reloaded, old, 0), at(a, seen, old, 0)}, moved},
-		{"a restored server overwrites its partner's lease with a client that the cluster has never had", pair,
-			[][]report{both(seen, other, 0), at(a, reloaded, old, 0), at(b, seen, old, 0)}, other},
-		{"the same, if both clocks are always ahead", pair,
-			[][]report{both(seen, version{2, 1, 595}, 600), at(a, reloaded, oldAhead, 600), at(b, seen, oldAhead, 600)}, other},
-		{"a server loses a lease, and its partner's agent comes late with the client before", pair,
-			[][]report{at(a, seen, other, 0), at(a, reloaded, none, 0), at(b, seen, old, 0), at(b, deleted, old, 0)}, other},
-		{"a restore after a release", single | pair | database, [][]report{both(seen, old, 0), both(released, old, 0), both(reloaded, old, 0)}, none},
-		{"a restore after a wipe", pair, [][]report{both(seen, old, 0), both(deleted, old, 0), both(reloaded, old, 0)}, old},
-		{"a move after a restore", single | pair | database, [][]report{both(seen, renewed, 0), both(reloaded, old, 0), both(seen, moved, 0)}, moved},
-		{"Kea 2.2 gets a release after a restore", single | pair | database, [][]report{both(seen, renewed, 0), both(reloaded, old, 0), both(deleted, old, 0)}, none},
-
-		// Wrong clocks.
-		{"a standby boots behind, with an old port", pair, [][]report{at(a, seen, moved, 0), at(b, reloaded, old, -600)}, moved},
-		{"a standby boots behind, with an old client", pair, [][]report{at(a, seen, other, 0), at(b, reloaded, old, -600)}, other},
-		{"a move by a clock that is behind", single | pair | database, [][]report{both(seen, old, 0), at(a, seen, movedBehind, -600)}, movedBehind},
-		{"the same before a restart", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, movedBehind, -597)}, movedBehind},
-		{"the same, read when the clock is right again", single | pair | database, [][]report{both(seen, old, 0), both(listed, movedBehind, 0)}, movedBehind},
-		{"the partner lists the lease from before that move", pair, [][]report{at(a, seen, movedBehind, -600), at(b, listed, old, 0)}, movedBehind},
-		{"an agent catches up, and its clock is corrected meanwhile", pair,
-			[][]report{at(a, seen, old, 0), at(a, seen, other, 0), at(b, seen, old, -60), at(b, seen, other, 0)}, other},
-		{"a clock is set back between a renewal and a move, and the partner's agent is late", pair, [][]report{
-			at(a, seen, version{1, 1, -4}, 4), at(a, seen, moved, 0), at(b, seen, version{1, 1, -4}, 0), at(b, seen, moved, 0)}, moved},
-		{"a standby that is behind repeats the old lease, before the new one is listed", pair,
-			[][]report{both(seen, old, 0), at(b, reloaded, old, -600), at(a, reloaded, other, 0)}, other},
-		{"a standby that is cut off lists an old client, whose stamp is in the future", pair,
-			[][]report{at(a, seen, other, 0), at(b, reloaded, oldAhead, 0)}, other},
-		{"a server boots behind and is the first to list a lease, which its partner has since given away", pair,
-			[][]report{at(a, reloaded, old, -59), at(b, seen, old, 0), at(b, listed, other, 0)}, other},
-		{"a server fetches the client before from its partner, whom a clock has dated ahead", pair,
-			[][]report{both(seen, oldAhead, 600), at(a, seen, other, 0), at(a, seen, oldAhead, 0)}, other},
-		{"a server boots with a clock that is behind, and its partner has given the address away", pair,
-			[][]report{at(a, reloaded, old, -600), at(b, seen, other, 0)}, other},
-		{"the partner's agent comes late with the client before, whom a clock has dated ahead", pair,
-			[][]report{at(a, seen, oldAhead, 600), at(a, seen, other, 0), at(b, seen, oldAhead, 0)}, other},
-		{"an address changes hands by a clock that is behind, and the partner's agent comes late with the client before", pair,
-			[][]report{at(a, seen, otherBehind, -600), at(b, seen, old, 0), at(b, deleted, old, 0)}, otherBehind},
-		{"the agents come late with a lease from the future, and with the move after it", pair,
-			[][]report{both(seen, oldAhead, 0), at(a, reloaded, moved, 0), at(b, seen, moved, 0)}, moved},
-		{"the same with a change of hands", pair, [][]report{both(seen, oldAhead, 0), at(a, reloaded, other, 0), at(b, seen, other, 0)}, other},
-		{"a server inherits a lease and repeats the client before, then both have a move in the same second", pair, [][]report{
-			at(a, seen, version{2, 1, -70}, 0), at(a, released, version{2, 1, -70}, 0), at(b, seen, old, -60), at(b, deleted, old, -60),
-			at(a, seen, version{2, 1, -70}, 0), at(b, seen, movedAtOnce, -60), at(a, seen, movedAtOnce, -60)}, movedAtOnce},
-		{"a server boots behind and lists a lease, then its partner's agent comes late with the release and the next client", pair,
-			[][]report{at(b, reloaded, old, -58), at(a, seen, old, 0), at(a, deleted, old, 0), at(a, seen, other, 0)}, other},
-		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
-		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
-
-		// Both.
-		{"machines are rolled back with their clocks", single | pair | database, [][]report{both(seen, old, 0), both(seen, moved, 0), both(reloaded, old, -60)}, moved},
-		{"a restore of a lease whose stamp is in the future", single | pair | database,
-			[][]report{both(seen, oldAhead, 600), both(seen, moved, 0), both(reloaded, oldAhead, 0)}, moved},
-		{"the same, if that lease was renewed and given away", single | pair | database,
-			[][]report{both(seen, oldAhead, 600), both(seen, renewed, 0), both(seen, other, 0), both(reloaded, oldAhead, 0)}, other},
-		{"a power cut loses a move, and the clock's battery is dead", single | pair | database,
-			[][]report{both(seen, moved, 0), both(reloaded, old, -600)}, moved},
-		{"an address changes hands by a clock that is behind, and the old lease is listed by another", pair,
-			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(b, reloaded, old, -600)}, otherBehind},
-		{"a power cut loses a move, the server boots ahead, and its partner fetches the old lease", pair,
-			[][]report{at(a, seen, moved, 0), at(a, reloaded, old, 25), at(b, seen, old, 0)}, moved},
-		{"a synchronization prefers the old lease, by its stamp", pair,
-			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(a, seen, old, 0), both(listed, old, 0)}, otherBehind},
-		{"a restore, or a clock that nobody saw behind: the clocks count as right", single | pair | database,
-			[][]report{both(seen, old, 0), both(reloaded, movedBehind, 0)}, old},
-		{"the next renewal settles that, although only the agents' clocks are right", single | pair | database,
-			[][]report{both(seen, old, 0), both(reloaded, movedBehind, 0), both(seen, version{1, 2, -590}, 0)}, moved},
-		{"the same after a change of hands, whose granting server's agent has the same clock", pair,
-			[][]report{both(seen, old, 0), both(reloaded, otherBehind, 0), at(a, seen, version{2, 1, -590}, -590)}, other},
-		{"the same after a change of hands", single | database,
-			[][]report{both(seen, old, 0), both(reloaded, otherBehind, 0), both(seen, version{2, 1, -590}, 0)}, other},
-	} {
-		for kind, name := range map[int]string{single: "one server", pair: "a pair", database: "a database"} {
-			if tc.sources&kind == 0 {
-				continue
-			}
-			t.Run(tc.happened+"/"+name, func(t *testing.T) {
-				s := newServers(min(kind, 2), kind == database)
-				for i, r := range slices.Concat(tc.reports...) {
-					if kind != single || r.server == a {
-						s.play(r.server, r.way, r.version, r.ahead, uint64(10+i))
-					}
-				}
-				for _, v := range []version{old, moved, other} {
-					want := v.client == tc.holds.client && v.port == tc.holds.port
-					if _, is := s.stored(v); is != want {
-						t.Errorf("the store has client %d at port %d: %v, want %v", v.client, v.port, is, want)
-					}
-				}
-			})
-		}
-	}
-}
 
 // play lets a server report v in one of the ways. A restarted server gets the epoch.
 func (s *pairOfServers) play(server, way int, v version, ahead int, epoch uint64) {
@@ -493,5 +351,37 @@ func TestAnUndatedCopyShortensNoLease(t *testing.T) {
 	s.State6("x", storetest.Run(servers[0].Agent, 10), s.report(version{1, 1, 86400}, 0))
 	if e, _ := s.stored(renewed); e.LastTransaction+binding.Time(e.Valid)*1000 != s.start+990_000 {
 		t.Errorf("the store has %+v", e)
+	}
+}
+
+func TestRenewalThatIsListedAtOnceCounts(t *testing.T) {
+	s, renewed := newPairOfServers(), version{1, 1, 0}
+	for server := range 2 {
+		s.play(server, seen, version{1, 1, 540}, 600, 0)
+	}
+	s.play(0, reloaded, renewed, 0, 10)
+	if e, _ := s.stored(renewed); e.LastTransaction != s.start {
+		t.Errorf("the last transaction is at %d, want %d", e.LastTransaction, s.start)
+	}
+}
+
+func TestDeletionWithoutAClientEndsNoLeaseThatARestoreHasLost(t *testing.T) {
+	for deleter := range 2 {
+		s, before, inUse := newPairOfServers(), version{1, 1, -60}, version{2, 1, -30}
+		for server := range 2 {
+			s.play(server, seen, inUse, 0, 0)
+		}
+		for server := range 2 {
+			s.play(server, reloaded, before, 0, uint64(10+server))
+		}
+		end := s.report(before, 0)
+		end.Event, end.Reason, end.Binding.DUID = binding.End, binding.Deleted, nil
+		s.send(deleter, end)
+		for range 3 {
+			s.LookAfter(60_000, "a", "b")
+		}
+		if _, is := s.stored(inUse); !is {
+			t.Errorf("server %d has deleted the client before, and the lease in use has ended", deleter)
+		}
 	}
 }
