@@ -69,11 +69,28 @@ func (k *Keeper) WallOffset() time.Duration {
 type carried struct {
 	clock binding.Time
 	at    time.Duration
+	// origin is cluster time at the instant 0, by the reading that was least behind. On slow disks an entry is seconds old when it is applied.
+	origin binding.Time
 }
 
 // Carry records cluster time. Call it only when the node has just been confirmed to be up to date, because an entry that is replayed
 // from the log may be days old.
-func (k *Keeper) Carry() { k.carried.Store(&carried{clock: k.Now(), at: k.replica.Instant()}) }
+func (k *Keeper) Carry() { k.carried.Store(k.carried.Load().next(k.Now(), k.replica.Instant())) }
+
+// next returns the reading after c, which may be nil.
+func (c *carried) next(clock binding.Time, at time.Duration) *carried {
+	next := &carried{clock: clock, at: at, origin: clock.Add(-at)}
+	if c != nil {
+		next.origin = max(next.origin, c.origin)
+	}
+	return next
+}
+
+// lag returns how far the reading is behind at the instant at. Earlier readings and the wall clock must both show it.
+func (c *carried) lag(wall binding.Time, at time.Duration) time.Duration {
+	behind := min(c.origin.Add(at), wall).Sub(c.clock.Add(at - c.at))
+	return min(max(behind, 0), carriedLag)
+}
 
 // Carried is cluster time by the node's monotonic clock, whether there is a leader or not. 0: the node was not up to date since
 // it started, so it cannot know how much time has passed since the last entry.

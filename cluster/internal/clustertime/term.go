@@ -39,6 +39,9 @@ type Start struct {
 // known is false: the clock then continues from the last entry until the caller has called FindStart and Set.
 func (k *Keeper) BeginTerm() (c *TermClock, start Start, known bool) {
 	carried := k.Carried()
+	if carried > 0 { // the other voters may tell the time only after the first leases have come
+		carried = carried.Add(k.carried.Load().lag(k.Wall(), k.replica.Instant()))
+	}
 	start = Start{Time: max(carried, k.sm.Clock()), at: k.replica.Instant()}
 	return &TermClock{keeper: k, stamps: newStamper(start.Time, start.at)}, start, carried > 0
 }

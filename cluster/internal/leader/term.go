@@ -62,7 +62,8 @@ func (t *term) run(ctx context.Context, duty func(context.Context)) {
 	t.stage.Store(stamping)
 	var work sync.WaitGroup
 	defer work.Wait()
-	work.Go(func() { t.keepClock(ctx) })                                                   // its first step must come before the first leases, or it shortens them
+	// The clock's first step must come before the first leases, or it shortens them.
+	work.Go(func() { t.keepClock(ctx) })
 	if !t.createCluster(ctx) || !t.commitFirstEntry(ctx) || t.documents.Wait(ctx) != nil { // the leader judges callers by the newest revocations
 		return
 	}
