@@ -74,6 +74,7 @@ type Gate struct {
 	standstill       standstill
 
 	// The start alone.
+	logGrewAt  atomic.Int64                    // the instant at which the newest entry of replayed came; 0: before the start
 	replayed   atomic.Pointer[fsm.FSM]         // the state from the node's own log, until the first confirmation
 	unusable   atomic.Pointer[partial.Refusal] // why that state could not be built
 	serverDUID atomic.Pointer[[]byte]          // from that state; kept, because Raft's state may get it later than relays need it

@@ -37,9 +37,14 @@ func (g *Gate) WatchStart(ctx context.Context) {
 	var begin sync.Once
 	var applied, received uint64
 	ownLog := g.replica.Raft().LastIndex()
+	lastIndex := ownLog
 	for moved := time.Now(); routine.Pause(ctx, g.cfg.ProofInterval); {
 		if _, confirmed := g.reads.Fresh(); confirmed {
 			break
+		}
+		if now := g.replica.Raft().LastIndex(); now != lastIndex && g.replayed.Load() == nil {
+			lastIndex = now
+			g.logGrewAt.Store(int64(g.replica.Instant()))
 		}
 		// A node that only follows a leader which confirms no reads applies entries too, and gets no nearer to an answer.
 		replays := g.sm.Applied() != applied && (applied < ownLog || g.isBehind.Load())
@@ -117,10 +122,10 @@ func (g *Gate) replayLog(ctx context.Context) (m *fsm.FSM, err error) {
 	return m, nil
 }
 
-// ageOf returns the age of the log's newest entry by the wall clock, but at least the time since the node's start. So a clock that is behind
-// can hide only the time before the start.
+// ageOf returns the age of the log's newest entry by the wall clock, but at least for how long the running node has had it. So a clock that is
+// behind can hide only the time before that.
 func (g *Gate) ageOf(entry binding.Time) time.Duration {
-	return max(g.time.Wall().Sub(entry), g.replica.Instant())
+	return max(g.time.Wall().Sub(entry), g.replica.Instant()-time.Duration(g.logGrewAt.Load()))
 }
 
 // ServedView returns the state from which the node answers relays, however old it is. After a start alone, that is newer than
