@@ -3,6 +3,7 @@ package rules
 import (
 	"bytes"
 
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
@@ -59,7 +60,11 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 
 // hasSameTimes reports whether the report e only repeats the times of the stored lease. Relays need not be told of such a report.
 func (r *Rules) hasSameTimes(by *source.Reporter, old, e *record.Entry) bool {
-	runsLonger := r.Level.ResyncsPerSession && e.LastTransaction > old.LastTransaction+record.ClockSlack // cluster time was behind at the first report, and has jumped since
+	slack := binding.Time(record.ClockSlack)
+	if r.Level.KeepsNewer {
+		slack = 2 * record.AgeSlack
+	}
+	runsLonger := r.Level.ResyncsPerSession && e.LastTransaction > old.LastTransaction+slack // cluster time was behind at the first report, and has jumped since
 	if r.Level.HeldVersions && by.IsOfPair() {
 		runsLonger = e.LastTransaction != old.LastTransaction // see keepLaterExpiry
 	}

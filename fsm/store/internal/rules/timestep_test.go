@@ -83,3 +83,14 @@ func TestReplacedLeaseIsListedAgain(t *testing.T) {
 		t.Errorf("%s are there, want only the lease that the client has now", s.Holds())
 	}
 }
+
+// TestSmallestJumpIsCorrected: agents list their leases again after a jump of 15 s.
+func TestSmallestJumpIsCorrected(t *testing.T) {
+	s, v := newServers(1, false), version{1, 1, -60}
+	s.play(0, seen, v, 0, 0)
+	s.Now += 15_000
+	s.play(0, listed, v, -15, 0)
+	if e, _ := s.stored(v); s.Now-e.LastTransaction != 60_000 {
+		t.Errorf("the lease is %d ms old, want a minute", s.Now-e.LastTransaction)
+	}
+}

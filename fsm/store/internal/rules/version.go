@@ -31,7 +31,7 @@ import (
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
 //	the same, with a newer stamp                     any                         the report
 //	has just happened                                has no other holder         the report, whatever the clocks say
-//	is as young, with an older but true stamp        has no other holder         the report: a clock that was ahead has been corrected
+//	may be as young, with an older but true stamp    has no other holder         the report: a clock that was ahead has been corrected
 //	is older by stamp, and by age or has none        any                         the stored lease
 //	is newer, with only an age or only a past stamp  any                         the report
 //	any                                              has no other holder         the report
@@ -51,11 +51,18 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	other, holds := r.findHolders(old, e)
 	isHeld := other.Source != 0
 	continuesData := hadInSameData(by, old) || old.IsInherited()
-	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient, !hasPastStamp && !hasAge)
+	began := e.LastTransaction
+	if !hasAge && hasPastStamp {
+		began = binding.Time(e.Stamp) * 1000
+	} else if !hasAge { // it lies in the future, so no end can look newer
+		began = 0
+	}
+	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient, began)
 	isEndedVersion := e.Stamp == endStamp || e.Stamp+1 == endStamp // dhcpd's partner may date its copy a second earlier
 	isNoNews := isRepeated || order.isEarlier() || isEndedVersion
 	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 && order.isEarlier() // within a second or so, only the server's order tells
 	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy || isRewrite)
+	mayBeAsYoung := !order.isEarlier() || (!isRepeated && wasListedWithoutAge(by, old))
 	switch {
 	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock:
 		return true
@@ -67,7 +74,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return true
 	case !isHeld && r.hasJustHappened(by, old, e, sameClient):
 		return true
-	case !isHeld && !order.isEarlier() && hasTrueStamp(e) && order.lagsByStamp(record.ExpiryRounding):
+	case !isHeld && mayBeAsYoung && hasTrueStamp(e) && order.lagsByStamp(record.ExpiryRounding):
 		return true
 	case order.isOlder(), order.byStamp < 0 && !hasAge:
 		return false
@@ -113,7 +120,8 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 func mayComeFromRestore(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
 	mayBeCopy := !sameClient || (e.IPv4() && e.HasOlderOption82())
 	wasDatedAhead := compareVersions(e, old).lagsByStamp(largestPairSkew) // then each lease looks older than the stored one
-	return mayBeCopy && !wasDatedAhead && by.HasReloadedPartner()
+	followsDeletion := old.Replaced && !by.IsStillListing()
+	return mayBeCopy && !wasDatedAhead && !followsDeletion && by.HasReloadedPartner()
 }
 
 // lacksAge reports whether a listed lease is probably in the future of its agent's clock, as after a boot with a dead battery. Its age is then
@@ -197,9 +205,9 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 	return r.sources.RunningAgent(holder.Source, holder.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
 }
 
-// findEndOf returns the stamp of the stored end of the reported lease e, or of a renewal of it. old is the newest entry of its address. isUndated
-// says that e lies in the future, so that no end can look newer.
-func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient, isUndated bool) (stamp uint32, found bool) {
+// findEndOf returns the stamp of the stored end of the reported lease e, or of a renewal of it. old is the newest entry of its address. began
+// is the best guess at the time of e's transaction.
+func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool, began binding.Time) (stamp uint32, found bool) {
 	if sameClient && bytes.Equal(e.Chain, old.Chain) { // the client is there, or has returned
 		return 0, false
 	}
@@ -207,7 +215,7 @@ func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient, isUndat
 	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
 		for end := range rec.All {
 			isEnd := end.State() != binding.Active && end.Holds(&address)
-			isNoOlder := isUndated || int32(end.Stamp()-e.Stamp) >= 0 || end.LastTransaction() >= e.LastTransaction
+			isNoOlder := int32(end.Stamp()-e.Stamp) >= 0 || end.LastTransaction() >= began
 			if isEnd && isNoOlder && bytes.Equal(rec.Chain(end), e.Chain) {
 				stamp, found = end.Stamp(), true
 			}
@@ -224,7 +232,7 @@ func (r *Rules) isAtFormerPort(duid []byte, end, e *record.Entry) bool {
 	if !r.Level.KeepsNewer || !end.Ended() || end.Source != e.Source || !sameIA(end, e) || !compareVersions(e, end).isOlder() {
 		return false
 	}
-	_, hasMoved := r.findEndOf(duid, e, end, true, false)
+	_, hasMoved := r.findEndOf(duid, e, end, true, e.LastTransaction)
 	return hasMoved
 }
 

@@ -118,6 +118,10 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(b, reloaded, old, -600)}, otherBehind},
 		{"a power cut loses a move, the server boots ahead, and its partner fetches the old lease", pair,
 			[][]report{at(a, seen, moved, 0), at(a, reloaded, old, 25), at(b, seen, old, 0)}, moved},
+		{"a clock that is behind gives the address away, its server fetches the client before, and lists it without an age", pair, [][]report{
+			at(a, seen, version{1, 1, -630}, -600), at(a, seen, otherBehind, -590), at(a, reloaded, old, 0), at(a, reloaded, old, -600)}, otherBehind},
+		{"a server boots behind, and gives a released address to the next client", pair, [][]report{
+			both(seen, old, 0), at(b, reloaded, old, 0), at(a, reloaded, none, 0), at(b, deleted, old, 0), at(b, seen, otherBehind, 0)}, otherBehind},
 		{"a synchronization prefers the old lease, by its stamp", pair,
 			[][]report{both(seen, old, 0), at(a, seen, otherBehind, -600), at(a, seen, old, 0), both(listed, old, 0)}, otherBehind},
 		{"a restore, or a clock that nobody saw behind: the clocks count as right", single | pair | database,

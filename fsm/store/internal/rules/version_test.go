@@ -385,3 +385,14 @@ func TestDeletionWithoutAClientEndsNoLeaseThatARestoreHasLost(t *testing.T) {
 		}
 	}
 }
+
+func TestMoveReplacesALeaseThatWasListedWithoutAnAge(t *testing.T) {
+	s, moved := newPairOfServers(), version{1, 2, -7}
+	s.play(0, seen, version{1, 1, -8}, 0, 0)
+	s.valid /= 2 // so the stored lease keeps its end, and no server holds it
+	s.play(1, listed, version{1, 1, 30}, 0, 0)
+	s.play(1, seen, moved, 0, 0)
+	if _, is := s.stored(moved); !is {
+		t.Error("the client is at its former port")
+	}
+}
