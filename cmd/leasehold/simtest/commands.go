@@ -145,7 +145,7 @@ func (w *world) changeCut(begins bool, args []string) error {
 	if len(args) < 2 {
 		return errUsage
 	}
-	c, kind := &cut{}, strings.Join(args[2:], " ")
+	c, kind := &cut{firstLoss: map[*machine]time.Time{}}, strings.Join(args[2:], " ")
 	err := errors.Join(
 		forEach(w.computers, strings.Split(args[0], ","), func(m *computer) { c.from = append(c.from, m.machine) }),
 		forEach(w.computers, strings.Split(args[1], ","), func(m *computer) { c.to = append(c.to, m.machine) }))

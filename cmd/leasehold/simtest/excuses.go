@@ -139,6 +139,8 @@ func (s *server) hasDelivered(t time.Time) bool {
 	return t.Before(s.delivered) && time.Since(s.resumed) > bulkPatience && time.Since(t) > bulkPatience+promptly
 }
 
+func (s *server) hasUndeliveredLoss() bool { return s.lost.After(s.delivered) }
+
 // wasReadAhead reports whether a lease may have ended early, because only agents whose clocks were ahead have read its newest transaction.
 func (p *pair) wasReadAhead(l *lease) bool {
 	return l.readAhead > 0 && time.Until(l.until) < l.readAhead+roundingSlack
@@ -182,7 +184,7 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 func (p *pair) excuseExpiredLease(l *lease) excuse {
 	w := p.world
 	switch lifetimeAgo := time.Now().Add(-w.settings.lifetime - lateExpiry); {
-	case !p.ipv4 && p.lossReported.After(lifetimeAgo): // docs/internals/lease-ends.md, Overdue leases
+	case !p.ipv4 && (p.lossReported.After(lifetimeAgo) || p.anyServer((*server).hasUndeliveredLoss)): // docs/internals/lease-ends.md, Overdue leases
 		return "a server has lost its data, so the lease may have been renewed"
 	case p.hadWrongClockSince(l.began), p.hasInFuture(l): // docs/failures.md, Wrong clocks
 		return "a server's clock was wrong, so the lease may stay for one more lifetime"
@@ -261,7 +263,7 @@ func (w *world) mayEndEarly(t time.Time) bool {
 // (docs/failures.md, Wrong clocks).
 func (p *pair) isOverdueByJump(l *lease) bool {
 	jumped := p.world.jumped
-	return p.ipv4 && l.renewed.Before(jumped) && p.anyServer(func(s *server) bool { return !s.hasDelivered(jumped) })
+	return p.ipv4 && l.began.Before(jumped) && p.anyServer(func(s *server) bool { return !s.hasDelivered(jumped) })
 }
 
 // takesForRunOut reports whether a node that has started alone may take a lease that lasts until t for run out, because its clock is ahead
@@ -357,7 +359,7 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 		return "no server counts"
 	case w.longestSync() > wellDisk:
 		return "a slow disk makes looks late"
-	case p.anyServer(func(s *server) bool { return s.lost.After(s.delivered) }), time.Since(p.lossReported) < p.longestLease()+bulkPatience:
+	case p.anyServer((*server).hasUndeliveredLoss), time.Since(p.lossReported) < p.longestLease()+bulkPatience:
 		return "a server may have lost leases that no agent has read"
 	case p.isDisputed(a):
 		return "a server still has a lease that has ended at the other"

@@ -77,6 +77,10 @@ func (w *world) noteHealth() {
 	}
 	for _, n := range w.nodes {
 		n.upToDate.note(w.mustBeUpToDate(n))
+		if w.network.beginsToLoseEntries(n.computer.machine) {
+			w.disturbClient(&w.router.routes.client, n, failover)
+			w.disturbClient(&w.router.subscriber.client, n, failover)
+		}
 	}
 	for _, c := range w.clients() {
 		c.served.note(w.mustBeServed(c))
@@ -230,7 +234,7 @@ func (p *pair) noteDeliveries() {
 				l.looksLost, p.lossReported = true, time.Now()
 			}
 		}
-		if s.lost.After(s.delivered) {
+		if s.hasUndeliveredLoss() {
 			p.lossReported = time.Now()
 		}
 		if due.Sub(s.delivered) > promptly {

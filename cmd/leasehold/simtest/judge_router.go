@@ -41,7 +41,8 @@ func (w *world) judgeFollower(f *follower) {
 			}
 		}
 		w.compare(f.name, p, l, f.table, d)
-		if h, has := f.table[l.address]; has && h.client == l.client {
+		// A node that has started alone also hands over entries that were never committed. A complete answer may take those back.
+		if h, has := f.table[l.address]; has && h.client == l.client && !l.known[h.port].IsZero() {
 			f.witness.note(l, h)
 		}
 	}

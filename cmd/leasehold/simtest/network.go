@@ -37,6 +37,8 @@ type cut struct {
 	oneWay    bool
 	largeOnly bool
 	port      uint16 // 0: all ports
+
+	firstLoss map[*machine]time.Time // with largeOnly: when a node first missed a packet of Raft. Until then nobody can notice the fault
 }
 
 // drops reports whether the cut drops a packet of a connection to the port.
@@ -124,6 +126,22 @@ func (n *network) losesLargePackets() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.ContainsFunc(slices.Collect(maps.Values(n.cuts)), func(c *cut) bool { return c.largeOnly })
+}
+
+// noteLostEntries is called when a packet of Raft is lost. n.mu is held.
+func (n *network) noteLostEntries(from, to *machine, octets int) {
+	for _, c := range n.cuts {
+		if c.largeOnly && c.drops(from, to, raftPort, octets) && c.firstLoss[to].IsZero() {
+			c.firstLoss[to] = time.Now()
+		}
+	}
+}
+
+// beginsToLoseEntries reports whether a cut has dropped its first large packet of Raft to the machine in the last second.
+func (n *network) beginsToLoseEntries(to *machine) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.ContainsFunc(slices.Collect(maps.Values(n.cuts)), func(c *cut) bool { return time.Since(c.firstLoss[to]) <= time.Second })
 }
 
 func (n *network) hasCut() bool {

@@ -197,6 +197,7 @@ func (p *pair) tick() {
 		}
 	}
 	p.noteGivenUp(p.leases...)
+	p.noteClocks() // again, for the leases that the servers have just exchanged
 	for _, l := range p.customers() {
 		l.lapsed = l.lapsed || (time.Until(l.shownUntil) < roundingSlack && time.Since(l.began) > bulkPatience)
 	}

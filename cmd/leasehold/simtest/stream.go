@@ -107,6 +107,9 @@ func (s *stream) notePacketLoss() (lost bool) {
 		return to.peer.owner.vanished || s.owner.network.drops(to.peer.owner.machine, to.owner.machine, s.port, octets)
 	}
 	lost = loses(s)
+	if lost && s.port == raftPort && len(s.incoming) > 0 {
+		s.owner.network.noteLostEntries(s.peer.owner.machine, s.owner.machine, len(s.incoming[0].octets))
+	}
 	switch {
 	case !lost && !loses(s.peer):
 		s.stalled = time.Time{}
