@@ -371,8 +371,8 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 func (n *node) isTooSlowForUDP() bool { return n.disk.Load().delay > slowestDisk/2 }
 
 // longestLease returns how long a doubt may last (docs/internals/proofs.md, A source in doubt). A lease in dhcpd's file can have its start by
-// one server's clock, and its end by the other's.
-func (p *pair) longestLease() time.Duration { return p.world.settings.lifetime + p.widestSkew }
+// one server's clock, and its end by the other's. Or a restored partner has overwritten its start with an earlier one.
+func (p *pair) longestLease() time.Duration { return p.world.settings.lifetime + p.overhang }
 
 // isDisputed reports whether the query concerns a lease that has ended, although a server has not removed it before it ran out.
 func (p *pair) isDisputed(a *answer) bool {

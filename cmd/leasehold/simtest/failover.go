@@ -91,6 +91,7 @@ func (s *server) storeCopy(r record) {
 	b.tsfp, b.atsfp = s.pair.potentialEnd(r), s.pair.potentialEnd(r)
 	if s.blocks[r.lease.address] = b; b.cltt > r.stamp && r.ended == 0 {
 		s.pair.world.countEvent(dhcpdClttIsLater)
+		s.pair.overhang = max(s.pair.overhang, seconds(min(b.cltt-r.stamp, s.pair.lifetime())))
 	}
 	r.port = 0
 	s.store(r)

@@ -33,7 +33,7 @@ type pair struct {
 	skewed       map[netip.Addr]bool // the addresses with a transaction that a wrong clock has dated: see noteClocks
 	lossReported time.Time           // when the cluster last had to learn that a server may have lost leases
 	lossNoticed  time.Time           // when the cluster last said so
-	widestSkew   time.Duration       // the most by which the clocks of two paired dhcpd have differed, up to two lifetimes
+	overhang     time.Duration       // the most by which a dhcpd's lease may have looked longer than the lifetime: see longestLease
 	lostUntil    binding.Time        // until when it is then in doubt
 }
 
@@ -220,7 +220,7 @@ func (p *pair) talk() bool {
 	case !p.isConnected(), p.dhcpd && isSkewed && !arePaired:
 		return false
 	case p.dhcpd:
-		p.widestSkew = max(p.widestSkew, min(skew, 2*p.world.settings.lifetime))
+		p.overhang = max(p.overhang, min(skew, 2*p.world.settings.lifetime))
 		p.connectDhcpd()
 	case isSkewed:
 		if !p.isTerminated() {
