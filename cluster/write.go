@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // Propose writes the cluster time into an entry encoded by package fsm, and queues the entry for the log. It returns without waiting for the
@@ -35,6 +36,10 @@ func (n *Node) AwaitsNews() bool { return n.leader.Awaits() }
 // AwaitsAgents reports whether this node, as the leader, is still waiting for agents to connect and report lease renewals after an outage. It
 // returns false once the timeout for connecting has expired.
 func (n *Node) AwaitsAgents() bool { return n.leader.AwaitsAgents() }
+
+// LeaderTime returns the cluster time that a log entry would get now. Unlike Now, it does not lag behind after an outage. It is 0 unless this
+// node leads, and knows the time.
+func (n *Node) LeaderTime() binding.Time { return n.leader.Time() }
 
 // Document returns the newest version of a document that this node has applied. A document is versioned data that operators set for the whole
 // cluster, such as the policy. The argument kind selects the document.

@@ -26,6 +26,9 @@ type clusterTime struct {
 
 // checkClusterTime returns an error that wraps errTimeJumped if cluster time has gained on this machine's since the previous Look.
 func (s *session) checkClusterTime(look *ingestv1.Look) error {
+	if look.GetClusterTimeMs() == 0 {
+		return nil
+	}
 	a, last := s.agent, s.agent.clusterTime
 	a.clusterTime = clusterTime{look.GetClusterTimeMs(), cmp.Or(s.asked, s.hello)} // the leader sends one Look at a time
 	s.asked = time.Now()

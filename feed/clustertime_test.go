@@ -16,13 +16,14 @@ func TestOnlyAJumpOfClusterTimeStartsAResync(t *testing.T) {
 		looks          []look
 		noResync, want bool
 	}{
-		"outage":                {looks: []look{{s, start}, {time.Hour, start + time.Hour}}},
-		"step of a new leader":  {looks: []look{{s, start}, {s, start + 11*s}}},
-		"look that was held up": {looks: []look{{s, start}, {60 * s, start + s}, {s, start + 61*s}}},
-		"older leader between":  {looks: []look{{s, start}, {s, 0}, {s, start + 2*s}}},
-		"jump":                  {looks: []look{{s, start}, {time.Hour, start + time.Hour + 20*s}}, want: true},
-		"jump after standstill": {looks: []look{{s, start}, {60 * s, start}, {s, start + s}, {s, start + 62*s}}, want: true},
-		"source without a list": {looks: []look{{s, start}, {s, start + time.Hour}}, noResync: true},
+		"outage":                           {looks: []look{{s, start}, {time.Hour, start + time.Hour}}},
+		"step of a new leader":             {looks: []look{{s, start}, {s, start + 11*s}}},
+		"look that was held up":            {looks: []look{{s, start}, {60 * s, start + s}, {s, start + 61*s}}},
+		"older leader between":             {looks: []look{{s, start}, {s, 0}, {s, start + 2*s}}},
+		"jump":                             {looks: []look{{s, start}, {time.Hour, start + time.Hour + 20*s}}, want: true},
+		"jump after a search for the time": {looks: []look{{s, start}, {s, 0}, {s, start + time.Hour}}, want: true},
+		"jump after standstill":            {looks: []look{{s, start}, {60 * s, start}, {s, start + s}, {s, start + 62*s}}, want: true},
+		"source without a list":            {looks: []look{{s, start}, {s, start + time.Hour}}, noResync: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

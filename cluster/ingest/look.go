@@ -96,7 +96,7 @@ func (l *localSession) sendLook() error {
 	}
 	r.sentAt, r.clock = time.Now(), l.service.now()
 	look := &ingestv1.Look{Keys: keysToWire(r.keys), All: r.all, OnlyKeys: !r.all && !k.whole, StopHolding: k.stopHolding.Load(),
-		ClusterTimeMs: uint64(r.clock)}
+		ClusterTimeMs: uint64(l.service.leaderTime())}
 	k.next, k.sent, k.whole = nil, r, false
 	k.mu.Unlock()
 	return l.stream.Send(&ingestv1.FeedResponse{Response: &ingestv1.FeedResponse_Look{Look: look}})

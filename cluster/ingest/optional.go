@@ -24,6 +24,7 @@ type (
 	}
 
 	nodeClock    interface{ Now() binding.Time }
+	leaderClock  interface{ LeaderTime() binding.Time }
 	newsAwaiter  interface{ AwaitsNews() bool }
 	agentAwaiter interface{ AwaitsAgents() bool }
 	admitter     interface {
@@ -42,6 +43,7 @@ var (
 
 	_ admitter     = (*cluster.Node)(nil)
 	_ nodeClock    = (*cluster.Node)(nil)
+	_ leaderClock  = (*cluster.Node)(nil)
 	_ newsAwaiter  = (*cluster.Node)(nil)
 	_ agentAwaiter = (*cluster.Node)(nil)
 )
@@ -52,6 +54,7 @@ type optional struct {
 	seesStore    bool                // false: view shows an empty store
 	lastEntry    func() binding.Time // the time of the newest log entry
 	now          func() binding.Time // cluster time, or an earlier time
+	leaderTime   func() binding.Time // see cluster.Node.LeaderTime
 	level        func() uint32
 	takesPools   func() bool                        // whether links are stored with their pools
 	family       func(source string) binding.Family // of a source's leases and links; binding.AnyFamily if it has none
@@ -66,6 +69,7 @@ func findOptional(node Node, sessions Sessions) optional {
 	no := func() bool { return false }
 	o := optional{
 		lastEntry:  func() binding.Time { return 0 },
+		leaderTime: func() binding.Time { return 0 },
 		level:      func() uint32 { return 0 },
 		family:     func(string) binding.Family { return binding.AnyFamily },
 		checkRoom:  func(string, store.Statement) error { return nil },
@@ -85,6 +89,9 @@ func findOptional(node Node, sessions Sessions) optional {
 	o.now = o.lastEntry
 	if x, ok := node.(nodeClock); ok {
 		o.now = x.Now
+	}
+	if x, ok := node.(leaderClock); ok {
+		o.leaderTime = x.LeaderTime
 	}
 	if x, ok := sessions.(leveler); ok {
 		o.level = x.Level

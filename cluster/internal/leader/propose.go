@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/contract"
 	"github.com/leasehold/leasehold/cluster/internal/replica"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // EntryOverhead is added to the size of each entry in flight, so that the number of small entries is limited too.
@@ -82,6 +83,14 @@ func (l *Leader) takesLeases(t *term) error {
 		return fmt.Errorf("%w: elected, but cluster time is not known yet", contract.ErrNotLeader)
 	}
 	return nil
+}
+
+// Time returns the cluster time that a lease would get now, or 0 if this node does not lead or does not know it yet.
+func (l *Leader) Time() binding.Time {
+	if t := l.current.Load(); t != nil && t.awaits().what != theClock {
+		return t.clock.Stamp()
+	}
+	return 0
 }
 
 // takesOwnEntries returns nil if the leader may propose its own entries in the term t. They come before those of others.

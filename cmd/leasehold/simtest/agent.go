@@ -1,9 +1,12 @@
 package simtest
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"path/filepath"
+	"slices"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
@@ -76,7 +79,23 @@ func (w *world) openAgent(i int, servers []*server, p *process) func(context.Con
 		w.with(func() { s.watchers[changed] = true })
 		return changed, func() { w.with(func() { delete(s.watchers, changed) }) }
 	}
-	assembled, err := agent.AssembleFeeder(cfg, h, w.log.With("at", w.agents[i].name))
+	warnings := slog.NewTextHandler(warningJudge{w}, &slog.HandlerOptions{Level: slog.LevelWarn})
+	log := slog.New(slog.NewMultiHandler(w.log.Handler(), warnings))
+	assembled, err := agent.AssembleFeeder(cfg, h, log.With("at", w.agents[i].name))
 	must(err)
 	return func(ctx context.Context) error { return assembled.Run(ctx, w.agents[i].hangup) }
+}
+
+// warningJudge reads an agent's warnings. It convicts a resync for a jump of cluster time, if no node has ever had a wrong clock.
+type warningJudge struct{ world *world }
+
+func (j warningJudge) Write(line []byte) (int, error) {
+	if w := j.world; bytes.Contains(line, []byte("cluster time has jumped")) {
+		w.with(func() {
+			if !slices.ContainsFunc(w.nodes[:], func(n *node) bool { return !n.computer.clockSet.IsZero() }) {
+				w.convict("needless resync", "all clocks of the nodes were right, but an agent says: %s", line)
+			}
+		})
+	}
+	return len(line), nil
 }

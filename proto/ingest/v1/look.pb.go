@@ -86,7 +86,7 @@ type Look struct {
 	OnlyKeys bool `protobuf:"varint,3,opt,name=only_keys,json=onlyKeys,proto3" json:"only_keys,omitempty"`
 	// Withdraws Welcome.may_hold, because the source has got another feeder. That one waits for the Looked, which must follow the held renewals' Ack.
 	StopHolding bool `protobuf:"varint,4,opt,name=stop_holding,json=stopHolding,proto3" json:"stop_holding,omitempty"`
-	// Cluster time, in milliseconds since 1970; 0 from an older leader. If it has jumped forward since the previous Look, the stored leases would
+	// Cluster time, in milliseconds since 1970; 0 if not known. If it has jumped forward since the previous Look, the stored leases would
 	// end too early. The feeder should then make a resync before it answers a Look with a proof.
 	ClusterTimeMs uint64 `protobuf:"varint,5,opt,name=cluster_time_ms,json=clusterTimeMs,proto3" json:"cluster_time_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
