@@ -42,14 +42,14 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, stored 
 	expiry := r.Level.ExpiryIsNoTransaction && c.Reason == binding.Expired
 	// A server that has got the lease by withdrawClaim may know only an older transaction.
 	inherited := r.Level.ClaimsPerServer && old.Replaced && ownLease && old.Generation == by.Generation
-	// An end without a client means the lease that the server had last. After a restore, that is not the stored one.
-	mayMeanOlder := r.Level.KeepsNewer && !namesClient && ownLease && r.sources.At(old.Source).Lacks(old.Generation)
-	winsByOrder := !expiry && !mayMeanOlder && (inherited || r.endWinsByOrder(by, old))
+	winsByOrder := !expiry && (inherited || r.endWinsByOrder(by, old))
 	newEnough := winsByOrder || r.reportWins(binding.News{Event: binding.End, Expiry: expiry}, by, old, record.ClampTime(b.LastTransaction), false)
 	switch {
 	case namesClient && (!bytes.Equal(b.DUID, stored.DUID) || b.IAID != old.IAID):
 		return endIsForOtherLease
 	case !namesClient && r.Level.Contests && old.IPv4() && !ownLease: // it may mean a lease that has lost against this one
+		return endIsForOtherLease
+	case !namesClient && r.Level.KeepsNewer && c.Reason == binding.Deleted && ownLease && r.hasLost(by, old): // it means what a restore has brought
 		return endIsForOtherLease
 	case !newEnough:
 		return endIsTooOld
@@ -59,6 +59,20 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, stored 
 		return endIsExpiry
 	}
 	return endIsTransaction
+}
+
+// hasLost reports whether the lease e is missing since a resync, and the reporter is an agent whose server has no version of it.
+func (r *Rules) hasLost(by *source.Reporter, e *record.Entry) bool {
+	reporter := r.sources.RunningAgent(by.Number, by.Generation)
+	if reporter == nil || !r.sources.At(e.Source).Lacks(e.Generation) {
+		return false
+	}
+	for x := range e.Claims {
+		if reporter.ReadsDataOf(r.sources.RunningAgent(x.Source, x.Generation)) && !r.sources.HasDropped(&x, e) {
+			return false
+		}
+	}
+	return true
 }
 
 // endReported applies a source's report that a client no longer has a lease.

@@ -374,7 +374,7 @@ func TestDeletionWithoutAClientEndsNoLeaseThatARestoreHasLost(t *testing.T) {
 		for server := range 2 {
 			s.play(server, reloaded, before, 0, uint64(10+server))
 		}
-		end := s.report(before, 0)
+		end := s.report(before, -60) // by a wrong clock, it even looks newer
 		end.Event, end.Reason, end.Binding.DUID = binding.End, binding.Deleted, nil
 		s.send(deleter, end)
 		for range 3 {
