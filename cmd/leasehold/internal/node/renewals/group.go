@@ -45,7 +45,7 @@ type state struct {
 	habit
 	outages
 	tally   `json:"tally"`
-	Began   binding.Time `json:"began"`           // when the group was first counted
+	Began   binding.Time `json:"began"`           // when the group was first counted; in a lab, later by its gaps
 	Checked binding.Time `json:"checked"`         // up to when it is counted
 	Defined bool         `json:"defined"`         // whether a source defines the link
 	Stalled bool         `json:"stalled"`         // whether a finding has its missing clients

@@ -39,6 +39,9 @@ func (g *Group) countClients() {
 	// one early renewal does not show a lab.
 	usualSince, dayAgo := toSeconds(g.horizon-g.usualAfter()), toSeconds(g.horizon-day)
 	hasGap := g.Checked != 0 && g.horizon-g.Checked > max(cmp.Or(g.Interval, day), shortTime) // an absence may have gone unseen
+	if hasGap && g.Interval < shortTime {
+		g.Began += g.horizon - g.Checked // or a lab would not be watched for half as long again
+	}
 	for i := range g.clients {
 		c := &g.clients[i]
 		if c.status == moved {

@@ -386,3 +386,18 @@ func TestOneEarlyRenewalIsNoHabit(t *testing.T) {
 		n.staySilent("in the first hour", pause)
 	}
 }
+
+func TestOutageDoesNotDelayWatchingALab(t *testing.T) {
+	n := newNetwork(t, 5*second)
+	l := n.addLink("kea", "bng-1", 20, minute)
+	n.staySilent("at first", 3*minute)
+	n.restart()
+	n.now += hour
+	for _, c := range l.clients {
+		c.next = n.now
+	}
+	n.staySilent("after the outage", 3*minute)
+	if usual := n.tracker.groups[l.Place].clients[0].isUsual(); !usual {
+		t.Error("a client that has renewed six times is not usual")
+	}
+}
