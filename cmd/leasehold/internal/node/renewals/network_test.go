@@ -23,6 +23,8 @@ const (
 
 // client is a simulated DHCP client.
 type client struct {
+	stored binding.Time // the last transaction that the cluster has
+
 	id, line   uint64
 	last, next binding.Time // its last transaction, and its next attempt
 	heard      binding.Time // its last transaction that got a reply
@@ -135,7 +137,9 @@ func (n *network) advance() {
 			case c.next <= n.now:
 				c.next = n.now + n.within(n.step)
 			}
-			last := min(c.last, n.CompleteUntil(l.Source)) // near enough to a cluster that has the transaction before
+			if c.last <= n.CompleteUntil(l.Source) {
+				c.stored = c.last
+			}
 			if c.last+binding.Time(c.valid)*second <= n.now {
 				continue
 			}
@@ -143,7 +147,7 @@ func (n *network) advance() {
 				group = n.tracker.GroupAt(l.Place, n)
 			}
 			clients++
-			group.Count(Lease{ID: c.id, Line: c.line, Last: last, Valid: c.valid})
+			group.Count(Lease{ID: c.id, Line: c.line, Last: c.stored, Valid: c.valid})
 		}
 	}
 	n.tracker.FinishCount(n.now, clients, n)
