@@ -116,15 +116,11 @@ func (p *pair) excuseLostLease(l *lease) excuse {
 }
 
 // promisesDoubt reports whether the cluster has said that a DHCPv4 server may have lost leases, since this lease was lost. It must then not say
-// "no", unless a server of the pair has brought data back, or has kept it (docs/internals/proofs.md, A source in doubt).
+// "no", unless a server of the pair has brought data back (docs/internals/proofs.md, A source in doubt).
 func (p *pair) promisesDoubt(l *lease, asked time.Time) bool {
 	isNoticed := !l.givenUp.IsZero() && p.lossNoticed.After(l.givenUp) && p.lossNoticed.Before(asked)
 	hasBroughtData := func(s *server) bool { return s.started.After(p.lossNoticed) && (!s.startedEmpty || len(s.records) > 0) }
-	returnsWithData := func(s *server) bool { // its agent, after the doubt began
-		isLate := s.resumed.After(p.lossNoticed) || s.delivered.Before(p.lossNoticed.Add(-2*promptly))
-		return isLate && l.renewedInPair && s.lost.Before(l.renewed)
-	}
-	mayBeBack := len(p.servers) > 1 && (p.anyServer(hasBroughtData) || p.anyServer(returnsWithData))
+	mayBeBack := len(p.servers) > 1 && p.anyServer(hasBroughtData)
 	return isNoticed && !mayBeBack && !l.mayBeEnded && !p.world.mayEndEarly(l.until)
 }
 

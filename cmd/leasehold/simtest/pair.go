@@ -356,7 +356,6 @@ func (s *server) commit(r record) {
 	}
 	if r.ended == 0 {
 		r.lease.unseenLoss = s.state >= alone && s.delivered.Sub(s.stateSince) < askPause
-		r.lease.renewedInPair = s.state == paired
 	}
 	if s.pair.dhcpd {
 		s.noteOwnTransaction(r)
