@@ -24,3 +24,14 @@ func TestLagNeedsEarlierReadingsAndTheWallClock(t *testing.T) {
 		}
 	}
 }
+
+func TestBothStepsOfANewLeaderShareOneLimit(t *testing.T) {
+	for ahead, want := range map[binding.Time]binding.Time{4000: 4000, 5000: 0} {
+		s := newStamper(0, 0)
+		s.madeUp = 6 * time.Second
+		s.catchUp(ahead, agreed, time.Minute, 0)
+		if got := s.stamp(0); got != want {
+			t.Errorf("with wall clocks %d ms ahead, the second step is %d ms, want %d", ahead, got, want)
+		}
+	}
+}

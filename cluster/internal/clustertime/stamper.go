@@ -17,6 +17,7 @@ const (
 // duration since an origin that the caller chooses. A stamper is not safe for concurrent use.
 type stamper struct {
 	caughtUp bool          // whether catchUp was called
+	madeUp   time.Duration // the part of carriedLag that the start of the term has used
 	clock    int64         // nanoseconds since 1970, as of at
 	at       time.Duration // monotonic instant of clock
 	target   int64         // median wall clock in nanoseconds since 1970, as of seen
@@ -49,7 +50,7 @@ func (s *stamper) follow(median binding.Time, v clockAgreement, maxStep, at time
 
 // catchUp steps to the median of the voters' wall clocks, if it is the first of the term and at most carriedLag ahead.
 func (s *stamper) catchUp(median binding.Time, v clockAgreement, maxStep, at time.Duration) {
-	if !s.caughtUp && v == agreed && median.Sub(s.stamp(at)) <= min(carriedLag, maxStep) {
+	if !s.caughtUp && v == agreed && median.Sub(s.stamp(at)) <= min(carriedLag-s.madeUp, maxStep) {
 		s.step(median, at)
 	}
 	s.caughtUp = true

@@ -39,11 +39,14 @@ type Start struct {
 // known is false: the clock then continues from the last entry until the caller has called FindStart and Set.
 func (k *Keeper) BeginTerm() (c *TermClock, start Start, known bool) {
 	carried := k.Carried()
+	var lag time.Duration
 	if carried > 0 { // the other voters may tell the time only after the first leases have come
-		carried = carried.Add(k.carried.Load().lag(k.Wall(), k.replica.Instant()))
+		lag = k.carried.Load().lag(k.Wall(), k.replica.Instant())
 	}
-	start = Start{Time: max(carried, k.sm.Clock()), at: k.replica.Instant()}
-	return &TermClock{keeper: k, stamps: newStamper(start.Time, start.at)}, start, carried > 0
+	start = Start{Time: max(carried.Add(lag), k.sm.Clock()), at: k.replica.Instant()}
+	stamps := newStamper(start.Time, start.at)
+	stamps.madeUp = lag
+	return &TermClock{keeper: k, stamps: stamps}, start, carried > 0
 }
 
 // Stamp returns the time for a log entry. It never runs backward.
