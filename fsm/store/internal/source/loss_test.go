@@ -1,6 +1,7 @@
 package source_test
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -107,8 +108,12 @@ func TestPartnersAgentEndsASuspicion(t *testing.T) {
 	for name, tc := range map[string]struct {
 		before                        proof.Partner
 		apart                         []string // the agents that report a split for a while, when a returns
+		isInUse                       bool     // whether a still has the lease
+		end                           binding.State
 		restarts, lostFile, wantDoubt bool
 	}{
+		"the lease was not released":      {before: proof.Updated, isInUse: true, wantDoubt: true},
+		"Kea has deleted the lease":       {before: proof.Updated, end: binding.Deleted},
 		"it returns":                      {before: proof.Updated},
 		"the pair was apart":              {before: proof.Apart, wantDoubt: true},
 		"its server has restarted too":    {before: proof.Updated, restarts: true, wantDoubt: true},
@@ -132,6 +137,8 @@ func TestPartnersAgentEndsASuspicion(t *testing.T) {
 		}
 		if s.Restart(t); tc.restarts {
 			resyncDated(s, storetest.Run("a", 4), 100, leases[0])
+		} else if !tc.isInUse {
+			s.Send("x", 1, s.EndOf(leases[1], cmp.Or(tc.end, binding.Released)))
 		}
 		if s.LookAlone(2, proof.Apart, tc.apart...); !isInDoubt(s) {
 			t.Errorf("%s: no doubt before a sees the pair well", name)

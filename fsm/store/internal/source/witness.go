@@ -9,7 +9,9 @@ import (
 )
 
 // A few missing leases raise no doubt while the partner's agent looks, because the partner has what its server granted (see wasWatched). After an
-// outage that agent may only be the second to catch up. It is then a witness: the doubt ends when it returns with the data that it had before.
+// outage that agent may only be the second to catch up. It is then a witness: when it returns with the data that it had before, it reports the
+// releases that it has seen, and the doubt ends if they explain the missing leases. A lease that is still missing shows a true loss, which may
+// include what the server had not yet sent to its partner.
 
 // callWitnesses is called before a resync of the agent raises a suspicion. No witness can end an earlier doubt.
 func (s *Set) callWitnesses(src *Source, agent string) {
@@ -40,8 +42,11 @@ func (src *Source) hearWitness(a *Agent) {
 	}
 	hasSameData := a.witnessOf != 0 && a.witnessOf == src.memoryAt(a.Agent, record.Never)
 	if hasSameData && a.Complete > src.LastResync && !src.Resyncing {
-		src.Trust.endDoubt()
-		src.Proof.suspicion = suspicion{}
+		if x := &src.Proof.suspicion; x.until == 0 && src.Trust.LostUntil > a.Complete { // else no sweep has found evidence
+			*x = suspicion{until: src.Trust.LostUntil, began: record.Never}
+			src.Trust.endDoubt()
+			src.beginSweep()
+		}
 		src.dismissWitnesses()
 	}
 }
