@@ -34,6 +34,11 @@ func (r *Rules) keepOption82(duid []byte, e, old *record.Entry) {
 	}
 }
 
+// hasOwnOption82 reports whether a lease has got option 82 in its last transaction.
+func hasOwnOption82(e *record.Entry) bool {
+	return e.IPv4() && !e.HasOlderOption82() && len(record.Lease4(nil, e.Options).RelayAgentInfo) > 0
+}
+
 // supplyOption82 copies option 82 from the report e to the stored lease k, if k has none or an older one. e reports the same lease, but has lost
 // against k, so its other fields are not used.
 func (r *Rules) supplyOption82(by *source.Reporter, k *table.Stored, e *record.Entry) outcome {

@@ -116,3 +116,25 @@ func TestRestoredPartnerBringsBackNoFormerPort(t *testing.T) {
 		t.Errorf("the lease is on line %q, want b", got)
 	}
 }
+
+// While no agent runs, the clocks of a dhcpd pair are set back, and the address moves. Only the granting server lists the port.
+func TestMoveAfterACorrectedClockHasItsPort(t *testing.T) {
+	for _, client := range []byte{1, 2} {
+		for _, lines := range [][2]string{{"b", ""}, {"", "b"}} {
+			s, a, b := storetest.NewPair()
+			s.SetLevel(level.Max)
+			former, copied := infoReport(1, "a", s.Now), infoReport(1, "", s.Now)
+			former.Binding.Stamp += 600
+			copied.Binding.Stamp += 600
+			s.Send("x", a.Epoch, former)
+			s.Send("x", b.Epoch, copied)
+			s.Now += 60_000
+			moved := s.Now - 10_000
+			s.State("x", storetest.Run(a.Agent, 10), infoReport(client, lines[0], moved))
+			s.State("x", storetest.Run(b.Agent, 11), infoReport(client, lines[1], moved))
+			if got := lineOf(s); got != "b" {
+				t.Errorf("client %d is listed on the lines %q: the lease is on line %q, want b", client, lines, got)
+			}
+		}
+	}
+}

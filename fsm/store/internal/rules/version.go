@@ -143,7 +143,12 @@ func hasTrueStamp(e *record.Entry) bool {
 // isWrittenAgain reports whether a change lies in the future of its own server, further than the partner's clock explains. A wrong clock has
 // dated it earlier, and the server writes it again when the pair exchanges leases.
 func (r *Rules) isWrittenAgain(by *source.Reporter, e *record.Entry) bool {
-	return e.LastTransaction >= r.Clock && int32(e.Stamp-uint32(r.Clock/1000)) > largestPairSkew/1000 && by.HasPartner()
+	return e.LastTransaction >= r.Clock && r.hasFutureStamp(e) && by.HasPartner()
+}
+
+// hasFutureStamp reports whether a lease is dated further in the future than the clocks of a pair may differ.
+func (r *Rules) hasFutureStamp(e *record.Entry) bool {
+	return int32(e.Stamp-uint32(r.Clock/1000)) > largestPairSkew/1000
 }
 
 // hadInSameData reports whether the reporter has held the stored version, and has lost no data since.
@@ -182,6 +187,7 @@ func (o versionOrder) lagsByStamp(slack binding.Time) bool {
 //	the report                        wins
 //	has the same stamp                if its server had the stored version before it, or if it lasts longer
 //	is later, at the same port        always: it only makes the lease last longer
+//	is later, with its own option 82  if only the stored stamp is in the future: dhcpd's partner would confirm it without the port
 //	is any other later lease          if the stored lease has run out
 //	has a newer stamp, which is true  if a server has deleted the stored lease, or it was listed without an age: it only looks new
 //	is earlier, at another server     as if it were listed: its agent may have held it back
@@ -193,6 +199,8 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 	case e.Stamp == old.Stamp:
 		return holds || (sameClient && e.Valid > old.Valid)
 	case isLater && sameClient && isAtSamePort(old, e):
+		return true
+	case r.Level.KeepsNewer && isLater && hasTrueStamp(e) && r.hasFutureStamp(old) && hasOwnOption82(e):
 		return true
 	case r.Level.KeepsNewer && isLater && old.Expiry() <= r.Clock && !r.lacksAge(by, e):
 		return true
