@@ -291,3 +291,12 @@ func TestAgeIncludesTheTimeThatTheNodeWasDown(t *testing.T) {
 		t.Errorf("the lease had %v left, and has %v left %v later", left(before), left(after), down)
 	}
 }
+
+func TestDeletionIsNotDatedAtTheLastRenewal(t *testing.T) {
+	const transaction, change = 1000, 9000
+	for state, want := range map[binding.State]binding.Time{binding.Released: transaction, binding.Deleted: change} {
+		if got := new(answerBuilder).endTime(&binding.Entry{State: state, LastTransaction: transaction, Changed: change}); got != want {
+			t.Errorf("%v at %d, want %d", state, got, want)
+		}
+	}
+}

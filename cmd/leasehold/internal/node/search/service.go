@@ -247,7 +247,7 @@ func (a *answerBuilder) endTime(e *binding.Entry) binding.Time {
 			return at
 		}
 		return 0
-	case binding.Released, binding.Declined, binding.Deleted:
+	case binding.Released, binding.Declined: // a deletion may have the time of the lease that it ends
 		return cmp.Or(e.LastTransaction, e.Changed)
 	}
 	return e.Changed
