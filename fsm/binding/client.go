@@ -25,6 +25,8 @@ type Entry struct {
 	Extended bool
 	// OtherExpiry is when an active IPv4 lease runs out at another server, if that has an older version which lasts longer; otherwise 0.
 	OtherExpiry Time
+	// Stamp is Binding.Stamp. Unlike LastTransaction, it stays the same when a source sends a lease again after a clock was set.
+	Stamp uint32
 }
 
 // Client holds the bindings of one client on one link. A leasequery answer groups bindings in the same way (RFC 5460 5.2.1). A cursor

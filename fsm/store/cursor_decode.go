@@ -80,7 +80,7 @@ func (c *Cursor) unpack(r record.Record, out *binding.Client) (matched bool) {
 			e.Prefix = netip.PrefixFrom(netip.AddrFrom16(p.Octets()), int(p.Bits()))
 		}
 		e.LastTransaction, e.Change, e.Changed, e.Source = p.LastTransaction(), p.Change(), record.ChangeTime(p.Change()), p.Source()
-		e.Chain = chain
+		e.Chain, e.Stamp = chain, p.Stamp()
 		if c.st.sources.HasGrace() && e.State == binding.Active {
 			e.GraceUntil, e.Extended = c.st.sources.GraceUntil(p, e), p.Reprieved() && !p.IPv4() && p.Until() >= p.Expiry()
 		}

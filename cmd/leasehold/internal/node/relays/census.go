@@ -166,7 +166,7 @@ func (w *walker) countClient(c *binding.Client) {
 	if newest != nil {
 		w.clients++
 		group.Count(renewals.Lease{ID: xxhash.Sum64(c.DUID), Line: hashLine(newest), Last: newest.LastTransaction, Valid: newest.Valid,
-			Delegated: newest.Kind == binding.PD})
+			Stamp: newest.Stamp, Delegated: newest.Kind == binding.PD})
 	}
 }
 

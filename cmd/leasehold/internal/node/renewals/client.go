@@ -20,6 +20,7 @@ type Lease struct {
 	ID        uint64       // a hash that is the same for a client at all places
 	Line      uint64       // a hash of what names the subscriber's line; 0: nothing does
 	Last      binding.Time // the client's last transaction
+	Stamp     uint32       // see binding.Entry.Stamp; 0: not known
 	Valid     uint32       // in seconds; not infinite
 	Delegated bool
 }
@@ -58,6 +59,7 @@ const (
 type clientState struct {
 	id          uint32 // among a million clients, one in 4,000 shares it with another, and so may be taken for moved
 	line        uint32 // see Lease.Line
+	stamp       uint32 // see Lease.Stamp
 	last, valid seconds
 	ends        seconds // when the client's own lease ends. The server's lasts longer if replies are lost
 	since       seconds // since when it is timely without a break
@@ -82,6 +84,19 @@ func (c *clientState) answered() binding.Time {
 		return c.ends.ms() - c.valid.ms()
 	}
 	return c.last.ms()
+}
+
+// noteStamp moves the client's times if its known transaction has got a later date, as after a jump of cluster time. That is no renewal.
+func (c *clientState) noteStamp(stamp uint32, last seconds) {
+	isSame := stamp != 0 && max(stamp, c.stamp)-min(stamp, c.stamp) <= 1 // dhcpd's partner may date its copy a second earlier
+	if c.stamp = stamp; !isSame || last.ms() < c.last.ms()+minInterval {
+		return
+	}
+	jump := last - c.last
+	c.last, c.ends, c.since = last, c.ends+jump, c.since+jump
+	if c.status == late {
+		c.status = timely // until it is judged by its new date
+	}
 }
 
 // follow takes in a lease of the client that is not older than the one before. It reports whether that has a new transaction.

@@ -94,6 +94,7 @@ func (g *Group) Count(l Lease) {
 		return
 	}
 	c.line, c.flags = cmp.Or(uint32(l.Line), c.line), c.flags|present
+	c.noteStamp(l.Stamp, last)
 	if g.follow(c, max(last, c.last), valid) {
 		g.came++
 	} else if c.status == late || c.status == moved {

@@ -60,6 +60,7 @@ type network struct {
 	tracker *Tracker
 	ids     uint64 // how many were given out
 	now     binding.Time
+	ahead   binding.Time // by how much cluster time is ahead of the servers
 	step    binding.Time
 	links   []*simulatedLink
 	byLink  map[netip.Prefix]*simulatedLink
@@ -147,7 +148,7 @@ func (n *network) advance() {
 				group = n.tracker.GroupAt(l.Place, n)
 			}
 			clients++
-			group.Count(Lease{ID: c.id, Line: c.line, Last: c.stored, Valid: c.valid})
+			group.Count(Lease{ID: c.id, Line: c.line, Last: c.stored, Stamp: uint32(toSeconds(c.stored - n.ahead)), Valid: c.valid})
 		}
 	}
 	n.tracker.FinishCount(n.now, clients, n)

@@ -401,3 +401,20 @@ func TestOutageDoesNotDelayWatchingALab(t *testing.T) {
 		t.Error("a client that has renewed six times is not usual")
 	}
 }
+
+// The nodes boot with clocks that are ahead, and the agents send all leases again.
+func TestJumpOfClusterTimeIsNoRenewal(t *testing.T) {
+	n := newNetwork(t, minute)
+	l := n.addLink("kea", "bng-1", 200, day)
+	n.staySilent("at first", 3*day)
+	n.restart()
+	n.staySilent("after a restart", minute)
+	n.now, n.ahead = n.now+hour, hour
+	for _, c := range l.clients {
+		c.last, c.heard, c.next = c.last+hour, c.heard+hour, c.next+hour
+	}
+	n.staySilent("after the jump", 2*day)
+	if r := n.report(); r.GetMissed() != 0 || r.GetWatched() != 200 {
+		t.Errorf("%d renewals were missed, and %d clients are watched; want 0 and 200", r.GetMissed(), r.GetWatched())
+	}
+}
