@@ -190,11 +190,13 @@ func (o versionOrder) lagsByStamp(slack binding.Time) bool {
 //	is later, with its own option 82  if only the stored stamp is in the future: dhcpd's partner would confirm it without the port
 //	is any other later lease          if the stored lease has run out
 //	has a newer stamp, which is true  if a server has deleted the stored lease, or it was listed without an age: it only looks new
+//	is earlier, with a newer stamp    if a server has deleted the stored lease: cluster time may have missed an outage of all nodes
 //	is earlier, at another server     as if it were listed: its agent may have held it back
 //	is any other change               always: it has just happened, and a clock is wrong
 //	is only listed                    if the holder is only a second agent of the same database
 func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, holder record.Claim, holds, sameClient bool) bool {
-	isLater := e.LastTransaction > old.LastTransaction+record.AgeSlack
+	order := compareVersions(e, old)
+	isLater := order.byAge > record.AgeSlack
 	switch {
 	case e.Stamp == old.Stamp:
 		return holds || (sameClient && e.Valid > old.Valid)
@@ -204,9 +206,11 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return true
 	case r.Level.KeepsNewer && isLater && old.Expiry() <= r.Clock && !r.lacksAge(by, e):
 		return true
-	case r.Level.KeepsNewer && compareVersions(e, old).byStamp > 0 && hasTrueStamp(e) && (old.Replaced || wasListedWithoutAge(by, old)):
+	case r.Level.KeepsNewer && order.byStamp > 0 && hasTrueStamp(e) && (old.Replaced || wasListedWithoutAge(by, old)):
 		return true
-	case r.Level.KeepsNewer && !holds && compareVersions(e, old).isEarlier():
+	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && old.Replaced:
+		return true
+	case r.Level.KeepsNewer && !holds && order.isEarlier():
 	case !by.IsStillListing():
 		return true
 	}
