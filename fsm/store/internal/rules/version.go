@@ -256,6 +256,8 @@ func followsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool) bool
 	switch {
 	case order.byStamp > 0:
 		return true
+	case !sameClient && order.byAge > 0: // a clock that is behind may have dated it, and a stale lease costs less than a lost route
+		return true
 	case end.State == binding.Released && sameClient && isFromBefore && by.IsOfOtherServer(end):
 		return false
 	}

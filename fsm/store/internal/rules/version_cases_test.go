@@ -105,6 +105,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			[][]report{at(a, seen, oldAhead, 0), at(a, reloaded, version{1, 2, -1}, 0)}, moved},
 		{"an address changes hands in an outage that cluster time has missed, and one agent stays away", pair,
 			[][]report{both(seen, old, 0), at(b, deleted, old, 300), at(b, seen, version{2, 1, 200}, 300)}, other},
+		{"a server boots behind, and gives a released address away before its agent has listed it", pair,
+			[][]report{at(b, seen, old, 0), at(b, released, old, 0), at(a, reloaded, version{2, 1, -598}, -600)}, other},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 
