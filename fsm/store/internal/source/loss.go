@@ -188,13 +188,14 @@ func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 	})
 }
 
-// wereBothAway reports whether the agent of st has restarted, and its partner has made a resync just after that agent's last look. wasWatched has
+// wereBothAway reports whether the agent of st has restarted, and its partner has listed other data just after that agent's last look. wasWatched has
 // then taken the agent for a watcher, although it was gone.
 func (src *Source) wereBothAway(st *resync, partner string) bool {
 	own := src.Proof.agent(st.Agent)
 	ranBefore := func(x resync) bool { return x.Epoch == st.Epoch && x.began <= own.Complete }
 	reliedOnIt := func(x resync) bool {
-		return x.Agent == partner && x.began > own.Complete && x.began < own.Complete.Add(VouchFor)
+		isJustAfter := x.began > own.Complete && x.began < own.Complete.Add(VouchFor)
+		return x.Agent == partner && isJustAfter && x.Memory != src.memoryAt(partner, own.Complete)
 	}
 	return own != nil && !slices.ContainsFunc(src.resyncs, ranBefore) && slices.ContainsFunc(src.resyncs, reliedOnIt)
 }

@@ -302,3 +302,21 @@ func TestLeaseFromAfterALossEndsNoDoubt(t *testing.T) {
 		t.Error("the doubt has ended")
 	}
 }
+
+// Both agents begin a new session at once, as after sources forget, and a lists an older version.
+func TestPartnerWithTheSameDataHasWatched(t *testing.T) {
+	for memory, wantDoubt := range map[uint64]bool{storetest.Run("b", 2).Memory: false, 9: true} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		older, lease := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
+		resyncDated(s, storetest.Run("b", 2), 100, older)
+		resyncDated(s, storetest.Run("a", 1), 100, lease)
+		s.LookAlone(3, proof.Updated, "a", "b")
+		again := storetest.Run("b", 3)
+		s.Now, again.Memory = s.Now+100, memory
+		resyncDated(s, again, 100)
+		if resyncDated(s, storetest.Run("a", 4), 100, older); isInDoubt(s) != wantDoubt {
+			t.Errorf("b returns with the memory %d: in doubt: %v", memory, !wantDoubt)
+		}
+	}
+}
