@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -150,4 +151,23 @@ func TestTimeAgreedOnByAMajorityIsTaken(t *testing.T) {
 		t.Errorf("cluster time is %v ahead, want 48h", off)
 	}
 	w.Until("the log says so", func() bool { return w.logged("level=WARN", "forward=48h", "leases_ended=10") })
+}
+
+// The leader dies, and one of the other two clocks is ahead. If cluster time stepped to their median, neither would be reported as wrong.
+func TestOneOfTwoClocksCausesNoStep(t *testing.T) {
+	slowtest.Skip(t)
+	var ahead [3]atomic.Int64
+	w := &wrongClocks{}
+	w.Cluster = clustertest.New(t, clustertest.Options{
+		Config: func(_ int, c *cluster.Config) { c.ClockMaxStep = 10 * time.Second },
+		Wall:   func(i int) time.Time { return time.Now().Add(time.Duration(ahead[i].Load())) },
+		Deps:   func(_ *clustertest.Member, d *cluster.Deps) { d.Logger = slog.New(slog.NewTextHandler(w, nil)) },
+	})
+	for _, m := range w.Members() {
+		w.WaitReady(m)
+	}
+	leader := w.Leader()
+	leader.Kill()
+	ahead[(slices.Index(w.Members(), leader)+1)%3].Store(int64(16 * time.Second))
+	w.Until("the new leader reports the wrong clock", func() bool { return w.logged("level=WARN", "wall clocks differ") })
 }

@@ -152,8 +152,9 @@ func (c *TermClock) Slew(ctx context.Context) {
 	if v == unheard {
 		return
 	}
+	early, _ := middleWalls(walls, at) // a step shortens all leases, so one of two clocks must not cause it
 	c.mu.Lock()
-	c.stamps.catchUp(median, v, k.cfg.ClockMaxStep, at)
+	c.stamps.catchUp(early, v, k.cfg.ClockMaxStep, at)
 	now := c.stamps.follow(median, v, k.cfg.ClockMaxStep, at)
 	c.mu.Unlock()
 	c.logWallClocks(walls, now, at)

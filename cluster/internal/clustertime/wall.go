@@ -26,16 +26,18 @@ func ReadWall(w time.Time) binding.Time { return min(max(binding.FromWall(w), 0)
 // medianWall is the median of the wall clocks that nodes have reported to the leader, carried forward to the instant at. There must be a
 // report.
 func medianWall(reports []wallReport, at time.Duration) binding.Time {
+	early, late := middleWalls(reports, at)
+	return early + (late-early)/2
+}
+
+// middleWalls returns the two wall clocks between which the median lies. They are the same if the number of reports is odd.
+func middleWalls(reports []wallReport, at time.Duration) (early, late binding.Time) {
 	walls := make([]binding.Time, len(reports))
 	for i, r := range reports {
 		walls[i] = r.wall.Add(at - r.at)
 	}
 	slices.Sort(walls)
-	mid := len(walls) / 2
-	if len(walls)%2 == 1 {
-		return walls[mid]
-	}
-	return walls[mid-1] + (walls[mid]-walls[mid-1])/2
+	return walls[(len(walls)-1)/2], walls[len(walls)/2]
 }
 
 // clockAgreement is the result of comparing the voters' wall clocks.
