@@ -63,7 +63,7 @@ func (g *Gate) noteFailure(ctx context.Context, err error) {
 	if g.tls != nil && g.tls.OwnRevoked() {
 		g.saveRevoked(new(storage.IDOf(g.tls.Certificate())))
 	}
-	if g.replica.ClusterID() != "" {
+	if _, confirmed := g.reads.Fresh(); confirmed || g.replica.ClusterID() != "" {
 		g.checkIsolation(ctx)
 	}
 }

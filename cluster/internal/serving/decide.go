@@ -144,7 +144,7 @@ func refusal(f *Facts) partial.Refusal {
 		return partial.Damaged
 	case f.Restoring:
 		return partial.Starting
-	case !f.HasCluster:
+	case !f.HasCluster && !f.Confirmed: // a new node may be up to date a moment before it saves the id of its cluster
 		return partial.NeverReady
 	case f.Removed || !f.Listed:
 		return partial.Removed

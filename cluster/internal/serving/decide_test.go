@@ -221,3 +221,10 @@ func TestReadyNodeAnswersCompletely(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeThatHasJustJoinedGivesPartialAnswers(t *testing.T) {
+	f := Facts{Contact: Contact{Confirmed: true, Age: time.Minute}, Listed: true}
+	if d := Decide(f, usual()); d.Answer != Partial {
+		t.Errorf("it gives none: %s", d.Alone.Refusal)
+	}
+}
