@@ -191,6 +191,7 @@ func (o versionOrder) lagsByStamp(slack binding.Time) bool {
 //	is any other later lease          if the stored lease has run out
 //	has a newer stamp, which is true  if a server has deleted the stored lease, or it was listed without an age: it only looks new
 //	is earlier, with a newer stamp    if a server has deleted the stored lease: cluster time may have missed an outage of all nodes
+//	the same, with a past stamp       if the stored stamp is true, and the report is news: its server may have booted with its clock ahead
 //	is earlier, at another server     as if it were listed: its agent may have held it back
 //	is any other change               always: it has just happened, and a clock is wrong
 //	is only listed                    if the holder is only a second agent of the same database
@@ -210,11 +211,23 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return true
 	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && old.Replaced:
 		return true
+	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && hasTrueStamp(old) && r.isUnknownPast(old, e):
+		return true
 	case r.Level.KeepsNewer && !holds && order.isEarlier():
 	case !by.IsStillListing():
 		return true
 	}
 	return r.sources.RunningAgent(holder.Source, holder.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
+}
+
+// isUnknownPast reports whether the report e has a stamp in the past, and no server has claimed the stored lease with its expiry.
+func (r *Rules) isUnknownPast(old, e *record.Entry) bool {
+	for x := range old.Claims {
+		if isNear(x.Expiry(), e.Expiry(), record.AgeSlack) {
+			return false
+		}
+	}
+	return int32(e.Stamp-uint32(r.Clock/1000)) <= 0
 }
 
 // findEndOf returns the stamp of the stored end of the reported lease e, or of a renewal of it. old is the newest entry of its address. began

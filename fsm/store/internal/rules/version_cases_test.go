@@ -107,6 +107,9 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			[][]report{both(seen, old, 0), at(b, deleted, old, 300), at(b, seen, version{2, 1, 200}, 300)}, other},
 		{"a server boots behind, and gives a released address away before its agent has listed it", pair,
 			[][]report{at(b, seen, old, 0), at(b, released, old, 0), at(a, reloaded, version{2, 1, -598}, -600)}, other},
+		{"a server that was cut off has a move, and boots with its clock ahead", pair, [][]report{at(a, seen, old, 0), at(b, reloaded, moved, 90)}, moved},
+		{"a server whose clock is always ahead misses a move, and lists the lease again", pair,
+			[][]report{at(b, seen, version{1, 1, -2}, 40), at(a, seen, moved, 0), at(b, reloaded, version{1, 1, -2}, 40)}, moved},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 
