@@ -54,6 +54,7 @@ type lease struct {
 	wiped        time.Time     // when it was last wiped at a server; zero once the cluster must have a later transaction
 	lapsed       bool          // it was in use past shownUntil
 	looksLost    bool          // a server or its agent has restarted after the release, and before the cluster had to have that
+	skewEnded    time.Time     // when its address was last taken out of pair.skewed
 	unseenLoss   bool          // its server has last renewed it alone, perhaps before the cluster heard that the partner was lost
 	grantedAgain *server       // it has granted the lease while it was alone, although only its partner had it
 	readAhead    time.Duration // see noteClocks

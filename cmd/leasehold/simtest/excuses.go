@@ -293,6 +293,7 @@ func (p *pair) noteClocks() {
 			}
 			if p.skewed[address] && stampError == 0 && l.inUse() && p.agreesOn(l) {
 				delete(p.skewed, address)
+				l.skewEnded = time.Now()
 			}
 		}
 	}

@@ -153,8 +153,9 @@ func (w *world) judge(a *answer) *answer {
 // judgeLease judges what an answer says of a lease in use.
 func (w *world) judgeLease(a *answer, l *lease) {
 	n, own := a.node, a.node.witness.demandOf(l, a.asked)
-	_, has := a.leases[l.address]
+	h, has := a.leases[l.address]
 	mayBeAlone := a.only.IsValid() && has && !n.upToDate.covers(a.asked) // over UDP, a lease looks the same from any node
+	isFormer := has && own.why != "" && (h.client != l.client || h.port < own.port)
 	switch {
 	case a.ending != complete && !has && a.pair.mayBeWithheld(l):
 		w.countExcuse("one server has deleted the IPv4 lease, and the other's agent has not reported it")
@@ -166,13 +167,15 @@ func (w *world) judgeLease(a *answer, l *lease) {
 		}
 	case a.ending == partial && !has && (w.mayEndEarly(n.witness[l].until) || n.takesForRunOut(n.witness[l].until)):
 		w.countExcuse("a wrong clock of a node has ended the lease, whose last renewal the node lacks")
+	case (a.ending == partial || mayBeAlone) && isFormer && n.lastComplete.Before(l.skewEnded): // docs/failures.md, Wrong clocks
+		w.countExcuse("a wrong clock has dated a lease of the address, and the node lacks the renewal that corrects this")
 	case a.ending == partial || mayBeAlone:
 		w.countCheck(a, l, own)
 		w.compare(a.String(), a.pair, l, a.leases, own)
 	default:
 		w.judgeCompleteLease(a, l)
 	}
-	if h := a.leases[l.address]; h.client == l.client && (a.ending == complete && !mayBeAlone || n.upToDate.covers(a.asked)) {
+	if h.client == l.client && (a.ending == complete && !mayBeAlone || n.upToDate.covers(a.asked)) {
 		if l.shownUntil.Before(h.until) && h.until.Before(l.until.Add(roundingSlack)) && !h.overdue {
 			l.shownUntil = h.until
 		}
