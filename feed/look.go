@@ -36,7 +36,7 @@ type Proof struct {
 	// ByUpdates means, with PARTNER_SHARED, that the server has its partner's leases only by the updates of a working pair, which may come late.
 	ByUpdates bool
 	// Contact is, with ByUpdates, the newest time at which the server is known to have heard all its partners in a working pair; zero if there
-	// is none.
+	// is none. With PARTNER_APART, it is when the server was seen to lose contact; zero if that is not known.
 	Contact time.Time
 	// PartnerDown means, with PARTNER_SHARED and without ByUpdates, that an operator has told the server that its partners are down.
 	PartnerDown bool

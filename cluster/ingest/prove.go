@@ -234,6 +234,9 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 		} else {
 			r = withoutPairs(r)
 		}
+		if r.Partner == proof.Apart && !s.allows().KeepsNewer { // older levels would take it for a proof
+			r.Contact = 0
+		}
 		looking[r.Source] = l.looks.takes
 		if other, twice := oldest[name{r.Source, r.Agent}]; !twice || r.Complete < other.Complete {
 			oldest[name{r.Source, r.Agent}] = r

@@ -116,7 +116,7 @@ type Record struct {
 
 	// From format level 11 on:
 	Database uint64       // with Shared: identifies the database that the agent reads; 0 if there is none, or the agent does not say
-	Contact  binding.Time // up to when the agent has sent all that its server's partners had granted in its subnets; 0: never
+	Contact  binding.Time // up to when the agent has sent all that its server's partners had granted in its subnets; 0: never. With Apart: when contact was lost
 	Replaces string       // an agent that is absent although all servers of this agent's pair have one that is connected
 }
 

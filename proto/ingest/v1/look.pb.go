@@ -239,6 +239,7 @@ type Looked struct {
 	Database uint64 `protobuf:"fixed64,6,opt,name=database,proto3" json:"database,omitempty"`
 	// With by_updates: the server last heard all its partners, in a working pair, this many milliseconds before the Look arrived. The look
 	// counts for a partner only up to then, because a cut line is noticed late. Absent: it does not count for a partner.
+	// With PARTNER_APART: the server was seen to lose contact that long ago, so its partner may have the leases from before.
 	ContactAgeMs *uint64 `protobuf:"varint,7,opt,name=contact_age_ms,json=contactAgeMs,proto3,oneof" json:"contact_age_ms,omitempty"`
 	// With PARTNER_SHARED and without by_updates: an operator has told the server that its partners are down. They do not count meanwhile.
 	PartnerDown bool `protobuf:"varint,8,opt,name=partner_down,json=partnerDown,proto3" json:"partner_down,omitempty"`

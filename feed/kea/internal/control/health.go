@@ -25,6 +25,7 @@ type Health struct {
 	SocketErrors []string // why it could not open sockets for clients; empty: it has all, or does not say (before 2.2)
 	DisabledBy   string   // why it answers no client: see ingestv1.Relationship
 
+	ContactLost time.Time // when Kea was last seen to stop being informed; zero: never
 	behindSince time.Time // when Kea was first seen to wait for its partner's leases; zero once it is informed
 }
 
@@ -104,6 +105,9 @@ func (c *Control) noteHealth(h Health) Health {
 			}
 			if last.Behind() && !h.Behind() || !last.Informed() && h.Informed() {
 				h.syncs++
+			}
+			if h.ContactLost = last.ContactLost; last.Informed() && !h.Informed() {
+				h.ContactLost = h.Asked
 			}
 		}
 		h.notePairTimes(last, c.hasFetched.Swap(false))

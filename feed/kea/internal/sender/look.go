@@ -142,6 +142,9 @@ func (l *look) describePartner(p *feed.Proof) {
 		p.Partner, p.ByUpdates, p.Contact = ingestv1.Partner_PARTNER_SHARED, true, l.status.Contact
 	default:
 		p.Partner = ingestv1.Partner_PARTNER_APART
+		if l.status != nil {
+			p.Contact = l.status.ContactLost
+		}
 	}
 }
 

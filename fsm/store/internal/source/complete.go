@@ -193,6 +193,10 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	c := &src.Proof
 	s.dropUnnamed(src, &r)
 	s.replaceAgents(src, &r)
+	var contactLost binding.Time // the pair may have met and parted between two looks
+	if s.Level.KeepsNewer && r.Partner == proof.Apart {
+		contactLost, r.Contact = min(r.Contact, s.Clock), 0
+	}
 	partnerIsBack := r.Partner == proof.Shared
 	if s.Level.ClaimsPerServer {
 		partnerIsBack = s.noteContact(src, &r)
@@ -213,6 +217,7 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 			a.contactLost = r.Complete
 		}
 	}
+	a.contactLost = max(a.contactLost, contactLost)
 	a.hadUpdates = a.hadUpdates || r.Partner == proof.Updated
 	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
 	c.Pushed, c.partnerGone = false, c.partnerGone && !partnerIsBack
