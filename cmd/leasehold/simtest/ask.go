@@ -178,7 +178,7 @@ func (w *world) applyClient(leases map[netip.Addr]holder, c *requestor.Client) {
 			h.until = time.Now().Add(time.Duration(p.Valid) * time.Second)
 			h.overdue = time.Duration(p.Valid+c.LastTransaction)*time.Second > w.settings.lifetime+time.Second
 			leases[p.Prefix.Addr()] = h
-		} else if old.client == h.client && (h.port == 0 || h.port == old.port) {
+		} else if old.client == h.client && (h.port == 0 || h.port >= old.port) { // it may have missed a move
 			delete(leases, p.Prefix.Addr())
 		}
 	}
