@@ -138,3 +138,19 @@ func TestMoveAfterACorrectedClockHasItsPort(t *testing.T) {
 		}
 	}
 }
+
+// The clock of b is always ahead, so its older lease has the newer stamp. A move in DHCPv4 stores no end that would show this.
+func TestServerThatIsAlwaysAheadBringsBackNoFormerPort(t *testing.T) {
+	s, a, b := storetest.NewPair()
+	s.SetLevel(level.Max)
+	former := infoReport(1, "a", s.Now)
+	former.Binding.Stamp += 40
+	s.Send("x", b.Epoch, former)
+	s.Now += 20_000
+	s.Send("x", a.Epoch, infoReport(1, "b", s.Now))
+	s.Now += 60_000
+	s.State("x", storetest.Run(b.Agent, 10), former)
+	if got := lineOf(s); got != "b" {
+		t.Errorf("the lease is on line %q, want b", got)
+	}
+}
