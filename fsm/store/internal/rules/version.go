@@ -211,13 +211,19 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return true
 	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && old.Replaced:
 		return true
-	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && hasTrueStamp(old) && r.isUnknownPast(old, e):
+	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && hasTrueStamp(old) && r.isUnknownPast(old, e) && (holds || exceedsPairSkew(e)):
 		return true
 	case r.Level.KeepsNewer && !holds && order.isEarlier():
 	case !by.IsStillListing():
 		return true
 	}
 	return r.sources.RunningAgent(holder.Source, holder.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
+}
+
+// exceedsPairSkew reports whether a lease was read by a clock that is too far ahead for a working pair. A smaller error may have lasted for
+// long. Then the stamp is wrong, and the age is right.
+func exceedsPairSkew(e *record.Entry) bool {
+	return binding.Time(e.Stamp)*1000 > e.LastTransaction+largestPairSkew
 }
 
 // isUnknownPast reports whether the report e has a stamp in the past, and no server has claimed the stored lease with its expiry.

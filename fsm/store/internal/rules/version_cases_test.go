@@ -110,6 +110,7 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"a server that was cut off has a move, and boots with its clock ahead", pair, [][]report{at(a, seen, old, 0), at(b, reloaded, moved, 90)}, moved},
 		{"a server whose clock is always ahead misses a move, and lists the lease again", pair,
 			[][]report{at(b, seen, version{1, 1, -2}, 40), at(a, seen, moved, 0), at(b, reloaded, version{1, 1, -2}, 40)}, moved},
+		{"the same, if its agent was away before", pair, [][]report{at(a, seen, moved, 0), at(b, reloaded, version{1, 1, -2}, 40)}, moved},
 		{"a move after a clock was ahead", single | pair | database, [][]report{both(seen, oldAhead, 600), both(reloaded, moved, 0)}, moved},
 		{"a move that agents read by a clock that is ahead", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, moved, 600)}, moved},
 
