@@ -25,7 +25,7 @@ type Health struct {
 	SocketErrors []string // why it could not open sockets for clients; empty: it has all, or does not say (before 2.2)
 	DisabledBy   string   // why it answers no client: see ingestv1.Relationship
 
-	ContactLost time.Time // when Kea was last seen to stop being informed; zero: never
+	ContactLost time.Time // until when its partner may have got leases, while Kea is not informed; zero: unknown
 	behindSince time.Time // when Kea was first seen to wait for its partner's leases; zero once it is informed
 }
 
@@ -106,13 +106,34 @@ func (c *Control) noteHealth(h Health) Health {
 			if last.Behind() && !h.Behind() || !last.Informed() && h.Informed() {
 				h.syncs++
 			}
-			if h.ContactLost = last.ContactLost; last.Informed() && !h.Informed() {
-				h.ContactLost = h.Asked
-			}
 		}
+		h.noteContactLost(last)
 		h.notePairTimes(last, c.hasFetched.Swap(false))
 		if c.Last.CompareAndSwap(last, &h) {
 			return h
+		}
+	}
+}
+
+// usualHeartbeat is Kea's default for heartbeat-delay.
+const usualHeartbeat = 10 * time.Second
+
+// noteContactLost sets ContactLost. last is the status before, or nil. Kea also tells of a contact that no status has shown, because it was
+// short or the agent was down.
+func (h *Health) noteContactLost(last *Health) {
+	if h.Informed() {
+		return
+	}
+	if last != nil {
+		if h.ContactLost = last.ContactLost; last.Informed() {
+			h.ContactLost = h.Asked
+		}
+	}
+	for _, p := range h.Pairs {
+		isAway := p.status != nil && p.status.Servers.Remote.LastState == "unavailable"
+		hasAnswered := h.Process && p.heard.After(h.Reloaded) // without any answer, Kea counts from its start
+		if isAway && hasAnswered && !p.heard.ahead && p.heard.earliest.After(h.ContactLost) {
+			h.ContactLost = p.heard.latest.Add(usualHeartbeat)
 		}
 	}
 }
@@ -175,12 +196,14 @@ func (c *Control) askStatus(ctx context.Context) (Health, error) {
 	}
 	h.Contact = r.asked
 	for _, p := range content.HA {
-		if heard := TimeRangeOf(r.asked, r.received, min(p.Servers.Remote.Age, maxSeconds)).earliest; p.Servers.Remote.LastState != p.Servers.Local.State {
+		pair := p.toRelationship()
+		pair.heard = TimeRangeOf(r.asked, r.received, min(p.Servers.Remote.Age, maxSeconds))
+		if heard := pair.heard.earliest; p.Servers.Remote.LastState != p.Servers.Local.State {
 			h.Contact = time.Time{}
 		} else if heard.Before(h.Contact) {
 			h.Contact = heard
 		}
-		h.Pairs = append(h.Pairs, p.toRelationship())
+		h.Pairs = append(h.Pairs, pair)
 	}
 	return h, nil
 }

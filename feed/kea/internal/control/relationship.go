@@ -18,6 +18,7 @@ type HARelationship struct {
 	Unserved    bool   // that has lasted for max-response-delay, and it does not serve all clients of the pair; false if it does not say
 
 	status       *haStatus // nil if Kea allows only ha-heartbeat
+	heard        timeRange // when the partner last answered a heartbeat
 	unusualSince time.Time // zero while all is normal
 	troubleSince time.Time // the same, but a start of Kea does not reset it
 	aloneSince   time.Time // zero while the partner answers
