@@ -13,8 +13,14 @@ import (
 
 // This file serves only format levels below 12, which a cluster has during an upgrade from an old release.
 
-// withoutPairs returns a proof as levels below 11 store it. They know nothing of databases, or of the contact within a pair.
-func withoutPairs(r proof.Record) proof.Record {
+// fitToLevel returns the record without what an older format level cannot store, or would misread.
+func fitToLevel(r proof.Record, allows fsm.Switches) proof.Record {
+	if r.Partner == proof.Apart && !allows.KeepsNewer { // the time at which contact was lost would count as a proof
+		r.Contact = 0
+	}
+	if allows.ClaimsPerServer {
+		return r
+	}
 	r.Database, r.Contact = 0, 0
 	if r.Partner == proof.Updated || r.Partner == proof.Down {
 		r.Partner = proof.Shared

@@ -231,12 +231,8 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 		if s.allows().ClaimsPerServer {
 			status, _ := v.Completeness(l.session.Source)
 			r.Replaces = replacedAgent(status.Agents, connected[l.session.Source], l.follows)
-		} else {
-			r = withoutPairs(r)
 		}
-		if r.Partner == proof.Apart && !s.allows().KeepsNewer { // older levels would take it for a proof
-			r.Contact = 0
-		}
+		r = fitToLevel(r, s.allows())
 		looking[r.Source] = l.looks.takes
 		if other, twice := oldest[name{r.Source, r.Agent}]; !twice || r.Complete < other.Complete {
 			oldest[name{r.Source, r.Agent}] = r
