@@ -33,7 +33,7 @@ func (r *Rules) latestEnd(e *record.Entry) binding.Time {
 func (r *Rules) lacksProof(e *record.Entry, t binding.Time) bool {
 	src := r.sources.At(e.Source)
 	switch {
-	case r.Clock >= e.Expiry()+src.GraceTime(r.sources.Grace):
+	case r.Clock >= src.GraceEnd(e.Expiry(), r.sources.Grace):
 		return false
 	case r.sources.MayHaveRenewed(src, e, t):
 		return true
@@ -46,7 +46,7 @@ func (r *Rules) lacksProof(e *record.Entry, t binding.Time) bool {
 // keepOverdue marks a lease that has run out as overdue, and sets when a tick must look at it again.
 func (r *Rules) keepOverdue(key record.EntryKey, old record.Entry) {
 	e, src := old, r.sources.At(old.Source)
-	e.Reprieved, e.Until = true, record.ClampTime(old.Expiry()+src.GraceTime(r.sources.Grace))
+	e.Reprieved, e.Until = true, record.ClampTime(src.GraceEnd(old.Expiry(), r.sources.Grace))
 	if old.Reprieve() != record.RanOut {
 		r.emitUnseen(leaseevent.Overdue, key.DUID, &old, min(cmp.Or(r.sources.UnseenSince(nil, &old), record.Never), old.Expiry()), record.Never)
 	}
@@ -106,7 +106,7 @@ func (r *Rules) reviewOverdue(src *source.Source, limit int, c *Counts) int {
 
 // isDueEarlier reports whether an overdue lease must be judged before the time that keepOverdue has set.
 func (r *Rules) isDueEarlier(src *source.Source, e *record.Entry) bool {
-	graceIsShorter := e.Until > e.Expiry()+src.GraceTime(r.sources.Grace)
+	graceIsShorter := e.Until > src.GraceEnd(e.Expiry(), r.sources.Grace)
 	if !r.isOverdue(e) || graceIsShorter {
 		return true
 	}

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
@@ -59,6 +60,30 @@ func TestALeaseIsOverdueUntilItsSourceIsComplete(t *testing.T) {
 	s.Settle()
 	if _, ok := s.Active(3); ok {
 		t.Error("a lease is active after a shorter grace time has passed")
+	}
+}
+
+// Nodes that start with their clocks two days ahead cannot tell that from a long outage. A later election prolongs nothing.
+func TestGraceTimeBeginsAnewAfterALongOutage(t *testing.T) {
+	s := storetest.NewProving()
+	s.SetLevel(level.Restores)
+	s.State6("x", storetest.Run("a", 1), storetest.Grant6(1, s.Now))
+	s.Looked("x", "a", proof.None)
+	for _, step := range []struct {
+		passed   binding.Time
+		isOutage bool
+		stays    bool
+	}{{48 * hour, true, true}, {23 * hour, true, true}, {hour, false, false}} {
+		if s.Now += step.passed; step.isOutage {
+			s.Await(storetest.Context(s.Store).Index+1, s.Now, s.Now, []uint16{1})
+			s.Settle()
+			s.Await(storetest.Context(s.Store).Index+1, s.Now, 0, nil)
+		}
+		s.Restart(t)
+		s.Settle()
+		if e, found := s.Active(1); found != step.stays || e.Overdue(s.Now) != step.stays {
+			t.Fatalf("%+v: the lease is stored: %v, with a grace time until %d", step, found, e.GraceUntil-s.Now)
+		}
 	}
 }
 

@@ -13,7 +13,12 @@ func (s *Set) Await(since binding.Time, sources []uint16) {
 		if src.Proof.awaitedSince != 0 && listed[src.Number] == 0 {
 			src.walkAgain()
 		}
-		src.Proof.awaitedSince = listed[src.Number]
+		c := &src.Proof
+		c.awaitedSince = listed[src.Number]
+		// The grace time may have passed only because the nodes have started with wrong clocks.
+		if s.Level.KeepsNewer && s.Grace > 0 && c.expected() && c.awaitedSince >= max(c.complete, c.graceBegan)+s.Grace {
+			c.graceBegan = c.awaitedSince
+		}
 	}
 }
 
@@ -38,10 +43,10 @@ func (v *View) AwaitsIPv6Since() binding.Time {
 	return 0
 }
 
-// GraceTime returns how long an overdue lease of the source is kept, in milliseconds. usual is the cluster's grace time.
-func (src *Source) GraceTime(usual binding.Time) binding.Time {
+// GraceEnd returns until when an overdue lease of the source is kept. grace is the cluster's grace time, in milliseconds.
+func (src *Source) GraceEnd(expiry, grace binding.Time) binding.Time {
 	if src.Proof.awaitedSince != 0 {
-		return binding.Time(MaxGrace.Milliseconds())
+		grace = binding.Time(MaxGrace.Milliseconds())
 	}
-	return usual
+	return max(expiry, src.Proof.graceBegan) + grace
 }

@@ -33,7 +33,8 @@ import (
 // From format level 11 on there follow:
 //
 //	patrol            next 8, then its position as that of a sweep
-//	sources           each: since when its partner is gone 8, proven 8, seen 8, flags 1: 1 interrupted, 2 told; then its agents
+//	sources           each: since when its partner is gone 8, proven 8, seen 8, flags 1: 1 interrupted, 2 told,
+//	                  4 (from format level 14 on) the time at which its grace time began anew follows, 8; then its agents
 //	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync, 2 had updates,
 //	                  4 (from format level 12 on) the time at which it lost contact follows, 8,
 //	                  8 (from format level 14 on) the memory with which it is a witness follows, 8
@@ -88,8 +89,11 @@ func (v *View) AppendCompleteness(b []byte, reselected binding.Time, patrol *Pat
 func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 	b = record.AppendKey(appendTime(b, patrol.Next), &patrol.At)
 	for i := range v.sources {
-		c := &v.sources[i].Coverage
-		b = append(appendTime(appendTime(appendTime(b, v.sources[i].Proof.goneSince), c.Proven), c.Seen), flagsOf(c.Interrupted, c.told))
+		c, graceBegan := &v.sources[i].Coverage, v.sources[i].Proof.graceBegan
+		b = append(appendTime(appendTime(appendTime(b, v.sources[i].Proof.goneSince), c.Proven), c.Seen), flagsOf(c.Interrupted, c.told, graceBegan != 0))
+		if graceBegan != 0 {
+			b = appendTime(b, graceBegan)
+		}
 		for _, a := range v.sources[i].Proof.agents {
 			b = binary.LittleEndian.AppendUint64(appendText(b, []byte(a.host)), a.Database)
 			b = appendTime(appendTime(appendTime(b, a.Contact), a.maintenance), a.Returned)
@@ -113,7 +117,11 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 	patrol.Next, patrol.At = r.time(), r.key()
 	for _, src := range s.All {
 		src.Proof.goneSince, src.Coverage.Proven, src.Coverage.Seen = r.time(), r.time(), r.time()
-		r.flags(&src.Coverage.Interrupted, &src.Coverage.told)
+		var hasNewGrace bool
+		r.flags(&src.Coverage.Interrupted, &src.Coverage.told, &hasNewGrace)
+		if hasNewGrace {
+			src.Proof.graceBegan = r.time()
+		}
 		for i := range src.Proof.agents {
 			a := &src.Proof.agents[i]
 			a.host, a.Database = string(r.text()), binary.LittleEndian.Uint64(r.take(8))

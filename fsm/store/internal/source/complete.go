@@ -33,6 +33,7 @@ type completeness struct {
 	Overdue     OverdueLeases
 
 	awaitedSince binding.Time // see Set.Await; 0 if the source is not awaited
+	graceBegan   binding.Time // the end of the last outage after which the grace time began anew; from format level 14 on
 }
 
 // Agent is a feeder that is expected to prove that its server's leases are complete.

@@ -143,7 +143,7 @@ type waiting struct {
 func (s *Set) waitingSources() []waiting {
 	mayBeOverdue := func(src *Source) bool {
 		hasLost := s.Level.KeepsNewer && src.Proof.lostAt != 0
-		return src.GraceTime(s.Grace) > 0 && (hasLost || src.ProvenUntil() != record.Never)
+		return (s.Grace > 0 || src.Proof.awaitedSince != 0) && (hasLost || src.ProvenUntil() != record.Never)
 	}
 	if !slices.ContainsFunc(s.All, mayBeOverdue) {
 		return nil
@@ -163,13 +163,14 @@ func (v *View) GraceUntil(p record.Packed, e *binding.Entry) binding.Time {
 		return w.until < expiry || w.leavesOut && v.sources[number-1].LeavesOut(e.Prefix)
 	}
 	if ends && (waits(e.Source) || p.HasOtherClaims() && waits(p.FirstClaimSource())) {
-		return expiry + v.sources[e.Source-1].GraceTime(v.Grace)
+		return v.sources[e.Source-1].GraceEnd(expiry, v.Grace)
 	}
 	if lost := v.sources[e.Source-1].KeepsLostUntil(&v.Level, p.Generation(), e.LastTransaction, e.Valid); ends && lost > expiry {
+		graceEnd := max(expiry, v.sources[e.Source-1].Proof.graceBegan) + v.Grace
 		if v.Level.FirmDoubt && v.waiting[e.Source-1].until < min(lost, v.Clock-MarkAfter) { // no agent shows whether it was renewed since
-			return expiry + v.Grace
+			return graceEnd
 		}
-		return min(lost, expiry+v.Grace)
+		return min(lost, graceEnd)
 	}
 	return 0
 }

@@ -69,7 +69,7 @@ func (v *View) Completeness(name string, isLeased func(netip.Addr) bool) (status
 		status.Alone = c.lacksPartner(a.Partner) && !a.InMaintenance()
 	}
 	if status.Overdue > 0 {
-		status.OverdueUntil = max(v.Clock, cmp.Or(c.Overdue.Oldest, v.Clock-v.Grace)+v.Grace)
+		status.OverdueUntil = max(v.Clock, cmp.Or(c.Overdue.Oldest, v.Clock-v.Grace)+v.Grace, c.graceBegan+v.Grace)
 	}
 	return status, true
 }
