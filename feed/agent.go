@@ -35,6 +35,9 @@ var errEpochLost = errors.New("the cluster no longer has this session")
 // frequentLossInterval selects the log level for a lost session. A loss within this time after the previous one is a warning.
 const frequentLossInterval = 10 * time.Minute
 
+// shortestEpoch tells a node that loses every session from one that asks for a resync now and then.
+const shortestEpoch = 5 * time.Second
+
 // errClockSet aborts a resync during which a clock was set. Such a resync may lack leases that only seem to have expired.
 var errClockSet = errors.New("somebody set the clock of this machine or of the DHCP server while all leases were sent")
 
@@ -110,12 +113,14 @@ func (a *Agent) Run(ctx context.Context) error {
 		case !errors.Is(err, errEpochLost):
 			return err
 		}
-		if now := a.now(); now.Sub(lost) >= frequentLossInterval { // the operator need not act. The other nodes may be lost
-			lost = now
-			a.log().Info("starting the source again", "error", trimGRPCPrefix(err.Error()))
+		lasted, level := a.now().Sub(lost), slog.LevelInfo
+		if lost = a.now(); lasted < frequentLossInterval {
+			level = slog.LevelWarn
+		}
+		a.log().Log(ctx, level, "starting the source again", "error", trimGRPCPrefix(err.Error()))
+		if lasted >= shortestEpoch+a.config.BackoffMax { // this node works, and the others may be lost
 			continue
 		}
-		a.log().Warn("starting the source again", "error", trimGRPCPrefix(err.Error()))
 		if err := a.nextNode(ctx, err); err != nil {
 			return err
 		}
