@@ -314,7 +314,9 @@ func (s *server) store(r record) {
 	s.pair.world.log.Info("record", "at", s.computer.name, "address", l.address, "client", l.client, "port", r.port, "stamp", r.stamp, "released", r.ended != 0)
 	if r.ended != 0 {
 		delete(s.records, l.address)
-		l.removed[s] = time.Now()
+		if looksLikeOldExpiry := s.pair.dhcpd && old.lease == l && r.stamp < old.stamp; !looksLikeOldExpiry { // docs/isc-dhcpd.md, A failover pair
+			l.removed[s] = time.Now()
+		}
 		isInResync := !s.pair.world.agents[s.index].works() || time.Since(s.started) < askPause
 		isUnclear := old.lease != l || (old.renewed.Before(l.renewed) && isInResync)
 		l.looksLost = l.looksLost || (isUnclear && s.lost.After(l.renewed)) // its file shows no release of the lost version
