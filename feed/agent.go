@@ -56,6 +56,7 @@ type Agent struct {
 	server      ServerName // the DHCP server's name in the current epoch
 
 	clusterTime clusterTime  // as the newest Look has told it
+	timeJump    error        // why the current epoch must prove nothing more: see checkClusterTime
 	leftOut     look.LeftOut // the leases that the cluster has refused
 	undelivered undelivered  // between two epochs; during one, its sink has it
 
@@ -102,6 +103,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer end()
 	var lost time.Time
 	for {
+		a.timeJump = nil
 		err := a.runEpoch(ctx)
 		switch {
 		case errors.Is(err, errRenamed):

@@ -2,6 +2,7 @@ package feed
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -37,4 +38,16 @@ func (s *session) checkClusterTime(look *ingestv1.Look) error {
 		return nil
 	}
 	return fmt.Errorf("%w by %v: check the clocks of the nodes", errTimeJumped, gain.Round(time.Second))
+}
+
+// deliverBeforeResync returns the jump of cluster time once the pending changes are acknowledged, or nil if ctx ends. A resync cannot replace
+// them: it takes a release for a loss if the server has restarted or cleaned up since.
+func (s *session) deliverBeforeResync(ctx context.Context) error {
+	s.window.allowHolding(false)
+	select {
+	case <-s.window.receipt():
+		return s.agent.timeJump
+	case <-ctx.Done():
+		return nil
+	}
 }

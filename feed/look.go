@@ -71,18 +71,25 @@ func WithoutResync(sink Sink) {
 // WithoutResync lets looks begin without a resync.
 func (s *sink) WithoutResync() { s.onNoResync() }
 
-// answerLooks answers the node's requests for a look, until ctx ends. The sending goroutine takes the answers from s.looked.
-func (s *session) answerLooks(ctx context.Context) {
+// answerLooks answers the node's requests for a look, until ctx ends. The sending goroutine takes the answers from s.looked. The error
+// wraps errTimeJumped.
+func (s *session) answerLooks(ctx context.Context) error {
 	for {
 		select {
 		case request := <-s.looks:
+			if a := s.agent; a.timeJump == nil {
+				a.timeJump = s.checkClusterTime(request)
+			}
+			if s.agent.timeJump != nil {
+				return s.deliverBeforeResync(ctx)
+			}
 			select {
 			case s.looked <- s.look(ctx, request):
 				signal(s.window.ready)
 			case <-ctx.Done():
 			}
 		case <-ctx.Done():
-			return
+			return nil
 		}
 	}
 }

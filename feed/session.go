@@ -59,7 +59,7 @@ func (s *session) run(ctx context.Context, address string) error {
 	s.watch = newWatchdog(s.config.AnswerTimeout, s.window.awaitingAnswer, func() { cancel(errSilent) })
 	defer s.watch.stop()
 	err = s.feed(ctx, cancel, conn)
-	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errSilent) {
+	if cause := context.Cause(ctx); err != nil && (errors.Is(cause, errSilent) || errors.Is(cause, errTimeJumped)) {
 		err = cause
 	}
 	cancel(nil)
@@ -89,7 +89,11 @@ func (s *session) feed(ctx context.Context, cancel context.CancelCauseFunc, conn
 	defer looking.Wait()
 	looks, endLooks := context.WithCancel(ctx)
 	defer endLooks()
-	looking.Go(func() { s.answerLooks(looks) })
+	looking.Go(func() {
+		if err := s.answerLooks(looks); err != nil {
+			cancel(err)
+		}
+	})
 	answered := make(chan error, 1)
 	go func() {
 		err := s.receive()
@@ -293,9 +297,6 @@ func (s *session) handleAnswer(answer *ingestv1.FeedResponse) error {
 		s.agent.totals.add(func(t *Totals) { t.Rewinds++ })
 		return s.window.rewind(r.Rewind.GetNextSequence())
 	case *ingestv1.FeedResponse_Look:
-		if err := s.checkClusterTime(r.Look); err != nil {
-			return err
-		}
 		select {
 		case s.looks <- r.Look:
 		default:
