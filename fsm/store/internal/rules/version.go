@@ -188,6 +188,7 @@ func (o versionOrder) lagsByStamp(slack binding.Time) bool {
 //	has the same stamp                if its server had the stored version before it, or if it lasts longer
 //	is later, at the same port        always: it only makes the lease last longer
 //	is later, with its own option 82  if only the stored stamp is in the future: dhcpd's partner would confirm it without the port
+//	is later, with a true stamp       if its server had the stored version, which a clock has dated ahead
 //	is any other later lease          if the stored lease has run out
 //	has a newer stamp, which is true  if a server has deleted the stored lease, or it was listed without an age: it only looks new
 //	is earlier, with a newer stamp    if a server has deleted the stored lease: cluster time may have missed an outage of all nodes
@@ -205,6 +206,8 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return true
 	case r.Level.KeepsNewer && isLater && hasTrueStamp(e) && r.hasFutureStamp(old) && hasOwnOption82(e):
 		return true
+	case r.Level.KeepsNewer && holds && order.byAge > record.ExpiryRounding && hasTrueStamp(e) && wasStoredBeforeStamp(old):
+		return true
 	case r.Level.KeepsNewer && isLater && old.Expiry() <= r.Clock && !r.lacksAge(by, e):
 		return true
 	case r.Level.KeepsNewer && order.byStamp > 0 && hasTrueStamp(e) && (old.Replaced || wasListedWithoutAge(by, old)):
@@ -218,6 +221,11 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return true
 	}
 	return r.sources.RunningAgent(holder.Source, holder.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
+}
+
+// wasStoredBeforeStamp reports whether the stamp of a lease was still in the future when the cluster stored it.
+func wasStoredBeforeStamp(old *record.Entry) bool {
+	return binding.Time(old.Stamp)*1000 > record.ChangeTime(old.Change)+record.AgeSlack
 }
 
 // exceedsPairSkew reports whether a lease was read by a clock that is too far ahead for a working pair. A smaller error may have lasted for

@@ -162,3 +162,19 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		}
 	}
 }
+
+// One clock of a pair is always 40 s ahead. So the lease that the other server gives 15 s later has the older stamp.
+func TestMoveAtTheServerWithTheRightClock(t *testing.T) {
+	for _, order := range [][]int{{0, 1}, {1, 0}} {
+		s, old, moved := newServers(2, false), version{1, 1, 40}, version{1, 2, 15}
+		s.play(1, seen, old, 40, 0)
+		s.play(0, seen, old, 0, 0)
+		s.Now += 20_000
+		for _, server := range order {
+			s.play(server, reloaded, moved, 40*server, uint64(10+server))
+		}
+		if _, isStored := s.stored(moved); !isStored {
+			t.Errorf("the client is at its former port after resyncs of the servers %v", order)
+		}
+	}
+}
