@@ -152,7 +152,10 @@ func (r *Rules) timeForALook(e *record.Entry) binding.Time {
 // there only because of the server's clock. Without a grace time, no lease waits for a look.
 func (r *Rules) staysPresumed(e *record.Entry) bool {
 	a := r.sources.RunningAgent(e.Source, e.Generation)
-	return a != nil && (a.Complete < e.Until-r.timeForALook(e) && r.sources.Grace > 0 || r.sources.At(e.Source).LostByClock(e.Generation, e.Stamp, e.Valid))
+	if a == nil || r.sources.HasMissed(a, e) {
+		return false
+	}
+	return a.Complete < e.Until-r.timeForALook(e) && r.sources.Grace > 0 || r.sources.At(e.Source).LostByClock(e.Generation, e.Stamp, e.Valid)
 }
 
 // keepPresumed keeps a presumed lease, and sets when a tick checks it again. Waiting for a resync would not be enough, because an agent makes none

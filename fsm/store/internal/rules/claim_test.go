@@ -340,3 +340,16 @@ func TestNewLeaseAfterALossLeavesThePartnersLease(t *testing.T) {
 	s.LookAlone(17, proof.Apart, "b")
 	s.WantLeases(t, "when the first has run out, although the partner's agent is away", 1)
 }
+
+// After an outage, a release at the only running server arrives before its agent has said whether the pair has met meanwhile.
+func TestReleaseInAnOutageWaitsForOneLook(t *testing.T) {
+	s, a, _ := storetest.NewPair()
+	s.SetLevel(level.Max)
+	s.LookAlone(10, proof.Apart, "a")
+	s.LookAfter(60_000)
+	lease := storetest.Grant6(1, s.Now)
+	s.Send("x", a.Epoch, lease, s.EndOf(lease, binding.Deleted))
+	s.WantLeases(t, "b may have been back", 1)
+	s.LookAlone(2, proof.Apart, "a")
+	s.WantLeases(t, "a was alone all the time", 0)
+}

@@ -79,8 +79,6 @@ func (s *Set) PresumePartner(e *record.Entry, deleter *Agent) (x record.Claim, l
 	if e.IPv4() || src.Proof.agent(deleter.Agent) != deleter || deleter.Partner == proof.None {
 		return x, false
 	}
-	// A server that has lost its partner sends it no leases. Each would stay until the partner returns.
-	isCutOff := s.Level.SignsPerServer && deleter.hadUpdates && (deleter.Partner == proof.Apart || deleter.Partner == proof.Down)
 	oldest := record.Never
 	for i := range src.resyncs {
 		y := e.OwnerClaim()
@@ -90,7 +88,7 @@ func (s *Set) PresumePartner(e *record.Entry, deleter *Agent) (x record.Claim, l
 			continue
 		}
 		away := a.Complete < s.Clock-MarkAfter
-		if away && isCutOff && e.LastTransaction > deleter.contactLost {
+		if away && s.grantedAlone(deleter, e) && !s.awaitsWordOnContact(src, deleter) {
 			continue
 		}
 		// If the partner has deleted the lease before, that was a release, unless it has synchronized while its agent was away.
@@ -100,6 +98,25 @@ func (s *Set) PresumePartner(e *record.Entry, deleter *Agent) (x record.Claim, l
 		}
 	}
 	return x, looksSoon
+}
+
+// grantedAlone reports whether the agent's server, as of its last look, had lost its partner before the transaction e. The partner then lacks it.
+func (s *Set) grantedAlone(a *Agent, e *record.Entry) bool {
+	isCutOff := a.Partner == proof.Apart || a.Partner == proof.Down
+	return s.Level.SignsPerServer && a.hadUpdates && isCutOff && e.LastTransaction > a.contactLost
+}
+
+// awaitsWordOnContact reports whether a pair may have met since the agent's last look. After an outage, deletions come before the next look.
+func (s *Set) awaitsWordOnContact(src *Source, a *Agent) bool {
+	return s.Level.KeepsNewer && s.Grace > 0 && len(src.Proof.agents) == 2 && !a.Polls && a.Complete.Add(VouchFor) < s.Clock
+}
+
+// HasMissed reports whether the absent server that is presumed to have the lease e has never got it, as its partner's newest look shows.
+func (s *Set) HasMissed(presumed *Agent, e *record.Entry) bool {
+	src := s.At(e.Source)
+	showsIt := func(a Agent) bool { return a.Complete.Add(VouchFor) >= s.Clock && s.grantedAlone(&a, e) }
+	isAbsent := presumed.Complete.Add(VouchFor) < s.Clock
+	return s.Level.KeepsNewer && isAbsent && len(src.Proof.agents) == 2 && slices.ContainsFunc(src.Proof.agents, showsIt)
 }
 
 // IsEndOfOtherServer reports whether an end was reported by an agent that reads other data than the agent a.
