@@ -16,6 +16,7 @@ type Reporter struct {
 	Session       uint32  // the session in 32 bits, for ends to store
 	awaitsResync  bool    // whether it has made no resync yet, although the source's agents make them
 	notesExpiry   bool    // see repeats.firstExpiry
+	keepsExpiry   bool    // whether that is noted at the reporter's own generation
 	comparesHosts bool    // see mayReplace
 	sparesHeirs   bool    // whether the version of an inherited lease says nothing about its owner
 }
@@ -23,7 +24,7 @@ type Reporter struct {
 // ReporterOf returns the session of a source with this epoch.
 func (s *Set) ReporterOf(src *Source, epoch uint64) Reporter {
 	by := Reporter{Source: src, Generation: src.DefaultGeneration, Session: sessionOf(epoch), comparesHosts: s.Level.SignsPerServer,
-		notesExpiry: s.Level.SparesReplaced, sparesHeirs: s.Level.SparesDoubt}
+		notesExpiry: s.Level.SparesReplaced, keepsExpiry: s.Level.EndsPresumedSoon, sparesHeirs: s.Level.SparesDoubt}
 	if !s.Level.ResyncsPerSession {
 		return by
 	}
@@ -122,7 +123,11 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 			return
 		}
 		if by.notesExpiry && old.Valid != binding.Infinity {
-			p.firstExpiry = earlierStamp(p.firstExpiry, old.Stamp+old.Valid)
+			first := &p.firstExpiry
+			if by.keepsExpiry { // the old generation becomes empty, and a partner's resync may reset it
+				first = &by.Resync.repeated[by.Generation].firstExpiry
+			}
+			*first = earlierStamp(*first, old.Stamp+old.Valid)
 		}
 		if !p.any || int32(old.Stamp-p.stamp) > 0 {
 			p.any, p.stamp = true, old.Stamp
