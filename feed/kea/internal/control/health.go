@@ -133,7 +133,7 @@ func (h *Health) noteContactLost(last *Health) {
 		isAway := p.status != nil && p.status.Servers.Remote.LastState == "unavailable"
 		hasAnswered := h.Process && p.heard.After(h.Reloaded) // without any answer, Kea counts from its start
 		if isAway && hasAnswered && !p.heard.ahead && p.heard.earliest.After(h.ContactLost) {
-			h.ContactLost = p.heard.latest.Add(usualHeartbeat)
+			h.ContactLost = p.heard.latest.Add(min(usualHeartbeat, h.Asked.Sub(p.heard.latest)))
 		}
 	}
 }

@@ -173,3 +173,28 @@ func TestClockSetBackBeforeTheStart(t *testing.T) {
 		}
 	}
 }
+
+func TestNewAgentLearnsWhenContactWasLost(t *testing.T) {
+	for name, tc := range map[string]struct {
+		age   int
+		state string
+		ago   time.Duration // negative: unknown
+	}{
+		"a heartbeat after the last answer": {100, "unavailable", 90 * time.Second},
+		"not after the status":              {3, "unavailable", 0},
+		"no answer since the start":         {500, "unavailable", -1},
+		"no heartbeat yet":                  {0, "", -1},
+	} {
+		kea := &keatest.StatusKea{}
+		kea.Status.Store(fmt.Sprintf(`{"pid":1,"uptime":500,"reload":500,"high-availability":[{"ha-servers":{"local":{"state":"partner-down"},`+
+			`"remote":{"age":%d,"last-state":%q}}}]}`, tc.age, tc.state))
+		server := httptest.NewServer(kea)
+		h, err := keatest.NewControl(t, control.ControlConfig{URL: server.URL}).Health(t.Context())
+		server.Close()
+		errtest.Must(t, err)
+		ago := h.Asked.Sub(h.ContactLost)
+		if h.ContactLost.IsZero() != (tc.ago < 0) || tc.ago >= 0 && (tc.ago-ago).Abs() > time.Since(h.Asked) {
+			t.Errorf("%s: contact was lost %v before the status", name, ago)
+		}
+	}
+}
