@@ -24,7 +24,8 @@ type stream struct {
 	local, remote netip.AddrPort
 	port          uint16 // of the listener
 	patience      time.Duration
-	wake          *time.Timer // Read waits for it
+	wake          *time.Timer   // Read waits for it
+	writeFailed   chan struct{} // wakes Read without a timer. gRPC retries in a loop until its reader fails too, and meanwhile no timer runs
 
 	// Guarded by network.mu:
 	incoming      []segment
@@ -35,7 +36,7 @@ type stream struct {
 
 // newStream makes one end. network.mu is held.
 func newStream(owner *process, local, remote netip.AddrPort, port uint16, patience time.Duration) *stream {
-	s := &stream{owner: owner, local: local, remote: remote, port: port, patience: patience, wake: time.NewTimer(0)}
+	s := &stream{owner: owner, local: local, remote: remote, port: port, patience: patience, wake: time.NewTimer(0), writeFailed: make(chan struct{}, 1)}
 	owner.network.streams[s] = true
 	return s
 }
@@ -55,7 +56,10 @@ func (s *stream) Read(p []byte) (int, error) {
 		if read > 0 || err != nil || len(p) == 0 {
 			return read, err
 		}
-		<-s.wake.C
+		select {
+		case <-s.wake.C:
+		case <-s.writeFailed:
+		}
 	}
 }
 
@@ -136,6 +140,9 @@ func (s *stream) send(octets []byte) {
 func (s *stream) Write(p []byte) (int, error) {
 	s.owner.network.mu.Lock()
 	defer s.owner.network.mu.Unlock()
+	if (s.closed || s.reset || s.owner.dead) && len(s.writeFailed) == 0 {
+		s.writeFailed <- struct{}{}
+	}
 	switch {
 	case s.closed:
 		return 0, s.fail("write", net.ErrClosed)
