@@ -420,7 +420,8 @@ func (r *Rules) disown(by *source.Reporter, stored *table.Stored) {
 // counts, because either agent's clock may be ahead. And after a cut line, Kea stores a late update from its partner over a newer lease, which
 // the client still uses.
 func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
-	isOlder, isEarlier := e.LastTransaction < old.LastTransaction, compareVersions(e, old).isEarlier()
+	order := compareVersions(e, old)
+	isOlder, isEarlier := order.byAge < 0, order.isEarlier()
 	switch {
 	case old.Source != e.Source || !by.IsOfPair():
 	case !sameGrant(old, e): // as with dhcpd's copy of its partner's lease, which is a second longer
@@ -430,7 +431,8 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 		if r.Level.KeepsNewer && isEarlier && e.Expiry() < old.Expiry() {
 			e.Valid = old.Valid
 		}
-		if r.Level.KeepsNewer && r.lacksAge(by, e) && e.Expiry() < old.Expiry() && old.Valid != binding.Infinity { // it may be the older one
+		mayBeOlder := r.lacksAge(by, e) || (order.byStamp < 0 && order.byAge > record.ExpiryRounding)
+		if r.Level.KeepsNewer && mayBeOlder && e.Expiry() < old.Expiry() && old.Valid != binding.Infinity {
 			e.Valid = uint32((old.Expiry() - e.LastTransaction + 999) / 1000)
 		}
 	case r.Level.KeepsNewer && e.Stamp == old.Stamp && r.lacksAge(by, e): // an old lease would look newer than its successor

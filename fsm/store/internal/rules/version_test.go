@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
@@ -395,4 +396,21 @@ func TestMoveReplacesALeaseThatWasListedWithoutAnAge(t *testing.T) {
 	if _, is := s.stored(moved); !is {
 		t.Error("the client is at its former port")
 	}
+}
+
+// dhcpd's first lease is short. Its copy looks later than the renewal if a clock that is ahead has dated both.
+func TestCopyWithAnOlderStampShortensNoLease(t *testing.T) {
+	s, a, _ := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	lease := func(age binding.Time, ahead, valid uint32) binding.Change {
+		c := storetest.Host4(storetest.PairAddress, 1, s.Now-age)
+		c.Binding.Stamp, c.Binding.Valid = uint32((s.Now-age)/1000)+ahead, valid
+		return c
+	}
+	s.Send("x", a.Epoch, lease(44_000, 90, 82))
+	s.State("x", storetest.Run("b", 3), storetest.PairPool(), lease(30_000, 0, 46))
+	s.LookAfter(30_000, "a", "b")
+	s.WantLeases(t, "the copy has run out", 1)
+	s.LookAfter(10_000, "a", "b")
+	s.WantLeases(t, "the renewal has run out", 0)
 }
