@@ -1,7 +1,9 @@
 package transport
 
 import (
+	"bufio"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -103,7 +105,7 @@ func (p *paced) receive(from <-chan raft.RPC) {
 	}
 }
 
-// admit prepares a message for Raft, or refuses it and returns false.
+// admit prepares a message for Raft. It returns false if the message is refused, or is passed on later.
 func (p *paced) admit(rpc *raft.RPC) bool {
 	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
@@ -118,6 +120,10 @@ func (p *paced) admit(rpc *raft.RPC) bool {
 			}
 			p.known = index
 		}
+	case *raft.InstallSnapshotRequest:
+		snapshot := *rpc
+		p.layer.begin(func() { p.passSnapshot(snapshot, req.Size) })
+		return false
 	case *raft.TimeoutNowRequest: // Raft would stand for election without asking for pre-votes; leaders of older versions may choose this node
 		if !p.MayLead() {
 			rpc.Respond(&raft.TimeoutNowResponse{}, ErrRestoring)
@@ -125,6 +131,24 @@ func (p *paced) admit(rpc *raft.RPC) bool {
 		}
 	}
 	return true
+}
+
+// snapshotHead is a number of octets that needs several packets of the largest size.
+const snapshotHead = 32 << 10
+
+// passSnapshot hands a snapshot to Raft once its first packets have arrived. Raft does not vote while it reads one. So behind a line that loses
+// large packets, this node could not help to elect another leader.
+func (p *paced) passSnapshot(rpc raft.RPC, size int64) {
+	data := bufio.NewReaderSize(rpc.Reader, snapshotHead)
+	if _, err := data.Peek(int(min(size, snapshotHead))); err != nil {
+		rpc.Respond(&raft.InstallSnapshotResponse{}, fmt.Errorf("read the beginning of a snapshot: %w", err))
+		return
+	}
+	rpc.Reader = data
+	select {
+	case p.inbox <- rpc:
+	case <-p.layer.done:
+	}
 }
 
 // shownLast returns the index of the newest entry that req proves to be the same on the leader and this node. The Raft protocol
