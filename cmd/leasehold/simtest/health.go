@@ -57,7 +57,7 @@ func (w *world) reaches(a, b *program, ports ...uint16) bool {
 
 // noteHealth continues or ends all spells. It is called every second, and after each change of a program, a line or a disk.
 func (w *world) noteHealth() {
-	if !slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.process != nil }) {
+	if w.areAllDown() {
 		w.allDown = time.Now()
 		if len(slices.DeleteFunc(slices.Clone(w.nodes[:]), func(n *node) bool { return n.computer.clockOffset() <= 0 })) > 1 {
 			w.jumped = w.allDown
@@ -87,6 +87,16 @@ func (w *world) noteHealth() {
 		isCutOff := func(n *node) bool { return !n.computer.off && !w.reaches(c.program, n.program, c.port) }
 		c.offering.note(c.works() && !slices.ContainsFunc(w.nodes[:], isCutOff))
 	}
+}
+
+// areAllDown reports whether two nodes are down, and the third could not tell them the cluster's time.
+func (w *world) areAllDown() bool {
+	for i, third := range w.nodes {
+		if a, b := w.others(i); a.process == nil && b.process == nil && !third.works() {
+			return true
+		}
+	}
+	return false
 }
 
 // mayHaveMajority reports whether n may hear from the other node, or may not need it.
