@@ -56,7 +56,7 @@ func (s *service) follow(ctx context.Context) {
 	f := &follower{service: s}
 	s.trouble = "nobody has been asked"
 	firstRound := sync.OnceFunc(func() { close(s.firstRoundDone) })
-	for start := time.Now(); ; {
+	for start, hasFailed := time.Now(), false; ; {
 		starting, dialTimeout := time.Since(start) < startupPeriod, requestor.DefaultDialTimeout
 		if starting {
 			dialTimeout = startupDialTimeout
@@ -73,6 +73,10 @@ func (s *service) follow(ctx context.Context) {
 		if r.base != nil {
 			f.since = r.base
 		}
+		if hasFailed && r.err == nil { // the pauses of an outage must not delay the subscription after it
+			f.backoff = 0
+		}
+		hasFailed = r.err != nil
 		switch {
 		case r.aborted && starting && neverConnected(r.err):
 			pause(ctx, startupPause)
