@@ -161,6 +161,8 @@ func (w *world) judgeLease(a *answer, l *lease) {
 		w.countExcuse("one server has deleted the IPv4 lease, and the other's agent has not reported it")
 	case a.ending != complete && !has && a.pair.isOverdueByJump(l):
 		w.countExcuse("cluster time has jumped forward, so the IPv4 lease is overdue")
+	case a.ending == none && a.pair.ipv4 && n.takesForRunOut(n.witness[l].until):
+		w.countExcuse("a wrong clock of a node has ended the lease, whose last renewal the node lacks")
 	case a.ending == none:
 		if a.only.IsValid() && own.why != "" && a.pair.excuseLostLease(l) == "" && !n.answers.IsZero() && a.asked.Sub(n.answers) > longestRefusal {
 			w.judgeSilence(a, l)
