@@ -296,3 +296,16 @@ host h { fixed-address 192.0.2.16, 192.0.2.35, name; }`), 0o600))
 		t.Errorf("for dhcpd -6: %v", err)
 	}
 }
+
+func TestRenewalByACorrectedClockJustAfterARewrite(t *testing.T) {
+	for starts, continues := range map[string]bool{"12:30:00": true, "12:20:00": false} {
+		ahead := head + leaseBlock("14:00:00", "15:00:00", "active", client4)
+		f := follow4(t, ahead, "", at4("12:30:00"))
+		memory := f.follower.resyncMemory
+		errtest.Must(t, os.Remove(f.source.config.Leases))
+		errtest.Must(t, f.write(ahead+leaseBlock(starts, "13:30:00", "active", client4), 0))
+		if got := f.follower.resyncMemory == memory; got != continues {
+			t.Errorf("a new file with a lease from %s continues the old one: %v", starts, got)
+		}
+	}
+}

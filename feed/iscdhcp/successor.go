@@ -42,7 +42,9 @@ func (s *successor) find(l *lease, known grants, now int64) {
 	}
 	g, ok := known[l.v4.Address]
 	isUnknownAndOld := !ok && l.transaction <= s.newest
-	if l.activeAt(now) && (isUnknownAndOld || l.v4.starts < g.starts) {
+	isJustGranted := max(now-l.transaction, l.transaction-now) <= clockSlack
+	onlyLooksOld := isJustGranted && max(g.starts, s.newest) > now+clockSlack // the clock was set back
+	if l.activeAt(now) && !onlyLooksOld && (isUnknownAndOld || l.v4.starts < g.starts) {
 		s.revives = true
 	}
 }

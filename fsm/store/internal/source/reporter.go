@@ -107,6 +107,7 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 	}
 	p := &by.Resync.repeated[old.Generation]
 	switch d := int32(e.Stamp - old.Stamp); {
+	case d < 0 && by.sparesHeirs && by.Resync.beganAtStamp(e.Stamp) && binding.Time(-d)*1000 > 2*record.AgeSlack: // it is new, and the server's clock was ahead before
 	case d < 0:
 		p.wentBack = true
 		if by.sparesHeirs && old.IsInherited() { // only its partner has had the newer version

@@ -91,6 +91,12 @@ func (x *resync) mayHaveBegunBefore(old *record.Entry) bool {
 	return old.Change > x.lastChange && old.LastTransaction >= x.began-record.AgeSlack
 }
 
+// beganAtStamp reports whether a stamp is, by the cluster's clock, from the moment at which the resync began.
+func (x *resync) beganAtStamp(stamp uint32) bool {
+	d := binding.Time(stamp)*1000 - x.began
+	return max(d, -d) < record.AgeSlack
+}
+
 // renewGenerations gives each session a new generation, unless its current one is empty. It skips the epochs that are set in the map, and adds the
 // others to it. A sweep can then tell which leases were reported before this call, and which after it.
 func (src *Source) renewGenerations(done map[uint64]bool) {
