@@ -156,7 +156,7 @@ func (a *Air) ask(ctx context.Context, c *Client, m *other.Message) (*other.Mess
 		select {
 		case r := <-answer:
 			again.Stop()
-			c.Replied = r.at
+			c.Replied, c.hasResent = r.at, wait > time.Second
 			return unwrap(wrapped, r.packet)
 		case <-ctx.Done():
 			again.Stop()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	other "github.com/insomniacslk/dhcp/dhcpv6"
+	"github.com/insomniacslk/dhcp/iana"
 )
 
 // Client is a DHCPv6 client (RFC 8415) with one IA_NA and one IA_PD. Its methods check what the server answers; one at a time.
@@ -32,6 +33,8 @@ type Client struct {
 
 	air    *Air
 	server other.DUID
+
+	hasResent bool // whether its last message was sent more than once
 }
 
 // ErrSilent is the error of an exchange that the server has not answered, ErrRefused of one in which it gave less than was asked.
@@ -214,7 +217,9 @@ func (c *Client) giveUp(ctx context.Context, t other.MessageType, delegated bool
 	if err != nil {
 		return err
 	}
-	if s := reply.Options.Status(); s != nil && s.StatusCode != 0 {
+	s := reply.Options.Status()
+	wasDone := c.hasResent && s != nil && s.StatusCode == iana.StatusNoBinding // the first copy has ended the lease (RFC 8415, 18.2.7)
+	if s != nil && s.StatusCode != 0 && !wasDone {
 		return fmt.Errorf("%w: %v of client %d at %s: %v", ErrRefused, t, c.Number, c.Place.Name, s)
 	}
 	return nil
