@@ -80,7 +80,7 @@ func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, del
 	if deleter == nil {
 		return false
 	}
-	heir, isPresumed := r.findHeir(old, deleter)
+	heir, isPresumed := r.findHeir(old, deleter, deletion.LastTransaction)
 	switch heir.Source {
 	case 0: // a resync repeats a deletion, and the server that got the lease then may be down now
 		owner := r.sources.RunningAgent(old.Source, old.Generation)
@@ -106,13 +106,13 @@ func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, del
 
 // findHeir returns the claim of the server that takes over the lease e, after another server has deleted it. It returns the zero Claim if there is
 // none. isPresumed means that the new owner is only assumed to have the lease: the next look at that server decides.
-func (r *Rules) findHeir(e *record.Entry, deleter *source.Agent) (heir record.Claim, isPresumed bool) {
+func (r *Rules) findHeir(e *record.Entry, deleter *source.Agent, dated binding.Time) (heir record.Claim, isPresumed bool) {
 	for x := range e.Claims {
 		if r.sources.Claimant(&x, e, deleter) != nil && !r.clientHasLeft(&x, e) {
 			return x, false
 		}
 	}
-	heir, looksSoon := r.sources.PresumePartner(e, deleter)
+	heir, looksSoon := r.sources.PresumePartner(e, deleter, dated)
 	return heir, looksSoon || r.sources.Grace > 0 // without a grace time no tick waits for a look, so an absent agent's next resync decides
 }
 

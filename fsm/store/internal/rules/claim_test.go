@@ -352,4 +352,10 @@ func TestReleaseInAnOutageWaitsForOneLook(t *testing.T) {
 	s.WantLeases(t, "b may have been back", 1)
 	s.LookAlone(2, proof.Apart, "a")
 	s.WantLeases(t, "a was alone all the time", 0)
+
+	s.Send("x", a.Epoch, storetest.Grant6(2, s.Now))
+	s.Now += hour
+	s.Send("x", a.Epoch, s.EndOf(storetest.Grant6(2, s.Now), binding.Deleted))
+	s.LookAlone(2, proof.Apart, "a")
+	s.WantLeases(t, "after a jump of cluster time", 0)
 }

@@ -92,6 +92,7 @@ func (r *Rules) endReported(by *source.Reporter, c *binding.Change) outcome {
 		r.noteLoser(&stored, &report, false)
 		return ignored
 	case endIsDeletion:
+		report.LastTransaction = c.Binding.LastTransaction
 		if r.withdrawClaim(by, stored.Key(), &stored.Entry, &report) {
 			return ignored
 		}

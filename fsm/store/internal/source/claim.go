@@ -73,12 +73,15 @@ func (s *Set) Claimant(x *record.Claim, e *record.Entry, except *Agent) *Agent {
 }
 
 // PresumePartner returns a partner of the deleter's server that may have the IPv6 lease e, although its agent has not reported that. looksSoon
-// is true if that agent is about to show it. DHCPv4 needs no such guess: it is silent until all agents have looked.
-func (s *Set) PresumePartner(e *record.Entry, deleter *Agent) (x record.Claim, looksSoon bool) {
+// is true if that agent is about to show it. DHCPv4 needs no such guess: it is silent until all agents have looked. dated is the time in
+// the report of the deletion.
+func (s *Set) PresumePartner(e *record.Entry, deleter *Agent, dated binding.Time) (x record.Claim, looksSoon bool) {
 	src := s.At(e.Source)
 	if e.IPv4() || src.Proof.agent(deleter.Agent) != deleter || deleter.Partner == proof.None {
 		return x, false
 	}
+	// Kea dates a deletion like its lease. If it seems much later, cluster time has jumped, and any contact would seem later than the lease.
+	awaitsWord := s.awaitsWordOnContact(src, deleter) && dated < e.LastTransaction+3*record.AgeSlack
 	oldest := record.Never
 	for i := range src.resyncs {
 		y := e.OwnerClaim()
@@ -88,7 +91,7 @@ func (s *Set) PresumePartner(e *record.Entry, deleter *Agent) (x record.Claim, l
 			continue
 		}
 		away := a.Complete < s.Clock-MarkAfter
-		if away && s.grantedAlone(deleter, e) && !s.awaitsWordOnContact(src, deleter) {
+		if away && s.grantedAlone(deleter, e) && !awaitsWord {
 			continue
 		}
 		// If the partner has deleted the lease before, that was a release, unless it has synchronized while its agent was away.
