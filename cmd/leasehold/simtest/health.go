@@ -246,6 +246,7 @@ func (p *pair) noteDeliveries() {
 		}
 		if s.hasUndeliveredLoss() {
 			p.lossReported = time.Now()
+			s.startsAfterLoss = s.startsAfterLoss || !p.dhcpd && s.state == stopped // an agent cannot list a Kea that is down
 		}
 		if due.Sub(s.delivered) > promptly {
 			s.resumed = time.Now()
