@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -83,4 +84,46 @@ func TestLeadersWaitForAgents(t *testing.T) {
 	limited.Store(true)
 	restart(2 * time.Hour) // an agent never tells everything
 	left(0)
+}
+
+// pausable holds up the leader's ticks while it is locked.
+type pausable struct {
+	*fsm.FSM
+	pause *sync.Mutex
+}
+
+func (p pausable) MaintenanceDue() bool {
+	p.pause.Lock()
+	defer p.pause.Unlock()
+	return p.FSM.MaintenanceDue()
+}
+
+// A leader that is frozen with all other nodes stays in office. The renewals of that time are still at the feeders.
+func TestPausedLeaderWaitsForAgents(t *testing.T) {
+	slowtest.Skip(t)
+	var pause sync.Mutex
+	var delivered atomic.Bool
+	c := clustertest.New(t, clustertest.Options{
+		Voters:  1,
+		Config:  func(_ int, conf *cluster.Config) { conf.OutageGap = time.Second },
+		Machine: func(_ *clustertest.Member, sm *fsm.FSM) cluster.StateMachine { return pausable{sm, &pause} },
+		Deps: func(_ *clustertest.Member, d *cluster.Deps) {
+			d.Feeds = func(string) (bool, bool) { return true, delivered.Load() }
+		},
+	})
+	m := c.Member(0)
+	c.Until("the format level has risen", func() bool { return m.FSM().Level() >= fsm.AwaitLevel })
+	c.Until("the leader ticks", func() bool { return m.FSM().Ended() > 0 })
+	put(t, c, func() []byte { return lease(t, 1, 1, 0, 10, 5) })
+	pause.Lock()
+	c.Until("the leases have run out", func() bool { return m.Node().Now().Sub(m.FSM().Clock()) > 6*time.Second })
+	resumed := m.Node().Now()
+	pause.Unlock()
+	c.Until("a tick has had the right to end leases", func() bool { return m.FSM().Ended() > resumed })
+	c.WaitReady(m)
+	if got := bindings(t, m); got != 10 {
+		t.Errorf("%d bindings before the feeder has delivered, want 10", got)
+	}
+	delivered.Store(true)
+	c.Until("the leases have ended", func() bool { return bindings(t, m) == 0 })
 }

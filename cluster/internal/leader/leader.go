@@ -113,7 +113,9 @@ func (l *Leader) startTerm(ctx context.Context, duty func(context.Context)) (sto
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		l.lead(ctx, duty)
+		for l.lead(ctx, duty) {
+			l.log.Warn("the leader has been paused; it goes on as after an outage", "paused_for", l.idleFor().Round(time.Second))
+		}
 	}()
 	return func() {
 		cancel()
@@ -121,11 +123,11 @@ func (l *Leader) startTerm(ctx context.Context, duty func(context.Context)) (sto
 	}
 }
 
-// lead makes a term, does its work, and drops it.
-func (l *Leader) lead(ctx context.Context, duty func(context.Context)) {
+// lead makes a term, does its work, and drops it. It returns true if the term must begin again: see wasPaused.
+func (l *Leader) lead(ctx context.Context, duty func(context.Context)) (again bool) {
 	number, ok := l.applyEarlierTerms(ctx)
 	if !ok {
-		return
+		return false
 	}
 	t := l.newTerm(number)
 	l.current.Store(t)
@@ -135,6 +137,7 @@ func (l *Leader) lead(ctx context.Context, duty func(context.Context)) {
 		l.replica.Notify()
 	}()
 	t.run(ctx, duty)
+	return ctx.Err() == nil && t.wasPaused()
 }
 
 // applyEarlierTerms waits until everything of earlier terms is applied here: until a barrier began and ended in one term.
@@ -174,7 +177,7 @@ func (l *Leader) leads(t *term, needed stage) error {
 		return fmt.Errorf("%w: the node is handing over leadership", contract.ErrNotLeader)
 	case r.State() != raft.Leader:
 		return contract.ErrNotLeader
-	case !t.hasReached(needed) || r.CurrentTerm() != t.number:
+	case !t.hasReached(needed) || t.wasPaused() || r.CurrentTerm() != t.number:
 		return fmt.Errorf("%w: elected, but not ready yet", contract.ErrNotLeader)
 	}
 	return nil
@@ -191,7 +194,7 @@ func (l *Leader) CommitIndex() (contract.ReadIndex, error) {
 		return contract.ReadIndex{}, fmt.Errorf("%w: %w", contract.ErrNotLeader, err)
 	}
 	t := l.current.Load()
-	isReady, a := t.hasReached(ready), t.awaits()
+	isReady, a := t.hasReached(ready) && !t.wasPaused(), t.awaits()
 	undecided := a.what == theClock || a.what == theList // no node can tell yet which leases have run out
 	if !isReady || r.State() != raft.Leader || r.CurrentTerm() != t.number || undecided {
 		return contract.ReadIndex{}, fmt.Errorf("%w, or not ready yet", contract.ErrNotLeader)

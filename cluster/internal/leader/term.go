@@ -22,6 +22,7 @@ const (
 	elected  stage = iota // all entries of earlier terms are applied
 	stamping              // the clock has some time, so the leader may propose its own entries
 	ready                 // the first entry of the term is applied, so others may propose
+	paused                // nobody may propose or read any more: see wasPaused
 )
 
 // term is one time in office of this node.
@@ -50,8 +51,17 @@ func (l *Leader) newTerm(number uint64) *term {
 // hasReached returns false for a nil term.
 func (t *term) hasReached(s stage) bool { return t != nil && t.stage.Load() >= s }
 
-// run does the work of the term until ctx ends. It commits an entry before it confirms reads. Until then the commit index points to one of
-// Raft's own entries, which the state machine never sees, so a read would hang.
+// wasPaused reports whether the leader has proposed nothing for as long as an outage. Raft needs no election if all nodes were frozen together,
+// but the feeders have kept their renewals meanwhile. Once it is true, it stays true.
+func (t *term) wasPaused() bool {
+	if t.hasReached(ready) && t.idleFor() > t.cfg.TickInterval+t.cfg.OutageGap {
+		t.stage.Store(paused)
+	}
+	return t.hasReached(paused)
+}
+
+// run does the work of the term until ctx ends, or the leader was paused. It commits an entry before it confirms reads. Until then the commit
+// index points to one of Raft's own entries, which the state machine never sees, so a read would hang.
 func (t *term) run(ctx context.Context, duty func(context.Context)) {
 	for ctx.Err() == nil && t.awaits().what == theClock {
 		if t.findTime(ctx) || t.sm.Clock() > 0 { // the leader can go on from the time of the last entry, while keepClock asks again
@@ -62,6 +72,8 @@ func (t *term) run(ctx context.Context, duty func(context.Context)) {
 	t.stage.Store(stamping)
 	var work sync.WaitGroup
 	defer work.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	// The clock's first step must come before the first leases, or it shortens them.
 	work.Go(func() { t.keepClock(ctx) })
 	if !t.createCluster(ctx) || !t.commitFirstEntry(ctx) || t.documents.Wait(ctx) != nil { // the leader judges callers by the newest revocations
@@ -73,6 +85,8 @@ func (t *term) run(ctx context.Context, duty func(context.Context)) {
 	t.log.Info("node leads the cluster", "term", t.number)
 	for _, loop := range []func(context.Context){t.keepList, t.maintain, duty, t.raiseLevel, t.keepCheckpoints, t.watchReach, t.paceFeeders} {
 		work.Go(func() { loop(ctx) })
+	}
+	for !t.wasPaused() && routine.Pause(ctx, t.cfg.TickInterval) {
 	}
 }
 
