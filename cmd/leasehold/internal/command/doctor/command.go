@@ -127,15 +127,27 @@ func (e *examination) exitStatus(strict bool) int {
 	bad := slices.ContainsFunc(e.findings, func(f *diagnose.Finding) bool {
 		return f.GetId() != diagnose.ClusterUnreachable && (f.GetSeverity() == diagnose.Critical || strict && f.GetSeverity() == diagnose.Warning)
 	})
-	restarting := slices.ContainsFunc(e.overview.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool { return !n.GetReady() })
-	fragile := diagnose.WantsRedundancy(e.overview.GetStatus()) && diagnose.CheckRedundancy(e.overview.GetStatus()) != nil
 	switch {
-	case bad || strict && (restarting || fragile):
+	case bad || strict && e.findWeakness() != "":
 		return statusFound
 	case e.overview == nil && !e.routerOnly:
 		return statusUnchecked
 	}
 	return 0
+}
+
+// findWeakness returns why no further node should be stopped now, or "". In its first minute, that is no finding.
+func (e *examination) findWeakness() string {
+	status := e.overview.GetStatus()
+	if err := diagnose.CheckRedundancy(status); err != nil && diagnose.WantsRedundancy(status) {
+		return err.Error()
+	}
+	for _, n := range status.GetNodes() {
+		if !n.GetReady() {
+			return n.GetName() + " is not ready"
+		}
+	}
+	return ""
 }
 
 // theRelays is in the list of what was checked if a cluster has answered.
@@ -159,6 +171,8 @@ func (e *examination) print(w io.Writer, asJSON bool) error {
 		verdict = fmt.Sprintf("%d critical, %s.", count[diagnose.Critical], binding.FormatCount(count[diagnose.Warning], "warning", "warnings"))
 	} else if slices.ContainsFunc(e.findings, diagnose.MayConcernCustomers) {
 		verdict = "No fault is proven, but read the notes: they may concern customers."
+	} else if weakness := e.findWeakness(); weakness != "" {
+		verdict = "No fault is proven yet, but " + weakness + "."
 	} else if r := e.overview.GetRelays(); r != nil && r.GetCounts() == nil {
 		verdict = "No fault is seen, but the node has not counted its leases yet: ask again."
 	} else if slices.ContainsFunc(e.findings, func(f *diagnose.Finding) bool {
