@@ -2,11 +2,35 @@ package source
 
 import (
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // A server whose clock is ahead drops leases that its clients still use. This file tells such leases from released ones. Its times are those of
 // the server's clock, like stamps: seconds modulo 2^32, and 0 if unknown.
+
+const (
+	allLifetimes = 1 << 30 // seconds: longer than any lease
+	farAhead     = 60      // seconds: more than the clocks of a working pair may differ
+)
+
+// isDatedAhead reports whether the stamp of a lease is far ahead of its transaction in cluster time.
+func isDatedAhead(e *record.Entry) bool {
+	return e.Stamp != 0 && int32(e.Stamp-uint32(e.LastTransaction/1000)) > farAhead
+}
+
+// isFromBeforeCorrection reports whether a clock has dated the report e ahead, and has been set back since. Such a lease has no age.
+func (by *Reporter) isFromBeforeCorrection(e *record.Entry) bool {
+	return by.sparesHeirs && isDatedAhead(e) && e.LastTransaction >= by.clock
+}
+
+// sawCorrectedRenewal reports whether the report e has an older stamp than the stored lease only because the clock was ahead before. An agent
+// must have looked until just now: otherwise a restore may have come between the two.
+func (by *Reporter) sawCorrectedRenewal(old, e *record.Entry) bool {
+	of, lag := by.resyncOf(old.Generation), binding.Time(int32(old.Stamp-e.Stamp))*1000
+	isCorrected := by.sparesHeirs && by.Resync.beganAtStamp(e.Stamp) && lag > 2*record.AgeSlack
+	return isCorrected && ((of != nil && of.Epoch == by.Resync.Epoch) || by.mayHaveLeftTogether(by.Resync))
+}
 
 // hasExpiredBy reports whether a binding has expired when its server's clock shows now, which is 0 if unknown.
 func hasExpiredBy(now, stamp, valid uint32) bool {
@@ -40,7 +64,6 @@ const holdReclaimed = 3600
 // sent the missing leases. The clock has not passed the expiry of a lease that st has repeated unchanged. If there is no such lease, and
 // several are missing, the clock may have passed all.
 func furthestUnseen(st *resync, missing int, now uint32) uint32 {
-	const allLifetimes = 1 << 30
 	var first uint32
 	for gen := range st.repeated {
 		first = earlierStamp(first, st.repeated[gen].firstExpiry)

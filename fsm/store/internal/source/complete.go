@@ -145,6 +145,9 @@ func (s *Set) advance(src *Source) {
 		return
 	}
 	if t != record.Never && t > c.complete {
+		if s.Level.FirmDoubt && !src.Resyncing && c.complete <= src.LastResync && src.LastResync < t { // see mayHaveLeftTogether
+			c.wentBack = false
+		}
 		c.complete = t
 		if src.Family == binding.IPv4 && src.LastResync > 0 { // for programs that use View.Vacancy
 			src.Trust.Vouched = t.Add(VouchFor)

@@ -320,3 +320,55 @@ func TestPartnerWithTheSameDataHasWatched(t *testing.T) {
 		}
 	}
 }
+
+// Both servers are restored, and their agents are back within seconds. Only the first to list shows the older version.
+func TestQuickRestoreOfBothServers(t *testing.T) {
+	for _, hasPartnerWatched := range []bool{false, true} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		older, lease := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
+		resyncDated(s, storetest.Run("b", 2), 100, older)
+		resyncDated(s, storetest.Run("a", 1), 100, lease)
+		s.LookAlone(3, proof.Updated, "a", "b")
+		s.Now += 3000
+		resyncDated(s, storetest.Run("a", 3), 100, older)
+		if hasPartnerWatched {
+			s.LookAlone(3, proof.Updated, "a", "b")
+			s.Now += 10_000
+		}
+		if resyncDated(s, storetest.Run("b", 4), 100, older); isInDoubt(s) == hasPartnerWatched {
+			t.Errorf("the partner's agent has watched: %v, and in doubt: %[1]v", hasPartnerWatched)
+		}
+	}
+}
+
+// A clock was ahead, and has been corrected. Then the agent is away for a while.
+func TestRestoreAfterAClockWasAhead(t *testing.T) {
+	type leases = []binding.Change
+	now := storetest.NewProving().Now
+	ahead, corrected := storetest.Host4("192.0.2.1", 1, now), storetest.Host4("192.0.2.1", 1, now-5000)
+	ahead.Binding.Stamp += 3000
+	aheadAgain, renewed, other := ahead, storetest.Host4("192.0.2.1", 1, now+20_000), storetest.Host4("192.0.2.2", 2, now-5000)
+	aheadAgain.Binding.LastTransaction += 20_000
+	stillAhead := aheadAgain
+	stillAhead.Binding.LastTransaction -= 500
+	for name, tc := range map[string]struct {
+		before, after leases
+		wantDoubt     bool
+	}{
+		"nothing is lost":                 {leases{ahead, other}, leases{aheadAgain, other}, false},
+		"the clock has gone ahead":        {leases{corrected}, leases{stillAhead}, false},
+		"a later lease is missing":        {leases{ahead, other}, leases{aheadAgain}, true},
+		"the version dated ahead is back": {leases{corrected}, leases{aheadAgain}, true},
+		"a renewal may hide a restore":    {leases{ahead}, leases{renewed}, true},
+	} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		resyncDated(s, storetest.Run("a", 1), 100, tc.before...)
+		s.LookAlone(3, proof.None, "a")
+		s.Now = now + 20_000
+		if resyncDated(s, storetest.Run("a", 2), 100, tc.after...); isInDoubt(s) != tc.wantDoubt {
+			t.Errorf("%s: in doubt: %v", name, !tc.wantDoubt)
+		}
+	}
+}

@@ -19,12 +19,13 @@ type Reporter struct {
 	keepsExpiry   bool    // whether that is noted at the reporter's own generation
 	comparesHosts bool    // see mayReplace
 	sparesHeirs   bool    // whether the version of an inherited lease says nothing about its owner
+	clock         binding.Time
 }
 
 // ReporterOf returns the session of a source with this epoch.
 func (s *Set) ReporterOf(src *Source, epoch uint64) Reporter {
 	by := Reporter{Source: src, Generation: src.DefaultGeneration, Session: sessionOf(epoch), comparesHosts: s.Level.SignsPerServer,
-		notesExpiry: s.Level.SparesReplaced, keepsExpiry: s.Level.EndsPresumedSoon, sparesHeirs: s.Level.SparesDoubt}
+		notesExpiry: s.Level.SparesReplaced, keepsExpiry: s.Level.EndsPresumedSoon, sparesHeirs: s.Level.SparesDoubt, clock: s.Clock}
 	if !s.Level.ResyncsPerSession {
 		return by
 	}
@@ -107,8 +108,8 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 	}
 	p := &by.Resync.repeated[old.Generation]
 	switch d := int32(e.Stamp - old.Stamp); {
-	case d < 0 && by.sparesHeirs && by.Resync.beganAtStamp(e.Stamp) && binding.Time(-d)*1000 > 2*record.AgeSlack: // it is new, and the server's clock was ahead before
-	case d < 0:
+	case d < 0 && by.sawCorrectedRenewal(old, e):
+	case d < 0, d > farAhead && by.isFromBeforeCorrection(e) && !isDatedAhead(old):
 		p.wentBack = true
 		if by.sparesHeirs && old.IsInherited() { // only its partner has had the newer version
 			return
@@ -130,8 +131,12 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 			}
 			*first = earlierStamp(*first, old.Stamp+old.Valid)
 		}
-		if !p.any || int32(old.Stamp-p.stamp) > 0 {
-			p.any, p.stamp = true, old.Stamp
+		stamp := old.Stamp
+		if by.isFromBeforeCorrection(e) { // it would look newer than all missing leases, and so hide their loss
+			stamp = uint32(by.clock/1000) - allLifetimes
+		}
+		if !p.any || int32(stamp-p.stamp) > 0 {
+			p.any, p.stamp = true, stamp
 		}
 	}
 }

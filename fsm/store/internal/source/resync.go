@@ -254,6 +254,7 @@ func (s *Set) judgeResync(src *Source, st *resync, end ResyncEnd) {
 	}
 	judged := src.judgedUpTo(st.Agent)
 	s.setSweepRules(src, st, end.Now)
+	awaitsPartner := s.Level.FirmDoubt && ipv4 && src.mayHaveLeftTogether(st)
 	switch {
 	case !s.Level.Proofs:
 		if ipv4 {
@@ -269,6 +270,6 @@ func (s *Set) judgeResync(src *Source, st *resync, end ResyncEnd) {
 	default:
 		s.judgeLoss(src, st, end, judged)
 	}
-	src.Proof.wentBack = false
+	src.Proof.wentBack = src.Proof.wentBack && awaitsPartner && src.Trust.LostUntil <= s.Clock
 	s.settleClaims(src, st)
 }
