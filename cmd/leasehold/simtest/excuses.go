@@ -141,6 +141,14 @@ func (s *server) hasDelivered(t time.Time) bool {
 
 func (s *server) hasUndeliveredLoss() bool { return s.lost.After(s.delivered) }
 
+// seemsOverwrittenAt reports whether Kea's file has an older lease after one that runs at t. An agent that starts then cannot tell a corrected
+// clock from a late update of the partner (docs/failures.md, Wrong clocks).
+func (s *server) seemsOverwrittenAt(t time.Time) bool {
+	return s.pair.isKea() && !s.pair.isSingle() && slices.ContainsFunc(s.sortedRecords(), func(r record) bool {
+		return r.covered+r.valid > t.Unix() && r.covered <= t.Add(largestSkew).Unix()
+	})
+}
+
 // wasReadAhead reports whether a lease may have ended early, because only agents whose clocks were ahead have read its newest transaction.
 func (p *pair) wasReadAhead(l *lease) bool {
 	return l.readAhead > 0 && time.Until(l.until) < l.readAhead+roundingSlack

@@ -248,6 +248,9 @@ func (p *pair) noteDeliveries() {
 			p.lossReported = time.Now()
 			s.startsAfterLoss = s.startsAfterLoss || !p.dhcpd && s.state == stopped // an agent cannot list a Kea that is down
 		}
+		if began := p.world.agents[s.index].since; began.After(s.delivered) && s.seemsOverwrittenAt(began) {
+			p.lossReported = time.Now()
+		}
 		if due.Sub(s.delivered) > promptly {
 			s.resumed = time.Now()
 		}

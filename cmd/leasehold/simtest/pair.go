@@ -58,6 +58,7 @@ type record struct {
 	since   time.Time // since when the server has had this lease at this port
 	written time.Time // when the server stored this record
 	ended   int64     // when the client released it, like stamp; 0: it has not
+	covered int64     // the later stamp of a record that this one has replaced; 0: none
 }
 
 // serverState is a server's view of its pair.
@@ -329,6 +330,9 @@ func (s *server) store(r record) {
 	}
 	if old.lease != l {
 		s.granted++
+	}
+	if r.covered = max(old.stamp, old.covered); r.covered <= r.stamp {
+		r.covered = 0
 	}
 	s.records[l.address], l.removed[s] = r, time.Time{}
 	s.append(s.format(r, active))
