@@ -30,6 +30,7 @@ import (
 //	is older by stamp and age                        any                         the stored lease, if mayComeFromRestore
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
 //	the same, with a newer stamp                     any                         the report
+//	the same, as a change with a true stamp          is dated ahead, has no age  the report
 //	has just happened                                has no other holder         the report, whatever the clocks say
 //	may be as young, with an older but true stamp    has no other holder         the report: a clock that was ahead has been corrected
 //	is older by stamp, and by age or has none        any                         the stored lease
@@ -63,6 +64,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 && order.isEarlier() // within a second or so, only the server's order tells
 	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy || isRewrite)
 	mayBeAsYoung := !order.isEarlier() || (!isRepeated && wasListedWithoutAge(by, old))
+	followsUndated := !isRepeated && hasTrueStamp(e) && r.hasFutureStamp(old) && old.LastTransaction == record.ChangeTime(old.Change)
 	switch {
 	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock:
 		return true
@@ -70,7 +72,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return false
 	case mayBeOldCopy && order.isOlder() && mayComeFromRestore(by, old, e, sameClient):
 		return false
-	case continuesData && (!isHeld || (holds && order.byStamp > 0)):
+	case continuesData && (!isHeld || (holds && (order.byStamp > 0 || followsUndated))):
 		return true
 	case !isHeld && r.hasJustHappened(by, old, e, sameClient):
 		return true
@@ -435,7 +437,7 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 		if r.Level.KeepsNewer && mayBeOlder && e.Expiry() < old.Expiry() && old.Valid != binding.Infinity {
 			e.Valid = uint32((old.Expiry() - e.LastTransaction + 999) / 1000)
 		}
-	case r.Level.KeepsNewer && e.Stamp == old.Stamp && r.lacksAge(by, e): // an old lease would look newer than its successor
+	case r.Level.KeepsNewer && e.Stamp == old.Stamp && (r.lacksAge(by, e) || r.isWrittenAgain(by, e)): // an old lease would look newer than its successor
 		e.LastTransaction = old.LastTransaction
 	case isOlder || e.Stamp == old.Stamp && e.LastTransaction < old.LastTransaction+record.ExpiryRounding:
 		e.LastTransaction = old.LastTransaction

@@ -178,3 +178,32 @@ func TestMoveAtTheServerWithTheRightClock(t *testing.T) {
 		}
 	}
 }
+
+// A lease that is dated ahead comes from the partner after the clock was corrected, so it has no age. An agent that was cut off reports it late,
+// and then the move that has followed it.
+func TestMoveAfterALeaseWithoutAnAge(t *testing.T) {
+	for name, tc := range map[string]struct {
+		isKnown bool
+		isSeen  bool
+	}{"the move is listed": {isKnown: true}, "the lease never had an age": {isSeen: true}} {
+		s, old, moved := newServers(2, false), version{1, 1, 600}, version{1, 2, 15}
+		if tc.isKnown {
+			s.play(0, seen, old, 600, 0)
+		}
+		s.Now += 60_000
+		if !tc.isKnown {
+			s.play(0, seen, old, 0, 0)
+		}
+		s.play(1, seen, old, 0, 0)
+		for _, server := range []int{1, 0} {
+			if tc.isSeen && server == 1 {
+				s.play(server, seen, moved, 0, 0)
+			} else {
+				s.play(server, reloaded, moved, 0, uint64(10+server))
+			}
+		}
+		if _, isStored := s.stored(moved); !isStored {
+			t.Errorf("%s: the client is at its former port", name)
+		}
+	}
+}
