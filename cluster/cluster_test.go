@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -345,6 +346,34 @@ func TestHandoverToAChosenNode(t *testing.T) {
 	if _, err := to.Node().TransferLeadership(deadline(t), "nobody"); !errors.Is(err, cluster.ErrNoMember) {
 		t.Errorf("handover to nobody: %v", err)
 	}
+}
+
+func TestLeaderWorksAfterAFailedHandover(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections})
+	leader, to := c.Leader(), c.Followers()[0]
+	line, mend := context.WithCancel(t.Context())
+	defer mend()
+	var isStuck atomic.Bool
+	c.Intercept(func(m clustertest.Message) error {
+		if m.Kind == clustertest.AppendEntries && m.To == to.Index {
+			isStuck.Store(true)
+			<-line.Done()
+		}
+		return nil
+	})
+	c.Until("an entry is stuck on the line", isStuck.Load)
+	handsOver := func() bool {
+		_, err := leader.Node().TransferLeadership(deadline(t), to.Node().Name())
+		return err == nil
+	}
+	if handsOver() {
+		t.Fatal("a node that gets no entries has become the leader")
+	}
+	putLease(t, c, 1, 0, 10)
+	mend()
+	c.Until("the handover works", handsOver)
 }
 
 func TestSnapshotByBytesAndInstall(t *testing.T) {

@@ -19,7 +19,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddr
 	if err != nil {
 		return nil, err
 	}
-	p := &pipeline{AppendPipeline: inner, transport: t, answers: make(chan raft.AppendFuture, unread), closed: make(chan struct{})}
+	p := &pipeline{AppendPipeline: inner, transport: t, handOver: t.handOverTo(id), answers: make(chan raft.AppendFuture, unread), closed: make(chan struct{})}
 	p.passing.Go(p.pass)
 	return p, nil
 }
@@ -32,6 +32,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddr
 type pipeline struct {
 	raft.AppendPipeline
 	transport *Transport
+	handOver  *handOver
 	answers   chan raft.AppendFuture
 	closed    chan struct{}
 	closing   sync.Once
@@ -41,6 +42,7 @@ type pipeline struct {
 
 // AppendEntries sends a request without waiting for the answer to the previous request.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	p.handOver.turnsLeft.Add(-1)
 	if index := complete(req); index > 0 && index == p.known.Load() && p.transport.rest.wait(index, p.transport.layer.dialing.Done()) {
 		return nil, nil // Raft does not use the future, and sends the new entry next
 	}

@@ -36,6 +36,8 @@ type Transport struct {
 	term    atomic.Pointer[func(index, leads uint64) (uint64, bool)]
 	reaches atomic.Pointer[func(index uint64) bool]
 	lines   sync.Map // by raft.ServerID: the *indexLine to each server that was asked
+
+	handOvers sync.Map // by raft.ServerID: a *handOver
 }
 
 var (
@@ -170,6 +172,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, r
 
 // TimeoutNow asks a server to start an election immediately. Raft uses it to transfer leadership.
 func (t *Transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	t.handOverTo(id).hasAsked.Store(true)
 	return t.NetworkTransport.TimeoutNow(id, target(id, addr), req, resp)
 }
 

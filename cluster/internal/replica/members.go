@@ -127,7 +127,9 @@ func (rep *Replica) HandOver(ctx context.Context, m contract.Member) error {
 		rep.changed.Notify()
 	}()
 	to := contract.Place{Raft: m.RaftAddress, GRPC: m.GRPCAddress, Name: m.Name}
-	return rep.Ask(ctx, func(r *raft.Raft) raft.Future { return r.LeadershipTransferToServer(raft.ServerID(m.ID), to.Address()) })
+	return rep.link.GuardHandOver(raft.ServerID(m.ID), rep.Term(), func() error {
+		return rep.Ask(ctx, func(r *raft.Raft) raft.Future { return r.LeadershipTransferToServer(raft.ServerID(m.ID), to.Address()) })
+	})
 }
 
 // HandingOver reports whether HandOver is running. Callers then wait for the next leader, instead of being refused again and again.
