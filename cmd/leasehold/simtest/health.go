@@ -237,7 +237,10 @@ func (p *pair) noteDeliveries() {
 		if !due.After(s.delivered) || !s.writesFile() {
 			continue
 		}
+		began := p.world.agents[s.index].since
+		mayHaveMetUnseen := !p.ipv4 && due.Sub(s.delivered) > askPause && p.met.Before(began.Add(askPause)) // docs/internals/lease-ends.md
 		for _, l := range p.leases {
+			l.unseenLoss = l.unseenLoss || mayHaveMetUnseen
 			at := l.removed[s]
 			isReloadedSince := s.reloaded.After(s.delivered) && at.Before(s.reloaded.Add(promptly))
 			if at.After(s.delivered) && (isReloadedSince || l.looksLost) {
@@ -248,7 +251,7 @@ func (p *pair) noteDeliveries() {
 			p.lossReported = time.Now()
 			s.startsAfterLoss = s.startsAfterLoss || !p.dhcpd && s.state == stopped // an agent cannot list a Kea that is down
 		}
-		if began := p.world.agents[s.index].since; began.After(s.delivered) && s.seemsOverwrittenAt(began) {
+		if began.After(s.delivered) && s.seemsOverwrittenAt(began) {
 			p.lossReported = time.Now()
 		}
 		if due.Sub(s.delivered) > promptly {

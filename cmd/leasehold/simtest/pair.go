@@ -32,6 +32,7 @@ type pair struct {
 
 	skewed       map[netip.Addr]bool // the addresses with a transaction that a wrong clock has dated: see noteClocks
 	lossReported time.Time           // when the cluster last had to learn that a server may have lost leases
+	met          time.Time           // when the servers last exchanged leases
 	lossNoticed  time.Time           // when the cluster last said so
 	overhang     time.Duration       // the most by which a dhcpd's lease may have looked longer than the lifetime: see longestLease
 	lostUntil    binding.Time        // until when it is then in doubt
@@ -189,6 +190,9 @@ func (p *pair) isConnected() bool {
 func (p *pair) tick() {
 	p.noteClocks()
 	talks := !p.isSingle() && p.talk()
+	if talks && !p.isTerminated() {
+		p.met = time.Now()
+	}
 	for _, s := range p.servers {
 		if s.continueCleanup(); time.Since(s.flushed.at) >= writeBack {
 			s.flush()

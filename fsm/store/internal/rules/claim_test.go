@@ -359,3 +359,20 @@ func TestReleaseInAnOutageWaitsForOneLook(t *testing.T) {
 	s.LookAlone(2, proof.Apart, "a")
 	s.WantLeases(t, "after a jump of cluster time", 0)
 }
+
+// The only running server and its agent restart. Nobody can tell whether the partner was back before that, unless there was no time for it.
+func TestDeletionAfterARebootOfTheLoneServer(t *testing.T) {
+	for away, want := range map[binding.Time]uint64{3000: 0, 60_000: 1} {
+		s, a, _ := storetest.NewPair()
+		s.SetLevel(level.Max)
+		s.LookAlone(10, proof.Apart, "a")
+		lease, again := storetest.Grant6(1, s.Now), storetest.Run("a", 7)
+		s.Send("x", a.Epoch, lease)
+		s.LookAfter(away)
+		s.State6("x", again, lease)
+		s.LookAlone(2, proof.Apart, "a")
+		s.Send("x", again.Epoch, s.EndOf(lease, binding.Deleted))
+		s.LookAlone(40, proof.Apart, "a")
+		s.WantLeases(t, "after the deletion", want)
+	}
+}

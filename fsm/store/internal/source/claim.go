@@ -2,6 +2,7 @@ package source
 
 import (
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
@@ -107,6 +108,17 @@ func (s *Set) PresumePartner(e *record.Entry, deleter *Agent, dated binding.Time
 func (s *Set) grantedAlone(a *Agent, e *record.Entry) bool {
 	isCutOff := a.Partner == proof.Apart || a.Partner == proof.Down
 	return s.Level.SignsPerServer && a.hadUpdates && isCutOff && e.LastTransaction > a.contactLost
+}
+
+// shortestMeeting is the least time in which a partner starts, synchronizes and fails again, and the other server restarts after that.
+const shortestMeeting = 10 * time.Second
+
+// wasLongDown reports whether an agent has restarted so long after its last look that its server may have met its partner meanwhile.
+func (src *Source) wasLongDown(agent string) bool {
+	a := src.Proof.agent(agent)
+	return a != nil && slices.ContainsFunc(src.resyncs, func(x resync) bool {
+		return x.Agent == agent && x.began > a.Complete.Add(shortestMeeting) && src.isFirstOfSession(&x)
+	})
 }
 
 // awaitsWordOnContact reports whether a pair may have met since the agent's last look. After an outage, deletions come before the next look.

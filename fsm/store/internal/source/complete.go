@@ -200,6 +200,9 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	var contactLost binding.Time // the pair may have met and parted between two looks
 	if s.Level.KeepsNewer && r.Partner == proof.Apart {
 		contactLost, r.Contact = min(r.Contact, s.Clock), 0
+		if contactLost == 0 && src.wasLongDown(r.Agent) { // Kea forgets its last contact at a restart
+			contactLost = min(r.Complete, s.Clock)
+		}
 	}
 	partnerIsBack := r.Partner == proof.Shared
 	if s.Level.ClaimsPerServer {

@@ -191,11 +191,10 @@ func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 // mayHaveLeftTogether reports whether the agent of st has restarted, and a partner's agent last looked just before that. If that one has restarted
 // too, its resync must still judge the older versions that st has listed: see wereBothAway.
 func (src *Source) mayHaveLeftTogether(st *resync) bool {
-	ranBefore := func(x resync) bool { return x.Epoch == st.Epoch && x.began < st.began }
 	lookedJustBefore := func(a Agent) bool {
 		return a.Agent != st.Agent && !a.InMaintenance() && a.Complete < st.began && st.began < a.Complete.Add(VouchFor)
 	}
-	return !st.Once && !slices.ContainsFunc(src.resyncs, ranBefore) && slices.ContainsFunc(src.Proof.agents, lookedJustBefore)
+	return !st.Once && src.isFirstOfSession(st) && slices.ContainsFunc(src.Proof.agents, lookedJustBefore)
 }
 
 // wereBothAway reports whether the agent of st has restarted, and its partner has listed other data just after that agent's last look. wasWatched has

@@ -91,6 +91,11 @@ func (x *resync) mayHaveBegunBefore(old *record.Entry) bool {
 	return old.Change > x.lastChange && old.LastTransaction >= x.began-record.AgeSlack
 }
 
+// isFirstOfSession reports whether no earlier resync of the session of st is known.
+func (src *Source) isFirstOfSession(st *resync) bool {
+	return !slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.Epoch == st.Epoch && x.began < st.began })
+}
+
 // beganAtStamp reports whether a stamp is, by the cluster's clock, from the moment at which the resync began.
 func (x *resync) beganAtStamp(stamp uint32) bool {
 	d := binding.Time(stamp)*1000 - x.began
