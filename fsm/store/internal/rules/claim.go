@@ -87,6 +87,9 @@ func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, del
 		return owner != nil && owner.InMaintenance() && !r.hasClaim(deleter, old)
 	case old.Source: // no change for relays: the client uses the lifetime of its newest transaction
 		r.noteDeletion(old, deleter)
+		if own, isInherited := old.FindHeirClaim(); isInherited && own.Generation == heir.Generation && r.Level.KeepsNewer {
+			heir = own // a resync repeats the deletion, and the heir still lacks this version
+		}
 		r.table.Edit(key, func(e *record.Entry) {
 			e.Generation, e.Replaced = heir.Generation, true
 			e.OtherClaims = r.claimsExcept(&old.OtherClaims, e, deletion)

@@ -372,3 +372,36 @@ func TestRestoreAfterAClockWasAhead(t *testing.T) {
 		}
 	}
 }
+
+// Only a has the renewal and its release, and it repeats the deletion in a resync. So b's older version is no sign of a restore.
+func TestRepeatedDeletionStartsNoDoubt(t *testing.T) {
+	s := storetest.NewProving()
+	s.SetLevel(level.Max)
+	older, lease := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
+	resyncDated(s, storetest.Run("b", 2), 100, older)
+	resyncDated(s, storetest.Run("a", 1), 100, lease)
+	s.LookAlone(3, proof.Apart, "a", "b")
+	s.Send("x", storetest.Run("a", 1).Epoch, s.EndOf(lease, binding.Deleted))
+	resyncDated(s, storetest.Run("a", 1), 100, s.EndOf(lease, binding.Deleted))
+	s.Now += 20_000
+	if resyncDated(s, storetest.Run("b", 3), 100, older); isInDoubt(s) {
+		t.Error("the source is in doubt")
+	}
+}
+
+// The first list of a restored pair replaces the stored version, so the second shows nothing.
+func TestPairIsRestoredToALeaseDatedAhead(t *testing.T) {
+	for _, first := range []string{"a", "b"} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		resyncDated(s, storetest.Run("a", 1), 100, storetest.Host4("192.0.2.1", 1, s.Now))
+		resyncDated(s, storetest.Run("b", 2), 100, storetest.Host4("192.0.2.1", 1, s.Now))
+		s.LookAlone(3, proof.Updated, "a", "b")
+		s.Now += 20_000
+		ahead := storetest.Host4("192.0.2.1", 1, s.Now)
+		ahead.Binding.Stamp += 3000
+		if resyncDated(s, storetest.Run(first, 3), 100, ahead); !isInDoubt(s) {
+			t.Errorf("no doubt after the list of %s", first)
+		}
+	}
+}

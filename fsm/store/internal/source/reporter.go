@@ -109,7 +109,9 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 	p := &by.Resync.repeated[old.Generation]
 	switch d := int32(e.Stamp - old.Stamp); {
 	case d < 0 && by.sawCorrectedRenewal(old, e):
-	case d < 0, d > farAhead && by.isFromBeforeCorrection(e) && !isDatedAhead(old):
+	case d > farAhead && by.isFromBeforeCorrection(e) && !isDatedAhead(old):
+		p.wentBack, by.Proof.wentBack = true, by.Proof.wentBack || by.hasReported(old)
+	case d < 0:
 		p.wentBack = true
 		if by.sparesHeirs && old.IsInherited() { // only its partner has had the newer version
 			return
@@ -139,6 +141,19 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 			p.any, p.stamp = true, stamp
 		}
 	}
+}
+
+// hasReported reports whether the reporter's agent has sent the stored version of a lease, in any session.
+func (by *Reporter) hasReported(e *record.Entry) bool {
+	for x := range e.Claims {
+		if x.Source != by.Number || x.Expiry() < e.Expiry()-record.AgeSlack || e.IsInherited() { // dhcpd's copies differ by a second
+			continue
+		}
+		if of := by.resyncOf(x.Generation); of != nil && of.Agent == by.Resync.Agent {
+			return true
+		}
+	}
+	return false
 }
 
 // HasListed reports whether the current session's resync listed the leases of the generation gen. A resync has several generations if other
