@@ -15,7 +15,8 @@ import (
 // it has passed over the queue halves each time.
 const turnsAfterHandOver = 10
 
-var errNotCaughtUp = errors.New("that node has not got the newest entries of the log in time: try again later, or choose another node")
+// ErrNotCaughtUp means that GuardHandOver has refused a transfer.
+var ErrNotCaughtUp = errors.New("that node has not got the newest entries of the log in time: try again later, or choose another node")
 
 // handOver is what is known about the transfers of leadership to one server.
 type handOver struct {
@@ -34,7 +35,7 @@ func (t *Transport) handOverTo(id raft.ServerID) *handOver {
 func (t *Transport) GuardHandOver(id raft.ServerID, term uint64, transfer func() error) error {
 	h := t.handOverTo(id)
 	if h.term.Load() == term && h.turnsLeft.Load() > 0 {
-		return errNotCaughtUp
+		return ErrNotCaughtUp
 	}
 	h.hasAsked.Store(false)
 	err := transfer()

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/contract"
 	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/cluster/internal/survey"
+	"github.com/leasehold/leasehold/cluster/transport"
 	"github.com/leasehold/leasehold/internal/notready"
 )
 
@@ -53,7 +54,11 @@ func (ro *Roster) transfer(ctx context.Context, to string) (contract.Member, err
 		if errors.Is(last, raft.ErrNotLeader) {
 			return contract.Member{}, fmt.Errorf("transfer leadership: %w: %w", contract.ErrNotLeader, last)
 		}
-		if !routine.Pause(ctx, routine.RetryPause) {
+		wait := routine.RetryPause
+		if to != "" && errors.Is(last, transport.ErrNotCaughtUp) { // its line may just have been mended
+			wait = ro.cfg.HeartbeatTimeout
+		}
+		if !routine.Pause(ctx, wait) {
 			break
 		}
 	}
