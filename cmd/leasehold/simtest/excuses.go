@@ -310,7 +310,8 @@ func (p *pair) noteClocks() {
 // hasLostOnlyReport reports whether the server has lost the newest transaction of a lease, and no other server's agent has delivered it.
 func (s *server) hasLostOnlyReport(l *lease) bool {
 	hasReported := func(other *server) bool {
-		return other.hasNewest(l) && other.records[l.address].written.Before(other.delivered)
+		r := other.records[l.address]
+		return other.hasNewest(l) && r.written.Before(other.delivered) && r.port != 0 // dhcpd's partner cannot confirm a port
 	}
 	return l.inUse() && s.lost.After(l.renewed) && !s.hasNewest(l) && !s.pair.anyServer(hasReported)
 }
