@@ -166,6 +166,7 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 		return s.resumed.After(l.until) && l.expires.Sub(s.resumed) < p.world.settings.lifetime/6+promptly
 	}
 	isDownAfterOutage := func(s *server) bool { return s.resumed.After(l.until) && !s.proves() }
+	isAbsent := func(s *server) bool { return !s.hasDelivered(l.until) || (!p.ipv4 && !s.proves()) }
 	switch {
 	case l.looksLost: // docs/internals/lease-ends.md, If a lease is missing in a resync
 		return "the release looks like a loss, because the server or its agent has restarted before it was delivered"
@@ -179,7 +180,7 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 		return "an agent was away until the released prefix was about to run out"
 	case !p.ipv4 && p.anyServer(isDownAfterOutage): // the same
 		return "an agent has delivered the release late, and cannot confirm it because its Kea is down"
-	case p.anyServer(func(s *server) bool { return !s.hasDelivered(l.until) }) && l.unseenLoss, // docs/internals/lease-ends.md
+	case p.anyServer(isAbsent) && l.unseenLoss, // docs/internals/lease-ends.md
 		p.anyServer(func(s *server) bool {
 			return s.partner().resumed.After(l.until) && s.delivered.Before(s.partner().resumed.Add(-failover))
 		}):
