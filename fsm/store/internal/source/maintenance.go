@@ -106,11 +106,15 @@ func (c *completeness) notePartnerDown(r *proof.Record) {
 func (s *Set) noteContact(src *Source, r *proof.Record) bool {
 	c := &src.Proof
 	regains := c.regainsContact(r.Agent, r.Partner)
+	certain := *r
+	if s.Level.SparesDoubt { // cluster time may run a tenth fast, and then an old contact seems ever later
+		certain.Contact -= max(s.Clock-r.Contact, 0) / 10
+	}
 	for _, a := range c.agents {
 		mayHideNewer := len(c.agents) > 2 && s.Clock >= a.maintenance.Add(VouchFor) // a server with several partners reports its oldest contact
 		isFromBefore := s.Level.SparesDoubt && r.Contact != 0 && r.Contact < a.maintenance && !mayHideNewer
 		isNewContact := regains && !isFromBefore && a.InMaintenance() && s.mayBeContactOf(src, &a, r.Agent)
-		if isNewContact || (a.InMaintenance() && c.wasHeard(&a, r)) {
+		if isNewContact || (a.InMaintenance() && c.wasHeard(&a, &certain)) {
 			s.EndMaintenance(src, a.Agent)
 		}
 	}
