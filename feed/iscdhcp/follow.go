@@ -282,7 +282,7 @@ func (f *follower) handleRecord(r record, each func(*lease) error) error {
 		if l.v4 != nil {
 			now := f.dhcpdTime().Unix()
 			f.successor.find(l, f.source.grants, now)
-			if f.source.grants.isOverwrittenBy(l, now) {
+			if f.source.grants.isOverwrittenBy(l, now) || (!f.resyncDue && f.source.grants.isBackdatedBy(l, now)) {
 				f.source.loss.Note(loss.Replaced, "the failover partner has overwritten a running lease")
 			}
 			f.source.grants.classify(l, !f.hasResynced, now)

@@ -125,6 +125,12 @@ func (g grants) isOverwrittenBy(l *lease, now int64) bool {
 	return before.ends > now && l.v4.starts > before.starts
 }
 
+// isBackdatedBy reports whether the new block l renews a running lease, and has run out already. The partner's clock is then far behind. dhcpd
+// drops the lease, but the client still uses it.
+func (g grants) isBackdatedBy(l *lease, now int64) bool {
+	return l.status == active && l.ends <= now && l.v4.tsfp != 0 && g[l.v4.Address].ends > now
+}
+
 // followedBy returns the grant that counts after the active block l, and corrects l's end if that is not the client's.
 //
 // A failover partner that returns may send an update which it could not send before it stopped. dhcpd stores that over a newer lease, and
