@@ -40,7 +40,7 @@ type Config struct {
 
 	ClockMaxStep       time.Duration // a new leader uses the voters' median wall clock only if most of their clocks are within this distance of the median
 	TickInterval       time.Duration // an idle leader proposes a tick after this long, to advance cluster time
-	OutageGap          time.Duration // after this time without a leader, the next one also waits for feeders that are no agents
+	OutageGap          time.Duration // after this time without a leader, or with a frozen one, the leader also waits for feeders that are no agents
 	AwaitAgents        time.Duration // how long the leader waits for such a feeder to connect, and after a restore for an agent
 	AwaitBatch         time.Duration // after an outage, how long the leader waits for the next batch of an agent that is catching up
 	AwaitNews          time.Duration // after an outage, the longest time that the leader waits for agents to catch up

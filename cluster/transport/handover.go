@@ -30,8 +30,8 @@ func (t *Transport) handOverTo(id raft.ServerID) *handOver {
 	return h.(*handOver)
 }
 
-// GuardHandOver calls transfer, which must transfer leadership to the server, and returns its error. It refuses at once if an earlier transfer
-// of the same term may still wait for that server.
+// GuardHandOver calls transfer, which must transfer leadership to the server, and returns its error. It returns ErrNotCaughtUp at once if an
+// earlier transfer of the same term may still wait for that server.
 func (t *Transport) GuardHandOver(id raft.ServerID, term uint64, transfer func() error) error {
 	h := t.handOverTo(id)
 	if h.term.Load() == term && h.turnsLeft.Load() > 0 {

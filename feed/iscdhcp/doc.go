@@ -30,7 +30,8 @@
 // different links have the same DUID and IAID, dhcpd's next file has only the lease of the newer device. So feed.Statement.Memory changes with
 // each new file, and each time that the file is overwritten. There is one exception: the overwritten file still has both the last record that
 // the agent read and the record with the newest transaction. Then the operator has only removed leases, and the memory stays the same. The
-// first resync with a new memory also reports the ends that the file records.
+// first resync with a new memory also reports the ends that the file records. The memory also changes when the failover partner overwrites a
+// running lease with a free or backdated one, because dhcpd then drops a lease in use.
 //
 // A lease is valid until the time in "ends". Its last transaction was max-life before that, or at cltt if the client got another lifetime (see
 // lease.deriveTransaction). A released or abandoned (declined) IPv6 lease ended at cltt. An expired lease is not reported, because the

@@ -234,16 +234,21 @@ func TestWhichDoubtEndsWithRestoredData(t *testing.T) {
 
 // Only b gets a renewal, and then deletes the lease. The server of a restarts with the version that it has always had.
 func TestInheritedVersionShowsNoLoss(t *testing.T) {
-	s := storetest.NewProving()
-	s.SetLevel(level.Max)
-	lease, renewal := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
-	resyncDated(s, storetest.Run("a", 1), 100, lease)
-	resyncDated(s, storetest.Run("b", 2), 100, lease)
-	s.LookAlone(3, proof.Apart, "a", "b")
-	s.Send("x", storetest.Run("b", 2).Epoch, renewal, s.EndOf(renewal, binding.Deleted))
-	s.Now += 20_000
-	if resyncDated(s, storetest.Run("a", 3), 100, lease); isInDoubt(s) {
-		t.Error("the source is in doubt")
+	for _, isRepeated := range []bool{false, true} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		lease, renewal := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
+		resyncDated(s, storetest.Run("a", 1), 100, lease)
+		resyncDated(s, storetest.Run("b", 2), 100, lease)
+		s.LookAlone(3, proof.Apart, "a", "b")
+		s.Send("x", storetest.Run("b", 2).Epoch, renewal, s.EndOf(renewal, binding.Deleted))
+		if isRepeated {
+			resyncDated(s, storetest.Run("b", 2), 100, s.EndOf(renewal, binding.Deleted))
+		}
+		s.Now += 20_000
+		if resyncDated(s, storetest.Run("a", 3), 100, lease); isInDoubt(s) {
+			t.Errorf("the source is in doubt; a resync has repeated the deletion: %v", isRepeated)
+		}
 	}
 }
 
@@ -370,22 +375,6 @@ func TestRestoreAfterAClockWasAhead(t *testing.T) {
 		if resyncDated(s, storetest.Run("a", 2), 100, tc.after...); isInDoubt(s) != tc.wantDoubt {
 			t.Errorf("%s: in doubt: %v", name, !tc.wantDoubt)
 		}
-	}
-}
-
-// Only a has the renewal and its release, and it repeats the deletion in a resync. So b's older version is no sign of a restore.
-func TestRepeatedDeletionStartsNoDoubt(t *testing.T) {
-	s := storetest.NewProving()
-	s.SetLevel(level.Max)
-	older, lease := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
-	resyncDated(s, storetest.Run("b", 2), 100, older)
-	resyncDated(s, storetest.Run("a", 1), 100, lease)
-	s.LookAlone(3, proof.Apart, "a", "b")
-	s.Send("x", storetest.Run("a", 1).Epoch, s.EndOf(lease, binding.Deleted))
-	resyncDated(s, storetest.Run("a", 1), 100, s.EndOf(lease, binding.Deleted))
-	s.Now += 20_000
-	if resyncDated(s, storetest.Run("b", 3), 100, older); isInDoubt(s) {
-		t.Error("the source is in doubt")
 	}
 }
 
