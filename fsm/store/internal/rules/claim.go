@@ -193,7 +193,7 @@ func (r *Rules) outlivesEnd(stored *table.Stored, duid []byte, e *record.Entry) 
 	case e.IPv4() && record.ChangeTime(end.Change) <= a.Returned: // this server was in maintenance: most likely it was a release, and a contest is enough
 		return false
 	}
-	return r.sources.IsEndOfOtherServer(end, a)
+	return r.sources.FindEnder(end, a) != nil
 }
 
 // changeOwner transfers a stored lease to the server that has the claim x. The last argument is the new value of Entry.Replaced.

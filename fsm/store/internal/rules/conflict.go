@@ -17,6 +17,9 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 	old := &stored.Entry
 	if old.Ended() && !old.Inferred { // it has the time of the end, not of a transaction
 		r.inferStamp(e, 0, 0)
+		if old.Source == e.Source && bytes.Equal(stored.DUID, duid) && int32(e.Stamp-old.Stamp) <= 0 {
+			r.noteEndedLease(by, old, e)
+		}
 	} else {
 		r.inferStamp(e, old.LastTransaction, old.Stamp)
 	}
@@ -38,6 +41,14 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 		r.beginLease(by, place, duid, e, stored)
 	}
 	return changed
+}
+
+// noteEndedLease handles the report e of a lease whose end is stored. Either its server has missed that end, or it has gone back to older data.
+func (r *Rules) noteEndedLease(by *source.Reporter, end, e *record.Entry) {
+	r.sources.NoteUndoneEnd(by, end, e)
+	if deleter := r.sources.FindEnder(end, r.sources.RunningAgent(e.Source, e.Generation)); deleter != nil && end.State == binding.Deleted {
+		r.noteDeletion(e, deleter)
+	}
 }
 
 // takesEffect reports whether the reported lease e replaces the stored entry of its address. It changes nothing.

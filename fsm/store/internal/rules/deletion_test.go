@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/internal/level"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/proof"
 )
@@ -29,6 +30,20 @@ func TestDeletionsAtOneServerAreCounted(t *testing.T) {
 	want("the partner keeps one", map[string]int{"b": 1})
 	s.Send("x", b.Epoch, wiped)
 	want("both have it again", nil)
+}
+
+func TestDeletionsDuringMaintenanceAreCounted(t *testing.T) {
+	wiped := storetest.Grant6(1, storetest.NewProving().Now-1000)
+	s, a, _ := storetest.NewPair(wiped)
+	s.SetLevel(level.Max)
+	s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Agent: "b", Maintenance: true})
+	s.Send("x", a.Epoch, s.EndOf(wiped, binding.Deleted))
+	s.WantLeases(t, "in maintenance", 0)
+	s.State6("x", storetest.Run("b", 3), wiped)
+	s.LookAfter(10_000, "a", "b")
+	if got, want := s.Deletions("x"), (map[string]int{"a": 1}); !maps.Equal(got, want) {
+		t.Errorf("after the partner's return: %v, want %v", got, want)
+	}
 }
 
 func TestAServerWithoutContactEndsItsOwnLeases(t *testing.T) {

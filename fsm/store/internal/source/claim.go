@@ -134,12 +134,18 @@ func (s *Set) HasMissed(presumed *Agent, e *record.Entry) bool {
 	return s.Level.KeepsNewer && isAbsent && len(src.Proof.agents) == 2 && slices.ContainsFunc(src.Proof.agents, showsIt)
 }
 
-// IsEndOfOtherServer reports whether an end was reported by an agent that reads other data than the agent a.
-func (s *Set) IsEndOfOtherServer(end *record.Entry, a *Agent) bool {
-	return slices.ContainsFunc(s.At(end.Source).resyncs, func(x resync) bool {
-		ender := s.RunningAgent(end.Source, x.gen)
-		return sessionOf(x.Epoch) == end.Ender() && ender != nil && !a.ReadsDataOf(ender)
-	})
+// FindEnder returns the agent that has reported an end. It returns nil if that is unknown, or reads the same data as the agent except, which
+// may be nil.
+func (s *Set) FindEnder(end *record.Entry, except *Agent) *Agent {
+	for _, x := range s.At(end.Source).resyncs {
+		if sessionOf(x.Epoch) != end.Ender() {
+			continue
+		}
+		if ender := s.RunningAgent(end.Source, x.gen); ender != nil && !ender.ReadsDataOf(except) {
+			return ender
+		}
+	}
+	return nil
 }
 
 // KeepClaimsAsContests turns the claims to the IPv4 lease e into contests, because e has ended or was not stored. by is the report that ended

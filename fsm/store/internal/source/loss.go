@@ -2,6 +2,7 @@ package source
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -53,6 +54,23 @@ func (src *Source) noteFound(old, e *record.Entry) {
 	isOfLaterData := src.Trust.lossFound != 0 && max(began, old.LastTransaction) >= src.Trust.lossFound // it has gone missing in a second loss
 	if !isOfLaterData {
 		x.kept.add(old.Stamp)
+	}
+}
+
+// NoteUndoneEnd checks whether the IPv4 lease e shows a restore, because its end is stored. It does if a returning agent lists it, and no server
+// has kept a copy that it could come from.
+func (s *Set) NoteUndoneEnd(by *Reporter, end, e *record.Entry) {
+	st := by.Resync
+	if !s.Level.FirmDoubt || !e.IPv4() || st == nil || !st.Open || !by.hasRestarted(st) {
+		return
+	}
+	wasRemoved := (end.State == binding.Released || end.State == binding.Deleted) && st.beganAfter(end) && s.FindEnder(end, nil) != nil
+	mayHaveUnknownCopy := func(a Agent) bool {
+		return !a.InMaintenance() && (a.Complete <= e.LastTransaction || a.untracked.until > s.Clock)
+	}
+	hasKnownCopy := s.contests.ofAddress(netip.AddrFrom4([4]byte(e.Octets[:4])), func(*contest) bool { return true }) != 0
+	if wasRemoved && e.Expiry() > s.Clock && !hasKnownCopy && !slices.ContainsFunc(by.Proof.agents, mayHaveUnknownCopy) {
+		by.Proof.wentBack = true
 	}
 }
 
@@ -129,7 +147,7 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 	ageUnknown := !end.Dated && !found.repeated && (found.missing || !found.anyBefore) // and nothing links the list to the time before
 	switch {
 	case paired && !found.missing && !wentBack: // all that is old may have come from the partner, like the very first leases of a pair
-	case s.Level.SparesDoubt && t.recalled && !found.anyBefore: // it has never had a lease
+	case s.Level.SparesDoubt && t.recalled && !found.anyBefore && !wentBack: // it has never had a lease
 	case wentBack, startedAnew, ageUnknown:
 		t.LostUntil = until
 		src.dismissWitnesses()
@@ -188,25 +206,30 @@ func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 	})
 }
 
+// hasRestarted reports whether the session of st began after its agent's last look. Kea's agent begins several resyncs before it looks.
+func (src *Source) hasRestarted(st *resync) bool {
+	own := src.Proof.agent(st.Agent)
+	return own != nil && !slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.Epoch == st.Epoch && x.began <= own.Complete })
+}
+
 // mayHaveLeftTogether reports whether the agent of st has restarted, and a partner's agent last looked just before that. If that one has restarted
 // too, its resync must still judge the older versions that st has listed: see wereBothAway.
 func (src *Source) mayHaveLeftTogether(st *resync) bool {
 	lookedJustBefore := func(a Agent) bool {
 		return a.Agent != st.Agent && !a.InMaintenance() && a.Complete < st.began && st.began < a.Complete.Add(VouchFor)
 	}
-	return !st.Once && src.isFirstOfSession(st) && slices.ContainsFunc(src.Proof.agents, lookedJustBefore)
+	return !st.Once && src.hasRestarted(st) && slices.ContainsFunc(src.Proof.agents, lookedJustBefore)
 }
 
 // wereBothAway reports whether the agent of st has restarted, and its partner has listed other data just after that agent's last look. wasWatched has
 // then taken the agent for a watcher, although it was gone.
 func (src *Source) wereBothAway(st *resync, partner string) bool {
 	own := src.Proof.agent(st.Agent)
-	ranBefore := func(x resync) bool { return x.Epoch == st.Epoch && x.began <= own.Complete }
 	reliedOnIt := func(x resync) bool {
 		isJustAfter := x.began > own.Complete && x.began < own.Complete.Add(VouchFor)
 		return x.Agent == partner && isJustAfter && x.Memory != src.memoryAt(partner, own.Complete)
 	}
-	return own != nil && !slices.ContainsFunc(src.resyncs, ranBefore) && slices.ContainsFunc(src.resyncs, reliedOnIt)
+	return src.hasRestarted(st) && slices.ContainsFunc(src.resyncs, reliedOnIt)
 }
 
 // NoteKept checks whether a lease that the sweep keeps is evidence of a loss (see suspicion). If so, the source is in doubt.

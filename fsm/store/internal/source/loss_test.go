@@ -336,6 +336,8 @@ func TestQuickRestoreOfBothServers(t *testing.T) {
 		resyncDated(s, storetest.Run("a", 1), 100, lease)
 		s.LookAlone(3, proof.Updated, "a", "b")
 		s.Now += 3000
+		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", storetest.Run("a", 3)) // Kea's agent begins one that never ends
+		s.Now += 10
 		resyncDated(s, storetest.Run("a", 3), 100, older)
 		if hasPartnerWatched {
 			s.LookAlone(3, proof.Updated, "a", "b")
@@ -392,5 +394,61 @@ func TestPairIsRestoredToALeaseDatedAhead(t *testing.T) {
 		if resyncDated(s, storetest.Run(first, 3), 100, ahead); !isInDoubt(s) {
 			t.Errorf("no doubt after the list of %s", first)
 		}
+	}
+}
+
+// The cluster has seen only a release since the backup. Then both servers restart while their agents are away, and one lists that lease.
+func TestRestoreThatUndoesOnlyARelease(t *testing.T) {
+	a, b := storetest.Run("a", 1), storetest.Run("b", 2)
+	for _, reason := range []binding.State{binding.Released, binding.Deleted} {
+		for name, tc := range map[string]struct {
+			enders    []store.Statement
+			isNew     bool
+			wantDoubt bool
+		}{
+			"a restore":                      {enders: []store.Statement{a, b}, wantDoubt: true},
+			"the client has returned":        {enders: []store.Statement{a, b}, isNew: true},
+			"the server has missed the end":  {enders: []store.Statement{b}},
+			"the partner has missed the end": {enders: []store.Statement{a}},
+		} {
+			s := storetest.NewProving()
+			s.SetLevel(level.Max)
+			kept, released := storetest.Host4("192.0.2.1", 1, s.Now), storetest.Host4("192.0.2.2", 2, s.Now)
+			resyncDated(s, a, 100, kept, released)
+			resyncDated(s, b, 100, kept, released)
+			s.LookAlone(3, proof.Updated, "a", "b")
+			for _, ender := range tc.enders {
+				s.Send("x", ender.Epoch, s.EndOf(released, reason))
+			}
+			s.Now += 20_000
+			if tc.isNew {
+				released = storetest.Host4("192.0.2.2", 2, s.Now-5000)
+			}
+			if resyncDated(s, storetest.Run("a", 3), 100, kept, released); isInDoubt(s) != tc.wantDoubt {
+				t.Errorf("%s, %v: in doubt: %v", name, reason, !tc.wantDoubt)
+			}
+		}
+	}
+}
+
+// The lists of a restored pair overlap. The second takes the generation that the first has just emptied.
+func TestRestoredServersListAtOnce(t *testing.T) {
+	s := storetest.NewProving()
+	s.SetLevel(level.Max)
+	kept, older := storetest.Host4("192.0.2.2", 2, s.Now), storetest.Host4("192.0.2.1", 1, s.Now-60_000)
+	resyncDated(s, storetest.Run("b", 2), 100)
+	resyncDated(s, storetest.Run("a", 1), 100, kept, storetest.Host4("192.0.2.1", 1, s.Now))
+	s.LookAlone(3, proof.Updated, "a", "b")
+	s.Now += 20_000
+	a, b := storetest.Run("a", 3), storetest.Run("b", 4)
+	s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a)
+	s.Send("x", a.Epoch, kept, older)
+	for range 2 {
+		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", b)
+	}
+	s.Send("x", b.Epoch, kept, older)
+	s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", a.Epoch, store.StatementEnd{Dated: true, DataAge: 100})
+	if !isInDoubt(s) {
+		t.Error("no doubt")
 	}
 }
