@@ -192,7 +192,7 @@ func (f *follower) subscribe(ctx context.Context, servers []string, only netip.A
 	}
 	client := f.client
 	client.FirstAnswer = maxRoundBackoff
-	client.MaxBackoff = maxRoundBackoff // after an outage, new customers have no route until the next attempt
+	client.MaxBackoff = maxRoundBackoff / 2 // after an outage, new customers have no route until the next attempt
 	client.Report = func(a requestor.Attempt) {
 		if !f.logged {
 			f.logged = true
