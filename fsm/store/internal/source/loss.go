@@ -65,13 +65,22 @@ func (s *Set) NoteUndoneEnd(by *Reporter, end, e *record.Entry) {
 		return
 	}
 	wasRemoved := (end.State == binding.Released || end.State == binding.Deleted) && st.beganAfter(end) && s.FindEnder(end, nil) != nil
-	mayHaveUnknownCopy := func(a Agent) bool {
-		return !a.InMaintenance() && (a.Complete <= e.LastTransaction || a.untracked.until > s.Clock)
-	}
-	hasKnownCopy := s.contests.ofAddress(netip.AddrFrom4([4]byte(e.Octets[:4])), func(*contest) bool { return true }) != 0
-	if wasRemoved && e.Expiry() > s.Clock && !hasKnownCopy && !slices.ContainsFunc(by.Proof.agents, mayHaveUnknownCopy) {
+	if wasRemoved && e.Expiry() > s.Clock && !s.mayHaveKeptCopy(by.Source, e) {
 		by.Proof.wentBack = true
 	}
+}
+
+// mayHaveKeptCopy reports whether a server may have missed the end of the IPv4 lease e. It gives its copy back when the pair synchronizes.
+func (s *Set) mayHaveKeptCopy(src *Source, e *record.Entry) bool {
+	isClaimUnknown := func(a Agent) bool {
+		if a.InMaintenance() {
+			return e.LastTransaction <= a.maintenance.Add(VouchFor)
+		}
+		hasUnseenPartner := a.Partner != proof.None && len(src.Proof.agents) == 1
+		return hasUnseenPartner || a.Complete <= e.LastTransaction || a.untracked.until > s.Clock
+	}
+	isClaimed := s.contests.ofAddress(netip.AddrFrom4([4]byte(e.Octets[:4])), func(*contest) bool { return true }) != 0
+	return isClaimed || slices.ContainsFunc(src.Proof.agents, isClaimUnknown)
 }
 
 // reviewLoss checks again whether a server has lost data, because its data may have been restored. The sign of that is missing leases that have

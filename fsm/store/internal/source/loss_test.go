@@ -403,6 +403,7 @@ func TestRestoreThatUndoesOnlyARelease(t *testing.T) {
 	for _, reason := range []binding.State{binding.Released, binding.Deleted} {
 		for name, tc := range map[string]struct {
 			enders    []store.Statement
+			forget    store.Forget
 			isNew     bool
 			wantDoubt bool
 		}{
@@ -410,6 +411,8 @@ func TestRestoreThatUndoesOnlyARelease(t *testing.T) {
 			"the client has returned":        {enders: []store.Statement{a, b}, isNew: true},
 			"the server has missed the end":  {enders: []store.Statement{b}},
 			"the partner has missed the end": {enders: []store.Statement{a}},
+			"the partner is in maintenance":  {enders: []store.Statement{a}, forget: store.Forget{Agent: "b", Maintenance: true}},
+			"the partner has no agent":       {enders: []store.Statement{a}, forget: store.Forget{Agent: "b"}},
 		} {
 			s := storetest.NewProving()
 			s.SetLevel(level.Max)
@@ -417,6 +420,10 @@ func TestRestoreThatUndoesOnlyARelease(t *testing.T) {
 			resyncDated(s, a, 100, kept, released)
 			resyncDated(s, b, 100, kept, released)
 			s.LookAlone(3, proof.Updated, "a", "b")
+			if tc.forget.Agent != "" {
+				s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", tc.forget)
+				s.Settle()
+			}
 			for _, ender := range tc.enders {
 				s.Send("x", ender.Epoch, s.EndOf(released, reason))
 			}
