@@ -95,6 +95,15 @@ func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 	return p.excuseLostLease(l)
 }
 
+// hasEarlierCustomerBack reports whether all servers have lost a lease to an earlier one of another client, after a clock was wrong
+// (docs/failures.md, Wrong clocks).
+func (p *pair) hasEarlierCustomerBack(l *lease) bool {
+	return p.skewed[l.address] && !p.anyServer(func(s *server) bool {
+		held := s.records[l.address].lease
+		return held == nil || held.client == l.client || !held.began.Before(l.began)
+	})
+}
+
 // excuseLostLease returns why an answer may lack a lease in use.
 func (p *pair) excuseLostLease(l *lease) excuse {
 	w, isGivenUp := p.world, !l.givenUp.IsZero()
