@@ -51,7 +51,7 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, stored 
 		return endIsForOtherLease
 	case !namesClient && r.Level.KeepsNewer && c.Reason == binding.Deleted && ownLease && r.hasLost(by, old): // it means what a restore has brought
 		return endIsForOtherLease
-	case !newEnough:
+	case !newEnough, r.mayReleaseEarlierLease(by, c, old):
 		return endIsTooOld
 	case c.Reason == binding.Deleted:
 		return endIsDeletion
@@ -59,6 +59,17 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, stored 
 		return endIsExpiry
 	}
 	return endIsTransaction
+}
+
+// mayReleaseEarlierLease reports whether the end c may be an old release, after which the client has got the lease e from the reporter's partner.
+// Kea does not write the time of a release, so its agent dates it up to record.AgeSlack after the released transaction.
+func (r *Rules) mayReleaseEarlierLease(by *source.Reporter, c *binding.Change, e *record.Entry) bool {
+	isSoonAfter := c.Binding.LastTransaction < e.LastTransaction+record.AgeSlack-record.HalfSecond
+	if !r.Level.KeepsNewer || c.Reason != binding.Released || !isSoonAfter || e.Source != by.Number {
+		return false
+	}
+	reporter, owner := r.sources.RunningAgent(by.Number, by.Generation), e.OwnerClaim()
+	return reporter != nil && !r.hasClaim(reporter, e) && r.sources.Claimant(&owner, e, reporter) != nil
 }
 
 // hasLost reports whether the lease e is missing since a resync, and the reporter is an agent whose server has no version of it.

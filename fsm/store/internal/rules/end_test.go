@@ -3,6 +3,7 @@ package rules_test
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"net/netip"
 	"testing"
 	"time"
@@ -210,5 +211,21 @@ func TestJudgeDue(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Server a restarts after a release, and its agent repeats that. The client has got the lease again from b, or a has had that lease unseen.
+func TestRepeatedReleaseSparesThePartnersNextLease(t *testing.T) {
+	for later, want := range map[binding.Time]uint64{0: 0, 1000: 1, 4000: 1, 9000: 1} {
+		s, _, b := storetest.NewPair()
+		s.SetLevel(level.Max)
+		released := storetest.Grant6(1, s.Now)
+		s.Now += later
+		s.Send("x", b.Epoch, storetest.Grant6(1, s.Now))
+		s.Now += 20_000
+		release := s.EndOf(released, binding.Released)
+		release.Binding.LastTransaction = released.Binding.LastTransaction + 5000 // as Kea's agent dates it
+		s.State6("x", storetest.Run("a", 3), release)
+		s.WantLeases(t, fmt.Sprintf("granted %d ms after the released lease", later), want)
 	}
 }

@@ -277,18 +277,15 @@ func (r *Rules) isAtFormerPort(duid []byte, end, e *record.Entry) bool {
 	return hasMoved
 }
 
-// followsEnd reports whether the lease e replaces the stored end of its address. A release is the client's word, so older data does not undo it.
-// A deletion may be an operator's mistake, which a restore mends.
+// followsEnd reports whether the lease e replaces the stored end of its address. The server of a pair may undo its own end. That may be a restore,
+// but a client that returns within a second, or by a clock that is behind, looks the same.
 func followsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool) bool {
 	order := compareVersions(e, end)
-	isFromBefore := order.isOlder() || (order.byAge <= 0 && isAtSamePort(end, e))
 	switch {
 	case order.byStamp > 0:
 		return true
 	case !sameClient && order.byAge > 0: // a clock that is behind may have dated it, and a stale lease costs less than a lost route
 		return true
-	case end.State == binding.Released && sameClient && isFromBefore && by.IsOfOtherServer(end):
-		return false
 	}
 	return leaseFollowsEnd(by, end, e, sameClient)
 }

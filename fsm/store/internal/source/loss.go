@@ -65,7 +65,8 @@ func (s *Set) NoteUndoneEnd(by *Reporter, end, e *record.Entry) {
 		return
 	}
 	wasRemoved := (end.State == binding.Released || end.State == binding.Deleted) && st.beganAfter(end) && s.FindEnder(end, nil) != nil
-	if wasRemoved && e.Expiry() > s.Clock && !s.mayHaveKeptCopy(by.Source, e) {
+	isFromBefore := e.LastTransaction <= end.LastTransaction+record.HalfSecond // else a clock that is behind has dated a new lease
+	if wasRemoved && isFromBefore && e.Expiry() > s.Clock && !s.mayHaveKeptCopy(by.Source, e) {
 		by.Proof.wentBack = true
 	}
 }

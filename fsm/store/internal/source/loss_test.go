@@ -405,14 +405,16 @@ func TestRestoreThatUndoesOnlyARelease(t *testing.T) {
 			enders    []store.Statement
 			forget    store.Forget
 			isNew     bool
+			behind    uint32 // seconds
 			wantDoubt bool
 		}{
-			"a restore":                      {enders: []store.Statement{a, b}, wantDoubt: true},
-			"the client has returned":        {enders: []store.Statement{a, b}, isNew: true},
-			"the server has missed the end":  {enders: []store.Statement{b}},
-			"the partner has missed the end": {enders: []store.Statement{a}},
-			"the partner is in maintenance":  {enders: []store.Statement{a}, forget: store.Forget{Agent: "b", Maintenance: true}},
-			"the partner has no agent":       {enders: []store.Statement{a}, forget: store.Forget{Agent: "b"}},
+			"a restore":                       {enders: []store.Statement{a, b}, wantDoubt: true},
+			"the client has returned":         {enders: []store.Statement{a, b}, isNew: true},
+			"the same, with the clock behind": {enders: []store.Statement{a, b}, isNew: true, behind: 60},
+			"the server has missed the end":   {enders: []store.Statement{b}},
+			"the partner has missed the end":  {enders: []store.Statement{a}},
+			"the partner is in maintenance":   {enders: []store.Statement{a}, forget: store.Forget{Agent: "b", Maintenance: true}},
+			"the partner has no agent":        {enders: []store.Statement{a}, forget: store.Forget{Agent: "b"}},
 		} {
 			s := storetest.NewProving()
 			s.SetLevel(level.Max)
@@ -430,6 +432,7 @@ func TestRestoreThatUndoesOnlyARelease(t *testing.T) {
 			s.Now += 20_000
 			if tc.isNew {
 				released = storetest.Host4("192.0.2.2", 2, s.Now-5000)
+				released.Binding.Stamp -= tc.behind
 			}
 			if resyncDated(s, storetest.Run("a", 3), 100, kept, released); isInDoubt(s) != tc.wantDoubt {
 				t.Errorf("%s, %v: in doubt: %v", name, reason, !tc.wantDoubt)
