@@ -61,11 +61,11 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, stored 
 	return endIsTransaction
 }
 
-// mayReleaseEarlierLease reports whether the end c may be an old release, after which the client has got the lease e from the reporter's partner.
+// mayReleaseEarlierLease reports whether a resync may repeat an old release c, after which the client has got the lease e from the reporter's partner.
 // Kea does not write the time of a release, so its agent dates it up to record.AgeSlack after the released transaction.
 func (r *Rules) mayReleaseEarlierLease(by *source.Reporter, c *binding.Change, e *record.Entry) bool {
 	isSoonAfter := c.Binding.LastTransaction < e.LastTransaction+record.AgeSlack-record.HalfSecond
-	if !r.Level.KeepsNewer || c.Reason != binding.Released || !isSoonAfter || e.Source != by.Number {
+	if !r.Level.KeepsNewer || c.Reason != binding.Released || !by.IsStillListing() || !isSoonAfter || e.Source != by.Number {
 		return false
 	}
 	reporter, owner := r.sources.RunningAgent(by.Number, by.Generation), e.OwnerClaim()
