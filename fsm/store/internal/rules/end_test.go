@@ -229,3 +229,20 @@ func TestRepeatedReleaseSparesThePartnersNextLease(t *testing.T) {
 		s.WantLeases(t, fmt.Sprintf("granted %d ms after the released lease", later), want)
 	}
 }
+
+// A single server lists a released lease after its agent's restart. Only within the second of that lease can the client have got it again.
+func TestClientReturnsWhileTheAgentRestarts(t *testing.T) {
+	for _, reason := range []binding.State{binding.Released, binding.Deleted} {
+		for later, want := range map[binding.Time]uint64{900: 1, 3000: 0} {
+			s := newOneLease(0)
+			s.State6("x", ownServer.Statement, s.grant)
+			s.Now += later
+			release := s.EndOf(s.grant, reason)
+			release.Binding.LastTransaction = s.Now
+			s.Send("x", ownServer.Epoch, release)
+			s.Now += 5000
+			s.State6("x", storetest.Run("a", 2), s.grant)
+			s.WantLeases(t, fmt.Sprintf("%v after %d ms", reason, later), want)
+		}
+	}
+}

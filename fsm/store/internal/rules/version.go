@@ -277,7 +277,7 @@ func (r *Rules) isAtFormerPort(duid []byte, end, e *record.Entry) bool {
 	return hasMoved
 }
 
-// followsEnd reports whether the lease e replaces the stored end of its address. The server of a pair may undo its own end. That may be a restore,
+// followsEnd reports whether the lease e replaces the stored end of its address. A server may undo its own end. That may be a restore,
 // but a client that returns within a second, or by a clock that is behind, looks the same.
 func followsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool) bool {
 	order := compareVersions(e, end)
@@ -285,6 +285,8 @@ func followsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool) bool
 	case order.byStamp > 0:
 		return true
 	case !sameClient && order.byAge > 0: // a clock that is behind may have dated it, and a stale lease costs less than a lost route
+		return true
+	case order.byStamp == 0 && !order.isEarlier() && !end.Inferred && by.IsEndOfOwnAgent(end): // it has ended within its first second
 		return true
 	}
 	return leaseFollowsEnd(by, end, e, sameClient)
