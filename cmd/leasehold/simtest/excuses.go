@@ -261,11 +261,12 @@ func (p *pair) hadWrongClockSince(t time.Time) bool {
 
 // excuseStaleRoute returns why a router may keep a lease that the cluster has ended (docs/details/routes.md, Routes that no lease confirms).
 func (w *world) excuseStaleRoute(f *follower, l *lease) excuse {
+	hasOnlyCopyEnded := (l.released && !l.isRemovedEverywhere()) || (!l.released && !l.givenUp.IsZero() && l.mayBeEnded)
 	switch {
 	case f != w.router.routes:
 	case f.missedEnds.After(l.began):
 		return "the cluster has forgotten the end of the lease, so its route stays until it would have run out"
-	case l.released && !l.isRemovedEverywhere() && time.Since(l.expires) < w.settings.lifetime: // it may have been overdue
+	case hasOnlyCopyEnded && time.Since(l.expires) < w.settings.lifetime: // it may have been overdue
 		return "only a server's older copy has ended, so the route stays until the lease would have run out"
 	}
 	return ""
