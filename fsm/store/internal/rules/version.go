@@ -26,6 +26,7 @@ import (
 //	is newer by stamp and age, or repeats it         any                         the report
 //	any                                              has ended                   see followsEnd
 //	still runs                                       has no holder, has run out  the report
+//	is an earlier client's, and has run out          is of other data, and runs  the stored lease
 //	may be old data, and was seen to end             any                         the stored lease, whatever the clocks say
 //	is older by stamp and age                        any                         the stored lease, if mayComeFromRestore
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
@@ -68,6 +69,8 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	switch {
 	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock:
 		return true
+	case !sameClient && !continuesData && order.isEarlier() && e.Expiry() <= r.Clock && old.Expiry() > r.Clock:
+		return false
 	case mayBeOldData && hasEnded:
 		return false
 	case mayBeOldCopy && order.isOlder() && mayComeFromRestore(by, old, e, sameClient):

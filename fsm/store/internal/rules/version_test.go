@@ -414,3 +414,17 @@ func TestCopyWithAnOlderStampShortensNoLease(t *testing.T) {
 	s.LookAfter(10_000, "a", "b")
 	s.WantLeases(t, "the renewal has run out", 0)
 }
+
+// A server grants a lease by a clock that is behind, and drops it when that clock is corrected. Then its partner's agent catches up.
+func TestRunOutLeaseReplacesNoRunningOne(t *testing.T) {
+	s := newPairOfServers()
+	s.valid = 40
+	inUse, before := version{1, 1, -90}, version{2, 1, -60}
+	s.play(0, seen, inUse, -90, 0)
+	s.play(0, reloaded, version{}, 0, 10)
+	s.play(1, seen, before, 0, 0)
+	s.play(1, released, before, 0, 0)
+	if _, is := s.stored(inUse); !is {
+		t.Error("the lease in use has ended")
+	}
+}
