@@ -55,13 +55,24 @@ func (w *world) reaches(a, b *program, ports ...uint16) bool {
 	return !slices.ContainsFunc(ports, func(port uint16) bool { return !w.network.isWhole(a.computer.machine, b.computer.machine, port) })
 }
 
+// noteAllDown notes whether cluster time may jump after this outage: most clocks are ahead, or it has missed an earlier outage because the
+// clocks disagreed (docs/failures.md, Wrong clocks).
+func (w *world) noteAllDown() {
+	if time.Since(w.allDown) > time.Second { // a new outage
+		w.mayLag = w.mayMissOutage
+	}
+	w.allDown = time.Now()
+	w.mayMissOutage = slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.computer.clockOffset() != 0 })
+	ahead := slices.DeleteFunc(slices.Clone(w.nodes[:]), func(n *node) bool { return n.computer.clockOffset() <= 0 })
+	if len(ahead) > 1 || w.mayLag {
+		w.jumped = w.allDown
+	}
+}
+
 // noteHealth continues or ends all spells. It is called every second, and after each change of a program, a line or a disk.
 func (w *world) noteHealth() {
 	if w.areAllDown() {
-		w.allDown = time.Now()
-		if len(slices.DeleteFunc(slices.Clone(w.nodes[:]), func(n *node) bool { return n.computer.clockOffset() <= 0 })) > 1 {
-			w.jumped = w.allDown
-		}
+		w.noteAllDown()
 	}
 	if w.longestSync() > wellDisk {
 		w.slowDisk = time.Now()

@@ -56,14 +56,16 @@ type world struct {
 	guest      guest
 	verdict    verdict
 
-	majorities  [3]spell            // by the node that is left out: the other two are well, and reach each other
-	electing    time.Time           // until then the nodes may be replacing their leader
-	nodeTrouble time.Time           // when the line, disk or power supply of a node last changed, or it was frozen or thawed
-	slowDisk    time.Time           // when a disk was slow for the last time
-	jumped      time.Time           // the same as allDown, while most of their clocks were ahead
-	allDown     time.Time           // when no node ran for the last time
-	recovered   time.Time           // when the cluster was last recovered
-	states      map[uint64][32]byte // the hashes of the nodes' states, by the index of their newest entries
+	majorities    [3]spell            // by the node that is left out: the other two are well, and reach each other
+	electing      time.Time           // until then the nodes may be replacing their leader
+	nodeTrouble   time.Time           // when the line, disk or power supply of a node last changed, or it was frozen or thawed
+	slowDisk      time.Time           // when a disk was slow for the last time
+	jumped        time.Time           // the same as allDown, while most of their clocks were ahead
+	mayMissOutage bool                // a node's clock was wrong when all nodes were last down
+	mayLag        bool                // the same for the outage before
+	allDown       time.Time           // when no node ran for the last time
+	recovered     time.Time           // when the cluster was last recovered
+	states        map[uint64][32]byte // the hashes of the nodes' states, by the index of their newest entries
 }
 
 // computer is a machine with its programs and its clock.
