@@ -89,6 +89,20 @@ func TestLeaseIsProvenAcrossAGap(t *testing.T) {
 	}
 }
 
+// A lease runs out while the partner is not seen, and its client gets it again two seconds later.
+func TestShortPauseOfAClientIsNotProven(t *testing.T) {
+	r := newSeeingRecorder(t)
+	r.at(10, begins, one, "ann")
+	r.runTo(20)
+	delete(r.proving, "kea")
+	r.runTo(30)
+	r.late(adminv1.LeaseEvent_UNSEEN, leaseevent.Overdue, one, "ann", 30, 0)
+	r.runTo(32)
+	r.late(adminv1.LeaseEvent_DOUBT, leaseevent.Settled, one, "ann", 0, 32)
+	r.runTo(60)
+	r.want(one, answers{29: "held ann *", 31: NotRecorded, 33: "held ann *"})
+}
+
 func TestLeaseIsProvenWithoutThePartner(t *testing.T) {
 	r := newSeeingRecorder(t)
 	for _, address := range []string{one, two, three, four} {

@@ -114,7 +114,7 @@ func (w *writer) settleUnseen(r row, at int64) {
 	for from, until := range r.unseen {
 		switch {
 		case until <= at+exactMS:
-		case at > from+exactMS:
+		case at > from+halfSecond: // in a later second, so the client may have been without its lease
 			w.exec(setUnseen+" WHERE id = ?3", from, at, r.id)
 		default:
 			w.exec(setUnseen+" WHERE id = ?3", from, nil, r.id)
