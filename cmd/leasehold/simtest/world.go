@@ -60,7 +60,7 @@ type world struct {
 	electing      time.Time           // until then the nodes may be replacing their leader
 	nodeTrouble   time.Time           // when the line, disk or power supply of a node last changed, or it was frozen or thawed
 	slowDisk      time.Time           // when a disk was slow for the last time
-	jumped        time.Time           // the same as allDown, while most of their clocks were ahead
+	jumped        time.Time           // the same as allDown, if cluster time may have jumped then
 	mayMissOutage bool                // a node's clock was wrong when all nodes were last down
 	mayLag        bool                // the same for the outage before
 	allDown       time.Time           // when no node ran for the last time
