@@ -76,7 +76,12 @@ func TestRandomHistoryWithRealServers(t *testing.T) {
 		}
 		t.Log(stampEvent("all is healed"))
 	}
-	h.playCalm()
+	lacksRelease := func(s *proofSite) bool { return h.judge.countReleases(s).early == 0 }
+	for range 10 { // clients release by chance, and judgeFigures requires a release at each site
+		if h.playCalm(); !slices.ContainsFunc(h.sites, lacksRelease) {
+			break
+		}
+	}
 	for _, stop := range stops {
 		stop()
 	}
