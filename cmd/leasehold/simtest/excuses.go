@@ -95,15 +95,6 @@ func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 	return p.excuseLostLease(l)
 }
 
-// hasEarlierCustomerBack reports whether all servers have lost a lease to an earlier one of another client, after a clock was wrong
-// (docs/failures.md, Wrong clocks).
-func (p *pair) hasEarlierCustomerBack(l *lease) bool {
-	return p.skewed[l.address] && !p.anyServer(func(s *server) bool {
-		held := s.records[l.address].lease
-		return held == nil || held.client == l.client || !held.began.Before(l.began)
-	})
-}
-
 // excuseLostLease returns why an answer may lack a lease in use.
 func (p *pair) excuseLostLease(l *lease) excuse {
 	w, isGivenUp := p.world, !l.givenUp.IsZero()
@@ -318,14 +309,13 @@ func (p *pair) noteClocks() {
 	}
 }
 
-// hasLostOnlyReport reports whether the server has lost the newest transaction or move of a lease, and no other server's agent has delivered it.
+// hasLostOnlyReport reports whether the server has lost the newest transaction of a lease, and no other server's agent has delivered it.
 func (s *server) hasLostOnlyReport(l *lease) bool {
 	hasReported := func(other *server) bool {
 		r := other.records[l.address]
 		return other.hasNewest(l) && r.written.Before(other.delivered) && r.port != 0 // dhcpd's partner cannot confirm a port
 	}
-	hasLostMove := s.lost.After(l.moved) && s.records[l.address].renewed.Before(l.moved) && s.partner().delivered.Before(l.moved)
-	return l.inUse() && (s.lost.After(l.renewed) || hasLostMove) && !s.hasNewest(l) && !s.pair.anyServer(hasReported)
+	return l.inUse() && s.lost.After(l.renewed) && !s.hasNewest(l) && !s.pair.anyServer(hasReported)
 }
 
 // agreesOn reports whether both servers have the newest transaction of a lease, and their agents have delivered it.

@@ -25,7 +25,7 @@ import (
 //	the report                                       the stored lease            wins
 //	is newer by stamp and age, or repeats it         any                         the report
 //	any                                              has ended                   see followsEnd
-//	still runs                                       has no holder, has run out  the report
+//	still runs, and undoes no move by a wrong clock  has no holder, has run out  the report
 //	is an earlier client's, and has run out          is of other data, and runs  the stored lease
 //	may be old data, and was seen to end             any                         the stored lease, whatever the clocks say
 //	is older by stamp and age                        any                         the stored lease, if mayComeFromRestore
@@ -39,6 +39,11 @@ import (
 //	any                                              has no other holder         the report
 //	any                                              has another holder          see winsAgainstHolder
 func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameClient bool) bool {
+	if at, isKnown := r.findEarlierTime(duid, e, old, sameClient); isKnown {
+		dated := *e
+		dated.LastTransaction = at
+		e = &dated
+	}
 	order := compareVersions(e, old)
 	isRewrite := r.isWrittenAgain(by, e)
 	isRepeated := by.IsStillListing() || isRewrite
@@ -59,15 +64,16 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	} else if !hasAge { // it lies in the future, so no end can look newer
 		began = 0
 	}
-	endStamp, hasEnded := r.findEndOf(duid, e, old, sameClient, began)
+	endStamp, _, hasEnded := r.findEndOf(duid, e, old, sameClient, began)
 	isEndedVersion := e.Stamp == endStamp || e.Stamp+1 == endStamp // dhcpd's partner may date its copy a second earlier
 	isNoNews := isRepeated || order.isEarlier() || isEndedVersion
 	mayBeOldCopy := by.HasPartner() && order.byStamp != 0 && order.isEarlier() // within a second or so, only the server's order tells
 	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy || isRewrite)
 	mayBeAsYoung := !order.isEarlier() || (!isRepeated && wasListedWithoutAge(by, old))
 	followsUndated := !isRepeated && hasTrueStamp(e) && r.hasFutureStamp(old) && old.LastTransaction == record.ChangeTime(old.Change)
+	undoesMove := sameClient && hasEnded && mayBeOldData && hasTrueStamp(old) && order.lagsByStamp(record.AgeSlack) // it only seems to run
 	switch {
-	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock:
+	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock && !undoesMove:
 		return true
 	case !sameClient && !continuesData && order.isEarlier() && e.Expiry() <= r.Clock && old.Expiry() > r.Clock:
 		return false
@@ -249,11 +255,21 @@ func (r *Rules) isUnknownPast(old, e *record.Entry) bool {
 	return int32(e.Stamp-uint32(r.Clock/1000)) <= 0
 }
 
-// findEndOf returns the stamp of the stored end of the reported lease e, or of a renewal of it. old is the newest entry of its address. began
-// is the best guess at the time of e's transaction.
-func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool, began binding.Time) (stamp uint32, found bool) {
-	if sameClient && bytes.Equal(e.Chain, old.Chain) { // the client is there, or has returned
+// findEarlierTime returns the stored time of the reported transaction e, if its lease was seen to end. A clock that is behind makes that
+// lease look younger than its successor old.
+func (r *Rules) findEarlierTime(duid []byte, e, old *record.Entry, sameClient bool) (at binding.Time, found bool) {
+	if isBehind := e.LastTransaction >= binding.Time(e.Stamp)*1000+record.AgeSlack; old.Ended() || !isBehind {
 		return 0, false
+	}
+	stamp, at, found := r.findEndOf(duid, e, old, sameClient, e.LastTransaction)
+	return at, found && stamp == e.Stamp && at < e.LastTransaction
+}
+
+// findEndOf returns the stamp and time of the stored end of the reported lease e, or of a renewal of it. old is the newest entry of its address.
+// began is the best guess at the time of e's transaction.
+func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool, began binding.Time) (stamp uint32, at binding.Time, found bool) {
+	if sameClient && bytes.Equal(e.Chain, old.Chain) { // the client is there, or has returned
+		return 0, 0, false
 	}
 	address, records := e.Address(), 0
 	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
@@ -261,13 +277,13 @@ func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool, be
 			isEnd := end.State() != binding.Active && end.Holds(&address)
 			isNoOlder := int32(end.Stamp()-e.Stamp) >= 0 || end.LastTransaction() >= began
 			if isEnd && isNoOlder && bytes.Equal(rec.Chain(end), e.Chain) {
-				stamp, found = end.Stamp(), true
+				stamp, at, found = end.Stamp(), end.LastTransaction(), true
 			}
 		}
 		records++
 		return !found && records < lookupCost // a client may have thousands of leases
 	})
-	return stamp, found
+	return stamp, at, found
 }
 
 // isAtFormerPort reports whether e is a late copy of a lease whose client has moved since, before the stored end. Such a copy must not outlive a
@@ -276,7 +292,7 @@ func (r *Rules) isAtFormerPort(duid []byte, end, e *record.Entry) bool {
 	if !r.Level.KeepsNewer || !end.Ended() || end.Source != e.Source || !sameIA(end, e) || !compareVersions(e, end).isOlder() {
 		return false
 	}
-	_, hasMoved := r.findEndOf(duid, e, end, true, e.LastTransaction)
+	_, _, hasMoved := r.findEndOf(duid, e, end, true, e.LastTransaction)
 	return hasMoved
 }
 

@@ -84,6 +84,7 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 		s := newPairOfServers()
 		s.valid = rapid.SampledFrom([]uint32{s.valid, binding.Infinity}).Draw(t, "lifetime")
 		var has [2]version
+		wasSent := map[version]bool{}
 		wasStored, mayHaveLost := map[version]bool{}, false // the map has no stamps
 		for step := range uint64(40) {
 			s.Now += binding.Time(rapid.SampledFrom([]int{0, 300, 5000}).Draw(t, "wait"))
@@ -101,7 +102,10 @@ func TestClusterHasWhatAllServersHave(t *testing.T) {
 			isNewer := c.Binding.Stamp > before.Entry.Stamp && c.Binding.LastTransaction >= before.Entry.LastTransaction
 			lacksAge := s.Now-c.Binding.LastTransaction < record.HalfSecond
 			isOlder := c.Binding.Stamp < before.Entry.Stamp && (lacksAge || c.Binding.LastTransaction <= before.Entry.LastTransaction)
+			isBehind := c.Binding.LastTransaction >= binding.Time(c.Binding.Stamp)*1000+record.AgeSlack
 			goesBack := (!isNewer || lacksAge || c.Binding.Stamp > uint32(s.Now/1000)) && wasStored[version{v.client, v.port, 0}]
+			goesBack = goesBack || (wasSent[v] && wasStored[version{v.client, v.port, 0}] && isBehind) // it only looks newer
+			wasSent[v] = true
 			mayHaveLost = mayHaveLost || restart != "" || goesBack
 			switch {
 			case v == (version{}) && restart != "":
@@ -426,5 +430,35 @@ func TestRunOutLeaseReplacesNoRunningOne(t *testing.T) {
 	s.play(1, released, before, 0, 0)
 	if _, is := s.stored(inUse); !is {
 		t.Error("the lease in use has ended")
+	}
+}
+
+// A clock that is behind dates a new customer's lease. Kea replaces it by the partner's copy of the earlier customer's, which has a later stamp.
+func TestEndedLeaseGetsNoYoungerByAWrongClock(t *testing.T) {
+	s := newPairOfServers()
+	before, inUse := version{1, 1, 0}, version{2, 1, -75}
+	s.play(0, seen, before, 0, 0)
+	s.play(1, seen, before, 0, 0)
+	s.Now += 15_000
+	s.play(0, seen, inUse, -90, 0)
+	s.Now += 25_000
+	s.play(0, seen, before, -25, 0)
+	if _, is := s.stored(inUse); !is {
+		t.Error("the earlier customer is back")
+	}
+}
+
+// A server loses a renewal and a move in a power cut. It boots with its clock behind, when the stored lease is overdue.
+func TestWrongClockUndoesNoMoveOfAnOverdueLease(t *testing.T) {
+	s := newPairOfServers()
+	s.valid = 90
+	first, inUse := version{1, 1, -60}, version{1, 2, 0}
+	for _, v := range []version{first, {1, 1, -15}, inUse} {
+		s.play(0, seen, v, 0, 0)
+	}
+	s.Now += 100_000
+	s.play(0, reloaded, first, -90, 10)
+	if _, is := s.stored(inUse); !is {
+		t.Error("the lease has left its port")
 	}
 }
