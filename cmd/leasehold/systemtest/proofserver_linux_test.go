@@ -120,6 +120,14 @@ func (v *proofServer) configureKea(t testing.TB, s *proofSite) {
 	}
 }
 
+// slowDownCleanup makes Kea's cleanup take a second, as with a provider's leases. With a few leases it can be over before the agent gets a
+// processor. The agent then cannot rule out a second rotation, and the archive has a gap.
+func (v *proofServer) slowDownCleanup(t testing.TB) {
+	path := filepath.Join(v.dir, "cleanup")
+	errtest.Must(t, os.WriteFile(path, fmt.Appendf(nil, "#!/bin/sh\nsleep 1\nexec '%s' \"$@\"\n", leasetest.FindKea(t).Program("kea-lfc")), 0o700))
+	v.env = append(v.env, "KEA_LFC_EXECUTABLE="+path)
+}
+
 func (v *proofServer) configureDHCPD(t testing.TB, s *proofSite) {
 	used, free := s.subnets()
 	pair, peer := "", ""

@@ -30,6 +30,8 @@ type proofLab struct {
 	book  *leaseBook
 	asker *proofAsker
 	sites []*proofSite
+
+	slowCleanup bool // see proofServer.slowDownCleanup
 }
 
 type siteKind struct {
@@ -134,6 +136,9 @@ func (l *proofLab) site(name string, addresses int, lifetime time.Duration) *pro
 			v.configureDnsmasq(l.t, s)
 		default:
 			v.configureKea(l.t, s)
+			if l.slowCleanup {
+				v.slowDownCleanup(l.t)
+			}
 		}
 		input := []string{"--leases", v.leases}
 		if s.database != nil {

@@ -42,7 +42,7 @@ func TestWhoHadItWithRealServers(t *testing.T) {
 }
 
 func runWhoHad(t *testing.T, faults bool) {
-	w := startWhoHad(t, whoHadLifetime, 0, "kea", "keapair", "dhcpd", "kea6")
+	w := startWhoHad(t, whoHadLifetime, 0, !faults, "kea", "keapair", "dhcpd", "kea6")
 	span := clustertest.SoakFor(t, 140*time.Second)
 	for again := faults; again; again = span-time.Since(w.begin) > time.Minute {
 		w.suffer()
@@ -52,10 +52,11 @@ func runWhoHad(t *testing.T, faults bool) {
 }
 
 // startWhoHad starts the sites, the archive and the clients.
-func startWhoHad(t *testing.T, lifetime, rest time.Duration, kinds ...string) *whoHad {
+func startWhoHad(t *testing.T, lifetime, rest time.Duration, slowCleanup bool, kinds ...string) *whoHad {
 	t.Parallel()
 	w := &whoHad{proofHistory: newProofHistory(newProofLab(t)), records: map[string]clientRecord{}, stopClients: map[*proofSite]func(){},
 		file: filepath.Join(t.TempDir(), "history.db"), backup: filepath.Join(t.TempDir(), "backup")}
+	w.slowCleanup = slowCleanup
 	for _, kind := range kinds {
 		w.site(kind, whoHadPool, lifetime)
 	}

@@ -17,7 +17,7 @@ import (
 // about an address in use must get its holder, and all others a lead.
 func runWhoHadInMaintenance(t *testing.T) {
 	const lifetime = 2 * time.Minute
-	w := startWhoHad(t, lifetime, lifetime/2, "kea", "keapair", "dhcpdpair", "postgres", "kea6pair", "dnsmasq")
+	w := startWhoHad(t, lifetime, lifetime/2, false, "kea", "keapair", "dhcpdpair", "postgres", "kea6pair", "dnsmasq")
 	single, retired := w.sites[0], w.sites[5]
 	steps := []func(){
 		func() { w.pushStaticLease(single) },
