@@ -309,13 +309,14 @@ func (p *pair) noteClocks() {
 	}
 }
 
-// hasLostOnlyReport reports whether the server has lost the newest transaction of a lease, and no other server's agent has delivered it.
+// hasLostOnlyReport reports whether the server has lost the newest transaction or move of a lease, and no other server's agent has delivered it.
 func (s *server) hasLostOnlyReport(l *lease) bool {
 	hasReported := func(other *server) bool {
 		r := other.records[l.address]
 		return other.hasNewest(l) && r.written.Before(other.delivered) && r.port != 0 // dhcpd's partner cannot confirm a port
 	}
-	return l.inUse() && s.lost.After(l.renewed) && !s.hasNewest(l) && !s.pair.anyServer(hasReported)
+	hasLostMove := s.lost.After(l.moved) && s.records[l.address].renewed.Before(l.moved) && s.partner().delivered.Before(l.moved)
+	return l.inUse() && (s.lost.After(l.renewed) || hasLostMove) && !s.hasNewest(l) && !s.pair.anyServer(hasReported)
 }
 
 // agreesOn reports whether both servers have the newest transaction of a lease, and their agents have delivered it.

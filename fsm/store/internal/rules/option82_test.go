@@ -100,20 +100,25 @@ func TestTheNewestOption82WinsInAnyOrder(t *testing.T) {
 
 // A restored dhcpd sends old updates again. Its partner stores them over newer leases, and that one's agent keeps only their ends.
 func TestRestoredPartnerBringsBackNoFormerPort(t *testing.T) {
-	s, a, b := storetest.NewPair()
-	s.SetLevel(level.Max)
-	former, copied := infoReport(1, "a", s.Now), infoReport(1, "", s.Now-1000)
-	s.Send("x", b.Epoch, former)
-	s.Now += 120_000
-	s.Send("x", a.Epoch, infoReport(1, "b", s.Now))
-	s.Now += 10_000
-	b = storetest.Run(b.Agent, 10)
-	s.State("x", b, former)
-	copied.Binding.Valid += 121
-	s.Send("x", a.Epoch, copied)
-	s.Send("x", b.Epoch, former)
-	if got := lineOf(s); got != "b" {
-		t.Errorf("the lease is on line %q, want b", got)
+	for _, isCopyFirst := range []bool{false, true} {
+		s, a, b := storetest.NewPair()
+		s.SetLevel(level.Max)
+		former, copied := infoReport(1, "a", s.Now), infoReport(1, "", s.Now-1000)
+		s.Send("x", b.Epoch, former)
+		s.Now += 120_000
+		s.Send("x", a.Epoch, infoReport(1, "b", s.Now))
+		s.Now += 10_000
+		b = storetest.Run(b.Agent, 10)
+		copied.Binding.Valid += 121
+		if isCopyFirst {
+			s.Send("x", a.Epoch, copied)
+		}
+		s.State("x", b, former)
+		s.Send("x", a.Epoch, copied)
+		s.Send("x", b.Epoch, former)
+		if got := lineOf(s); got != "b" {
+			t.Errorf("copy first %v: the lease is on line %q, want b", isCopyFirst, got)
+		}
 	}
 }
 

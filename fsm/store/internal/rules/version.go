@@ -25,9 +25,9 @@ import (
 //	the report                                       the stored lease            wins
 //	is newer by stamp and age, or repeats it         any                         the report
 //	any                                              has ended                   see followsEnd
-//	still runs, and undoes no move by a wrong clock  has no holder, has run out  the report
+//	still runs                                       has no holder, has run out  the report
 //	is an earlier client's, and has run out          is of other data, and runs  the stored lease
-//	may be old data, and was seen to end             any                         the stored lease, whatever the clocks say
+//	may be old data, and was seen to end             any                         the stored lease, unless its client may have moved back
 //	is older by stamp and age                        any                         the stored lease, if mayComeFromRestore
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
 //	the same, with a newer stamp                     any                         the report
@@ -71,13 +71,13 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	mayBeOldData := isNoNews && (!continuesData || mayBeOldCopy || isRewrite)
 	mayBeAsYoung := !order.isEarlier() || (!isRepeated && wasListedWithoutAge(by, old))
 	followsUndated := !isRepeated && hasTrueStamp(e) && r.hasFutureStamp(old) && old.LastTransaction == record.ChangeTime(old.Change)
-	undoesMove := sameClient && hasEnded && mayBeOldData && hasTrueStamp(old) && order.lagsByStamp(record.AgeSlack) // it only seems to run
+	mayHaveMovedBack := sameClient && hasAge && !isEndedVersion && isUnseenAndLater(by, old, e)
 	switch {
-	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock && !undoesMove:
+	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock:
 		return true
 	case !sameClient && !continuesData && order.isEarlier() && e.Expiry() <= r.Clock && old.Expiry() > r.Clock:
 		return false
-	case mayBeOldData && hasEnded:
+	case mayBeOldData && hasEnded && !mayHaveMovedBack:
 		return false
 	case mayBeOldCopy && order.isOlder() && mayComeFromRestore(by, old, e, sameClient):
 		return false
@@ -129,16 +129,19 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 // mayComeFromRestore reports whether a restored partner may have written the older lease e over the stored one, as dhcpd does. Its copies have
 // no option 82.
 func mayComeFromRestore(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
-	mayBeCopy := !sameClient || (e.IPv4() && e.HasOlderOption82())
+	mayBeCopy := by.HasReloadedPartner()
+	if sameClient { // the copy may come before the partner's resync
+		mayBeCopy = e.IPv4() && e.HasOlderOption82()
+	}
 	wasDatedAhead := compareVersions(e, old).lagsByStamp(largestPairSkew) // then each lease looks older than the stored one
 	followsDeletion := old.Replaced && !by.IsStillListing()
-	return mayBeCopy && !wasDatedAhead && !followsDeletion && by.HasReloadedPartner()
+	return mayBeCopy && !wasDatedAhead && !followsDeletion
 }
 
 // lacksAge reports whether a listed lease is probably in the future of its agent's clock, as after a boot with a dead battery. Its age is then
 // negative, and is stored as 0. A lease that really is so new gets its age in the next resync.
 func (r *Rules) lacksAge(by *source.Reporter, e *record.Entry) bool {
-	return by.IsStillListing() && e.LastTransaction > r.Clock-record.HalfSecond
+	return by.IsStillListing() && e.LastTransaction >= r.Clock
 }
 
 // wasListedWithoutAge is lacksAge for a stored lease. Its transaction then has exactly the time at which it was stored.
@@ -149,6 +152,17 @@ func wasListedWithoutAge(by *source.Reporter, old *record.Entry) bool {
 // hasTrueStamp reports whether the stamp and the age of a lease give the same time by the cluster's clock.
 func hasTrueStamp(e *record.Entry) bool {
 	return isNear(binding.Time(e.Stamp)*1000, e.LastTransaction, record.AgeSlack)
+}
+
+// isReadBehind reports whether the age of a lease comes from a clock that is behind.
+func isReadBehind(e *record.Entry) bool {
+	return e.LastTransaction >= binding.Time(e.Stamp)*1000+record.AgeSlack
+}
+
+// isUnseenAndLater reports whether a clock that is behind dates the listed lease e after the stored one, in a time that an agent has missed.
+func isUnseenAndLater(by *source.Reporter, old, e *record.Entry) bool {
+	isLater := compareVersions(e, old).byAge > record.ExpiryRounding
+	return by.IsStillListing() && isReadBehind(e) && isLater && by.MayLackReportsBefore(e.LastTransaction)
 }
 
 // isWrittenAgain reports whether a change lies in the future of its own server, further than the partner's clock explains. A wrong clock has
@@ -258,7 +272,7 @@ func (r *Rules) isUnknownPast(old, e *record.Entry) bool {
 // findEarlierTime returns the stored time of the reported transaction e, if its lease was seen to end. A clock that is behind makes that
 // lease look younger than its successor old.
 func (r *Rules) findEarlierTime(duid []byte, e, old *record.Entry, sameClient bool) (at binding.Time, found bool) {
-	if isBehind := e.LastTransaction >= binding.Time(e.Stamp)*1000+record.AgeSlack; old.Ended() || !isBehind {
+	if old.Ended() || !isReadBehind(e) {
 		return 0, false
 	}
 	stamp, at, found := r.findEndOf(duid, e, old, sameClient, e.LastTransaction)
@@ -444,6 +458,8 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 	isOlder, isEarlier := order.byAge < 0, order.isEarlier()
 	switch {
 	case old.Source != e.Source || !by.IsOfPair():
+	case r.Level.KeepsNewer && order.byStamp > 0 && hasTrueStamp(e) && isReadBehind(old) && wasListedWithoutAge(by, old): // only e has a real time
+		extendToExpiry(e, old)
 	case !sameGrant(old, e): // as with dhcpd's copy of its partner's lease, which is a second longer
 		if isOlder && e.Expiry() < old.Expiry() {
 			e.LastTransaction += min(old.LastTransaction-e.LastTransaction, old.Expiry()-e.Expiry())
@@ -452,13 +468,20 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 			e.Valid = old.Valid
 		}
 		mayBeOlder := r.lacksAge(by, e) || (order.byStamp < 0 && order.byAge > record.ExpiryRounding)
-		if r.Level.KeepsNewer && mayBeOlder && e.Expiry() < old.Expiry() && old.Valid != binding.Infinity {
-			e.Valid = uint32((old.Expiry() - e.LastTransaction + 999) / 1000)
+		if r.Level.KeepsNewer && mayBeOlder {
+			extendToExpiry(e, old)
 		}
 	case r.Level.KeepsNewer && e.Stamp == old.Stamp && (r.lacksAge(by, e) || r.isWrittenAgain(by, e)): // an old lease would look newer than its successor
 		e.LastTransaction = old.LastTransaction
 	case isOlder || e.Stamp == old.Stamp && e.LastTransaction < old.LastTransaction+record.ExpiryRounding:
 		e.LastTransaction = old.LastTransaction
+	}
+}
+
+// extendToExpiry makes the lease e last at least as long as the stored one, unless that is infinite.
+func extendToExpiry(e, old *record.Entry) {
+	if e.Expiry() < old.Expiry() && old.Valid != binding.Infinity {
+		e.Valid = uint32((old.Expiry() - e.LastTransaction + 999) / 1000)
 	}
 }
 

@@ -448,17 +448,40 @@ func TestEndedLeaseGetsNoYoungerByAWrongClock(t *testing.T) {
 	}
 }
 
-// A server loses a renewal and a move in a power cut. It boots with its clock behind, when the stored lease is overdue.
-func TestWrongClockUndoesNoMoveOfAnOverdueLease(t *testing.T) {
-	s := newPairOfServers()
-	s.valid = 90
-	first, inUse := version{1, 1, -60}, version{1, 2, 0}
-	for _, v := range []version{first, {1, 1, -15}, inUse} {
-		s.play(0, seen, v, 0, 0)
+// Both servers boot with their clocks behind, and the client moves before the agents run.
+func TestMoveAfterABootWithClocksBehind(t *testing.T) {
+	for name, tc := range map[string]struct {
+		port  int
+		valid uint32
+		age   binding.Time
+	}{
+		"back":                     {1, 4000, 2000},
+		"back, when overdue":       {1, 30, 2000},
+		"on, just before the list": {3, 4000, 100},
+	} {
+		s, inUse := newPairOfServers(), version{1, tc.port, -560}
+		s.valid = tc.valid
+		for _, v := range []version{{1, 1, -10}, {1, 2, 0}} {
+			s.play(0, seen, v, 0, 0)
+			s.play(1, seen, v, 0, 0)
+		}
+		s.Now += 40_000 + tc.age
+		s.play(0, reloaded, inUse, -600, 10)
+		s.play(1, reloaded, inUse, -600, 11)
+		if _, is := s.stored(inUse); !is {
+			t.Errorf("%s: the client is at its former port", name)
+		}
 	}
-	s.Now += 100_000
-	s.play(0, reloaded, first, -90, 10)
-	if _, is := s.stored(inUse); !is {
-		t.Error("the lease has left its port")
+}
+
+// A lease that was listed without an age must not pass its time on, or later moves look older than it.
+func TestRenewalCorrectsALeaseWithoutAnAge(t *testing.T) {
+	s, moved := newPairOfServers(), version{1, 2, -10}
+	s.play(0, reloaded, version{1, 1, -160}, -86400, 10)
+	s.Now++
+	s.play(1, seen, version{1, 1, -40}, 0, 0)
+	s.play(0, seen, moved, 0, 0)
+	if _, is := s.stored(moved); !is {
+		t.Error("the client is at its former port")
 	}
 }
