@@ -488,7 +488,8 @@ func extendToExpiry(e, old *record.Entry) {
 // endWinsByOrder reports whether a server's end needs no comparison of times. That is so if it has reported the stored version before, or an
 // older one while no server has the stored one: Kea dates a deletion like the version that it had.
 func (r *Rules) endWinsByOrder(by *source.Reporter, old *record.Entry) bool {
-	if !r.Level.HeldVersions || old.Source != by.Number || by.IsStillListing() { // a resync repeats old ends
+	mayBeRepeated := by.IsStillListing() && !(r.Level.KeepsNewer && hasListedOlderVersion(by, old)) // a resync repeats old ends
+	if !r.Level.HeldVersions || old.Source != by.Number || mayBeRepeated {
 		return false
 	}
 	other, holds := r.findHolders(old, &record.Entry{Source: by.Number, Generation: by.Generation})
@@ -497,4 +498,17 @@ func (r *Rules) endWinsByOrder(by *source.Reporter, old *record.Entry) bool {
 	}
 	reporter := r.sources.RunningAgent(by.Number, by.Generation)
 	return reporter != nil && r.hasClaim(reporter, old)
+}
+
+// hasListedOlderVersion reports whether the reporter's running resync has had an older version of the stored lease. An end after that is news.
+func hasListedOlderVersion(by *source.Reporter, old *record.Entry) bool {
+	if by.Resync == nil || old.Generation == by.Generation { // an heir may have a claim without a report
+		return false
+	}
+	for x := range old.OtherClaims.All {
+		if x.Source == by.Number && x.Generation == by.Generation {
+			return x.Expiry() < old.Expiry()-record.ExpiryRounding
+		}
+	}
+	return false
 }

@@ -485,3 +485,30 @@ func TestRenewalCorrectsALeaseWithoutAnAge(t *testing.T) {
 		t.Error("the client is at its former port")
 	}
 }
+
+// Both servers are restored. A deletion in their resyncs is a release if it follows the restored lease. Otherwise the backup has had it.
+func TestDeletionDuringTheResyncAfterARestore(t *testing.T) {
+	for _, isListed := range []bool{true, false} {
+		s, renewed := newPairOfServers(), version{1, 1, 0}
+		s.play(0, seen, renewed, 0, 0)
+		s.play(1, seen, renewed, 0, 0)
+		restored := s.report(version{1, 1, -60}, 0)
+		for i, server := range servers {
+			s.runs[i] = storetest.Run(server.Agent, uint64(10+i))
+			s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", s.runs[i])
+			if isListed {
+				s.send(i, restored)
+			}
+		}
+		for i := range servers {
+			s.play(i, deleted, version{1, 1, -60}, 0, 0)
+		}
+		for _, run := range s.runs {
+			s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", run.Epoch, 0)
+		}
+		s.LookAfter(60_000, "a", "b")
+		if _, stays := s.stored(renewed); stays == isListed {
+			t.Errorf("listed before: %v; the lease stays: %v", isListed, stays)
+		}
+	}
+}
