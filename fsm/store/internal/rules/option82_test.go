@@ -159,3 +159,22 @@ func TestServerThatIsAlwaysAheadBringsBackNoFormerPort(t *testing.T) {
 		t.Errorf("the lease is on line %q, want b", got)
 	}
 }
+
+// While one agent is away, the other server is wiped, and a power cut brings back its lease of the customer before.
+func TestEarlierCustomerFollowsNoWipedLease(t *testing.T) {
+	s, a, b := storetest.NewPair()
+	s.SetLevel(level.Max)
+	before := infoReport(1, "a", s.Now)
+	s.Send("x", a.Epoch, before)
+	s.Send("x", b.Epoch, before)
+	s.Now += 50_000
+	inUse := infoReport(2, "b", s.Now)
+	s.Send("x", b.Epoch, inUse)
+	s.Now += 3000
+	s.Send("x", b.Epoch, s.EndOf(inUse, binding.Deleted))
+	s.Now += 15_000
+	s.State("x", storetest.Run(b.Agent, 10), before)
+	if lineOf(s) == "a" {
+		t.Error("the customer before is back")
+	}
+}

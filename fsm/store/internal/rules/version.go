@@ -53,7 +53,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	case order.isNewer() && hasPastStamp && hasAge, sameClient && isSameVersion(old, e), by.Overrides(old):
 		return true
 	case old.Ended():
-		return followsEnd(by, old, e, sameClient)
+		return followsEnd(by, old, e, sameClient) && (sameClient || !r.precedesDeletedLease(by, duid, old, e))
 	}
 	other, holds := r.findHolders(old, e)
 	isHeld := other.Source != 0
@@ -308,6 +308,16 @@ func (r *Rules) isAtFormerPort(duid []byte, end, e *record.Entry) bool {
 	}
 	_, _, hasMoved := r.findEndOf(duid, e, end, true, e.LastTransaction)
 	return hasMoved
+}
+
+// precedesDeletedLease reports whether the IPv4 lease e was seen to end before another client's, which an unheard partner may still have.
+func (r *Rules) precedesDeletedLease(by *source.Reporter, duid []byte, end, e *record.Entry) bool {
+	mayBeInUse := end.IPv4() && end.State == binding.Deleted && by.HasPartner() && by.MayLackReportsBefore(end.LastTransaction)
+	if !mayBeInUse || compareVersions(e, end).byStamp >= 0 {
+		return false
+	}
+	stamp, _, hasEnded := r.findEndOf(duid, e, end, false, e.LastTransaction)
+	return hasEnded && stamp == e.Stamp
 }
 
 // followsEnd reports whether the lease e replaces the stored end of its address. A server may undo its own end. That may be a restore,
