@@ -178,3 +178,18 @@ func TestEarlierCustomerFollowsNoWipedLease(t *testing.T) {
 		t.Error("the customer before is back")
 	}
 }
+
+// A lease that was listed without an age must not pass its time on, or later moves look older than it.
+func TestRenewalCorrectsALeaseWithoutAnAge(t *testing.T) {
+	s, a, b := storetest.NewPair()
+	s.SetLevel(level.Max)
+	undated := infoReport(1, "a", s.Now)
+	undated.Binding.Stamp -= 160
+	s.State("x", a, undated)
+	s.Now++
+	s.Send("x", b.Epoch, infoReport(1, "", s.Now-40_000))
+	s.Send("x", a.Epoch, infoReport(1, "b", s.Now-10_000))
+	if got := lineOf(s); got != "b" {
+		t.Errorf("the lease is on line %q, want b", got)
+	}
+}

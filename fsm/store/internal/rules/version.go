@@ -468,7 +468,8 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 	isOlder, isEarlier := order.byAge < 0, order.isEarlier()
 	switch {
 	case old.Source != e.Source || !by.IsOfPair():
-	case r.Level.KeepsNewer && order.byStamp > 0 && hasTrueStamp(e) && isReadBehind(old) && wasListedWithoutAge(by, old): // only e has a real time
+	case r.Level.KeepsNewer && e.IPv4() && order.byStamp > 0 && hasTrueStamp(e) && isReadBehind(old) && wasListedWithoutAge(by, old):
+		// Only e has a real time. The time of an IPv6 lease must not go back, because a router would ignore the change.
 		extendToExpiry(e, old)
 	case !sameGrant(old, e): // as with dhcpd's copy of its partner's lease, which is a second longer
 		if isOlder && e.Expiry() < old.Expiry() {

@@ -474,18 +474,6 @@ func TestMoveAfterABootWithClocksBehind(t *testing.T) {
 	}
 }
 
-// A lease that was listed without an age must not pass its time on, or later moves look older than it.
-func TestRenewalCorrectsALeaseWithoutAnAge(t *testing.T) {
-	s, moved := newPairOfServers(), version{1, 2, -10}
-	s.play(0, reloaded, version{1, 1, -160}, -86400, 10)
-	s.Now++
-	s.play(1, seen, version{1, 1, -40}, 0, 0)
-	s.play(0, seen, moved, 0, 0)
-	if _, is := s.stored(moved); !is {
-		t.Error("the client is at its former port")
-	}
-}
-
 // Both servers are restored. A deletion in their resyncs is a release if it follows the restored lease. Otherwise the backup has had it.
 func TestDeletionDuringTheResyncAfterARestore(t *testing.T) {
 	for _, isListed := range []bool{true, false} {
