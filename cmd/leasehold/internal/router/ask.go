@@ -8,10 +8,12 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -19,6 +21,7 @@ import (
 const (
 	nextServerDelay = 300 * time.Millisecond // how long to wait for a silent server before the next one is asked too
 	dataTimeout     = 30 * time.Second       // how long a server may stall within its answer; then the round is repeated
+	recheckInterval = 5 * time.Second        // how often a server that has failed is asked again, while another one stalls
 	maxEndRetention = 24 * time.Hour         // the longest time for which a cluster remembers ended leases
 )
 
@@ -147,6 +150,20 @@ func (s *service) askMissing(ctx context.Context, client requestor.Config, links
 // askLink sends a bulk query for the clients of one link. If since is not nil, it asks only for clients that have changed since that base time.
 // It calls found for each client, but only if the answer is complete.
 func (s *service) askLink(ctx context.Context, client requestor.Config, link netip.Prefix, since *uint32, found func(*requestor.Client)) error {
+	err := s.askServers(ctx, client, linkQuery(link, since), found)
+	if errors.Is(err, errServerIsBack) {
+		return s.askServers(ctx, client, linkQuery(link, since), found)
+	}
+	return err
+}
+
+// errServerIsBack ends a query that waits for a server, when another one would answer by now.
+var errServerIsBack = errors.New("a server that has failed answers again")
+
+// askServers is one attempt of askLink.
+func (s *service) askServers(ctx context.Context, client requestor.Config, query requestor.Query, found func(*requestor.Client)) error {
+	var rechecks sync.WaitGroup
+	defer rechecks.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	failed, report := map[string]bool{}, client.Report
@@ -156,11 +173,14 @@ func (s *service) askLink(ctx context.Context, client requestor.Config, link net
 		}
 		if notConfigured(a.Err) {
 			cancel(a.Err) // do not wait for the other servers: they are in the same cluster, and one may be silent
-		} else {
-			failed[a.Server] = true
+			return
+		}
+		failed[a.Server] = true
+		if !affectsOneLink(a.Err) && !errors.Is(a.Err, requestor.ErrSilent) { // a silent server still has the query
+			rechecks.Go(func() { cancel(awaitAnswer(ctx, a.Server, client, query)) })
 		}
 	}
-	err := requestor.QueryAny(ctx, s.servers, client, linkQuery(link, since), func(c *requestor.Client) error {
+	err := requestor.QueryAny(ctx, s.servers, client, query, func(c *requestor.Client) error {
 		found(c)
 		return nil
 	})
@@ -170,10 +190,30 @@ func (s *service) askLink(ctx context.Context, client requestor.Config, link net
 			break
 		}
 	}
-	if why := context.Cause(ctx); err != nil && notConfigured(why) {
+	if why := context.Cause(ctx); err != nil && (notConfigured(why) || errors.Is(why, errServerIsBack)) {
 		return why
 	}
 	return err
+}
+
+// awaitAnswer repeats a query at one server. It returns errServerIsBack after a complete answer, or the error of ctx.
+func awaitAnswer(ctx context.Context, server string, config requestor.Config, query requestor.Query) error {
+	config.Report = nil
+	for pause(ctx, recheckInterval); ctx.Err() == nil; pause(ctx, recheckInterval) {
+		if askServer(ctx, server, config, query, func(*requestor.Client) error { return nil }) == nil {
+			return errServerIsBack
+		}
+	}
+	return ctx.Err()
+}
+
+// askServer sends a query to the server of a requestor.Attempt.
+func askServer(ctx context.Context, server string, config requestor.Config, query requestor.Query, each func(*requestor.Client) error) error {
+	name, address, _ := strings.Cut(server, wording.NameAt)
+	if at, err := netip.ParseAddrPort(address); err == nil { // a name may stand for several nodes, and TLS needs the name
+		config.Lookup = func(context.Context, string) ([]netip.Addr, error) { return []netip.Addr{at.Addr()}, nil }
+	}
+	return requestor.QueryAny(ctx, []string{name}, config, query, each)
 }
 
 func linkQuery(link netip.Prefix, since *uint32) requestor.Query {

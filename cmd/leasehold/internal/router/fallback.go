@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/netip"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
-	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
@@ -67,12 +65,7 @@ func (f *fallback) read(server string, link netip.Prefix) bool {
 	if asked.Sub(last) < min(f.cfg.PollInterval, f.cfg.Grace/2) { // the node learns nothing new, and the grace time keeps the routes
 		return true
 	}
-	config := f.config
-	name, address, _ := strings.Cut(server, wording.NameAt)
-	if at, err := netip.ParseAddrPort(address); err == nil { // a name may stand for several nodes, and TLS needs the name
-		config.Lookup = func(context.Context, string) ([]netip.Addr, error) { return []netip.Addr{at.Addr()}, nil }
-	}
-	err := requestor.QueryAny(f.ctx, []string{name}, config, linkQuery(link, nil), func(c *requestor.Client) error {
+	err := askServer(f.ctx, server, f.config, linkQuery(link, nil), func(c *requestor.Client) error {
 		f.withTable(func(*table.Table) { apply(c) })
 		notify(f.tableChanged)
 		return f.ctx.Err()

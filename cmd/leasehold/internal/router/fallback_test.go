@@ -72,6 +72,17 @@ func TestRoutesComeFromAllLoneNodes(t *testing.T) {
 	}
 }
 
+func TestHangingServerDelaysNoServerThatIsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := loneNodeWith(1)
+		s.run(t, "", func(after func(time.Duration, int)) {
+			after(2*time.Second, 1)
+			s.with(func() { s.alone, s.away, s.ends[2] = false, false, time.Now().Add(time.Hour) })
+			after(recheckInterval+time.Second, 2)
+		}, "servers=[hangs, server]")
+	})
+}
+
 func TestOnceWithPartialAnswer(t *testing.T) {
 	for servers, want := range map[string]struct {
 		routes int
