@@ -25,7 +25,7 @@ import (
 //	the report                                       the stored lease            wins
 //	is newer by stamp and age, or repeats it         any                         the report
 //	any                                              has ended                   see followsEnd
-//	still runs                                       has no holder, has run out  the report
+//	still runs, and is no earlier client's           has no holder, has run out  the report
 //	is an earlier client's, and has run out          is of other data, and runs  the stored lease
 //	may be old data, and was seen to end             any                         the stored lease, unless its client may have moved back
 //	is older by stamp and age                        any                         the stored lease, if mayComeFromRestore
@@ -72,8 +72,9 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	mayBeAsYoung := !order.isEarlier() || (!isRepeated && wasListedWithoutAge(by, old))
 	followsUndated := !isRepeated && hasTrueStamp(e) && r.hasFutureStamp(old) && old.LastTransaction == record.ChangeTime(old.Change)
 	mayHaveMovedBack := sameClient && hasAge && !isEndedVersion && isUnseenAndLater(by, old, e)
+	isEarlierClient := !sameClient && hasEnded && order.isOlder()
 	switch {
-	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock:
+	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock && !isEarlierClient:
 		return true
 	case !sameClient && !continuesData && order.isEarlier() && e.Expiry() <= r.Clock && old.Expiry() > r.Clock:
 		return false

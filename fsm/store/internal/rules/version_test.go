@@ -500,3 +500,19 @@ func TestDeletionDuringTheResyncAfterARestore(t *testing.T) {
 		}
 	}
 }
+
+// A new customer's first lease is short. It is overdue while the restored server still lists the longer lease of the customer before.
+func TestRestoredCustomerReplacesNoOverdueLease(t *testing.T) {
+	s, before, inUse := newPairOfServers(), version{1, 1, -30}, version{2, 1, 0}
+	s.valid = 240
+	s.play(0, seen, before, 0, 0)
+	s.play(0, released, before, 0, 0)
+	s.valid = 120
+	s.play(0, seen, inUse, 0, 0)
+	s.Now += 130_000
+	s.valid = 240
+	s.play(0, reloaded, before, 0, 10)
+	if _, is := s.stored(inUse); !is {
+		t.Error("the customer before is back")
+	}
+}
