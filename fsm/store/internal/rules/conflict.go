@@ -91,8 +91,26 @@ func (r *Rules) ignoreLoser(by *source.Reporter, duid []byte, e *record.Entry, s
 	r.noteDispute(duid, e, stored.DUID, &stored.Entry)
 	r.sources.KeepClaimsAsContests(duid, e, nil)
 	if !stored.Entry.Ended() {
+		r.keepAsLost(by, duid, e, stored)
 		r.disown(by, stored)
 		r.noteLoser(stored, e, false)
+	}
+}
+
+// keepAsLost handles a lease that one server has deleted, if the other lists the ended lease e of an earlier client. That server was restored,
+// so its resync does not confirm a release.
+func (r *Rules) keepAsLost(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) {
+	old := &stored.Entry
+	if !r.Level.KeepsNewer || !old.Replaced || !by.IsStillListing() || !compareVersions(e, old).isOlder() {
+		return
+	}
+	owner := r.sources.RunningAgent(old.Source, old.Generation)
+	if owner == nil || owner != r.sources.RunningAgent(e.Source, e.Generation) {
+		return
+	}
+	if _, _, hasEnded := r.findEndOf(duid, e, old, false, e.LastTransaction); hasEnded && !old.IsInherited() {
+		old.Replaced = false
+		r.table.Edit(stored.Key(), func(x *record.Entry) { x.Replaced = false })
 	}
 }
 

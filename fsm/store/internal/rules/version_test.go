@@ -516,3 +516,19 @@ func TestRestoredCustomerReplacesNoOverdueLease(t *testing.T) {
 		t.Error("the customer before is back")
 	}
 }
+
+// One server is wiped. Then both are restored to the time of the customer before.
+func TestRestoreConfirmsNoDeletion(t *testing.T) {
+	s, before, inUse := newPairOfServers(), version{1, 1, -60}, version{2, 1, -10}
+	for _, v := range []version{before, inUse} {
+		s.play(0, seen, v, 0, 0)
+		s.play(1, seen, v, 0, 0)
+	}
+	s.play(0, deleted, inUse, 0, 0)
+	s.play(0, reloaded, before, 0, 10)
+	s.play(1, reloaded, before, 0, 11)
+	s.LookAfter(5000, "a", "b")
+	if _, is := s.stored(inUse); !is {
+		t.Error("the lease in use has ended")
+	}
+}
