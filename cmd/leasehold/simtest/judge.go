@@ -198,6 +198,7 @@ func (w *world) judgeCompleteLease(a *answer, l *lease) {
 		if d = ifMissing; a.pair.promisesDoubt(l, a.asked) {
 			w.convict("no doubt", "%v lacks %v, although the cluster has noticed the loss", a, l)
 		}
+		l.denied = a.asked
 	}
 	w.compare(a.String(), a.pair, l, a.leases, d)
 }
