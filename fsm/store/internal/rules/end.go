@@ -168,7 +168,7 @@ func (r *Rules) endIfDue(key record.EntryKey) bool {
 	case dueDeleted:
 		return r.endPresumed(key)
 	case dueExpired:
-		return r.endExpired(key)
+		return !r.extendToClaim(key, old) && r.endExpired(key)
 	case dueSuperseded:
 		return r.endSuperseded(key)
 	}

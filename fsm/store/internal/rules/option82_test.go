@@ -193,3 +193,17 @@ func TestRenewalCorrectsALeaseWithoutAnAge(t *testing.T) {
 		t.Errorf("the lease is on line %q, want b", got)
 	}
 }
+
+// A clock has dated a short first lease ahead. So its renewal looks older, although both servers have only that.
+func TestLeaseLastsAsLongAsItsServersSay(t *testing.T) {
+	s, a, b := storetest.NewPair()
+	s.SetLevel(level.Max)
+	first, renewed, copied := infoReport(1, "a", s.Now), infoReport(1, "a", s.Now-55_000), infoReport(1, "", s.Now-56_000)
+	first.Binding.Valid, renewed.Binding.Valid, copied.Binding.Valid = 120, 240, 241
+	s.Send("x", a.Epoch, renewed)
+	s.Send("x", b.Epoch, first, copied)
+	s.LookAfter(150_000, a.Agent, b.Agent)
+	s.WantLeases(t, "the first lease has run out", 1)
+	s.LookAfter(45_000, a.Agent, b.Agent)
+	s.WantLeases(t, "the renewal has run out", 0)
+}
