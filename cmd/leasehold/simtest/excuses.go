@@ -302,12 +302,20 @@ func (p *pair) noteClocks() {
 			if s.computer.clockOffset() < 0 && (!l.givenUp.IsZero() || s.hasLostOnlyReport(l)) { // older data looks new by this clock
 				p.skewed[address] = true
 			}
-			if p.skewed[address] && stampError == 0 && l.inUse() && p.agreesOn(l) {
+			if p.skewed[address] && stampError == 0 && l.inUse() && p.agreesOn(l) && !p.mayLookRenewed(l) {
 				delete(p.skewed, address)
 				l.skewEnded = time.Now()
 			}
 		}
 	}
+}
+
+// mayLookRenewed reports whether an earlier lease is dated after l, and an agent has delivered it only when that date looked true. It is then
+// the same as a new transaction, and only the next renewal corrects it (docs/failures.md, Wrong clocks).
+func (p *pair) mayLookRenewed(l *lease) bool {
+	const pairSkew = time.Minute // the clocks of a working pair may differ so much
+	stamp := p.wrongStamps[l.address]
+	return stamp.After(l.renewed) && p.anyServer(func(s *server) bool { return s.resumed.After(l.renewed) && stamp.Before(s.resumed.Add(pairSkew)) })
 }
 
 // hasLostOnlyReport reports whether the server has lost the newest transaction or move of a lease, and no other server's agent has delivered it.

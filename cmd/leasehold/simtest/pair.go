@@ -30,16 +30,18 @@ type pair struct {
 	wanted      []*lease  // released leases whose addresses new customers ask for in the next second
 	byClient    map[int]*lease
 
-	skewed       map[netip.Addr]bool // the addresses with a transaction that a wrong clock has dated: see noteClocks
-	lossReported time.Time           // when the cluster last had to learn that a server may have lost leases
-	met          time.Time           // when the servers last exchanged leases
-	lossNoticed  time.Time           // when the cluster last said so
-	overhang     time.Duration       // the most by which a dhcpd's lease may have looked longer than the lifetime: see longestLease
-	lostUntil    binding.Time        // until when it is then in doubt
+	skewed       map[netip.Addr]bool      // the addresses with a transaction that a wrong clock has dated: see noteClocks
+	wrongStamps  map[netip.Addr]time.Time // the latest date that a wrong clock has given to a lease of the address
+	lossReported time.Time                // when the cluster last had to learn that a server may have lost leases
+	met          time.Time                // when the servers last exchanged leases
+	lossNoticed  time.Time                // when the cluster last said so
+	overhang     time.Duration            // the most by which a dhcpd's lease may have looked longer than the lifetime: see longestLease
+	lostUntil    binding.Time             // until when it is then in doubt
 }
 
 func newPair(w *world, source string) *pair {
-	p := &pair{world: w, source: source, ipv4: source == "ipv4", proven: w.began, byClient: map[int]*lease{}, skewed: map[netip.Addr]bool{}}
+	p := &pair{world: w, source: source, ipv4: source == "ipv4", proven: w.began, byClient: map[int]*lease{}, skewed: map[netip.Addr]bool{},
+		wrongStamps: map[netip.Addr]time.Time{}}
 	p.dhcpd = p.ipv4 && w.settings.ipv4 == "dhcpd"
 	p.dnsmasq = p.ipv4 && w.settings.ipv4 == "dnsmasq"
 	p.servers = make([]*server, w.settings.servers)
@@ -363,6 +365,9 @@ func (p *pair) serverFor(l *lease) *server {
 func (s *server) commit(r record) {
 	if s.computer.clockOffset() != 0 {
 		s.pair.skewed[r.lease.address] = true
+		if stamp := time.Unix(r.stamp, 0); stamp.After(s.pair.wrongStamps[r.lease.address]) {
+			s.pair.wrongStamps[r.lease.address] = stamp
+		}
 	}
 	if r.ended == 0 {
 		r.lease.unseenLoss = s.state >= alone && s.delivered.Sub(s.stateSince) < askPause
