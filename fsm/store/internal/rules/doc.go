@@ -4,6 +4,7 @@
 //	time passes            tick.go, then overdue.go, patrol.go and sweep.go
 //	resyncs, operators     resync.go and replace.go
 //	several servers        claim.go; dispute.go records for operators where they disagree
+//	servers of one source  version.go, with version_holders.go, version_times.go and version_ends.go
 //	links                  link_assign.go and link_change.go
 //	a lease ends           end.go, and nowhere else
 //	readers of events      events.go

@@ -154,7 +154,8 @@ func (r *Rules) judgeDue(place uint64, duid []byte, e *record.Entry) dueLease {
 	return dueOverdue
 }
 
-// endIfDue ends a lease that is due, or sets when it is checked again, as judgeDue decides. It returns true if it has ended the lease.
+// endIfDue ends a lease that is due, or sets when it is checked again, as judgeDue and extendToClaim decide.
+// It returns true if it has ended the lease.
 func (r *Rules) endIfDue(key record.EntryKey) bool {
 	old, found := r.table.Get(key)
 	if !found || old.Ended() {

@@ -1,0 +1,118 @@
+package rules
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+)
+
+// This file orders the versions of a lease against its ends, within one source.
+
+// findEarlierTime returns the stored time of the reported transaction e, if its lease was seen to end. A clock that is behind makes that
+// lease look younger than its successor old.
+func (r *Rules) findEarlierTime(duid []byte, e, old *record.Entry, sameClient bool) (at binding.Time, found bool) {
+	if old.Ended() || !isReadBehind(e) {
+		return 0, false
+	}
+	stamp, at, found := r.findEndOf(duid, e, old, sameClient, e.LastTransaction)
+	return at, found && stamp == e.Stamp && at < e.LastTransaction
+}
+
+// findEndOf returns the stamp and time of the stored end of the reported lease e, or of a renewal of it. old is the newest entry of its address.
+// began is the best guess at the time of e's transaction.
+func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool, began binding.Time) (stamp uint32, at binding.Time, found bool) {
+	if sameClient && bytes.Equal(e.Chain, old.Chain) { // the client is there, or has returned
+		return 0, 0, false
+	}
+	address, records := e.Address(), 0
+	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
+		for end := range rec.All {
+			isEnd := end.State() != binding.Active && end.Holds(&address)
+			isNoOlder := int32(end.Stamp()-e.Stamp) >= 0 || end.LastTransaction() >= began
+			if isEnd && isNoOlder && bytes.Equal(rec.Chain(end), e.Chain) {
+				stamp, at, found = end.Stamp(), end.LastTransaction(), true
+			}
+		}
+		records++
+		return !found && records < lookupCost // a client may have thousands of leases
+	})
+	return stamp, at, found
+}
+
+// isAtFormerPort reports whether e is a late copy of a lease whose client has moved since, before the stored end. Such a copy must not outlive a
+// deletion, as other copies do.
+func (r *Rules) isAtFormerPort(duid []byte, end, e *record.Entry) bool {
+	if !r.Level.KeepsNewer || !end.Ended() || end.Source != e.Source || !sameIA(end, e) || !compareVersions(e, end).isOlder() {
+		return false
+	}
+	_, _, hasMoved := r.findEndOf(duid, e, end, true, e.LastTransaction)
+	return hasMoved
+}
+
+// precedesDeletedLease reports whether the IPv4 lease e was seen to end before another client's, which an unheard partner may still have.
+func (r *Rules) precedesDeletedLease(by *source.Reporter, duid []byte, end, e *record.Entry) bool {
+	mayBeInUse := end.IPv4() && end.State == binding.Deleted && by.HasPartner() && by.MayLackReportsBefore(end.LastTransaction)
+	if !mayBeInUse || compareVersions(e, end).byStamp >= 0 {
+		return false
+	}
+	stamp, _, hasEnded := r.findEndOf(duid, e, end, false, e.LastTransaction)
+	return hasEnded && stamp == e.Stamp
+}
+
+// followsEnd reports whether the lease e replaces the stored end of its address. A server may undo its own end. That may be a restore,
+// but a client that returns within a second, or by a clock that is behind, looks the same.
+func followsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool) bool {
+	order := compareVersions(e, end)
+	switch {
+	case order.byStamp > 0:
+		return true
+	case !sameClient && order.byAge > 0: // a clock that is behind may have dated it, and a stale lease costs less than a lost route
+		return true
+	case order.byStamp == 0 && !order.isEarlier() && !end.Inferred && by.IsEndOfOwnAgent(end): // it has ended within its first second
+		return true
+	}
+	return leaseFollowsEnd(by, end, e, sameClient)
+}
+
+// leaseFollowsEnd reports whether the lease e, whose stamp is no newer than that of the ended lease, replaces the stored end.
+func leaseFollowsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool) bool {
+	switch {
+	case !by.IsOfOtherServer(end) || end.State == binding.Swept || by.HasPartner() && (end.Inferred || by.IsEndOfOwnAgent(end)):
+		return true
+	case e.Stamp == end.Stamp: // of the same client, it is the ended lease. No server has reported an inferred deletion of that
+		return !sameClient || end.Inferred && end.State == binding.Deleted
+	case by.IsEndOfOtherAgent(end):
+		return e.LastTransaction > end.LastTransaction && !by.IsStillListing()
+	}
+	return e.LastTransaction > end.LastTransaction || !sameClient // this may be the server of the end, which now has another lease
+}
+
+// endWinsByOrder reports whether a server's end needs no comparison of times. That is so if it has reported the stored version before, or an
+// older one while no server has the stored one: Kea dates a deletion like the version that it had.
+func (r *Rules) endWinsByOrder(by *source.Reporter, old *record.Entry) bool {
+	mayBeRepeated := by.IsStillListing() && !(r.Level.KeepsNewer && hasListedOlderVersion(by, old)) // a resync repeats old ends
+	if !r.Level.HeldVersions || old.Source != by.Number || mayBeRepeated {
+		return false
+	}
+	other, holds := r.findHolders(old, &record.Entry{Source: by.Number, Generation: by.Generation})
+	if holds || other.Source != 0 || !r.Level.KeepsNewer {
+		return holds
+	}
+	reporter := r.sources.RunningAgent(by.Number, by.Generation)
+	return reporter != nil && r.hasClaim(reporter, old)
+}
+
+// hasListedOlderVersion reports whether the reporter's running resync has had an older version of the stored lease. An end after that is news.
+func hasListedOlderVersion(by *source.Reporter, old *record.Entry) bool {
+	if by.Resync == nil || old.Generation == by.Generation { // an heir may have a claim without a report
+		return false
+	}
+	for x := range old.OtherClaims.All {
+		if x.Source == by.Number && x.Generation == by.Generation {
+			return x.Expiry() < old.Expiry()-record.ExpiryRounding
+		}
+	}
+	return false
+}
