@@ -104,22 +104,36 @@ func (s failoverStates) getsUpdates() bool {
 	return false
 }
 
-// normalSince returns when dhcpd entered the state normal, rounded up. dhcpd must have heard its partner at that time. With several pairs it returns the
-// earliest time. It returns the zero time if a pair is in another state, or if the clock was set back since. offset is that of host.Host.
-func (s failoverStates) normalSince(now time.Time, offset time.Duration) time.Time {
+// normalSince returns when dhcpd entered the state normal, in seconds since 1970. With several pairs it returns the earliest time. It returns 0
+// if a pair is in another state.
+func (s failoverStates) normalSince() int64 {
 	since := never
 	for _, state := range s {
 		if since = min(since, state.since); state.my != "normal" {
-			return time.Time{}
+			return 0
 		}
 	}
-	if since == 0 || since > now.Add(offset).Unix() {
+	return since
+}
+
+// contact says when dhcpd entered the state normal.
+type contact struct {
+	second int64     // as in the lease file
+	read   time.Time // when the agent had first read that
+}
+
+// findContact returns the latest time at which dhcpd can have entered the state normal. It must have heard its partner then. A return in the
+// second of a maintenance must end that, unless the agent has read it before. It returns the zero time if a pair is in another state, or if the
+// clock was set back since.
+func (f *follower) findContact(now time.Time) time.Time {
+	second, offset := f.parser.pairs.normalSince(), f.source.config.Host.Offset()
+	if second == 0 || second > now.Add(offset).Unix() {
 		return time.Time{}
 	}
-	if latest := time.Unix(since+1, 0).Add(-offset); latest.Before(now) { // a return in the second of a maintenance must end that
-		return latest
+	if second != f.contact.second {
+		f.contact = contact{second, time.Now()}
 	}
-	return now
+	return slices.MinFunc([]time.Time{time.Unix(second+1, 0).Add(-offset), f.contact.read, now}, time.Time.Compare)
 }
 
 var errCutOff = errors.New("its partner may give leases that this server does not get, so this agent alone cannot tell which addresses are free")

@@ -1,10 +1,13 @@
 package iscdhcp
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/internal/test/errtest"
@@ -36,6 +39,19 @@ func TestOnlyAWorkingPairSharesByUpdates(t *testing.T) {
 			t.Errorf("%s: %+v", state, p)
 		}
 	}
+}
+
+// The lease file has whole seconds. A contact that grew later would end a maintenance that began after it.
+func TestContactIsNoLaterThanItsFirstRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := fmt.Sprintf("failover peer \"pair\" state {\n my state normal at epoch %d;\n partner state normal;\n}\n", time.Now().Unix())
+		f := follow4(t, head+state, writeConfig(t, `failover peer "pair" { primary; }`+subnet4), time.Now())
+		first := f.prove("").Contact
+		<-time.After(2 * time.Second)
+		if later := f.prove("").Contact; first.IsZero() || !later.Equal(first) {
+			t.Errorf("the contact was at %v, and then at %v", first, later)
+		}
+	})
 }
 
 // TestDeletionIsNoRelease has the blocks that dhcpd 4.4 writes for a release, and twice when omshell sets state or ends.

@@ -46,6 +46,7 @@ type follower struct {
 	leftOut      look.LeftOut      // the leases of the records that cannot be read
 	refusal      error             // the error of the latest record that could not be read
 	partnerState ingestv1.Partner  // whether dhcpd has its failover partner's leases, as last returned by the method partner
+	contact      contact           // see findContact
 
 	config       configuration
 	hosts        addedHosts

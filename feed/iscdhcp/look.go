@@ -23,8 +23,10 @@ func (f *follower) prove(ctx context.Context, began time.Time, err error) feed.P
 	}
 	p := feed.Proof{Began: began, Partner: f.partnerState}
 	if p.Partner == ingestv1.Partner_PARTNER_SHARED {
-		p.ByUpdates, p.Contact = f.parser.pairs.getsUpdates(), f.parser.pairs.normalSince(began, f.source.config.Host.Offset())
+		p.ByUpdates, p.Contact = f.parser.pairs.getsUpdates(), f.findContact(began)
 		p.PartnerDown = !p.ByUpdates
+	} else {
+		f.contact = contact{}
 	}
 	if f.leftOut.Any() {
 		p.LeftOut = f.leftOut.Prefixes(f.dhcpdTime())
