@@ -176,7 +176,7 @@ func (o versionOrder) lagsByStamp(slack binding.Time) bool {
 //	is any other later lease          if the stored lease has run out
 //	has a newer stamp, which is true  if a server has deleted the stored lease, or it was listed without an age: it only looks new
 //	is earlier, with a newer stamp    if a server has deleted the stored lease: cluster time may have missed an outage of all nodes
-//	the same, with a past stamp       if the stored stamp is true, and the report is news: its server may have booted with its clock ahead
+//	the same, and is news             if the stored stamp is true, and trustsStamp
 //	is earlier, at another server     as if it were listed: its agent may have held it back
 //	is any other change               always: it has just happened, and a clock is wrong
 //	is only listed                    if the holder is only a second agent of the same database
@@ -198,7 +198,7 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return true
 	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && old.Replaced:
 		return true
-	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && hasTrueStamp(old) && r.isUnknownPast(old, e) && (holds || exceedsPairSkew(e)):
+	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && hasTrueStamp(old) && isUnclaimed(old, e) && r.trustsStamp(e, holds):
 		return true
 	case r.Level.KeepsNewer && !holds && order.isEarlier():
 	case !by.IsStillListing():

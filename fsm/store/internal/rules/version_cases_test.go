@@ -109,6 +109,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"a server boots behind, and gives a released address away before its agent has listed it", pair,
 			[][]report{at(b, seen, old, 0), at(b, released, old, 0), at(a, reloaded, version{2, 1, -598}, -600)}, other},
 		{"a server that was cut off has a move, and boots with its clock ahead", pair, [][]report{at(a, seen, old, 0), at(b, reloaded, moved, 90)}, moved},
+		{"cluster time has missed an outage, in which the address has changed hands", pair,
+			[][]report{both(seen, old, 0), at(a, reloaded, version{2, 1, 20}, 100)}, other},
 		{"a server whose clock is always ahead misses a move, and lists the lease again", pair,
 			[][]report{at(b, seen, version{1, 1, -2}, 40), at(a, seen, moved, 0), at(b, reloaded, version{1, 1, -2}, 40)}, moved},
 		{"the same, if its agent was away before", pair, [][]report{at(a, seen, moved, 0), at(b, reloaded, version{1, 1, -2}, 40)}, moved},

@@ -57,14 +57,22 @@ func exceedsPairSkew(e *record.Entry) bool {
 	return binding.Time(e.Stamp)*1000 > e.LastTransaction+largestPairSkew
 }
 
-// isUnknownPast reports whether the report e has a stamp in the past, and no server has claimed the stored lease with its expiry.
-func (r *Rules) isUnknownPast(old, e *record.Entry) bool {
+// trustsStamp reports whether the stamp of a report counts, although its age says that it is earlier than the stored lease. holds says whether
+// its server has held that lease. A past stamp may be of a server that has booted with its clock ahead. A future one may be right if cluster time
+// has missed an outage of all nodes.
+func (r *Rules) trustsStamp(e *record.Entry, holds bool) bool {
+	isPast := int32(e.Stamp-uint32(r.Clock/1000)) <= 0
+	return holds || (isPast && exceedsPairSkew(e))
+}
+
+// isUnclaimed reports whether no server has claimed the stored lease with the expiry of the report e.
+func isUnclaimed(old, e *record.Entry) bool {
 	for x := range old.Claims {
 		if isNear(x.Expiry(), e.Expiry(), record.AgeSlack) {
 			return false
 		}
 	}
-	return int32(e.Stamp-uint32(r.Clock/1000)) <= 0
+	return true
 }
 
 // keepLaterExpiry gives the report e, which has won, the time of the stored lease, unless e is clearly later. Of two copies the later expiry
