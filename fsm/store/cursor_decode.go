@@ -74,7 +74,7 @@ func (c *Cursor) unpack(r record.Record, out *binding.Client) (matched bool) {
 		if p.IPv4() {
 			e.Prefix, e.Preferred = netip.PrefixFrom(netip.AddrFrom4([4]byte(p[record.EntryHead:])), record.IPv4Bits), e.Valid
 			if p.HasOtherClaims() && c.st.sources.Level.ClaimsPerServer {
-				e.OtherExpiry = r.OtherExpiry(p)
+				c.readClaims(r, p, e)
 			}
 		} else {
 			e.Prefix = netip.PrefixFrom(netip.AddrFrom16(p.Octets()), int(p.Bits()))
@@ -92,6 +92,18 @@ func (c *Cursor) unpack(r record.Record, out *binding.Client) (matched bool) {
 		}
 	}
 	return matched
+}
+
+// readClaims sets what the claims of other servers mean for the IPv4 entry e. A tick stores the claimed lifetime only after the lease has run
+// out, and answers must not lack the lease until then.
+func (c *Cursor) readClaims(r record.Record, p record.Packed, e *binding.Entry) {
+	sources := &c.st.sources
+	e.OtherExpiry = r.OtherExpiry(p)
+	if e.OtherExpiry != 0 && sources.Level.KeepsNewer && e.State == binding.Active && p.Expiry() < sources.Clock+record.AgeSlack {
+		stored := r.Unpack(p)
+		e.Valid = sources.At(stored.Source).ClaimedLifetime(&stored, sources.Clock)
+		e.Preferred = e.Valid
+	}
 }
 
 // matches reports whether the query asks for this entry.

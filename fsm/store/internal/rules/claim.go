@@ -7,7 +7,6 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
-	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // No server speaks for another: an operator's command, or a late request from its partner, deletes a lease at one server only. So each server
@@ -197,26 +196,20 @@ func (r *Rules) outlivesEnd(stored *table.Stored, duid []byte, e *record.Entry) 
 	return r.sources.FindEnder(end, a) != nil
 }
 
-// extendToClaim keeps an IPv4 lease that has run out, if a server of a working pair has a version that lasts longer. A wrong clock may
-// have made that one look older. A server that is apart has more likely missed a shorter renewal. It reports whether the lease stays.
+// extendToClaim gives an IPv4 lease that has run out its Source.ClaimedLifetime. It reports whether the lease stays.
 func (r *Rules) extendToClaim(key record.EntryKey, old record.Entry) bool {
 	if !r.Level.KeepsNewer || !old.IPv4() {
 		return false
 	}
-	for x := range old.OtherClaims.All {
-		a := r.sources.Claimant(&x, &old, nil)
-		if x.Source != old.Source || x.Expiry() <= r.Clock+record.AgeSlack || a == nil || a.Partner == proof.Apart {
-			continue
-		}
-		e := old
-		e.EndReprieve()
-		e.Valid = uint32(min((x.Expiry()-e.LastTransaction)/1000, binding.Time(binding.Infinity-1)))
-		e.Change = r.table.NextChange(key.Place, r.Clock)
-		r.emitChange(nil, key.Place, key.DUID, &old, &e)
-		r.replaceVersion(key.Place, key.DUID, old, &e)
-		return true
+	e := old
+	if e.Valid = r.sources.At(e.Source).ClaimedLifetime(&old, r.Clock); e.Valid == old.Valid {
+		return false
 	}
-	return false
+	e.EndReprieve()
+	e.Change = r.table.NextChange(key.Place, r.Clock)
+	r.emitChange(nil, key.Place, key.DUID, &old, &e)
+	r.replaceVersion(key.Place, key.DUID, old, &e)
+	return true
 }
 
 // changeOwner transfers a stored lease to the server that has the claim x. The last argument is the new value of Entry.Replaced.

@@ -158,7 +158,7 @@ func (r *Rules) judgeDue(place uint64, duid []byte, e *record.Entry) dueLease {
 // It returns true if it has ended the lease.
 func (r *Rules) endIfDue(key record.EntryKey) bool {
 	old, found := r.table.Get(key)
-	if !found || old.Ended() {
+	if !found || old.Ended() || r.extendToClaim(key, old) {
 		return false
 	}
 	switch r.judgeDue(key.Place, key.DUID, &old) {
@@ -169,7 +169,7 @@ func (r *Rules) endIfDue(key record.EntryKey) bool {
 	case dueDeleted:
 		return r.endPresumed(key)
 	case dueExpired:
-		return !r.extendToClaim(key, old) && r.endExpired(key)
+		return r.endExpired(key)
 	case dueSuperseded:
 		return r.endSuperseded(key)
 	}

@@ -202,7 +202,15 @@ func TestLeaseLastsAsLongAsItsServersSay(t *testing.T) {
 	first.Binding.Valid, renewed.Binding.Valid, copied.Binding.Valid = 120, 240, 241
 	s.Send("x", a.Epoch, renewed)
 	s.Send("x", b.Epoch, first, copied)
-	s.LookAfter(150_000, a.Agent, b.Agent)
+	for range 150 {
+		s.LookAfter(1000, a.Agent, b.Agent)
+		v, c := s.View(), binding.Client{}
+		found := v.Select(binding.Query{Family: binding.IPv4, By: binding.ByRemoteID, Value: []byte("a")}).Next(&c)
+		v.Release()
+		if !found || binding.Remaining(c.Entries[0].Valid, c.Entries[0].LastTransaction, s.Now+1500) == 0 {
+			t.Fatalf("after %d ms, readers lose the lease before the next tick", s.Now-first.Binding.LastTransaction)
+		}
+	}
 	s.WantLeases(t, "the first lease has run out", 1)
 	s.LookAfter(45_000, a.Agent, b.Agent)
 	s.WantLeases(t, "the renewal has run out", 0)

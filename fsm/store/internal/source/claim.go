@@ -20,8 +20,8 @@ func (s *Set) AgentOf(e *record.Entry) string {
 }
 
 // singleAgentOf returns the agent that sent the leases of a generation. It returns "" if the agent is unknown, or there may be several.
-func (s *Set) singleAgentOf(source uint16, gen uint8) string {
-	if of := s.At(source).resyncOf(gen); of != nil && !of.All && of.Agent != severalAgents {
+func (src *Source) singleAgentOf(gen uint8) string {
+	if of := src.resyncOf(gen); of != nil && !of.All && of.Agent != severalAgents {
 		return of.Agent
 	}
 	return ""
@@ -33,7 +33,11 @@ func (s *Set) RunningAgent(source uint16, gen uint8) *Agent {
 	if !s.Level.ClaimsPerServer {
 		return nil
 	}
-	if a := s.At(source).Proof.agent(s.singleAgentOf(source, gen)); a != nil && a.Runs && a.Agent != "" {
+	return s.At(source).runningAgent(gen)
+}
+
+func (src *Source) runningAgent(gen uint8) *Agent {
+	if a := src.Proof.agent(src.singleAgentOf(gen)); a != nil && a.Runs && a.Agent != "" {
 		return a
 	}
 	return nil
@@ -47,14 +51,37 @@ func (s *Set) IsOtherServer(x *record.Claim, e *record.Entry) bool {
 	case x.Source != e.Source:
 		return true
 	}
-	agent := s.singleAgentOf(x.Source, x.Generation)
-	return agent != "" && agent != s.singleAgentOf(e.Source, e.Generation)
+	agent := s.At(x.Source).singleAgentOf(x.Generation)
+	return agent != "" && agent != s.At(e.Source).singleAgentOf(e.Generation)
 }
 
 // HasDropped reports whether the server with the claim x has since made a resync without the lease e.
 func (s *Set) HasDropped(x *record.Claim, e *record.Entry) bool {
-	src := s.At(x.Source)
-	return src.Lacks(x.Generation) || src.Sweeping && src.sweepEnds(x.Generation, e.Stamp, e.Valid)
+	return s.At(x.Source).hasDropped(x.Generation, e)
+}
+
+func (src *Source) hasDropped(gen uint8, e *record.Entry) bool {
+	return src.Lacks(gen) || src.Sweeping && src.sweepEnds(gen, e.Stamp, e.Valid)
+}
+
+// hasWithdrawn is hasDropped, unless only the server's clock may have ended the lease.
+func (src *Source) hasWithdrawn(gen uint8, e *record.Entry) bool {
+	return src.hasDropped(gen, e) && !src.LostByClock(gen, e.Stamp, e.Valid)
+}
+
+// ClaimedLifetime returns the valid lifetime in seconds of this source's lease e, which runs out at about the time now. It is longer than
+// e.Valid if a server of a working pair has a version that lasts longer: a wrong clock may have made that one look older. A server that is apart
+// has more likely missed a shorter renewal.
+func (src *Source) ClaimedLifetime(e *record.Entry, now binding.Time) uint32 {
+	for x := range e.OtherClaims.All {
+		if x.Source != e.Source || x.Expiry() <= max(now, e.Expiry()+record.AgeSlack) || src.hasWithdrawn(x.Generation, e) {
+			continue
+		}
+		if a := src.runningAgent(x.Generation); a != nil && !a.InMaintenance() && a.Partner != proof.Apart {
+			return uint32(min((x.Expiry()-e.LastTransaction)/1000, binding.Time(binding.Infinity-1)))
+		}
+	}
+	return e.Valid
 }
 
 // Claimant returns the agent with the claim x, if its server counts and still has the lease e. It returns nil if that agent reads the same
@@ -64,7 +91,7 @@ func (s *Set) Claimant(x *record.Claim, e *record.Entry, except *Agent) *Agent {
 	if a == nil || a.InMaintenance() || a.ReadsDataOf(except) {
 		return nil
 	}
-	if s.HasDropped(x, e) && !s.At(x.Source).LostByClock(x.Generation, e.Stamp, e.Valid) {
+	if s.At(x.Source).hasWithdrawn(x.Generation, e) {
 		return nil
 	}
 	if x.Expiry() <= s.Clock && (e.IPv4() || x.Expiry() <= a.Complete) { // otherwise it may have renewed the lease, and DHCPv6 cannot be silent
