@@ -86,8 +86,8 @@ func (k *Kea) Configure(c KeaConfig) {
 }
 
 // Start starts the server and waits until it serves. Kea does not start while its lease files are compacted, nor while a child of
-// the process before it, who compacts them, holds the lock of its command socket; then it is started again, as whoever watches over it
-// would.
+// the process before it, who compacts them, holds the lock of its command socket or the port of its HA listener. Then it is started
+// again, as whoever watches over it would.
 func (k *Kea) Start() {
 	k.tb.Helper()
 	started := false
@@ -108,7 +108,8 @@ func (k *Kea) Start() {
 
 // compacting tells from what a Kea wrote before it ended that its lease files are being compacted.
 func compacting(output string) bool {
-	return strings.Contains(output, "lease file cleanup is in progress") || strings.Contains(output, "cannot lock socket lockfile")
+	return strings.Contains(output, "lease file cleanup is in progress") || strings.Contains(output, "cannot lock socket lockfile") ||
+		strings.Contains(output, "HTTP requests: bind: Address already in use")
 }
 
 // Try sends a command with its arguments, and decodes those of the answer into into, if there are any. A result other than 0
