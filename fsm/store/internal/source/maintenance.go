@@ -108,7 +108,7 @@ func (s *Set) noteContact(src *Source, r *proof.Record) bool {
 	regains := c.regainsContact(r.Agent, r.Partner)
 	certain := *r
 	if s.Level.SparesDoubt { // cluster time may run a tenth fast, and then an old contact seems ever later
-		certain.Contact -= max(s.Clock-r.Contact, 0) / 10
+		certain.Contact -= max(s.Clock-r.Contact-MarkAfter, 0) / 10 // a new one counts in full, or a quick return would be missed
 	}
 	for _, a := range c.agents {
 		mayHideNewer := len(c.agents) > 2 && s.Clock >= a.maintenance.Add(VouchFor) // a server with several partners reports its oldest contact

@@ -57,6 +57,17 @@ func TestAnEarlierContactEndsNoMaintenance(t *testing.T) {
 	}
 }
 
+func TestAReturnJustAfterTheCommandEndsTheMaintenance(t *testing.T) {
+	s, _, _ := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	began := s.Now
+	s.Forget(storetest.Context(s.Store).Index+1, began, "x", store.Forget{Agent: "b", Maintenance: true})
+	s.HeardPartnerAt("a", began+50)
+	if s.Status("x").Agents[1].Maintenance != 0 {
+		t.Error("b does not count, although a has heard it")
+	}
+}
+
 func TestMaintenanceEndsIfNobodyHasNoticedTheStop(t *testing.T) {
 	for _, hub := range []bool{false, true} {
 		s, _, _ := storetest.NewPair(storetest.PairPool())
