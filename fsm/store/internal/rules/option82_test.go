@@ -215,3 +215,18 @@ func TestLeaseLastsAsLongAsItsServersSay(t *testing.T) {
 	s.LookAfter(45_000, a.Agent, b.Agent)
 	s.WantLeases(t, "the renewal has run out", 0)
 }
+
+func TestAbsentAgentDoesNotProlongAShortenedLease(t *testing.T) {
+	s, a, b := storetest.NewPair()
+	s.SetLevel(level.Max)
+	s.Send("x", a.Epoch, infoReport(1, "a", s.Now))
+	s.Send("x", b.Epoch, infoReport(1, "a", s.Now))
+	s.LookAfter(10_000, a.Agent, b.Agent)
+	shortened := infoReport(1, "a", s.Now)
+	shortened.Binding.Valid = 60
+	s.Send("x", a.Epoch, shortened)
+	s.LookAfter(70_000, a.Agent)
+	s.State("x", storetest.Run(b.Agent, 9), storetest.PairPool())
+	s.LookAfter(5000, a.Agent, b.Agent)
+	s.WantLeases(t, "the shorter lease has run out at both servers", 0)
+}

@@ -57,27 +57,26 @@ func (s *Set) IsOtherServer(x *record.Claim, e *record.Entry) bool {
 
 // HasDropped reports whether the server with the claim x has since made a resync without the lease e.
 func (s *Set) HasDropped(x *record.Claim, e *record.Entry) bool {
-	return s.At(x.Source).hasDropped(x.Generation, e)
+	src := s.At(x.Source)
+	return src.Lacks(x.Generation) || src.Sweeping && src.sweepEnds(x.Generation, e.Stamp, e.Valid)
 }
 
-func (src *Source) hasDropped(gen uint8, e *record.Entry) bool {
-	return src.Lacks(gen) || src.Sweeping && src.sweepEnds(gen, e.Stamp, e.Valid)
-}
-
-// hasWithdrawn is hasDropped, unless only the server's clock may have ended the lease.
-func (src *Source) hasWithdrawn(gen uint8, e *record.Entry) bool {
-	return src.hasDropped(gen, e) && !src.LostByClock(gen, e.Stamp, e.Valid)
+// isRelisted reports whether the agent that has sent a generation has ended a later resync. What its server still had is in a later generation.
+func (src *Source) isRelisted(gen uint8) bool {
+	of := src.resyncOf(gen)
+	return of == nil || slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.Agent == of.Agent && !x.Open && x.began > of.began })
 }
 
 // ClaimedLifetime returns the valid lifetime in seconds of this source's lease e, which runs out at about the time now. It is longer than
 // e.Valid if a server of a working pair has a version that lasts longer: a wrong clock may have made that one look older. A server that is apart
-// has more likely missed a shorter renewal.
+// has more likely missed a shorter renewal. So has an agent that has not looked since.
 func (src *Source) ClaimedLifetime(e *record.Entry, now binding.Time) uint32 {
 	for x := range e.OtherClaims.All {
-		if x.Source != e.Source || x.Expiry() <= max(now, e.Expiry()+record.AgeSlack) || src.hasWithdrawn(x.Generation, e) {
+		if x.Source != e.Source || x.Expiry() <= max(now, e.Expiry()+record.AgeSlack) || src.isRelisted(x.Generation) {
 			continue
 		}
-		if a := src.runningAgent(x.Generation); a != nil && !a.InMaintenance() && a.Partner != proof.Apart {
+		a := src.runningAgent(x.Generation)
+		if a != nil && !a.InMaintenance() && a.Partner != proof.Apart && a.Complete > e.LastTransaction+record.AgeSlack {
 			return uint32(min((x.Expiry()-e.LastTransaction)/1000, binding.Time(binding.Infinity-1)))
 		}
 	}
@@ -91,7 +90,7 @@ func (s *Set) Claimant(x *record.Claim, e *record.Entry, except *Agent) *Agent {
 	if a == nil || a.InMaintenance() || a.ReadsDataOf(except) {
 		return nil
 	}
-	if s.At(x.Source).hasWithdrawn(x.Generation, e) {
+	if s.HasDropped(x, e) && !s.At(x.Source).LostByClock(x.Generation, e.Stamp, e.Valid) {
 		return nil
 	}
 	if x.Expiry() <= s.Clock && (e.IPv4() || x.Expiry() <= a.Complete) { // otherwise it may have renewed the lease, and DHCPv6 cannot be silent
