@@ -110,6 +110,7 @@ type server struct {
 	delivered       time.Time // the cluster must have all that the server did before
 	resumed         time.Time // when delivered last moved after a break
 	reloaded        time.Time // when it last loaded its leases
+	droppedEarly    []record  // the leases that a wrong clock has ended; their lines stay in the file
 	lost            time.Time // when it last lost leases, or started after that
 	startsAfterLoss bool
 }
@@ -267,7 +268,7 @@ func (s *server) tick(hearsPartner bool) {
 			s.append(s.format(r, expired))
 			s.freeBlock(r)
 			if time.Until(r.renewed.Add(seconds(r.valid))) > roundingSlack {
-				s.lost = time.Now()
+				s.lost, s.droppedEarly = time.Now(), append(s.droppedEarly, r)
 			}
 		}
 	}
