@@ -226,8 +226,12 @@ func (w *world) judgeTimes(a *answer) {
 		isLate := h.until.Sub(l.expires) > a.pair.longestTransit(l.renewed) && !h.overdue
 		isDue := l.inUse() && l.renewalDue.After(l.renewed) && l.renewalDue.Before(a.asked) && a.node.upToDate.covers(a.asked)
 		isEarly := isDue && l.until.Sub(h.until) > roundingSlack+time.Since(a.asked)
+		late := h.until.Sub(l.expires)
+		if isEarly { // an earlier version may have lasted longer than the one in use
+			late = h.until.Sub(l.until)
+		}
 		if isLate || isEarly {
-			w.convictUnless(a.pair.excuseWrongTime(l, h.until.Sub(l.expires)), "wrong time", "%v ends %v wrongly, by %v", a, l, h.until.Sub(l.until).Round(time.Second))
+			w.convictUnless(a.pair.excuseWrongTime(l, late), "wrong time", "%v ends %v wrongly, by %v", a, l, late.Round(time.Second))
 		}
 	}
 }
