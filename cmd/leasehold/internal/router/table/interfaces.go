@@ -131,6 +131,7 @@ func (t *Table) rebuildPort(index int) {
 	}
 	if p != nil && p.customer {
 		t.takeOverAddresses(p, old)
+		t.moveAdoptedRoutes(p)
 	}
 }
 

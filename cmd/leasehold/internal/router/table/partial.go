@@ -46,7 +46,7 @@ func (t *Table) mayReplace(l, old *Lease, same bool, now time.Time) bool {
 	if old == nil {
 		return true
 	}
-	if r := old.adopted; r != nil { // unlike the lease, an adopted route does not outlive its interface
+	if r := old.adopted; r != nil { // unlike the lease, an adopted route cannot follow its link to another interface
 		route := t.place(l).route
 		return route != Route{} && (sameNextHop(route, *r) || t.ports[r.Index] == nil)
 	}

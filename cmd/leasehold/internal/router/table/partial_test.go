@@ -61,3 +61,16 @@ func TestAdoptedRouteReturnsWithANewInterface(t *testing.T) {
 	r.Update(Update{Removed: []int{2}, Interfaces: []Interface{iface(4, "cust1", "2001:db8:1::1/64")}})
 	r.want("the interface is made anew", "add "+p1+" fe80::a 4")
 }
+
+func TestAdoptedRouteReturnsWithoutAnAnswer(t *testing.T) {
+	r := newRig(t, Config{}, usual())
+	r.SetRoutes([]Route{{Prefix: netip.MustParsePrefix(p1), Via: netip.MustParseAddr("fe80::a"), Index: 2, Metric: r.config.Metric}})
+	r.Restore(nil, epoch())
+	r.want("the start")
+	session := iface(4, "cust1", "2001:db8:1::1/64")
+	session.Session = true
+	r.Update(Update{Removed: []int{2}, Interfaces: []Interface{session}})
+	r.want("a session has the name")
+	r.Update(Update{Removed: []int{4}, Interfaces: []Interface{iface(5, "cust1", "2001:db8:1::1/64")}})
+	r.want("the interface is made anew", "add "+p1+" fe80::a 5")
+}

@@ -42,9 +42,13 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 			ends[l.Prefix] = now.Add(adoptionGrace)
 		}
 	}
+	t.foundOn = map[string][]netip.Prefix{}
 	for p, r := range t.installed {
 		if !r.Via.IsValid() {
 			continue
+		}
+		if i := t.ports[r.Index]; i != nil && !i.Session {
+			t.foundOn[i.Name] = append(t.foundOn[i.Name], p)
 		}
 		if l := t.leases[p]; l == nil {
 			t.putLease(&Lease{Prefix: p, Until: ends[p], adopted: &r})
@@ -75,6 +79,18 @@ func (t *Table) adoptRoute(saved *Lease, r Route) *Lease {
 	delete(t.moved, l.Prefix)
 	t.putLease(l)
 	return l
+}
+
+// moveAdoptedRoutes gives an interface that was made anew the adopted routes of the one that had its name. A session gets none: its name may have
+// passed to another customer.
+func (t *Table) moveAdoptedRoutes(to *port) {
+	for _, p := range t.foundOn[to.Name] {
+		if l := t.leases[p]; !to.Session && l != nil && l.adopted != nil && t.ports[l.adopted.Index] == nil {
+			moved, r := *l, *l.adopted
+			r.Index, moved.adopted = to.Index, &r
+			t.leases[p], t.dirty[p] = &moved, struct{}{}
+		}
+	}
 }
 
 func sameNextHop(a, b Route) bool { return a.Via == b.Via && a.Index == b.Index }
