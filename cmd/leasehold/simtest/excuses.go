@@ -126,12 +126,13 @@ func (p *pair) promisesDoubt(l *lease, asked time.Time) bool {
 }
 
 // mayBeWithheld reports whether an IPv4 lease may have ended without its address being called free: one server has deleted it, and the agent of
-// the other has not delivered it (docs/internals/lease-ends.md).
-func (p *pair) mayBeWithheld(l *lease) bool {
+// the other has not delivered it before the node n fell behind (docs/internals/lease-ends.md).
+func (p *pair) mayBeWithheld(l *lease, n *node) bool {
 	return p.ipv4 && l.mayBeEnded && p.anyServer(func(s *server) bool {
 		r := s.records[l.address]
 		mayHaveRunOut := time.Since(s.delivered) > p.world.settings.lifetime/3 // the version that was delivered
-		return r.lease == l && (!s.hasDelivered(r.since) || (mayHaveRunOut && !s.hasDelivered(r.written)))
+		hasMissedReport := !n.upToDate.covers(time.Now()) && n.lastComplete.Before(s.resumed)
+		return r.lease == l && (hasMissedReport || !s.hasDelivered(r.since) || (mayHaveRunOut && !s.hasDelivered(r.written)))
 	})
 }
 

@@ -157,7 +157,7 @@ func (w *world) judgeLease(a *answer, l *lease) {
 	mayBeAlone := a.only.IsValid() && has && !n.upToDate.covers(a.asked) // over UDP, a lease looks the same from any node
 	isFormer := has && own.why != "" && (h.client != l.client || h.port < own.port)
 	switch {
-	case a.ending != complete && !has && a.pair.mayBeWithheld(l):
+	case a.ending != complete && !has && a.pair.mayBeWithheld(l, n):
 		w.countExcuse("one server has deleted the IPv4 lease, and the other's agent has not reported it")
 	case a.ending != complete && !has && a.pair.isOverdueByJump(l):
 		w.countExcuse("cluster time has jumped forward, so the IPv4 lease is overdue")
