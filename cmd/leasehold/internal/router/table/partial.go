@@ -48,7 +48,7 @@ func (t *Table) mayReplace(l, old *Lease, same bool, now time.Time) bool {
 	}
 	if r := old.adopted; r != nil { // unlike the lease, an adopted route cannot follow its link to another interface
 		route := t.place(l).route
-		return route != Route{} && (sameNextHop(route, *r) || t.ports[r.Index] == nil)
+		return route != Route{} && sameNextHop(route, *r)
 	}
 	extends := same && old.end().Before(now) && !isNewer(old, l) && !t.hasMoved(old, l)
 	return (extends || isNewer(l, old)) && (t.place(l).route != Route{} || t.installed[l.Prefix] == Route{})

@@ -71,6 +71,10 @@ func TestAdoptedRouteReturnsWithoutAnAnswer(t *testing.T) {
 	session.Session = true
 	r.Update(Update{Removed: []int{2}, Interfaces: []Interface{session}})
 	r.want("a session has the name")
-	r.Update(Update{Removed: []int{4}, Interfaces: []Interface{iface(5, "cust1", "2001:db8:1::1/64")}})
+	r.PartialAnswer(netip.MustParsePrefix(link2), epoch())(client("b", p1, 60, "2001:db8:2::1 fe80::b"))
+	r.want("a partial answer has another port")
+	r.Update(Update{Removed: []int{4}, Interfaces: []Interface{iface(5, "cust1", "2001:db8:9::1/64")}})
+	r.want("another link has the name")
+	r.Update(Update{Interfaces: []Interface{iface(5, "cust1", "2001:db8:1::1/64")}})
 	r.want("the interface is made anew", "add "+p1+" fe80::a 5")
 }

@@ -2,6 +2,7 @@ package table
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -42,13 +43,13 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 			ends[l.Prefix] = now.Add(adoptionGrace)
 		}
 	}
-	t.foundOn = map[string][]netip.Prefix{}
+	t.foundOn = map[string]foundRoutes{}
 	for p, r := range t.installed {
 		if !r.Via.IsValid() {
 			continue
 		}
 		if i := t.ports[r.Index]; i != nil && !i.Session {
-			t.foundOn[i.Name] = append(t.foundOn[i.Name], p)
+			t.foundOn[i.Name] = foundRoutes{i.Addresses, append(t.foundOn[i.Name].prefixes, p)}
 		}
 		if l := t.leases[p]; l == nil {
 			t.putLease(&Lease{Prefix: p, Until: ends[p], adopted: &r})
@@ -81,11 +82,18 @@ func (t *Table) adoptRoute(saved *Lease, r Route) *Lease {
 	return l
 }
 
-// moveAdoptedRoutes gives an interface that was made anew the adopted routes of the one that had its name. A session gets none: its name may have
-// passed to another customer.
+// foundRoutes is what an interface had at the start.
+type foundRoutes struct{ addresses, prefixes []netip.Prefix }
+
+// moveAdoptedRoutes gives an interface that was made anew the adopted routes of the one that had its name and address. A session gets none: these
+// may have passed to another customer.
 func (t *Table) moveAdoptedRoutes(to *port) {
-	for _, p := range t.foundOn[to.Name] {
-		if l := t.leases[p]; !to.Session && l != nil && l.adopted != nil && t.ports[l.adopted.Index] == nil {
+	found := t.foundOn[to.Name]
+	if to.Session || !slices.ContainsFunc(found.addresses, func(a netip.Prefix) bool { return slices.Contains(to.Addresses, a) }) {
+		return
+	}
+	for _, p := range found.prefixes {
+		if l := t.leases[p]; l != nil && l.adopted != nil && t.ports[l.adopted.Index] == nil {
 			moved, r := *l, *l.adopted
 			r.Index, moved.adopted = to.Index, &r
 			t.leases[p], t.dirty[p] = &moved, struct{}{}

@@ -151,9 +151,9 @@ type Table struct {
 
 	// The code for these fields is in plan.go.
 	installed map[netip.Prefix]Route
-	foundOn   map[string][]netip.Prefix // the routes at the start, by the name of their interface
-	routesOn  sets[int, netip.Prefix]   // the keys of installed, by interface
-	surplus   []Route                   // routes that the next Plan removes, such as a second route of ours for a prefix
+	foundOn   map[string]foundRoutes  // the routes at the start, by the name of their interface
+	routesOn  sets[int, netip.Prefix] // the keys of installed, by interface
+	surplus   []Route                 // routes that the next Plan removes, such as a second route of ours for a prefix
 	dirty     map[netip.Prefix]struct{}
 	moved     map[netip.Prefix]bool // prefixes whose customer has changed or moved since the last Plan
 	problems  map[netip.Prefix]placement
