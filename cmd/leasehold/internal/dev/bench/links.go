@@ -195,7 +195,7 @@ func awaitMoves(ctx context.Context, client *http.Client, nodes []*localcluster.
 			return fmt.Errorf("ask %s after links have changed: %w", n.Name, err)
 		}
 		for {
-			metrics, err := readMetrics(ctx, client, n.HTTP, moving)
+			metrics, err := n.ReadMetrics(ctx, client, moving)
 			if err != nil {
 				return fmt.Errorf("read the metrics of %s: %w", n.Name, err)
 			}

@@ -115,7 +115,7 @@ func (c Config) start(ctx context.Context, name string) (*benchRun, error) {
 	if err := cluster.Start(ctx); err != nil {
 		return nil, errors.Join(err, m.killCluster())
 	}
-	if _, err := m.awaitStableLeader(0); err != nil { // else some runs would begin at an old format level
+	if _, err := m.awaitStableLeader(0); err != nil {
 		return nil, errors.Join(err, m.killCluster())
 	}
 	if m.emptyMemory, _, err = m.residentMemory(); err != nil {

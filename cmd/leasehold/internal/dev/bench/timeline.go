@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -89,7 +88,7 @@ func readMoment(ctx context.Context, client *http.Client, nodes []*localcluster.
 		names = append(names, s.metric)
 	}
 	for _, n := range nodes {
-		metrics, err := readMetrics(ctx, client, n.HTTP, names...)
+		metrics, err := n.ReadMetrics(ctx, client, names...)
 		if err != nil {
 			return now, fmt.Errorf("read the metrics of %s: %w", n.Name, err)
 		}
@@ -101,34 +100,6 @@ func readMoment(ctx context.Context, client *http.Client, nodes []*localcluster.
 		now.nodes = append(now.nodes, nodeMoment{n.Name, metrics, unfinished})
 	}
 	return now, nil
-}
-
-// readMetrics returns the values of a node's metrics with these names. Raft's metrics are missing until they have counted something.
-func readMetrics(ctx context.Context, client *http.Client, address string, names ...string) (map[string]string, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
-	if err != nil {
-		return nil, err
-	}
-	response, err := client.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("status %s", response.Status)
-	}
-	var text strings.Builder
-	if _, err := io.Copy(&text, response.Body); err != nil {
-		return nil, err
-	}
-	values := map[string]string{}
-	for _, name := range names {
-		if _, rest, ok := strings.Cut(text.String(), "\n"+name+" "); ok {
-			value, _, _ := strings.Cut(rest, "\n")
-			values[name] = strings.Clone(value) // a copy, so that the whole page does not stay in memory
-		}
-	}
-	return values, nil
 }
 
 // during describes what the machine and the nodes did in a period. It covers the time from the last moment before the period to the first

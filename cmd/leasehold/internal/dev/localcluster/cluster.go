@@ -151,14 +151,24 @@ func orEmptyList(b []byte, list []string) string {
 	return string(b)
 }
 
-// Start starts the process of every node and waits until all are ready.
+// Start starts the process of every node and waits until all are ready. In a new cluster it also waits for the highest format level:
+// the level rises only while every node answers, and the caller may kill one at once.
 func (c *Cluster) Start(ctx context.Context) error {
+	isNew := c.Nodes[0].readID() != nil
 	for _, n := range c.Nodes {
 		if err := n.Start(); err != nil {
 			return err
 		}
 	}
-	return c.AwaitReady(ctx)
+	if err := c.AwaitReady(ctx); err != nil || !isNew {
+		return err
+	}
+	for _, n := range c.Nodes {
+		if err := n.awaitLevel(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // AwaitReady waits until every running node of the cluster on this machine is ready.

@@ -13,6 +13,8 @@ import (
 	"time"
 )
 
+const pollInterval = 25 * time.Millisecond
+
 // Node is one node of the cluster. Its JSON form is part of cluster.json.
 type Node struct {
 	ID            string `json:"id"`
@@ -126,7 +128,7 @@ func (n *Node) Stop(grace time.Duration) error {
 func (n *Node) AwaitReady(ctx context.Context) error {
 	client := &http.Client{Timeout: 2 * time.Second}
 	defer client.CloseIdleConnections()
-	tick := time.NewTicker(25 * time.Millisecond)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
 		if r, err := client.Get("http://" + n.HTTP + "/readyz"); err == nil {
