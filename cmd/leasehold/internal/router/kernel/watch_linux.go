@@ -99,6 +99,8 @@ func (k *Kernel) applyNotification(kind uint16, b []byte, u *table.Update, chang
 		if d.links[l.Index] = l; kind == unix.RTM_DELLINK {
 			delete(d.links, l.Index)
 			delete(d.addresses, l.Index)
+			delete(changed, l.Index)
+			u.Removed = append(u.Removed, l.Index) // also if a new interface gets the index at once
 		}
 		if l.vrfTable != 0 && (l.Name == k.cfg.VRF) != (l.Index == d.vrf) { // the VRF was recreated or renamed
 			k.devicesInSync = false

@@ -90,6 +90,11 @@ func TestUpdateHasOnlyWhatChanged(t *testing.T) {
 	if u := r.update(); u.All || !slices.Equal(u.Removed, []int{session}) || !slices.Equal(u.WentDown, []int{cust1}) {
 		t.Errorf("Update = %+v, want that ppp0 is removed, and cust1 was down", u)
 	}
+	r.ip("link del cust1", fmt.Sprintf("link add cust1 index %d type bridge", cust1))
+	isCust1 := func(i table.Interface) bool { return i.Index == cust1 }
+	if u := r.update(); !slices.Contains(u.Removed, cust1) || !slices.ContainsFunc(u.Interfaces, isCust1) {
+		t.Errorf("Update = %+v, want that cust1 is removed, and is there again", u)
+	}
 }
 
 func TestUpdateListsAllAfterLostNotifications(t *testing.T) {

@@ -129,6 +129,9 @@ func (t *Table) rebuildPort(index int) {
 	if i := t.reported[index]; i == nil || !i.Up {
 		t.forgetRoutes(index)
 	}
+	if old != nil && t.reported[index] == nil {
+		t.detachAdoptedRoutes(old)
+	}
 	if p != nil && p.customer {
 		t.takeOverAddresses(p, old)
 		t.moveAdoptedRoutes(p)

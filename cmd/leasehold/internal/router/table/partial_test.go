@@ -78,3 +78,16 @@ func TestAdoptedRouteReturnsWithoutAnAnswer(t *testing.T) {
 	r.Update(Update{Interfaces: []Interface{iface(5, "cust1", "2001:db8:1::1/64")}})
 	r.want("the interface is made anew", "add "+p1+" fe80::a 5")
 }
+
+func TestAdoptedRouteWhenAnIndexIsUsedAgain(t *testing.T) {
+	r := newRig(t, Config{}, usual())
+	r.SetRoutes([]Route{{Prefix: netip.MustParsePrefix(p1), Via: netip.MustParseAddr("fe80::a"), Index: 2, Metric: r.config.Metric}})
+	r.Restore(nil, epoch())
+	r.want("the start")
+	r.Update(Update{Removed: []int{2}, Interfaces: []Interface{iface(2, "cust1", "2001:db8:9::1/64")}})
+	r.want("another link has the index")
+	r.Update(Update{Removed: []int{2}})
+	r.want("the interface is gone")
+	r.Update(Update{Interfaces: []Interface{iface(2, "cust1", "2001:db8:1::1/64")}})
+	r.want("its own link has the index", "add "+p1+" fe80::a 2")
+}

@@ -94,11 +94,29 @@ func (t *Table) moveAdoptedRoutes(to *port) {
 	}
 	for _, p := range found.prefixes {
 		if l := t.leases[p]; l != nil && l.adopted != nil && t.ports[l.adopted.Index] == nil {
-			moved, r := *l, *l.adopted
-			r.Index, moved.adopted = to.Index, &r
-			t.leases[p], t.dirty[p] = &moved, struct{}{}
+			t.setAdoptedIndex(l, to.Index)
 		}
 	}
+}
+
+// detachAdoptedRoutes takes the index of a removed interface from its adopted routes, because another link may get that index. If the interface
+// had no address, only the index can identify it, and they keep it.
+func (t *Table) detachAdoptedRoutes(from *port) {
+	found := t.foundOn[from.Name]
+	if len(found.addresses) == 0 {
+		return
+	}
+	for _, p := range found.prefixes {
+		if l := t.leases[p]; l != nil && l.adopted != nil && l.adopted.Index == from.Index {
+			t.setAdoptedIndex(l, 0)
+		}
+	}
+}
+
+func (t *Table) setAdoptedIndex(l *Lease, index int) {
+	moved, r := *l, *l.adopted
+	r.Index, moved.adopted = index, &r
+	t.leases[l.Prefix], t.dirty[l.Prefix] = &moved, struct{}{}
 }
 
 func sameNextHop(a, b Route) bool { return a.Via == b.Via && a.Index == b.Index }

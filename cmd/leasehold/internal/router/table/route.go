@@ -34,7 +34,7 @@ type Interface struct {
 type Update struct {
 	All        bool        // Interfaces has every interface, not only those that have changed
 	Interfaces []Interface // the interfaces that are new or have changed
-	Removed    []int       // indexes of interfaces
+	Removed    []int       // indexes of interfaces; one that is also in Interfaces was made anew
 	WentDown   []int       // indexes of interfaces that have lost their routes; they may be up again
 	Deleted    []Route     // the routes that the kernel or another program has deleted
 	ReadRoutes bool        // routes have changed in another way: call SetRoutes
