@@ -91,3 +91,15 @@ func TestAdoptedRouteWhenAnIndexIsUsedAgain(t *testing.T) {
 	r.Update(Update{Interfaces: []Interface{iface(2, "cust1", "2001:db8:1::1/64")}})
 	r.want("its own link has the index", "add "+p1+" fe80::a 2")
 }
+
+func TestAdoptedRouteNeedsEveryAddress(t *testing.T) {
+	const own, common = "2001:db8:1::1/64", "fd00::53/128"
+	r := newRig(t, Config{}, []Interface{iface(2, "cust1", own, common)})
+	r.SetRoutes([]Route{{Prefix: netip.MustParsePrefix(p1), Via: netip.MustParseAddr("fe80::a"), Index: 2, Metric: r.config.Metric}})
+	r.Restore(nil, epoch())
+	r.want("the start")
+	r.Update(Update{Removed: []int{2}, Interfaces: []Interface{iface(4, "cust1", "2001:db8:9::1/64", common)}})
+	r.want("another link has the name, and one of the addresses")
+	r.Update(Update{Interfaces: []Interface{iface(4, "cust1", own, common)}})
+	r.want("the interface has both addresses", "add "+p1+" fe80::a 4")
+}

@@ -85,11 +85,12 @@ func (t *Table) adoptRoute(saved *Lease, r Route) *Lease {
 // foundRoutes is what an interface had at the start.
 type foundRoutes struct{ addresses, prefixes []netip.Prefix }
 
-// moveAdoptedRoutes gives an interface that was made anew the adopted routes of the one that had its name and address. A session gets none: these
+// moveAdoptedRoutes gives an interface that was made anew the adopted routes of the one that had its name and addresses. A session gets none: these
 // may have passed to another customer.
 func (t *Table) moveAdoptedRoutes(to *port) {
 	found := t.foundOn[to.Name]
-	if to.Session || !slices.ContainsFunc(found.addresses, func(a netip.Prefix) bool { return slices.Contains(to.Addresses, a) }) {
+	isMissing := func(a netip.Prefix) bool { return !slices.Contains(to.Addresses, a) } // a route may belong to the link of any address
+	if to.Session || len(found.addresses) == 0 || slices.ContainsFunc(found.addresses, isMissing) {
 		return
 	}
 	for _, p := range found.prefixes {
