@@ -110,7 +110,7 @@ type server struct {
 	delivered       time.Time // the cluster must have all that the server did before
 	resumed         time.Time // when delivered last moved after a break
 	reloaded        time.Time // when it last loaded its leases
-	droppedEarly    []record  // the leases that a wrong clock has ended; their lines stay in the file
+	covering        []record  // removed records that had replaced a later one; their lines stay in the file
 	lost            time.Time // when it last lost leases, or started after that
 	startsAfterLoss bool
 }
@@ -264,11 +264,11 @@ func (s *server) tick(hearsPartner bool) {
 	}
 	for _, r := range s.sortedRecords() {
 		if s.hasRunOut(r) {
-			delete(s.records, r.lease.address)
+			s.removeRecord(r.lease)
 			s.append(s.format(r, expired))
 			s.freeBlock(r)
 			if time.Until(r.renewed.Add(seconds(r.valid))) > roundingSlack {
-				s.lost, s.droppedEarly = time.Now(), append(s.droppedEarly, r)
+				s.lost = time.Now()
 			}
 		}
 	}
@@ -317,11 +317,18 @@ func (s *server) setState(state serverState) {
 	}
 }
 
+func (s *server) removeRecord(l *lease) {
+	if r := s.records[l.address]; r.covered != 0 {
+		s.covering = append(s.covering, r)
+	}
+	delete(s.records, l.address)
+}
+
 func (s *server) store(r record) {
 	l, old := r.lease, s.records[r.lease.address]
 	s.pair.world.log.Info("record", "at", s.computer.name, "address", l.address, "client", l.client, "port", r.port, "stamp", r.stamp, "released", r.ended != 0)
 	if r.ended != 0 {
-		delete(s.records, l.address)
+		s.removeRecord(l)
 		if looksLikeOldExpiry := s.pair.dhcpd && old.lease == l && r.stamp < old.stamp; !looksLikeOldExpiry { // docs/isc-dhcpd.md, A failover pair
 			l.removed[s] = time.Now()
 		}
