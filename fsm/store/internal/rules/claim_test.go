@@ -220,6 +220,8 @@ func TestNoAddressIsFreeWhileAServerHasIt(t *testing.T) {
 		s, a, b := storetest.NewPair(storetest.PairPool())
 		twin, _, _ := storetest.NewPair(storetest.PairPool()) // is restored again and again
 		both := func(f func(s *storetest.Driver)) { twin.Now = s.Now; f(s); f(twin) }
+		formatLevel := rapid.SampledFrom([]uint32{level.Max, level.Pairs}).Draw(t, "level")
+		both(func(s *storetest.Driver) { s.SetLevel(formatLevel) })
 		servers, runs := []*modelServer{{source: "x", run: a}, {source: "x", run: b}}, uint64(3)
 		if source := rapid.SampledFrom([]string{"", "x", "y"}).Draw(t, "third"); source != "" {
 			servers = append(servers, &modelServer{source: source, run: storetest.Run("c", runs)})
@@ -374,5 +376,35 @@ func TestDeletionAfterARebootOfTheLoneServer(t *testing.T) {
 		s.Send("x", again.Epoch, s.EndOf(lease, binding.Deleted))
 		s.LookAlone(40, proof.Apart, "a")
 		s.WantLeases(t, "after the deletion", want)
+	}
+}
+
+// dhcpd's copy of a lease is another version with the same end. It keeps the address from being free until that end.
+func TestCopyCountsInItsLastSecond(t *testing.T) {
+	for _, reason := range []binding.State{binding.Released, binding.Deleted} {
+		s, a, b := storetest.NewPair(storetest.PairPool())
+		s.SetLevel(level.Max)
+		s.Now = s.Now/1000*1000 + 5990
+		lease := storetest.Host4(storetest.PairAddress, 1, s.Now)
+		copied := storetest.Host4(storetest.PairAddress, 1, s.Now-1000)
+		copied.Binding.Valid++
+		s.Send("x", b.Epoch, copied)
+		s.Send("x", a.Epoch, lease)
+		isFree := func() bool {
+			s.Looked("x", a.Agent, proof.None)
+			s.Looked("x", b.Agent, proof.None)
+			s.Settle()
+			key := record.AddressOf(lease.Binding.Key())
+			stored, found := storetest.Table(s.Store).FindAddress(&key)
+			looks := storetest.Looks{"x": {storetest.Fresh(a.Agent, proof.None), storetest.Fresh(b.Agent, proof.None)}}
+			return (!found || stored.Entry.Ended()) && s.Judged(looks, storetest.PairAddress)[0] == 'F'
+		}
+		s.Now += binding.Time(lease.Binding.Valid)*1000 - 500
+		if s.Send("x", a.Epoch, lease, s.EndOf(lease, reason)); isFree() {
+			t.Errorf("%v: the address is free while the partner has its copy", reason)
+		}
+		if s.Now += 1000; !isFree() {
+			t.Errorf("%v: the address is not free after the end of the copy", reason)
+		}
 	}
 }

@@ -46,13 +46,22 @@ func (src *Source) runningAgent(gen uint8) *Agent {
 // IsOtherServer reports whether the claim x has not expired, and certainly belongs to another server than the one that sent e.
 func (s *Set) IsOtherServer(x *record.Claim, e *record.Entry) bool {
 	switch {
-	case x.Source == 0 || x.Source == e.Source && x.Generation == e.Generation || x.Expiry() <= s.Clock:
+	case x.Source == 0 || x.Source == e.Source && x.Generation == e.Generation || s.latestExpiry(x, e) <= s.Clock:
 		return false
 	case x.Source != e.Source:
 		return true
 	}
 	agent := s.At(x.Source).singleAgentOf(x.Generation)
 	return agent != "" && agent != s.At(e.Source).singleAgentOf(e.Generation)
+}
+
+// latestExpiry returns until when the claim x to the lease e counts. Claim.SetHolds may have taken a second from it, and an IPv4 address must
+// not be free in that second.
+func (s *Set) latestExpiry(x *record.Claim, e *record.Entry) binding.Time {
+	if !s.Level.KeepsNewer || !e.IPv4() || x.Expiry() == record.Never {
+		return x.Expiry()
+	}
+	return x.Expiry() + 1000
 }
 
 // HasDropped reports whether the server with the claim x has since made a resync without the lease e.
@@ -93,7 +102,7 @@ func (s *Set) Claimant(x *record.Claim, e *record.Entry, except *Agent) *Agent {
 	if s.HasDropped(x, e) && !s.At(x.Source).LostByClock(x.Generation, e.Stamp, e.Valid) {
 		return nil
 	}
-	if x.Expiry() <= s.Clock && (e.IPv4() || x.Expiry() <= a.Complete) { // otherwise it may have renewed the lease, and DHCPv6 cannot be silent
+	if s.latestExpiry(x, e) <= s.Clock && (e.IPv4() || x.Expiry() <= a.Complete) { // otherwise it may have renewed the lease, and DHCPv6 cannot be silent
 		return nil
 	}
 	return a
@@ -187,7 +196,7 @@ func (s *Set) KeepClaimsAsContests(duid []byte, e, by *record.Entry) {
 		}
 		a, until := s.Claimant(&x, e, ender), x.Expiry()
 		if until-record.ExpiryRounding <= e.Expiry() {
-			until = min(until, e.Expiry())
+			until = min(s.latestExpiry(&x, e), e.Expiry())
 		}
 		endedByOperator := by != nil && ender == nil && by.Source == x.Source // an operator speaks for the whole source
 		if a == nil || until <= s.Clock || endedByOperator {
