@@ -74,7 +74,7 @@ func (t *Table) applyOlder(l, lease *Lease) {
 		t.putLease(l)
 		return
 	}
-	d := doubt{why: whyOlder}
+	d := doubt{why: whyOlder, ended: t.doubts[l.Prefix].ended} // a round asks again after it has seen the end
 	if l.Link.IsValid() {
 		d.older = l
 	}

@@ -32,7 +32,9 @@ func TestOnlyNewerEvidenceRemoves(t *testing.T) {
 		"the former customer, of a backup": {answer: []*requestor.Client{former}, want: []string{"kept: " + whyOlder}},
 		"the same in a newer answer":       {answer: []*requestor.Client{former, newer}, want: []string{"change " + p1 + " fe80::b 2"}},
 		"a change that seems older":        {[]*requestor.Client{former}, []*requestor.Client{former}, []string{"change " + p1 + " fe80::b 2"}},
-		"an older renewal":                 {answer: []*requestor.Client{spoke(50, client("a", p1, 10, toA))}},
+		"an end, and a next customer who seems older": {[]*requestor.Client{spoke(30, client("b", p1, 60, toB))},
+			[]*requestor.Client{spoke(10, client("a", p1, 0, toA))}, []string{"change " + p1 + " fe80::b 2"}},
+		"an older renewal": {answer: []*requestor.Client{spoke(50, client("a", p1, 10, toA))}},
 	} {
 		r := newRig(t, Config{}, usual()[1:2])
 		r.apply(link1, spoke(10, client("a", p1, 60, toA)))
@@ -44,6 +46,7 @@ func TestOnlyNewerEvidenceRemoves(t *testing.T) {
 		for _, change := range c.changes {
 			r.ApplyChange(change)
 		}
+		r.apply(link1, c.answer...) // a round asks again before it removes a route
 		r.EndRound(true, epoch())
 		r.Expire(expiryTime(59, epoch()))
 		r.want(name, c.want...)
