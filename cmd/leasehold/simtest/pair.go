@@ -113,6 +113,7 @@ type server struct {
 	covering        []record  // removed records that had replaced a later one; their lines stay in the file
 	lost            time.Time // when it last lost leases, or started after that
 	startsAfterLoss bool
+	droppedUntil    time.Time // the true end of the last lease that a wrong clock has ended
 }
 
 func newServer(p *pair, index int, c *computer, path string) *server {
@@ -153,7 +154,7 @@ func (s *server) start(p *process) {
 	s.started, s.loaded, s.contact = time.Now(), time.Now(), time.Now()
 	s.pid++
 	s.reloaded, s.cleaned = time.Now(), time.Now()
-	if s.startsAfterLoss {
+	if s.startsAfterLoss || time.Now().Before(s.droppedUntil) {
 		s.lost, s.startsAfterLoss = time.Now(), false
 	}
 	s.startedEmpty = s.fileSize() == 0 || s.pair.dhcpd && s.startedEmpty // dhcpd stores the state recover
@@ -267,8 +268,10 @@ func (s *server) tick(hearsPartner bool) {
 			s.removeRecord(r.lease)
 			s.append(s.format(r, expired))
 			s.freeBlock(r)
-			if time.Until(r.renewed.Add(seconds(r.valid))) > roundingSlack {
-				s.lost = time.Now()
+			if end := r.renewed.Add(seconds(r.valid)); time.Until(end) > roundingSlack {
+				if s.lost = time.Now(); end.After(s.droppedUntil) {
+					s.droppedUntil = end
+				}
 			}
 		}
 	}
