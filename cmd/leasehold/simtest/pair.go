@@ -154,7 +154,8 @@ func (s *server) start(p *process) {
 	s.started, s.loaded, s.contact = time.Now(), time.Now(), time.Now()
 	s.pid++
 	s.reloaded, s.cleaned = time.Now(), time.Now()
-	if s.startsAfterLoss || time.Now().Before(s.droppedUntil) {
+	stillRecovers := s.pair.dhcpd && !s.pair.isSingle() && s.startedEmpty && !s.lost.IsZero()
+	if s.startsAfterLoss || stillRecovers || time.Now().Before(s.droppedUntil) {
 		s.lost, s.startsAfterLoss = time.Now(), false
 	}
 	s.startedEmpty = s.fileSize() == 0 || s.pair.dhcpd && s.startedEmpty // dhcpd stores the state recover
