@@ -321,6 +321,19 @@ func (s *server) setState(state serverState) {
 	}
 }
 
+// noteHiddenReleases is called when r begins a lease. If r is an earlier customer's, and follows a release that the agent has missed, the server
+// looks restored (docs/internals/lease-ends.md).
+func (s *server) noteHiddenReleases(r record) {
+	if s.pair.world.agents[s.index].works() {
+		return
+	}
+	for _, l := range s.pair.leases {
+		if l.address == r.lease.address && r.renewed.Before(l.began) && l.removed[s].After(s.delivered) {
+			l.looksLost = true
+		}
+	}
+}
+
 func (s *server) removeRecord(l *lease) {
 	if r := s.records[l.address]; r.covered != 0 {
 		s.covering = append(s.covering, r)
@@ -348,6 +361,7 @@ func (s *server) store(r record) {
 	}
 	if old.lease != l {
 		s.granted++
+		s.noteHiddenReleases(r)
 	}
 	if r.covered = max(old.stamp, old.covered); r.covered <= r.stamp {
 		r.covered = 0
