@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -39,6 +40,7 @@ type progress struct {
 	begun     atomic.Uint64 // sequence number of the batch that began the newest full list
 	recent    atomic.Uint64 // sequence number of the newest batch applied, if its last change was new when it was proposed; else 0
 	late      atomic.Int64  // Unix nanoseconds: since when the feeder may lack renewals: an old batch, or a first report without its server; 0: it lacks none
+	away      atomic.Bool   // whether the newest report says that the feeder cannot read its server
 	reported  bool          // whether a report has come; only the receiving goroutine uses it
 	partlyOld bool          // whether a part of the newest full list may be old; only the receiving goroutine uses it
 	happens   bool          // whether the last change proposed was new; only the proposing goroutine uses it
@@ -90,6 +92,7 @@ func (p *progress) heard(away bool, at time.Time) {
 		p.late.Store(at.UnixNano())
 	}
 	p.reported = true
+	p.away.Store(away)
 }
 
 // looked notes the changes of a batch that is to be proposed. They are in the order in which the server made them.
@@ -159,7 +162,8 @@ func (s *localSessions) has(source string) bool {
 }
 
 // Feeds implements cluster.Deps.Feeds on the leader. The result "connected" is true if an agent of the source has a session. The result
-// "current" is true if, in addition, all connected agents have sent all changes that they know of.
+// "current" is true if, in addition, all connected agents have sent all changes that they know of. The agent of a server in maintenance
+// does not count. Nor does one that cannot read its server, once the wait below is over.
 //
 // After an outage, the leader waits for agents to connect. During this wait, the result "current" is false until all known agents of the
 // source have a session. The reason is that only one DHCP server of a pair may know of a renewal.
@@ -171,17 +175,35 @@ func (s *Service) Feeds(source string) (connected, current bool) {
 func (s *Service) Feeders(source string, awaitsAgents bool) (connected, current bool) {
 	s.local.mu.Lock()
 	defer s.local.mu.Unlock()
-	now := time.Now()
-	current = !awaitsAgents || s.complete(source)
+	waits := awaitsAgents && !s.complete(source)
 	for l := range s.local.all[source] {
+		if s.isInMaintenance(l) {
+			continue
+		}
 		connected = true
-		if l.looks.takes && s.allows().Proofs && ingestv1.OfAgent(l.session.Epoch) {
-			current = current && l.looks.proven().Complete >= l.since
-		} else {
-			current = current && l.progress.current(now) && !s.stating(l.session)
+		if s.hasReported(l) {
+			current = true
+		} else if awaitsAgents || !l.progress.away.Load() { // an agent without its server gets no more time than one that does not connect
+			waits = true
 		}
 	}
-	return connected, connected && current
+	return connected, current && !waits
+}
+
+// hasReported reports whether the feeder of a session has sent all changes that it knows of.
+func (s *Service) hasReported(l *localSession) bool {
+	if l.looks.takes && s.allows().Proofs && ingestv1.OfAgent(l.session.Epoch) {
+		return l.looks.proven().Complete >= l.since
+	}
+	return l.progress.current(time.Now()) && !s.stating(l.session)
+}
+
+// isInMaintenance reports whether an operator has said that the server of a session's agent does not count.
+func (s *Service) isInMaintenance(l *localSession) bool {
+	v := s.view()
+	defer v.Release()
+	status, _ := v.Completeness(l.session.Source)
+	return slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.Maintenance != 0 && a.Agent == l.agent() })
 }
 
 // complete reports whether each agent that has sent a resync of the source has a session. The caller holds s.local.mu.
