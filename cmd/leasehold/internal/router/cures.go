@@ -18,7 +18,8 @@ func cureOf(cause table.Cause) (cure string, commands []string) {
 	case table.NotListed:
 		return "Add the interface to interfaces in routes.yaml, and restart the service.", nil
 	case table.UnclearInterface:
-		return "Let the relay write a fixed Interface-Id for each interface, and say in interface_ids of routes.yaml what each means.", nil
+		return "If the interface has lost its address, give it back. " +
+			"Else let the relay write a fixed Interface-Id for each interface, and say in interface_ids of routes.yaml what each means.", nil
 	case table.InterfaceDown:
 		return "Set the interface up. If it is down on purpose, wait until its leases end.", []string{"ip -brief link"}
 	case table.UpstreamRelay:

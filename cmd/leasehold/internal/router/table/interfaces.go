@@ -161,10 +161,11 @@ func (t *Table) keepLostAddresses(p, old *port) {
 }
 
 // takeOverAddresses handles addresses that have moved from another interface to p. If p has a new address on a link, the other ports drop their
-// lost addresses on that link.
+// lost addresses on that link. If further interfaces have that link, it is shared, and a new address shows no move.
 func (t *Table) takeOverAddresses(p, old *port) {
 	for _, a := range p.Addresses {
-		if old != nil && slices.Contains(old.Addresses, a) {
+		isShared := len(t.onLink[a.Masked()])-len(t.lostOn[a.Masked()]) > 1
+		if isShared || old != nil && slices.Contains(old.Addresses, a) {
 			continue
 		}
 		for index := range t.lostOn[a.Masked()] {

@@ -136,3 +136,14 @@ func TestOldStateFileProvesNoMoveToARenumberedLink(t *testing.T) {
 	r.apply(link2, moved)
 	r.want("the kernel had the move already", "kept: no interface is on the link of 2001:db8:2::1")
 }
+
+func TestNewInterfaceOnASharedLinkTakesNoRouteAway(t *testing.T) {
+	const address = "2001:db8:1::1/64"
+	r := newRig(t, Config{IDsAreNames: true}, []Interface{iface(2, "vlan2", address), iface(3, "vlan3", address)})
+	r.apply(link1, client("a", p1, 60, "2001:db8:1::1 fe80::a vlan2"))
+	r.plan()
+	r.set(Interface{Index: 2, Name: "vlan2"})
+	r.plan()
+	r.set(iface(4, "vlan4", address), iface(2, "vlan2"))
+	r.want("up, without its address", "add "+p1+" fe80::a 2")
+}

@@ -103,3 +103,28 @@ func TestAdoptedRouteNeedsEveryAddress(t *testing.T) {
 	r.Update(Update{Interfaces: []Interface{iface(4, "cust1", own, common)}})
 	r.want("the interface has both addresses", "add "+p1+" fe80::a 4")
 }
+
+func TestAdoptedRouteFollowsItsLinkToAnotherName(t *testing.T) {
+	const address = "2001:db8:1::1/64"
+	one := []Interface{iface(2, "cust1", address)}
+	for _, c := range []struct {
+		name       string
+		config     Config
+		interfaces []Interface
+		want       []string
+	}{
+		{"the link of one interface", Config{}, one, []string{"add " + p1 + " fe80::a 2"}},
+		{"a shared link", Config{}, append(one, iface(3, "cust2", address)), nil},
+		{"names tell the customers apart", Config{IDsAreNames: true}, one, nil},
+	} {
+		r := newRig(t, c.config, c.interfaces)
+		r.SetRoutes([]Route{{Prefix: netip.MustParsePrefix(p1), Via: netip.MustParseAddr("fe80::a"), Index: 2, Metric: r.config.Metric}})
+		r.Restore(nil, epoch())
+		r.want("the start")
+		r.Update(Update{Removed: []int{2}, Interfaces: []Interface{iface(2, "cust7", address)}})
+		r.want(c.name, c.want...)
+		r.set(iface(2, "cust7", "2001:db8:8::1/64"))
+		r.Update(Update{Removed: []int{2}, Interfaces: []Interface{iface(2, "cust8", "2001:db8:9::1/64")}})
+		r.want("another link has the index")
+	}
+}

@@ -2,7 +2,6 @@ package table
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 )
 
@@ -43,13 +42,10 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 			ends[l.Prefix] = now.Add(adoptionGrace)
 		}
 	}
-	t.foundOn = map[string]foundRoutes{}
+	t.noteFoundRoutes()
 	for p, r := range t.installed {
 		if !r.Via.IsValid() {
 			continue
-		}
-		if i := t.ports[r.Index]; i != nil && !i.Session {
-			t.foundOn[i.Name] = foundRoutes{i.Addresses, append(t.foundOn[i.Name].prefixes, p)}
 		}
 		if l := t.leases[p]; l == nil {
 			t.putLease(&Lease{Prefix: p, Until: ends[p], adopted: &r})
@@ -80,44 +76,6 @@ func (t *Table) adoptRoute(saved *Lease, r Route) *Lease {
 	delete(t.moved, l.Prefix)
 	t.putLease(l)
 	return l
-}
-
-// foundRoutes is what an interface had at the start.
-type foundRoutes struct{ addresses, prefixes []netip.Prefix }
-
-// moveAdoptedRoutes gives an interface that was made anew the adopted routes of the one that had its name and addresses. A session gets none: these
-// may have passed to another customer.
-func (t *Table) moveAdoptedRoutes(to *port) {
-	found := t.foundOn[to.Name]
-	isMissing := func(a netip.Prefix) bool { return !slices.Contains(to.Addresses, a) } // a route may belong to the link of any address
-	if to.Session || len(found.addresses) == 0 || slices.ContainsFunc(found.addresses, isMissing) {
-		return
-	}
-	for _, p := range found.prefixes {
-		if l := t.leases[p]; l != nil && l.adopted != nil && t.ports[l.adopted.Index] == nil {
-			t.setAdoptedIndex(l, to.Index)
-		}
-	}
-}
-
-// detachAdoptedRoutes takes the index of a removed interface from its adopted routes, because another link may get that index. If the interface
-// had no address, only the index can identify it, and they keep it.
-func (t *Table) detachAdoptedRoutes(from *port) {
-	found := t.foundOn[from.Name]
-	if len(found.addresses) == 0 {
-		return
-	}
-	for _, p := range found.prefixes {
-		if l := t.leases[p]; l != nil && l.adopted != nil && l.adopted.Index == from.Index {
-			t.setAdoptedIndex(l, 0)
-		}
-	}
-}
-
-func (t *Table) setAdoptedIndex(l *Lease, index int) {
-	moved, r := *l, *l.adopted
-	r.Index, moved.adopted = index, &r
-	t.leases[l.Prefix], t.dirty[l.Prefix] = &moved, struct{}{}
 }
 
 func sameNextHop(a, b Route) bool { return a.Via == b.Via && a.Index == b.Index }

@@ -149,9 +149,12 @@ type Table struct {
 	unreadableClients map[string]bool // DUIDs of clients that this round could not read; the key "" means an unknown client
 	doubts            map[netip.Prefix]doubt
 
+	// The code for these fields is in adopted.go.
+	foundBy map[portKey]foundRoutes
+	foundOn sets[int, netip.Prefix] // the prefixes in foundBy, by their present interface
+
 	// The code for these fields is in plan.go.
 	installed map[netip.Prefix]Route
-	foundOn   map[string]foundRoutes  // the routes at the start, by the name of their interface
 	routesOn  sets[int, netip.Prefix] // the keys of installed, by interface
 	surplus   []Route                 // routes that the next Plan removes, such as a second route of ours for a prefix
 	dirty     map[netip.Prefix]struct{}
