@@ -63,8 +63,9 @@ screenshot: packages ## docs/ui.png, from the page of make run; with SCREENSHOTS
 demo: build ## a three-node cluster on this machine, fed, asked, killed and asked again
 	./bin/leasehold demo
 
+# The tests of protocol/bulk mostly wait. They start first, so that the others run meanwhile.
 quick: ## the unit tests
-	CGO_ENABLED=0 $(GO) test -vet=off -short $(TOOLEXEC) -p 4 -parallel 3 ./...
+	CGO_ENABLED=0 $(GO) test -vet=off -short $(TOOLEXEC) -p 5 -parallel 3 ./protocol/bulk ./...
 
 test: quick build ## the unit tests, and a cluster of real processes on loopback; needs no root, and installs nothing
 	CGO_ENABLED=0 $(GO) test -vet=off -run '^TestNodesAnswerIPv4$$' ./cmd/leasehold/systemtest
