@@ -10,6 +10,7 @@ import (
 )
 
 // ReadMetrics returns the values of a node's metrics with these names. Raft's metrics are missing until they have counted something.
+// It fails if the node cannot be reached by plain HTTP, or refuses the request.
 func (n *Node) ReadMetrics(ctx context.Context, client *http.Client, names ...string) (map[string]string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP+"/metrics", nil)
 	if err != nil {
