@@ -48,7 +48,8 @@ func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceStat
 			p.Incomplete, since = unvouched(&x, now)
 		}
 		if since != 0 && (out.GetAgentsMissing() != "" || s.isStale()) { // the agent may run, and feed the other nodes
-			p.Incomplete = "this node has no news of its agents since " + instant(since) + ", because it is not in touch with a leader: see leasehold doctor"
+			p.Incomplete = "this node has no news of its agents since " + instant(since) +
+				", because it is not in touch with a leader, or the leader still waits for agents: see leasehold doctor"
 		}
 		if p.Ipv4 {
 			p.Doubt, p.DoubtSinceMs = p.Incomplete, int64(since)

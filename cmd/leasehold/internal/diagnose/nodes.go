@@ -120,7 +120,9 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 		case hasReason(n, notready.NoLeader) && Leader(o.GetStatus()) != "":
 			f.Title, f.Cure = n.GetName()+" does not hear the leader", fmt.Sprintf("Open its port %s (TCP) to all nodes. %s", port, cureMTU)
 		case hasReason(n, notready.Waiting):
-			f.Cure, f.Commands = "Start the agents: the leader waits until they have reported which leases were renewed.", []string{"leasehold sources"}
+			f.Cure = "Start the agents and their DHCP servers: the leader waits until they have reported which leases were renewed. " +
+				"If no server of a source can start, stop its agents. The leader then waits only as long as for agents to connect."
+			f.Commands = []string{"leasehold sources"}
 		}
 		if !slices.ContainsFunc(nodes, (*adminv1.NodeStatus).GetReady) {
 			f.Severity, f.Effect = Critical, "No node is known to be ready, so relays may get no complete answers."
