@@ -23,6 +23,7 @@ import (
 //	any                                              has ended                   see followsEnd
 //	still runs, and is no earlier client's           has no holder, has run out  the report
 //	is an earlier client's, and has run out          is of other data, and runs  the stored lease
+//	is another client's, after a deletion there      is only presumed            the report: no server is known to have the stored lease
 //	may be old data, and was seen to end             any                         the stored lease, unless its client may have moved back
 //	is older by stamp and age                        any                         the stored lease, if mayComeFromRestore
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
@@ -74,6 +75,8 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return true
 	case !sameClient && !continuesData && order.isEarlier() && e.Expiry() <= r.Clock && old.Expiry() > r.Clock:
 		return false
+	case !sameClient && r.followsOwnDeletion(old, e):
+		return true
 	case mayBeOldData && hasEnded && !mayHaveMovedBack:
 		return false
 	case mayBeOldCopy && order.isOlder() && mayComeFromRestore(by, old, e, sameClient):

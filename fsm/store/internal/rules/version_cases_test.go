@@ -210,3 +210,17 @@ func TestMoveAfterALeaseWithoutAnAge(t *testing.T) {
 		}
 	}
 }
+
+// A clock that was ahead has dated a lease after that of the next client. After an outage, the agents report both leases, one agent after the other.
+func TestNextClientAfterALeaseThatIsDatedAhead(t *testing.T) {
+	s, first, next := newPairOfServers(), version{1, 1, 90}, version{2, 1, 60}
+	s.Now += 100_000
+	for server := range servers {
+		s.play(server, seen, first, 0, 0)
+		s.play(server, deleted, first, 0, 0)
+		s.play(server, seen, next, 0, 0)
+		if _, isStored := s.stored(next); !isStored {
+			t.Errorf("the next client has no lease after the reports of server %d", server)
+		}
+	}
+}

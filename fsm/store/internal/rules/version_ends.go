@@ -61,6 +61,13 @@ func (r *Rules) precedesDeletedLease(by *source.Reporter, duid []byte, end, e *r
 	return hasEnded && stamp == e.Stamp
 }
 
+// followsOwnDeletion reports whether the running lease e comes from a server that has deleted the stored lease, which its partner is only
+// presumed to have. If e lost, the address would soon have no lease at all.
+func (r *Rules) followsOwnDeletion(old, e *record.Entry) bool {
+	reporter := r.sources.RunningAgent(e.Source, e.Generation)
+	return r.isOnlyPresumed(old) && e.Expiry() > r.Clock && reporter != nil && !r.hasClaim(reporter, old)
+}
+
 // followsEnd reports whether the lease e replaces the stored end of its address. A server may undo its own end. That may be a restore,
 // but a client that returns within a second, or by a clock that is behind, looks the same.
 func followsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool) bool {
