@@ -12,21 +12,20 @@ import (
 // foundRoutes is what an interface had at the start.
 type foundRoutes struct{ addresses, prefixes []netip.Prefix }
 
-// portKey is the name of an interface, or an address that no other interface has.
+// portKey is the name or the index of an interface.
 type portKey struct {
-	name    string
-	address netip.Prefix
+	name  string
+	index int
 }
 
-// listKeys returns by what an interface can be known again. With Interface-Ids, the name says whose port it is, and an address does not.
+// listKeys returns by what an interface can be known again, together with its addresses. These alone are not enough: they may be on a wrong
+// port by mistake. On a shared link, or with Interface-Ids, only the name says whose port it is.
 func (t *Table) listKeys(p *port) []portKey {
-	keys := []portKey{{name: p.Name}}
-	for _, a := range p.Addresses {
-		if !t.hasIDs() && len(t.onLink[a.Masked()]) == 1 {
-			keys = append(keys, portKey{address: a})
-		}
+	isOwnLink := func(a netip.Prefix) bool { return len(t.onLink[a.Masked()]) == 1 }
+	if t.hasIDs() || !slices.ContainsFunc(p.Addresses, isOwnLink) {
+		return []portKey{{name: p.Name}}
 	}
-	return keys
+	return []portKey{{name: p.Name}, {index: p.Index}}
 }
 
 // noteFoundRoutes remembers the kernel's routes at the start. It leaves out the interfaces that only their index identifies: those without

@@ -126,5 +126,7 @@ func TestAdoptedRouteFollowsItsLinkToAnotherName(t *testing.T) {
 		r.set(iface(2, "cust7", "2001:db8:8::1/64"))
 		r.Update(Update{Removed: []int{2}, Interfaces: []Interface{iface(2, "cust8", "2001:db8:9::1/64")}})
 		r.want("another link has the index")
+		r.set(iface(9, "cust9", address))
+		r.want("another port has the address")
 	}
 }
