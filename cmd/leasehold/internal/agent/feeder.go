@@ -90,7 +90,7 @@ func AssembleFeeder(cfg config.Feeder, h *host.Host, log *slog.Logger) (_ *Feede
 		if err != nil {
 			return nil, fmt.Errorf("source %q: %w", c.Name, err)
 		}
-		s.persistent = feed.Persistent(watchMount(watchKea(s.source, c, about), c, about), about)
+		s.persistent = feed.Persistent(watchMount(watchKea(s.source, c, h, about), c, about), about)
 		if server, ok := s.source.(*kea.Server); ok {
 			servers.Follow(c.Name, server)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/host"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -44,9 +45,10 @@ type keaProcess struct {
 }
 
 // watchKea wraps a source in a keaProcess if the source reads only Kea's lease file. It returns other sources unchanged.
-func watchKea(s feed.Source, c config.Source, log *slog.Logger) feed.Source {
+// The processes of this machine say nothing about another host h, so its sources stay unchanged, too.
+func watchKea(s feed.Source, c config.Source, h *host.Host, log *slog.Logger) feed.Source {
 	r, ok := s.(feed.Reporter)
-	if !ok || c.Kea == nil || c.Kea.Leases == "" || c.Kea.Control.URL != "" || c.Kea.Push.Listen != "" {
+	if !ok || h != nil || c.Kea == nil || c.Kea.Leases == "" || c.Kea.Control.URL != "" || c.Kea.Push.Listen != "" {
 		return s
 	}
 	k := &keaProcess{Reporter: r, log: log}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/internal/host"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -27,7 +28,7 @@ func (quietSource) Condition() feed.Condition { return feed.Condition{Notice: "s
 func TestKeaStops(t *testing.T) {
 	var log strings.Builder
 	runs, now := false, time.Unix(1e9, 0)
-	k := watchKea(quietSource{}, config.Source{Kea: &config.Kea{Leases: "/l"}}, slog.New(slog.NewTextHandler(&log, nil))).(*keaProcess)
+	k := watchKea(quietSource{}, config.Source{Kea: &config.Kea{Leases: "/l"}}, nil, slog.New(slog.NewTextHandler(&log, nil))).(*keaProcess)
 	k.runs = func() bool { return runs }
 	for i, step := range []struct{ runs, told bool }{{false, false}, {false, false}, {false, false},
 		{true, false}, {false, false}, {false, false}, {false, false}, // kea-dhcp6 -t
@@ -51,8 +52,11 @@ func TestKeaStops(t *testing.T) {
 		t.Errorf("the notice beside that of the stopped Kea is %q", got)
 	}
 	asked := config.Kea{Leases: "/l"}
+	if _, watched := watchKea(quietSource{}, config.Source{Kea: &asked}, new(host.Host), nil).(*keaProcess); watched {
+		t.Error("the processes of this machine are watched for a Kea on another host")
+	}
 	asked.Control.URL = "unix:/s"
-	if _, watched := watchKea(quietSource{}, config.Source{Kea: &asked}, nil).(*keaProcess); watched {
+	if _, watched := watchKea(quietSource{}, config.Source{Kea: &asked}, nil, nil).(*keaProcess); watched {
 		t.Error("a Kea that can be asked says itself whether it runs")
 	}
 }
@@ -90,7 +94,7 @@ func (provingSource) Look(context.Context, *ingestv1.Look) feed.Proof {
 }
 
 func TestStoppedKeaProvesNothing(t *testing.T) {
-	k := watchKea(provingSource{}, config.Source{Kea: &config.Kea{Leases: "/l"}}, slog.New(slog.DiscardHandler)).(*keaProcess)
+	k := watchKea(provingSource{}, config.Source{Kea: &config.Kea{Leases: "/l"}}, nil, slog.New(slog.DiscardHandler)).(*keaProcess)
 	k.checkedAt, k.seen = time.Now().Add(time.Hour), true
 	for _, k.running = range []bool{true, false} {
 		if p := feed.Look(t.Context(), k, &ingestv1.Look{}); p.Began.Equal(time.Unix(1, 0)) != k.running {
