@@ -95,15 +95,6 @@ func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 	return p.excuseLostLease(l)
 }
 
-// isDisplacedByClock reports whether every server has replaced a lease by another client's, after a wrong clock has dated one of them. The
-// cluster may then have that client, too (docs/failures.md, Wrong clocks).
-func (p *pair) isDisplacedByClock(l *lease) bool {
-	return p.skewed[l.address] && !p.anyServer(func(s *server) bool {
-		other := s.records[l.address].lease
-		return other == nil || other.client == l.client
-	})
-}
-
 // excuseLostLease returns why an answer may lack a lease in use.
 func (p *pair) excuseLostLease(l *lease) excuse {
 	w, isGivenUp := p.world, !l.givenUp.IsZero()

@@ -171,8 +171,6 @@ func (w *world) judgeLease(a *answer, l *lease) {
 		w.countExcuse("a wrong clock of a node has ended the lease, whose last renewal the node lacks")
 	case (a.ending == partial || mayBeAlone) && isFormer && n.lastComplete.Before(l.skewEnded): // docs/failures.md, Wrong clocks
 		w.countExcuse("a wrong clock has dated a lease of the address, and the node lacks the renewal that corrects this")
-	case a.client != 0 && !has && a.pair.isDisplacedByClock(l):
-		w.countExcuse("a wrong clock has made all servers give the address back to an earlier customer, so a query by MAC finds nothing")
 	case a.ending == partial || mayBeAlone:
 		w.countCheck(a, l, own)
 		w.compare(a.String(), a.pair, l, a.leases, own)
