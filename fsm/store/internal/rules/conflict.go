@@ -31,10 +31,12 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 		r.ignoreLoser(by, duid, e, stored)
 		return ignored
 	case old.Ended():
+		r.noteDisplaced(by, stored, duid, e)
 		r.beginLease(by, place, duid, e, nil)
 	case sameLease:
 		r.moveReportedLease(by, place, e, stored)
 	default:
+		r.noteDisplaced(by, stored, duid, e)
 		r.endReassigned(by, stored)
 		r.noteOverruled(by, stored, duid, e)
 		r.sources.KeepClaimsAsContests(stored.DUID, old, e)
@@ -135,6 +137,23 @@ func (r *Rules) noteOverruled(by *source.Reporter, stored *table.Stored, duid []
 	deleted := r.Level.ClaimsPerServer && old.Replaced
 	if !deleted && (old.Source != e.Source || by.IsOfOtherServer(old)) {
 		r.noteDispute(stored.DUID, old, duid, e)
+	}
+}
+
+// noteDisplaced is called before the lease e replaces the stored entry. A pair that heals keeps the lease with the later stamp. If a wrong clock
+// has dated that, it may be an earlier client's. Nobody tells the stored client, so it must not get the answer "no lease".
+func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
+	if !r.Level.KeepsNewer || !e.IPv4() || r.sources.SettleDisplaced(duid, e) {
+		return
+	}
+	old := &stored.Entry
+	isInUse := !old.Ended() && !old.Replaced && old.Expiry() > r.Clock
+	isNewGrant := hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack)
+	if !isInUse || isNewGrant || old.Source != e.Source || !by.HasPartner() || bytes.Equal(stored.DUID, duid) {
+		return
+	}
+	if _, _, isEarlierClient := r.findEndOf(duid, e, old, false, 0); isEarlierClient {
+		r.sources.NoteDisplaced(stored.DUID, old)
 	}
 }
 

@@ -76,6 +76,29 @@ func (s *Set) NoteContest(duid []byte, lost *record.Entry, withinSource bool) {
 	s.addContest(x)
 }
 
+// NoteDisplaced records that the servers have overwritten the IPv4 lease of the client duid, who may still use it. The contest belongs to
+// no agent, so no report of another client removes it.
+func (s *Set) NoteDisplaced(duid []byte, lost *record.Entry) {
+	if !s.ContestsAreScarce() {
+		x := s.newContest(duid, lost)
+		x.agent, x.stale = severalAgents, true
+		s.addContest(x)
+	}
+}
+
+// SettleDisplaced removes that record, because its client has the lease e again. It reports whether there was one.
+func (s *Set) SettleDisplaced(duid []byte, e *record.Entry) bool {
+	i, found := s.findContest([4]byte(e.Octets[:4]), e.Source, severalAgents)
+	if !found || !bytes.Equal(s.contests.list[i].duid, duid) {
+		return false
+	}
+	s.contests.makeWritable()
+	s.contests.list = slices.Delete(s.contests.list, i, i+1)
+	return true
+}
+
+func (x contest) isDisplaced() bool { return x.agent == severalAgents }
+
 func (s *Set) newContest(duid []byte, e *record.Entry) contest {
 	return contest{address: [4]byte(e.Octets[:4]), source: e.Source, until: e.Expiry(), noted: s.Clock, duid: bytes.Clone(duid), options: bytes.Clone(e.Options)}
 }
@@ -118,7 +141,7 @@ func (c *contests) prune(now binding.Time) {
 
 // removeBefore removes the contests of a source that it has not sent since the time t.
 func (c *contests) removeBefore(source uint16, t binding.Time) {
-	c.removeIf(func(x contest) bool { return x.source == source && x.noted < t })
+	c.removeIf(func(x contest) bool { return x.source == source && x.noted < t && !x.isDisplaced() })
 }
 
 func (c *contests) removeIf(gone func(contest) bool) {
@@ -157,7 +180,7 @@ func (v *View) staleAddresses(src *Source, a *Agent, isLeased func(netip.Addr) b
 func (v *View) contestCounts(s *proof.Set, now binding.Time) func(*contest) bool {
 	return func(x *contest) bool {
 		declaresDown := func(l proof.Look) bool { return l.Partner == proof.Down && l.Agent != x.agent }
-		return x.until > now && !(x.stale && slices.ContainsFunc(s.Looks[v.sources[x.source-1].Name], declaresDown))
+		return x.until > now && !(x.stale && !x.isDisplaced() && slices.ContainsFunc(s.Looks[v.sources[x.source-1].Name], declaresDown))
 	}
 }
 
