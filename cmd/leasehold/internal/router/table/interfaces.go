@@ -124,6 +124,9 @@ func (t *Table) rebuildPort(index int) {
 	if p != nil && p.customer && p.Session {
 		t.noteSession(p)
 	}
+	if old != nil && old.customer && !old.Session { // a session's leases are told apart by its peer
+		t.noteDeparture(old, p)
+	}
 	t.indexPort(old, false)
 	t.indexPort(p, true)
 	if i := t.reported[index]; i == nil || !i.Up {
@@ -241,6 +244,7 @@ func (t *Table) indexCustomerAddress(a netip.Prefix, index int, add bool) {
 			l.shared = true
 			t.askAgain(t.linkOf(a).Masked()) // for its addresses
 		}
+		delete(l.departed, a.Addr())
 		l.address = a.Addr()
 		l.interfaces++
 	} else {

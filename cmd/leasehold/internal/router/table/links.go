@@ -18,6 +18,23 @@ type link struct {
 	asked      uint32     // the last round in which this link was queried
 	shared     bool       // several interfaces have been on this link at the same time
 	lastAnswer evidence   // the transaction times in the newest answer for this link
+
+	// departed has the addresses of interfaces that have left the link to others. Their leases look like those of a partner router.
+	departed map[netip.Addr]bool
+}
+
+// noteDeparture records the addresses of the port old on shared links that it leaves. p is its new version, or nil.
+func (t *Table) noteDeparture(old, p *port) {
+	for _, a := range old.Addresses {
+		l := t.links[t.linkOf(a).Masked()]
+		if l == nil || len(t.onLink[a.Masked()]) < 2 || (p != nil && p.isOn(a.Addr())) {
+			continue
+		}
+		if l.departed == nil {
+			l.departed = map[netip.Addr]bool{}
+		}
+		l.departed[a.Addr()] = true
+	}
 }
 
 // mostHostLinks is how many /128 addresses of sessions within one /64 count as links of their own. A few may select different subnets at the
