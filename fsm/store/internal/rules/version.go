@@ -23,6 +23,7 @@ import (
 //	any                                              has ended                   see followsEnd
 //	still runs, and is no earlier client's           has no holder, has run out  the report
 //	is an earlier client's, and has run out          is of other data, and runs  the stored lease
+//	the same, also by its stamp                      is inherited                the stored lease: the heir's agent is catching up
 //	is another client's, after a deletion there      is only presumed            the report: no server is known to have the stored lease
 //	may be old data, and was seen to end             any                         the stored lease, unless its client may have moved back
 //	is older by stamp and age                        any                         the stored lease, if mayComeFromRestore
@@ -58,7 +59,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	began := e.LastTransaction
 	if !hasAge && hasPastStamp {
 		began = binding.Time(e.Stamp) * 1000
-	} else if !hasAge { // it lies in the future, so no end can look newer
+	} else if !hasAge && !r.followsBySameClock(old, e) { // it lies in the future, so no end can look newer
 		began = 0
 	}
 	endStamp, _, hasEnded := r.findEndOf(duid, e, old, sameClient, began)
@@ -74,6 +75,8 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock && !isEarlierClient:
 		return true
 	case !sameClient && !continuesData && order.isEarlier() && e.Expiry() <= r.Clock && old.Expiry() > r.Clock:
+		return false
+	case !sameClient && old.IsInherited() && order.isOlder() && e.Expiry() <= r.Clock:
 		return false
 	case !sameClient && r.followsOwnDeletion(old, e):
 		return true

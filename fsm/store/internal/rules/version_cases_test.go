@@ -3,6 +3,8 @@ package rules_test
 import (
 	"slices"
 	"testing"
+
+	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // TestWhoseLeaseIsTrue is the table of cases for versionWins: what has happened, what the cluster sees of it, and which lease the customer holds.
@@ -222,5 +224,33 @@ func TestNextClientAfterALeaseThatIsDatedAhead(t *testing.T) {
 		if _, isStored := s.stored(next); !isStored {
 			t.Errorf("the next client has no lease after the reports of server %d", server)
 		}
+	}
+}
+
+// One clock is always 40 s ahead. An address goes back to its first client while no agent runs, and the partner lists that without an age.
+func TestFirstClientReturnsByAClockThatIsAhead(t *testing.T) {
+	s, first, next, again := newPairOfServers(), version{1, 1, 40}, version{2, 1, 50}, version{1, 1, 60}
+	s.play(0, seen, first, 40, 0)
+	s.play(0, released, first, 40, 0)
+	s.Now += 10_000
+	s.play(1, seen, next, 0, 0)
+	s.Now += 15_000
+	s.play(1, reloaded, again, 0, 10)
+	if _, isStored := s.stored(again); !isStored {
+		t.Error("the first client has no lease")
+	}
+}
+
+// Agents catch up after all leases have run out. If the time of the lease went back, routers would ignore its end.
+func TestLateAgentDoesNotDateAnInheritedLeaseBack(t *testing.T) {
+	s, first, next, renewed := newPairOfServers(), version{1, 1, 0}, version{2, 1, 30}, version{2, 1, 60}
+	s.Now += binding.Time(s.valid+70) * 1000
+	s.play(0, seen, renewed, 0, 0)
+	s.play(0, deleted, renewed, 0, 0)
+	s.play(1, seen, first, 0, 0)
+	s.play(1, deleted, first, 0, 0)
+	s.play(1, seen, next, 0, 0)
+	if e, _ := s.stored(next); e.LastTransaction != s.start+60_000 {
+		t.Errorf("the lease is %+v", e)
 	}
 }
