@@ -148,7 +148,7 @@ func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []
 	}
 	old := &stored.Entry
 	isInUse := !old.Ended() && !old.Replaced && old.Expiry() > r.Clock
-	isNewGrant := hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack)
+	isNewGrant := r.followsBySameClock(old, e) || (hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack))
 	if !isInUse || isNewGrant || old.Source != e.Source || !by.HasPartner() || bytes.Equal(stored.DUID, duid) {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 
 // A clock that is ahead dates a renewal after the next client's lease. When the pair heals, both servers keep the earlier client.
 func TestDisplacedClientIsNotDenied(t *testing.T) {
-	for _, returns := range []bool{false, true} {
+	for _, then := range []string{"renews", "releases", "waits"} {
 		s, a, b := storetest.NewPair(storetest.PairPool())
 		s.SetLevel(level.Max)
 		grant := func(client byte, ahead uint32) binding.Change {
@@ -37,12 +37,16 @@ func TestDisplacedClientIsNotDenied(t *testing.T) {
 		s.State6("x", b, storetest.PairPool(), renewal)
 		s.Restart(t)
 		want("both servers have the earlier client", " ?")
-		if returns {
+		switch then {
+		case "renews":
 			s.Now += 30_000
 			next = grant(1, 0)
-			s.Send("x", a.Epoch, next, s.EndOf(next, binding.Released))
-			want("it has renewed and released", " u")
-		} else {
+			s.Send("x", a.Epoch, next)
+			want("it has its lease again, so nothing is in doubt", " u")
+		case "releases":
+			s.Send("x", a.Epoch, s.EndOf(next, binding.Released))
+			want("it has released", " u")
+		case "waits":
 			s.Now = next.Binding.LastTransaction + binding.Time(next.Binding.Valid)*1000
 			want("its lease has run out", " u")
 		}

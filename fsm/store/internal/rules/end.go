@@ -92,6 +92,9 @@ func (r *Rules) endReported(by *source.Reporter, c *binding.Change) outcome {
 	report := record.Entry{Kind: c.Binding.Kind, Octets: a.Octets, Bits: a.Bits, Source: by.Number, Generation: by.Generation}
 	r.settleConflicts(&report)
 	r.endDispute(c.Binding.DUID, &report)
+	if report.IPv4() && c.Reason != binding.Expired {
+		r.sources.SettleDisplaced(c.Binding.DUID, &report)
+	}
 	stored, found := r.table.FindAddress(&a)
 	if !found || stored.Entry.Ended() {
 		return ignored

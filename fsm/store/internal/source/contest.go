@@ -79,17 +79,17 @@ func (s *Set) NoteContest(duid []byte, lost *record.Entry, withinSource bool) {
 // NoteDisplaced records that the servers have overwritten the IPv4 lease of the client duid, who may still use it. The contest belongs to
 // no agent, so no report of another client removes it.
 func (s *Set) NoteDisplaced(duid []byte, lost *record.Entry) {
-	if !s.ContestsAreScarce() {
+	if len(s.contests.list) < MaxContests/4 { // they must not make contests scarce
 		x := s.newContest(duid, lost)
 		x.agent, x.stale = severalAgents, true
 		s.addContest(x)
 	}
 }
 
-// SettleDisplaced removes that record, because its client has the lease e again. It reports whether there was one.
+// SettleDisplaced removes that record, because its client has got the lease e again, or has given it back. It reports whether there was one.
 func (s *Set) SettleDisplaced(duid []byte, e *record.Entry) bool {
 	i, found := s.findContest([4]byte(e.Octets[:4]), e.Source, severalAgents)
-	if !found || !bytes.Equal(s.contests.list[i].duid, duid) {
+	if !found || !s.contests.list[i].isDisplaced() || !bytes.Equal(s.contests.list[i].duid, duid) {
 		return false
 	}
 	s.contests.makeWritable()
