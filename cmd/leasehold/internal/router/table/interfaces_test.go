@@ -63,14 +63,23 @@ func TestTakeoverChangesNoRoute(t *testing.T) {
 
 func TestPrefixDoesNotGoToTheOtherPortOfItsLink(t *testing.T) {
 	r := newRig(t, Config{}, []Interface{iface(2, "cust1", "2001:db8:1::1/64"), iface(3, "cust2", "2001:db8:1::2/64")})
-	r.apply(link1, client("a", p1, 60, "2001:db8:1::1 fe80::a"))
-	r.want("at first", "add "+p1+" fe80::a 2")
+	r.apply(link1, client("a", p1, 60, "2001:db8:1::1 fe80::a"), client("b", p2, 60, "2001:db8:1::2 fe80::b"))
+	r.want("at first", "add "+p1+" fe80::a 2", "add "+p2+" fe80::b 3")
 	r.Update(Update{Removed: []int{2}})
 	r.want("its port is deleted", "unplaced: its interface no longer has the address 2001:db8:1::1, and another interface uses that link")
 	r.set(iface(9, "cust1"))
 	r.want("its port is made anew")
 	r.set(iface(9, "cust1", "2001:db8:1::1/64"))
 	r.want("its port has the address again", "add "+p1+" fe80::a 9")
+}
+
+func TestPrefixGoesToThePortThatReplacesItsOwn(t *testing.T) {
+	r := newRig(t, Config{}, usual())
+	r.apply(link1, client("a", p1, 60, "2001:db8:1::1 fe80::a"))
+	r.plan()
+	r.set(iface(9, "cust9", "2001:db8:1::9/64"))
+	r.Update(Update{Removed: []int{2}})
+	r.want("only the new port is left", "add "+p1+" fe80::a 9")
 }
 
 func TestRenumberedLinkKeepsItsRoutes(t *testing.T) {

@@ -27,7 +27,7 @@ type link struct {
 func (t *Table) noteDeparture(old, p *port) {
 	for _, a := range old.Addresses {
 		l := t.links[t.linkOf(a).Masked()]
-		if l == nil || len(t.onLink[a.Masked()]) < 2 || (p != nil && p.isOn(a.Addr())) {
+		if l == nil || len(t.byAddress[a.Addr()]) > 1 || (p != nil && p.isOn(a.Addr())) || !t.hasOtherCustomers(a.Masked(), old) {
 			continue
 		}
 		if l.departed == nil {
@@ -35,6 +35,16 @@ func (t *Table) noteDeparture(old, p *port) {
 		}
 		l.departed[a.Addr()] = true
 	}
+}
+
+// hasOtherCustomers reports whether another port than p has routes on a link. One without routes may be there to replace p.
+func (t *Table) hasOtherCustomers(link netip.Prefix, p *port) bool {
+	for index := range t.onLink[link] {
+		if index != p.Index && len(t.routesOn[index]) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // mostHostLinks is how many /128 addresses of sessions within one /64 count as links of their own. A few may select different subnets at the
