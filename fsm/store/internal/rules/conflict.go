@@ -93,6 +93,9 @@ func (r *Rules) ignoreLoser(by *source.Reporter, duid []byte, e *record.Entry, s
 	r.noteDispute(duid, e, stored.DUID, &stored.Entry)
 	r.sources.KeepClaimsAsContests(duid, e, nil)
 	if !stored.Entry.Ended() {
+		if r.mayHaveTwoUsers(by, stored, duid, e) && r.isGrantedTwice(by, &stored.Entry, e) {
+			r.sources.NoteDisplaced(duid, e)
+		}
 		r.keepAsLost(by, duid, e, stored)
 		r.disown(by, stored)
 		r.noteLoser(stored, e, false)
@@ -137,23 +140,6 @@ func (r *Rules) noteOverruled(by *source.Reporter, stored *table.Stored, duid []
 	deleted := r.Level.ClaimsPerServer && old.Replaced
 	if !deleted && (old.Source != e.Source || by.IsOfOtherServer(old)) {
 		r.noteDispute(stored.DUID, old, duid, e)
-	}
-}
-
-// noteDisplaced is called before the lease e replaces the stored entry. A pair that heals keeps the lease with the later stamp. If a wrong clock
-// has dated that, it may be an earlier client's. Nobody tells the stored client, so it must not get the answer "no lease".
-func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
-	if !r.Level.KeepsNewer || !e.IPv4() || r.sources.SettleDisplaced(duid, e) {
-		return
-	}
-	old := &stored.Entry
-	isInUse := !old.Ended() && !old.Replaced && old.Expiry() > r.Clock
-	isNewGrant := r.followsBySameClock(old, e) || (hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack))
-	if !isInUse || isNewGrant || old.Source != e.Source || !by.HasPartner() || bytes.Equal(stored.DUID, duid) {
-		return
-	}
-	if _, _, isEarlierClient := r.findEndOf(duid, e, old, false, 0); isEarlierClient {
-		r.sources.NoteDisplaced(stored.DUID, old)
 	}
 }
 

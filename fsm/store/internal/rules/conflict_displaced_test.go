@@ -52,3 +52,29 @@ func TestDisplacedClientIsNotDenied(t *testing.T) {
 		}
 	}
 }
+
+// Both servers of a split pair grant an address. They keep the lease of client 2, whether it came first or last.
+func TestLoserOfASplitIsNotDenied(t *testing.T) {
+	for _, clients := range [][2]byte{{1, 2}, {2, 1}} {
+		s, a, b := storetest.NewPair(storetest.PairPool())
+		s.SetLevel(level.Max)
+		epochs, leases := []uint64{a.Epoch, b.Epoch}, map[byte]binding.Change{}
+		for server, client := range clients {
+			s.LookAlone(10, proof.Apart, "a", "b")
+			leases[client] = storetest.Host4(storetest.PairAddress, client, s.Now)
+			s.Send("x", epochs[server], leases[client])
+		}
+		s.LookAfter(10_000, "a", "b")
+		renewal := storetest.Host4(storetest.PairAddress, 2, s.Now)
+		for _, epoch := range epochs {
+			s.Send("x", epoch, renewal)
+		}
+		s.Now += 1000
+		for _, epoch := range epochs {
+			s.Send("x", epoch, s.EndOf(renewal, binding.Released))
+		}
+		s.WantFree(t, "the winner has released", false, proof.Updated, "a", "b")
+		s.Send("x", a.Epoch, s.EndOf(leases[1], binding.Released))
+		s.WantFree(t, "both have released", true, proof.Updated, "a", "b")
+	}
+}

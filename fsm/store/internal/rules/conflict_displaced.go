@@ -1,0 +1,43 @@
+package rules
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// A pair that heals keeps one lease of each IPv4 address. Nobody tells the other client, so that one must not get the answer "no lease". This
+// file finds such clients: both servers have granted the address, or a wrong clock has made an earlier client's lease look newer.
+
+// noteDisplaced is called before the lease e of the client duid replaces the stored entry.
+func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
+	wasDisplaced := e.IPv4() && r.sources.SettleDisplaced(duid, e)
+	if !r.mayHaveTwoUsers(by, stored, duid, e) {
+		return
+	}
+	old := &stored.Entry
+	isNewGrant := r.followsBySameClock(old, e) || (hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack))
+	_, _, isEarlierClient := r.findEndOf(duid, e, old, false, 0)
+	if wasDisplaced || r.isGrantedTwice(by, old, e) || (isEarlierClient && !isNewGrant) {
+		r.sources.NoteDisplaced(stored.DUID, old)
+	}
+}
+
+// mayHaveTwoUsers reports whether a pair reports the IPv4 lease e, while another client's lease of that pair runs, and no server has ended it.
+func (r *Rules) mayHaveTwoUsers(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) bool {
+	old := &stored.Entry
+	isInUse := !old.Ended() && !old.Replaced && old.Expiry() > r.Clock
+	return r.Level.KeepsNewer && e.IPv4() && isInUse && old.Source == e.Source && by.HasPartner() && !bytes.Equal(stored.DUID, duid)
+}
+
+// isGrantedTwice reports whether a server that lacks its partner has just granted e, while only the partner has the stored lease. An older
+// lease proves nothing: a server that returns from maintenance has many that have ended.
+func (r *Rules) isGrantedTwice(by *source.Reporter, old, e *record.Entry) bool {
+	a := r.sources.RunningAgent(e.Source, e.Generation)
+	isAlone := a != nil && (a.Partner == proof.Apart || a.Partner == proof.Down)
+	other, holds := r.findHolders(old, e)
+	return isAlone && other.Source != 0 && !holds && !by.IsStillListing() && isNear(e.LastTransaction, r.Clock, record.AgeSlack)
+}
