@@ -67,6 +67,12 @@ func TestPrefixDoesNotGoToTheOtherPortOfItsLink(t *testing.T) {
 	r.want("at first", "add "+p1+" fe80::a 2", "add "+p2+" fe80::b 3")
 	r.Update(Update{Removed: []int{2}})
 	r.want("its port is deleted", "unplaced: its interface no longer has the address 2001:db8:1::1, and another interface uses that link")
+	saved := r.Leases()
+	r = newRig(t, Config{}, []Interface{iface(3, "cust2", "2001:db8:1::2/64")})
+	r.Restore(saved, epoch())
+	if got := r.plan(); r.Counts().Installed != 1 {
+		t.Errorf("after a restart: %q", got)
+	}
 	r.set(iface(9, "cust1"))
 	r.want("its port is made anew")
 	r.set(iface(9, "cust1", "2001:db8:1::1/64"))

@@ -141,6 +141,7 @@ func (t *Table) locateClient(c *requestor.Client, asked netip.Prefix, now time.T
 		inner, _ := longestMatch(t.links, t.lengths, clientLink(l.Levels))
 		own, _ := longestMatch(t.links, t.lengths, l.Levels[t.ownLevel(l.Levels)].Link) // a match keeps the lease, whatever its inner link is
 		l.Link = cmp.Or(asked, inner, own)
+		l.NeedsAddress = t.identifiesPort(l.Levels[t.ownLevel(l.Levels)].Link)
 		l.InSession = t.sessionAddresses[clientLink(l.Levels)]
 	case len(c.Addresses) == 0 && bytes.Equal(before.DUID, c.DUID) && before.AddressUntil.After(now): // a client that needs several messages
 		l.Link, l.Address, l.AddressUntil = cmp.Or(asked, before.Link), before.Address, before.AddressUntil

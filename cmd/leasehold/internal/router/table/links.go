@@ -26,21 +26,35 @@ type link struct {
 // noteDeparture records the addresses of the port old on shared links that it leaves. p is its new version, or nil.
 func (t *Table) noteDeparture(old, p *port) {
 	for _, a := range old.Addresses {
-		l := t.links[t.linkOf(a).Masked()]
-		if l == nil || len(t.byAddress[a.Addr()]) > 1 || (p != nil && p.isOn(a.Addr())) || !t.hasOtherCustomers(a.Masked(), old) {
-			continue
+		hasLeft := p == nil || !p.isOn(a.Addr())
+		if hasLeft && len(t.byAddress[a.Addr()]) == 1 && t.hasOtherCustomers(a, old) {
+			t.markDeparted(a.Addr())
 		}
-		if l.departed == nil {
-			l.departed = map[netip.Addr]bool{}
-		}
-		l.departed[a.Addr()] = true
 	}
 }
 
-// hasOtherCustomers reports whether another port than p has routes on a link. One without routes may be there to replace p.
-func (t *Table) hasOtherCustomers(link netip.Prefix, p *port) bool {
-	for index := range t.onLink[link] {
-		if index != p.Index && len(t.routesOn[index]) > 0 {
+func (t *Table) markDeparted(a netip.Addr) {
+	if _, l := longestMatch(t.links, t.lengths, a); l != nil {
+		l.departed[a] = true
+	}
+}
+
+// identifiesPort reports whether the address a belongs to one of several ports on its link, or to one that has departed.
+func (t *Table) identifiesPort(a netip.Addr) bool {
+	if on := t.byAddress[a]; len(on) > 0 {
+		return len(on) == 1 && len(t.linkPorts(a)) > 1 && !t.anyPort(on).Session
+	}
+	_, l := longestMatch(t.links, t.lengths, a)
+	return l != nil && l.departed[a]
+}
+
+// hasOtherCustomers reports whether another port than p has routes on the link of the address a, or may have lost them by a departure.
+// Any other may be there to replace p.
+func (t *Table) hasOtherCustomers(a netip.Prefix, p *port) bool {
+	_, l := longestMatch(t.links, t.lengths, a.Addr())
+	hasDepartures := l != nil && len(l.departed) > 0
+	for index := range t.onLink[a.Masked()] {
+		if index != p.Index && (hasDepartures || len(t.routesOn[index]) > 0) {
 			return true
 		}
 	}
@@ -77,7 +91,7 @@ func (t *Table) noteSessionAddress(a netip.Addr) {
 func (t *Table) addLink(p netip.Prefix) *link {
 	l := t.links[p.Masked()]
 	if l == nil {
-		l = &link{address: p.Addr(), lastAnswer: evidence{}}
+		l = &link{address: p.Addr(), lastAnswer: evidence{}, departed: map[netip.Addr]bool{}}
 		t.links[p.Masked()], t.lengths, t.newLinks = l, withLength(t.lengths, p.Bits()), append(t.newLinks, p.Masked())
 	}
 	return l

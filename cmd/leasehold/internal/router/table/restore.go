@@ -37,6 +37,7 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 			if t.addLink(l.Link); !l.Overdue {
 				l.transactionTime = l.Until.Add(-time.Duration(l.Lifetime) * time.Second)
 			}
+			t.restoreDeparture(l)
 			t.putLease(l)
 		} else if routed {
 			ends[l.Prefix] = now.Add(adoptionGrace)
@@ -57,6 +58,16 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 		} else if !sameNextHop(x.route, r) {
 			t.adoptRoute(l, r)
 		}
+	}
+}
+
+// restoreDeparture notes that the port of a saved lease is missing from a shared link.
+func (t *Table) restoreDeparture(l *Lease) {
+	if !l.NeedsAddress || len(l.Levels) == 0 {
+		return
+	}
+	if a := l.Levels[t.ownLevel(l.Levels)].Link; len(t.byAddress[a]) == 0 {
+		t.markDeparted(a)
 	}
 }
 

@@ -57,6 +57,8 @@ type Lease struct {
 
 	// InSession is true if the link-address in the relay data is one that a session of this router has had.
 	InSession bool `json:"in_session,omitempty"`
+	// NeedsAddress is true if only the link-address in the relay data tells the client's interface from others on its link.
+	NeedsAddress bool `json:"needs_address,omitempty"`
 
 	// Redialed is true if the client has asked for the lease after the session in its relay data had ended.
 	Redialed bool `json:"redialed,omitempty"`
