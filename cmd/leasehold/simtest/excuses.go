@@ -241,7 +241,7 @@ func (p *pair) excuseWrongTime(l *lease, late time.Duration) excuse {
 func (p *pair) hasInFuture(l *lease) bool {
 	return p.anyServer(func(s *server) bool {
 		r := s.records[l.address]
-		return r.lease == l && r.stamp > r.renewed.Add(p.world.settings.lifetime).Unix()
+		return r.lease == l && r.stamp >= r.renewed.Add(p.world.settings.lifetime).Unix()
 	})
 }
 
