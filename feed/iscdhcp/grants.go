@@ -117,12 +117,16 @@ func (g grants) classify(l *lease, first bool, now int64) {
 
 // isOverwrittenBy reports whether the block l replaces a running lease by an address that has never had one. A failover partner that has lost its
 // file sends such blocks when it divides the pool, and dhcpd stores them. The client still uses the lease.
+//
+// After a split, dhcpd also takes another client's release for that of the running lease. The block keeps its end, and tsfp has that release.
 func (g grants) isOverwrittenBy(l *lease, now int64) bool {
-	if l.status != free || l.ends != 0 || l.v4.tsfp == 0 {
+	if l.status != free || l.v4.tsfp == 0 {
 		return false
 	}
 	before := g[l.v4.Address]
-	return before.ends > now && l.v4.starts > before.starts
+	wasNeverLeased := l.ends == 0 && l.v4.starts > before.starts
+	isOthersRelease := l.ends == before.ends && l.v4.starts == before.starts && l.v4.tsfp < l.ends
+	return before.ends > now && (wasNeverLeased || isOthersRelease)
 }
 
 // isBackdatedBy reports whether the new block l renews a running lease, and has run out already. The partner's clock is then far behind. dhcpd

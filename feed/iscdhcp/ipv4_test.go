@@ -309,3 +309,16 @@ func TestRenewalByACorrectedClockJustAfterARewrite(t *testing.T) {
 		}
 	}
 }
+
+// After a split, dhcpd frees a running lease because another client has released the address at the partner. No resync may end that lease.
+func TestIPv4ReleaseOfAnotherClientIsALoss(t *testing.T) {
+	for tsfp, isLoss := range map[string]bool{"12:10:00": true, "13:00:00": false} {
+		f := follow4(t, head+leaseBlock("12:00:00", "13:00:00", "active", client4), "", at4("12:30:00"))
+		memory := f.follower.resyncMemory
+		errtest.Must(t, f.write(leaseBlock("12:00:00", "13:00:00", "free", client4+" tsfp 6 2026/12/26 "+tsfp+";"), os.O_APPEND))
+		errtest.Must(t, f.resync(t.Context()))
+		if got := f.follower.resyncMemory != memory; got != isLoss || len(f.ends()) > 0 {
+			t.Errorf("with tsfp %s, the memory is new: %v; the ends are %q", tsfp, got, f.ends())
+		}
+	}
+}
