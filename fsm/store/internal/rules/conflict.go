@@ -93,7 +93,7 @@ func (r *Rules) ignoreLoser(by *source.Reporter, duid []byte, e *record.Entry, s
 	r.noteDispute(duid, e, stored.DUID, &stored.Entry)
 	r.sources.KeepClaimsAsContests(duid, e, nil)
 	if !stored.Entry.Ended() {
-		if r.mayHaveTwoUsers(by, stored, duid, e) && r.isGrantedTwice(by, &stored.Entry, e) {
+		if r.mayHaveTwoUsers(by, stored, duid, e) && r.isGrantedTwice(by, &stored.Entry, e) && !r.wasGivenBack(duid, e) {
 			r.sources.NoteDisplaced(duid, e)
 		}
 		r.keepAsLost(by, duid, e, stored)

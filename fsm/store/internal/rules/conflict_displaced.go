@@ -6,7 +6,6 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
-	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // A pair that heals keeps one lease of each IPv4 address. Nobody tells the other client, so that one must not get the answer "no lease". This
@@ -33,11 +32,10 @@ func (r *Rules) mayHaveTwoUsers(by *source.Reporter, stored *table.Stored, duid 
 	return r.Level.KeepsNewer && e.IPv4() && isInUse && old.Source == e.Source && by.HasPartner() && !bytes.Equal(stored.DUID, duid)
 }
 
-// isGrantedTwice reports whether a server that lacks its partner has just granted e, while only the partner has the stored lease. An older
-// lease proves nothing: a server that returns from maintenance has many that have ended.
+// isGrantedTwice reports whether an agent has seen its server store e, while only the partner has the stored lease. If an agent is merely late,
+// it will report a release. A listed lease proves nothing: a server that returns from maintenance has many that have ended.
 func (r *Rules) isGrantedTwice(by *source.Reporter, old, e *record.Entry) bool {
-	a := r.sources.RunningAgent(e.Source, e.Generation)
-	isAlone := a != nil && (a.Partner == proof.Apart || a.Partner == proof.Down)
-	other, holds := r.findHolders(old, e)
-	return isAlone && other.Source != 0 && !holds && !by.IsStillListing() && isNear(e.LastTransaction, r.Clock, record.AgeSlack)
+	other, _ := r.findHolders(old, e)
+	reporter := r.sources.RunningAgent(e.Source, e.Generation)
+	return other.Source != 0 && !by.IsStillListing() && e.Expiry() > r.Clock && reporter != nil && !r.hasClaim(reporter, old)
 }

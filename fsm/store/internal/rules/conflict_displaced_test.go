@@ -61,7 +61,7 @@ func TestLoserOfASplitIsNotDenied(t *testing.T) {
 		epochs, leases := []uint64{a.Epoch, b.Epoch}, map[byte]binding.Change{}
 		for server, client := range clients {
 			s.LookAlone(10, proof.Apart, "a", "b")
-			leases[client] = storetest.Host4(storetest.PairAddress, client, s.Now)
+			leases[client] = storetest.Host4(storetest.PairAddress, client, s.Now-8000) // its agent was cut off, too
 			s.Send("x", epochs[server], leases[client])
 		}
 		s.LookAfter(10_000, "a", "b")
