@@ -66,7 +66,7 @@ func TestPrefixDoesNotGoToTheOtherPortOfItsLink(t *testing.T) {
 	r.apply(link1, client("a", p1, 60, "2001:db8:1::1 fe80::a"), client("b", p2, 60, "2001:db8:1::2 fe80::b"))
 	r.want("at first", "add "+p1+" fe80::a 2", "add "+p2+" fe80::b 3")
 	r.Update(Update{Removed: []int{2}})
-	r.want("its port is deleted", "unplaced: its interface no longer has the address 2001:db8:1::1, and another interface uses that link")
+	r.want("its port is deleted", "unplaced: its interface no longer has the address 2001:db8:1::1, and several interfaces have used that link")
 	saved := r.Leases()
 	r = newRig(t, Config{}, []Interface{iface(3, "cust2", "2001:db8:1::2/64")})
 	r.Restore(saved, epoch())

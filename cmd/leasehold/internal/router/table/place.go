@@ -159,7 +159,7 @@ func (t *Table) ingressPort(level Level, inner netip.Addr) (*port, placement) {
 	case name == "" && t.config.IDsAreNames && link != nil && link.shared: // also while only one of them is there
 		return nil, unknownPlace(linkDependency(at), UnclearInterface, "it has no Interface-Id, and several interfaces use the link of %v", at)
 	case name == "" && viaPartner && link != nil && link.departed[at]:
-		return nil, unknownPlace(linkDependency(at), NoAddress, "its interface no longer has the address %v, and another interface uses that link", at)
+		return nil, unknownPlace(linkDependency(at), NoAddress, "its interface no longer has the address %v, and several interfaces have used that link", at)
 	case name != "" && (!viaPartner || t.config.IDsAreNames || i == nil || t.fixed[i.Name]):
 		cause := UnclearInterface
 		if named := t.customerPort(name); named.Session { // the next customer has the name, and is on another link or has no IPv6
