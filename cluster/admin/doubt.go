@@ -118,14 +118,14 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 		return why, since
 	}
 	if status.Overdue > 0 && status.LostAt > 0 {
-		return cmp.Or(partlyIncomplete(status), fmt.Sprintf("its server had lost data at %s, and clients may have renewed the missing leases before; "+
+		return cmp.Or(partlyIncomplete(x.Name, status), fmt.Sprintf("its server had lost data at %s, and clients may have renewed the missing leases before; "+
 			"these stay for one lifetime. Wait for that. Only if no client uses them, end them at once with: %s", instant(status.LostAt), forgetMissing(x.Name))), 0
 	}
-	return partlyIncomplete(status), 0
+	return partlyIncomplete(x.Name, status), 0
 }
 
 // partlyIncomplete returns why single addresses of a source are in doubt, or "".
-func partlyIncomplete(status *proof.Status) string {
+func partlyIncomplete(source string, status *proof.Status) string {
 	for _, a := range status.Agents {
 		if len(a.LeftOut) == 0 || a.Maintenance != 0 {
 			continue
@@ -140,6 +140,10 @@ func partlyIncomplete(status *proof.Status) string {
 		if a.Untracked && a.Maintenance == 0 {
 			return fmt.Sprintf("the server of agent %s may still have leases that have ended at another server: its next resync shows that", a.Agent)
 		}
+	}
+	if len(status.Displaced) > 0 {
+		return fmt.Sprintf("its servers have given these addresses to two clients each, and keep only one lease: %s. Wait until the other leases run out. "+
+			"Only if no client uses them, end the doubt and all missing leases with: %s", listFirst(status.Displaced, 10), forgetMissing(source))
 	}
 	return ""
 }

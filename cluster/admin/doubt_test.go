@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -43,5 +44,12 @@ func TestAnAgentThatReadsTheFileIsNotToldToReadIt(t *testing.T) {
 	if got := proofLimit(&proof.Status{Agents: []proof.Agent{{Record: proof.Record{Agent: "a", Polls: true, Partner: proof.Updated}}}},
 		&adminv1.Source{Ipv4: true, Agents: []*adminv1.Agent{{Instance: "a", Connected: true, ReadsChanges: true}}}); got != "" {
 		t.Error(got)
+	}
+}
+
+func TestDisplacedLeasesAreNamedWithTheirCure(t *testing.T) {
+	got := partlyIncomplete("pair", &proof.Status{Displaced: []netip.Addr{netip.MustParseAddr("192.0.2.7")}})
+	if !strings.Contains(got, "192.0.2.7") || !strings.HasSuffix(got, "leasehold sources forget pair --missing") {
+		t.Errorf("got %q, want the address and the cure", got)
 	}
 }

@@ -147,4 +147,5 @@ type Status struct {
 	OverdueUntil     binding.Time // the grace time of the oldest overdue lease ends at this time, or later
 	LostAt           binding.Time // when it was last found that a DHCPv6 server has lost data; 0: never
 	Contested        int          // IPv4 leases of this source whose address another source has given to another client
+	Displaced        []netip.Addr // IPv4 addresses whose leases a pair has overwritten, while their clients may still use them
 }

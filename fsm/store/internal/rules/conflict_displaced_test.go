@@ -1,6 +1,7 @@
 package rules_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -74,7 +75,44 @@ func TestLoserOfASplitIsNotDenied(t *testing.T) {
 			s.Send("x", epoch, s.EndOf(renewal, binding.Released))
 		}
 		s.WantFree(t, "the winner has released", false, proof.Updated, "a", "b")
+		wantDisplaced(t, s, "["+storetest.PairAddress+"]")
 		s.Send("x", a.Epoch, s.EndOf(leases[1], binding.Released))
 		s.WantFree(t, "both have released", true, proof.Updated, "a", "b")
+		wantDisplaced(t, s, "[]")
+	}
+}
+
+func wantDisplaced(t *testing.T, s *storetest.Driver, want string) {
+	t.Helper()
+	v := s.View()
+	defer v.Release()
+	if status, _ := v.Completeness("x"); fmt.Sprint(status.Displaced) != want {
+		t.Errorf("operators see the displaced leases %v, want %s", status.Displaced, want)
+	}
+}
+
+// Client 1 is the last of many losers. The source is in doubt only if the store has no room to remember it.
+func TestLastLoserOfALargeSplitIsNotDenied(t *testing.T) {
+	for losers, want := range map[int]string{1024: "F ?", 1025: "? ?"} {
+		s, a, b := storetest.NewPair(storetest.PairPool())
+		s.SetLevel(level.Max)
+		grant := func(client, last byte) (leases []binding.Change) {
+			for n := range losers - 1 {
+				leases = append(leases, storetest.Host4(fmt.Sprintf("192.0.%d.%d", 16+n/256, n%256), client, s.Now))
+			}
+			return append(leases, storetest.Host4(storetest.PairAddress, last, s.Now))
+		}
+		s.LookAlone(10, proof.Apart, "a", "b")
+		s.Send("x", a.Epoch, grant(3, 1)...)
+		s.LookAlone(10, proof.Apart, "a", "b")
+		winners := grant(2, 2)
+		s.Send("x", b.Epoch, winners...)
+		s.Send("x", a.Epoch, winners...)
+		s.LookAfter(10_000, "a", "b")
+		s.Restart(t)
+		looks := storetest.Looks{"x": {storetest.Fresh("a", proof.Updated), storetest.Fresh("b", proof.Updated)}}
+		if got := s.Judged(looks, "192.0.100.1"); got != want {
+			t.Errorf("%d losers: the answers for an unused address and client 1 are %q, want %q", losers, got, want)
+		}
 	}
 }

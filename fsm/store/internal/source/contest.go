@@ -18,6 +18,9 @@ import (
 // MaxContests limits the list of contests. If it is full, a whole source or server is put in doubt instead: see dropClaims.
 const MaxContests = 4096
 
+// maxDisplaced limits the contests of displaced clients, so that they alone do not make contests scarce.
+const maxDisplaced = MaxContests / 4
+
 // contest is an IPv4 lease that a server still has, although it has lost a conflict or has ended in the table.
 type contest struct {
 	address [4]byte
@@ -79,11 +82,22 @@ func (s *Set) NoteContest(duid []byte, lost *record.Entry, withinSource bool) {
 // NoteDisplaced records that the servers have overwritten the IPv4 lease of the client duid, who may still use it. The contest belongs to
 // no agent, so no report of another client removes it.
 func (s *Set) NoteDisplaced(duid []byte, lost *record.Entry) {
-	if len(s.contests.list) < MaxContests/4 { // they must not make contests scarce
-		x := s.newContest(duid, lost)
-		x.agent, x.stale = severalAgents, true
+	x := s.newContest(duid, lost)
+	x.agent, x.stale = severalAgents, true
+	if len(s.contests.list) < MaxContests && s.contests.countDisplaced() < maxDisplaced {
 		s.addContest(x)
+	} else {
+		s.doubtSource(x)
 	}
+}
+
+func (c *contests) countDisplaced() (n int) {
+	for i := range c.list {
+		if c.list[i].isDisplaced() {
+			n++
+		}
+	}
+	return n
 }
 
 // SettleDisplaced removes that record, because its client has got the lease e again, or has given it back. It reports whether there was one.
@@ -115,10 +129,15 @@ func (s *Set) addContest(x contest) {
 	case s.Level.ClaimsPerServer && x.agent != "":
 		s.dropClaims(x)
 	default:
-		t := &s.At(x.source).Trust
-		t.LostUntil = max(t.LostUntil, min(x.until, s.Clock+record.KeepEarlyEndFor))
-		s.makeDoubtFirm(s.At(x.source))
+		s.doubtSource(x)
 	}
+}
+
+// doubtSource puts the whole source of x in doubt, because the list has no room for x.
+func (s *Set) doubtSource(x contest) {
+	src := s.At(x.source)
+	src.Trust.LostUntil = max(src.Trust.LostUntil, min(x.until, s.Clock+record.KeepEarlyEndFor))
+	s.makeDoubtFirm(src)
 }
 
 // SettleContest removes the contest of e's source for e's address, because the source has sent a newer report.
@@ -158,6 +177,15 @@ func (c *contests) count(source uint16, now binding.Time) (n int) {
 		}
 	}
 	return n
+}
+
+func (c *contests) displacedAddresses(source uint16, now binding.Time) (addresses []netip.Addr) {
+	for _, x := range c.list {
+		if x.isDisplaced() && x.source == source && x.until > now {
+			addresses = append(addresses, netip.AddrFrom4(x.address))
+		}
+	}
+	return addresses
 }
 
 // staleAddresses returns the addresses of leases that have ended in the cluster, but that the agent's server still has. It omits addresses that are

@@ -58,7 +58,7 @@ func (v *View) Completeness(name string, isLeased func(netip.Addr) bool) (status
 	}
 	c := &src.Proof
 	status = proof.Status{Expected: c.expected(), Pushed: c.Pushed, Listed: src.mayHaveMore(), Complete: c.complete, Seen: src.Coverage.Seen, Overdue: src.Overdue, LostAt: c.lostAt,
-		OverdueElsewhere: src.OverdueElsewhere, Contested: v.contests.count(src.Number, v.Clock)}
+		OverdueElsewhere: src.OverdueElsewhere, Contested: v.contests.count(src.Number, v.Clock), Displaced: v.contests.displacedAddresses(src.Number, v.Clock)}
 	for i := range c.agents {
 		a := &c.agents[i]
 		status.Agents = append(status.Agents, proof.Agent{Record: a.Record, Host: a.host, MayBeRenamed: a.renamed, Maintenance: a.maintenance, Stale: v.staleAddresses(src, a, isLeased),
