@@ -132,6 +132,10 @@ func partlyIncomplete(source string, status *proof.Status) string {
 		}
 		return fmt.Sprintf("agent %s could not send leases in %s: its log says why", a.Agent, listFirst(a.LeftOut, 3))
 	}
+	if len(status.Displaced) > 0 {
+		return fmt.Sprintf("its servers have given these addresses to two clients each, and keep only one lease: %s. Wait until the other leases run out. "+
+			"Only if no client uses them, end the doubt and all missing leases with: %s", listFirst(status.Displaced, 10), forgetMissing(source))
+	}
 	if status.Contested > 0 {
 		return fmt.Sprintf("another server has given the addresses of %s to other clients: see leasehold bindings --conflicts",
 			binding.FormatCount(uint64(status.Contested), "lease", "leases"))
@@ -140,10 +144,6 @@ func partlyIncomplete(source string, status *proof.Status) string {
 		if a.Untracked && a.Maintenance == 0 {
 			return fmt.Sprintf("the server of agent %s may still have leases that have ended at another server: its next resync shows that", a.Agent)
 		}
-	}
-	if len(status.Displaced) > 0 {
-		return fmt.Sprintf("its servers have given these addresses to two clients each, and keep only one lease: %s. Wait until the other leases run out. "+
-			"Only if no client uses them, end the doubt and all missing leases with: %s", listFirst(status.Displaced, 10), forgetMissing(source))
 	}
 	return ""
 }

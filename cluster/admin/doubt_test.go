@@ -48,7 +48,7 @@ func TestAnAgentThatReadsTheFileIsNotToldToReadIt(t *testing.T) {
 }
 
 func TestDisplacedLeasesAreNamedWithTheirCure(t *testing.T) {
-	got := partlyIncomplete("pair", &proof.Status{Displaced: []netip.Addr{netip.MustParseAddr("192.0.2.7")}})
+	got := partlyIncomplete("pair", &proof.Status{Contested: 1, Displaced: []netip.Addr{netip.MustParseAddr("192.0.2.7")}})
 	if !strings.Contains(got, "192.0.2.7") || !strings.HasSuffix(got, "leasehold sources forget pair --missing") {
 		t.Errorf("got %q, want the address and the cure", got)
 	}
