@@ -283,7 +283,11 @@ func (f *follower) handleRecord(r record, each func(*lease) error) error {
 		if l.v4 != nil {
 			now := f.dhcpdTime().Unix()
 			f.successor.find(l, f.source.grants, now)
-			if f.source.grants.isOverwrittenBy(l, now) || (!f.resyncDue && f.source.grants.isBackdatedBy(l, now)) {
+			isOverwritten := f.source.grants.isOverwrittenBy(l, now)
+			if isOverwritten { // in the first resync of a later session, it would look like a loss that no agent has watched
+				f.nextResync = time.Now()
+			}
+			if isOverwritten || (!f.resyncDue && f.source.grants.isBackdatedBy(l, now)) {
 				f.source.loss.Note(loss.Replaced, "the failover partner has overwritten a running lease")
 			}
 			f.source.grants.classify(l, !f.hasResynced, now)

@@ -316,6 +316,9 @@ func TestIPv4ReleaseOfAnotherClientIsALoss(t *testing.T) {
 		f := follow4(t, head+leaseBlock("12:00:00", "13:00:00", "active", client4), "", at4("12:30:00"))
 		memory := f.follower.resyncMemory
 		errtest.Must(t, f.write(leaseBlock("12:00:00", "13:00:00", "free", client4+" tsfp 6 2026/12/26 "+tsfp+";"), os.O_APPEND))
+		if isDue := !f.follower.nextResync.After(time.Now()); isDue != isLoss {
+			t.Errorf("with tsfp %s, a resync is due: %v", tsfp, isDue)
+		}
 		errtest.Must(t, f.resync(t.Context()))
 		if got := f.follower.resyncMemory != memory; got != isLoss || len(f.ends()) > 0 {
 			t.Errorf("with tsfp %s, the memory is new: %v; the ends are %q", tsfp, got, f.ends())
