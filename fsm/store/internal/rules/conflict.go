@@ -102,15 +102,14 @@ func (r *Rules) ignoreLoser(by *source.Reporter, duid []byte, e *record.Entry, s
 	}
 }
 
-// keepAsLost handles a lease that one server has deleted, if the other lists the ended lease e of an earlier client. That server was restored,
-// so its resync does not confirm a release.
+// keepAsLost handles a lease that one server has deleted, if either server lists the ended lease e of an earlier client. That server was restored,
+// so neither its deletion nor its resync shows a release.
 func (r *Rules) keepAsLost(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) {
 	old := &stored.Entry
 	if !r.Level.KeepsNewer || !old.Replaced || !by.IsStillListing() || !compareVersions(e, old).isOlder() {
 		return
 	}
-	owner := r.sources.RunningAgent(old.Source, old.Generation)
-	if owner == nil || owner != r.sources.RunningAgent(e.Source, e.Generation) {
+	if old.Source != e.Source || r.sources.RunningAgent(old.Source, old.Generation) == nil {
 		return
 	}
 	if _, _, hasEnded := r.findEndOf(duid, e, old, false, e.LastTransaction); hasEnded && !old.IsInherited() {

@@ -20,7 +20,7 @@ func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []
 	old := &stored.Entry
 	isNewGrant := r.followsBySameClock(old, e) || (hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack))
 	_, _, isEarlierClient := r.findEndOf(duid, e, old, false, 0)
-	if wasDisplaced || r.isGrantedTwice(by, old, e) || (isEarlierClient && !isNewGrant) {
+	if wasDisplaced || r.isGrantedTwice(by, old, e) || r.isCopiedFromUnheardPartner(by, old, e) || (isEarlierClient && !isNewGrant) {
 		r.sources.NoteDisplaced(stored.DUID, old)
 	}
 }
@@ -38,4 +38,13 @@ func (r *Rules) isGrantedTwice(by *source.Reporter, old, e *record.Entry) bool {
 	other, _ := r.findHolders(old, e)
 	reporter := r.sources.RunningAgent(e.Source, e.Generation)
 	return other.Source != 0 && !by.IsStillListing() && e.Expiry() > r.Clock && reporter != nil && !r.hasClaim(reporter, old)
+}
+
+// isCopiedFromUnheardPartner reports whether an agent has seen e overwrite a lease that only its server had, while the partner's agent has yet
+// to report the time of e. If the earlier client has released its lease there, that agent will say so.
+func (r *Rules) isCopiedFromUnheardPartner(by *source.Reporter, old, e *record.Entry) bool {
+	other, holds := r.findHolders(old, e)
+	reporter := r.sources.RunningAgent(e.Source, e.Generation)
+	sawOverwrite := holds && !reporter.Polls && !by.IsStillListing() // a list may skip a release
+	return sawOverwrite && other.Source == 0 && e.Expiry() > r.Clock && by.AwaitsPartnerOf(reporter, e.LastTransaction)
 }

@@ -116,3 +116,26 @@ func TestLastLoserOfALargeSplitIsNotDenied(t *testing.T) {
 		}
 	}
 }
+
+// The winner's agent is cut off until the pair has healed. Only it can say whether client 1 had given the address back.
+func TestLoserIsNotDeniedIfTheWinnersAgentIsLate(t *testing.T) {
+	for _, hasReleased := range []bool{false, true} {
+		s, a, b := storetest.NewPair(storetest.PairPool())
+		s.SetLevel(level.Max)
+		s.LookAlone(10, proof.Apart, "a")
+		loser := storetest.Host4(storetest.PairAddress, 1, s.Now)
+		s.Send("x", a.Epoch, loser)
+		s.LookAlone(10, proof.Apart, "a")
+		release, winner := s.EndOf(loser, binding.Released), storetest.Host4(storetest.PairAddress, 2, s.Now)
+		s.LookAlone(10, proof.Apart, "a")
+		s.Send("x", a.Epoch, winner)
+		if hasReleased {
+			s.Send("x", b.Epoch, release)
+		}
+		s.Send("x", b.Epoch, winner)
+		s.LookAfter(10_000, "a", "b")
+		s.Send("x", a.Epoch, s.EndOf(winner, binding.Released))
+		s.Send("x", b.Epoch, s.EndOf(winner, binding.Released))
+		s.WantFree(t, "the winner has released", hasReleased, proof.Updated, "a", "b")
+	}
+}

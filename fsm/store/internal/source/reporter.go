@@ -220,6 +220,11 @@ func (src *Source) MayLackReportsBefore(t binding.Time) bool {
 	return slices.ContainsFunc(src.Proof.agents, func(a Agent) bool { return a.Complete < t })
 }
 
+// AwaitsPartnerOf is MayLackReportsBefore for the agents other than own, whose servers are not in maintenance.
+func (src *Source) AwaitsPartnerOf(own *Agent, t binding.Time) bool {
+	return slices.ContainsFunc(src.Proof.agents, func(a Agent) bool { return a.Agent != own.Agent && !a.InMaintenance() && a.Complete < t })
+}
+
 // Special values of record.Entry.Ender, for a lease that cannot be attributed to one server. The ids of real servers begin at firstServer.
 const (
 	unknownServer uint32 = iota
