@@ -19,7 +19,8 @@ type (
 	roomChecker interface {
 		CheckRoom(source string, st store.Statement) error
 	}
-	familyFinder interface {
+	conflictLister interface{ Conflicts() store.Conflicts }
+	familyFinder   interface {
 		Family(source string) binding.Family
 	}
 
@@ -33,13 +34,14 @@ type (
 )
 
 var (
-	_ viewer       = (*fsm.FSM)(nil)
-	_ clock        = (*fsm.FSM)(nil)
-	_ leveler      = (*fsm.FSM)(nil)
-	_ poolTaker    = (*fsm.FSM)(nil)
-	_ familyFinder = (*fsm.FSM)(nil)
-	_ roomChecker  = (*fsm.FSM)(nil)
-	_ comparer     = (*fsm.FSM)(nil)
+	_ viewer         = (*fsm.FSM)(nil)
+	_ clock          = (*fsm.FSM)(nil)
+	_ leveler        = (*fsm.FSM)(nil)
+	_ poolTaker      = (*fsm.FSM)(nil)
+	_ familyFinder   = (*fsm.FSM)(nil)
+	_ roomChecker    = (*fsm.FSM)(nil)
+	_ conflictLister = (*fsm.FSM)(nil)
+	_ comparer       = (*fsm.FSM)(nil)
 
 	_ admitter     = (*cluster.Node)(nil)
 	_ nodeClock    = (*cluster.Node)(nil)
@@ -59,6 +61,7 @@ type optional struct {
 	takesPools   func() bool                        // whether links are stored with their pools
 	family       func(source string) binding.Family // of a source's leases and links; binding.AnyFamily if it has none
 	checkRoom    func(source string, st store.Statement) error
+	conflicts    func() store.Conflicts
 	comparer     comparer    // may be nil
 	awaitsNews   func() bool // see cluster.Node.AwaitsNews
 	awaitsAgents func() bool // see cluster.Node.AwaitsAgents
@@ -73,6 +76,7 @@ func findOptional(node Node, sessions Sessions) optional {
 		level:      func() uint32 { return 0 },
 		family:     func(string) binding.Family { return binding.AnyFamily },
 		checkRoom:  func(string, store.Statement) error { return nil },
+		conflicts:  func() store.Conflicts { return store.Conflicts{} },
 		takesPools: no, awaitsNews: no, awaitsAgents: no,
 		admit: func(context.Context, int, bool) (func(*cluster.Pending), error) {
 			return func(*cluster.Pending) {}, nil
@@ -82,6 +86,9 @@ func findOptional(node Node, sessions Sessions) optional {
 		o.view, o.seesStore = x.View, true
 	} else {
 		o.view = store.New().View
+	}
+	if x, ok := sessions.(conflictLister); ok {
+		o.conflicts = x.Conflicts
 	}
 	if x, ok := sessions.(clock); ok {
 		o.lastEntry = x.Clock

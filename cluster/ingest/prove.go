@@ -12,6 +12,8 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/proof"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -183,16 +185,18 @@ func (s *Service) keepComplete(ctx context.Context) {
 	}
 }
 
-// requestResyncs asks those agents for a resync whose name or claims the store lacks.
+// requestResyncs asks those agents for a resync whose name, claims or leases the store lacks.
 func (s *Service) requestResyncs(sessions []*localSession) {
 	if !s.allows().ClaimsPerServer {
 		return
 	}
 	v := s.view()
 	defer v.Release()
+	conflicts := s.conflicts().Rows
 	for _, l := range sessions {
 		status, _ := v.Completeness(l.session.Source)
 		needed := slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.NeedsResync && a.Agent == l.agent() })
+		needed = needed || (s.allows().KeepsNewer && l.hasLeaseThatWinsNow(v, conflicts))
 		needed = needed && (v.HasBegun(l.session.Source, l.session.Epoch) || l.ignored.Load())
 		// The agents of one database take turns. Many of their resyncs at once use up the generations, and then all need another.
 		resyncsNow := func(other *localSession) bool {
@@ -203,6 +207,18 @@ func (s *Service) requestResyncs(sessions []*localSession) {
 			l.again.Store(true)
 		}
 	}
+}
+
+// hasLeaseThatWinsNow reports whether a later IPv6 lease of the agent has lost against its partner's, which nobody has renewed since. So the
+// server was not restored: its clock was behind. The store keeps no losers, and the agent must send the lease again.
+func (l *localSession) hasLeaseThatWinsNow(v *store.View, conflicts []binding.Conflict) bool {
+	winsNow := func(c binding.Conflict) bool {
+		isOwn := c.Lost.Source == l.session.Source && c.Won.Source == c.Lost.Source && c.Lost.Agent == l.agent()
+		isLater := c.Key.Prefix.Addr().Is6() && c.Lost.LastTransaction > c.Won.LastTransaction
+		due := proof.ReboundBy(c.Won.LastTransaction, c.Won.Valid).Add(2 * lookEvery) // the partner's agent has looked by then
+		return isOwn && isLater && max(c.Last, l.since) < due && due <= v.Clock()
+	}
+	return slices.ContainsFunc(conflicts, winsNow) && !v.Stating(l.session.Source, l.session.Epoch, time.Minute)
 }
 
 // records returns the newest proof of each agent. If several sessions have one name, the oldest of their proofs counts.

@@ -149,3 +149,9 @@ type Status struct {
 	Contested        int          // IPv4 leases of this source whose address another source has given to another client
 	Displaced        []netip.Addr // IPv4 addresses whose leases a pair has overwritten, while their clients may still use them
 }
+
+// ReboundBy returns by when a DHCPv6 client that still uses its lease has asked every server to extend it. That is a little after the usual T2
+// (RFC 8415 21.21). valid is in seconds.
+func ReboundBy(lastTransaction binding.Time, valid uint32) binding.Time {
+	return lastTransaction + binding.Time(valid)*1000*5/6
+}

@@ -3,6 +3,7 @@ package rules
 import (
 	"bytes"
 
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
@@ -21,6 +22,27 @@ func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []
 	isNewGrant := r.followsBySameClock(old, e) || (hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack))
 	_, _, isEarlierClient := r.findEndOf(duid, e, old, false, 0)
 	if wasDisplaced || r.isGrantedTwice(by, old, e) || r.isCopiedFromUnheardPartner(by, old, e) || (isEarlierClient && !isNewGrant) {
+		r.sources.NoteDisplaced(stored.DUID, old)
+	}
+}
+
+// endDisplaced forgets a displaced client, if the end c shows that it has given the address back. A deletion shows that only if its agent was
+// late. Otherwise the other client may have released the address: Kea then makes its partner delete whichever lease that one has.
+func (r *Rules) endDisplaced(c *binding.Change, report *record.Entry) {
+	if !report.IPv4() || c.Reason == binding.Expired {
+		return
+	}
+	if c.Reason != binding.Deleted || !r.sources.HasSeenDisplaced(c.Binding.DUID, report) {
+		r.sources.SettleDisplaced(c.Binding.DUID, report)
+	}
+}
+
+// noteDeletedRival is called before a deletion ends the stored lease. If the partner never had that lease, the deletion may be the release of a
+// displaced client.
+func (r *Rules) noteDeletedRival(stored *table.Stored, deletion *record.Entry) {
+	old := &stored.Entry
+	isByServer := r.sources.RunningAgent(deletion.Source, deletion.Generation) != nil
+	if old.IPv4() && isByServer && !old.Replaced && old.Expiry() > r.Clock && r.sources.HasDisplaced(old) {
 		r.sources.NoteDisplaced(stored.DUID, old)
 	}
 }

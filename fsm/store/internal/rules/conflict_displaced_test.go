@@ -119,14 +119,15 @@ func TestLastLoserOfALargeSplitIsNotDenied(t *testing.T) {
 
 // The winner's agent is cut off until the pair has healed. Only it can say whether client 1 had given the address back.
 func TestLoserIsNotDeniedIfTheWinnersAgentIsLate(t *testing.T) {
-	for _, hasReleased := range []bool{false, true} {
+	for _, state := range []binding.State{binding.Active, binding.Released, binding.Deleted} {
+		hasReleased := state != binding.Active
 		s, a, b := storetest.NewPair(storetest.PairPool())
 		s.SetLevel(level.Max)
 		s.LookAlone(10, proof.Apart, "a")
 		loser := storetest.Host4(storetest.PairAddress, 1, s.Now)
 		s.Send("x", a.Epoch, loser)
 		s.LookAlone(10, proof.Apart, "a")
-		release, winner := s.EndOf(loser, binding.Released), storetest.Host4(storetest.PairAddress, 2, s.Now)
+		release, winner := s.EndOf(loser, state), storetest.Host4(storetest.PairAddress, 2, s.Now)
 		s.LookAlone(10, proof.Apart, "a")
 		s.Send("x", a.Epoch, winner)
 		if hasReleased {
@@ -137,5 +138,32 @@ func TestLoserIsNotDeniedIfTheWinnersAgentIsLate(t *testing.T) {
 		s.Send("x", a.Epoch, s.EndOf(winner, binding.Released))
 		s.Send("x", b.Epoch, s.EndOf(winner, binding.Released))
 		s.WantFree(t, "the winner has released", hasReleased, proof.Updated, "a", "b")
+	}
+}
+
+// A healed Kea pair has two clients for one address. If either releases it, each server deletes the lease that it has.
+func TestOneReleaseThatDeletesTwoLeasesDeniesNeither(t *testing.T) {
+	for _, clients := range [][2]byte{{1, 2}, {2, 1}} {
+		for _, order := range [][2]int{{0, 1}, {1, 0}} {
+			s, a, b := storetest.NewPair(storetest.PairPool())
+			s.SetLevel(level.Max)
+			epochs := []uint64{a.Epoch, b.Epoch}
+			var leases [2]binding.Change
+			for server, client := range clients {
+				s.LookAlone(10, proof.Apart, "a", "b")
+				leases[server] = storetest.Host4(storetest.PairAddress, client, s.Now)
+				s.Send("x", epochs[server], leases[server])
+			}
+			s.LookAfter(10_000, "a", "b")
+			for _, server := range order {
+				s.Send("x", epochs[server], s.EndOf(leases[server], binding.Deleted))
+			}
+			s.Restart(t)
+			looks := storetest.Looks{"x": {storetest.Fresh("a", proof.Updated), storetest.Fresh("b", proof.Updated)}}
+			if got := s.Judged(looks, storetest.PairAddress, "192.0.100.1"); got != "?F ?" {
+				t.Errorf("clients %v, deletions %v: the answers for the address, an unused one and client 1 are %q", clients, order, got)
+			}
+			wantDisplaced(t, s, "["+storetest.PairAddress+"]")
+		}
 	}
 }

@@ -92,9 +92,7 @@ func (r *Rules) endReported(by *source.Reporter, c *binding.Change) outcome {
 	report := record.Entry{Kind: c.Binding.Kind, Octets: a.Octets, Bits: a.Bits, Source: by.Number, Generation: by.Generation}
 	r.settleConflicts(&report)
 	r.endDispute(c.Binding.DUID, &report)
-	if report.IPv4() && c.Reason != binding.Expired {
-		r.sources.SettleDisplaced(c.Binding.DUID, &report)
-	}
+	r.endDisplaced(c, &report)
 	stored, found := r.table.FindAddress(&a)
 	if !found || stored.Entry.Ended() {
 		return ignored
@@ -110,6 +108,7 @@ func (r *Rules) endReported(by *source.Reporter, c *binding.Change) outcome {
 		if r.withdrawClaim(by, stored.Key(), &stored.Entry, &report) {
 			return ignored
 		}
+		r.noteDeletedRival(&stored, &report)
 		r.storeReportedEnd(by, &stored, c)
 	case endIsTransaction:
 		r.storeReportedEnd(by, &stored, c)

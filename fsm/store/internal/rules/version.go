@@ -6,6 +6,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // This file decides between the reports of one source. A version of a lease is its client, transaction, lifetimes and relay data. A server holds
@@ -179,7 +180,7 @@ func (o versionOrder) lagsByStamp(slack binding.Time) bool {
 //	is later, at the same port        always: it only makes the lease last longer
 //	is later, with its own option 82  if only the stored stamp is in the future: dhcpd's partner would confirm it without the port
 //	is later, with a true stamp       if its server had the stored version, which a clock has dated ahead
-//	is any other later lease          if the stored lease has run out
+//	is any other later lease          if the stored lease has run out, or isAbandoned
 //	has a newer stamp, which is true  if a server has deleted the stored lease, or it was listed without an age: it only looks new
 //	is earlier, with a newer stamp    if a server has deleted the stored lease: cluster time may have missed an outage of all nodes
 //	the same, and is news             if the stored stamp is true, and trustsStamp
@@ -198,7 +199,7 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return true
 	case r.Level.KeepsNewer && holds && order.byAge > record.ExpiryRounding && hasTrueStamp(e) && wasStoredBeforeStamp(old):
 		return true
-	case r.Level.KeepsNewer && isLater && old.Expiry() <= r.Clock && !r.lacksAge(by, e):
+	case r.Level.KeepsNewer && isLater && (old.Expiry() <= r.Clock || r.isAbandoned(old, holder)) && !r.lacksAge(by, e):
 		return true
 	case r.Level.KeepsNewer && order.byStamp > 0 && hasTrueStamp(e) && (old.Replaced || wasListedWithoutAge(by, old)):
 		return true
@@ -211,6 +212,11 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return true
 	}
 	return r.sources.RunningAgent(holder.Source, holder.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
+}
+
+// isAbandoned reports whether the agent of a holder has seen that the client has not even rebound the IPv6 lease old.
+func (r *Rules) isAbandoned(old *record.Entry, holder record.Claim) bool {
+	return !old.IPv4() && r.sources.RunningAgent(holder.Source, holder.Generation).Complete > proof.ReboundBy(old.LastTransaction, old.Valid)
 }
 
 // isSameVersion reports whether e, a report of the same client, has the version of the stored entry, and that is active.

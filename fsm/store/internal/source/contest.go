@@ -57,7 +57,11 @@ func (s *Set) findContest(address [4]byte, source uint16, agent string) (int, bo
 }
 
 func (x contest) compare(y contest) int {
-	return cmp.Or(bytes.Compare(x.address[:], y.address[:]), cmp.Compare(x.source, y.source), cmp.Compare(x.agent, y.agent))
+	order := cmp.Or(bytes.Compare(x.address[:], y.address[:]), cmp.Compare(x.source, y.source), cmp.Compare(x.agent, y.agent))
+	if order == 0 && x.isDisplaced() { // a server has one lease of an address, but several clients may use it
+		return bytes.Compare(x.duid, y.duid)
+	}
+	return order
 }
 
 func (c *contests) makeWritable() {
@@ -102,13 +106,31 @@ func (c *contests) countDisplaced() (n int) {
 
 // SettleDisplaced removes that record, because its client has got the lease e again, or has given it back. It reports whether there was one.
 func (s *Set) SettleDisplaced(duid []byte, e *record.Entry) bool {
-	i, found := s.findContest([4]byte(e.Octets[:4]), e.Source, severalAgents)
-	if !found || !s.contests.list[i].isDisplaced() || !bytes.Equal(s.contests.list[i].duid, duid) {
+	i, found := s.findDisplaced(duid, e)
+	if !found {
 		return false
 	}
 	s.contests.makeWritable()
 	s.contests.list = slices.Delete(s.contests.list, i, i+1)
 	return true
+}
+
+// HasSeenDisplaced reports whether the agent that has sent e has looked at its server since the client duid was displaced from e's address.
+func (s *Set) HasSeenDisplaced(duid []byte, e *record.Entry) bool {
+	i, found := s.findDisplaced(duid, e)
+	a := s.RunningAgent(e.Source, e.Generation)
+	return found && a != nil && a.Complete > s.contests.list[i].noted
+}
+
+// HasDisplaced reports whether any client of e's source is displaced from e's address.
+func (s *Set) HasDisplaced(e *record.Entry) bool {
+	isOfSource := func(x *contest) bool { return x.isDisplaced() && x.source == e.Source && x.until > s.Clock }
+	return s.contests.ofAddress(netip.AddrFrom4([4]byte(e.Octets[:4])), isOfSource) != 0
+}
+
+func (s *Set) findDisplaced(duid []byte, e *record.Entry) (int, bool) {
+	x := contest{address: [4]byte(e.Octets[:4]), source: e.Source, agent: severalAgents, duid: duid}
+	return slices.BinarySearchFunc(s.contests.list, x, contest.compare)
 }
 
 func (x contest) isDisplaced() bool { return x.agent == severalAgents }
@@ -119,7 +141,11 @@ func (s *Set) newContest(duid []byte, e *record.Entry) contest {
 
 func (s *Set) addContest(x contest) {
 	c := &s.contests
-	switch i, found := s.findContest(x.address, x.source, x.agent); {
+	i, found := s.findContest(x.address, x.source, x.agent)
+	if x.isDisplaced() {
+		i, found = slices.BinarySearchFunc(c.list, x, contest.compare)
+	}
+	switch {
 	case found:
 		c.makeWritable()
 		c.list[i] = x
@@ -185,7 +211,7 @@ func (c *contests) displacedAddresses(source uint16, now binding.Time) (addresse
 			addresses = append(addresses, netip.AddrFrom4(x.address))
 		}
 	}
-	return addresses
+	return slices.Compact(addresses)
 }
 
 // staleAddresses returns the addresses of leases that have ended in the cluster, but that the agent's server still has. It omits addresses that are
