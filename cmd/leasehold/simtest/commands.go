@@ -47,8 +47,8 @@ func (w *world) runCommand(name string, args []string) (output []string, err err
 		return outcome(w.changePolicy()), nil
 	case name == "forget":
 		return outcome(w.forgetMissing()), nil
-	case name == "flap":
-		w.flap()
+	case name == "flap", name == "down-up":
+		w.flap(name == "flap")
 		return nil, nil
 	case name == "cure":
 		w.cureTerminated()

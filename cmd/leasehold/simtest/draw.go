@@ -153,7 +153,9 @@ func faultKinds() map[string]func(drawing) fault {
 		"routes": func(d drawing) fault {
 			return fault{[]string{"router"}, []string{pick(d, "stop", "kill") + " routes"}, []string{"start routes"}}
 		},
-		"flap": func(d drawing) fault { return fault{needs: []string{"router"}, begin: []string{"flap"}} },
+		"flap": func(d drawing) fault {
+			return fault{needs: []string{"router"}, begin: []string{pick(d, "flap", "down-up")}}
+		},
 		"replace": func(d drawing) fault {
 			n := d.node()
 			return fault{[]string{n}, []string{"kill " + n}, []string{pick(d, "empty ", "remove ") + n, "start " + n}}

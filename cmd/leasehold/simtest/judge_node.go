@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"crypto/sha256"
 	"maps"
 	"slices"
 	"time"
@@ -38,7 +39,11 @@ func (w *world) judgeNode(n *node) {
 	}
 	v := n.running.StaleView()
 	defer v.Release()
-	index, hash := v.Index(), v.Hash()
+	snapshot := sha256.New() // View.Hash leaves out what negative answers depend on
+	if _, err := v.WriteTo(snapshot); err != nil {
+		return
+	}
+	index, hash := v.Index(), [sha256.Size]byte(snapshot.Sum(nil))
 	if other, ok := w.states[index]; ok {
 		if w.count("states compared"); other != hash {
 			w.convict("divergence", "after entry %d, the state of %s differs from that of another node", index, n.name)

@@ -41,6 +41,9 @@ func (w *world) judgeFollower(f *follower) {
 			}
 		}
 		w.compare(f.name, p, l, f.table, d)
+		if l.beganAgain && f.current.Before(l.began) { // its route may be left from before an end that is still on its way
+			continue
+		}
 		// A node that has started alone also hands over entries that were never committed. A complete answer may take those back.
 		if h, has := f.table[l.address]; has && h.client == l.client && !l.known[h.port].IsZero() {
 			f.witness.note(l, h)

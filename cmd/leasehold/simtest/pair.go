@@ -417,7 +417,7 @@ func (p *pair) renew(l *lease, port int) bool {
 		return false
 	}
 	if !l.givenUp.IsZero() || p.wasReadAhead(l) { // the cluster may have ended it, so it is like a new lease
-		l.givenUp, l.began = time.Time{}, time.Now()
+		l.givenUp, l.began, l.beganAgain = time.Time{}, time.Now(), true
 		clear(l.known)
 	}
 	if s.state == alone && s.records[l.address].lease != l && s.partner().records[l.address].lease == l {

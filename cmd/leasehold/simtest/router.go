@@ -110,21 +110,24 @@ func (r *router) noteLinksChanged() {
 
 // kernel is a routing table in memory, with one interface for each link.
 type kernel struct {
-	world   *world
-	routes  map[netip.Prefix]table.Route
-	table   map[netip.Addr]holder // the same, for the judges
-	changed chan struct{}
-	booted  time.Time
-	flaps   int // how often the interfaces were made anew
+	world    *world
+	routes   map[netip.Prefix]table.Route
+	table    map[netip.Addr]holder // the same, for the judges
+	changed  chan struct{}
+	booted   time.Time
+	flaps    int  // how often the interfaces were made anew
+	wentDown bool // they were down for a moment since the last Update
 }
 
 func (k *kernel) indexOf(l *link) int { return k.flaps<<16 + l.number }
 
-// flap makes the router's interfaces anew, as a restart of its network does. Their routes go, and must return at once.
-func (w *world) flap() {
+// flap takes the router's interfaces down and up, or makes them anew, as a restart of its network does. Their routes go, and must return at once.
+func (w *world) flap(anew bool) {
 	w.with(func() {
 		f := w.router.routes
-		f.kernel.flaps++
+		if f.kernel.wentDown = !anew; anew {
+			f.kernel.flaps++
+		}
 		clear(f.kernel.routes)
 		clear(f.table)
 		if f.flapped = time.Now(); !f.works() || f.current.Before(f.started) { // it knows no leases yet
@@ -140,7 +143,11 @@ func (k *kernel) Update() (table.Update, error) {
 		for _, l := range k.world.links {
 			u.Interfaces = append(u.Interfaces, table.Interface{Index: k.indexOf(l), Name: fmt.Sprint("link", l.number), Up: true,
 				Addresses: []netip.Prefix{netip.PrefixFrom(l.relay(), 64)}})
+			if k.wentDown {
+				u.WentDown = append(u.WentDown, k.indexOf(l))
+			}
 		}
+		k.wentDown = false
 		for prefix, r := range k.routes {
 			if !slices.ContainsFunc(u.Interfaces, func(i table.Interface) bool { return i.Index == r.Index }) {
 				delete(k.routes, prefix)
