@@ -26,32 +26,35 @@ func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []
 	}
 }
 
-// endDisplaced forgets a displaced client, if the end c shows that it has given the address back. A deletion shows that only if its agent was
-// late. Otherwise the other client may have released the address: Kea then makes its partner delete whichever lease that one has.
+// endDisplaced handles the reported end c of an address that has several users. Kea passes a release on to its partner, which drops whichever
+// lease of the address it has. So the other client is displaced too, and a deletion does not show who has left, unless its agent was only late.
 func (r *Rules) endDisplaced(c *binding.Change, report *record.Entry) {
-	if !report.IPv4() || c.Reason == binding.Expired {
+	if !report.IPv4() || c.Reason == binding.Expired || !r.sources.HasDisplaced(report) {
 		return
 	}
-	if c.Reason != binding.Deleted || !r.sources.HasSeenDisplaced(c.Binding.DUID, report) {
-		r.sources.SettleDisplaced(c.Binding.DUID, report)
+	a, duid, isDeletion := report.Address(), c.Binding.DUID, c.Reason == binding.Deleted
+	wasSeen := r.sources.HasSeenDisplaced(duid, report)
+	if !isDeletion || !wasSeen {
+		r.sources.SettleDisplaced(duid, report)
+	}
+	stored, found := r.table.FindAddress(&a)
+	if !found || !r.isInUse(&stored.Entry) || stored.Entry.HasOtherClaims() || r.sources.RunningAgent(report.Source, report.Generation) == nil {
+		return
+	}
+	if namesStored := bytes.Equal(duid, stored.DUID); (namesStored && isDeletion) || (!namesStored && wasSeen) {
+		r.sources.NoteDisplaced(stored.DUID, &stored.Entry)
 	}
 }
 
-// noteDeletedRival is called before a deletion ends the stored lease. If the partner never had that lease, the deletion may be the release of a
-// displaced client.
-func (r *Rules) noteDeletedRival(stored *table.Stored, deletion *record.Entry) {
-	old := &stored.Entry
-	isByServer := r.sources.RunningAgent(deletion.Source, deletion.Generation) != nil
-	if old.IPv4() && isByServer && !old.Replaced && old.Expiry() > r.Clock && r.sources.HasDisplaced(old) {
-		r.sources.NoteDisplaced(stored.DUID, old)
-	}
+// isInUse reports whether the lease e runs, and no server has ended it.
+func (r *Rules) isInUse(e *record.Entry) bool {
+	return !e.Ended() && !e.Replaced && e.Expiry() > r.Clock
 }
 
 // mayHaveTwoUsers reports whether a pair reports the IPv4 lease e, while another client's lease of that pair runs, and no server has ended it.
 func (r *Rules) mayHaveTwoUsers(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) bool {
 	old := &stored.Entry
-	isInUse := !old.Ended() && !old.Replaced && old.Expiry() > r.Clock
-	return r.Level.KeepsNewer && e.IPv4() && isInUse && old.Source == e.Source && by.HasPartner() && !bytes.Equal(stored.DUID, duid)
+	return r.Level.KeepsNewer && e.IPv4() && r.isInUse(old) && old.Source == e.Source && by.HasPartner() && !bytes.Equal(stored.DUID, duid)
 }
 
 // isGrantedTwice reports whether an agent has seen its server store e, while only the partner has the stored lease. If an agent is merely late,

@@ -167,3 +167,27 @@ func TestOneReleaseThatDeletesTwoLeasesDeniesNeither(t *testing.T) {
 		}
 	}
 }
+
+// Kea 3 writes the released lease of client 2 over its partner's lease of client 1, and then reclaims it. While the pair is split, it cannot.
+func TestLosersReleaseDoesNotDenyTheWinner(t *testing.T) {
+	for _, isHealed := range []bool{true, false} {
+		s, a, b := storetest.NewPair(storetest.PairPool())
+		s.SetLevel(level.Max)
+		loser := storetest.Host4(storetest.PairAddress, 2, s.Now)
+		s.Send("x", a.Epoch, loser)
+		s.LookAlone(10, proof.Apart, "a", "b")
+		winner := storetest.Host4(storetest.PairAddress, 1, s.Now)
+		s.Send("x", b.Epoch, winner)
+		s.LookAfter(10_000, "a", "b")
+		s.Send("x", a.Epoch, s.EndOf(loser, binding.Released))
+		if !isHealed {
+			s.Send("x", a.Epoch, winner)
+			wantDisplaced(t, s, "[]")
+			continue
+		}
+		reclaimed := s.EndOf(loser, binding.Deleted)
+		reclaimed.Binding.DUID = nil
+		s.Send("x", b.Epoch, s.EndOf(loser, binding.Released), reclaimed)
+		s.WantFree(t, "only the loser has released", false, proof.Updated, "a", "b")
+	}
+}

@@ -108,7 +108,6 @@ func (r *Rules) endReported(by *source.Reporter, c *binding.Change) outcome {
 		if r.withdrawClaim(by, stored.Key(), &stored.Entry, &report) {
 			return ignored
 		}
-		r.noteDeletedRival(&stored, &report)
 		r.storeReportedEnd(by, &stored, c)
 	case endIsTransaction:
 		r.storeReportedEnd(by, &stored, c)

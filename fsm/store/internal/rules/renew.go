@@ -26,6 +26,9 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	if old.Source != e.Source || by.IsOfOtherServer(&old) {
 		r.settleConflicts(e)
 		r.noteDispute(duid, &old, duid, e)
+		if e.IPv4() {
+			r.sources.SettleDisplaced(duid, e)
+		}
 	}
 	if !sameIA(&old, e) {
 		r.changeIA(by, &table.Stored{Place: place, DUID: duid, Entry: old.Clone()}, e)
