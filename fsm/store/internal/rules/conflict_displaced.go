@@ -34,7 +34,9 @@ func (r *Rules) endDisplaced(c *binding.Change, report *record.Entry) {
 	}
 	a, duid, isDeletion := report.Address(), c.Binding.DUID, c.Reason == binding.Deleted
 	wasSeen := r.sources.HasSeenDisplaced(duid, report)
-	if !isDeletion || !wasSeen {
+	if isDeletion && wasSeen {
+		r.sources.NoteDisplacedDeleted(duid, report)
+	} else {
 		r.sources.SettleDisplaced(duid, report)
 	}
 	stored, found := r.table.FindAddress(&a)

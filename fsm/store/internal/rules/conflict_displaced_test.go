@@ -170,7 +170,10 @@ func TestOneReleaseThatDeletesTwoLeasesDeniesNeither(t *testing.T) {
 
 // Kea 3 writes the released lease of client 2 over its partner's lease of client 1, and then reclaims it. While the pair is split, it cannot.
 func TestLosersReleaseDoesNotDenyTheWinner(t *testing.T) {
-	for _, isHealed := range []bool{true, false} {
+	for _, c := range []struct {
+		isHealed bool
+		end      binding.State
+	}{{true, binding.Released}, {false, binding.Released}, {false, binding.Deleted}} {
 		s, a, b := storetest.NewPair(storetest.PairPool())
 		s.SetLevel(level.Max)
 		loser := storetest.Host4(storetest.PairAddress, 2, s.Now)
@@ -179,8 +182,9 @@ func TestLosersReleaseDoesNotDenyTheWinner(t *testing.T) {
 		winner := storetest.Host4(storetest.PairAddress, 1, s.Now)
 		s.Send("x", b.Epoch, winner)
 		s.LookAfter(10_000, "a", "b")
-		s.Send("x", a.Epoch, s.EndOf(loser, binding.Released))
-		if !isHealed {
+		s.Send("x", a.Epoch, s.EndOf(loser, c.end))
+		s.Restart(t)
+		if !c.isHealed {
 			s.Send("x", a.Epoch, winner)
 			wantDisplaced(t, s, "[]")
 			continue

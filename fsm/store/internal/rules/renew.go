@@ -26,8 +26,8 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	if old.Source != e.Source || by.IsOfOtherServer(&old) {
 		r.settleConflicts(e)
 		r.noteDispute(duid, &old, duid, e)
-		if e.IPv4() {
-			r.sources.SettleDisplaced(duid, e)
+		if e.IPv4() && r.sources.SettleDisplaced(duid, e) { // see endDisplaced
+			r.sources.SettleDeleted(e)
 		}
 	}
 	if !sameIA(&old, e) {

@@ -38,7 +38,7 @@ import (
 //	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync, 2 had updates,
 //	                  4 (from format level 12 on) the time at which it lost contact follows, 8,
 //	                  8 (from format level 14 on) the memory with which it is a witness follows, 8
-//	contests          each: flags 1: 1 stale
+//	contests          each: flags 1: 1 stale, 2 deleted (from format level 14 on)
 //
 // If a source is awaited, which needs format level 12, there follow:
 //
@@ -107,7 +107,7 @@ func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 		}
 	}
 	for _, x := range v.contests.list {
-		b = append(b, flagsOf(x.stale))
+		b = append(b, flagsOf(x.stale, x.deleted))
 	}
 	return b
 }
@@ -137,7 +137,7 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 		}
 	}
 	for i := range s.contests.list {
-		r.flags(&s.contests.list[i].stale)
+		r.flags(&s.contests.list[i].stale, &s.contests.list[i].deleted)
 	}
 }
 

@@ -31,6 +31,7 @@ type contest struct {
 	duid    []byte
 	options []byte
 	stale   bool // the lease has ended, and only this server still has it: see KeepClaimsAsContests
+	deleted bool // the lease is displaced, and its server has deleted it: see NoteDisplacedDeleted
 }
 
 // contests is a list of contests, sorted by address, source and, from format level 11 on, agent.
@@ -113,6 +114,20 @@ func (s *Set) SettleDisplaced(duid []byte, e *record.Entry) bool {
 	s.contests.makeWritable()
 	s.contests.list = slices.Delete(s.contests.list, i, i+1)
 	return true
+}
+
+// NoteDisplacedDeleted records that a server has deleted the lease of the displaced client duid. That may be another client's release.
+func (s *Set) NoteDisplacedDeleted(duid []byte, e *record.Entry) {
+	if i, found := s.findDisplaced(duid, e); found {
+		s.contests.makeWritable()
+		s.contests.list[i].deleted = true
+	}
+}
+
+// SettleDeleted forgets the displaced clients whose deletions the lease e has survived. These were their own releases.
+func (s *Set) SettleDeleted(e *record.Entry) {
+	address, source := [4]byte(e.Octets[:4]), e.Source
+	s.contests.removeIf(func(x contest) bool { return x.deleted && x.address == address && x.source == source })
 }
 
 // HasSeenDisplaced reports whether the agent that has sent e has looked at its server since the client duid was displaced from e's address.
