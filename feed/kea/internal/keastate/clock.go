@@ -2,6 +2,7 @@ package keastate
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/internal/clockstep"
@@ -25,9 +26,12 @@ type Clock struct {
 	now     func() time.Time
 	host    *host.Host
 
+	shortestLease atomic.Uint32 // in seconds; 0 until the first lease
+
 	mu       sync.Mutex
 	lastSkew *time.Duration // the skew at the last CheckKeaStep; nil until a skew is known
 	lastStep int64          // when either clock was last set, in seconds since 1970 as that clock showed afterwards; 0 if never
+	highest  int64          // the latest time that either clock has shown, in seconds since 1970
 }
 
 // Skew returns Kea's clock minus this machine's clock: as the command API reports it, or else as estimated from the pushes.
@@ -56,8 +60,10 @@ func (c *Clock) Correction() time.Duration {
 func (c *Clock) CheckLocalStep(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	shown := now.Add(c.host.Offset()).Unix()
+	c.highest = max(c.highest, shown)
 	if c.Local.CheckStep() {
-		c.lastStep = now.Add(c.host.Offset()).Unix()
+		c.lastStep = shown
 	}
 }
 
@@ -69,21 +75,33 @@ func (c *Clock) CheckKeaStep() (stepped bool) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	shown := c.now().Add(c.host.Offset() + skew).Unix()
+	c.highest = max(c.highest, shown)
 	if stepped = c.lastSkew != nil && (skew-*c.lastSkew).Abs() > SameTime; stepped {
-		c.lastStep = c.now().Add(c.host.Offset() + skew).Unix()
+		c.lastStep = shown
 	}
 	c.lastSkew = &skew
 	return stepped
 }
 
+// NoteLifetime takes each row that Kea has stored. Only one goroutine may call it at a time.
+func (c *Clock) NoteLifetime(r *record.Row) {
+	if shortest := c.shortestLease.Load(); r.Valid > 0 && (shortest == 0 || r.Valid < shortest) {
+		c.shortestLease.Store(r.Valid)
+	}
+}
+
 // MayHaveDeleted reports whether Kea may have deleted the lease in r only because a clock was set after the client's last transaction.
-func (c *Clock) MayHaveDeleted(r *record.Row) bool {
+// A deletion has no lifetime, so the shortest of all leases stands in for it.
+func (c *Clock) MayHaveDeleted(r *record.Row, keaTime time.Time) bool {
 	if r.Valid > 0 || r.State != record.StateDefault && r.State != record.StateReclaimed {
 		return false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.lastStep > 0 && r.Transaction() <= c.lastStep
+	const unseen = 60 // how many seconds a clock may have run on after a check
+	mayLookExpired := r.Transaction()+int64(c.shortestLease.Load()) <= max(c.highest, keaTime.Unix())+unseen
+	return c.lastStep > 0 && r.Transaction() <= c.lastStep && mayLookExpired
 }
 
 // SkewEstimate estimates the skew from transactions that have just happened: the newest of many gives Kea's time, to the second. A delayed report

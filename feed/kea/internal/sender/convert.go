@@ -38,12 +38,13 @@ func (c *converter) isExpired(r *record.Row) bool {
 // released, and does end. A lease that Kea deleted after a clock was set does not end; if it was released, it stays until it expires.
 func (c *converter) send(ctx context.Context, r *record.Row, noticed time.Time) error {
 	c.Service.Leases.Note(r)
+	c.Kea.Clock.NoteLifetime(r)
 	now := c.keaTime()
 	if err := c.sendUncovered(ctx, now); err != nil {
 		return err
 	}
 	switch {
-	case r.State == record.StateReclaimed && r.Valid > 0, c.isExpired(r), c.Kea.Clock.MayHaveDeleted(r):
+	case r.State == record.StateReclaimed && r.Valid > 0, c.isExpired(r), c.Kea.Clock.MayHaveDeleted(r, now):
 		return nil
 	case !r.Leased():
 		return c.endLease(ctx, r, now, noticed)
