@@ -124,6 +124,9 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 			own = x.Expiry()
 		}
 	}
+	if own == 0 && hasTrueStamp(old) && e.LastTransaction < old.LastTransaction-largestPairSkew { // its first copy, and no working pair is so late
+		return false
+	}
 	if latest > own+record.ExpiryRounding { // the partner's agent has read it by another clock
 		latest += largestPairSkew
 	}
