@@ -103,7 +103,8 @@ func (w *world) noteHealth() {
 // areAllDown reports whether two nodes are down, and the third could not tell them the cluster's time.
 func (w *world) areAllDown() bool {
 	for i, third := range w.nodes {
-		if a, b := w.others(i); a.process == nil && b.process == nil && !third.works() {
+		isEmpty := third.isNew && third.running.Now() == 0 // no log entry has reached it
+		if a, b := w.others(i); a.process == nil && b.process == nil && (!third.works() || isEmpty) {
 			return true
 		}
 	}
