@@ -28,10 +28,11 @@ type Clock struct {
 
 	shortestLease atomic.Uint32 // in seconds; 0 until the first lease
 
-	mu       sync.Mutex
-	lastSkew *time.Duration // the skew at the last CheckKeaStep; nil until a skew is known
-	lastStep int64          // when either clock was last set, in seconds since 1970 as that clock showed afterwards; 0 if never
-	highest  int64          // the latest time that either clock has shown, in seconds since 1970
+	mu          sync.Mutex
+	lastSkew    *time.Duration // the skew at the last CheckKeaStep; nil until a skew is known
+	lastStep    int64          // when this machine's clock was last set, in seconds since 1970 as it showed afterwards; 0 if never
+	lastKeaStep int64          // the same for the clock of a Kea on another machine
+	highest     int64          // the latest time that this machine's clock has shown, in seconds since 1970
 }
 
 // Skew returns Kea's clock minus this machine's clock: as the command API reports it, or else as estimated from the pushes.
@@ -75,10 +76,8 @@ func (c *Clock) CheckKeaStep() (stepped bool) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	shown := c.now().Add(c.host.Offset() + skew).Unix()
-	c.highest = max(c.highest, shown)
 	if stepped = c.lastSkew != nil && (skew-*c.lastSkew).Abs() > SameTime; stepped {
-		c.lastStep = shown
+		c.lastKeaStep = c.now().Add(c.host.Offset() + skew).Unix()
 	}
 	c.lastSkew = &skew
 	return stepped
@@ -99,6 +98,9 @@ func (c *Clock) MayHaveDeleted(r *record.Row, keaTime time.Time) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.lastKeaStep > 0 && r.Transaction() <= c.lastKeaStep { // that clock is seldom read, so it may have shown any time
+		return true
+	}
 	const unseen = 60 // how many seconds a clock may have run on after a check
 	mayLookExpired := r.Transaction()+int64(c.shortestLease.Load()) <= max(c.highest, keaTime.Unix())+unseen
 	return c.lastStep > 0 && r.Transaction() <= c.lastStep && mayLookExpired

@@ -3,6 +3,8 @@ package keastate
 import (
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
 func TestSkewByPushes(t *testing.T) {
@@ -33,6 +35,22 @@ func TestSkewByPushes(t *testing.T) {
 		c.Note(at.Unix()+tc.cltt, at)
 		if got, ok := c.skew(); (ok || i > 0) && (!ok || got.Seconds() != tc.want) {
 			t.Errorf("%d: %v, want %v s", i, got, tc.want)
+		}
+	}
+}
+
+// Kea's clock may have jumped again since the agent has read it.
+func TestDeletionsAreDoubtedAfterASmallStepOfARemoteKea(t *testing.T) {
+	now := time.Unix(1795424694, 0)
+	c := Clock{now: func() time.Time { return now }}
+	c.NoteLifetime(&record.Row{Valid: 3600})
+	for _, skew := range []int64{-20, 0} {
+		c.Pushed.Note(now.Unix()+skew, now)
+		c.CheckKeaStep()
+	}
+	for since, want := range map[int64]bool{-30: true, 30: false} {
+		if got := c.MayHaveDeleted(&record.Row{Expire: now.Unix() + since}, now); got != want {
+			t.Errorf("the deletion of a lease from %d s after the step is doubted: %v, want %v", since, got, want)
 		}
 	}
 }
