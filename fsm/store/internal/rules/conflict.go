@@ -92,10 +92,10 @@ func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *
 func (r *Rules) ignoreLoser(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) {
 	r.noteDispute(duid, e, stored.DUID, &stored.Entry)
 	r.sources.KeepClaimsAsContests(duid, e, nil)
+	if r.hasLostInSplit(by, stored, duid, e) && !r.wasGivenBack(duid, e) {
+		r.sources.NoteDisplaced(duid, e)
+	}
 	if !stored.Entry.Ended() {
-		if r.mayHaveTwoUsers(by, stored, duid, e) && r.isGrantedTwice(by, &stored.Entry, e) && !r.wasGivenBack(duid, e) {
-			r.sources.NoteDisplaced(duid, e)
-		}
 		r.keepAsLost(by, duid, e, stored)
 		r.disown(by, stored)
 		r.noteLoser(stored, e, false)

@@ -15,10 +15,10 @@ import (
 // noteDisplaced is called before the lease e of the client duid replaces the stored entry.
 func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
 	wasDisplaced := e.IPv4() && r.sources.SettleDisplaced(duid, e)
-	if !r.mayHaveTwoUsers(by, stored, duid, e) {
+	old := &stored.Entry
+	if !r.hasTwoClients(by, stored, duid, e) || !r.isInUse(old) {
 		return
 	}
-	old := &stored.Entry
 	isNewGrant := r.followsBySameClock(old, e) || (hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack))
 	_, _, isEarlierClient := r.findEndOf(duid, e, old, false, 0)
 	if wasDisplaced || r.isGrantedTwice(by, old, e) || r.isCopiedFromUnheardPartner(by, old, e) || (isEarlierClient && !isNewGrant) {
@@ -53,10 +53,22 @@ func (r *Rules) isInUse(e *record.Entry) bool {
 	return !e.Ended() && !e.Replaced && e.Expiry() > r.Clock
 }
 
-// mayHaveTwoUsers reports whether a pair reports the IPv4 lease e, while another client's lease of that pair runs, and no server has ended it.
-func (r *Rules) mayHaveTwoUsers(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) bool {
-	old := &stored.Entry
-	return r.Level.KeepsNewer && e.IPv4() && r.isInUse(old) && old.Source == e.Source && by.HasPartner() && !bytes.Equal(stored.DUID, duid)
+// hasTwoClients reports whether a pair reports the IPv4 lease e, while another client's entry of that pair is stored.
+func (r *Rules) hasTwoClients(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) bool {
+	return r.Level.KeepsNewer && e.IPv4() && stored.Entry.Source == e.Source && by.HasPartner() && !bytes.Equal(stored.DUID, duid)
+}
+
+// hasLostInSplit reports whether the lease e, which has lost against the stored entry, was granted while the partner gave its address to another
+// client. That client may have released it already: a released lease, too, overwrites e when the pair heals.
+func (r *Rules) hasLostInSplit(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) bool {
+	switch old := &stored.Entry; {
+	case !r.hasTwoClients(by, stored, duid, e):
+		return false
+	case old.State == binding.Released:
+		return by.IsEndOfOtherAgent(old) && !by.IsStillListing() && e.Expiry() > r.Clock
+	default:
+		return r.isInUse(old) && r.isGrantedTwice(by, old, e)
+	}
 }
 
 // isGrantedTwice reports whether an agent has seen its server store e, while only the partner has the stored lease. If an agent is merely late,

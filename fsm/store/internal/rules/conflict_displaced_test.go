@@ -195,3 +195,27 @@ func TestLosersReleaseDoesNotDenyTheWinner(t *testing.T) {
 		s.WantFree(t, "only the loser has released", false, proof.Updated, "a", "b")
 	}
 }
+
+// The loser's agent is cut off until the winner has released. Kea 3 then writes that released lease over the loser's.
+func TestLoserIsNotDeniedIfItsAgentComesAfterTheWinnersRelease(t *testing.T) {
+	for _, state := range []binding.State{binding.Active, binding.Released, binding.Deleted} {
+		hasReleased := state != binding.Active
+		s, a, b := storetest.NewPair(storetest.PairPool())
+		s.SetLevel(level.Max)
+		loser := storetest.Host4(storetest.PairAddress, 1, s.Now)
+		s.LookAlone(10, proof.Apart, "a")
+		release, winner := s.EndOf(loser, state), storetest.Host4(storetest.PairAddress, 2, s.Now)
+		s.Send("x", a.Epoch, winner)
+		s.LookAlone(10, proof.Apart, "a")
+		s.Send("x", a.Epoch, s.EndOf(winner, binding.Released))
+		s.Send("x", b.Epoch, loser)
+		if hasReleased {
+			s.Send("x", b.Epoch, release)
+		}
+		reclaimed := s.EndOf(winner, binding.Deleted)
+		reclaimed.Binding.DUID = nil
+		s.Send("x", b.Epoch, reclaimed)
+		s.LookAfter(10_000, "a", "b")
+		s.WantFree(t, "the loser's lease is "+state.String(), hasReleased, proof.Updated, "a", "b")
+	}
+}
