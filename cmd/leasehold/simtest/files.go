@@ -101,6 +101,9 @@ func (s *server) cleanUp() {
 	}
 	s.cleaned = time.Now()
 	if s.pair.dhcpd {
+		if s.state != paired && time.Now().Before(s.droppedUntil) { // only the new file shows what a lone server has lost by its clock
+			s.lost = time.Now()
+		}
 		s.rewriteDhcpdFile()
 	} else if len(s.cleanupSteps) == 0 {
 		s.beginKeaCleanup()
