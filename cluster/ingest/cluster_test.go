@@ -163,8 +163,9 @@ func (c *trio) requireLeases(n int) {
 
 // stated is a source that states the leases of clients 0 to n, and calls at before the lease with that number.
 type stated struct {
-	n  int
-	at map[int]func()
+	n   int
+	at  map[int]func()
+	age time.Duration // added to the age of each lease
 }
 
 // Run states them as a resync.
@@ -176,7 +177,9 @@ func (s *stated) Run(ctx context.Context, sink feed.Sink) error {
 		if f := s.at[i]; f != nil {
 			f()
 		}
-		if err := sink.Change(ctx, upsert(lease(i))); err != nil {
+		l := lease(i)
+		l.AgeMs += s.age.Milliseconds()
+		if err := sink.Change(ctx, upsert(l)); err != nil {
 			return err
 		}
 	}
@@ -209,6 +212,7 @@ func (c *trio) run(a *feed.Agent) {
 func TestClusterIsFedThroughAnyNode(t *testing.T) {
 	slowtest.Skip(t)
 	c := newTrio(t, clustertest.SlowElections) // each feed is one session, as long as the leader stays
+	granted := time.Now()
 	for i := range c.addresses {
 		a := c.agent("kea", i, &stated{n: 3000})
 		c.run(a)
@@ -217,7 +221,7 @@ func TestClusterIsFedThroughAnyNode(t *testing.T) {
 		}
 		c.requireLeases(3000)
 	}
-	a := c.agent("kea", 0, &stated{n: 1000})
+	a := c.agent("kea", 0, &stated{n: 1000, age: time.Since(granted)}) // a lease that has not aged would last longer
 	c.run(a)
 	// A session that broke off is counted from where it went on.
 	if got := a.Totals(); got.Sessions == 1 && (got.Counts.Swept != 2000 || got.Counts.Unchanged != 1000) {
