@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing/fstest"
 	"time"
 
@@ -117,7 +118,11 @@ type kernel struct {
 	booted   time.Time
 	flaps    int  // how often the interfaces were made anew
 	wentDown bool // they were down for a moment since the last Update
+	batches  int  // how often Apply was called
 }
+
+// kernelFailsEvery says which batches of changes the kernel breaks off, as it does when it is short of memory.
+const kernelFailsEvery = 25
 
 func (k *kernel) indexOf(l *link) int { return k.flaps<<16 + l.number }
 
@@ -165,8 +170,12 @@ func (k *kernel) Routes() (all []table.Route, _ error) {
 	return all, nil
 }
 
-func (k *kernel) Apply(changes []table.Change) (map[int]error, error) {
+func (k *kernel) Apply(changes []table.Change) (_ map[int]error, err error) {
 	k.world.with(func() {
+		if k.batches++; k.batches%kernelFailsEvery == 0 {
+			changes, err = changes[:len(changes)/2], syscall.ENOBUFS
+			k.world.countEvent(kernelFailed)
+		}
 		for _, c := range changes {
 			delete(k.routes, c.Old.Prefix)
 			delete(k.table, c.Old.Prefix.Addr())
@@ -181,7 +190,7 @@ func (k *kernel) Apply(changes []table.Change) (map[int]error, error) {
 			}
 		}
 	})
-	return nil, nil
+	return nil, err
 }
 
 func (k *kernel) Watch(ctx context.Context, changed func()) error {

@@ -52,6 +52,7 @@ const (
 	snapshotSent     = "a new node gets a snapshot"
 	caughtUp         = "a relay catches up at a node that has started"
 	dataMissing      = "the subscriber must read everything again"
+	kernelFailed     = "the router's kernel breaks a batch of changes off"
 	nodeReplaced     = "a node is emptied"
 	nodeRemoved      = "a node is removed"
 	clusterRecovered = "a cluster is recovered"
@@ -62,6 +63,6 @@ const (
 // MissingEvents returns the kinds of event that have never happened in runs with these Result.Counts.
 func MissingEvents(counts map[string]int) []string {
 	all := append(slices.Sorted(maps.Keys(faultKinds())), keaCleanedUp, keaTerminated, dhcpdRecovers, dhcpdClttIsLater, rowsLost, snapshotRead,
-		snapshotSent, caughtUp, dataMissing, nodeReplaced, nodeRemoved, clusterRecovered, policyChanged, leasesForgotten)
+		snapshotSent, caughtUp, dataMissing, kernelFailed, nodeReplaced, nodeRemoved, clusterRecovered, policyChanged, leasesForgotten)
 	return slices.DeleteFunc(all, func(name string) bool { return counts[eventMark+name] > 0 })
 }
