@@ -37,7 +37,8 @@ import (
 //	                  4 (from format level 14 on) the time at which its grace time began anew follows, 8; then its agents
 //	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync, 2 had updates,
 //	                  4 (from format level 12 on) the time at which it lost contact follows, 8,
-//	                  8 (from format level 14 on) the memory with which it is a witness follows, 8
+//	                  8 (from format level 14 on) the memory with which it is a witness follows, 8,
+//	                  16 (from format level 14 on) the time since which it has had its memory follows, 8
 //	contests          each: flags 1: 1 stale, 2 deleted (from format level 14 on)
 //
 // If a source is awaited, which needs format level 12, there follow:
@@ -97,12 +98,16 @@ func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 		for _, a := range v.sources[i].Proof.agents {
 			b = binary.LittleEndian.AppendUint64(appendText(b, []byte(a.host)), a.Database)
 			b = appendTime(appendTime(appendTime(b, a.Contact), a.maintenance), a.Returned)
-			b = append(appendTime(appendTime(b, a.untracked.since), a.untracked.until), flagsOf(a.needsResync, a.hadUpdates, a.contactLost != 0, a.witnessOf != 0))
+			b = appendTime(appendTime(b, a.untracked.since), a.untracked.until)
+			b = append(b, flagsOf(a.needsResync, a.hadUpdates, a.contactLost != 0, a.witnessOf != 0, a.dataSince != 0))
 			if a.contactLost != 0 {
 				b = appendTime(b, a.contactLost)
 			}
 			if a.witnessOf != 0 {
 				b = binary.LittleEndian.AppendUint64(b, a.witnessOf)
+			}
+			if a.dataSince != 0 {
+				b = appendTime(b, a.dataSince)
 			}
 		}
 	}
@@ -126,13 +131,16 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 			a := &src.Proof.agents[i]
 			a.host, a.Database = string(r.text()), binary.LittleEndian.Uint64(r.take(8))
 			a.Contact, a.maintenance, a.Returned, a.untracked = r.time(), r.time(), r.time(), untracked{r.time(), r.time()}
-			var hasLostContact, isWitness bool
-			r.flags(&a.needsResync, &a.hadUpdates, &hasLostContact, &isWitness)
+			var hasLostContact, isWitness, hasDatedData bool
+			r.flags(&a.needsResync, &a.hadUpdates, &hasLostContact, &isWitness, &hasDatedData)
 			if hasLostContact {
 				a.contactLost = r.time()
 			}
 			if isWitness {
 				a.witnessOf = binary.LittleEndian.Uint64(r.take(8))
+			}
+			if hasDatedData {
+				a.dataSince = r.time()
 			}
 		}
 	}

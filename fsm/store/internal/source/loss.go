@@ -276,6 +276,9 @@ func (src *Source) wasWiped(st *resync) bool {
 // separateMemory changes the Memory of every closed resync that has the same Memory as st. As a result, the sweep does not end the leases that st
 // has omitted. They count as missing instead.
 func (src *Source) separateMemory(st *resync) {
+	if a := src.Proof.agent(st.Agent); a != nil && a.dataSince != 0 {
+		src.Proof.edit(a.Agent).dataSince = st.began
+	}
 	for i := range src.resyncs {
 		if x := &src.resyncs[i]; !x.Open && x.Memory == st.Memory {
 			x.Memory = max(1, ^x.Memory)

@@ -462,3 +462,25 @@ func TestRestoredServersListAtOnce(t *testing.T) {
 		t.Error("no doubt")
 	}
 }
+
+// Only a is restored, and its agent is back within seconds. Just before, its partner's agent has listed its leases again.
+func TestPartnerThatListsItsDataAgainHasWatched(t *testing.T) {
+	for name, tc := range map[string]struct {
+		memory    uint64
+		wantDoubt bool
+	}{"the same data": {storetest.Run("b", 2).Memory, false}, "other data": {9, true}} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		older, lease := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
+		partner, partnersLease := storetest.Run("b", 2), storetest.Host4("192.0.2.2", 2, s.Now)
+		resyncDated(s, partner, 100, partnersLease)
+		resyncDated(s, storetest.Run("a", 1), 100, lease)
+		s.LookAlone(3, proof.Updated, "a", "b")
+		s.Now, partner.Memory = s.Now+1000, tc.memory
+		resyncDated(s, partner, 100, partnersLease)
+		s.Restart(t)
+		if resyncDated(s, storetest.Run("a", 3), 100, older); isInDoubt(s) != tc.wantDoubt {
+			t.Errorf("the partner has listed %s, and in doubt: %v", name, !tc.wantDoubt)
+		}
+	}
+}

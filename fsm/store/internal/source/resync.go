@@ -195,6 +195,7 @@ func (src *Source) IgnoreResync(epoch uint64) {
 // OpenResync begins a resync, and cancels an unfinished one of the same session. lastChange is the number of the table's newest change. Call
 // DropEmptyResyncs first.
 func (s *Set) OpenResync(src *Source, begin ResyncBegin, lastChange uint64) {
+	s.noteMemory(src, &begin)
 	if before := src.newestResync(begin.Epoch); before != nil {
 		before.Open, before.repeated = false, nil
 	}

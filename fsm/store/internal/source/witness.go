@@ -62,8 +62,22 @@ func (src *Source) dismissWitnesses() {
 	}
 }
 
+// noteMemory is called before a resync begins. A resync is forgotten once it has no leases, so memoryAt needs to know how old a Memory is.
+func (s *Set) noteMemory(src *Source, begin *ResyncBegin) {
+	a := src.Proof.agent(begin.Agent)
+	if !s.Level.FirmDoubt || src.Family != binding.IPv4 || a == nil {
+		return
+	}
+	if a.dataSince == 0 || begin.Memory != src.memoryAt(a.Agent, record.Never) {
+		src.Proof.edit(a.Agent).dataSince = s.Clock
+	}
+}
+
 // memoryAt returns the Memory of an agent's newest resync up to the time t, or 0.
 func (src *Source) memoryAt(agent string, t binding.Time) (memory uint64) {
+	if a := src.Proof.agent(agent); a != nil && a.dataSince != 0 && a.dataSince <= t {
+		t = record.Never
+	}
 	var newest binding.Time
 	for _, x := range src.resyncs {
 		if x.Agent == agent && x.began >= newest && x.began <= t {
