@@ -219,3 +219,24 @@ func TestLoserIsNotDeniedIfItsAgentComesAfterTheWinnersRelease(t *testing.T) {
 		s.WantFree(t, "the loser's lease is "+state.String(), hasReleased, proof.Updated, "a", "b")
 	}
 }
+
+// The loser's renewal is refused, and it gets another address. A lease that it has had before, or has on another link, shows nothing.
+func TestLoserThatMovesOnIsForgotten(t *testing.T) {
+	const kept = "[" + storetest.PairAddress + "]"
+	for _, c := range []struct {
+		address string
+		age     binding.Time
+		want    string
+	}{{"192.0.100.1", 0, "[]"}, {"192.0.100.1", 60_000, kept}, {"198.51.100.1", 0, kept}} {
+		s, a, b := storetest.NewPair(storetest.PairPool())
+		s.SetLevel(level.Max)
+		s.Send("x", a.Epoch, storetest.Host4(storetest.PairAddress, 1, s.Now))
+		s.LookAlone(10, proof.Apart, "a", "b")
+		winner := storetest.Host4(storetest.PairAddress, 2, s.Now)
+		s.Send("x", b.Epoch, winner)
+		s.Send("x", a.Epoch, winner)
+		s.LookAfter(10_000, "a", "b")
+		s.Send("x", a.Epoch, storetest.Host4(c.address, 1, s.Now-c.age))
+		wantDisplaced(t, s, c.want)
+	}
+}

@@ -12,6 +12,9 @@ import (
 // Only the end of a resync shows which leases are missing. Until then, older leases are only marked as replaced. A new report of such a lease clears
 // the mark. The sweep ends those that are still marked, and are missing.
 func (r *Rules) replaceMissing(by *source.Reporter, home binding.LinkID, duid []byte, e *record.Entry) {
+	if e.IPv4() && !by.IsStillListing() { // a displaced lease is missing, too, but only a contest is left of it
+		r.sources.SettleMovedOn(duid, e, home)
+	}
 	if !r.Level.ResyncsPerSession || e.IAID == 0 { // a feeder that knows no IAIDs sends 0, so e may be of another identity association
 		return
 	}

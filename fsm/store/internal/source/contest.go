@@ -130,6 +130,16 @@ func (s *Set) SettleDeleted(e *record.Entry) {
 	s.contests.removeIf(func(x contest) bool { return x.deleted && x.address == address && x.source == source })
 }
 
+// SettleMovedOn forgets that the client duid was displaced from an address, if it has since got the lease e of another one on the same link.
+func (s *Set) SettleMovedOn(duid []byte, e *record.Entry, link binding.LinkID) {
+	s.contests.removeIf(func(x contest) bool {
+		if !x.isDisplaced() || x.source != e.Source || x.noted >= e.LastTransaction || !bytes.Equal(x.duid, duid) {
+			return false
+		}
+		return slices.Contains(slices.Collect(s.Links.Snapshot().Containing(netip.AddrFrom4(x.address))), link)
+	})
+}
+
 // HasSeenDisplaced reports whether the agent that has sent e has looked at its server since the client duid was displaced from e's address.
 func (s *Set) HasSeenDisplaced(duid []byte, e *record.Entry) bool {
 	i, found := s.findDisplaced(duid, e)
