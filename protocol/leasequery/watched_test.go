@@ -149,8 +149,10 @@ func (w *watched) leaves(n *node, key, duid string) bool {
 	v := n.store.View()
 	defer v.Release()
 	lost, ended := uint64(0), uint64(math.MaxUint64) // the newest ends of the two
+	outlasted := false                               // on its own link: a prefix on another link is not reported together with it
 	var c binding.Client
 	for cursor := v.Select(binding.Query{Ended: true}); cursor.Next(&c); {
+		var lostHere, endedHere uint64
 		for i := range c.Entries {
 			e := &c.Entries[i]
 			switch {
@@ -159,15 +161,20 @@ func (w *watched) leaves(n *node, key, duid string) bool {
 				if nameOf(e) == key {
 					return false
 				}
-				lost = max(lost, e.Change)
+				if lost, lostHere = max(lost, e.Change), max(lostHere, e.Change); e.State == binding.Active {
+					lostHere = math.MaxUint64
+				}
 			case nameOf(e) == key && e.State == binding.Active:
 				return true
-			case nameOf(e) == key && (ended == math.MaxUint64 || e.Change > ended):
-				ended = e.Change
+			case nameOf(e) == key:
+				if endedHere = max(endedHere, e.Change); ended == math.MaxUint64 || e.Change > ended {
+					ended = e.Change
+				}
 			}
 		}
+		outlasted = outlasted || (lostHere != 0 && endedHere > lostHere)
 	}
-	return ended > lost
+	return ended > lost || outlasted
 }
 
 func ends(lifetime uint32, e *binding.Entry) int64 {
