@@ -244,6 +244,11 @@ func (w *world) dueBefore(c *client) time.Time {
 
 // noteDeliveries notes which of the servers' leases the cluster must have by now.
 func (p *pair) noteDeliveries() {
+	for _, l := range p.leases {
+		if p.isOnlyGrantedAgain(l) {
+			p.world.forgetSightings(l)
+		}
+	}
 	for _, s := range p.servers {
 		due := p.world.dueBefore(p.world.agents[s.index])
 		if !due.After(s.delivered) || !s.writesFile() {

@@ -87,6 +87,16 @@ func (l *lease) noteKnown(port int) {
 	}
 }
 
+// forgetSightings is called while the cluster may rightly have ended a lease in use. Its return takes as long as a new lease.
+func (w *world) forgetSightings(l *lease) {
+	clear(l.known)
+	delete(w.router.routes.witness, l)
+	delete(w.router.subscriber.witness, l)
+	for _, n := range w.nodes {
+		delete(n.witness, l)
+	}
+}
+
 // isJudged reports whether the lease was in use during all of an answer.
 func (l *lease) isJudged(asked time.Time) bool {
 	return l.began.Before(asked) && time.Until(l.until) > roundingSlack
