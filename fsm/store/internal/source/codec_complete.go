@@ -17,7 +17,8 @@ import (
 //	grace         8   milliseconds
 //	reselected    8   see store.View.Reselected
 //	sources           each, by number:
-//	  flags       1   1 resynced, 2 pushed, 4 partner gone, 8 walking, 16 the suspicion has a stamp, 32 it is older, 64 went back
+//	  flags       1   1 resynced, 2 pushed, 4 partner gone, 8 walking, 16 the suspicion has a stamp, 32 it is older, 64 went back,
+//	                  128 (from format level 14 on) the suspected agent had just looked
 //	  complete    8
 //	  lost at     8
 //	  suspicion       until 8, after 8, began 8, stamp 4
@@ -58,8 +59,8 @@ func (v *View) AppendCompleteness(b []byte, reselected binding.Time, patrol *Pat
 	b = appendTime(appendTime(b, v.Grace), reselected)
 	for i := range v.sources {
 		c := &v.sources[i].Proof
-		b = appendTime(append(b, flagsOf(c.resynced, c.Pushed, c.partnerGone, c.Overdue.Walking, c.suspicion.kept.any, c.suspicion.older, c.wentBack)), c.complete)
-		b = appendTime(b, c.lostAt)
+		b = append(b, flagsOf(c.resynced, c.Pushed, c.partnerGone, c.Overdue.Walking, c.suspicion.kept.any, c.suspicion.older, c.wentBack, c.suspicion.justLooked))
+		b = appendTime(appendTime(b, c.complete), c.lostAt)
 		b = binary.LittleEndian.AppendUint32(appendTime(appendTime(appendTime(b, c.suspicion.until), c.suspicion.after), c.suspicion.began), c.suspicion.kept.stamp)
 		b = append(record.AppendKey(appendTime(b, c.Overdue.Oldest), &c.Overdue.At), byte(len(c.agents)))
 		for _, a := range c.agents {
@@ -178,7 +179,7 @@ func (s *Set) ParseCompleteness(b []byte, reselected *binding.Time, patrol *Patr
 	s.Grace, *reselected = r.time(), r.time()
 	for _, src := range s.All {
 		c := &src.Proof
-		r.flags(&c.resynced, &c.Pushed, &c.partnerGone, &c.Overdue.Walking, &c.suspicion.kept.any, &c.suspicion.older, &c.wentBack)
+		r.flags(&c.resynced, &c.Pushed, &c.partnerGone, &c.Overdue.Walking, &c.suspicion.kept.any, &c.suspicion.older, &c.wentBack, &c.suspicion.justLooked)
 		c.complete, c.lostAt, c.suspicion.until, c.suspicion.after, c.suspicion.began = r.time(), r.time(), r.time(), r.time(), r.time()
 		c.suspicion.kept.stamp = binary.LittleEndian.Uint32(r.take(4))
 		c.Overdue.Oldest, c.Overdue.At = r.time(), r.key()

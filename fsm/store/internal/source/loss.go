@@ -23,6 +23,8 @@ type suspicion struct {
 	after binding.Time // only the leases of resyncs that began after this time are evidence: earlier losses were judged before
 	began binding.Time // the leases of resyncs that began after this time are not evidence
 	older bool         // whether a missing lease came back in an older version: see noteFound
+
+	justLooked bool // whether the agent had looked at its server just before the resync; from format level 14 on
 }
 
 // newestKept is the stamp of the newest lease that a resync repeated unchanged, if there is one.
@@ -166,7 +168,9 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 		}
 	case found.missing:
 		s.callWitnesses(src, st.Agent)
-		src.Proof.suspicion = suspicion{until: until, kept: found.kept, after: judged, began: record.Never}
+		a := src.Proof.agent(st.Agent)
+		justLooked := s.Level.FirmDoubt && a != nil && a.Complete.Add(VouchFor) > st.began
+		src.Proof.suspicion = suspicion{until: until, kept: found.kept, after: judged, began: record.Never, justLooked: justLooked}
 	}
 }
 
@@ -246,6 +250,11 @@ func (src *Source) wereBothAway(st *resync, partner string) bool {
 func (s *Set) NoteKept(src *Source, e record.Packed) {
 	x := &src.Proof.suspicion
 	if x.until == 0 || !src.Lacks(e.Generation()) || e.Expiry() <= s.Clock {
+		return
+	}
+	// A clock that was behind has made the lease look younger, and has been corrected. Without an agent, that could have cost unread leases too.
+	hasRunOutByStamp := int64(int32(uint32(s.Clock/1000)-e.Stamp())) >= int64(e.Valid())
+	if x.justLooked && hasRunOutByStamp && src.LostByClock(e.Generation(), e.Stamp(), e.Valid()) {
 		return
 	}
 	if began := src.resyncOf(e.Generation()).began; x.after < began && began <= x.began && (!x.kept.any || int32(e.Stamp()-x.kept.stamp) >= 0) {

@@ -484,3 +484,33 @@ func TestPartnerThatListsItsDataAgainHasWatched(t *testing.T) {
 		}
 	}
 }
+
+// A lease is reported by a clock that is a minute behind. That clock is then set, and the server's next resync lacks the lease.
+func TestLeaseThatRanOutByACorrectedClockShowsNoLoss(t *testing.T) {
+	for name, tc := range map[string]struct {
+		left, away, ahead uint32 // seconds: of the lease by its stamp, of the agent, and of the server's clock in the end
+		wantDoubt         bool
+	}{
+		"it has run out":             {0, 0, 0, false},
+		"the agent was away":         {0, 10, 0, true},
+		"it still runs":              {30, 0, 0, true},
+		"the clock has gone too far": {30, 0, 60, true},
+	} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		lease := storetest.Host4("192.0.2.1", 1, s.Now)
+		lease.Binding.LastTransaction -= binding.Time(lease.Binding.Valid-tc.left-60) * 1000
+		lease.Binding.Stamp = uint32(lease.Binding.LastTransaction/1000) - 60
+		resyncDated(s, storetest.Run("a", 1), 100_000, lease)
+		s.LookAlone(3, proof.None, "a")
+		s.Now += binding.Time(tc.away) * 1000
+		st := storetest.Run("a", 2)
+		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st)
+		end := store.StatementEnd{Now: uint32(s.Now/1000) + tc.ahead, Dated: true, DataAge: 100_000, LongestLease: 7200}
+		s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, end)
+		s.Restart(t)
+		if s.Settle(); isInDoubt(s) != tc.wantDoubt {
+			t.Errorf("%s: in doubt: %v", name, !tc.wantDoubt)
+		}
+	}
+}
