@@ -2,6 +2,7 @@ package rules_test
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -220,14 +221,14 @@ func TestLoserIsNotDeniedIfItsAgentComesAfterTheWinnersRelease(t *testing.T) {
 	}
 }
 
-// The loser's renewal is refused, and it gets another address. A lease that it has had before, or has on another link, shows nothing.
+// The loser's renewal is refused, and it gets another address. A lease from before, on another link or of another client-id shows nothing.
 func TestLoserThatMovesOnIsForgotten(t *testing.T) {
 	const kept = "[" + storetest.PairAddress + "]"
 	for _, c := range []struct {
-		address string
-		age     binding.Time
-		want    string
-	}{{"192.0.100.1", 0, "[]"}, {"192.0.100.1", 60_000, kept}, {"198.51.100.1", 0, kept}} {
+		address, clientID string
+		age               binding.Time
+		want              string
+	}{{"192.0.100.1", "", 0, "[]"}, {"192.0.100.1", "", 60_000, kept}, {"198.51.100.1", "", 0, kept}, {"192.0.100.1", "other", 0, kept}} {
 		s, a, b := storetest.NewPair(storetest.PairPool())
 		s.SetLevel(level.Max)
 		s.Send("x", a.Epoch, storetest.Host4(storetest.PairAddress, 1, s.Now))
@@ -236,7 +237,8 @@ func TestLoserThatMovesOnIsForgotten(t *testing.T) {
 		s.Send("x", b.Epoch, winner)
 		s.Send("x", a.Epoch, winner)
 		s.LookAfter(10_000, "a", "b")
-		s.Send("x", a.Epoch, storetest.Host4(c.address, 1, s.Now-c.age))
+		next := binding.Lease4{Address: netip.MustParseAddr(c.address), HardwareType: 1, HardwareAddress: []byte{1}, ClientID: []byte(c.clientID)}
+		s.Send("x", a.Epoch, storetest.Grant4(next, s.Now-c.age))
 		wantDisplaced(t, s, c.want)
 	}
 }

@@ -136,7 +136,8 @@ func (s *Set) SettleMovedOn(duid []byte, e *record.Entry, link binding.LinkID) {
 		if !x.isDisplaced() || x.source != e.Source || x.noted >= e.LastTransaction || !bytes.Equal(x.duid, duid) {
 			return false
 		}
-		return slices.Contains(slices.Collect(s.Links.Snapshot().Containing(netip.AddrFrom4(x.address))), link)
+		isSameClient := bytes.Equal(record.Lease4(nil, x.options).ClientID, record.Lease4(nil, e.Options).ClientID) // one MAC address may have several
+		return isSameClient && slices.Contains(slices.Collect(s.Links.Snapshot().Containing(netip.AddrFrom4(x.address))), link)
 	})
 }
 
