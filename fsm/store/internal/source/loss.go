@@ -209,8 +209,7 @@ func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 	for _, a := range src.Proof.agents {
 		partner := !a.InMaintenance() && (a.informed() || s.Level.ClaimsPerServer && a.Partner == proof.Apart) // a server that restarts is apart until it has synchronized
 		looking := a.Complete.Add(VouchFor) > st.began || s.Level.ClaimsPerServer && a.Polls
-		hasMissedIt := s.Level.FirmDoubt && (src.wereBothAway(st, a.Agent) || src.hasLostToo(st, &a))
-		watchedByPartner := a.Agent != st.Agent && partner && looking && !hasMissedIt
+		watchedByPartner := a.Agent != st.Agent && partner && looking && !(s.Level.FirmDoubt && src.wereBothAway(st, a.Agent))
 		if watchedByPartner || a.Agent == st.Agent && a.returning() {
 			return true
 		}
@@ -245,14 +244,6 @@ func (src *Source) wereBothAway(st *resync, partner string) bool {
 		return x.Agent == partner && isJustAfter && x.Memory != src.memoryAt(partner, own.Complete)
 	}
 	return src.hasRestarted(st) && slices.ContainsFunc(src.resyncs, reliedOnIt)
-}
-
-// hasLostToo reports whether the partner's server has loaded other data since the last look of the agent of st, and lacks leases. The first of
-// two restored servers shows no loss while the other is presumed to have these leases. So the second must not rely on the first.
-func (src *Source) hasLostToo(st *resync, partner *Agent) bool {
-	own := src.Proof.agent(st.Agent)
-	lacksLeases := func(x resync) bool { return x.Agent == partner.Agent && x.lost && src.LeasesByGeneration[x.gen] > 0 }
-	return own != nil && partner.dataSince > own.Complete && slices.ContainsFunc(src.resyncs, lacksLeases)
 }
 
 // NoteKept checks whether a lease that the sweep keeps is evidence of a loss (see suspicion). If so, the source is in doubt.
