@@ -168,8 +168,7 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 		}
 	case found.missing:
 		s.callWitnesses(src, st.Agent)
-		a := src.Proof.agent(st.Agent)
-		justLooked := s.Level.FirmDoubt && a != nil && a.Complete.Add(VouchFor) > st.began
+		justLooked := s.Level.FirmDoubt && src.hasJustLooked(st)
 		src.Proof.suspicion = suspicion{until: until, kept: found.kept, after: judged, began: record.Never, justLooked: justLooked}
 	}
 }
@@ -209,7 +208,8 @@ func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 	for _, a := range src.Proof.agents {
 		partner := !a.InMaintenance() && (a.informed() || s.Level.ClaimsPerServer && a.Partner == proof.Apart) // a server that restarts is apart until it has synchronized
 		looking := a.Complete.Add(VouchFor) > st.began || s.Level.ClaimsPerServer && a.Polls
-		watchedByPartner := a.Agent != st.Agent && partner && looking && !(s.Level.FirmDoubt && src.wereBothAway(st, a.Agent))
+		hasMissedIt := s.Level.FirmDoubt && (src.wereBothAway(st, a.Agent) || src.hasLostToo(st, &a))
+		watchedByPartner := a.Agent != st.Agent && partner && looking && !hasMissedIt
 		if watchedByPartner || a.Agent == st.Agent && a.returning() {
 			return true
 		}
@@ -244,6 +244,21 @@ func (src *Source) wereBothAway(st *resync, partner string) bool {
 		return x.Agent == partner && isJustAfter && x.Memory != src.memoryAt(partner, own.Complete)
 	}
 	return src.hasRestarted(st) && slices.ContainsFunc(src.resyncs, reliedOnIt)
+}
+
+// hasLostToo reports whether the partner's server has loaded other data since the last look of the agent of st, and lacks leases. The first of
+// two restored servers shows no loss while the other is presumed to have these leases. So the second must not rely on the first,
+// unless its own agent has looked until now.
+func (src *Source) hasLostToo(st *resync, partner *Agent) bool {
+	own := src.Proof.agent(st.Agent)
+	lacksLeases := func(x resync) bool { return x.Agent == partner.Agent && x.lost && src.LeasesByGeneration[x.gen] > 0 }
+	return own != nil && !src.hasJustLooked(st) && partner.dataSince > own.Complete && slices.ContainsFunc(src.resyncs, lacksLeases)
+}
+
+// hasJustLooked reports whether the agent of st looked at its server just before st began.
+func (src *Source) hasJustLooked(st *resync) bool {
+	own := src.Proof.agent(st.Agent)
+	return own != nil && own.Complete.Add(VouchFor) > st.began
 }
 
 // NoteKept checks whether a lease that the sweep keeps is evidence of a loss (see suspicion). If so, the source is in doubt.

@@ -514,3 +514,27 @@ func TestLeaseThatRanOutByACorrectedClockShowsNoLoss(t *testing.T) {
 		}
 	}
 }
+
+// Both agents are away. Their servers return one after the other, in either order. If both lack the newest lease, they may lack unread ones too.
+func TestRestoreOfBothServersInTurns(t *testing.T) {
+	for _, order := range [][2]string{{"a", "b"}, {"b", "a"}} {
+		for _, areBothRestored := range []bool{false, true} {
+			s := storetest.NewProving()
+			s.SetLevel(level.Max)
+			old, newest := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.2", 2, s.Now)
+			resyncDated(s, storetest.Run("a", 1), 100, old, newest)
+			resyncDated(s, storetest.Run("b", 2), 100, old, newest)
+			s.LookAlone(3, proof.Updated, "a", "b")
+			s.Now += 20_000
+			first := []binding.Change{old, newest}
+			if areBothRestored {
+				first = first[:1]
+			}
+			resyncDated(s, storetest.Run(order[0], 3), 100, first...)
+			s.LookAlone(8, proof.Apart, order[0])
+			if resyncDated(s, storetest.Run(order[1], 4), 100, old); isInDoubt(s) != areBothRestored {
+				t.Errorf("order %v, both are restored: %v, and in doubt: %v", order, areBothRestored, !areBothRestored)
+			}
+		}
+	}
+}
