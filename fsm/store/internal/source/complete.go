@@ -53,6 +53,7 @@ type Agent struct {
 	contactLost binding.Time // its first look after its server last lost contact with a partner; at format level 12, the look before
 	witnessOf   uint64       // a look at the data with this Memory ends the doubt: see callWitnesses. From format level 14 on
 	dataSince   binding.Time // since when its IPv4 resyncs have had their present Memory; 0 if unknown. From format level 14 on
+	wentBack    bool         // whether its newest resync has left older versions for its partner's to judge. From format level 14 on
 }
 
 // informed reports whether, at the last look, the agent's server was receiving its partners' leases or had been told that they are down.

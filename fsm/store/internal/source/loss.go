@@ -208,8 +208,7 @@ func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 	for _, a := range src.Proof.agents {
 		partner := !a.InMaintenance() && (a.informed() || s.Level.ClaimsPerServer && a.Partner == proof.Apart) // a server that restarts is apart until it has synchronized
 		looking := a.Complete.Add(VouchFor) > st.began || s.Level.ClaimsPerServer && a.Polls
-		hasMissedIt := s.Level.FirmDoubt && (src.wereBothAway(st, a.Agent) || src.hasLostToo(st, &a))
-		watchedByPartner := a.Agent != st.Agent && partner && looking && !hasMissedIt
+		watchedByPartner := a.Agent != st.Agent && partner && looking && !(s.Level.FirmDoubt && src.hasLostToo(st, &a))
 		if watchedByPartner || a.Agent == st.Agent && a.returning() {
 			return true
 		}
@@ -227,7 +226,7 @@ func (src *Source) hasRestarted(st *resync) bool {
 }
 
 // mayHaveLeftTogether reports whether the agent of st has restarted, and a partner's agent last looked just before that. If that one has restarted
-// too, its resync must still judge the older versions that st has listed: see wereBothAway.
+// too, its resync must still judge the older versions that st has listed: see hasLostToo.
 func (src *Source) mayHaveLeftTogether(st *resync) bool {
 	lookedJustBefore := func(a Agent) bool {
 		return a.Agent != st.Agent && !a.InMaintenance() && a.Complete < st.began && st.began < a.Complete.Add(VouchFor)
@@ -235,24 +234,23 @@ func (src *Source) mayHaveLeftTogether(st *resync) bool {
 	return !st.Once && src.hasRestarted(st) && slices.ContainsFunc(src.Proof.agents, lookedJustBefore)
 }
 
-// wereBothAway reports whether the agent of st has restarted, and its partner has listed other data just after that agent's last look. wasWatched has
-// then taken the agent for a watcher, although it was gone.
-func (src *Source) wereBothAway(st *resync, partner string) bool {
-	own := src.Proof.agent(st.Agent)
-	reliedOnIt := func(x resync) bool {
-		isJustAfter := x.began > own.Complete && x.began < own.Complete.Add(VouchFor)
-		return x.Agent == partner && isJustAfter && x.Memory != src.memoryAt(partner, own.Complete)
-	}
-	return src.hasRestarted(st) && slices.ContainsFunc(src.resyncs, reliedOnIt)
-}
-
-// hasLostToo reports whether the partner's server has loaded other data since the last look of the agent of st, and lacks leases. The first of
-// two restored servers shows no loss while the other is presumed to have these leases. So the second must not rely on the first,
-// unless its own agent has looked until now.
+// hasLostToo reports whether the partner's server has loaded other data since the last look of the agent of st, and seems to have lost some.
+// The first of two restored servers shows no loss while the other is presumed to have the leases. So the second must not rely on the first.
+//
+// If neither agent has restarted, both have read all leases. If only the partner's has, a silent agent of st may have been frozen.
 func (src *Source) hasLostToo(st *resync, partner *Agent) bool {
-	own := src.Proof.agent(st.Agent)
+	if own := src.Proof.agent(st.Agent); own == nil || partner.dataSince <= own.Complete {
+		return false
+	}
 	lacksLeases := func(x resync) bool { return x.Agent == partner.Agent && x.lost && src.LeasesByGeneration[x.gen] > 0 }
-	return own != nil && !src.hasJustLooked(st) && partner.dataSince > own.Complete && slices.ContainsFunc(src.resyncs, lacksLeases)
+	i := slices.IndexFunc(src.resyncs, lacksLeases)
+	if src.hasRestarted(st) {
+		return i >= 0 || partner.wentBack
+	}
+	isOfLaterSession := func(x resync) bool {
+		return x.Agent == partner.Agent && x.began >= partner.dataSince && x.Epoch != src.resyncs[i].Epoch
+	}
+	return i >= 0 && !src.hasJustLooked(st) && slices.ContainsFunc(src.resyncs, isOfLaterSession)
 }
 
 // hasJustLooked reports whether the agent of st looked at its server just before st began.

@@ -339,6 +339,7 @@ func TestQuickRestoreOfBothServers(t *testing.T) {
 		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", storetest.Run("a", 3)) // Kea's agent begins one that never ends
 		s.Now += 10
 		resyncDated(s, storetest.Run("a", 3), 100, older)
+		s.Restart(t)
 		if hasPartnerWatched {
 			s.LookAlone(3, proof.Updated, "a", "b")
 			s.Now += 10_000
@@ -466,9 +467,9 @@ func TestRestoredServersListAtOnce(t *testing.T) {
 // Only a is restored, and its agent is back within seconds. Just before, its partner's agent has listed its leases again.
 func TestPartnerThatListsItsDataAgainHasWatched(t *testing.T) {
 	for name, tc := range map[string]struct {
-		memory    uint64
-		wantDoubt bool
-	}{"the same data": {storetest.Run("b", 2).Memory, false}, "other data": {9, true}} {
+		memory      uint64
+		isLeaseLost bool
+	}{"the same data": {storetest.Run("b", 2).Memory, false}, "all leases from other data": {9, false}, "other data without its lease": {9, true}} {
 		s := storetest.NewProving()
 		s.SetLevel(level.Max)
 		older, lease := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
@@ -477,10 +478,14 @@ func TestPartnerThatListsItsDataAgainHasWatched(t *testing.T) {
 		resyncDated(s, storetest.Run("a", 1), 100, lease)
 		s.LookAlone(3, proof.Updated, "a", "b")
 		s.Now, partner.Memory = s.Now+1000, tc.memory
-		resyncDated(s, partner, 100, partnersLease)
+		if tc.isLeaseLost {
+			resyncDated(s, partner, 100)
+		} else {
+			resyncDated(s, partner, 100, partnersLease)
+		}
 		s.Restart(t)
-		if resyncDated(s, storetest.Run("a", 3), 100, older); isInDoubt(s) != tc.wantDoubt {
-			t.Errorf("the partner has listed %s, and in doubt: %v", name, !tc.wantDoubt)
+		if resyncDated(s, storetest.Run("a", 3), 100, older); isInDoubt(s) != tc.isLeaseLost {
+			t.Errorf("the partner has listed %s, and in doubt: %v", name, !tc.isLeaseLost)
 		}
 	}
 }
@@ -535,6 +540,28 @@ func TestRestoreOfBothServersInTurns(t *testing.T) {
 			if resyncDated(s, storetest.Run(order[1], 4), 100, old); isInDoubt(s) != areBothRestored {
 				t.Errorf("order %v, both are restored: %v, and in doubt: %v", order, areBothRestored, !areBothRestored)
 			}
+		}
+	}
+}
+
+// Both servers are restored, and return in turns. An agent does not look while its server is down, but has read all leases before that.
+func TestRestoreOfBothServersBesideRunningAgents(t *testing.T) {
+	for _, hasFirstRestarted := range []bool{false, true} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		old, newest := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.2", 2, s.Now)
+		first, second := storetest.Run("a", 1), storetest.Run("b", 2)
+		resyncDated(s, first, 100, old, newest)
+		resyncDated(s, second, 100, old, newest)
+		s.LookAlone(3, proof.Updated, "a", "b")
+		s.Now, first.Memory, second.Memory = s.Now+20_000, 3, 4
+		if hasFirstRestarted {
+			first = storetest.Run("a", 3)
+		}
+		resyncDated(s, first, 100, old)
+		s.LookAlone(8, proof.Apart, "a")
+		if resyncDated(s, second, 100, old); isInDoubt(s) != hasFirstRestarted {
+			t.Errorf("the first agent has restarted: %v, and in doubt: %v", hasFirstRestarted, !hasFirstRestarted)
 		}
 	}
 }

@@ -277,5 +277,8 @@ func (s *Set) judgeResync(src *Source, st *resync, end ResyncEnd) {
 		s.judgeLoss(src, st, end, judged)
 	}
 	src.Proof.wentBack = src.Proof.wentBack && awaitsPartner && src.Trust.LostUntil <= s.Clock
+	if a := src.Proof.agent(st.Agent); a != nil && a.wentBack != src.Proof.wentBack {
+		src.Proof.edit(a.Agent).wentBack = src.Proof.wentBack
+	}
 	s.settleClaims(src, st)
 }
