@@ -20,8 +20,10 @@ func TestReconfigureOpenConnections(t *testing.T) {
 	s := serve(t, house(t), Config{}, loopback(func(r *leasequery.Requestor) { r.QueryTypes = []dhcpv6.QueryType{qLink} }))
 	kept, idle := dialWire(t, s.addr), dialWire(t, s.addr)
 	byLink, byClient := lq(qLink, "2001:db8:2::"), lq(qClientID, "::", opt(optClientID, []byte("nobody")))
-	kept.send(lqMsg(1, byLink))
-	kept.expect(answerOK(1, clientAOn2), done(1))
+	for _, w := range []*wire{kept, idle} { // a connection that is accepted only under the last policy is closed without a word
+		w.send(lqMsg(1, byLink))
+		w.expect(answerOK(1, clientAOn2), done(1))
+	}
 	kept.send(lqMsg(2, byClient))
 	kept.expectStatus(msgAnswer, 2, stNotAllowed)
 	s.Reconfigure(Config{}, policyOf(t, loopback(func(r *leasequery.Requestor) { r.QueryTypes = []dhcpv6.QueryType{qClientID} })))
