@@ -400,13 +400,21 @@ func (p *pair) longestLease() time.Duration { return p.world.settings.lifetime +
 // isDisputed reports whether the query concerns a lease that has ended, although a server has not removed it before it ran out.
 func (p *pair) isDisputed(a *answer) bool {
 	return slices.ContainsFunc(p.leases, func(l *lease) bool {
-		if a.covers(l) && !l.inUse() && p.hasInFuture(l) {
+		if a.covers(l) && !l.inUse() && (p.hasInFuture(l) || p.hasByLateClock(l)) {
 			return true
 		}
 		if !a.covers(l) || l.inUse() || a.asked.Sub(l.expires) > lateExpiry {
 			return false
 		}
 		return !l.released || l.looksLost || !l.isRemovedEverywhere()
+	})
+}
+
+// hasByLateClock reports whether a running server whose clock is behind still has a lease in force (docs/failures.md, Wrong clocks).
+func (p *pair) hasByLateClock(l *lease) bool {
+	return p.anyServer(func(s *server) bool {
+		r := s.records[l.address]
+		return r.lease == l && s.state != stopped && s.computer.clockOffset() < 0 && !s.hasRunOut(r)
 	})
 }
 
