@@ -546,7 +546,11 @@ func TestRestoreOfBothServersInTurns(t *testing.T) {
 
 // Both servers are restored, and return in turns. An agent does not look while its server is down, but has read all leases before that.
 func TestRestoreOfBothServersBesideRunningAgents(t *testing.T) {
-	for _, hasFirstRestarted := range []bool{false, true} {
+	for _, tc := range []struct {
+		hasFirstRestarted bool
+		outage            binding.Time
+		wantDoubt         bool
+	}{{false, 20_000, false}, {true, 20_000, true}, {true, 100, false}} {
 		s := storetest.NewProving()
 		s.SetLevel(level.Max)
 		old, newest := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.2", 2, s.Now)
@@ -554,14 +558,14 @@ func TestRestoreOfBothServersBesideRunningAgents(t *testing.T) {
 		resyncDated(s, first, 100, old, newest)
 		resyncDated(s, second, 100, old, newest)
 		s.LookAlone(3, proof.Updated, "a", "b")
-		s.Now, first.Memory, second.Memory = s.Now+20_000, 3, 4
-		if hasFirstRestarted {
+		s.Now, first.Memory, second.Memory = s.Now+tc.outage, 3, 4
+		if tc.hasFirstRestarted {
 			first = storetest.Run("a", 3)
 		}
 		resyncDated(s, first, 100, old)
-		s.LookAlone(8, proof.Apart, "a")
-		if resyncDated(s, second, 100, old); isInDoubt(s) != hasFirstRestarted {
-			t.Errorf("the first agent has restarted: %v, and in doubt: %v", hasFirstRestarted, !hasFirstRestarted)
+		s.LookAlone(1, proof.Apart, "a")
+		if resyncDated(s, second, 100, old); isInDoubt(s) != tc.wantDoubt {
+			t.Errorf("%+v: in doubt: %v", tc, !tc.wantDoubt)
 		}
 	}
 }
