@@ -299,6 +299,16 @@ func Lease4(duid, options []byte) binding.Lease4 {
 	return binding.ReadLease4(netip.Addr{}, duid, options)
 }
 
+// HaveOtherClientIDs reports whether the options x and y of two IPv4 leases with one DUID name different clients. One MAC address may have
+// several client-ids. A missing client-id may be either, because a server may remove it from an active lease.
+func HaveOtherClientIDs(duid, x, y []byte) bool {
+	if bytes.Equal(x, y) {
+		return false
+	}
+	a, b := Lease4(duid, x).ClientID, Lease4(duid, y).ClientID
+	return len(a) > 0 && len(b) > 0 && !bytes.Equal(a, b)
+}
+
 // Option82Time returns the time, in seconds, of the transaction that brought an IPv4 lease's option 82. If this is not the lease's last
 // transaction, the time is stored in the field preferred, which IPv4 does not use.
 func (e *Entry) Option82Time() uint32 {

@@ -34,6 +34,7 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 		r.noteDisplaced(by, stored, duid, e)
 		r.beginLease(by, place, duid, e, nil)
 	case sameLease:
+		r.noteDisplacedOfSameMAC(by, stored, e)
 		r.moveReportedLease(by, place, e, stored)
 	default:
 		r.noteDisplaced(by, stored, duid, e)
@@ -79,6 +80,7 @@ func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *tabl
 // ignoreOlderReport handles a report that has lost against an active lease of the same client. It may still bring option 82.
 func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *table.Stored) outcome {
 	r.noteDispute(stored.DUID, e, stored.DUID, &stored.Entry)
+	r.noteLostInSplit(by, stored, stored.DUID, e)
 	r.disown(by, stored)
 	r.noteLoser(stored, e, sameIA(&stored.Entry, e))
 	if e.IPv4() {
@@ -92,9 +94,7 @@ func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *
 func (r *Rules) ignoreLoser(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) {
 	r.noteDispute(duid, e, stored.DUID, &stored.Entry)
 	r.sources.KeepClaimsAsContests(duid, e, nil)
-	if r.hasLostInSplit(by, stored, duid, e) && !r.wasGivenBack(duid, e) {
-		r.sources.NoteDisplaced(duid, e)
-	}
+	r.noteLostInSplit(by, stored, duid, e)
 	if !stored.Entry.Ended() {
 		r.keepAsLost(by, duid, e, stored)
 		r.disown(by, stored)

@@ -33,17 +33,27 @@ func (r *Rules) endDisplaced(c *binding.Change, report *record.Entry) {
 		return
 	}
 	a, duid, isDeletion := report.Address(), c.Binding.DUID, c.Reason == binding.Deleted
+	stored, found := r.table.FindAddress(&a)
+	namesStored, named := found && bytes.Equal(duid, stored.DUID), *report
+	if namesStored {
+		named.Options = stored.Entry.Options
+	}
+	if r.sources.SharesDisplacedMAC(duid, &named) { // an end has no client-id, so any of these clients may have stayed
+		if namesStored && r.isInUse(&stored.Entry) {
+			r.sources.NoteDisplaced(duid, &stored.Entry)
+		}
+		return
+	}
 	wasSeen := r.sources.HasSeenDisplaced(duid, report)
 	if isDeletion && wasSeen {
 		r.sources.NoteDisplacedDeleted(duid, report)
 	} else {
 		r.sources.SettleDisplaced(duid, report)
 	}
-	stored, found := r.table.FindAddress(&a)
 	if !found || !r.isInUse(&stored.Entry) || stored.Entry.HasOtherClaims() || r.sources.RunningAgent(report.Source, report.Generation) == nil {
 		return
 	}
-	if namesStored := bytes.Equal(duid, stored.DUID); (namesStored && isDeletion) || (!namesStored && wasSeen) {
+	if (namesStored && isDeletion) || (!namesStored && wasSeen) {
 		r.sources.NoteDisplaced(stored.DUID, &stored.Entry)
 	}
 }
@@ -55,7 +65,26 @@ func (r *Rules) isInUse(e *record.Entry) bool {
 
 // hasTwoClients reports whether a pair reports the IPv4 lease e, while another client's entry of that pair is stored.
 func (r *Rules) hasTwoClients(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) bool {
-	return r.Level.KeepsNewer && e.IPv4() && stored.Entry.Source == e.Source && by.HasPartner() && !bytes.Equal(stored.DUID, duid)
+	return r.Level.KeepsNewer && e.IPv4() && stored.Entry.Source == e.Source && by.HasPartner() && isOfOtherClient(stored, duid, e)
+}
+
+// isOfOtherClient reports whether the IPv4 lease e differs from the stored entry by its MAC address or by its client-id.
+func isOfOtherClient(stored *table.Stored, duid []byte, e *record.Entry) bool {
+	return !bytes.Equal(stored.DUID, duid) || record.HaveOtherClientIDs(duid, stored.Entry.Options, e.Options)
+}
+
+// noteDisplacedOfSameMAC is noteDisplaced for a lease e that the table takes for a renewal, because it has the stored MAC address.
+func (r *Rules) noteDisplacedOfSameMAC(by *source.Reporter, stored *table.Stored, e *record.Entry) {
+	if r.hasTwoClients(by, stored, stored.DUID, e) {
+		r.noteDisplaced(by, stored, stored.DUID, e)
+	}
+}
+
+// noteLostInSplit is called when the lease e of the client duid has lost against the stored entry.
+func (r *Rules) noteLostInSplit(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
+	if r.hasLostInSplit(by, stored, duid, e) && !r.wasGivenBack(duid, e) {
+		r.sources.NoteDisplaced(duid, e)
+	}
 }
 
 // hasLostInSplit reports whether the lease e, which has lost against the stored entry, was granted while the partner gave its address to another

@@ -242,3 +242,61 @@ func TestLoserThatMovesOnIsForgotten(t *testing.T) {
 		wantDisplaced(t, s, c.want)
 	}
 }
+
+// Two client-ids on one MAC address are two clients for a server. An end does not say which of them has left.
+func TestClientsWithOneMACAddressAreNotDenied(t *testing.T) {
+	const a, b, kept = 0, 1, "[" + storetest.PairAddress + "]"
+	type report struct {
+		server int
+		client string // "first" or "second", by the times of their leases
+		state  binding.State
+	}
+	for _, end := range []binding.State{binding.Released, binding.Deleted} {
+		firstAtA, secondAtA, secondAtB := report{a, "first", binding.Active}, report{a, "second", binding.Active}, report{b, "second", binding.Active}
+		endAtA, endAtB := report{a, "second", end}, report{b, "second", end}
+		for name, c := range map[string]struct {
+			reports  []report
+			firstID  string
+			wantFree bool
+		}{
+			"the winner releases":         {[]report{firstAtA, secondAtB, secondAtA, endAtA, endAtB}, "first", false},
+			"the loser's agent is late":   {[]report{secondAtB, firstAtA, secondAtA, endAtA, endAtB}, "first", false},
+			"it comes after the release":  {[]report{secondAtB, endAtB, firstAtA, secondAtA, endAtA}, "first", false},
+			"the winner's agent is late":  {[]report{firstAtA, secondAtA, secondAtB, endAtA, endAtB}, "first", false},
+			"the loser releases":          {[]report{firstAtA, secondAtB, {a, "first", end}, endAtB}, "first", false},
+			"one lease has no client-id":  {[]report{firstAtA, secondAtB, secondAtA, endAtA, endAtB}, "", true},
+			"one client follows the last": {[]report{firstAtA, {b, "first", binding.Active}, secondAtB, secondAtA, endAtA, endAtB}, "first", true},
+		} {
+			t.Run(name+", "+end.String(), func(t *testing.T) {
+				s, agentA, agentB := storetest.NewPair(storetest.PairPool())
+				s.SetLevel(level.Max)
+				epochs, leases := []uint64{agentA.Epoch, agentB.Epoch}, map[string]binding.Change{}
+				leases["first"] = grantToClientID(c.firstID, s.Now)
+				s.LookAlone(10, proof.Apart, "a")
+				leases["second"] = grantToClientID("second", s.Now)
+				for _, x := range c.reports {
+					change := leases[x.client]
+					if s.Now += 1000; x.state != binding.Active {
+						change = s.EndOf(change, x.state)
+					}
+					s.Send("x", epochs[x.server], change)
+					s.Restart(t)
+				}
+				s.LookAfter(10_000, "a", "b")
+				s.WantFree(t, "at the end", c.wantFree, proof.Updated, "a", "b")
+				if c.wantFree {
+					return
+				}
+				wantDisplaced(t, s, kept)
+				s.Send("x", agentA.Epoch, grantToClientID("second", s.Now))
+				wantDisplaced(t, s, kept)
+				s.LookAfter(1000_000, "a", "b")
+				s.WantFree(t, "the leases have run out", true, proof.Updated, "a", "b")
+			})
+		}
+	}
+}
+
+func grantToClientID(id string, at binding.Time) binding.Change {
+	return storetest.Grant4(binding.Lease4{Address: netip.MustParseAddr(storetest.PairAddress), HardwareType: 1, HardwareAddress: []byte{1}, ClientID: []byte(id)}, at)
+}

@@ -130,7 +130,9 @@ func (r *Rules) wasGivenBack(duid []byte, e *record.Entry) (found bool) {
 	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
 		for end := range rec.All {
 			isReported := end.State() == binding.Released || end.State() == binding.Deleted
-			found = found || (isReported && end.Holds(&address) && int32(end.Stamp()-e.Stamp) >= 0)
+			if isReported && end.Holds(&address) && int32(end.Stamp()-e.Stamp) >= 0 {
+				found = found || !e.IPv4() || !record.HaveOtherClientIDs(duid, rec.Unpack(end).Options, e.Options)
+			}
 		}
 		records++
 		return !found && records < lookupCost

@@ -23,6 +23,9 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 		}
 		return r.ignoreOlderReport(by, e, &stored)
 	}
+	if e.IPv4() && !bytes.Equal(old.Options, e.Options) {
+		r.noteDisplacedOfSameMAC(by, &table.Stored{Place: place, DUID: duid, Entry: old}, e)
+	}
 	if old.Source != e.Source || by.IsOfOtherServer(&old) {
 		r.settleConflicts(e)
 		r.noteDispute(duid, &old, duid, e)

@@ -154,9 +154,35 @@ func (s *Set) HasDisplaced(e *record.Entry) bool {
 	return s.contests.ofAddress(netip.AddrFrom4([4]byte(e.Octets[:4])), isOfSource) != 0
 }
 
+// SharesDisplacedMAC reports whether the displaced clients of e's address, together with e, have several client-ids for the MAC address in duid.
+func (s *Set) SharesDisplacedMAC(duid []byte, e *record.Entry) bool {
+	_, ofMAC := s.contests.ofDisplacedMAC(displacedOf(duid, e))
+	return len(ofMAC) > 1 || len(ofMAC) == 1 && record.HaveOtherClientIDs(duid, ofMAC[0].options, e.Options)
+}
+
 func (s *Set) findDisplaced(duid []byte, e *record.Entry) (int, bool) {
-	x := contest{address: [4]byte(e.Octets[:4]), source: e.Source, agent: severalAgents, duid: duid}
-	return slices.BinarySearchFunc(s.contests.list, x, contest.compare)
+	return s.contests.findDisplaced(displacedOf(duid, e))
+}
+
+func displacedOf(duid []byte, e *record.Entry) contest {
+	return contest{address: [4]byte(e.Octets[:4]), source: e.Source, agent: severalAgents, duid: duid, options: e.Options}
+}
+
+// findDisplaced returns the position of the displaced client x, and whether it is in the list.
+func (c *contests) findDisplaced(x contest) (int, bool) {
+	first, ofMAC := c.ofDisplacedMAC(x)
+	i := slices.IndexFunc(ofMAC, func(y contest) bool { return !record.HaveOtherClientIDs(x.duid, x.options, y.options) })
+	return first + max(i, 0), i >= 0
+}
+
+// ofDisplacedMAC returns the contests that differ from x at most in their client-ids, and their position.
+func (c *contests) ofDisplacedMAC(x contest) (first int, ofMAC []contest) {
+	first, _ = slices.BinarySearchFunc(c.list, x, contest.compare)
+	end := first
+	for end < len(c.list) && c.list[end].compare(x) == 0 {
+		end++
+	}
+	return first, c.list[first:end]
 }
 
 func (x contest) isDisplaced() bool { return x.agent == severalAgents }
@@ -169,7 +195,7 @@ func (s *Set) addContest(x contest) {
 	c := &s.contests
 	i, found := s.findContest(x.address, x.source, x.agent)
 	if x.isDisplaced() {
-		i, found = slices.BinarySearchFunc(c.list, x, contest.compare)
+		i, found = c.findDisplaced(x)
 	}
 	switch {
 	case found:
