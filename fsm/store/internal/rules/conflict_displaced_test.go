@@ -271,9 +271,9 @@ func TestClientsWithOneMACAddressAreNotDenied(t *testing.T) {
 				s, agentA, agentB := storetest.NewPair(storetest.PairPool())
 				s.SetLevel(level.Max)
 				epochs, leases := []uint64{agentA.Epoch, agentB.Epoch}, map[string]binding.Change{}
-				leases["first"] = grantToClientID(c.firstID, s.Now)
+				leases["first"] = grantToClientID(storetest.PairAddress, c.firstID, s.Now)
 				s.LookAlone(10, proof.Apart, "a")
-				leases["second"] = grantToClientID("second", s.Now)
+				leases["second"] = grantToClientID(storetest.PairAddress, "second", s.Now)
 				for _, x := range c.reports {
 					change := leases[x.client]
 					if s.Now += 1000; x.state != binding.Active {
@@ -288,7 +288,7 @@ func TestClientsWithOneMACAddressAreNotDenied(t *testing.T) {
 					return
 				}
 				wantDisplaced(t, s, kept)
-				s.Send("x", agentA.Epoch, grantToClientID("second", s.Now))
+				s.Send("x", agentA.Epoch, grantToClientID(storetest.PairAddress, "second", s.Now))
 				wantDisplaced(t, s, kept)
 				s.LookAfter(1000_000, "a", "b")
 				s.WantFree(t, "the leases have run out", true, proof.Updated, "a", "b")
@@ -297,6 +297,25 @@ func TestClientsWithOneMACAddressAreNotDenied(t *testing.T) {
 	}
 }
 
-func grantToClientID(id string, at binding.Time) binding.Change {
-	return storetest.Grant4(binding.Lease4{Address: netip.MustParseAddr(storetest.PairAddress), HardwareType: 1, HardwareAddress: []byte{1}, ClientID: []byte(id)}, at)
+// The loser releases, and gets another address. Then its release comes again, from the other server.
+func TestWinnerWithTheLosersMACAddressIsNotDenied(t *testing.T) {
+	s, a, b := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	s.Send("x", a.Epoch, grantToClientID(storetest.PairAddress, "loser", s.Now))
+	s.LookAlone(10, proof.Apart, "a", "b")
+	winner := grantToClientID(storetest.PairAddress, "winner", s.Now)
+	s.Send("x", b.Epoch, winner)
+	s.Send("x", a.Epoch, winner)
+	s.LookAfter(10_000, "a", "b")
+	release := s.EndOf(winner, binding.Released) // it has only the MAC address
+	s.Send("x", a.Epoch, release)
+	s.LookAfter(10_000, "a", "b")
+	s.Send("x", a.Epoch, grantToClientID("192.0.100.1", "loser", s.Now))
+	s.Restart(t)
+	s.Send("x", b.Epoch, release)
+	s.WantFree(t, "only the loser has released", false, proof.Updated, "a", "b")
+}
+
+func grantToClientID(address, id string, at binding.Time) binding.Change {
+	return storetest.Grant4(binding.Lease4{Address: netip.MustParseAddr(address), HardwareType: 1, HardwareAddress: []byte{1}, ClientID: []byte(id)}, at)
 }

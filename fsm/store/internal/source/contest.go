@@ -32,6 +32,8 @@ type contest struct {
 	options []byte
 	stale   bool // the lease has ended, and only this server still has it: see KeepClaimsAsContests
 	deleted bool // the lease is displaced, and its server has deleted it: see NoteDisplacedDeleted
+
+	sharesMAC bool // the lease is displaced, and so is or was one of another client-id with this MAC address
 }
 
 // contests is a list of contests, sorted by address, source and, from format level 11 on, agent.
@@ -90,10 +92,24 @@ func (s *Set) NoteDisplaced(duid []byte, lost *record.Entry) {
 	x := s.newContest(duid, lost)
 	x.agent, x.stale = severalAgents, true
 	if len(s.contests.list) < MaxContests && s.contests.countDisplaced() < maxDisplaced {
-		s.addContest(x)
+		s.contests.addDisplaced(x)
 	} else {
 		s.doubtSource(x)
 	}
+}
+
+func (c *contests) addDisplaced(x contest) {
+	c.makeWritable()
+	if i, found := c.findDisplaced(x); found {
+		x.sharesMAC = c.list[i].sharesMAC
+		c.list[i] = x
+		return
+	}
+	first, ofMAC := c.ofDisplacedMAC(x)
+	for i := range ofMAC {
+		ofMAC[i].sharesMAC, x.sharesMAC = true, true
+	}
+	c.list = slices.Insert(c.list, first, x)
 }
 
 func (c *contests) countDisplaced() (n int) {
@@ -157,7 +173,7 @@ func (s *Set) HasDisplaced(e *record.Entry) bool {
 // SharesDisplacedMAC reports whether the displaced clients of e's address, together with e, have several client-ids for the MAC address in duid.
 func (s *Set) SharesDisplacedMAC(duid []byte, e *record.Entry) bool {
 	_, ofMAC := s.contests.ofDisplacedMAC(displacedOf(duid, e))
-	return len(ofMAC) > 1 || len(ofMAC) == 1 && record.HaveOtherClientIDs(duid, ofMAC[0].options, e.Options)
+	return len(ofMAC) > 0 && (ofMAC[0].sharesMAC || record.HaveOtherClientIDs(duid, ofMAC[0].options, e.Options))
 }
 
 func (s *Set) findDisplaced(duid []byte, e *record.Entry) (int, bool) {
@@ -194,9 +210,6 @@ func (s *Set) newContest(duid []byte, e *record.Entry) contest {
 func (s *Set) addContest(x contest) {
 	c := &s.contests
 	i, found := s.findContest(x.address, x.source, x.agent)
-	if x.isDisplaced() {
-		i, found = c.findDisplaced(x)
-	}
 	switch {
 	case found:
 		c.makeWritable()
