@@ -19,11 +19,14 @@ type Change struct {
 //
 //	 0 event      3 bits, kind 2 bits above, reason 3 bits above
 //	of an upsert or an end:
-//	 1 same       1: the DUID, 2: the link name, 4: the chain, 8: the options are those of the upsert or end before it, and left out
+//	 1 same       1: the DUID, 2: the link name, 4: the chain, 8: the options are those of the upsert or end before it, and left out;
+//	              16: the end has a client-id (from level.Restores on)
 //	   age        varint, zigzag, milliseconds
 //	   length     1, of the prefix, plus 192 for IPv4; then as many octets of its address as it has significant ones
 //	   iaid       4
 //	   duid       1 of length, then the octets
+//	of an end with a client-id, then:
+//	   client-id  1 of length, then the octets
 //	of an upsert, then:
 //	   preferred  4
 //	   valid      4
@@ -48,6 +51,7 @@ const (
 	sameName
 	sameChain
 	sameOptions
+	hasClientID
 
 	allSame = sameDUID | sameName | sameChain | sameOptions
 )
@@ -111,6 +115,9 @@ func appendChange(dst []byte, c *Change, before *repeated) []byte {
 	}
 	if c.Event == binding.End {
 		head |= byte(c.Reason) << 5
+		if len(c.ClientID) > 0 {
+			same |= hasClientID
+		}
 	} else {
 		if string(b.LinkName) == string(before.name) {
 			same |= sameName
@@ -127,6 +134,9 @@ func appendChange(dst []byte, c *Change, before *repeated) []byte {
 	if same&sameDUID == 0 {
 		dst = append(append(dst, byte(len(b.DUID))), b.DUID...)
 		before.duid = b.DUID
+	}
+	if same&hasClientID != 0 {
+		dst = append(append(dst, byte(len(c.ClientID))), c.ClientID...)
 	}
 	if c.Event == binding.End {
 		return dst
@@ -239,7 +249,7 @@ func (c *cursor) change(ch *binding.Change, clock binding.Time, before *repeated
 	b := &ch.Binding
 	b.Kind = binding.Kind(head >> 3 & 3)
 	same := c.octet("repetitions")
-	if same > allSame || ch.Event == binding.End && same > sameDUID {
+	if isEnd := ch.Event == binding.End; !isEnd && same > allSame || isEnd && same&^hasClientID > sameDUID {
 		c.fail("repetitions")
 	}
 	b.LastTransaction = ago(clock, c.varint("age"))
@@ -251,6 +261,9 @@ func (c *cursor) change(ch *binding.Change, clock binding.Time, before *repeated
 		before.duid = c.take(int(c.octet("duid")), "duid")
 	}
 	b.DUID = before.duid
+	if same&hasClientID != 0 {
+		ch.ClientID = c.take(int(c.octet("client-id")), "client-id")
+	}
 	if ch.Event == binding.End {
 		return
 	}

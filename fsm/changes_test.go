@@ -49,7 +49,7 @@ func drawAnyChange(t *rapid.T) Change {
 	b.IAID = rapid.Uint32().Draw(t, "iaid")
 	if c.Event == binding.End {
 		c.Reason = rapid.SampledFrom([]binding.State{binding.Expired, binding.Released, binding.Declined, binding.Deleted}).Draw(t, "reason")
-		b.DUID = octets(0, 3, "duid")
+		b.DUID, c.ClientID = octets(0, 3, "duid"), octets(0, rapid.SampledFrom([]int{0, 7, 255}).Draw(t, "client-id length"), "client-id")
 		return c
 	}
 	b.DUID = octets(1, rapid.SampledFrom([]int{1, 20, 130}).Draw(t, "duid length"), "duid")

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"hash/crc32"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -261,4 +262,21 @@ func binary39(n int) []byte {
 	b := make([]byte, n)
 	b[1], b[2], b[3] = 39, byte((n-4)>>8), byte(n-4)
 	return b
+}
+
+func TestOctetsOfAnEndWithAClientID(t *testing.T) {
+	end := Change{AgeMS: 500, Change: binding.Change{Event: binding.End, Reason: binding.Released, ClientID: []byte("id")}}
+	end.Binding.Prefix, end.Binding.DUID = netip.MustParsePrefix("192.0.2.10/32"), binding.AppendDUID4(nil, 1, []byte{7}, nil)
+	want := unhex(t,
+		"42",          // end, NA, released
+		"10",          // it has a client-id
+		"e807",        // age 500 ms
+		"e0 c000020a", // 192.0.2.10/32
+		"00000000",    // iaid
+		"04 ffff0107", // duid
+		"02 6964",     // client-id
+	)
+	if got := appendChange(nil, &end, new(repeated)); !bytes.Equal(got, want) {
+		t.Errorf("change\n%x\nwant\n%x", got, want)
+	}
 }

@@ -40,6 +40,7 @@ type converter struct {
 	pools   bool   // whether links are stored with their pools: see fsm.FSM.TakesPools
 	details bool   // whether links are stored with their titles, shared networks and address pools
 	packs   bool   // whether entries are packed: see fsm.PackedLevel
+	endIDs  bool   // whether ends are stored with their client-ids
 
 	refused    uint64      // bindings of a virtual network in the batch, which may not be stored
 	refusedKey binding.Key // the last of them

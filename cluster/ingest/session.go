@@ -251,7 +251,7 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, sent time.Time) ([]byte, 
 	case len(batch.GetChanges()) > 0:
 		held := int64(batch.GetHeldMs()) + time.Since(sent).Milliseconds()
 		l.convert.pools, l.convert.packs = l.service.takesPools(), l.service.allows().PackedEntries
-		l.convert.details = l.service.allows().Proofs
+		l.convert.details, l.convert.endIDs = l.service.allows().Proofs, l.service.allows().ClientIDInEnds
 		var changes []byte
 		if changes, err = join(batch.GetChanges()); err == nil {
 			if entry, err = l.convert.entry(s, changes, held); err == nil {

@@ -34,6 +34,7 @@ func (e Event) String() string {
 //   - Upsert reads the whole Binding.
 //   - End reads Reason, and these fields of Binding: Kind, Prefix, LastTransaction (the time of the end), DUID and IAID. The stored binding
 //     ends only if DUID and IAID both match. An End without a DUID matches any client, because Kea clears the DUID of a declined lease.
+//     For an IPv4 lease it also reads ClientID.
 //   - DefineLink reads Link.
 //   - RemoveLink reads Link.Label.
 type Change struct {
@@ -41,6 +42,10 @@ type Change struct {
 	Reason  State // why the binding ended, for an End: Expired, Released, Declined or Deleted
 	Binding Binding
 	Link    *Link
+
+	// ClientID is the value of option 61 of the client that an End names. It may be empty, and must be empty below format level 14. It tells
+	// two clients of a pair of servers apart if they have one hardware address.
+	ClientID []byte
 }
 
 // Validate checks that the change may be written to the log. The error wraps ErrInvalid and names the field.
@@ -54,6 +59,9 @@ func (c *Change) Validate() error {
 		}
 		if len(c.Binding.DUID) > MaxDUID {
 			return fmt.Errorf("%w: duid of %d octets, want at most %d", ErrInvalid, len(c.Binding.DUID), MaxDUID)
+		}
+		if len(c.ClientID) > MaxOption4 {
+			return fmt.Errorf("%w: client-id of %d octets, want at most %d", ErrInvalid, len(c.ClientID), MaxOption4)
 		}
 		return validateKey(c.Binding.Kind, c.Binding.Prefix)
 	case DefineLink:

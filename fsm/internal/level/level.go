@@ -73,6 +73,7 @@ type Switches struct {
 	Probes          bool // nodes answer probes on Raft's port
 	ChecksForwarded bool // the leader checks who has made a forwarded call
 	CallsLeader     bool // followers call their leader by gRPC every few seconds
+	ClientIDInEnds  bool // the end of an IPv4 lease may have a client-id
 }
 
 // TurnOn turns on the switches that came with exactly this level.
@@ -109,6 +110,7 @@ func (s *Switches) TurnOn(level uint32) {
 		s.SparesDoubt = true
 		s.FirmDoubt = true
 		s.CallsLeader = true
+		s.ClientIDInEnds = true
 	}
 }
 

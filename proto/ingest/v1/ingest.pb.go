@@ -1307,7 +1307,7 @@ type End4 struct {
 	Address         []byte                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	HardwareType    uint32                 `protobuf:"varint,2,opt,name=hardware_type,json=hardwareType,proto3" json:"hardware_type,omitempty"`
 	HardwareAddress []byte                 `protobuf:"bytes,3,opt,name=hardware_address,json=hardwareAddress,proto3" json:"hardware_address,omitempty"`
-	ClientId        []byte                 `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"` // ignored unless hardware_address is empty
+	ClientId        []byte                 `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"` // if a pair of servers has the lease with another client-id, it stays
 	Reason          Reason                 `protobuf:"varint,5,opt,name=reason,proto3,enum=leasehold.ingest.v1.Reason" json:"reason,omitempty"`
 	AgeMs           int64                  `protobuf:"zigzag64,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // milliseconds since the lease ended, by the source's clock
 	unknownFields   protoimpl.UnknownFields

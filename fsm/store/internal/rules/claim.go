@@ -1,8 +1,6 @@
 package rules
 
 import (
-	"bytes"
-
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
@@ -181,14 +179,14 @@ func (r *Rules) keepPresumed(key record.EntryKey, old *record.Entry) {
 
 // outlivesEnd reports whether the reported lease e takes effect although a newer end is stored. It does if the end only means that another server
 // has deleted its own copy. An IPv4 lease also takes effect if there is little room left for contests.
-func (r *Rules) outlivesEnd(stored *table.Stored, duid []byte, e *record.Entry) bool {
-	end, a := &stored.Entry, r.sources.RunningAgent(e.Source, e.Generation)
+func (r *Rules) outlivesEnd(end, e *record.Entry, sameClient bool) bool {
+	a := r.sources.RunningAgent(e.Source, e.Generation)
 	switch {
 	case a == nil || !end.Ended() || e.Expiry() <= r.Clock:
 		return false
 	case e.IPv4() && r.sources.ContestsAreScarce(): // a stale lease costs less than doubt about all
 		return true
-	case end.State != binding.Deleted || !bytes.Equal(stored.DUID, duid):
+	case end.State != binding.Deleted || !sameClient:
 		return false
 	case e.IPv4() && record.ChangeTime(end.Change) <= a.Returned: // this server was in maintenance: most likely it was a release, and a contest is enough
 		return false

@@ -14,16 +14,16 @@ import (
 // resolveConflict decides between the reported lease e and the stored entry of its address. That entry is an end, another client's lease, or
 // the same lease on another link.
 func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, e *record.Entry, stored *table.Stored) outcome {
-	old := &stored.Entry
+	old, sameClient := &stored.Entry, r.isSameClient(by, stored, duid, e)
 	if old.Ended() && !old.Inferred { // it has the time of the end, not of a transaction
 		r.inferStamp(e, 0, 0)
-		if old.Source == e.Source && bytes.Equal(stored.DUID, duid) && int32(e.Stamp-old.Stamp) <= 0 {
+		if old.Source == e.Source && sameClient && int32(e.Stamp-old.Stamp) <= 0 {
 			r.noteEndedLease(by, old, e)
 		}
 	} else {
 		r.inferStamp(e, old.LastTransaction, old.Stamp)
 	}
-	sameLease := !old.Ended() && bytes.Equal(stored.DUID, duid) && sameIA(old, e)
+	sameLease := !old.Ended() && sameClient && sameIA(old, e)
 	switch wins := r.takesEffect(by, duid, e, stored); {
 	case !wins && sameLease:
 		return r.ignoreOldLink(by, e, stored)
@@ -34,7 +34,6 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 		r.noteDisplaced(by, stored, duid, e)
 		r.beginLease(by, place, duid, e, nil)
 	case sameLease:
-		r.noteDisplacedOfSameMAC(by, stored, e)
 		r.moveReportedLease(by, place, e, stored)
 	default:
 		r.noteDisplaced(by, stored, duid, e)
@@ -44,6 +43,16 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 		r.beginLease(by, place, duid, e, stored)
 	}
 	return changed
+}
+
+// isSameClient reports whether the report e of the client duid names the client of the stored entry.
+func (r *Rules) isSameClient(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) bool {
+	return bytes.Equal(stored.DUID, duid) && !r.hasOtherClientID(by, duid, &stored.Entry, e)
+}
+
+// hasOtherClientID reports whether a pair has two IPv4 clients with the MAC address in duid. If it is split, it can give both one address.
+func (r *Rules) hasOtherClientID(by *source.Reporter, duid []byte, old, e *record.Entry) bool {
+	return r.Level.KeepsNewer && e.IPv4() && old.Source == e.Source && record.HaveOtherClientIDs(duid, old.Options, e.Options) && by.IsOfPair()
 }
 
 // noteEndedLease handles the report e of a lease whose end is stored. Either its server has missed that end, or it has gone back to older data.
@@ -56,14 +65,14 @@ func (r *Rules) noteEndedLease(by *source.Reporter, end, e *record.Entry) {
 
 // takesEffect reports whether the reported lease e replaces the stored entry of its address. It changes nothing.
 func (r *Rules) takesEffect(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) bool {
-	sameDUID := bytes.Equal(stored.DUID, duid)
+	sameDUID := r.isSameClient(by, stored, duid, e)
 	if sameDUID && sameTransaction(&stored.Entry, e) && r.stillRuns(&stored.Entry, e) {
 		return true
 	}
 	if sameDUID && by.HasPartner() && r.isAtFormerPort(duid, &stored.Entry, e) {
 		return false
 	}
-	return r.leaseWins(by, duid, &stored.Entry, e, sameDUID) || r.outlivesEnd(stored, duid, e)
+	return r.leaseWins(by, duid, &stored.Entry, e, sameDUID) || r.outlivesEnd(&stored.Entry, e, sameDUID)
 }
 
 // ignoreOldLink handles an outdated report, which names a link that the client has left.
@@ -80,7 +89,6 @@ func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *tabl
 // ignoreOlderReport handles a report that has lost against an active lease of the same client. It may still bring option 82.
 func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *table.Stored) outcome {
 	r.noteDispute(stored.DUID, e, stored.DUID, &stored.Entry)
-	r.noteLostInSplit(by, stored, stored.DUID, e)
 	r.disown(by, stored)
 	r.noteLoser(stored, e, sameIA(&stored.Entry, e))
 	if e.IPv4() {
@@ -94,7 +102,9 @@ func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *
 func (r *Rules) ignoreLoser(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) {
 	r.noteDispute(duid, e, stored.DUID, &stored.Entry)
 	r.sources.KeepClaimsAsContests(duid, e, nil)
-	r.noteLostInSplit(by, stored, duid, e)
+	if r.hasLostInSplit(by, stored, duid, e) && !r.wasGivenBack(duid, e) {
+		r.sources.NoteDisplaced(duid, e)
+	}
 	if !stored.Entry.Ended() {
 		r.keepAsLost(by, duid, e, stored)
 		r.disown(by, stored)

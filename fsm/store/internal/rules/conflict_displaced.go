@@ -1,8 +1,6 @@
 package rules
 
 import (
-	"bytes"
-
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
@@ -16,7 +14,13 @@ import (
 func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
 	wasDisplaced := e.IPv4() && r.sources.SettleDisplaced(duid, e)
 	old := &stored.Entry
-	if !r.hasTwoClients(by, stored, duid, e) || !r.isInUse(old) {
+	if !r.hasTwoClients(by, stored, duid, e) {
+		return
+	}
+	if old.State == binding.Declined && e.LastTransaction < old.LastTransaction && r.hasLostInSplit(by, stored, duid, e) {
+		r.sources.NoteDisplaced(duid, e) // e is stored, but the declined lease overwrites it when the pair heals
+	}
+	if !r.isInUse(old) {
 		return
 	}
 	isNewGrant := r.followsBySameClock(old, e) || (hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack))
@@ -28,32 +32,22 @@ func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []
 
 // endDisplaced handles the reported end c of an address that has several users. Kea passes a release on to its partner, which drops whichever
 // lease of the address it has. So the other client is displaced too, and a deletion does not show who has left, unless its agent was only late.
-func (r *Rules) endDisplaced(c *binding.Change, report *record.Entry) {
+func (r *Rules) endDisplaced(by *source.Reporter, c *binding.Change, report *record.Entry) {
 	if !report.IPv4() || c.Reason == binding.Expired || !r.sources.HasDisplaced(report) {
 		return
 	}
 	a, duid, isDeletion := report.Address(), c.Binding.DUID, c.Reason == binding.Deleted
-	stored, found := r.table.FindAddress(&a)
-	namesStored, named := found && bytes.Equal(duid, stored.DUID), *report
-	if namesStored {
-		named.Options = stored.Entry.Options
-	}
-	if r.sources.SharesDisplacedMAC(duid, &named) { // an end has no client-id, so any of these clients may have stayed
-		if namesStored && r.isInUse(&stored.Entry) {
-			r.sources.NoteDisplaced(duid, &stored.Entry)
-		}
-		return
-	}
 	wasSeen := r.sources.HasSeenDisplaced(duid, report)
 	if isDeletion && wasSeen {
 		r.sources.NoteDisplacedDeleted(duid, report)
 	} else {
 		r.sources.SettleDisplaced(duid, report)
 	}
+	stored, found := r.table.FindAddress(&a)
 	if !found || !r.isInUse(&stored.Entry) || stored.Entry.HasOtherClaims() || r.sources.RunningAgent(report.Source, report.Generation) == nil {
 		return
 	}
-	if (namesStored && isDeletion) || (!namesStored && wasSeen) {
+	if namesStored := r.isSameClient(by, &stored, duid, report); (namesStored && isDeletion) || (!namesStored && wasSeen) {
 		r.sources.NoteDisplaced(stored.DUID, &stored.Entry)
 	}
 }
@@ -65,35 +59,16 @@ func (r *Rules) isInUse(e *record.Entry) bool {
 
 // hasTwoClients reports whether a pair reports the IPv4 lease e, while another client's entry of that pair is stored.
 func (r *Rules) hasTwoClients(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) bool {
-	return r.Level.KeepsNewer && e.IPv4() && stored.Entry.Source == e.Source && by.HasPartner() && isOfOtherClient(stored, duid, e)
-}
-
-// isOfOtherClient reports whether the IPv4 lease e differs from the stored entry by its MAC address or by its client-id.
-func isOfOtherClient(stored *table.Stored, duid []byte, e *record.Entry) bool {
-	return !bytes.Equal(stored.DUID, duid) || record.HaveOtherClientIDs(duid, stored.Entry.Options, e.Options)
-}
-
-// noteDisplacedOfSameMAC is noteDisplaced for a lease e that the table takes for a renewal, because it has the stored MAC address.
-func (r *Rules) noteDisplacedOfSameMAC(by *source.Reporter, stored *table.Stored, e *record.Entry) {
-	if r.hasTwoClients(by, stored, stored.DUID, e) {
-		r.noteDisplaced(by, stored, stored.DUID, e)
-	}
-}
-
-// noteLostInSplit is called when the lease e of the client duid has lost against the stored entry.
-func (r *Rules) noteLostInSplit(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
-	if r.hasLostInSplit(by, stored, duid, e) && !r.wasGivenBack(duid, e) {
-		r.sources.NoteDisplaced(duid, e)
-	}
+	return r.Level.KeepsNewer && e.IPv4() && stored.Entry.Source == e.Source && by.HasPartner() && !r.isSameClient(by, stored, duid, e)
 }
 
 // hasLostInSplit reports whether the lease e, which has lost against the stored entry, was granted while the partner gave its address to another
-// client. That client may have released it already: a released lease, too, overwrites e when the pair heals.
+// client. That lease may have ended already: it may still overwrite e when the pair heals.
 func (r *Rules) hasLostInSplit(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) bool {
 	switch old := &stored.Entry; {
 	case !r.hasTwoClients(by, stored, duid, e):
 		return false
-	case old.State == binding.Released:
+	case old.Ended() && !old.Inferred:
 		return by.IsEndOfOtherAgent(old) && !by.IsStillListing() && e.Expiry() > r.Clock
 	default:
 		return r.isInUse(old) && r.isGrantedTwice(by, old, e)

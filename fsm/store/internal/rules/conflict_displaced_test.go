@@ -3,6 +3,7 @@ package rules_test
 import (
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -243,79 +244,76 @@ func TestLoserThatMovesOnIsForgotten(t *testing.T) {
 	}
 }
 
-// Two client-ids on one MAC address are two clients for a server. An end does not say which of them has left.
-func TestClientsWithOneMACAddressAreNotDenied(t *testing.T) {
-	const a, b, kept = 0, 1, "[" + storetest.PairAddress + "]"
-	type report struct {
-		server int
-		client string // "first" or "second", by the times of their leases
-		state  binding.State
-	}
-	for _, end := range []binding.State{binding.Released, binding.Deleted} {
-		firstAtA, secondAtA, secondAtB := report{a, "first", binding.Active}, report{a, "second", binding.Active}, report{b, "second", binding.Active}
-		endAtA, endAtB := report{a, "second", end}, report{b, "second", end}
-		for name, c := range map[string]struct {
-			reports  []report
-			firstID  string
-			wantFree bool
-		}{
-			"the winner releases":         {[]report{firstAtA, secondAtB, secondAtA, endAtA, endAtB}, "first", false},
-			"the loser's agent is late":   {[]report{secondAtB, firstAtA, secondAtA, endAtA, endAtB}, "first", false},
-			"it comes after the release":  {[]report{secondAtB, endAtB, firstAtA, secondAtA, endAtA}, "first", false},
-			"the winner's agent is late":  {[]report{firstAtA, secondAtA, secondAtB, endAtA, endAtB}, "first", false},
-			"the loser releases":          {[]report{firstAtA, secondAtB, {a, "first", end}, endAtB}, "first", false},
-			"one lease has no client-id":  {[]report{firstAtA, secondAtB, secondAtA, endAtA, endAtB}, "", true},
-			"one client follows the last": {[]report{firstAtA, {b, "first", binding.Active}, secondAtB, secondAtA, endAtA, endAtB}, "first", true},
-		} {
-			t.Run(name+", "+end.String(), func(t *testing.T) {
-				s, agentA, agentB := storetest.NewPair(storetest.PairPool())
-				s.SetLevel(level.Max)
-				epochs, leases := []uint64{agentA.Epoch, agentB.Epoch}, map[string]binding.Change{}
-				leases["first"] = grantToClientID(storetest.PairAddress, c.firstID, s.Now)
-				s.LookAlone(10, proof.Apart, "a")
-				leases["second"] = grantToClientID(storetest.PairAddress, "second", s.Now)
-				for _, x := range c.reports {
-					change := leases[x.client]
-					if s.Now += 1000; x.state != binding.Active {
-						change = s.EndOf(change, x.state)
-					}
-					s.Send("x", epochs[x.server], change)
-					s.Restart(t)
-				}
-				s.LookAfter(10_000, "a", "b")
-				s.WantFree(t, "at the end", c.wantFree, proof.Updated, "a", "b")
-				if c.wantFree {
-					return
-				}
-				wantDisplaced(t, s, kept)
-				s.Send("x", agentA.Epoch, grantToClientID(storetest.PairAddress, "second", s.Now))
-				wantDisplaced(t, s, kept)
-				s.LookAfter(1000_000, "a", "b")
-				s.WantFree(t, "the leases have run out", true, proof.Updated, "a", "b")
-			})
+// The agents report a split in many orders. The two clients differ by their MAC addresses, or only by their client-ids.
+func TestAddressOfTwoClientsIsFreeOnlyIfBothHaveLeft(t *testing.T) {
+	// A report is the server a or b, the client x (whose lease is older) or y, and: + granted, - given back, ! declined, 0 reclaimed.
+	// In "wait" both agents look at a pair that has healed.
+	for name, c := range map[string]struct {
+		reports  string
+		wantFree bool
+	}{
+		"the winner leaves":                      {"ax+ by+ ay+ ay- by-", false},
+		"the loser's agent is late":              {"by+ ax+ ay+ ay- by-", false},
+		"it comes after the winner has left":     {"by+ by- ax+ ay+ ay-", false},
+		"it comes after the winner has declined": {"by+ by! ax+ ay+ ay!", false},
+		"the older lease was declined":           {"bx+ bx! ay+ ax!", false},
+		"the winner's agent is late":             {"ax+ ay+ by+ ay- by-", false},
+		"the loser leaves":                       {"ax+ by+ wait ax- bx- bx0", false},
+		"y follows x":                            {"ax+ bx+ ax- bx- ay+ by+ ay- by-", true},
+		"y follows x, and an agent is late":      {"ax+ ax- ay+ bx+ bx- by+ ay- by-", true},
+		"that agent comes after both have left":  {"ax+ ax- ay+ ay- bx+ bx- by+ by-", true},
+	} {
+		for _, end := range []binding.State{binding.Released, binding.Deleted} {
+			for _, macOfY := range []byte{1, 2} {
+				t.Run(fmt.Sprintf("%s, %v, MAC address %d", name, end, macOfY), func(t *testing.T) {
+					s := playSplit(t, c.reports, end, binding.Lease4{HardwareAddress: []byte{macOfY}, ClientID: []byte("y")})
+					s.WantLeases(t, "at the end", 0)
+					s.WantFree(t, "at the end", c.wantFree, proof.Updated, "a", "b")
+					s.LookAfter(1000_000, "a", "b")
+					s.WantFree(t, "the leases have run out", true, proof.Updated, "a", "b")
+				})
+			}
 		}
 	}
 }
 
-// The loser releases, and gets another address. Then its release comes again, from the other server.
-func TestWinnerWithTheLosersMACAddressIsNotDenied(t *testing.T) {
-	s, a, b := storetest.NewPair(storetest.PairPool())
-	s.SetLevel(level.Max)
-	s.Send("x", a.Epoch, grantToClientID(storetest.PairAddress, "loser", s.Now))
-	s.LookAlone(10, proof.Apart, "a", "b")
-	winner := grantToClientID(storetest.PairAddress, "winner", s.Now)
-	s.Send("x", b.Epoch, winner)
-	s.Send("x", a.Epoch, winner)
-	s.LookAfter(10_000, "a", "b")
-	release := s.EndOf(winner, binding.Released) // it has only the MAC address
-	s.Send("x", a.Epoch, release)
-	s.LookAfter(10_000, "a", "b")
-	s.Send("x", a.Epoch, grantToClientID("192.0.100.1", "loser", s.Now))
-	s.Restart(t)
-	s.Send("x", b.Epoch, release)
-	s.WantFree(t, "only the loser has released", false, proof.Updated, "a", "b")
+// A server may remove the client-id from an active lease.
+func TestLeaseWithoutClientIDIsOfTheSameClient(t *testing.T) {
+	s := playSplit(t, "ax+ by+ ay+ ay- by-", binding.Released, binding.Lease4{HardwareAddress: []byte{1}})
+	s.WantFree(t, "the client has released", true, proof.Updated, "a", "b")
 }
 
-func grantToClientID(address, id string, at binding.Time) binding.Change {
-	return storetest.Grant4(binding.Lease4{Address: netip.MustParseAddr(address), HardwareType: 1, HardwareAddress: []byte{1}, ClientID: []byte(id)}, at)
+func TestOperatorsSeeTwoClientsWithOneMACAddress(t *testing.T) {
+	s := playSplit(t, "ax+ by+", binding.Released, binding.Lease4{HardwareAddress: []byte{1}, ClientID: []byte("y")})
+	wantDisplaced(t, s, "["+storetest.PairAddress+"]")
+	if rows := s.Conflicts().Rows; len(rows) != 1 || rows[0].Kind != binding.ClientKind {
+		t.Errorf("the conflicts are %+v, want one of two clients", rows)
+	}
+}
+
+// playSplit sends reports about one address, a second apart. The client x has the MAC address 1.
+func playSplit(t *testing.T, reports string, end binding.State, y binding.Lease4) *storetest.Driver {
+	s, a, b := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	epochs, leases := map[byte]uint64{'a': a.Epoch, 'b': b.Epoch}, map[byte]binding.Change{}
+	for i, l := range []binding.Lease4{{HardwareAddress: []byte{1}, ClientID: []byte("x")}, y} {
+		l.Address, l.HardwareType = netip.MustParseAddr(storetest.PairAddress), 1
+		leases["xy"[i]] = storetest.Grant4(l, s.Now)
+		s.LookAlone(10, proof.Apart, reports[:1])
+	}
+	declined := s.EndOf(leases['x'], binding.Declined)
+	declined.Binding.DUID, declined.ClientID, declined.Binding.LastTransaction = nil, nil, s.Now
+	reclaimed := declined
+	reclaimed.Reason = binding.Deleted
+	for report := range strings.FieldsSeq(reports) {
+		if report == "wait" {
+			s.LookAfter(10_000, "a", "b")
+			continue
+		}
+		s.Now += 1000
+		lease := leases[report[1]]
+		s.Send("x", epochs[report[0]], map[byte]binding.Change{'+': lease, '-': s.EndOf(lease, end), '!': declined, '0': reclaimed}[report[2]])
+	}
+	s.LookAfter(10_000, "a", "b")
+	return s
 }

@@ -53,6 +53,7 @@ type side struct {
 	kind            binding.Kind
 	state           binding.State
 	duid            []byte
+	clientID        []byte // of an IPv4 lease, where it tells clients with one MAC address apart
 	iaid            uint32
 	valid           uint32
 	lastTransaction binding.Time
@@ -60,6 +61,10 @@ type side struct {
 
 func sideOf(duid []byte, e *record.Entry) side {
 	return side{source: e.Source, kind: e.Kind, state: e.State, duid: duid, iaid: e.IAID, valid: e.Valid, lastTransaction: e.LastEvent()}
+}
+
+func (c *side) isOtherClient(other *side) bool {
+	return !bytes.Equal(c.duid, other.duid) || len(c.clientID) > 0 && len(other.clientID) > 0 && !bytes.Equal(c.clientID, other.clientID)
 }
 
 func (c *side) expiry() binding.Time { return record.ExpiryOf(c.valid, c.lastTransaction) }
@@ -72,7 +77,7 @@ func (c *side) disagrees(won *side) (kind binding.ConflictKind, ok bool) {
 	switch {
 	case won.state != binding.Active:
 		return binding.EndedKind, true
-	case c.iaid != won.iaid || c.kind != won.kind || !bytes.Equal(c.duid, won.duid):
+	case c.iaid != won.iaid || c.kind != won.kind || c.isOtherClient(won):
 		return binding.ClientKind, true
 	case c.expiry()-lifetimeSlack > won.expiry():
 		return binding.LifetimeKind, true
@@ -208,11 +213,14 @@ func compareDisputes(x, y disputeKey) int {
 // is replicated and changes answers.
 func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte, won *record.Entry) {
 	x, y := sideOf(lostDUID, lost), sideOf(wonDUID, won)
+	if r.Level.KeepsNewer && lost.IPv4() && x.source == y.source {
+		x.clientID, y.clientID = record.Lease4(lostDUID, lost.Options).ClientID, record.Lease4(wonDUID, won.Options).ClientID
+	}
 	kind, differ := x.disagrees(&y)
 	x.agent, y.agent = r.sources.AgentOf(lost), r.sources.AgentOf(won)
 	sameSource, valid := x.source == y.source, x.expiry() > r.Clock
 	twoServers := !sameSource || x.agent != y.agent
-	twoClients := !lost.Ended() && !bytes.Equal(lostDUID, wonDUID)
+	twoClients := !lost.Ended() && x.isOtherClient(&y)
 	if valid && twoServers && twoClients {
 		r.emit(leaseevent.Doubt, leaseevent.Conflict, 0, lostDUID, lost)
 	}
@@ -232,6 +240,7 @@ func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte,
 		r.sources.NoteContest(lostDUID, lost, sameSource)
 	}
 	x.duid, y.duid = bytes.Clone(x.duid), bytes.Clone(y.duid)
+	x.clientID, y.clientID = bytes.Clone(x.clientID), bytes.Clone(y.clientID)
 	r.Disputes.add(disputeKey{lost.Address(), lost.Source, x.agent}, dispute{lost: x, won: y, gen: lost.Generation, kind: kind, first: r.Clock, last: r.Clock, isSplit: isSplit})
 }
 
@@ -308,7 +317,11 @@ func findHolder(v binding.View, a *record.Address) (c side, ok bool) {
 	for cursor := v.Select(binding.Query{By: binding.ByAddress, Key: key}); cursor.Next(&client); {
 		for _, e := range client.Entries {
 			if e.State == binding.Active && e.Prefix == key.Prefix && (e.Kind == binding.PD) == key.Delegated {
-				return side{source: e.Source, kind: e.Kind, state: e.State, duid: bytes.Clone(client.DUID), iaid: e.IAID, valid: e.Valid, lastTransaction: e.LastTransaction}, true
+				c = side{source: e.Source, kind: e.Kind, state: e.State, duid: bytes.Clone(client.DUID), iaid: e.IAID, valid: e.Valid, lastTransaction: e.LastTransaction}
+				if e.Prefix.Addr().Is4() {
+					c.clientID = bytes.Clone(record.Lease4(client.DUID, e.Options).ClientID)
+				}
+				return c, true
 			}
 		}
 	}

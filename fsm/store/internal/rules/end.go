@@ -1,8 +1,6 @@
 package rules
 
 import (
-	"bytes"
-
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
@@ -36,7 +34,7 @@ const (
 )
 
 // judgeReportedEnd decides what the reported end c does to the stored active lease.
-func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, stored *table.Stored) reportedEnd {
+func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, report *record.Entry, stored *table.Stored) reportedEnd {
 	b, old := &c.Binding, &stored.Entry
 	namesClient, ownLease := len(b.DUID) > 0, old.Source == by.Number
 	expiry := r.Level.ExpiryIsNoTransaction && c.Reason == binding.Expired
@@ -45,7 +43,7 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, stored 
 	winsByOrder := !expiry && (inherited || r.endWinsByOrder(by, old))
 	newEnough := winsByOrder || r.reportWins(binding.News{Event: binding.End, Expiry: expiry}, by, old, record.ClampTime(b.LastTransaction), false)
 	switch {
-	case namesClient && (!bytes.Equal(b.DUID, stored.DUID) || b.IAID != old.IAID):
+	case namesClient && (!r.isSameClient(by, stored, b.DUID, report) || b.IAID != old.IAID):
 		return endIsForOtherLease
 	case !namesClient && r.Level.Contests && old.IPv4() && !ownLease: // it may mean a lease that has lost against this one
 		return endIsForOtherLease
@@ -90,14 +88,19 @@ func (r *Rules) hasLost(by *source.Reporter, e *record.Entry) bool {
 func (r *Rules) endReported(by *source.Reporter, c *binding.Change) outcome {
 	a := record.AddressOf(c.Binding.Key())
 	report := record.Entry{Kind: c.Binding.Kind, Octets: a.Octets, Bits: a.Bits, Source: by.Number, Generation: by.Generation}
+	if len(c.ClientID) > 0 {
+		l := binding.Lease4{ClientID: c.ClientID}
+		r.options = l.AppendOptions(r.options[:0])
+		report.Options = r.options
+	}
 	r.settleConflicts(&report)
 	r.endDispute(c.Binding.DUID, &report)
-	r.endDisplaced(c, &report)
+	r.endDisplaced(by, c, &report)
 	stored, found := r.table.FindAddress(&a)
 	if !found || stored.Entry.Ended() {
 		return ignored
 	}
-	switch r.judgeReportedEnd(by, c, &stored) {
+	switch r.judgeReportedEnd(by, c, &report, &stored) {
 	case endIsForOtherLease:
 		return ignored
 	case endIsTooOld:

@@ -41,7 +41,7 @@ const (
 )
 
 func (r *Rules) JudgeReportedEnd(by *source.Reporter, c *binding.Change, stored *table.Stored) ReportedEnd {
-	return r.judgeReportedEnd(by, c, stored)
+	return r.judgeReportedEnd(by, c, new(record.Entry), stored)
 }
 
 func (r *Rules) JudgeDue(stored *table.Stored) DueLease {

@@ -12,6 +12,9 @@ import (
 // renew applies a report of an address that the client already has on the same link. h is the stored lease.
 func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *record.Entry) outcome {
 	place, old := h.Place(), h.Entry()
+	if r.hasOtherClientID(by, duid, &old, e) {
+		return r.resolveConflict(by, place, duid, e, &table.Stored{Place: place, DUID: duid, Entry: old.Clone()})
+	}
 	r.inferStamp(e, old.LastTransaction, old.Stamp)
 	if e.IPv4() {
 		r.keepOption82(duid, e, &old)
@@ -22,9 +25,6 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 			r.noteOlderVersion(by, h, &stored.Entry, e)
 		}
 		return r.ignoreOlderReport(by, e, &stored)
-	}
-	if e.IPv4() && !bytes.Equal(old.Options, e.Options) {
-		r.noteDisplacedOfSameMAC(by, &table.Stored{Place: place, DUID: duid, Entry: old}, e)
 	}
 	if old.Source != e.Source || by.IsOfOtherServer(&old) {
 		r.settleConflicts(e)

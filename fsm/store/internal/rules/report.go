@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -90,7 +89,7 @@ func (r *Rules) applyLease(by *source.Reporter, b *binding.Binding, hint table.H
 		return r.renew(by, &h, b.DUID, &e)
 	}
 	stored, found := r.table.FindAddress(&a)
-	sameClient := found && bytes.Equal(stored.DUID, b.DUID)
+	sameClient := found && r.isSameClient(by, &stored, b.DUID, &e)
 	r.Links.Acquire(home) // keeps the link while the client's other records move; Release removes a made-up link that stays unused
 	if sameClient && r.keepsRelays(b.DUID, &e, home, &stored.Entry, record.LinkOf(stored.Place)) {
 		r.Links.Release(home)

@@ -40,7 +40,7 @@ import (
 //	                  4 (from format level 12 on) the time at which it lost contact follows, 8,
 //	                  8 (from format level 14 on) the memory with which it is a witness follows, 8,
 //	                  16 (from format level 14 on) the time since which it has had its memory follows, 8
-//	contests          each: flags 1: 1 stale; from format level 14 on: 2 deleted, 4 shares its MAC address
+//	contests          each: flags 1: 1 stale, 2 deleted (from format level 14 on)
 //
 // If a source is awaited, which needs format level 12, there follow:
 //
@@ -113,7 +113,7 @@ func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 		}
 	}
 	for _, x := range v.contests.list {
-		b = append(b, flagsOf(x.stale, x.deleted, x.sharesMAC))
+		b = append(b, flagsOf(x.stale, x.deleted))
 	}
 	return b
 }
@@ -146,7 +146,7 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 		}
 	}
 	for i := range s.contests.list {
-		r.flags(&s.contests.list[i].stale, &s.contests.list[i].deleted, &s.contests.list[i].sharesMAC)
+		r.flags(&s.contests.list[i].stale, &s.contests.list[i].deleted)
 	}
 }
 

@@ -32,8 +32,6 @@ type contest struct {
 	options []byte
 	stale   bool // the lease has ended, and only this server still has it: see KeepClaimsAsContests
 	deleted bool // the lease is displaced, and its server has deleted it: see NoteDisplacedDeleted
-
-	sharesMAC bool // the lease is displaced, and so is or was one of another client-id with this MAC address
 }
 
 // contests is a list of contests, sorted by address, source and, from format level 11 on, agent.
@@ -92,24 +90,10 @@ func (s *Set) NoteDisplaced(duid []byte, lost *record.Entry) {
 	x := s.newContest(duid, lost)
 	x.agent, x.stale = severalAgents, true
 	if len(s.contests.list) < MaxContests && s.contests.countDisplaced() < maxDisplaced {
-		s.contests.addDisplaced(x)
+		s.addContest(x)
 	} else {
 		s.doubtSource(x)
 	}
-}
-
-func (c *contests) addDisplaced(x contest) {
-	c.makeWritable()
-	if i, found := c.findDisplaced(x); found {
-		x.sharesMAC = c.list[i].sharesMAC
-		c.list[i] = x
-		return
-	}
-	first, ofMAC := c.ofDisplacedMAC(x)
-	for i := range ofMAC {
-		ofMAC[i].sharesMAC, x.sharesMAC = true, true
-	}
-	c.list = slices.Insert(c.list, first, x)
 }
 
 func (c *contests) countDisplaced() (n int) {
@@ -170,35 +154,19 @@ func (s *Set) HasDisplaced(e *record.Entry) bool {
 	return s.contests.ofAddress(netip.AddrFrom4([4]byte(e.Octets[:4])), isOfSource) != 0
 }
 
-// SharesDisplacedMAC reports whether the displaced clients of e's address, together with e, have several client-ids for the MAC address in duid.
-func (s *Set) SharesDisplacedMAC(duid []byte, e *record.Entry) bool {
-	_, ofMAC := s.contests.ofDisplacedMAC(displacedOf(duid, e))
-	return len(ofMAC) > 0 && (ofMAC[0].sharesMAC || record.HaveOtherClientIDs(duid, ofMAC[0].options, e.Options))
-}
-
 func (s *Set) findDisplaced(duid []byte, e *record.Entry) (int, bool) {
-	return s.contests.findDisplaced(displacedOf(duid, e))
+	return s.contests.findDisplaced(contest{address: [4]byte(e.Octets[:4]), source: e.Source, agent: severalAgents, duid: duid, options: e.Options})
 }
 
-func displacedOf(duid []byte, e *record.Entry) contest {
-	return contest{address: [4]byte(e.Octets[:4]), source: e.Source, agent: severalAgents, duid: duid, options: e.Options}
-}
-
-// findDisplaced returns the position of the displaced client x, and whether it is in the list.
+// findDisplaced returns the position of the displaced client x, and whether it is in the list. Clients with one MAC address are adjacent.
 func (c *contests) findDisplaced(x contest) (int, bool) {
-	first, ofMAC := c.ofDisplacedMAC(x)
-	i := slices.IndexFunc(ofMAC, func(y contest) bool { return !record.HaveOtherClientIDs(x.duid, x.options, y.options) })
-	return first + max(i, 0), i >= 0
-}
-
-// ofDisplacedMAC returns the contests that differ from x at most in their client-ids, and their position.
-func (c *contests) ofDisplacedMAC(x contest) (first int, ofMAC []contest) {
-	first, _ = slices.BinarySearchFunc(c.list, x, contest.compare)
-	end := first
-	for end < len(c.list) && c.list[end].compare(x) == 0 {
-		end++
+	i, _ := slices.BinarySearchFunc(c.list, x, contest.compare)
+	for ; i < len(c.list) && c.list[i].compare(x) == 0; i++ {
+		if !record.HaveOtherClientIDs(x.duid, x.options, c.list[i].options) {
+			return i, true
+		}
 	}
-	return first, c.list[first:end]
+	return i, false
 }
 
 func (x contest) isDisplaced() bool { return x.agent == severalAgents }
@@ -210,6 +178,9 @@ func (s *Set) newContest(duid []byte, e *record.Entry) contest {
 func (s *Set) addContest(x contest) {
 	c := &s.contests
 	i, found := s.findContest(x.address, x.source, x.agent)
+	if x.isDisplaced() {
+		i, found = c.findDisplaced(x)
+	}
 	switch {
 	case found:
 		c.makeWritable()

@@ -199,8 +199,12 @@ func (s *Driver) LookAfter(ms binding.Time, agents ...string) {
 // EndOf returns the report that a granted lease has ended.
 func (s *Driver) EndOf(grant binding.Change, reason binding.State) binding.Change {
 	g := &grant.Binding
-	return binding.Change{Event: binding.End, Reason: reason, Binding: binding.Binding{Kind: g.Kind, Prefix: g.Prefix, DUID: g.DUID, IAID: g.IAID,
+	end := binding.Change{Event: binding.End, Reason: reason, Binding: binding.Binding{Kind: g.Kind, Prefix: g.Prefix, DUID: g.DUID, IAID: g.IAID,
 		LastTransaction: min(s.Now, g.LastTransaction+5000)}} // as the agent for Kea dates it
+	if g.Prefix.Addr().Is4() && levelOf(s.Store) >= level.Restores {
+		end.ClientID = binding.ReadID4(g.DUID, g.Options, binding.ByClientID)
+	}
+	return end
 }
 
 // Status returns how complete a source is.
