@@ -14,13 +14,7 @@ import (
 func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
 	wasDisplaced := e.IPv4() && r.sources.SettleDisplaced(duid, e)
 	old := &stored.Entry
-	if !r.hasTwoClients(by, stored, duid, e) {
-		return
-	}
-	if old.State == binding.Declined && e.LastTransaction < old.LastTransaction && r.hasLostInSplit(by, stored, duid, e) {
-		r.sources.NoteDisplaced(duid, e) // e is stored, but the declined lease overwrites it when the pair heals
-	}
-	if !r.isInUse(old) {
+	if !r.hasTwoClients(by, stored, duid, e) || !r.isInUse(old) {
 		return
 	}
 	isNewGrant := r.followsBySameClock(old, e) || (hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack))

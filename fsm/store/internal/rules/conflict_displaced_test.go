@@ -256,7 +256,6 @@ func TestAddressOfTwoClientsIsFreeOnlyIfBothHaveLeft(t *testing.T) {
 		"the loser's agent is late":              {"by+ ax+ ay+ ay- by-", false},
 		"it comes after the winner has left":     {"by+ by- ax+ ay+ ay-", false},
 		"it comes after the winner has declined": {"by+ by! ax+ ay+ ay!", false},
-		"the older lease was declined":           {"bx+ bx! ay+ ax!", false},
 		"the winner's agent is late":             {"ax+ ay+ by+ ay- by-", false},
 		"the loser leaves":                       {"ax+ by+ wait ax- bx- bx0", false},
 		"y follows x":                            {"ax+ bx+ ax- bx- ay+ by+ ay- by-", true},
@@ -275,6 +274,12 @@ func TestAddressOfTwoClientsIsFreeOnlyIfBothHaveLeft(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A decline names no client, so the late agent's report of it cannot show that x has left. The partner's agent has shown that before.
+func TestLateAgentBringsNoDoubtAboutADeclinedLease(t *testing.T) {
+	s := playSplit(t, "ax+ ax! ay+ ay- bx+ bx! by+ by-", binding.Deleted, binding.Lease4{HardwareAddress: []byte{2}})
+	s.WantFree(t, "both have left", true, proof.Updated, "a", "b")
 }
 
 // A server may remove the client-id from an active lease.
@@ -301,18 +306,20 @@ func playSplit(t *testing.T, reports string, end binding.State, y binding.Lease4
 		leases["xy"[i]] = storetest.Grant4(l, s.Now)
 		s.LookAlone(10, proof.Apart, reports[:1])
 	}
-	declined := s.EndOf(leases['x'], binding.Declined)
-	declined.Binding.DUID, declined.ClientID, declined.Binding.LastTransaction = nil, nil, s.Now
-	reclaimed := declined
-	reclaimed.Reason = binding.Deleted
 	for report := range strings.FieldsSeq(reports) {
 		if report == "wait" {
 			s.LookAfter(10_000, "a", "b")
 			continue
 		}
 		s.Now += 1000
-		lease := leases[report[1]]
-		s.Send("x", epochs[report[0]], map[byte]binding.Change{'+': lease, '-': s.EndOf(lease, end), '!': declined, '0': reclaimed}[report[2]])
+		change := leases[report[1]]
+		if report[2] != '+' {
+			change = s.EndOf(change, map[byte]binding.State{'-': end, '!': binding.Declined, '0': binding.Deleted}[report[2]])
+		}
+		if report[2] == '!' || report[2] == '0' {
+			change.Binding.DUID, change.ClientID = nil, nil
+		}
+		s.Send("x", epochs[report[0]], change)
 	}
 	s.LookAfter(10_000, "a", "b")
 	return s

@@ -134,7 +134,7 @@ func (r *Rules) wasGivenBack(duid []byte, e *record.Entry) (found bool) {
 	address, records := e.Address(), 0
 	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
 		for end := range rec.All {
-			isReported := end.State() == binding.Released || end.State() == binding.Deleted
+			isReported := end.State() == binding.Released || end.State() == binding.Deleted || end.State() == binding.Declined
 			if isReported && end.Holds(&address) && int32(end.Stamp()-e.Stamp) >= 0 {
 				found = found || !e.IPv4() || !record.HaveOtherClientIDs(duid, rec.Unpack(end).Options, e.Options)
 			}
