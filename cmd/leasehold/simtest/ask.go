@@ -87,9 +87,12 @@ func (w *world) askForever(n *node, random *rand.Rand) {
 
 func (w *world) askInAllWays(n *node, on *link, addresses [2]netip.Addr, random *rand.Rand) {
 	relay := w.operator
-	if random.IntN(3) == 0 {
+	switch random.IntN(3) {
+	case 0:
 		w.judge(w.askByRelayID(relay, n, on))
-	} else {
+	case 1:
+		w.judge(w.askByRemoteID(relay, n, on))
+	default:
 		w.judge(w.askBulk6(relay, n, on))
 	}
 	w.judge(w.askUDP6(relay, n, addresses[0]))
@@ -190,6 +193,10 @@ func (w *world) askBulk6(relay *process, n *node, on *link) *answer {
 
 func (w *world) askByRelayID(relay *process, n *node, on *link) *answer {
 	return w.queryBulk6(relay, n, on, requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: on.relayID(), RelayData: true})
+}
+
+func (w *world) askByRemoteID(relay *process, n *node, on *link) *answer {
+	return w.queryBulk6(relay, n, on, requestor.Query{Type: dhcpv6.QueryByRemoteID, RemoteID: on.remoteID(), RelayData: true})
 }
 
 // queryBulk6 sends a query that asks for all leases of a link.

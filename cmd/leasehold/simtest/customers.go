@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
 // link is a network segment of DHCPv6 customers, with a relay of its own. All DHCPv4 customers are in one subnet.
@@ -19,6 +21,11 @@ func (l *link) subnet() netip.Prefix {
 func (l *link) relay() netip.Addr { return l.subnet().Addr().Next() }
 func (l *link) relayID() []byte {
 	return []byte{0, 3, 0, 1, 2, 1, 0, 0, byte(l.number >> 8), byte(l.number)}
+}
+
+// remoteID names the access node of the link, with the enterprise number for documentation (RFC 5612).
+func (l *link) remoteID() dhcpv6.RemoteID {
+	return dhcpv6.RemoteID{Enterprise: 32473, ID: fmt.Appendf(nil, "olt-%d", l.number)}
 }
 
 // prefix returns the i-th /56 of the link's pool.

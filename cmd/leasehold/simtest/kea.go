@@ -32,7 +32,9 @@ func (s *server) userContext(r record) object {
 	if s.pair.ipv4 {
 		return object{"ISC": object{"relay-agent-info": fmt.Sprintf("0x01%02X%X", len(port), port)}}
 	}
-	options := fmt.Sprintf("0x0012%04X%X0035000A%X", len(port), port, l.link.relayID())
+	remoteID, err := l.link.remoteID().AppendBinary(nil)
+	must(err)
+	options := fmt.Sprintf("0x0012%04X%X0035000A%X%X", len(port), port, l.link.relayID(), remoteID)
 	return object{"ISC": object{"relays": []object{{"hop": 0, "link": l.link.relay(), "peer": nextHop(l.client, r.port), "options": options}}}}
 }
 
