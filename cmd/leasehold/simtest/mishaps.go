@@ -107,6 +107,7 @@ func (s *server) goBackTo(old data) {
 	s.lost, s.reloaded, s.startsAfterLoss = time.Now(), time.Now(), true
 	s.flush()
 	s.pair.noteGivenUp(s.pair.leases...)
+	s.pair.noteClocks() // an agent reads the old data before the next second begins
 }
 
 // writesFile is false from blockFile or editFile until the server stops. Its agent need not prove or deliver anything in that time
