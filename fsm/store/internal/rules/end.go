@@ -253,8 +253,8 @@ func (r *Rules) storeInferredEnd(by *source.Reporter, place uint64, duid []byte,
 func (r *Rules) storeReportedEnd(by *source.Reporter, stored *table.Stored, c *binding.Change) {
 	end := stored.Entry
 	end.State, end.LastTransaction, end.Source = c.Reason, record.ClampTime(c.Binding.LastTransaction), by.Number
-	if r.Level.KeepsNewer { // a router takes an end that is older than its lease for that of another copy
-		end.LastTransaction = max(end.LastTransaction, stored.Entry.LastTransaction)
+	if r.Level.KeepsNewer {
+		end.LastTransaction = dateEnd(by, &stored.Entry, end.LastTransaction)
 	}
 	if r.Level.ResyncsPerSession {
 		end.Generation = by.Generation

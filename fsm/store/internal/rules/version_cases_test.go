@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
 
 // TestWhoseLeaseIsTrue is the table of cases for versionWins: what has happened, what the cluster sees of it, and which lease the customer holds.
@@ -223,6 +224,22 @@ func TestNextClientAfterALeaseThatIsDatedAhead(t *testing.T) {
 		s.play(server, seen, next, 0, 0)
 		if _, isStored := s.stored(next); !isStored {
 			t.Errorf("the next client has no lease after the reports of server %d", server)
+		}
+	}
+}
+
+// A clock that was ahead has dated a lease and its release. That is listed when the clock is right again, and the partner has the next client.
+func TestNextClientAfterAReleaseThatIsDatedAhead(t *testing.T) {
+	for _, way := range []int{seen, listed} {
+		s, first, next := newPairOfServers(), version{1, 1, 90}, version{2, 1, 20}
+		s.play(0, seen, first, 90, 0)
+		s.Now += 100_000
+		release := s.EndOf(s.report(first, 0), binding.Released)
+		release.Binding.LastTransaction = s.start + 95_000
+		s.State6("x", storetest.Run("a", 9), release)
+		s.play(1, way, next, 0, 10)
+		if _, isStored := s.stored(next); !isStored {
+			t.Errorf("way %d: the next client has no lease", way)
 		}
 	}
 }

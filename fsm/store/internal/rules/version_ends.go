@@ -20,6 +20,16 @@ func (r *Rules) findEarlierTime(duid []byte, e, old *record.Entry, sameClient bo
 	return at, found && stamp == e.Stamp && at < e.LastTransaction
 }
 
+// dateEnd returns the time to store for the end of the lease old, which is reported with the time at. A clock that was ahead has dated the end like
+// the lease. If a resync lists it after that clock was corrected, it looks newer than the lease of the next client.
+func dateEnd(by *source.Reporter, old *record.Entry, at binding.Time) binding.Time {
+	stamp := binding.Time(old.Stamp) * 1000
+	if by.IsStillListing() && old.Source == by.Number && wasStoredBeforeStamp(old) && at > stamp-record.AgeSlack {
+		at -= stamp - old.LastTransaction
+	}
+	return max(at, old.LastTransaction) // a router takes an end that is older than its lease for that of another copy
+}
+
 // findEndOf returns the stamp and time of the stored end of the reported lease e, or of a renewal of it. old is the newest entry of its address.
 // began is the best guess at the time of e's transaction.
 func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool, began binding.Time) (stamp uint32, at binding.Time, found bool) {
