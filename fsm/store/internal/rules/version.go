@@ -181,7 +181,8 @@ func (o versionOrder) lagsByStamp(slack binding.Time) bool {
 //	the report                        wins
 //	has the same stamp                if its server had the stored version before it, or if it lasts longer
 //	is later, at the same port        always: it only makes the lease last longer
-//	is later, with its own option 82  if only the stored stamp is in the future: dhcpd's partner would confirm it without the port
+//	is later, and has its own port    if only the stored stamp is in the future
+//	is newer by stamp and age         if one clock that is a little ahead has dated both
 //	is later, with a true stamp       if its server had the stored version, which a clock has dated ahead
 //	is any other later lease          if the stored lease has run out, or isAbandoned
 //	has a newer stamp, which is true  if a server has deleted the stored lease, or it was listed without an age: it only looks new
@@ -198,7 +199,9 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return holds || (sameClient && e.Valid > old.Valid)
 	case isLater && sameClient && isAtSamePort(old, e):
 		return true
-	case r.Level.KeepsNewer && isLater && hasTrueStamp(e) && r.hasFutureStamp(old) && hasOwnOption82(e):
+	case r.Level.KeepsNewer && isLater && hasTrueStamp(e) && r.hasFutureStamp(old) && (!e.IPv4() || hasOwnOption82(e)):
+		return true
+	case r.Level.KeepsNewer && order.isNewer() && r.followsBySameClock(old, e):
 		return true
 	case r.Level.KeepsNewer && holds && order.byAge > record.ExpiryRounding && hasTrueStamp(e) && wasStoredBeforeStamp(old):
 		return true
