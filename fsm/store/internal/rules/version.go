@@ -181,7 +181,7 @@ func (o versionOrder) lagsByStamp(slack binding.Time) bool {
 //	the report                        wins
 //	has the same stamp                if its server had the stored version before it, or if it lasts longer
 //	is later, at the same port        always: it only makes the lease last longer
-//	is later, and has its own port    if only the stored stamp is in the future
+//	is later, and has its own port    if only the stored stamp is in the future. A copy by dhcpd's partner has no port
 //	is newer by stamp and age         if one clock that is a little ahead has dated both
 //	is later, with a true stamp       if its server had the stored version, which a clock has dated ahead
 //	is any other later lease          if the stored lease has run out, or isAbandoned
