@@ -61,7 +61,7 @@ func (a *answer) covers(l *lease) bool {
 	return (a.link == nil || a.link == l.link) && (!a.only.IsValid() || a.only == l.address) && (a.client == 0 || a.client == l.client)
 }
 
-// askForever is a relay that no cut concerns. It asks a node in all ways, every few seconds.
+// askForever plays the relays, which no cut concerns. It asks a node in all ways, every few seconds.
 func (w *world) askForever(n *node, random *rand.Rand) {
 	for pause(w.ctx, time.Duration(random.Int64N(int64(2*w.settings.askEvery)))) {
 		var on *link
@@ -89,11 +89,11 @@ func (w *world) askInAllWays(n *node, on *link, addresses [2]netip.Addr, random 
 	relay := w.operator
 	switch random.IntN(3) {
 	case 0:
-		w.judge(w.askByRelayID(relay, n, on))
+		w.judge(w.askByRelayID(n, on))
 	case 1:
-		w.judge(w.askByRemoteID(relay, n, on))
+		w.judge(w.askByRemoteID(n, on))
 	default:
-		w.judge(w.askBulk6(relay, n, on))
+		w.judge(w.askBulk6(on.requestor, n, on))
 	}
 	w.judge(w.askUDP6(relay, n, addresses[0]))
 	w.judge(w.askBulk4(relay, n))
@@ -143,7 +143,7 @@ func (w *world) askAfterStart(n *node) {
 		since, baseTime = n.lastSeen, n.baseTime
 	})
 	for began := time.Now(); pause(w.ctx, 100*time.Millisecond) && time.Since(began) < bulkPatience; {
-		if w.judge(w.askBulk6(w.operator, n, on)).ending == complete {
+		if w.judge(w.askBulk6(on.requestor, n, on)).ending == complete {
 			w.catchUp(n, on, since, baseTime)
 			return
 		}
@@ -191,12 +191,12 @@ func (w *world) askBulk6(relay *process, n *node, on *link) *answer {
 	return w.queryBulk6(relay, n, on, requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: on.relay(), RelayData: true})
 }
 
-func (w *world) askByRelayID(relay *process, n *node, on *link) *answer {
-	return w.queryBulk6(relay, n, on, requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: on.relayID(), RelayData: true})
+func (w *world) askByRelayID(n *node, on *link) *answer {
+	return w.queryBulk6(on.requestor, n, on, requestor.Query{Type: dhcpv6.QueryByRelayID, RelayID: on.relayID(), RelayData: true})
 }
 
-func (w *world) askByRemoteID(relay *process, n *node, on *link) *answer {
-	return w.queryBulk6(relay, n, on, requestor.Query{Type: dhcpv6.QueryByRemoteID, RemoteID: on.remoteID(), RelayData: true})
+func (w *world) askByRemoteID(n *node, on *link) *answer {
+	return w.queryBulk6(on.requestor, n, on, requestor.Query{Type: dhcpv6.QueryByRemoteID, RemoteID: on.remoteID(), RelayData: true})
 }
 
 // queryBulk6 sends a query that asks for all leases of a link.

@@ -13,6 +13,12 @@ import (
 type link struct {
 	number int
 	added  time.Time
+	// requestor is the link's relay. One relay for all links would ask for only some of them in a round, which is a finding.
+	requestor *process
+}
+
+func (w *world) newLink(number int, added time.Time) *link {
+	return &link{number: number, added: added, requestor: w.network.startProcess(w.network.addMachine("relay", 256+number))}
 }
 
 func (l *link) subnet() netip.Prefix {
@@ -208,7 +214,7 @@ func (p *pair) join(on *link, address netip.Addr) bool {
 
 // changeLinks adds a link and, if there are more than three, removes the oldest but the first. Its customers release their leases before.
 func (w *world) changeLinks() *link {
-	p, added := w.pairs[0], &link{number: w.links[len(w.links)-1].number + 1, added: time.Now()}
+	p, added := w.pairs[0], w.newLink(w.links[len(w.links)-1].number+1, time.Now())
 	if w.links = append(w.links, added); len(w.links) > 3 {
 		for _, l := range p.leases {
 			if l.link == w.links[1] && l.inUse() {

@@ -19,9 +19,8 @@ func (w *world) turnOver() {
 		var added *link
 		w.with(func() { added = w.changeLinks() })
 		pause(w.ctx, linkDelivery)
-		relay := w.network.startProcess(w.network.addMachine("relay", 256+added.number))
 		for _, n := range w.nodes {
-			w.judge(w.askByRelayID(relay, n, added))
+			w.judge(w.askByRelayID(n, added))
 		}
 	}
 }

@@ -89,7 +89,7 @@ func (w *world) survey(n *node) (s survey) {
 	prefixes := map[netip.Addr]holder{}
 	s.endings[0] = complete
 	for _, on := range links {
-		a := w.judge(w.askBulk6(w.operator, n, on))
+		a := w.judge(w.askBulk6(on.requestor, n, on))
 		if maps.Copy(prefixes, a.leases); a.ending != complete {
 			s.endings[0] = a.ending
 		}

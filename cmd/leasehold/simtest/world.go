@@ -114,7 +114,7 @@ func newWorld(t *testing.T, s settings, dir string) *world {
 	w.operator = w.network.startProcess(w.network.addMachine("operator", 100))
 	w.guest.process = w.network.startProcess(w.network.addMachine("guest", guestNumber))
 	w.states = map[uint64][32]byte{}
-	w.links = []*link{{number: 1}, {number: 2}}
+	w.links = []*link{w.newLink(1, time.Time{}), w.newLink(2, time.Time{})}
 	for i := range w.nodes {
 		w.nodes[i] = w.addNode(i)
 	}
