@@ -104,7 +104,9 @@ func (w *world) noteHealth() {
 func (w *world) areAllDown() bool {
 	for i, third := range w.nodes {
 		isEmpty := third.isNew && third.running.Now() == 0 // no log entry has reached it
-		if a, b := w.others(i); a.process == nil && b.process == nil && (!third.works() || isEmpty) {
+		a, b := w.others(i)
+		isCutOff := !w.reaches(a.program, third.program, grpcPort) || !w.reaches(b.program, third.program, grpcPort)
+		if a.process == nil && b.process == nil && (!third.works() || isEmpty || isCutOff) {
 			return true
 		}
 	}
