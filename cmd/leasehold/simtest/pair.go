@@ -308,7 +308,9 @@ func (p *pair) synchronize() {
 		}
 	}
 	for _, s := range p.servers {
-		s.setState(paired)
+		if s.setState(paired); time.Now().Before(s.droppedUntil) { // its agent lists it now, which shows what it has lost by its clock
+			s.lost = time.Now()
+		}
 	}
 }
 
