@@ -248,6 +248,24 @@ func TestNextClientAfterAReleaseThatIsDatedAhead(t *testing.T) {
 	}
 }
 
+// One clock is always 40 s ahead. While the partner is away, two clients use an address and give it back. The partner lists the first one.
+func TestEndedLeaseStaysEndedByAClockThatIsAhead(t *testing.T) {
+	for _, away := range []binding.Time{10_000, 60_000} { // its stamp is still in the future, or looks true
+		s, first, next := newPairOfServers(), version{1, 1, 40}, version{2, 1, 50}
+		s.play(0, seen, first, 40, 0)
+		s.Now += 10_000
+		s.play(0, released, first, 40, 0)
+		s.play(0, seen, next, 40, 0)
+		s.Now += 5_000
+		s.play(0, released, next, 40, 0)
+		s.Now += away
+		s.play(1, reloaded, first, 0, 10)
+		if _, isStored := s.stored(first); isStored {
+			t.Errorf("after %d ms: the first client's lease has returned", away)
+		}
+	}
+}
+
 // One clock is always 40 s ahead. An address goes back to its first client while no agent runs, and the partner lists that without an age.
 func TestFirstClientReturnsByAClockThatIsAhead(t *testing.T) {
 	s, first, next, again := newPairOfServers(), version{1, 1, 40}, version{2, 1, 50}, version{1, 1, 60}

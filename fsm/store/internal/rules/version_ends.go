@@ -10,14 +10,19 @@ import (
 
 // This file orders the versions of a lease against its ends, within one source.
 
-// findEarlierTime returns the stored time of the reported transaction e, if its lease was seen to end. A clock that is behind makes that
-// lease look younger than its successor old.
+// findEarlierTime returns the stored time of the reported transaction e, if its lease was seen to end. A wrong clock makes that lease look
+// younger than its successor old: one that reads it is behind, or the one that has dated it was ahead.
 func (r *Rules) findEarlierTime(duid []byte, e, old *record.Entry, sameClient bool) (at binding.Time, found bool) {
-	if old.Ended() || !isReadBehind(e) {
+	var margin binding.Time
+	switch {
+	case !old.Ended() && isReadBehind(e):
+	case old.Ended() && !sameClient && !isReadBehind(e):
+		margin = record.AgeSlack // the stamp was ahead by more than right clocks explain
+	default:
 		return 0, false
 	}
 	stamp, at, found := r.findEndOf(duid, e, old, sameClient, e.LastTransaction)
-	return at, found && stamp == e.Stamp && at < e.LastTransaction
+	return at, found && stamp == e.Stamp && at+margin < e.LastTransaction
 }
 
 // dateEnd returns the time to store for the end of the lease old, which is reported with the time at. A clock that was ahead has dated the end like
