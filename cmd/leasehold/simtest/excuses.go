@@ -107,6 +107,8 @@ func (p *pair) excuseLostLease(l *lease) excuse {
 		return "an operator has deleted the lease, or has said that its server does not count"
 	case isGivenUp && time.Until(l.shownUntil) < roundingSlack: // docs/ipv4.md, The promise
 		return "the servers have lost the lease or its renewal before the cluster had it"
+	case isGivenUp && l.overwrittenBy != nil && time.Until(l.overwrittenBy.expires) < roundingSlack: // docs/failures.md, Wrong clocks
+		return "a wrong clock has made the servers go back to an earlier customer, whose lease has run out"
 	case p.wasReadAhead(l): // docs/failures.md, Wrong clocks
 		return "only an agent whose clock was ahead has read the lease"
 	case p.isOnlyGrantedAgain(l): // docs/internals/lease-ends.md

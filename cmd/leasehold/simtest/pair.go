@@ -302,7 +302,10 @@ func (p *pair) synchronize() {
 			continue
 		}
 		for _, r := range other.sortedRecords() {
-			if r.stamp > s.records[r.lease.address].stamp {
+			if old := s.records[r.lease.address]; r.stamp > old.stamp {
+				if old.lease != nil && old.lease != r.lease && r.renewed.Before(old.renewed) {
+					old.lease.overwrittenBy = r.lease
+				}
 				s.store(r)
 			}
 		}
