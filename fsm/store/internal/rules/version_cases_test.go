@@ -248,6 +248,23 @@ func TestNextClientAfterAReleaseThatIsDatedAhead(t *testing.T) {
 	}
 }
 
+// A server boots a day behind, and lists an old lease without an age. The partner has the next client, which comes before or after that list ends.
+func TestNextClientDuringAListWithoutAges(t *testing.T) {
+	for _, hasEnded := range []bool{true, false} {
+		s, first, next := newPairOfServers(), version{1, 1, -400}, version{2, 1, -50}
+		s.Now += 1000
+		s.runs[0] = storetest.Run(servers[0].Agent, 10)
+		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", s.runs[0])
+		if s.send(0, s.report(first, -86400)); hasEnded {
+			s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", s.runs[0].Epoch, 0)
+		}
+		s.play(1, seen, next, 0, 0)
+		if _, isStored := s.stored(next); !isStored {
+			t.Errorf("the list has ended: %v; the next client has no lease", hasEnded)
+		}
+	}
+}
+
 // One clock is always 40 s ahead. While the partner is away, two clients use an address and give it back. The partner lists the first one.
 func TestEndedLeaseStaysEndedByAClockThatIsAhead(t *testing.T) {
 	for _, away := range []binding.Time{10_000, 60_000} { // its stamp is still in the future, or looks true

@@ -16,7 +16,8 @@ func (r *Rules) lacksAge(by *source.Reporter, e *record.Entry) bool {
 
 // wasListedWithoutAge is lacksAge for a stored lease. Its transaction then has exactly the time at which it was stored.
 func wasListedWithoutAge(by *source.Reporter, old *record.Entry) bool {
-	return old.LastTransaction == record.ChangeTime(old.Change) && old.LastTransaction <= by.LastResync
+	mayBeListed := old.LastTransaction <= by.LastResync || by.IsOpen(old.Generation)
+	return mayBeListed && old.LastTransaction == record.ChangeTime(old.Change)
 }
 
 // hasTrueStamp reports whether the stamp and the age of a lease give the same time by the cluster's clock.

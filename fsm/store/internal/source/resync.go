@@ -66,6 +66,12 @@ func (src *Source) resyncOf(gen uint8) *resync {
 	return nil
 }
 
+// IsOpen reports whether the resync with the generation gen is still under way.
+func (src *Source) IsOpen(gen uint8) bool {
+	of := src.resyncOf(gen)
+	return of != nil && of.Open
+}
+
 // newestResync returns the newest resync of the session with this epoch, or nil.
 func (src *Source) newestResync(epoch uint64) *resync {
 	for i := len(src.resyncs) - 1; i >= 0; i-- {
