@@ -27,6 +27,10 @@ func (w *world) judgeFollower(f *follower) {
 		if !l.isJudged(now) || !f.follows(l.link) {
 			continue
 		}
+		isLostInRecovery := !w.recovered.IsZero() && l.known[f.witness[l].port].IsZero()
+		if w.settings.noState && isLostInRecovery && f.started.After(f.witness[l].first) { // it cannot see that an answer is old (docs/details/routes.md)
+			delete(f.witness, l)
+		}
 		d := f.witness.demandOf(l, now)
 		for port, at := range l.known {
 			if at.Before(f.current) && l.link.added.Add(linkDelivery+routesPoll).Before(now) {
