@@ -70,11 +70,13 @@ func (r *Rules) hasLostInSplit(by *source.Reporter, stored *table.Stored, duid [
 }
 
 // isGrantedTwice reports whether an agent has seen its server store e, while only the partner has the stored lease. If an agent is merely late,
-// it will report a release. A listed lease proves nothing: a server that returns from maintenance has many that have ended.
+// it will report a release. A listed lease proves nothing: a server that returns from maintenance has many that have ended. And a server
+// that has had a copy of the stored lease has removed it, because its client gave it back while the partner was away.
 func (r *Rules) isGrantedTwice(by *source.Reporter, old, e *record.Entry) bool {
 	other, _ := r.findHolders(old, e)
 	reporter := r.sources.RunningAgent(e.Source, e.Generation)
-	return other.Source != 0 && !by.IsStillListing() && e.Expiry() > r.Clock && reporter != nil && !r.hasClaim(reporter, old)
+	hasNeverHadIt := reporter != nil && !r.hasClaim(reporter, old) && !reporter.HasHadCopy(record.ChangeTime(old.Change))
+	return other.Source != 0 && !by.IsStillListing() && e.Expiry() > r.Clock && hasNeverHadIt
 }
 
 // isCopiedFromUnheardPartner reports whether an agent has seen e overwrite a lease that only its server had, while the partner's agent has yet

@@ -84,6 +84,38 @@ func TestLoserOfASplitIsNotDenied(t *testing.T) {
 	}
 }
 
+// Server a deletes a lease while b is down. Then b lists its old copy, and a gives the address to the next client. The first client may still
+// use it only if a has never had the lease, or has lost its data since.
+func TestClientWhoLeftDuringAnOutageIsNotDisplaced(t *testing.T) {
+	for happened, want := range map[string]string{"a release": "[]", "a grant in the split": "[" + storetest.PairAddress + "]", "a restart": "[" + storetest.PairAddress + "]"} {
+		t.Run(happened, func(t *testing.T) {
+			s, a, b := storetest.NewPair(storetest.PairPool())
+			s.SetLevel(level.Max)
+			s.State("x", a, storetest.PairPool())
+			s.LookAfter(10_000, "a", "b")
+			first := storetest.Host4(storetest.PairAddress, 1, s.Now)
+			if happened != "a grant in the split" {
+				s.Send("x", a.Epoch, first)
+				s.Send("x", b.Epoch, first)
+			}
+			s.LookAfter(10_000, "a", "b")
+			s.LookAlone(10, proof.Apart, "a")
+			switch happened {
+			case "a release":
+				s.Send("x", a.Epoch, s.EndOf(first, binding.Deleted))
+			case "a restart":
+				a.Memory++
+				s.State("x", a, storetest.PairPool())
+			}
+			s.State("x", b, storetest.PairPool(), first)
+			s.Restart(t)
+			s.LookAlone(10, proof.Apart, "a", "b")
+			s.Send("x", a.Epoch, storetest.Host4(storetest.PairAddress, 2, s.Now))
+			wantDisplaced(t, s, want)
+		})
+	}
+}
+
 func wantDisplaced(t *testing.T, s *storetest.Driver, want string) {
 	t.Helper()
 	v := s.View()

@@ -100,7 +100,7 @@ func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 			b = binary.LittleEndian.AppendUint64(appendText(b, []byte(a.host)), a.Database)
 			b = appendTime(appendTime(appendTime(b, a.Contact), a.maintenance), a.Returned)
 			b = appendTime(appendTime(b, a.untracked.since), a.untracked.until)
-			b = append(b, flagsOf(a.needsResync, a.hadUpdates, a.contactLost != 0, a.witnessOf != 0, a.dataSince != 0, a.wentBack))
+			b = append(b, flagsOf(a.needsResync, a.hadUpdates, a.contactLost != 0, a.witnessOf != 0, a.dataSince != 0, a.wentBack, a.copiedUntil != 0))
 			if a.contactLost != 0 {
 				b = appendTime(b, a.contactLost)
 			}
@@ -109,6 +109,9 @@ func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 			}
 			if a.dataSince != 0 {
 				b = appendTime(b, a.dataSince)
+			}
+			if a.copiedUntil != 0 {
+				b = appendTime(b, a.copiedUntil)
 			}
 		}
 	}
@@ -132,8 +135,8 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 			a := &src.Proof.agents[i]
 			a.host, a.Database = string(r.text()), binary.LittleEndian.Uint64(r.take(8))
 			a.Contact, a.maintenance, a.Returned, a.untracked = r.time(), r.time(), r.time(), untracked{r.time(), r.time()}
-			var hasLostContact, isWitness, hasDatedData bool
-			r.flags(&a.needsResync, &a.hadUpdates, &hasLostContact, &isWitness, &hasDatedData, &a.wentBack)
+			var hasLostContact, isWitness, hasDatedData, hasCopied bool
+			r.flags(&a.needsResync, &a.hadUpdates, &hasLostContact, &isWitness, &hasDatedData, &a.wentBack, &hasCopied)
 			if hasLostContact {
 				a.contactLost = r.time()
 			}
@@ -142,6 +145,9 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 			}
 			if hasDatedData {
 				a.dataSince = r.time()
+			}
+			if hasCopied {
+				a.copiedUntil = r.time()
 			}
 		}
 	}

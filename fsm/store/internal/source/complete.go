@@ -51,6 +51,7 @@ type Agent struct {
 	hadUpdates  bool // whether its server has ever worked in a pair. A backup server of Kea never does
 
 	contactLost binding.Time // its first look after its server last lost contact with a partner; at format level 12, the look before
+	copiedUntil binding.Time // its last Contact before that loss: its server had the partner's leases up to then. From format level 14 on
 	witnessOf   uint64       // a look at the data with this Memory ends the doubt: see callWitnesses. From format level 14 on
 	dataSince   binding.Time // since when its IPv4 resyncs have had their present Memory; 0 if unknown. From format level 14 on
 	wentBack    bool         // whether its newest resync has left older versions for its partner's to judge. From format level 14 on
@@ -58,6 +59,11 @@ type Agent struct {
 
 // informed reports whether, at the last look, the agent's server was receiving its partners' leases or had been told that they are down.
 func (a *Agent) informed() bool { return a.Partner.Covers() || a.Partner == proof.Updated }
+
+// HasHadCopy reports whether the agent's server got a copy of a lease that its partner had at t, and has kept its data since.
+func (a *Agent) HasHadCopy(t binding.Time) bool {
+	return a.dataSince != 0 && a.dataSince <= t && t < a.copiedUntil
+}
 
 // ReadsDataOf reports whether b is the same agent, or reads the same database. b may be nil.
 func (a *Agent) ReadsDataOf(b *Agent) bool {
@@ -224,6 +230,9 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 		a.contactLost = a.Complete
 		if s.Level.LossWhenSeen { // the look before may be long ago, as after an outage of the cluster, and the partner has the leases since
 			a.contactLost = r.Complete
+		}
+		if s.Level.KeepsNewer {
+			a.copiedUntil = a.Contact
 		}
 	}
 	a.contactLost = max(a.contactLost, contactLost)
