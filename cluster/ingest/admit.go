@@ -22,6 +22,7 @@ const (
 func (l *localSession) proposeBatch(ctx context.Context, a arrival) (pending *cluster.Pending, err error) {
 	if a.batch.GetContent() != nil {
 		l.resyncing = a.batch.GetResyncBegin() != nil
+		l.hasListed = !l.resyncing
 	}
 	changes := countChanges(a.batch)
 	backlog := (l.resyncing && changes > fewChanges) || l.taken.Load() > l.limit/2

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -76,5 +77,53 @@ func takeWhileNoneIsProposed(t *testing.T, others int64) {
 	const age = 60_000 + 40_000 + 500 + 1000 // in the queue, on the way, at the feeder, in the batch
 	if late := clock - age - int64(got.LastTransaction); late < 0 || late > patience.Milliseconds() {
 		t.Errorf("last transaction at %d, %d ms before %d, want %d", got.LastTransaction, clock-int64(got.LastTransaction), clock, age)
+	}
+}
+
+// The agent's clock is set back just after a grant, and the cluster is out of reach for two minutes.
+func TestHeldChangeIsNotNewAlthoughItsAgeIsNegative(t *testing.T) {
+	const held = 2 * time.Minute
+	begin, end := resyncBegin(1), resyncEnd(2)
+	for name, tc := range map[string]struct {
+		before     []*ingestv1.Batch
+		reconnects bool
+		stamp      time.Duration // from now
+		wantAge    time.Duration
+	}{
+		"a change":                        {[]*ingestv1.Batch{begin, end}, false, -held, held},
+		"a change in a new session":       {[]*ingestv1.Batch{begin, end}, true, -held, held},
+		"a stamp in the future":           {[]*ingestv1.Batch{begin, end}, true, time.Hour, 0},
+		"a listed lease":                  {[]*ingestv1.Batch{begin}, false, -held, 0},
+		"a listed lease in a new session": {[]*ingestv1.Batch{begin}, true, -held, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n, _, addr := lonely(t)
+			f := call(t, addr, "kea", 1)
+			f.welcome()
+			for _, b := range tc.before {
+				f.batch(b)
+			}
+			last := uint64(len(tc.before))
+			f.acked(last)
+			if tc.reconnects {
+				f.hangUp()
+				f = call(t, addr, "kea", 1)
+				f.welcome()
+			}
+			l := lease(1)
+			l.AgeMs, l.Stamp = -600_000, uint32((n.Now()+binding.Time(tc.stamp.Milliseconds()))/1000)
+			changes := &ingestv1.Changes{Changes: []*ingestv1.Change{upsert(l)}}
+			f.batch(&ingestv1.Batch{Sequence: last + 1, HeldMs: uint32(held.Milliseconds()), Content: &ingestv1.Batch_Changes{Changes: changes}})
+			f.acked(last + 1)
+			v := n.state.View()
+			defer v.Release()
+			var c binding.Client
+			if !v.Select(binding.Query{}).Next(&c) {
+				t.Fatal("the lease is not stored")
+			}
+			if age := v.Clock().Sub(c.Entries[0].LastTransaction); age.Round(held) != tc.wantAge {
+				t.Errorf("the lease is %v old, want %v", age, tc.wantAge)
+			}
+		})
 	}
 }

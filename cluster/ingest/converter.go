@@ -42,6 +42,8 @@ type converter struct {
 	packs   bool   // whether entries are packed: see fsm.PackedLevel
 	endIDs  bool   // whether ends are stored with their client-ids
 
+	now binding.Time // cluster time, if the batch follows a whole list of its server's leases; else 0
+
 	refused    uint64      // bindings of a virtual network in the batch, which may not be stored
 	refusedKey binding.Key // the last of them
 	chainless  uint64      // bindings of the batch whose relay chain is too long, stored without it
@@ -71,6 +73,7 @@ func (c *converter) entry(s fsm.Session, in []byte, held int64) ([]byte, error) 
 			bad.change = len(c.changes)
 			return nil, bad
 		}
+		c.boundAge(&change, held)
 		c.changes = append(c.changes, change)
 	}
 	if len(c.changes) == 0 {
@@ -86,6 +89,15 @@ func (c *converter) entry(s fsm.Session, in []byte, held int64) ([]byte, error) 
 	}
 	c.packed = fsm.AppendPacked(c.packed[:0], c.scratch)
 	return bytes.Clone(c.packed), nil
+}
+
+// boundAge makes a lease at least as old as the time for which it was held. A clock that was set back gives a negative age. The lease would
+// then count as new, and displace a client who came while it waited. The store has its own rules for listed leases, and for future stamps.
+func (c *converter) boundAge(change *fsm.Change, held int64) {
+	isPast := c.now != 0 && int32(change.Binding.Stamp-uint32(c.now/1000)) <= 0
+	if held >= 1000 && change.Event == binding.Upsert && isPast { // ages have whole seconds
+		change.AgeMS = max(change.AgeMS, held)
+	}
 }
 
 // findInvalidChange finds the feeder's change for which an entry could not be made.

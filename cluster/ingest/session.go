@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -44,6 +45,7 @@ type localSession struct {
 	family    binding.Family // of the Hello or of the first change; binding.AnyFamily until then. Only the proposing goroutine uses it
 	settled   bool           // whether the source was seen to have that family; likewise
 	resyncing bool           // whether a resync has begun in this session, and not ended; likewise
+	hasListed bool           // whether the epoch's newest resync has ended, also in an earlier session; likewise
 	ipv4      atomic.Bool    // whether the session is known to be of an IPv4 source
 	assurance assurance
 	looks     looks
@@ -117,6 +119,7 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 		MayHold: l.decideHolding(ctx, others)}
 	v := s.view()
 	welcome.ResyncMemory = v.ResyncMemory(session.Source, session.Epoch)
+	l.hasListed = v.HasBegun(session.Source, session.Epoch) && !v.Stating(session.Source, session.Epoch, math.MaxInt64)
 	v.Release()
 	if err := stream.Send(&ingestv1.FeedResponse{Response: &ingestv1.FeedResponse_Welcome{Welcome: welcome}}); err != nil {
 		return err
@@ -252,6 +255,10 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, sent time.Time) ([]byte, 
 		held := int64(batch.GetHeldMs()) + time.Since(sent).Milliseconds()
 		l.convert.pools, l.convert.packs = l.service.takesPools(), l.service.allows().PackedEntries
 		l.convert.details, l.convert.endIDs = l.service.allows().Proofs, l.service.allows().ClientIDInEnds
+		l.convert.now = 0
+		if l.hasListed {
+			l.convert.now = l.service.now()
+		}
 		var changes []byte
 		if changes, err = join(batch.GetChanges()); err == nil {
 			if entry, err = l.convert.entry(s, changes, held); err == nil {
