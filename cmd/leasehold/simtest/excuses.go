@@ -145,7 +145,7 @@ func (s *server) hasDelivered(t time.Time) bool {
 
 func (s *server) hasUndeliveredLoss() bool { return s.lost.After(s.delivered) }
 
-// seemsOverwrittenAt reports whether Kea's file has an older lease after one that runs at t. An agent that starts then cannot tell a corrected
+// seemsOverwrittenAt reports whether Kea's file has an older lease after one that runs at t. An agent that connects then cannot tell a corrected
 // clock from a late update of the partner (docs/failures.md, Wrong clocks).
 func (s *server) seemsOverwrittenAt(t time.Time) bool {
 	return s.pair.isKea() && !s.pair.isSingle() && slices.ContainsFunc(slices.Concat(s.sortedRecords(), s.covering), func(r record) bool {

@@ -127,7 +127,12 @@ func (w *world) forgetMissing() (err error) {
 		}); err != nil {
 			return err
 		}
-		w.with(func() { w.countEvent(leasesForgotten) })
+		w.with(func() {
+			w.countEvent(leasesForgotten)
+			if p.anyServer(func(s *server) bool { return s.seemsOverwrittenAt(time.Now()) }) { // the command makes each agent reconnect
+				p.lossReported = time.Now()
+			}
+		})
 	}
 	return nil
 }
