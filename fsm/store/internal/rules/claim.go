@@ -127,6 +127,16 @@ func (r *Rules) hasClaim(a *source.Agent, e *record.Entry) bool {
 	return false
 }
 
+// hasCopy is hasClaim without the claims that a later resync has not repeated.
+func (r *Rules) hasCopy(a *source.Agent, e *record.Entry) bool {
+	for x := range e.Claims {
+		if a.ReadsDataOf(r.sources.RunningAgent(x.Source, x.Generation)) && !r.sources.HasDropped(&x, e) {
+			return true
+		}
+	}
+	return false
+}
+
 // clientHasLeft reports whether the client has moved from the source of the claim x to the source that owns the lease e. That is assumed if the
 // client renewed e after the last look at x's source, and x is from a different transaction.
 func (r *Rules) clientHasLeft(x *record.Claim, e *record.Entry) bool {

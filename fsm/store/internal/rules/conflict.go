@@ -89,6 +89,9 @@ func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *tabl
 // ignoreOlderReport handles a report that has lost against an active lease of the same client. It may still bring option 82.
 func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *table.Stored) outcome {
 	r.noteDispute(stored.DUID, e, stored.DUID, &stored.Entry)
+	if r.Level.KeepsNewer { // its server no longer has another client's lease
+		r.sources.SettleContest(e)
+	}
 	r.disown(by, stored)
 	r.noteLoser(stored, e, sameIA(&stored.Entry, e))
 	if e.IPv4() {
@@ -102,7 +105,7 @@ func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *
 func (r *Rules) ignoreLoser(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) {
 	r.noteDispute(duid, e, stored.DUID, &stored.Entry)
 	r.sources.KeepClaimsAsContests(duid, e, nil)
-	if r.hasLostInSplit(by, stored, duid, e) && !r.wasGivenBack(duid, e) {
+	if r.hasLostInSplit(by, stored, duid, e) && r.isUnheardOf(by, duid, e) {
 		r.sources.NoteDisplaced(duid, e)
 	}
 	if !stored.Entry.Ended() {

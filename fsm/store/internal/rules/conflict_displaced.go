@@ -8,7 +8,8 @@ import (
 )
 
 // A pair that heals keeps one lease of each IPv4 address. Nobody tells the other client, so that one must not get the answer "no lease". This
-// file finds such clients: both servers have granted the address, or a wrong clock has made an earlier client's lease look newer.
+// file finds such clients: both servers have granted the address, a server has lost the lease and granted its address again, or a wrong clock
+// has made an earlier client's lease look newer.
 
 // noteDisplaced is called before the lease e of the client duid replaces the stored entry.
 func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
@@ -19,7 +20,7 @@ func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []
 	}
 	isNewGrant := r.followsBySameClock(old, e) || (hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack))
 	_, _, isEarlierClient := r.findEndOf(duid, e, old, false, 0)
-	if wasDisplaced || r.isGrantedTwice(by, old, e) || r.isCopiedFromUnheardPartner(by, old, e) || (isEarlierClient && !isNewGrant) {
+	if wasDisplaced || r.winsInSplit(by, old, e) || r.isCopiedFromUnheardPartner(by, old, e) || (isEarlierClient && !isNewGrant) {
 		r.sources.NoteDisplaced(stored.DUID, old)
 	}
 }
@@ -63,20 +64,38 @@ func (r *Rules) hasLostInSplit(by *source.Reporter, stored *table.Stored, duid [
 	case !r.hasTwoClients(by, stored, duid, e):
 		return false
 	case old.Ended() && !old.Inferred:
-		return by.IsEndOfOtherAgent(old) && !by.IsStillListing() && e.Expiry() > r.Clock
+		return by.IsEndOfOtherAgent(old) && e.Expiry() > r.Clock
 	default:
-		return r.isInUse(old) && r.isGrantedTwice(by, old, e)
+		return r.isInUse(old) && r.findSoleHolder(old, e) != nil
 	}
 }
 
-// isGrantedTwice reports whether an agent has seen its server store e, while only the partner has the stored lease. If an agent is merely late,
-// it will report a release. A listed lease proves nothing: a server that returns from maintenance has many that have ended. And a server
-// that has had a copy of the stored lease has removed it, because its client gave it back while the partner was away.
-func (r *Rules) isGrantedTwice(by *source.Reporter, old, e *record.Entry) bool {
+// isUnheardOf reports whether the store has never had the losing lease e, or a renewal of it. If it has, noteDisplaced has judged its end. A server
+// that returns from an outage lists many such leases, and the ends of the oldest are no longer stored.
+func (r *Rules) isUnheardOf(by *source.Reporter, duid []byte, e *record.Entry) bool {
+	if by.IsStillListing() && e.LastTransaction < r.Clock-record.KeepEarlyEndFor {
+		return false
+	}
+	return !r.hasStoredEnd(duid, e, func(end record.Packed) bool { return int32(end.Stamp()-e.Stamp) >= 0 })
+}
+
+// winsInSplit reports whether the lease e replaces one that the partner has granted or kept meanwhile. A list skips releases, so it shows that
+// only if the partner's agent has reported the time of e.
+func (r *Rules) winsInSplit(by *source.Reporter, old, e *record.Entry) bool {
+	holder := r.findSoleHolder(old, e)
+	return holder != nil && (!by.IsStillListing() || holder.Complete > e.LastTransaction)
+}
+
+// findSoleHolder returns the partner's agent if only its server has the stored lease, while the running lease e is reported. If that agent is
+// merely late, it will report a release. It returns nil if the server of e has removed its own copy: the client gave it back while the partner
+// was away. A copy that was lost with the server's data does not count.
+func (r *Rules) findSoleHolder(old, e *record.Entry) *source.Agent {
 	other, _ := r.findHolders(old, e)
 	reporter := r.sources.RunningAgent(e.Source, e.Generation)
-	hasNeverHadIt := reporter != nil && !r.hasClaim(reporter, old) && !reporter.HasHadCopy(record.ChangeTime(old.Change))
-	return other.Source != 0 && !by.IsStillListing() && e.Expiry() > r.Clock && hasNeverHadIt
+	if other.Source == 0 || reporter == nil || e.Expiry() <= r.Clock || reporter.HasHadCopy(record.ChangeTime(old.Change)) || r.hasCopy(reporter, old) {
+		return nil
+	}
+	return r.sources.RunningAgent(other.Source, other.Generation)
 }
 
 // isCopiedFromUnheardPartner reports whether an agent has seen e overwrite a lease that only its server had, while the partner's agent has yet
@@ -86,4 +105,20 @@ func (r *Rules) isCopiedFromUnheardPartner(by *source.Reporter, old, e *record.E
 	reporter := r.sources.RunningAgent(e.Source, e.Generation)
 	sawOverwrite := holds && !reporter.Polls && !by.IsStillListing() // a list may skip a release
 	return sawOverwrite && other.Source == 0 && e.Expiry() > r.Clock && by.AwaitsPartnerOf(reporter, e.LastTransaction)
+}
+
+// noteReusedAfterLoss is called for each entry of a sweep. A doubt after a loss ends when the missing leases come back. Those whose addresses were
+// granted again cannot come back, so their clients are displaced.
+func (r *Rules) noteReusedAfterLoss(src *source.Source, rec record.Record, end record.Packed) {
+	if end.State() != binding.Reassigned || end.Source() != src.Number || end.Expiry() <= r.Clock || !src.ReviewsLossOf(end) {
+		return
+	}
+	lost := rec.Unpack(end)
+	for e := range rec.All {
+		isNewer := e.State() == binding.Active && e.LastTransaction() > lost.LastTransaction
+		if isNewer && !record.HaveOtherClientIDs(rec.DUID(), rec.Unpack(e).Options, lost.Options) { // it has moved on
+			return
+		}
+	}
+	r.sources.NoteDisplaced(rec.DUID(), &lost)
 }

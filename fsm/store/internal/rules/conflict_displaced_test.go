@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/internal/level"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/proof"
 )
@@ -355,4 +356,127 @@ func playSplit(t *testing.T, reports string, end binding.State, y binding.Lease4
 	}
 	s.LookAfter(10_000, "a", "b")
 	return s
+}
+
+// Server b is restored while a is down, and gives the address of client 1 to another. When a returns with the rest, the doubt ends.
+func TestClientOfALostLeaseIsNotDenied(t *testing.T) {
+	for happened, want := range map[string]string{
+		"the grant follows the resync": "F ?", "the resync lists the grant": "F ?", "a lists the lost lease": "F ?", "the client moves on": "F u",
+	} {
+		t.Run(happened, func(t *testing.T) {
+			s, a, b := storetest.NewPair(storetest.PairPool())
+			s.SetLevel(level.Max)
+			kept := storetest.Host4("192.0.2.9", 4, s.Now)
+			s.LookAfter(10_000, "a", "b")
+			lost, other := storetest.Host4(storetest.PairAddress, 1, s.Now), storetest.Host4("192.0.2.11", 3, s.Now)
+			s.State("x", a, storetest.PairPool(), kept, lost, other)
+			s.State("x", b, storetest.PairPool(), kept, lost, other)
+			s.LookAfter(10_000, "a", "b")
+			s.LookAlone(10, proof.Apart, "b")
+			b.Memory += 10
+			s.Now += 10_000
+			next := storetest.Host4(storetest.PairAddress, 2, s.Now-1000)
+			if happened == "the resync lists the grant" {
+				s.State("x", b, storetest.PairPool(), kept, next)
+			} else {
+				s.State("x", b, storetest.PairPool(), kept)
+				s.Send("x", b.Epoch, next)
+			}
+			s.LookAlone(10, proof.Apart, "b")
+			if happened == "the client moves on" {
+				s.Send("x", b.Epoch, storetest.Host4("192.0.2.12", 1, s.Now))
+			}
+			s.Restart(t)
+			if happened == "a lists the lost lease" {
+				s.State("x", a, storetest.PairPool(), kept, lost, other)
+				s.Send("x", a.Epoch, next)
+			} else {
+				s.State("x", a, storetest.PairPool(), kept, next, other)
+			}
+			s.LookAfter(10_000, "a", "b")
+			s.Restart(t)
+			looks := storetest.Looks{"x": {storetest.Fresh("a", proof.Updated), storetest.Fresh("b", proof.Updated)}}
+			if got := s.Judged(looks, "192.0.100.1"); got != want {
+				t.Errorf("the answers for an unused address and client 1 are %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+// Client 1 has its lease from server a, and server b gives the address to client 2. One of the agents reports its part by a resync.
+func TestListedLeaseOfASplitDisplacesOnlyAClientThatMayUseIt(t *testing.T) {
+	const displaced = "[" + storetest.PairAddress + "]"
+	for happened, want := range map[string]string{
+		"a lists a grant": displaced, "a lists a renewal": displaced, "a lists a grant after the winner has left": displaced, "b lists the winner": displaced,
+		"b has lost its copy": displaced, "a lists what b has deleted": "[]", "a is late with what b has deleted": "[]", "b lists the winner while a is unheard": "[]",
+		"a lists a lease of two days ago": "[]",
+	} {
+		t.Run(happened, func(t *testing.T) {
+			s, a, b := storetest.NewPair(storetest.PairPool())
+			s.SetLevel(level.Max)
+			s.Now += 3 * record.KeepEarlyEndFor
+			s.LookAfter(10_000, "a", "b")
+			first := storetest.Host4(storetest.PairAddress, 1, s.Now)
+			if strings.Contains(happened, "b has") || happened == "a lists a renewal" {
+				s.Send("x", a.Epoch, first)
+				s.Send("x", b.Epoch, first)
+			} else if strings.HasPrefix(happened, "b lists") {
+				s.Send("x", a.Epoch, first)
+			}
+			s.LookAlone(10, proof.Apart, "a", "b")
+			switch happened {
+			case "b has lost its copy":
+				b.Memory += 10
+				s.State("x", b, storetest.PairPool())
+			case "a lists a renewal", "a lists what b has deleted", "a is late with what b has deleted":
+				s.Send("x", b.Epoch, s.EndOf(first, binding.Deleted))
+			}
+			switch happened {
+			case "a lists a renewal":
+				first = storetest.Host4(storetest.PairAddress, 1, s.Now)
+			case "a lists a lease of two days ago":
+				first = storetest.Host4(storetest.PairAddress, 1, s.Now-2*record.KeepEarlyEndFor)
+				first.Binding.Valid = 7 * 24 * 3600
+			}
+			s.LookAlone(10, proof.Apart, "b")
+			winner := storetest.Host4(storetest.PairAddress, 2, s.Now)
+			if happened != "b lists the winner while a is unheard" {
+				s.LookAlone(1, proof.Apart, "a")
+			}
+			if strings.HasPrefix(happened, "b lists") {
+				s.State("x", b, storetest.PairPool(), winner)
+			} else {
+				s.Send("x", b.Epoch, winner)
+			}
+			if strings.HasSuffix(happened, "has left") {
+				s.LookAlone(10, proof.Apart, "b")
+				s.Send("x", b.Epoch, s.EndOf(winner, binding.Released))
+			}
+			if strings.HasPrefix(happened, "a lists") {
+				s.State("x", a, storetest.PairPool(), first)
+			} else if strings.HasPrefix(happened, "a is late") {
+				s.Send("x", a.Epoch, first)
+			}
+			s.Restart(t)
+			wantDisplaced(t, s, want)
+		})
+	}
+}
+
+// When the pair heals, dhcpd writes its partner's lease with the time of the lease that it had before. So the copy looks older.
+func TestOlderCopyOfTheNextLeaseEndsTheDoubtAboutTheClientBefore(t *testing.T) {
+	s, a, b := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	first := storetest.Host4(storetest.PairAddress, 1, s.Now)
+	s.Send("x", a.Epoch, first)
+	s.Send("x", b.Epoch, first)
+	s.LookAlone(30, proof.Apart, "a", "b")
+	s.Send("x", b.Epoch, s.EndOf(first, binding.Released))
+	s.Send("x", b.Epoch, storetest.Host4(storetest.PairAddress, 2, s.Now))
+	looks := storetest.Looks{"x": {storetest.Fresh("a", proof.Updated), storetest.Fresh("b", proof.Updated)}}
+	before := s.Judged(looks)
+	s.Send("x", a.Epoch, storetest.Host4(storetest.PairAddress, 2, first.Binding.LastTransaction))
+	if after := s.Judged(looks); before != " ?" || after != " u" {
+		t.Errorf("the answer for client 1 is %q before the copy and %q after it", before, after)
+	}
 }

@@ -130,12 +130,19 @@ func (d *dispute) outlastsItsServer(now binding.Time) bool {
 }
 
 // wasGivenBack reports whether a server has reported the end of the lease e. Its partner may have been down then, and so still have it.
-func (r *Rules) wasGivenBack(duid []byte, e *record.Entry) (found bool) {
+func (r *Rules) wasGivenBack(duid []byte, e *record.Entry) bool {
+	return r.hasStoredEnd(duid, e, func(end record.Packed) bool {
+		isReported := end.State() == binding.Released || end.State() == binding.Deleted || end.State() == binding.Declined
+		return isReported && int32(end.Stamp()-e.Stamp) >= 0
+	})
+}
+
+// hasStoredEnd reports whether the client of the lease e has an end of the same address that matches.
+func (r *Rules) hasStoredEnd(duid []byte, e *record.Entry, matches func(end record.Packed) bool) (found bool) {
 	address, records := e.Address(), 0
 	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
 		for end := range rec.All {
-			isReported := end.State() == binding.Released || end.State() == binding.Deleted || end.State() == binding.Declined
-			if isReported && end.Holds(&address) && int32(end.Stamp()-e.Stamp) >= 0 {
+			if end.State() != binding.Active && end.Holds(&address) && matches(end) {
 				found = found || !e.IPv4() || !record.HaveOtherClientIDs(duid, rec.Unpack(end).Options, e.Options)
 			}
 		}

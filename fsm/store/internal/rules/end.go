@@ -73,15 +73,7 @@ func (r *Rules) mayReleaseEarlierLease(by *source.Reporter, c *binding.Change, e
 // hasLost reports whether the lease e is missing since a resync, and the reporter is an agent whose server has no version of it.
 func (r *Rules) hasLost(by *source.Reporter, e *record.Entry) bool {
 	reporter := r.sources.RunningAgent(by.Number, by.Generation)
-	if reporter == nil || !r.sources.At(e.Source).Lacks(e.Generation) {
-		return false
-	}
-	for x := range e.Claims {
-		if reporter.ReadsDataOf(r.sources.RunningAgent(x.Source, x.Generation)) && !r.sources.HasDropped(&x, e) {
-			return false
-		}
-	}
-	return true
+	return reporter != nil && r.sources.At(e.Source).Lacks(e.Generation) && !r.hasCopy(reporter, e)
 }
 
 // endReported applies a source's report that a client no longer has a lease.

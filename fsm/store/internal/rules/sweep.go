@@ -29,6 +29,7 @@ func (r *Rules) sweep(src *source.Source, limit int, c *Counts) int {
 				src.CountKept(rec, e)
 			}
 		}
+		r.noteReusedAfterLoss(src, rec, e)
 		if e.State() == binding.Active && src.Relabels(rec, e) {
 			relabelled = append(relabelled, rec.KeyOf(place, e))
 		}

@@ -96,6 +96,13 @@ func (src *Source) reviewLoss() {
 	}
 }
 
+// ReviewsLossOf reports whether the sweep under way may end a doubt (see reviewLoss), and the lease was stored before that loss and ended after it.
+func (src *Source) ReviewsLossOf(end record.Packed) bool {
+	x, found := &src.Proof.suspicion, src.Trust.lossFound
+	isReview := x.until != 0 && x.began != record.Never
+	return isReview && found != 0 && end.LastTransaction() < found && found <= record.ChangeTime(end.Change())
+}
+
 // makeDoubtFirm lets the present doubt last its time. It is about leases that the cluster does not have, so the return of others proves nothing.
 func (s *Set) makeDoubtFirm(src *Source) {
 	src.dismissWitnesses()
