@@ -60,7 +60,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	began := e.LastTransaction
 	if !hasAge && hasPastStamp {
 		began = binding.Time(e.Stamp) * 1000
-	} else if !hasAge && !r.followsBySameClock(old, e) { // it lies in the future, so no end can look newer
+	} else if !hasAge && !r.mayFollowBySameClock(old, e) { // it lies in the future, so no end can look newer
 		began = 0
 	}
 	endStamp, _, hasEnded := r.findEndOf(duid, e, old, sameClient, began)

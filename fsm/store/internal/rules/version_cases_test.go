@@ -297,6 +297,25 @@ func TestFirstClientReturnsByAClockThatIsAhead(t *testing.T) {
 	}
 }
 
+// Both clocks are ten minutes ahead. An address goes back to its first client while no agent runs, and then the clocks are corrected.
+func TestFirstClientReturnsBeforeTheClocksAreCorrected(t *testing.T) {
+	s, first, next, again := newPairOfServers(), version{1, 1, 600}, version{2, 1, 610}, version{1, 1, 620}
+	for _, v := range []version{first, next} {
+		s.play(0, seen, v, 600, 0)
+		s.play(1, seen, v, 600, 0)
+		if v == first {
+			s.play(0, released, v, 600, 0)
+		}
+		s.Now += 10_000
+	}
+	s.Now += 5_000
+	s.play(0, reloaded, again, 0, 10)
+	s.play(1, reloaded, again, 0, 11)
+	if _, isStored := s.stored(again); !isStored {
+		t.Error("the first client has no lease")
+	}
+}
+
 // Agents catch up after all leases have run out. If the time of the lease went back, routers would ignore its end.
 func TestLateAgentDoesNotDateAnInheritedLeaseBack(t *testing.T) {
 	s, first, next, renewed := newPairOfServers(), version{1, 1, 0}, version{2, 1, 30}, version{2, 1, 60}

@@ -54,8 +54,13 @@ func wasStoredBeforeStamp(old *record.Entry) bool {
 
 // followsBySameClock reports whether a clock that is a little ahead has dated the stored lease, and then the lease e.
 func (r *Rules) followsBySameClock(old, e *record.Entry) bool {
+	return r.mayFollowBySameClock(old, e) && !exceedsPairSkew(old)
+}
+
+// mayFollowBySameClock is followsBySameClock for a clock that is ahead by any amount.
+func (r *Rules) mayFollowBySameClock(old, e *record.Entry) bool {
 	wasAhead, isAhead := binding.Time(old.Stamp)*1000-old.LastTransaction, binding.Time(e.Stamp)*1000-r.Clock
-	return wasAhead > record.AgeSlack && isAhead < wasAhead+record.AgeSlack && !exceedsPairSkew(old) && compareVersions(e, old).byStamp > 0
+	return wasAhead > record.AgeSlack && isAhead < wasAhead+record.AgeSlack && compareVersions(e, old).byStamp > 0
 }
 
 // exceedsPairSkew reports whether a lease was read by a clock that is too far ahead for a working pair. A smaller error may have lasted for
