@@ -100,8 +100,11 @@ func (src *Source) reviewLoss() {
 func (src *Source) ReviewsLossOf(end record.Packed) bool {
 	x, found := &src.Proof.suspicion, src.Trust.lossFound
 	isReview := x.until != 0 && x.began != record.Never
-	return isReview && found != 0 && end.LastTransaction() < found && found <= record.ChangeTime(end.Change())
+	return isReview && found != 0 && end.LastTransaction() < found && found <= record.ChangeTime(end.Change()).Add(longestFileRead)
 }
+
+// longestFileRead is how long before its resync Kea's agent may have begun to send the leases of the file.
+const longestFileRead = 5 * time.Minute
 
 // makeDoubtFirm lets the present doubt last its time. It is about leases that the cluster does not have, so the return of others proves nothing.
 func (s *Set) makeDoubtFirm(src *Source) {
@@ -230,6 +233,14 @@ func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 func (src *Source) hasRestarted(st *resync) bool {
 	own := src.Proof.agent(st.Agent)
 	return own != nil && !slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.Epoch == st.Epoch && x.began <= own.Complete })
+}
+
+// isNewSinceRestart reports whether the lease e came while the agent of st was away, and only an aborted resync of the same session (of) has
+// listed it. The server may have granted it after a loss.
+func (src *Source) isNewSinceRestart(st, of *resync, e *record.Entry) bool {
+	own := src.Proof.agent(st.Agent)
+	isNew := own != nil && (e.Change > of.lastChange || record.ChangeTime(e.Change) > own.Complete.Add(VouchFor))
+	return isNew && src.hasRestarted(st)
 }
 
 // mayHaveLeftTogether reports whether the agent of st has restarted, and a partner's agent last looked just before that. If that one has restarted

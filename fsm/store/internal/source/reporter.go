@@ -11,21 +11,22 @@ import (
 // Reporter is the session whose changes are being applied.
 type Reporter struct {
 	*Source
-	Resync        *resync // the session's newest resync; nil if it has made none
-	Generation    uint8   // the generation that its reports get
-	Session       uint32  // the session in 32 bits, for ends to store
-	awaitsResync  bool    // whether it has made no resync yet, although the source's agents make them
-	notesExpiry   bool    // see repeats.firstExpiry
-	keepsExpiry   bool    // whether that is noted at the reporter's own generation
-	comparesHosts bool    // see mayReplace
-	sparesHeirs   bool    // whether the version of an inherited lease says nothing about its owner
-	clock         binding.Time
+	Resync         *resync // the session's newest resync; nil if it has made none
+	Generation     uint8   // the generation that its reports get
+	Session        uint32  // the session in 32 bits, for ends to store
+	awaitsResync   bool    // whether it has made no resync yet, although the source's agents make them
+	notesExpiry    bool    // see repeats.firstExpiry
+	keepsExpiry    bool    // whether that is noted at the reporter's own generation
+	comparesHosts  bool    // see mayReplace
+	sparesHeirs    bool    // whether the version of an inherited lease says nothing about its owner
+	skipsNewLeases bool    // see isNewSinceRestart
+	clock          binding.Time
 }
 
 // ReporterOf returns the session of a source with this epoch.
 func (s *Set) ReporterOf(src *Source, epoch uint64) Reporter {
 	by := Reporter{Source: src, Generation: src.DefaultGeneration, Session: sessionOf(epoch), comparesHosts: s.Level.SignsPerServer,
-		notesExpiry: s.Level.SparesReplaced, keepsExpiry: s.Level.EndsPresumedSoon, sparesHeirs: s.Level.SparesDoubt, clock: s.Clock}
+		notesExpiry: s.Level.SparesReplaced, keepsExpiry: s.Level.EndsPresumedSoon, sparesHeirs: s.Level.SparesDoubt, skipsNewLeases: s.Level.FirmDoubt, clock: s.Clock}
 	if !s.Level.ResyncsPerSession {
 		return by
 	}
@@ -123,8 +124,10 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 		by.Trust.recalled = by.Trust.recalled || record.ChangeTime(old.Change) < by.Trust.Vouched
 		// A lease that this session reported after its previous resync proves nothing: the server may have granted it after losing the
 		// others. This does not apply to an earlier session, which would have made a resync at any restart of the server.
-		if of := by.resyncOf(old.Generation); of != nil && of.Epoch == by.Resync.Epoch && of.mayHaveBegunBefore(old) {
-			return
+		if of := by.resyncOf(old.Generation); of != nil && of.Epoch == by.Resync.Epoch {
+			if of.mayHaveBegunBefore(old) || (by.skipsNewLeases && old.IPv4() && by.isNewSinceRestart(by.Resync, of, old)) {
+				return
+			}
 		}
 		if by.notesExpiry && old.Valid != binding.Infinity {
 			first := &p.firstExpiry

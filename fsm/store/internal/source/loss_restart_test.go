@@ -1,0 +1,48 @@
+package source_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// Kea's agent lists the lease file, and then begins again with Kea's own list. A lease that Kea has granted after a restore is in both. It must
+// not count as an old lease that has survived, whichever agent has reported it first.
+func TestNewLeaseOfAnAbortedResyncHidesNoLoss(t *testing.T) {
+	for _, isRestored := range []bool{true, false} {
+		for _, returning := range []string{"ab", "ba"} {
+			s, a, b := storetest.NewPair(storetest.PairPool())
+			s.SetLevel(level.Max)
+			grant := func(address string, client byte) binding.Change {
+				s.LookAfter(10_000, "a", "b")
+				c := storetest.Host4(address, client, s.Now)
+				s.Send("x", a.Epoch, c)
+				s.Send("x", b.Epoch, c)
+				return c
+			}
+			s.State("x", a, storetest.PairPool())
+			s.State("x", b, storetest.PairPool())
+			older, newer := grant("192.0.2.1", 1), grant("192.0.2.2", 2)
+			s.LookAfter(10_000, "a", "b")
+			s.Now += 60_000
+			listed := []binding.Change{storetest.PairPool(), older, storetest.Host4("192.0.2.3", 3, s.Now-20_000)}
+			if !isRestored { // the older lease is missing, because its client has released it
+				listed[1] = newer
+			}
+			for n, agent := range returning {
+				run := storetest.Run(string(agent), uint64(10+n))
+				run.IPv4 = true
+				s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", run)
+				s.Send("x", run.Epoch, listed...)
+				s.Now += 1000
+				s.State("x", run, listed...)
+				s.LookAfter(10_000, string(agent))
+			}
+			s.WantFree(t, fmt.Sprintf("agents %s, restored: %v", returning, isRestored), !isRestored, proof.Updated, "a", "b")
+		}
+	}
+}
