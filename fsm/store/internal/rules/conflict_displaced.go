@@ -44,6 +44,9 @@ func (r *Rules) endDisplaced(by *source.Reporter, c *binding.Change, report *rec
 	}
 	if namesStored := r.isSameClient(by, &stored, duid, report); (namesStored && isDeletion) || (!namesStored && wasSeen) {
 		r.sources.NoteDisplaced(stored.DUID, &stored.Entry)
+		if namesStored {
+			r.sources.NoteDisplacedDeleted(stored.DUID, &stored.Entry)
+		}
 	}
 }
 

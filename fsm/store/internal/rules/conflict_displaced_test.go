@@ -203,6 +203,30 @@ func TestOneReleaseThatDeletesTwoLeasesDeniesNeither(t *testing.T) {
 	}
 }
 
+// Both clients of one address release it. A pair that stays split cannot have passed a release on, but one that heals sends what it has queued.
+func TestTwoDeletionsInASplitFreeTheAddress(t *testing.T) {
+	for then, wantFree := range map[proof.Partner]bool{proof.Apart: true, proof.Updated: false} {
+		s, a, b := storetest.NewPair(storetest.PairPool())
+		s.SetLevel(level.Max)
+		epochs := []uint64{a.Epoch, b.Epoch}
+		var leases [2]binding.Change
+		for server := range epochs {
+			s.LookAlone(10, proof.Apart, "a", "b")
+			leases[server] = storetest.Host4(storetest.PairAddress, byte(1+server), s.Now)
+			s.Send("x", epochs[server], leases[server])
+		}
+		for server := range epochs {
+			s.LookAlone(10, proof.Apart, "a", "b")
+			s.Send("x", epochs[server], s.EndOf(leases[server], binding.Deleted))
+		}
+		s.Restart(t)
+		s.LookAlone(2, proof.Apart, "a", "b") // an agent learns late that the pair has healed
+		s.LookAlone(10, then, "a", "b")
+		s.LookAlone(10, proof.Apart, "a", "b")
+		s.WantFree(t, "both leases are deleted", wantFree, proof.Apart, "a", "b")
+	}
+}
+
 // Kea 3 writes the released lease of client 2 over its partner's lease of client 1, and then reclaims it. While the pair is split, it cannot.
 func TestLosersReleaseDoesNotDenyTheWinner(t *testing.T) {
 	for _, c := range []struct {
@@ -362,6 +386,7 @@ func playSplit(t *testing.T, reports string, end binding.State, y binding.Lease4
 func TestClientOfALostLeaseIsNotDenied(t *testing.T) {
 	for happened, want := range map[string]string{
 		"the grant follows the resync": "F ?", "the resync lists the grant": "F ?", "a lists the lost lease": "F ?", "the client moves on": "F u",
+		"the grant precedes the resync": "F ?",
 	} {
 		t.Run(happened, func(t *testing.T) {
 			s, a, b := storetest.NewPair(storetest.PairPool())
@@ -376,9 +401,14 @@ func TestClientOfALostLeaseIsNotDenied(t *testing.T) {
 			b.Memory += 10
 			s.Now += 10_000
 			next := storetest.Host4(storetest.PairAddress, 2, s.Now-1000)
-			if happened == "the resync lists the grant" {
+			switch happened {
+			case "the grant precedes the resync":
+				s.Send("x", b.Epoch, next)
+				s.Now += 1000
+				fallthrough
+			case "the resync lists the grant":
 				s.State("x", b, storetest.PairPool(), kept, next)
-			} else {
+			default:
 				s.State("x", b, storetest.PairPool(), kept)
 				s.Send("x", b.Epoch, next)
 			}

@@ -40,7 +40,7 @@ import (
 //	                  4 (from format level 12 on) the time at which it lost contact follows, 8,
 //	                  8 (from format level 14 on) the memory with which it is a witness follows, 8,
 //	                  16 (from format level 14 on) the time since which it has had its memory follows, 8
-//	contests          each: flags 1: 1 stale, 2 deleted (from format level 14 on)
+//	contests          each: flags 1: 1 stale, 2 (from format level 14 on) the time of its deletion follows, 8
 //
 // If a source is awaited, which needs format level 12, there follow:
 //
@@ -116,7 +116,10 @@ func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 		}
 	}
 	for _, x := range v.contests.list {
-		b = append(b, flagsOf(x.stale, x.deleted))
+		b = append(b, flagsOf(x.stale, x.deleted != 0))
+		if x.deleted != 0 {
+			b = appendTime(b, x.deleted)
+		}
 	}
 	return b
 }
@@ -152,7 +155,10 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 		}
 	}
 	for i := range s.contests.list {
-		r.flags(&s.contests.list[i].stale, &s.contests.list[i].deleted)
+		var isDeleted bool
+		if r.flags(&s.contests.list[i].stale, &isDeleted); isDeleted {
+			s.contests.list[i].deleted = r.time()
+		}
 	}
 }
 

@@ -266,5 +266,6 @@ func (s *Set) AdvanceAll() {
 		}
 	}
 	s.contests.prune(s.Clock)
+	s.settleDeletedApart()
 	s.emitProofs()
 }

@@ -30,8 +30,8 @@ type contest struct {
 	noted   binding.Time // when the source last sent it
 	duid    []byte
 	options []byte
-	stale   bool // the lease has ended, and only this server still has it: see KeepClaimsAsContests
-	deleted bool // the lease is displaced, and its server has deleted it: see NoteDisplacedDeleted
+	stale   bool         // the lease has ended, and only this server still has it: see KeepClaimsAsContests
+	deleted binding.Time // when its server has deleted the displaced lease, or 0: see NoteDisplacedDeleted
 }
 
 // contests is a list of contests, sorted by address, source and, from format level 11 on, agent.
@@ -120,14 +120,32 @@ func (s *Set) SettleDisplaced(duid []byte, e *record.Entry) bool {
 func (s *Set) NoteDisplacedDeleted(duid []byte, e *record.Entry) {
 	if i, found := s.findDisplaced(duid, e); found {
 		s.contests.makeWritable()
-		s.contests.list[i].deleted = true
+		s.contests.list[i].deleted = s.Clock
 	}
 }
 
 // SettleDeleted forgets the displaced clients whose deletions the lease e has survived. These were their own releases.
 func (s *Set) SettleDeleted(e *record.Entry) {
 	address, source := [4]byte(e.Octets[:4]), e.Source
-	s.contests.removeIf(func(x contest) bool { return x.deleted && x.address == address && x.source == source })
+	s.contests.removeIf(func(x contest) bool { return x.deleted != 0 && x.address == address && x.source == source })
+}
+
+// settleDeletedApart forgets the displaced clients of an address if all their leases were deleted while the pair had no contact. No server has
+// passed a release on then, so each client has left.
+func (s *Set) settleDeletedApart() {
+	mayBeInUse := func(x *contest) bool {
+		mayHaveMet := func(a Agent) bool {
+			return a.Partner != proof.Apart || a.contactLost+OnTheWay > x.deleted || a.Complete < x.deleted+OnTheWay
+		}
+		return x.isDisplaced() && (x.deleted == 0 || slices.ContainsFunc(s.At(x.source).Proof.agents, mayHaveMet))
+	}
+	left := map[[4]byte]bool{}
+	for _, x := range s.contests.list {
+		if x.deleted != 0 && s.contests.ofAddress(netip.AddrFrom4(x.address), mayBeInUse) == 0 {
+			left[x.address] = true
+		}
+	}
+	s.contests.removeIf(func(x contest) bool { return x.deleted != 0 && left[x.address] })
 }
 
 // SettleMovedOn forgets that the client duid was displaced from an address, if it has since got the lease e of another one on the same link.
