@@ -1,6 +1,7 @@
 package rules_test
 
 import (
+	"bytes"
 	"net/netip"
 	"testing"
 
@@ -229,4 +230,29 @@ func TestAbsentAgentDoesNotProlongAShortenedLease(t *testing.T) {
 	s.State("x", storetest.Run(b.Agent, 9), storetest.PairPool())
 	s.LookAfter(5000, a.Agent, b.Agent)
 	s.WantLeases(t, "the shorter lease has run out at both servers", 0)
+}
+
+// A dhcpd has booted with a dead battery, and lists its copy without an age. Its partner's agent then sends what it has held back.
+func TestLeaseWithoutAgeGivesWayAfterItHasGotOption82(t *testing.T) {
+	s, a, b := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	grant := func(client byte, port string, ago binding.Time) binding.Change {
+		l := binding.Lease4{Address: netip.MustParseAddr(storetest.PairAddress), HardwareType: 1, HardwareAddress: []byte{client}, RelayAgentInfo: []byte(port)}
+		return storetest.Grant4(l, s.Now-ago)
+	}
+	s.Now += 200_000
+	own, listed, next := grant(1, "\x01\x01a", 131_000), grant(1, "", 130_000), grant(2, "\x01\x01b", 60_000)
+	listed.Binding.LastTransaction = s.Now
+	b.Memory += 10
+	s.Unsettled("x", b, storetest.PairPool(), listed)
+	s.Now += 100
+	s.Send("x", a.Epoch, own)
+	s.Unsettled("x", a, storetest.PairPool(), own)
+	s.Send("x", a.Epoch, next)
+	v := s.View()
+	defer v.Release()
+	var c binding.Client
+	if !v.Select(binding.Query{By: binding.ByAddress, Key: next.Binding.Key()}).Next(&c) || !bytes.Equal(c.DUID, next.Binding.DUID) {
+		t.Errorf("the address has the client %x, want the next one", c.DUID)
+	}
 }

@@ -185,7 +185,7 @@ func (o versionOrder) lagsByStamp(slack binding.Time) bool {
 //	is newer by stamp and age         if one clock that is a little ahead has dated both
 //	is later, with a true stamp       if its server had the stored version, which a clock has dated ahead
 //	is any other later lease          if the stored lease has run out, or isAbandoned
-//	has a newer stamp, which is true  if a server has deleted the stored lease, or it was listed without an age: it only looks new
+//	has a newer stamp, which is true  if a server has deleted the stored lease, or followsLeaseWithoutAge
 //	is earlier, with a newer stamp    if a server has deleted the stored lease: cluster time may have missed an outage of all nodes
 //	the same, and is news             if the stored stamp is true, and trustsStamp
 //	is earlier, at another server     as if it were listed: its agent may have held it back
@@ -207,7 +207,7 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return true
 	case r.Level.KeepsNewer && isLater && (old.Expiry() <= r.Clock || r.isAbandoned(old, holder)) && !r.lacksAge(by, e):
 		return true
-	case r.Level.KeepsNewer && order.byStamp > 0 && hasTrueStamp(e) && (old.Replaced || wasListedWithoutAge(by, old)):
+	case r.Level.KeepsNewer && ((order.byStamp > 0 && hasTrueStamp(e) && old.Replaced) || followsLeaseWithoutAge(by, old, e)):
 		return true
 	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && old.Replaced:
 		return true

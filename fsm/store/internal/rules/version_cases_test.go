@@ -316,6 +316,18 @@ func TestFirstClientReturnsBeforeTheClocksAreCorrected(t *testing.T) {
 	}
 }
 
+// Cluster time is 40 s ahead after an outage of all nodes. One server has booted with a dead battery, and lists a lease without an age.
+// Its partner's agent then sends the next client's lease, which it has held back.
+func TestHeldLeaseFollowsOneWithoutAgeWhileClusterTimeIsAhead(t *testing.T) {
+	s, first, next := newPairOfServers(), version{1, 1, 0}, version{2, 1, 70}
+	s.Now += 130_000
+	s.play(1, reloaded, first, -86400, 10)
+	s.play(0, seen, next, -40, 0)
+	if _, isStored := s.stored(next); !isStored {
+		t.Error("the next client has no lease")
+	}
+}
+
 // Agents catch up after all leases have run out. If the time of the lease went back, routers would ignore its end.
 func TestLateAgentDoesNotDateAnInheritedLeaseBack(t *testing.T) {
 	s, first, next, renewed := newPairOfServers(), version{1, 1, 0}, version{2, 1, 30}, version{2, 1, 60}

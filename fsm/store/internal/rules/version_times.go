@@ -20,6 +20,13 @@ func wasListedWithoutAge(by *source.Reporter, old *record.Entry) bool {
 	return mayBeListed && old.LastTransaction == record.ChangeTime(old.Change)
 }
 
+// followsLeaseWithoutAge reports whether the stored lease only looks new, because it was listed without an age, and the report e has a newer stamp.
+// That stamp must be true. A change may also lag behind, as all do while cluster time is ahead.
+func followsLeaseWithoutAge(by *source.Reporter, old, e *record.Entry) bool {
+	isNotAhead := hasTrueStamp(e) || (isReadBehind(e) && !by.IsStillListing())
+	return compareVersions(e, old).byStamp > 0 && isNotAhead && wasListedWithoutAge(by, old)
+}
+
 // hasTrueStamp reports whether the stamp and the age of a lease give the same time by the cluster's clock.
 func hasTrueStamp(e *record.Entry) bool {
 	return isNear(binding.Time(e.Stamp)*1000, e.LastTransaction, record.AgeSlack)
@@ -95,7 +102,7 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 	isOlder, isEarlier := order.byAge < 0, order.isEarlier()
 	switch {
 	case old.Source != e.Source || !by.IsOfPair():
-	case r.Level.KeepsNewer && e.IPv4() && order.byStamp > 0 && hasTrueStamp(e) && isReadBehind(old) && wasListedWithoutAge(by, old):
+	case r.Level.KeepsNewer && e.IPv4() && isReadBehind(old) && followsLeaseWithoutAge(by, old, e):
 		// Only e has a real time. The time of an IPv6 lease must not go back, because a router would ignore the change.
 		extendToExpiry(e, old)
 	case !sameGrant(old, e): // as with dhcpd's copy of its partner's lease, which is a second longer
