@@ -153,12 +153,17 @@ func (w *world) calm() {
 	w.changeCustomers("join", 1) // a long outage of the servers may have left none
 	pause(w.ctx, 2*failover)     // so that the judges demand all that the servers have, before it is renewed
 	for limit := time.Now().Add(w.settings.lifetime + doubt + routesPoll); !w.hasFailed(); pause(w.ctx, 7*time.Second) {
-		wrong := ""
+		wrong, lacksCustomers := "", false
 		w.with(func() {
 			if slices.ContainsFunc(w.nodes[:], func(n *node) bool { return n.isNew }) {
 				wrong = "a new node has no vote"
 			}
+			lacksCustomers = slices.ContainsFunc(w.pairs[:], func(p *pair) bool { return len(p.customers()) == 0 })
 		})
+		if lacksCustomers { // a pair of dhcpd gives no lease while it recovers
+			w.changeCustomers("join", 1)
+			pause(w.ctx, 2*failover)
+		}
 		for _, n := range w.nodes {
 			if s := w.survey(n); !s.isPerfect() {
 				wrong = fmt.Sprintf("%s: %v", n.name, s)
