@@ -256,3 +256,31 @@ func TestLeaseWithoutAgeGivesWayAfterItHasGotOption82(t *testing.T) {
 		t.Errorf("the address has the client %x, want the next one", c.DUID)
 	}
 }
+
+// A client moves while server a is down. Server b drops that lease because its clock jumps, and then fetches the old one from a.
+func TestCopyFromTheReturningPartnerBringsNoFormerPort(t *testing.T) {
+	s, a, b := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	grant := func(port string) binding.Change {
+		l := binding.Lease4{Address: netip.MustParseAddr(storetest.PairAddress), HardwareType: 1, HardwareAddress: []byte{1}, RelayAgentInfo: []byte(port)}
+		return storetest.Grant4(l, s.Now)
+	}
+	first := grant("\x01\x01a")
+	s.Send("x", a.Epoch, first)
+	s.Send("x", b.Epoch, first)
+	s.LookAfter(90_000, "b")
+	moved := grant("\x01\x01b")
+	s.Send("x", b.Epoch, moved)
+	s.LookAfter(90_000, "b")
+	s.State("x", a, storetest.PairPool(), first)
+	s.Send("x", b.Epoch, first)
+	s.State("x", b, storetest.PairPool(), first)
+	v := s.View()
+	defer v.Release()
+	var c binding.Client
+	if !v.Select(binding.Query{By: binding.ByAddress, Key: moved.Binding.Key()}).Next(&c) || !bytes.Equal(c.Entries[0].Options, moved.Binding.Options) {
+		t.Errorf("the lease is %+v, want it at the port b", c.Entries)
+	}
+	s.Send("x", a.Epoch, s.EndOf(moved, binding.Released))
+	s.WantLeases(t, "the client has released", 0)
+}

@@ -134,11 +134,11 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 }
 
 // mayComeFromRestore reports whether a restored partner may have written the older lease e over the stored one, as dhcpd does. Its copies have
-// no option 82.
+// no option 82. Kea's copies have the former port, and are the version that the partner has reported.
 func mayComeFromRestore(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
 	mayBeCopy := by.HasReloadedPartner()
 	if sameClient { // the copy may come before the partner's resync
-		mayBeCopy = e.IPv4() && e.HasOlderOption82()
+		mayBeCopy = e.IPv4() && (e.HasOlderOption82() || (!isAtSamePort(old, e) && !isUnclaimed(old, e)))
 	}
 	wasDatedAhead := compareVersions(e, old).lagsByStamp(largestPairSkew) // then each lease looks older than the stored one
 	followsDeletion := old.Replaced && !by.IsStillListing()
