@@ -247,7 +247,6 @@ func TestLeaseWithoutAgeGivesWayAfterItHasGotOption82(t *testing.T) {
 	s.Unsettled("x", b, storetest.PairPool(), listed)
 	s.Now += 100
 	s.Send("x", a.Epoch, own)
-	s.Unsettled("x", a, storetest.PairPool(), own)
 	s.Send("x", a.Epoch, next)
 	v := s.View()
 	defer v.Release()

@@ -16,7 +16,11 @@ func (r *Rules) lacksAge(by *source.Reporter, e *record.Entry) bool {
 
 // wasListedWithoutAge is lacksAge for a stored lease. Its transaction then has exactly the time at which it was stored.
 func wasListedWithoutAge(by *source.Reporter, old *record.Entry) bool {
-	mayBeListed := old.LastTransaction <= by.LastResync || by.IsOpen(old.Generation)
+	listedUntil := by.LastResync
+	if old.IPv4() && old.HasOlderOption82() { // see supplyOption82
+		listedUntil += record.AgeSlack
+	}
+	mayBeListed := old.LastTransaction <= listedUntil || by.IsOpen(old.Generation)
 	return mayBeListed && old.LastTransaction == record.ChangeTime(old.Change)
 }
 
