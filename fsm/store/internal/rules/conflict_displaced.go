@@ -83,10 +83,10 @@ func (r *Rules) isUnheardOf(by *source.Reporter, duid []byte, e *record.Entry) b
 }
 
 // winsInSplit reports whether the lease e replaces one that the partner has granted or kept meanwhile. A list skips releases, so it shows that
-// only if the partner's agent has reported the time of e.
+// only if the partner's agent has reported the time of e, or has seen its server grant the stored lease alone.
 func (r *Rules) winsInSplit(by *source.Reporter, old, e *record.Entry) bool {
 	holder := r.findSoleHolder(old, e)
-	return holder != nil && (!by.IsStillListing() || holder.Complete > e.LastTransaction)
+	return holder != nil && (!by.IsStillListing() || holder.Complete > e.LastTransaction || r.sources.GrantedAlone(holder, old))
 }
 
 // findSoleHolder returns the partner's agent if only its server has the stored lease, while the running lease e is reported. If that agent is

@@ -227,6 +227,30 @@ func TestTwoDeletionsInASplitFreeTheAddress(t *testing.T) {
 	}
 }
 
+// The agents are cut off while the pair heals, one release deletes both leases, and the pair splits again.
+func TestLateDeletionsFromBeforeASplitDenyNoClient(t *testing.T) {
+	s, a, b := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	epochs := []uint64{a.Epoch, b.Epoch}
+	var leases [2]binding.Change
+	for server := range epochs {
+		s.LookAlone(10, proof.Apart, "a", "b")
+		leases[server] = storetest.Host4(storetest.PairAddress, byte(1+server), s.Now)
+		s.Send("x", epochs[server], leases[server])
+	}
+	s.LookAlone(10, proof.Apart, "a", "b")
+	s.Now += 120_000
+	for server := range epochs {
+		s.Send("x", epochs[server], s.EndOf(leases[server], binding.Deleted))
+	}
+	for _, agent := range []string{"a", "b"} {
+		look := proof.Record{Source: 1, Agent: agent, Complete: s.Now, Partner: proof.Apart, Contact: s.Now - 60_000}
+		s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{look})
+	}
+	s.LookAlone(10, proof.Apart, "a", "b")
+	s.WantFree(t, "one client has released", false, proof.Apart, "a", "b")
+}
+
 // Kea 3 writes the released lease of client 2 over its partner's lease of client 1, and then reclaims it. While the pair is split, it cannot.
 func TestLosersReleaseDoesNotDenyTheWinner(t *testing.T) {
 	for _, c := range []struct {
@@ -439,13 +463,16 @@ func TestListedLeaseOfASplitDisplacesOnlyAClientThatMayUseIt(t *testing.T) {
 	for happened, want := range map[string]string{
 		"a lists a grant": displaced, "a lists a renewal": displaced, "a lists a grant after the winner has left": displaced, "b lists the winner": displaced,
 		"b has lost its copy": displaced, "a lists what b has deleted": "[]", "a is late with what b has deleted": "[]", "b lists the winner while a is unheard": "[]",
-		"a lists a lease of two days ago": "[]",
+		"a lists a lease of two days ago": "[]", "b lists the winner after a grant in the split, while a is unheard": displaced,
 	} {
 		t.Run(happened, func(t *testing.T) {
 			s, a, b := storetest.NewPair(storetest.PairPool())
 			s.SetLevel(level.Max)
 			s.Now += 3 * record.KeepEarlyEndFor
 			s.LookAfter(10_000, "a", "b")
+			if strings.Contains(happened, "a grant in the split") {
+				s.LookAlone(10, proof.Apart, "a", "b")
+			}
 			first := storetest.Host4(storetest.PairAddress, 1, s.Now)
 			if strings.Contains(happened, "b has") || happened == "a lists a renewal" {
 				s.Send("x", a.Epoch, first)
@@ -470,7 +497,7 @@ func TestListedLeaseOfASplitDisplacesOnlyAClientThatMayUseIt(t *testing.T) {
 			}
 			s.LookAlone(10, proof.Apart, "b")
 			winner := storetest.Host4(storetest.PairAddress, 2, s.Now)
-			if happened != "b lists the winner while a is unheard" {
+			if !strings.HasSuffix(happened, "a is unheard") {
 				s.LookAlone(1, proof.Apart, "a")
 			}
 			if strings.HasPrefix(happened, "b lists") {

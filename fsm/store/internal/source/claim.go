@@ -127,7 +127,7 @@ func (s *Set) PresumePartner(e *record.Entry, deleter *Agent, dated binding.Time
 			continue
 		}
 		away := a.Complete < s.Clock-MarkAfter
-		if away && s.grantedAlone(deleter, e) && !awaitsWord {
+		if away && s.GrantedAlone(deleter, e) && !awaitsWord {
 			continue
 		}
 		// If the partner has deleted the lease before, that was a release, unless it has synchronized while its agent was away.
@@ -139,8 +139,8 @@ func (s *Set) PresumePartner(e *record.Entry, deleter *Agent, dated binding.Time
 	return x, looksSoon
 }
 
-// grantedAlone reports whether the agent's server, as of its last look, had lost its partner before the transaction e. The partner then lacks it.
-func (s *Set) grantedAlone(a *Agent, e *record.Entry) bool {
+// GrantedAlone reports whether the agent's server, as of its last look, had lost its partner before the transaction e. The partner then lacks it.
+func (s *Set) GrantedAlone(a *Agent, e *record.Entry) bool {
 	isCutOff := a.Partner == proof.Apart || a.Partner == proof.Down
 	return s.Level.SignsPerServer && a.hadUpdates && isCutOff && e.LastTransaction > a.contactLost
 }
@@ -164,7 +164,7 @@ func (s *Set) awaitsWordOnContact(src *Source, a *Agent) bool {
 // HasMissed reports whether the absent server that is presumed to have the lease e has never got it, as its partner's newest look shows.
 func (s *Set) HasMissed(presumed *Agent, e *record.Entry) bool {
 	src := s.At(e.Source)
-	showsIt := func(a Agent) bool { return a.Complete.Add(VouchFor) >= s.Clock && s.grantedAlone(&a, e) }
+	showsIt := func(a Agent) bool { return a.Complete.Add(VouchFor) >= s.Clock && s.GrantedAlone(&a, e) }
 	isAbsent := presumed.Complete.Add(VouchFor) < s.Clock
 	return s.Level.KeepsNewer && isAbsent && len(src.Proof.agents) == 2 && slices.ContainsFunc(src.Proof.agents, showsIt)
 }

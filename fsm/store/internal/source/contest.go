@@ -130,12 +130,12 @@ func (s *Set) SettleDeleted(e *record.Entry) {
 	s.contests.removeIf(func(x contest) bool { return x.deleted != 0 && x.address == address && x.source == source })
 }
 
-// settleDeletedApart forgets the displaced clients of an address if all their leases were deleted while the pair had no contact. No server has
-// passed a release on then, so each client has left.
+// settleDeletedApart forgets the displaced clients of an address if all their leases were deleted, and the pair has had no contact since it gave
+// the address twice. No server has passed a release on then, so each client has left.
 func (s *Set) settleDeletedApart() {
 	mayBeInUse := func(x *contest) bool {
 		mayHaveMet := func(a Agent) bool {
-			return a.Partner != proof.Apart || a.contactLost+OnTheWay > x.deleted || a.Complete < x.deleted+OnTheWay
+			return a.Partner != proof.Apart || a.contactLost > x.noted || a.Complete < x.deleted+OnTheWay
 		}
 		return x.isDisplaced() && (x.deleted == 0 || slices.ContainsFunc(s.At(x.source).Proof.agents, mayHaveMet))
 	}
