@@ -333,5 +333,8 @@ func (e *Entry) SetEnder(id uint32) { e.Preferred = id }
 // HasChain reports whether the lease came through a relay.
 func (p Packed) HasChain() bool { return p[2] != 0 }
 
+// Ender returns Entry.Ender.
+func (p Packed) Ender() uint32 { return p.Preferred() }
+
 // MarkReplaced sets Entry.Replaced in place.
 func (p Packed) MarkReplaced() { p[0] |= packedReplaced }

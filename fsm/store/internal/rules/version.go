@@ -21,6 +21,7 @@ import (
 //
 //	the report                                       the stored lease            wins
 //	is newer by stamp and age, or repeats it         any                         the report
+//	has lost in a split, and comes from the partner  has no other holder         the report: both servers have it now
 //	any                                              has ended                   see followsEnd
 //	still runs, and is no earlier client's           has no holder, has run out  the report
 //	is an earlier client's, and has run out          is of other data, and runs  the stored lease
@@ -50,6 +51,8 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	hasAge := (!r.lacksAge(by, e) || hasTrueStamp(e)) && !isRewrite
 	switch {
 	case order.isNewer() && hasPastStamp && hasAge, sameClient && isSameVersion(old, e), by.Overrides(old):
+		return true
+	case !sameClient && r.isFetchedLoser(duid, old, e):
 		return true
 	case old.Ended():
 		return followsEnd(by, old, e, sameClient) && (sameClient || !r.precedesDeletedLease(by, duid, old, e))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // TestWhoseLeaseIsTrue is the table of cases for versionWins: what has happened, what the cluster sees of it, and which lease the customer holds.
@@ -325,6 +326,26 @@ func TestHeldLeaseFollowsOneWithoutAgeWhileClusterTimeIsAhead(t *testing.T) {
 	s.play(0, seen, next, -40, 0)
 	if _, isStored := s.stored(next); !isStored {
 		t.Error("the next client has no lease")
+	}
+}
+
+// In a split, each server gives the prefix to a client. The second releases it unwatched, and its server then fetches the first lease. If that
+// is from before the split, the server may have been restored instead.
+func TestLoserOfASplitReturnsWhenBothServersHaveIt(t *testing.T) {
+	for _, isFromSplit := range []bool{true, false} {
+		s, first, next := newPairOfServers(), version{1, 1, 10}, version{2, 1, 20}
+		s.play(0, reloaded, version{}, 0, 9) // the smallest numbers give one id to both servers
+		state := map[bool]proof.Partner{true: proof.Apart, false: proof.Updated}[isFromSplit]
+		s.LookAlone(10, state, "a", "b")
+		s.play(0, seen, first, 0, 0)
+		s.LookAlone(10, proof.Apart, "a", "b")
+		s.play(1, seen, next, 0, 0)
+		s.LookAlone(10, proof.Apart, "a")
+		s.LookAfter(5_000, "a")
+		s.play(1, reloaded, first, 0, 10)
+		if _, isStored := s.stored(first); isStored != isFromSplit {
+			t.Errorf("granted in the split: %v; the first client has the lease: %v", isFromSplit, isStored)
+		}
 	}
 }
 

@@ -76,6 +76,22 @@ func (r *Rules) precedesDeletedLease(by *source.Reporter, duid []byte, end, e *r
 	return hasEnded && stamp == e.Stamp
 }
 
+// isFetchedLoser reports whether the partner has granted the running lease e in a split, where it lost against the stored entry of the reporter.
+// No backup of the reporter's server has that lease. So it has fetched it, after its own had ended.
+func (r *Rules) isFetchedLoser(duid []byte, old, e *record.Entry) bool {
+	reporter := r.sources.RunningAgent(e.Source, e.Generation)
+	if reporter == nil || !r.sources.GrantedAlone(reporter, e) || e.Expiry() <= r.Clock {
+		return false
+	}
+	if other, _ := r.findHolders(old, e); other.Source != 0 {
+		return false
+	}
+	return r.hasStoredEnd(duid, e, func(end record.Packed) bool {
+		isOfPartner := end.Ender() != r.sources.At(old.Source).ServerOf(old.Generation)
+		return end.State() == binding.Reassigned && end.Stamp() == e.Stamp && isOfPartner
+	})
+}
+
 // followsOwnDeletion reports whether the running lease e comes from a server that has deleted the stored lease, which its partner is only
 // presumed to have. If e lost, the address would soon have no lease at all.
 func (r *Rules) followsOwnDeletion(old, e *record.Entry) bool {
