@@ -238,6 +238,9 @@ func (r *Rules) storeInferredEnd(by *source.Reporter, place uint64, duid []byte,
 	if r.Level.ResyncsPerSession && reason != binding.Moved { // later reports are never compared with the end of a move
 		end.SetEnder(r.sources.At(old.Source).ServerOf(old.Generation))
 	}
+	if r.Level.KeepsNewer && reason == binding.Reassigned && old.Replaced { // the owner has only inherited it
+		end.SetEnder(by.ServerOf(by.Generation))
+	}
 	r.storeEnd(by, place, duid, old, &end)
 }
 

@@ -52,7 +52,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	switch {
 	case order.isNewer() && hasPastStamp && hasAge, sameClient && isSameVersion(old, e), by.Overrides(old):
 		return true
-	case !sameClient && r.isFetchedLoser(duid, old, e):
+	case !sameClient && r.isFetchedLoser(by, duid, old, e):
 		return true
 	case old.Ended():
 		return followsEnd(by, old, e, sameClient) && (sameClient || !r.precedesDeletedLease(by, duid, old, e))

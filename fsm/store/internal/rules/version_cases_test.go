@@ -349,6 +349,25 @@ func TestLoserOfASplitReturnsWhenBothServersHaveIt(t *testing.T) {
 	}
 }
 
+// In a split, a client renews and releases at one server, which gives the prefix to the next. Then a power cut takes that server back.
+func TestOwnRenewalFromASplitDoesNotReturn(t *testing.T) {
+	s, first, renewed, next := newPairOfServers(), version{1, 1, 0}, version{1, 1, 10}, version{2, 1, 20}
+	s.play(0, reloaded, first, 0, 9)
+	s.play(1, reloaded, first, 0, 8)
+	s.LookAlone(10, proof.Apart, "a", "b")
+	s.play(1, seen, renewed, 0, 0)
+	s.LookAlone(10, proof.Apart, "a", "b")
+	s.play(1, deleted, renewed, 0, 0)
+	s.play(1, seen, next, 0, 0)
+	s.LookAlone(10, proof.Apart, "a", "b")
+	for _, epoch := range []uint64{10, 11} {
+		s.play(1, reloaded, renewed, 0, epoch)
+	}
+	if _, isStored := s.stored(next); !isStored {
+		t.Error("the next client has no lease")
+	}
+}
+
 // Agents catch up after all leases have run out. If the time of the lease went back, routers would ignore its end.
 func TestLateAgentDoesNotDateAnInheritedLeaseBack(t *testing.T) {
 	s, first, next, renewed := newPairOfServers(), version{1, 1, 0}, version{2, 1, 30}, version{2, 1, 60}

@@ -78,7 +78,7 @@ func (r *Rules) precedesDeletedLease(by *source.Reporter, duid []byte, end, e *r
 
 // isFetchedLoser reports whether the partner has granted the running lease e in a split, where it lost against the stored entry of the reporter.
 // No backup of the reporter's server has that lease. So it has fetched it, after its own had ended.
-func (r *Rules) isFetchedLoser(duid []byte, old, e *record.Entry) bool {
+func (r *Rules) isFetchedLoser(by *source.Reporter, duid []byte, old, e *record.Entry) bool {
 	reporter := r.sources.RunningAgent(e.Source, e.Generation)
 	if reporter == nil || !r.sources.GrantedAlone(reporter, e) || e.Expiry() <= r.Clock {
 		return false
@@ -87,8 +87,7 @@ func (r *Rules) isFetchedLoser(duid []byte, old, e *record.Entry) bool {
 		return false
 	}
 	return r.hasStoredEnd(duid, e, func(end record.Packed) bool {
-		isOfPartner := end.Ender() != r.sources.At(old.Source).ServerOf(old.Generation)
-		return end.State() == binding.Reassigned && end.Stamp() == e.Stamp && isOfPartner
+		return end.State() == binding.Reassigned && end.Stamp() == e.Stamp && by.IsServerOfOtherAgent(end.Ender())
 	})
 }
 

@@ -192,6 +192,13 @@ func (by *Reporter) IsEndOfOtherAgent(end *record.Entry) bool {
 	})
 }
 
+// IsServerOfOtherAgent reports whether it is known that another agent of the source reads the server with this id: see ServerOf.
+func (by *Reporter) IsServerOfOtherAgent(server uint32) bool {
+	return by.Resync != nil && slices.ContainsFunc(by.resyncs, func(x resync) bool {
+		return x.server() == server && x.isOfOtherAgent(by.Resync.Agent)
+	})
+}
+
 // IsEndOfOwnAgent reports whether it is known that the reporter's agent has reported the end, in any of its sessions.
 func (by *Reporter) IsEndOfOwnAgent(end *record.Entry) bool {
 	return by.Resync != nil && slices.ContainsFunc(by.resyncs, func(x resync) bool {
