@@ -283,6 +283,9 @@ func (s *Set) NoteKept(src *Source, e record.Packed) {
 	if x.until == 0 || !src.Lacks(e.Generation()) || e.Expiry() <= s.Clock {
 		return
 	}
+	if s.Level.FirmDoubt && src.Trust.LostUntil > s.Clock && x.began == record.Never && src.isOnlyOfPartner(e) { // that loss has its doubt
+		return
+	}
 	// A clock that was behind has made the lease look younger, and has been corrected. Without an agent, that could have cost unread leases too.
 	hasRunOutByStamp := int64(int32(uint32(s.Clock/1000)-e.Stamp())) >= int64(e.Valid())
 	if x.justLooked && hasRunOutByStamp && src.LostByClock(e.Generation(), e.Stamp(), e.Valid()) {
@@ -291,6 +294,17 @@ func (s *Set) NoteKept(src *Source, e record.Packed) {
 	if began := src.resyncOf(e.Generation()).began; x.after < began && began <= x.began && (!x.kept.any || int32(e.Stamp()-x.kept.stamp) >= 0) {
 		src.Trust.LostUntil, *x = max(src.Trust.LostUntil, x.until), suspicion{}
 	}
+}
+
+// isOnlyOfPartner reports whether the agent of the newest finished resync has never reported the lease e.
+func (src *Source) isOnlyOfPartner(e record.Packed) bool {
+	var newest resync
+	for _, x := range src.resyncs {
+		if !x.Open && x.began >= newest.began {
+			newest = x
+		}
+	}
+	return !e.HasOtherClaims() && src.resyncOf(e.Generation()).isOfOtherAgent(newest.Agent)
 }
 
 // wasWiped reports whether a lease database seems to have been emptied: the resync st lacks nearly all leases that were sent with the same Memory.

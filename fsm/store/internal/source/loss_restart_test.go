@@ -46,3 +46,26 @@ func TestNewLeaseOfAnAbortedResyncHidesNoLoss(t *testing.T) {
 		}
 	}
 }
+
+// Server b serves alone, and loses its newest lease. When a returns, it lacks only a lease that has run out. That is no second loss.
+func TestReturningPartnerDoesNotProlongTheDoubt(t *testing.T) {
+	s, a, b := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	kept, short := storetest.Host4("192.0.2.1", 1, s.Now), storetest.Host4("192.0.2.2", 2, s.Now)
+	own := storetest.Host4("192.0.2.4", 4, s.Now)
+	short.Binding.Valid = 100
+	s.State("x", a, storetest.PairPool(), kept, own, short)
+	s.State("x", b, storetest.PairPool(), kept)
+	s.LookAfter(10_000, "a", "b")
+	s.LookAlone(10, proof.Apart, "b")
+	s.Send("x", b.Epoch, storetest.Host4("192.0.2.3", 3, s.Now))
+	s.LookAlone(10, proof.Apart, "b")
+	s.Now += 10_000
+	s.State("x", storetest.Run("b", 10), storetest.PairPool(), kept)
+	s.LookAlone(100, proof.Apart, "b")
+	s.State("x", storetest.Run("a", 11), storetest.PairPool(), kept, own)
+	s.LookAfter(850_000, "a", "b")
+	s.WantFree(t, "less than a lifetime after the loss", false, proof.Updated, "a", "b")
+	s.LookAfter(60_000, "a", "b")
+	s.WantFree(t, "a lifetime after the loss", true, proof.Updated, "a", "b")
+}
