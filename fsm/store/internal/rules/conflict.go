@@ -36,9 +36,13 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 	case sameLease:
 		r.moveReportedLease(by, place, e, stored)
 	default:
+		wasLoser := r.isFetchedLoser(by, duid, old, e)
 		r.noteDisplaced(by, stored, duid, e)
 		r.endReassigned(by, stored)
 		r.noteOverruled(by, stored, duid, e)
+		if wasLoser {
+			r.noteFormerWinner(stored, duid, e)
+		}
 		r.sources.KeepClaimsAsContests(stored.DUID, old, e)
 		r.beginLease(by, place, duid, e, stored)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
 	"github.com/leasehold/leasehold/internal/leaseevent"
 )
 
@@ -249,6 +250,14 @@ func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte,
 	x.duid, y.duid = bytes.Clone(x.duid), bytes.Clone(y.duid)
 	x.clientID, y.clientID = bytes.Clone(x.clientID), bytes.Clone(y.clientID)
 	r.Disputes.add(disputeKey{lost.Address(), lost.Source, x.agent}, dispute{lost: x, won: y, gen: lost.Generation, kind: kind, first: r.Clock, last: r.Clock, isSplit: isSplit})
+}
+
+// noteFormerWinner lists the stored lease as a loser of a split, because the other client's lease e has replaced it. Its server may have lost it.
+func (r *Rules) noteFormerWinner(stored *table.Stored, duid []byte, e *record.Entry) {
+	lost, won := sideOf(bytes.Clone(stored.DUID), &stored.Entry), sideOf(bytes.Clone(duid), e)
+	lost.agent = r.sources.AgentOf(e)
+	row := dispute{lost: lost, won: won, gen: e.Generation, kind: binding.ClientKind, first: r.Clock, last: r.Clock, isSplit: true}
+	r.Disputes.add(disputeKey{e.Address(), e.Source, lost.agent}, row)
 }
 
 // Totals returns the number of conflicts since the node started, by kind. Any goroutine may call it.

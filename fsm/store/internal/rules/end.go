@@ -239,7 +239,7 @@ func (r *Rules) storeInferredEnd(by *source.Reporter, place uint64, duid []byte,
 		end.SetEnder(r.sources.At(old.Source).ServerOf(old.Generation))
 	}
 	if r.Level.KeepsNewer && reason == binding.Reassigned && old.Replaced { // the owner has only inherited it
-		end.SetEnder(by.ServerOf(by.Generation))
+		end.SetEnder(source.UnknownServer)
 	}
 	r.storeEnd(by, place, duid, old, &end)
 }

@@ -329,22 +329,37 @@ func TestHeldLeaseFollowsOneWithoutAgeWhileClusterTimeIsAhead(t *testing.T) {
 	}
 }
 
-// In a split, each server gives the prefix to a client. The second releases it unwatched, and its server then fetches the first lease. If that
-// is from before the split, the server may have been restored instead.
+// In a split, each server gives the prefix to a client. The second server then lists the first lease. It has fetched that after an unwatched
+// release, unless it may have lost data.
 func TestLoserOfASplitReturnsWhenBothServersHaveIt(t *testing.T) {
-	for _, isFromSplit := range []bool{true, false} {
+	for happened, want := range map[string]bool{
+		"a release": true, "a release, and the first server has other data": true, "a grant before the split": false, "a loss": false,
+	} {
 		s, first, next := newPairOfServers(), version{1, 1, 10}, version{2, 1, 20}
 		s.play(0, reloaded, version{}, 0, 9) // the smallest numbers give one id to both servers
-		state := map[bool]proof.Partner{true: proof.Apart, false: proof.Updated}[isFromSplit]
+		state := proof.Apart
+		if happened == "a grant before the split" {
+			state = proof.Updated
+		}
 		s.LookAlone(10, state, "a", "b")
 		s.play(0, seen, first, 0, 0)
 		s.LookAlone(10, proof.Apart, "a", "b")
 		s.play(1, seen, next, 0, 0)
 		s.LookAlone(10, proof.Apart, "a")
+		switch happened {
+		case "a release, and the first server has other data":
+			s.play(0, reloaded, first, 0, 10)
+			s.play(0, reloaded, first, 0, 11)
+		case "a loss":
+			s.play(1, reloaded, version{}, 0, 12)
+		}
 		s.LookAfter(5_000, "a")
-		s.play(1, reloaded, first, 0, 10)
-		if _, isStored := s.stored(first); isStored != isFromSplit {
-			t.Errorf("granted in the split: %v; the first client has the lease: %v", isFromSplit, isStored)
+		s.play(1, reloaded, first, 0, 13)
+		if _, isStored := s.stored(first); isStored != want {
+			t.Errorf("after %s, the first client has the lease: %v", happened, isStored)
+		}
+		if rows := s.Conflicts().Rows; !slices.ContainsFunc(rows, func(c binding.Conflict) bool { return c.Kind == binding.ClientKind }) {
+			t.Errorf("after %s, operators see no conflict of two clients: %+v", happened, rows)
 		}
 	}
 }

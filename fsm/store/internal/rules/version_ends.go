@@ -77,17 +77,19 @@ func (r *Rules) precedesDeletedLease(by *source.Reporter, duid []byte, end, e *r
 }
 
 // isFetchedLoser reports whether the partner has granted the running lease e in a split, where it lost against the stored entry of the reporter.
-// No backup of the reporter's server has that lease. So it has fetched it, after its own had ended.
+// No backup of the reporter's server has that lease. So it has fetched it, after its own had ended. If its own has gone missing before, that
+// client may still use the address.
 func (r *Rules) isFetchedLoser(by *source.Reporter, duid []byte, old, e *record.Entry) bool {
 	reporter := r.sources.RunningAgent(e.Source, e.Generation)
-	if reporter == nil || !r.sources.GrantedAlone(reporter, e) || e.Expiry() <= r.Clock {
+	if !r.Level.KeepsNewer || reporter == nil || !r.sources.GrantedAlone(reporter, e) || e.Expiry() <= r.Clock {
 		return false
 	}
-	if other, _ := r.findHolders(old, e); other.Source != 0 {
+	if other, _ := r.findHolders(old, e); other.Source != 0 || (!old.Ended() && by.Lacks(old.Generation)) {
 		return false
 	}
 	return r.hasStoredEnd(duid, e, func(end record.Packed) bool {
-		return end.State() == binding.Reassigned && end.Stamp() == e.Stamp && by.IsServerOfOtherAgent(end.Ender())
+		isOfPartner := end.Ender() != source.UnknownServer && end.Ender() != by.ServerOf(old.Generation)
+		return end.State() == binding.Reassigned && end.Stamp() == e.Stamp && isOfPartner
 	})
 }
 

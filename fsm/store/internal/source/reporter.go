@@ -192,13 +192,6 @@ func (by *Reporter) IsEndOfOtherAgent(end *record.Entry) bool {
 	})
 }
 
-// IsServerOfOtherAgent reports whether it is known that another agent of the source reads the server with this id: see ServerOf.
-func (by *Reporter) IsServerOfOtherAgent(server uint32) bool {
-	return by.Resync != nil && slices.ContainsFunc(by.resyncs, func(x resync) bool {
-		return x.server() == server && x.isOfOtherAgent(by.Resync.Agent)
-	})
-}
-
 // IsEndOfOwnAgent reports whether it is known that the reporter's agent has reported the end, in any of its sessions.
 func (by *Reporter) IsEndOfOwnAgent(end *record.Entry) bool {
 	return by.Resync != nil && slices.ContainsFunc(by.resyncs, func(x resync) bool {
@@ -237,7 +230,7 @@ func (src *Source) AwaitsPartnerOf(own *Agent, t binding.Time) bool {
 
 // Special values of record.Entry.Ender, for a lease that cannot be attributed to one server. The ids of real servers begin at firstServer.
 const (
-	unknownServer uint32 = iota
+	UnknownServer uint32 = iota
 	anyServer            // the lease was in a complete list of the whole source
 	firstServer
 )
@@ -253,7 +246,7 @@ func (x *resync) server() uint32 {
 func (src *Source) ServerOf(gen uint8) uint32 {
 	switch of := src.resyncOf(gen); {
 	case of == nil || of.lost || of.Agent == severalAgents:
-		return unknownServer
+		return UnknownServer
 	case of.All:
 		return anyServer
 	default:

@@ -145,6 +145,8 @@ func printConflict(w io.Writer, c *adminv1.Conflict) error {
 		why = "both have the same time, and the end of a lease wins"
 	case c.GetWhy() == "tie":
 		why = "both have the same time, and the higher source name wins"
+	case c.GetLost().GetLastTransactionMs() > c.GetWon().GetLastTransactionMs():
+		why = "its transaction looks newer, but the other was reported after it"
 	}
 	what := c.GetAddress()
 	if what == "" {
