@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
@@ -380,6 +381,25 @@ func TestOwnRenewalFromASplitDoesNotReturn(t *testing.T) {
 	}
 	if _, isStored := s.stored(next); !isStored {
 		t.Error("the next client has no lease")
+	}
+}
+
+// A client renews at a server whose clock is ten minutes behind. The pair then writes an earlier and shorter lease over that one. It lies in the
+// future of that clock, so it has no age.
+func TestShorterLeaseWithoutAgeEndsNoLeaseEarly(t *testing.T) {
+	s := newPairOfServers()
+	s.Now += 20_000
+	s.play(0, seen, version{1, 1, -580}, -600, 0)
+	renewal, _ := s.stored(version{1, 1, -580})
+	s.Now += 15_000
+	for server := range 2 {
+		earlier := s.report(version{1, 1, 0}, -600)
+		earlier.Binding.Valid, earlier.Binding.Preferred = s.valid/2, s.valid/2
+		s.send(server, earlier)
+	}
+	e, _ := s.stored(version{1, 1, 0})
+	if got, want := record.ExpiryOf(e.Valid, e.LastTransaction), record.ExpiryOf(renewal.Valid, renewal.LastTransaction); got < want {
+		t.Errorf("the lease ends %v early", want.Sub(got))
 	}
 }
 

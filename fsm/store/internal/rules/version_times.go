@@ -116,7 +116,8 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 		if r.Level.KeepsNewer && isEarlier && e.Expiry() < old.Expiry() {
 			e.Valid = old.Valid
 		}
-		mayBeOlder := r.lacksAge(by, e) || (order.byStamp < 0 && order.byAge > record.ExpiryRounding)
+		isInFutureOfReader := e.LastTransaction >= r.Clock && !hasTrueStamp(e)
+		mayBeOlder := r.lacksAge(by, e) || isInFutureOfReader || (order.byStamp < 0 && order.byAge > record.ExpiryRounding)
 		if r.Level.KeepsNewer && mayBeOlder {
 			extendToExpiry(e, old)
 		}
