@@ -335,14 +335,18 @@ func TestHeldLeaseFollowsOneWithoutAgeWhileClusterTimeIsAhead(t *testing.T) {
 func TestLoserOfASplitReturnsWhenBothServersHaveIt(t *testing.T) {
 	for happened, want := range map[string]bool{
 		"a release": true, "a release, and the first server has other data": true, "a grant before the split": false, "a loss": false,
+		"a grant while the second server was down": true,
 	} {
 		s, first, next := newPairOfServers(), version{1, 1, 10}, version{2, 1, 20}
 		s.play(0, reloaded, version{}, 0, 9) // the smallest numbers give one id to both servers
-		state := proof.Apart
-		if happened == "a grant before the split" {
-			state = proof.Updated
+		switch happened {
+		case "a grant before the split":
+			s.LookAlone(10, proof.Updated, "a", "b")
+		case "a grant while the second server was down":
+			s.LookAlone(10, proof.Apart, "a")
+		default:
+			s.LookAlone(10, proof.Apart, "a", "b")
 		}
-		s.LookAlone(10, state, "a", "b")
 		s.play(0, seen, first, 0, 0)
 		s.LookAlone(10, proof.Apart, "a", "b")
 		s.play(1, seen, next, 0, 0)

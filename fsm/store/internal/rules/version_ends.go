@@ -76,12 +76,12 @@ func (r *Rules) precedesDeletedLease(by *source.Reporter, duid []byte, end, e *r
 	return hasEnded && stamp == e.Stamp
 }
 
-// isFetchedLoser reports whether the partner has granted the running lease e in a split, where it lost against the stored entry of the reporter.
+// isFetchedLoser reports whether the partner has granted the running lease e alone, and it has lost against the stored entry of the reporter.
 // No backup of the reporter's server has that lease. So it has fetched it, after its own had ended. If its own has gone missing before, that
 // client may still use the address.
 func (r *Rules) isFetchedLoser(by *source.Reporter, duid []byte, old, e *record.Entry) bool {
 	reporter := r.sources.RunningAgent(e.Source, e.Generation)
-	if !r.Level.KeepsNewer || reporter == nil || !r.sources.GrantedAlone(reporter, e) || e.Expiry() <= r.Clock {
+	if !r.Level.KeepsNewer || reporter == nil || !reporter.HasBeenApartSince(e.LastTransaction) || e.Expiry() <= r.Clock {
 		return false
 	}
 	if other, _ := r.findHolders(old, e); other.Source != 0 || (!old.Ended() && by.Lacks(old.Generation)) {

@@ -65,6 +65,11 @@ func (a *Agent) HasHadCopy(t binding.Time) bool {
 	return a.dataSince != 0 && a.dataSince <= t && t < a.copiedUntil
 }
 
+// HasBeenApartSince reports whether the agent's server, as of its last look, had got no lease from its partner since the time t.
+func (a *Agent) HasBeenApartSince(t binding.Time) bool {
+	return (a.Partner == proof.Apart || a.Partner == proof.Down) && a.copiedUntil != 0 && a.copiedUntil < t
+}
+
 // ReadsDataOf reports whether b is the same agent, or reads the same database. b may be nil.
 func (a *Agent) ReadsDataOf(b *Agent) bool {
 	return a == b || b != nil && a.Database != 0 && a.Database == b.Database

@@ -101,6 +101,9 @@ func (s *Set) noteCut(src *Source, r *proof.Record) {
 	for _, a := range c.agents {
 		if a.Agent != r.Agent && a.Partner == proof.Updated && c.awaited(&a) && a.Complete < s.Clock-MarkAfter {
 			c.edit(a.Agent).Partner = proof.Apart
+			if s.Level.KeepsNewer {
+				c.edit(a.Agent).copiedUntil = a.Contact
+			}
 		}
 	}
 }
