@@ -24,7 +24,7 @@ func (r *Rules) sweep(src *source.Source, limit int, c *Counts) int {
 			case binding.Expired:
 				replaced = append(replaced, rec.KeyOf(place, e))
 			default:
-				r.sources.NoteKept(src, e)
+				r.sources.NoteKept(src, rec, e)
 				r.emitMissing(src, rec, e)
 				src.CountKept(rec, e)
 			}

@@ -278,12 +278,12 @@ func (src *Source) hasJustLooked(st *resync) bool {
 }
 
 // NoteKept checks whether a lease that the sweep keeps is evidence of a loss (see suspicion). If so, the source is in doubt.
-func (s *Set) NoteKept(src *Source, e record.Packed) {
+func (s *Set) NoteKept(src *Source, rec record.Record, e record.Packed) {
 	x := &src.Proof.suspicion
 	if x.until == 0 || !src.Lacks(e.Generation()) || e.Expiry() <= s.Clock {
 		return
 	}
-	if s.Level.FirmDoubt && src.Trust.LostUntil > s.Clock && x.began == record.Never && src.isOnlyOfPartner(e) { // that loss has its doubt
+	if s.Level.FirmDoubt && src.Trust.LostUntil > s.Clock && x.began == record.Never && src.isEarlierLossOfPartner(rec, e) { // that loss has its doubt
 		return
 	}
 	// A clock that was behind has made the lease look younger, and has been corrected. Without an agent, that could have cost unread leases too.
@@ -296,15 +296,22 @@ func (s *Set) NoteKept(src *Source, e record.Packed) {
 	}
 }
 
-// isOnlyOfPartner reports whether the agent of the newest finished resync has never reported the lease e.
-func (src *Source) isOnlyOfPartner(e record.Packed) bool {
+// isEarlierLossOfPartner reports whether another agent's resync has found the lease e missing, and the newest finished resync adds nothing to
+// that: its agent has not reported the lease since its own last loss.
+func (src *Source) isEarlierLossOfPartner(rec record.Record, e record.Packed) bool {
 	var newest resync
 	for _, x := range src.resyncs {
 		if !x.Open && x.began >= newest.began {
 			newest = x
 		}
 	}
-	return !e.HasOtherClaims() && src.resyncOf(e.Generation()).isOfOtherAgent(newest.Agent)
+	claims := rec.OtherClaims(e)
+	for x := range claims.All {
+		if of := src.resyncOf(x.Generation); x.Source == src.Number && of != nil && of.began > src.Proof.suspicion.after {
+			return false
+		}
+	}
+	return src.resyncOf(e.Generation()).isOfOtherAgent(newest.Agent)
 }
 
 // wasWiped reports whether a lease database seems to have been emptied: the resync st lacks nearly all leases that were sent with the same Memory.

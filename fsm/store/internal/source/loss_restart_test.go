@@ -69,3 +69,26 @@ func TestReturningPartnerDoesNotProlongTheDoubt(t *testing.T) {
 	s.LookAfter(60_000, "a", "b")
 	s.WantFree(t, "a lifetime after the loss", true, proof.Updated, "a", "b")
 }
+
+// Both servers are restored while their agents look. Later b's agent returns from an outage, and lacks only a lease that has run out.
+func TestLaterResyncDoesNotCountThePartnersLossAgain(t *testing.T) {
+	s, a, b := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	own, lost := storetest.Host4("192.0.2.1", 1, s.Now), storetest.Host4("192.0.2.2", 2, s.Now)
+	s.State("x", b, storetest.PairPool(), own, lost)
+	s.Now += 100
+	s.State("x", a, storetest.PairPool(), lost)
+	s.LookAfter(10_000, "a", "b")
+	s.Now += 10_000
+	short := storetest.Host4("192.0.2.3", 3, s.Now)
+	short.Binding.Valid = 100
+	s.State("x", storetest.Run("a", 10), storetest.PairPool())
+	s.State("x", storetest.Run("b", 11), storetest.PairPool(), own, short)
+	s.LookAfter(90_000, "a", "b")
+	s.Now += 20_000
+	s.State("x", storetest.Run("b", 12), storetest.PairPool(), own)
+	s.LookAfter(850_000, "a", "b")
+	s.WantFree(t, "less than a lifetime after the loss", false, proof.Updated, "a", "b")
+	s.LookAfter(60_000, "a", "b")
+	s.WantFree(t, "a lifetime after the loss", true, proof.Updated, "a", "b")
+}
