@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
