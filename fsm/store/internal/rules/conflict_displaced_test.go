@@ -117,6 +117,19 @@ func TestClientWhoLeftDuringAnOutageIsNotDisplaced(t *testing.T) {
 	}
 }
 
+// grantInSplit lets each server of a split pair give one address to its client, a first.
+func grantInSplit(clients [2]byte) (s *storetest.Driver, epochs [2]uint64, leases [2]binding.Change) {
+	s, a, b := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	epochs = [2]uint64{a.Epoch, b.Epoch}
+	for server, client := range clients {
+		s.LookAlone(10, proof.Apart, "a", "b")
+		leases[server] = storetest.Host4(storetest.PairAddress, client, s.Now)
+		s.Send("x", epochs[server], leases[server])
+	}
+	return s, epochs, leases
+}
+
 func wantDisplaced(t *testing.T, s *storetest.Driver, want string) {
 	t.Helper()
 	v := s.View()
@@ -180,15 +193,7 @@ func TestLoserIsNotDeniedIfTheWinnersAgentIsLate(t *testing.T) {
 func TestOneReleaseThatDeletesTwoLeasesDeniesNeither(t *testing.T) {
 	for _, clients := range [][2]byte{{1, 2}, {2, 1}} {
 		for _, order := range [][2]int{{0, 1}, {1, 0}} {
-			s, a, b := storetest.NewPair(storetest.PairPool())
-			s.SetLevel(level.Max)
-			epochs := []uint64{a.Epoch, b.Epoch}
-			var leases [2]binding.Change
-			for server, client := range clients {
-				s.LookAlone(10, proof.Apart, "a", "b")
-				leases[server] = storetest.Host4(storetest.PairAddress, client, s.Now)
-				s.Send("x", epochs[server], leases[server])
-			}
+			s, epochs, leases := grantInSplit(clients)
 			s.LookAfter(10_000, "a", "b")
 			for _, server := range order {
 				s.Send("x", epochs[server], s.EndOf(leases[server], binding.Deleted))
@@ -206,15 +211,7 @@ func TestOneReleaseThatDeletesTwoLeasesDeniesNeither(t *testing.T) {
 // Both clients of one address release it. A pair that stays split cannot have passed a release on, but one that heals sends what it has queued.
 func TestTwoDeletionsInASplitFreeTheAddress(t *testing.T) {
 	for then, wantFree := range map[proof.Partner]bool{proof.Apart: true, proof.Updated: false} {
-		s, a, b := storetest.NewPair(storetest.PairPool())
-		s.SetLevel(level.Max)
-		epochs := []uint64{a.Epoch, b.Epoch}
-		var leases [2]binding.Change
-		for server := range epochs {
-			s.LookAlone(10, proof.Apart, "a", "b")
-			leases[server] = storetest.Host4(storetest.PairAddress, byte(1+server), s.Now)
-			s.Send("x", epochs[server], leases[server])
-		}
+		s, epochs, leases := grantInSplit([2]byte{1, 2})
 		for server := range epochs {
 			s.LookAlone(10, proof.Apart, "a", "b")
 			s.Send("x", epochs[server], s.EndOf(leases[server], binding.Deleted))
@@ -229,15 +226,7 @@ func TestTwoDeletionsInASplitFreeTheAddress(t *testing.T) {
 
 // The agents are cut off while the pair heals, one release deletes both leases, and the pair splits again.
 func TestLateDeletionsFromBeforeASplitDenyNoClient(t *testing.T) {
-	s, a, b := storetest.NewPair(storetest.PairPool())
-	s.SetLevel(level.Max)
-	epochs := []uint64{a.Epoch, b.Epoch}
-	var leases [2]binding.Change
-	for server := range epochs {
-		s.LookAlone(10, proof.Apart, "a", "b")
-		leases[server] = storetest.Host4(storetest.PairAddress, byte(1+server), s.Now)
-		s.Send("x", epochs[server], leases[server])
-	}
+	s, epochs, leases := grantInSplit([2]byte{1, 2})
 	s.LookAlone(10, proof.Apart, "a", "b")
 	s.Now += 120_000
 	for server := range epochs {
