@@ -156,6 +156,34 @@ func TestReclaimedWhileNobodyFollowed(t *testing.T) {
 	}
 }
 
+// TestResyncHasTheEndOfAnEarlierClient: without that end, the cluster could not know that the earlier client has left.
+func TestResyncHasTheEndOfAnEarlierClient(t *testing.T) {
+	const lease, end = "upsert 2001:db8:1::1/128, ", "REASON_DELETED 2001:db8:1::1/128, "
+	type line struct{ client, age, valid int64 }
+	for name, c := range map[string]struct {
+		lines []line
+		want  string
+	}{
+		"the next client":             {[]line{{1, 90, 7200}, {1, 90, 0}, {2, 50, 7200}, {2, 10, 7200}}, end + lease},
+		"a lease from the partner":    {[]line{{1, 50, 7200}, {1, 50, 0}, {2, 90, 7200}}, end + lease},
+		"which ends too":              {[]line{{1, 50, 7200}, {1, 50, 0}, {2, 90, 7200}, {2, 90, 0}}, end + end},
+		"the same client again":       {[]line{{1, 90, 7200}, {1, 90, 0}, {1, 50, 7200}}, lease},
+		"the same, after another one": {[]line{{1, 50, 0}, {2, 90, 7200}, {1, 10, 7200}}, lease},
+	} {
+		t.Run(name, func(t *testing.T) {
+			text, now := keatest.LeaseLines(time.Now()), time.Now().Unix()
+			for _, l := range c.lines {
+				text += fmt.Sprintf("2001:db8:1::1,00:03:00:01:02:0%d,%d,%d,1,%[2]d,0,1,128,0,0,,,0,,,\n", l.client, l.valid, now-l.age+l.valid)
+			}
+			_, sink := running(t, kea.ServerConfig{Leases: keatest.WriteFile(t, "kea-leases6.csv", text)})
+			waittest.Until(t, "a resync", func() bool { return sink.Seen().Resyncs > 0 })
+			if got, want := strings.Join(sink.Seen().Steps, ", "), "begin links=false, "+c.want+"end"; got != want {
+				t.Errorf("%s, want %s", got, want)
+			}
+		})
+	}
+}
+
 // TestFileWithoutAFolderProves: Kea's configuration names no file, and nobody is known to write this one.
 func TestFileWithoutAFolderProves(t *testing.T) {
 	k, asked := keatest.NewChangingKea(t, false, "")

@@ -36,6 +36,7 @@ type FileIndex struct {
 	ranOut   map[[16]byte]int64        // the expiry time of each address whose last line has a lease that expired between since and now
 	released map[[16]byte]bool         // IPv4 addresses whose line in Last is a release
 	leased   map[[16]byte]runningLease // the newest running lease of each address; nil turns noteOrder off
+	left     map[[16]byte]departure    // the newest end of each address, unless its client has come back; nil turns noteDeparture off
 	since    int64                     // the start of the period that ranOut covers, in seconds since 1970; if it is 0, ranOut stays empty
 	now      int64
 	Totals   Totals
@@ -135,6 +136,7 @@ func (s *FileIndex) indexLine(i int, line []byte, err error) {
 	if !r.Leased() {
 		s.Totals.Ended++
 	}
+	s.noteDeparture(r, placeOf(i, s.Lines.Start))
 	if r.Leased() || s.Ends {
 		s.Last[key] = placeOf(i, s.Lines.Start)
 	} else {
@@ -197,6 +199,30 @@ func (s *FileIndex) takeOverwritten() (found []input.LeaseID) {
 	return found
 }
 
+// departure describes a line that ends the lease of a client before its time.
+type departure struct {
+	line        place
+	transaction uint32 // seconds since 1970
+	client      uint32 // see clientOf
+}
+
+// noteDeparture remembers an end, also after another client has got the address. The cluster may still have the client that has left.
+// Without its end, the next lease looks like a second grant in a split, and loses if Kea has fetched it from its partner and it is older.
+func (s *FileIndex) noteDeparture(r *record.Row, line place) {
+	if s.left == nil {
+		return
+	}
+	key, client := r.Prefix.Addr().As16(), clientOf(r)
+	end, isKnown := s.left[key]
+	namesClient := len(r.DUID) > 0 && r.State != record.StateRegistered
+	switch {
+	case r.Leased() && isKnown && client == end.client:
+		delete(s.left, key)
+	case !r.Leased() && !r.Expired() && namesClient && r.Transaction() >= int64(end.transaction):
+		s.left[key] = departure{line, uint32(r.Transaction()), client}
+	}
+}
+
 // reclaimsReleased reports whether the DHCPv4 line r only reclaims a lease that was already released. The index then keeps the line of the release,
 // because r would look like an expiry, and expiries are not sent.
 func (s *FileIndex) reclaimsReleased(key [16]byte, r *record.Row) bool {
@@ -240,7 +266,7 @@ func (s *FileIndex) noteLeftOut(i int, err error) {
 }
 
 // EachLastLine reads the last line of each address again, in the order of Kea's lease files, and calls f for each. The row is valid until the
-// next call.
+// next call. Before the last line it passes the end of an earlier client, if noteDeparture has kept one.
 func (s *FileIndex) EachLastLine(beat func() error, f func(r *record.Row, of *FileCursor) error) error {
 	for i, of := range s.Files {
 		again := &FileCursor{File: of.File}
@@ -249,7 +275,8 @@ func (s *FileIndex) EachLastLine(beat func() error, f func(r *record.Row, of *Fi
 				return nil // reported the first time
 			}
 			a, ok := s.Parser.Address(line)
-			if last, known := s.Last[a.As16()]; !ok || !known || last != placeOf(i, s.Lines.Start) {
+			here := placeOf(i, s.Lines.Start)
+			if last, known := s.Last[a.As16()]; !ok || !known || (last != here && s.left[a.As16()].line != here) {
 				return nil
 			}
 			if err := s.Parser.Parse(line); err != nil {
