@@ -283,3 +283,23 @@ func TestCopyFromTheReturningPartnerBringsNoFormerPort(t *testing.T) {
 	s.Send("x", a.Epoch, s.EndOf(moved, binding.Released))
 	s.WantLeases(t, "the client has released", 0)
 }
+
+// In a split, an operator deletes a lease at one server, which gives the address to the next customer. That one leaves while the agent is away.
+func TestEarlierCustomerFollowsAListedRelease(t *testing.T) {
+	s, a, b := storetest.NewPair()
+	s.SetLevel(level.Max)
+	before := infoReport(1, "a", s.Now)
+	s.Send("x", a.Epoch, before)
+	s.Send("x", b.Epoch, before)
+	s.LookAfter(5000, a.Agent, b.Agent)
+	s.Send("x", b.Epoch, s.EndOf(before, binding.Deleted))
+	next := infoReport(2, "b", s.Now)
+	s.Send("x", b.Epoch, next)
+	s.Now += 3000
+	release := s.EndOf(next, binding.Deleted)
+	s.LookAfter(15_000, a.Agent)
+	s.State("x", storetest.Run(b.Agent, 10), release, before)
+	if got := lineOf(s); got != "a" {
+		t.Errorf("the lease is on line %q, but both servers have it on a", got)
+	}
+}

@@ -68,12 +68,15 @@ func (r *Rules) isAtFormerPort(duid []byte, end, e *record.Entry) bool {
 
 // precedesDeletedLease reports whether the IPv4 lease e was seen to end before another client's, which an unheard partner may still have.
 func (r *Rules) precedesDeletedLease(by *source.Reporter, duid []byte, end, e *record.Entry) bool {
-	mayBeInUse := end.IPv4() && end.State == binding.Deleted && by.HasPartner() && by.MayLackReportsBefore(end.LastTransaction)
-	if !mayBeInUse || compareVersions(e, end).byStamp >= 0 {
+	if !end.IPv4() || end.State != binding.Deleted || !by.HasPartner() || compareVersions(e, end).byStamp >= 0 {
 		return false
 	}
+	mayBeInUse := by.MayLackReportsBefore(end.LastTransaction)
+	if reporter := r.sources.RunningAgent(e.Source, e.Generation); reporter != nil && by.IsEndOfOwnAgent(end) {
+		mayBeInUse = by.AwaitsPartnerOf(reporter, end.LastTransaction)
+	}
 	stamp, _, hasEnded := r.findEndOf(duid, e, end, false, e.LastTransaction)
-	return hasEnded && stamp == e.Stamp
+	return mayBeInUse && hasEnded && stamp == e.Stamp
 }
 
 // isFetchedLoser reports whether the partner has granted the running lease e alone, and it has lost against the stored entry of the reporter.
