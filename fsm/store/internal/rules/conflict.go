@@ -84,7 +84,7 @@ func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *tabl
 	if r.Level.ResyncsPerSession && stored.Entry.Source == e.Source {
 		var h table.Handle
 		if a := e.Address(); r.table.FindActive(&h, table.Hint{}, stored.Place, stored.DUID, &a) {
-			r.noteOlderVersion(by, &h, &stored.Entry, e)
+			r.noteOlderVersion(by, &h, stored, e)
 		}
 	}
 	return r.ignoreOlderReport(by, e, stored)

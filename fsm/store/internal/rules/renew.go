@@ -22,7 +22,7 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	if !r.leaseWins(by, duid, &old, e, true) {
 		stored := table.Stored{Place: place, DUID: duid, Entry: old.Clone()}
 		if old.Source == e.Source && sameIA(&old, e) {
-			r.noteOlderVersion(by, h, &stored.Entry, e)
+			r.noteOlderVersion(by, h, &stored, e)
 		}
 		return r.ignoreOlderReport(by, e, &stored)
 	}
@@ -92,7 +92,8 @@ func (r *Rules) noteSentAgain(h *table.Handle, duid []byte, old, e *record.Entry
 // noteOlderVersion handles a resync that lists an older version e of a stored lease, because the client has since renewed at another server. The
 // lease must not count as missing. Later resyncs of this server must not end it either, because the server lacks the current version. So the lease
 // moves to the generation that several agents share, unless the other server's claim already protects it.
-func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, old, e *record.Entry) {
+func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, stored *table.Stored, e *record.Entry) {
+	old := &stored.Entry
 	if by.Resync == nil || by.Resync.All { // it was reported since a complete list began, so that does not end it
 		return
 	}
@@ -113,6 +114,9 @@ func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, old, e *r
 	}
 	shared := by.SharedGenerationAfter(old.Generation)
 	r.table.SetGeneration(h, shared)
+	if r.Level.KeepsNewer && old.Replaced { // this report does not confirm the stored version, so its deletion still counts
+		r.table.MarkReplaced(stored.Key())
+	}
 	if hasClaims {
 		old.Generation = shared // so noteLoser records the claim of this server
 	}

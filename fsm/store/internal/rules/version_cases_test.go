@@ -420,3 +420,24 @@ func TestLateAgentDoesNotDateAnInheritedLeaseBack(t *testing.T) {
 		t.Errorf("the lease is %+v", e)
 	}
 }
+
+// A client moves and releases at the second server, while the first is down. That server returns with the former version, and has lost nothing.
+func TestOlderVersionAfterAnOutageIsNoLoss(t *testing.T) {
+	s, first, moved := newPairOfServers(), version{1, 1, 0}, version{1, 2, 10}
+	s.play(0, reloaded, first, 0, 9)
+	s.play(1, reloaded, first, 0, 8)
+	s.LookAlone(10, proof.Apart, "b")
+	s.play(1, seen, moved, 0, 0)
+	s.LookAlone(10, proof.Apart, "b")
+	for i := range uint64(2) {
+		s.Now += 10_000
+		s.play(0, reloaded, first, 0, 10+2*i)
+		s.runs[1] = storetest.Run("b", 11+2*i)
+		s.State6("x", s.runs[1], s.EndOf(s.report(moved, 0), binding.Deleted))
+		for _, c := range s.Comparisons("x") {
+			if c.Missing != 0 {
+				t.Errorf("after %d restarts, the server of %s counts as having lost a lease", i+1, c.Agent)
+			}
+		}
+	}
+}

@@ -65,6 +65,9 @@ func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
 
 // isHeldByNone reports whether the servers have gone back to older versions of a lease.
 func (src *Source) isHeldByNone(e record.Entry) bool {
+	if e.Replaced { // the server with the newest version has deleted it
+		return false
+	}
 	owner := e.OwnerClaim()
 	for x := range e.OtherClaims.All {
 		if x.Source != src.Number || x.Expiry() > owner.Expiry()-2*record.ExpiryRounding { // dhcpd's copy is another version with the same end
