@@ -1,6 +1,7 @@
 package leasefile_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -179,6 +180,9 @@ func TestResyncHasTheEndOfAnEarlierClient(t *testing.T) {
 			waittest.Until(t, "a resync", func() bool { return sink.Seen().Resyncs > 0 })
 			if got, want := strings.Join(sink.Seen().Steps, ", "), "begin links=false, "+c.want+"end"; got != want {
 				t.Errorf("%s, want %s", got, want)
+			}
+			if ends := sink.Seen().Ends; len(ends) > 0 && !bytes.HasSuffix(ends[0].GetDuid(), []byte{1}) {
+				t.Errorf("the first end is that of %x, want client 1", ends[0].GetDuid())
 			}
 		})
 	}

@@ -36,7 +36,7 @@ type FileIndex struct {
 	ranOut   map[[16]byte]int64        // the expiry time of each address whose last line has a lease that expired between since and now
 	released map[[16]byte]bool         // IPv4 addresses whose line in Last is a release
 	leased   map[[16]byte]runningLease // the newest running lease of each address; nil turns noteOrder off
-	left     map[[16]byte]departure    // the newest end of each address, unless its client has come back; nil turns noteDeparture off
+	left     map[[16]byte]departure    // the newest end of each address, unless its client has come back; empty without Ends
 	since    int64                     // the start of the period that ranOut covers, in seconds since 1970; if it is 0, ranOut stays empty
 	now      int64
 	Totals   Totals
@@ -49,7 +49,8 @@ type FileIndex struct {
 
 // NewFileIndex returns an empty index. report is called for each bad line.
 func NewFileIndex(report func(*scan.LineError)) *FileIndex {
-	return &FileIndex{Lines: scan.NewLines(), Last: map[[16]byte]place{}, ranOut: map[[16]byte]int64{}, released: map[[16]byte]bool{}, report: report}
+	return &FileIndex{Lines: scan.NewLines(), Last: map[[16]byte]place{}, ranOut: map[[16]byte]int64{}, released: map[[16]byte]bool{},
+		left: map[[16]byte]departure{}, report: report}
 }
 
 // SetNow sets the time for CountDoubtful, in seconds since 1970. Call it before Read.
@@ -136,7 +137,9 @@ func (s *FileIndex) indexLine(i int, line []byte, err error) {
 	if !r.Leased() {
 		s.Totals.Ended++
 	}
-	s.noteDeparture(r, placeOf(i, s.Lines.Start))
+	if s.Ends {
+		s.noteDeparture(r, placeOf(i, s.Lines.Start))
+	}
 	if r.Leased() || s.Ends {
 		s.Last[key] = placeOf(i, s.Lines.Start)
 	} else {
@@ -209,12 +212,9 @@ type departure struct {
 // noteDeparture remembers an end, also after another client has got the address. The cluster may still have the client that has left.
 // Without its end, the next lease looks like a second grant in a split, and loses if Kea has fetched it from its partner and it is older.
 func (s *FileIndex) noteDeparture(r *record.Row, line place) {
-	if s.left == nil {
-		return
-	}
 	key, client := r.Prefix.Addr().As16(), clientOf(r)
 	end, isKnown := s.left[key]
-	namesClient := len(r.DUID) > 0 && r.State != record.StateRegistered
+	namesClient := len(r.DUID) > 0 && r.State != record.StateRegistered && r.State != record.StateDeclined
 	switch {
 	case r.Leased() && isKnown && client == end.client:
 		delete(s.left, key)

@@ -57,9 +57,6 @@ func (s *FollowRun) openResync() (*resync, error) {
 	if !s.hasBegun { // later, the agent has sent each line when Kea wrote it
 		t.index.leased = map[[16]byte]runningLease{}
 	}
-	if t.sendsEnds {
-		t.index.left = map[[16]byte]departure{}
-	}
 	for _, f := range files {
 		r, err := NewFileCursor(f)
 		if err != nil {
