@@ -32,6 +32,9 @@ func (r *Rules) endDisplaced(by *source.Reporter, c *binding.Change, report *rec
 		return
 	}
 	a, duid, isDeletion := report.Address(), c.Binding.DUID, c.Reason == binding.Deleted
+	if granted, found := r.sources.DisplacedGrant(duid, report); found && mayRepeatEarlierEnd(by, c, granted) {
+		return
+	}
 	wasSeen := r.sources.HasSeenDisplaced(duid, report)
 	if isDeletion && wasSeen {
 		r.sources.NoteDisplacedDeleted(duid, report)

@@ -240,6 +240,24 @@ func TestLateDeletionsFromBeforeASplitDenyNoClient(t *testing.T) {
 	s.WantFree(t, "one client has released", false, proof.Apart, "a", "b")
 }
 
+// The lease file of server b has an end of client 1, and each resync repeats it. Only the end of the displaced lease shows that the client has left.
+func TestOldEndDoesNotDenyADisplacedClient(t *testing.T) {
+	for _, reason := range []binding.State{binding.Released, binding.Deleted} {
+		s, _, leases := grantInSplit([2]byte{1, 2})
+		s.LookAfter(10_000, "a", "b")
+		end := s.EndOf(leases[0], reason)
+		end.Binding.LastTransaction = leases[0].Binding.LastTransaction - 60_000
+		s.Restart(t)
+		s.State6("x", storetest.Run("b", 10), storetest.PairPool(), end, leases[1])
+		s.State6("x", storetest.Run("a", 11), storetest.PairPool(), leases[1])
+		wantDisplaced(t, s, "["+storetest.PairAddress+"]")
+
+		end.Reason, end.Binding.LastTransaction = binding.Released, leases[0].Binding.LastTransaction+record.AgeSlack
+		s.State6("x", storetest.Run("a", 12), storetest.PairPool(), end, leases[1])
+		wantDisplaced(t, s, "[]")
+	}
+}
+
 // Kea 3 writes the released lease of client 2 over its partner's lease of client 1, and then reclaims it. While the pair is split, it cannot.
 func TestLosersReleaseDoesNotDenyTheWinner(t *testing.T) {
 	for _, c := range []struct {

@@ -60,14 +60,18 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, report 
 }
 
 // mayReleaseEarlierLease reports whether a resync may repeat an old release c, after which the client has got the lease e from the reporter's partner.
-// Kea does not write the time of a release, so its agent dates it up to record.AgeSlack after the released transaction.
 func (r *Rules) mayReleaseEarlierLease(by *source.Reporter, c *binding.Change, e *record.Entry) bool {
-	isSoonAfter := c.Binding.LastTransaction < e.LastTransaction+record.AgeSlack-record.HalfSecond
-	if !r.Level.KeepsNewer || c.Reason != binding.Released || !by.IsStillListing() || !isSoonAfter || e.Source != by.Number {
+	if !r.Level.KeepsNewer || c.Reason != binding.Released || !mayRepeatEarlierEnd(by, c, e.LastTransaction) || e.Source != by.Number {
 		return false
 	}
 	reporter, owner := r.sources.RunningAgent(by.Number, by.Generation), e.OwnerClaim()
 	return reporter != nil && !r.hasClaim(reporter, e) && r.sources.Claimant(&owner, e, reporter) != nil
+}
+
+// mayRepeatEarlierEnd reports whether c comes in a resync, and may end a transaction from before the time granted.
+// Kea does not write the time of a release, so its agent dates it up to record.AgeSlack after the released transaction.
+func mayRepeatEarlierEnd(by *source.Reporter, c *binding.Change, granted binding.Time) bool {
+	return by.IsStillListing() && c.Binding.LastTransaction < granted+record.AgeSlack-record.HalfSecond
 }
 
 // hasLost reports whether the lease e is missing since a resync, and the reporter is an agent whose server has no version of it.

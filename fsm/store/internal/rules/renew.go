@@ -114,7 +114,7 @@ func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, stored *t
 	}
 	shared := by.SharedGenerationAfter(old.Generation)
 	r.table.SetGeneration(h, shared)
-	if r.Level.KeepsNewer && old.Replaced { // this report does not confirm the stored version, so its deletion still counts
+	if r.Level.KeepsNewer && old.Replaced { // this report does not confirm the stored version, so the mark stays
 		r.table.MarkReplaced(stored.Key())
 	}
 	if hasClaims {

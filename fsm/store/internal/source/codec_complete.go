@@ -116,9 +116,12 @@ func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 		}
 	}
 	for _, x := range v.contests.list {
-		b = append(b, flagsOf(x.stale, x.deleted != 0))
+		b = append(b, flagsOf(x.stale, x.deleted != 0, x.granted != 0))
 		if x.deleted != 0 {
 			b = appendTime(b, x.deleted)
+		}
+		if x.granted != 0 {
+			b = appendTime(b, x.granted)
 		}
 	}
 	return b
@@ -155,9 +158,13 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 		}
 	}
 	for i := range s.contests.list {
-		var isDeleted bool
-		if r.flags(&s.contests.list[i].stale, &isDeleted); isDeleted {
-			s.contests.list[i].deleted = r.time()
+		x := &s.contests.list[i]
+		var isDeleted, hasGrant bool
+		if r.flags(&x.stale, &isDeleted, &hasGrant); isDeleted {
+			x.deleted = r.time()
+		}
+		if hasGrant {
+			x.granted = r.time()
 		}
 	}
 }

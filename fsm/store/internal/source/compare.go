@@ -65,7 +65,7 @@ func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
 
 // isHeldByNone reports whether the servers have gone back to older versions of a lease.
 func (src *Source) isHeldByNone(e record.Entry) bool {
-	if e.Replaced { // the server with the newest version has deleted it
+	if e.Replaced { // it was deleted, or its client has another lease
 		return false
 	}
 	owner := e.OwnerClaim()

@@ -32,6 +32,7 @@ type contest struct {
 	options []byte
 	stale   bool         // the lease has ended, and only this server still has it: see KeepClaimsAsContests
 	deleted binding.Time // when its server has deleted the displaced lease, or 0: see NoteDisplacedDeleted
+	granted binding.Time // the last transaction of a displaced lease, or 0
 }
 
 // contests is a list of contests, sorted by address, source and, from format level 11 on, agent.
@@ -88,7 +89,7 @@ func (s *Set) NoteContest(duid []byte, lost *record.Entry, withinSource bool) {
 // no agent, so no report of another client removes it.
 func (s *Set) NoteDisplaced(duid []byte, lost *record.Entry) {
 	x := s.newContest(duid, lost)
-	x.agent, x.stale = severalAgents, true
+	x.agent, x.stale, x.granted = severalAgents, true, lost.LastTransaction
 	if len(s.contests.list) < MaxContests && s.contests.countDisplaced() < maxDisplaced {
 		s.addContest(x)
 	} else {
@@ -164,6 +165,15 @@ func (s *Set) HasSeenDisplaced(duid []byte, e *record.Entry) bool {
 	i, found := s.findDisplaced(duid, e)
 	a := s.RunningAgent(e.Source, e.Generation)
 	return found && a != nil && a.Complete > s.contests.list[i].noted
+}
+
+// DisplacedGrant returns the last transaction of the lease that the client duid was displaced from at e's address, and whether there is one.
+func (s *Set) DisplacedGrant(duid []byte, e *record.Entry) (at binding.Time, found bool) {
+	i, found := s.findDisplaced(duid, e)
+	if !found {
+		return 0, false
+	}
+	return s.contests.list[i].granted, true
 }
 
 // HasDisplaced reports whether any client of e's source is displaced from e's address.
