@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/internal/level"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
 
@@ -301,5 +302,27 @@ func TestEarlierCustomerFollowsAListedRelease(t *testing.T) {
 	s.State("x", storetest.Run(b.Agent, 10), release, before)
 	if got := lineOf(s); got != "a" {
 		t.Errorf("the lease is on line %q, but both servers have it on a", got)
+	}
+}
+
+// A clock that is behind dates a renewal. After that clock is corrected, each resync says that the lease is older than it is.
+func TestSecondResyncDoesNotShortenALease(t *testing.T) {
+	s, a, _ := storetest.NewPair()
+	s.SetLevel(level.Max)
+	renewal := infoReport(1, "a", s.Now)
+	renewal.Binding.Stamp -= 25
+	copied := renewal
+	copied.Binding.Stamp--
+	s.State("x", a, copied)
+	renewal.Binding.LastTransaction -= 25_000
+	var expiries [2]binding.Time
+	for i := range expiries {
+		s.Now += 60_000
+		s.State("x", storetest.Run("b", uint64(10+i)), renewal)
+		stored, _ := storetest.Table(s.Store).FindAddress(new(record.AddressOf(renewal.Binding.Key())))
+		expiries[i] = stored.Entry.Expiry()
+	}
+	if want := record.ExpiryOf(copied.Binding.Valid, copied.Binding.LastTransaction); min(expiries[0], expiries[1]) < want {
+		t.Errorf("the lease ends at %v, want %v", expiries, want)
 	}
 }

@@ -118,7 +118,8 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 		}
 		isInFutureOfReader := e.LastTransaction >= r.Clock && !hasTrueStamp(e)
 		mayBeOlder := r.lacksAge(by, e) || isInFutureOfReader || (order.byStamp < 0 && order.byAge > record.ExpiryRounding)
-		if r.Level.KeepsNewer && mayBeOlder {
+		wasExtended := order.byStamp == 0 && by.IsShared(old.Generation) // a resync repeats the version that has got a later expiry here
+		if r.Level.KeepsNewer && (mayBeOlder || wasExtended) {
 			extendToExpiry(e, old)
 		}
 	case r.Level.KeepsNewer && e.Stamp == old.Stamp && (r.lacksAge(by, e) || r.isWrittenAgain(by, e)): // an old lease would look newer than its successor
