@@ -314,7 +314,10 @@ func (d *dispute) check(leases binding.View, sources *source.View, a *record.Add
 	} else if isDropped {
 		return c, false
 	} else if won.state == binding.Active {
-		won.state, kind = binding.Deleted, binding.EndedKind // the winning lease is gone, and the losing lease was not sent again
+		won.state = binding.Deleted // the winning lease is gone, and the losing lease was not sent again
+		if !d.isSplit {             // the loser of a split still has no route, so the warning must last
+			kind = binding.EndedKind
+		}
 	}
 	return binding.Conflict{
 		Key: binding.Key{Prefix: a.Prefix(), Delegated: a.Delegated}, Kind: kind, First: d.first, Last: d.last,

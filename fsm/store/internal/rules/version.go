@@ -22,6 +22,7 @@ import (
 //	the report                                       the stored lease            wins
 //	is newer by stamp and age, or repeats it         any                         the report
 //	has lost in a split, and comes from the partner  has no other holder         the report: both servers have it now
+//	has lost in a split, and still runs              has ended at the partner    the report, in DHCPv6: see outlivesWinner
 //	any                                              has ended                   see followsEnd
 //	still runs, and is no earlier client's           has no holder, has run out  the report
 //	is an earlier client's, and has run out          is of other data, and runs  the stored lease
@@ -53,6 +54,8 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	case order.isNewer() && hasPastStamp && hasAge, sameClient && isSameVersion(old, e), by.Overrides(old):
 		return true
 	case !sameClient && r.isFetchedLoser(by, duid, old, e):
+		return true
+	case old.Ended() && !sameClient && r.outlivesWinner(by, duid, old, e):
 		return true
 	case old.Ended():
 		return followsEnd(by, old, e, sameClient) && (sameClient || !r.precedesDeletedLease(by, duid, old, e))

@@ -441,3 +441,23 @@ func TestOlderVersionAfterAnOutageIsNoLoss(t *testing.T) {
 		}
 	}
 }
+
+// The servers are down in turns, and each gives the prefix to a client. The second client leaves, and the first server returns.
+func TestLoserOfASplitOutlivesTheWinner(t *testing.T) {
+	for _, hasReleased := range []bool{false, true} {
+		s, first, next := newPairOfServers(), version{1, 1, 0}, version{2, 1, 20}
+		s.play(0, seen, first, 0, 0)
+		s.Now += 20_000
+		if hasReleased {
+			s.play(1, released, first, 0, 0)
+		}
+		s.play(1, seen, next, 0, 0)
+		s.Now += 10_000
+		s.play(1, released, next, 0, 0)
+		isWarned := slices.ContainsFunc(s.Conflicts().Rows, func(c binding.Conflict) bool { return c.Kind == binding.ClientKind })
+		s.play(0, reloaded, first, 0, 10)
+		if _, isStored := s.stored(first); isStored == hasReleased || isWarned == hasReleased {
+			t.Errorf("the first client has released: %v. Operators were warned: %v. It has the lease: %v", hasReleased, isWarned, isStored)
+		}
+	}
+}

@@ -96,6 +96,15 @@ func (r *Rules) isFetchedLoser(by *source.Reporter, duid []byte, old, e *record.
 	})
 }
 
+// outlivesWinner reports whether the running IPv6 lease e has only lost its prefix to a client that has since left the partner. No server has
+// reported the end of e, so its client may still use it. In DHCPv4 a contest protects that client.
+func (r *Rules) outlivesWinner(by *source.Reporter, duid []byte, end, e *record.Entry) bool {
+	if e.IPv4() || e.Expiry() <= r.Clock || end.Inferred || !by.HasPartner() || !by.IsEndOfOtherAgent(end) || r.wasGivenBack(duid, e) {
+		return false
+	}
+	return r.hasStoredEnd(duid, e, func(lost record.Packed) bool { return lost.State() == binding.Reassigned && lost.Stamp() == e.Stamp })
+}
+
 // followsOwnDeletion reports whether the running lease e comes from a server that has deleted the stored lease, which its partner is only
 // presumed to have. If e lost, the address would soon have no lease at all.
 func (r *Rules) followsOwnDeletion(old, e *record.Entry) bool {
