@@ -123,7 +123,7 @@ func (p *pair) promisesDoubt(l *lease, asked time.Time) bool {
 	isNoticed := !l.givenUp.IsZero() && p.lossNoticed.After(l.givenUp) && p.lossNoticed.Before(asked)
 	hasBroughtData := func(s *server) bool { return s.started.After(p.lossNoticed) && (!s.startedEmpty || len(s.records) > 0) }
 	mayBeBack := len(p.servers) > 1 && p.anyServer(hasBroughtData)
-	isOtherLoss := l.denied.After(l.givenUp) // the cluster has missed the loss of this lease, and a later doubt may end sooner
+	isOtherLoss := l.undoubted.After(l.givenUp) // the cluster has missed the loss of this lease, and a later doubt may end sooner
 	return isNoticed && !isOtherLoss && !mayBeBack && !l.mayBeEnded && !p.world.mayEndEarly(l.until)
 }
 

@@ -204,11 +204,16 @@ func (w *world) judgeCompleteLease(a *answer, l *lease) {
 		ifMissing.raise(0, `in DHCPv4 a "no" needs the word of every server`)
 	}
 	w.countCheck(a, l, ifMissing)
-	if _, has := a.leases[l.address]; !has {
-		if d = ifMissing; a.pair.promisesDoubt(l, a.asked) {
-			w.convict("no doubt", "%v lacks %v, although the cluster has noticed the loss", a, l)
-		}
-		l.denied = a.asked
+	_, has := a.leases[l.address]
+	if !has {
+		d = ifMissing
+	}
+	switch {
+	case has && a.only.IsValid(): // over UDP, a node also gives a lease while its source is in doubt
+	case !a.pair.promisesDoubt(l, a.asked):
+		l.undoubted = a.asked
+	case !has:
+		w.convict("no doubt", "%v lacks %v, although the cluster has noticed the loss", a, l)
 	}
 	w.compare(a.String(), a.pair, l, a.leases, d)
 }
