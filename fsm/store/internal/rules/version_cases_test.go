@@ -444,12 +444,14 @@ func TestOlderVersionAfterAnOutageIsNoLoss(t *testing.T) {
 
 // The servers are down in turns, and each gives the prefix to a client. The second client leaves, and the first server returns.
 func TestLoserOfASplitOutlivesTheWinner(t *testing.T) {
-	for _, hasReleased := range []bool{false, true} {
+	for _, end := range []int{seen, released, deleted} {
 		s, first, next := newPairOfServers(), version{1, 1, 0}, version{2, 1, 20}
-		s.play(0, seen, first, 0, 0)
+		s.play(0, reloaded, first, 0, 9)
 		s.Now += 20_000
-		if hasReleased {
-			s.play(1, released, first, 0, 0)
+		hasReleased := end != seen
+		if hasReleased { // both servers had its lease
+			s.play(1, seen, first, 0, 0)
+			s.play(1, end, first, 0, 0)
 		}
 		s.play(1, seen, next, 0, 0)
 		s.Now += 10_000

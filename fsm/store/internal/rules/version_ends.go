@@ -102,7 +102,10 @@ func (r *Rules) outlivesWinner(by *source.Reporter, duid []byte, end, e *record.
 	if e.IPv4() || e.Expiry() <= r.Clock || end.Inferred || !by.HasPartner() || !by.IsEndOfOtherAgent(end) || r.wasGivenBack(duid, e) {
 		return false
 	}
-	return r.hasStoredEnd(duid, e, func(lost record.Packed) bool { return lost.State() == binding.Reassigned && lost.Stamp() == e.Stamp })
+	return r.hasStoredEnd(duid, e, func(lost record.Packed) bool {
+		mayBeDeleted := lost.Ender() == source.UnknownServer // see storeInferredEnd
+		return lost.State() == binding.Reassigned && lost.Stamp() == e.Stamp && !mayBeDeleted
+	})
 }
 
 // followsOwnDeletion reports whether the running lease e comes from a server that has deleted the stored lease, which its partner is only
