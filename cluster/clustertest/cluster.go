@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/test/porttest"
 )
 
 // Patience is the timeout for every wait in this package. It is generous, because test machines are busy.
@@ -91,12 +92,12 @@ func (c *Cluster) Add(change func(*cluster.Config)) *Member {
 	if err != nil {
 		c.tb.Fatalf("listen: %v", err)
 	}
-	gossipAt, err := lowPort()
+	gossipAt, err := porttest.FindFree()
 	if err != nil {
 		c.tb.Fatalf("find a port for gossip: %v", err)
 	}
 	c.mu.Lock()
-	m := &Member{Index: len(c.members), Dir: filepath.Join(c.dir, fmt.Sprintf("node-%d", len(c.members))), cluster: c, port: p, gossipAt: gossipAt, change: change}
+	m := &Member{Index: len(c.members), Dir: filepath.Join(c.dir, fmt.Sprintf("node-%d", len(c.members))), cluster: c, port: p, gossipAt: gossipAt.String(), change: change}
 	m.grpc.Store(fmt.Sprintf("node-%d.test:1", m.Index))
 	if c.options.GRPC != nil {
 		m.grpc.Store(c.options.GRPC(m.Index))

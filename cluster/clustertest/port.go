@@ -1,13 +1,8 @@
 package clustertest
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"math/rand/v2"
 	"net"
 	"sync"
-	"syscall"
 )
 
 // port reserves a TCP port for the lifetime of a cluster, so that a restarted node finds it free. While no node holds the port,
@@ -18,33 +13,6 @@ type port struct {
 
 	mu     sync.Mutex
 	holder *held
-}
-
-// lowPort returns a loopback address whose port is free for TCP and UDP. The port is below the kernel's ephemeral range, so the
-// kernel does not assign it to another socket while the node is stopped.
-func lowPort() (string, error) {
-	alone := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (err error) { // without SO_REUSEADDR, a bound port counts as in use
-		if failed := raw.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 0) }); failed != nil {
-			err = failed
-		}
-		return err
-	}}
-	var last error
-	for range 500 {
-		at := fmt.Sprintf("127.0.0.1:%d", 10240+rand.IntN(32768-10240))
-		tcp, err := alone.Listen(context.Background(), "tcp", at)
-		if err == nil {
-			var udp net.PacketConn
-			if udp, err = alone.ListenPacket(context.Background(), "udp", at); err == nil {
-				err = udp.Close()
-			}
-			if err = errors.Join(err, tcp.Close()); err == nil {
-				return at, nil
-			}
-		}
-		last = err
-	}
-	return "", last
 }
 
 func newPort() (*port, error) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -22,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/porttest"
 	"github.com/leasehold/leasehold/internal/test/waittest"
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
@@ -29,15 +29,9 @@ import (
 // FreePort is a TCP port of loopback that was free, below those that the kernel gives to whoever connects.
 func FreePort(t *testing.T) int {
 	t.Helper()
-	for range 100 {
-		port := 10240 + rand.IntN(22000)
-		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
-			defer l.Close()
-			return port
-		}
-	}
-	t.Fatal("no port is free")
-	return 0
+	at, err := porttest.FindFree()
+	errtest.Must(t, err)
+	return int(at.Port())
 }
 
 // NewPair makes two Keas of one hot-standby pair, each with the HA hook's own listener, on loopback. The one that is held, if any, stays in
