@@ -217,3 +217,25 @@ func TestEndsWhileTheAgentWasStopped(t *testing.T) {
 	errtest.Must(t, f.readChanges(t.Context()))
 	requireSteps(t, sink.Seen().Steps, n, "begin links=false", "upsert 2001:db8::a/128", "upsert 2001:db8::d/128", "end")
 }
+
+// The cluster may still have the client that has left. A client that has come back must not seem to leave.
+func TestResyncSendsTheEndOfAnEarlierClient(t *testing.T) {
+	const otherClient4 = "hardware ethernet 02:00:5e:00:53:02;"
+	released4 := leaseBlock("12:00:00", "13:00:00", "active", client4) + leaseBlock("12:00:00", "12:10:00", "free", client4)
+	released6 := na('a', "a", "active", 1) + na('a', "a", "released", 2)
+	for name, tc := range map[string]struct {
+		text string
+		now  time.Time
+		want []string
+	}{
+		"IPv4, another client":  {released4 + leaseBlock("12:20:00", "13:20:00", "active", otherClient4), at4("12:30:00"), []string{"REASON_RELEASED 192.0.2.7/32"}},
+		"IPv4, the same client": {released4 + leaseBlock("12:20:00", "13:20:00", "active", client4), at4("12:30:00"), nil},
+		"IPv6, another client":  {released6 + na('b', "a", "active", 3), followNow, []string{"REASON_RELEASED 2001:db8::a/128"}},
+		"IPv6, the same client": {released6 + na('a', "a", "active", 3), followNow, nil},
+	} {
+		f := follow4(t, head+tc.text, "", tc.now)
+		if ends, leases := f.ends(), f.sink.Seen().Leases; !slices.Equal(ends, tc.want) || len(leases) != 1 {
+			t.Errorf("%s: the ends are %q, want %q; %d leases", name, ends, tc.want, len(leases))
+		}
+	}
+}

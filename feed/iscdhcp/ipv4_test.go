@@ -99,7 +99,8 @@ func TestIPv4Recording(t *testing.T) {
 			t.Errorf("%s is %s, want %s", address, got[address], want)
 		}
 	}
-	if ends := f.ends(); len(got) != 9 || !slices.Equal(ends, []string{"REASON_RELEASED 198.51.100.16/32", "REASON_DECLINED 198.51.100.17/32"}) {
+	wantEnds := []string{"REASON_RELEASED 198.51.100.16/32", "REASON_DECLINED 198.51.100.17/32", "REASON_RELEASED 198.51.100.18/32"} // the last has a new client
+	if ends := f.ends(); len(got) != 9 || !slices.Equal(ends, wantEnds) {
 		t.Errorf("%d leases, ends %q", len(got), ends)
 	}
 	c, seen := f.source.Condition(), f.sink.Seen()

@@ -57,8 +57,11 @@ type relay struct {
 // key returns the lease's map key. The prefix is enough, because an address is never also a delegated prefix.
 func (l *lease) key() netip.Prefix { return l.prefix }
 
-// sameClient reports whether two leases belong to the same identity association (IA) of one client.
+// sameClient reports whether two leases of one family belong to the same identity association (IA) of one client. In IPv4 that is a MAC address.
 func (l *lease) sameClient(o *lease) bool {
+	if l.v4 != nil {
+		return string(l.v4.HardwareAddress) == string(o.v4.HardwareAddress)
+	}
 	return l.kind == o.kind && l.iaid == o.iaid && string(l.duid) == string(o.duid)
 }
 

@@ -18,7 +18,7 @@ import (
 // first resync with a new memory also sends the ends that the file records. The cluster may not have these ends yet, because perhaps no agent was running
 // when dhcpd wrote them.
 func (f *follower) resync(ctx context.Context) error {
-	last, err := f.readAllLeases(ctx)
+	last, left, err := f.readAllLeases(ctx)
 	if err != nil {
 		return err
 	}
@@ -45,6 +45,11 @@ func (f *follower) resync(ctx context.Context) error {
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(last), netip.Prefix.Compare) {
 		l := last[key]
+		if end, hasLeft := left[key]; hasLeft && st.Memory != f.resyncMemory && !end.sameClient(&l) {
+			if err := f.sendLease(ctx, &end); err != nil {
+				return err
+			}
+		}
 		isNewRelease := isNewFile && l.v4 != nil && l.v4.releasedAt != 0 // a lease that is only missing would pass to the partner
 		if l.activeAt(f.dhcpdTime().Unix()) || isNewRelease || st.Memory != f.resyncMemory {
 			if err := f.sendLease(ctx, &l); err != nil {
@@ -78,8 +83,11 @@ func (f *follower) dropExpired(last map[netip.Prefix]lease) {
 
 // readAllLeases reads dhcpd's whole lease file, and returns the last record of each address. It omits leases that had already expired at the last resync,
 // because the cluster ends them by itself. The error is an *incompleteError if the file is not complete.
-func (f *follower) readAllLeases(ctx context.Context) (map[netip.Prefix]lease, error) {
-	last := map[netip.Prefix]lease{}
+//
+// left has the newest end of each address that was leased again. The cluster may still have the client that has left. Without its end, the next
+// lease looks like a second grant in a split.
+func (f *follower) readAllLeases(ctx context.Context) (last, left map[netip.Prefix]lease, err error) {
+	last, left = map[netip.Prefix]lease{}, map[netip.Prefix]lease{}
 	f.at, f.parser, f.completeness, f.marks = place{line: 1}, newRecordParser(f.source.config.Variables), completenessCheck{family: f.source.familyNow()}, marks{}
 	f.oldest, f.hosts, f.parser.subOptions = 0, addedHosts{}, f.source.subOptions
 	f.leftOut.Clear()
@@ -88,7 +96,7 @@ func (f *follower) readAllLeases(ctx context.Context) (map[netip.Prefix]lease, e
 	_, _ = f.file.ReadAt(beginning[:], 0) // an error occurs again at the next read
 	f.completeness.titled = bytes.Contains(beginning[:], []byte("# This lease file was written by isc-dhcp"))
 	if string(beginning[:2]) == "\x1f\x8b" {
-		return nil, fmt.Errorf("lease file %s cannot be read: %w", f.source.config.Leases, errCompressed)
+		return nil, nil, fmt.Errorf("lease file %s cannot be read: %w", f.source.config.Leases, errCompressed)
 	}
 	since := f.dhcpdTime().Unix()
 	if f.source.lastResync > 0 {
@@ -99,6 +107,9 @@ func (f *follower) readAllLeases(ctx context.Context) (map[netip.Prefix]lease, e
 			f.oldest = l.transaction
 		}
 		before, ok := last[l.key()]
+		if ok && before.status != active && l.status == active {
+			left[l.key()] = before
+		}
 		switch {
 		case l.v4 != nil:
 			updateLast4(last, l, since)
@@ -112,16 +123,16 @@ func (f *follower) readAllLeases(ctx context.Context) (map[netip.Prefix]lease, e
 	}
 	for n := 0; ; n++ {
 		if err := f.readRecords(false, note); err != nil || f.whole {
-			return last, err
+			return last, left, err
 		}
 		if lacks := f.completeness.lacks(f.split); lacks != nil {
-			return nil, &incompleteError{f.source.config.Leases, lacks}
+			return nil, nil, &incompleteError{f.source.config.Leases, lacks}
 		}
 		if f.whole = n == stableReads; f.whole {
-			return last, nil
+			return last, left, nil
 		}
 		if err := retry.PauseFor(ctx, stableReadPause); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 }
