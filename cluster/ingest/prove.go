@@ -209,17 +209,26 @@ func (s *Service) requestResyncs(sessions []*localSession) {
 	}
 }
 
-// hasLeaseThatWinsNow reports whether a later IPv6 lease of the agent has lost against its partner's, which nobody has renewed since. So the
-// server was not restored: its clock was behind. The store keeps no losers, and the agent must send the lease again.
+// hasLeaseThatWinsNow reports whether an IPv6 lease of the agent has lost against its partner's, and would win now. The store keeps no
+// losers, so the agent must send the lease again. There are two cases:
+//
+//   - The loser is later, and nobody has renewed the winner. So the server was not restored: its clock was behind.
+//   - The winner of a split has left.
 func (l *localSession) hasLeaseThatWinsNow(v *store.View, conflicts []binding.Conflict) bool {
 	winsNow := func(c binding.Conflict) bool {
-		isOwn := c.Lost.Source == l.session.Source && c.Won.Source == c.Lost.Source && c.Lost.Agent == l.agent()
-		isLater := c.Key.Prefix.Addr().Is6() && c.Lost.LastTransaction > c.Won.LastTransaction
+		if !c.Key.Prefix.Addr().Is6() || c.Lost.Source != l.session.Source || c.Won.Source != c.Lost.Source || c.Lost.Agent != l.agent() {
+			return false
+		}
 		due := proof.ReboundBy(c.Won.LastTransaction, c.Won.Valid).Add(2 * lookEvery) // the partner's agent has looked by then
-		return isOwn && isLater && max(c.Last, l.since) < due && due <= v.Clock()
+		isAbandoned := c.Lost.LastTransaction > c.Won.LastTransaction && max(c.Last, l.since) < due && due <= v.Clock()
+		hasLeft := c.Won.State != binding.Active && v.Clock().Sub(l.since) >= loserResyncEvery
+		return isAbandoned || hasLeft
 	}
 	return slices.ContainsFunc(conflicts, winsNow) && !v.Stating(l.session.Source, l.session.Epoch, time.Minute)
 }
+
+// loserResyncEvery is the least time between two resyncs for the losers of a split. Their winners may leave one after the other.
+const loserResyncEvery = time.Minute
 
 // records returns the newest proof of each agent. If several sessions have one name, the oldest of their proofs counts.
 func (s *Service) records(sessions []*localSession) (records []proof.Record) {

@@ -163,3 +163,31 @@ func TestRenewalsShareTransactionsWhileRelaysAsk(t *testing.T) {
 		t.Errorf("%d renewals took %d batches, during %d regular looks", renewals, batches, regularLooks)
 	}
 }
+
+func TestLoserOfASplitIsSentAgainWhenTheWinnerHasLeft(t *testing.T) {
+	v := newLone(t).state.View()
+	defer v.Release()
+	for name, tc := range map[string]struct {
+		prefix, loser string
+		winner        binding.State
+		sessionAge    time.Duration
+		want          bool
+	}{
+		"the winner has left":         {"2001:db8::/56", "a", binding.Deleted, time.Minute, true},
+		"the winner has the prefix":   {"2001:db8::/56", "a", binding.Active, time.Minute, false},
+		"the session has just begun":  {"2001:db8::/56", "a", binding.Deleted, time.Second, false},
+		"the partner's lease lost":    {"2001:db8::/56", "b", binding.Deleted, time.Minute, false},
+		"a contest protects a client": {"192.0.2.1/32", "a", binding.Deleted, time.Minute, false},
+	} {
+		l := localSession{hello: "a", since: v.Clock().Add(-tc.sessionAge)}
+		l.session.Source = "kea"
+		conflict := binding.Conflict{
+			Key:  binding.Key{Prefix: netip.MustParsePrefix(tc.prefix)},
+			Lost: binding.Claim{Source: "kea", Agent: tc.loser},
+			Won:  binding.Claim{Source: "kea", State: tc.winner},
+		}
+		if got := l.hasLeaseThatWinsNow(v, []binding.Conflict{conflict}); got != tc.want {
+			t.Errorf("%s: the agent is asked for a resync: %v", name, got)
+		}
+	}
+}

@@ -132,10 +132,11 @@ func (d *dispute) outlastsItsServer(now binding.Time) bool {
 
 // wasGivenBack reports whether a server has reported the end of the lease e. Its partner may have been down then, and so still have it.
 func (r *Rules) wasGivenBack(duid []byte, e *record.Entry) bool {
-	return r.hasStoredEnd(duid, e, func(end record.Packed) bool {
-		isReported := end.State() == binding.Released || end.State() == binding.Deleted || end.State() == binding.Declined
-		return isReported && int32(end.Stamp()-e.Stamp) >= 0
-	})
+	return r.hasStoredEnd(duid, e, func(end record.Packed) bool { return isReportedEnd(end) && int32(end.Stamp()-e.Stamp) >= 0 })
+}
+
+func isReportedEnd(end record.Packed) bool {
+	return end.State() == binding.Released || end.State() == binding.Deleted || end.State() == binding.Declined
 }
 
 // hasStoredEnd reports whether the client of the lease e has an end of the same address that matches.

@@ -20,6 +20,7 @@ import (
 // contradict each other only if a clock was wrong. The first row that applies decides:
 //
 //	the report                                       the stored lease            wins
+//	was given back, and is at most a minute newer    has another holder          the stored lease: see isGivenBackCopy
 //	is newer by stamp and age, or repeats it         any                         the report
 //	has lost in a split, and comes from the partner  has no other holder         the report: both servers have it now
 //	has lost in a split, and still runs              has ended at the partner    the report, in DHCPv6: see outlivesWinner
@@ -28,6 +29,7 @@ import (
 //	is an earlier client's, and has run out          is of other data, and runs  the stored lease
 //	the same, also by its stamp                      is inherited                the stored lease: the heir's agent is catching up
 //	is another client's, after a deletion there      is only presumed            the report: no server is known to have the stored lease
+//	the same, as a new change                        is at most a minute newer   the report: the server's own order counts
 //	may be old data, and was seen to end             any                         the stored lease, unless its client may have moved back
 //	is older by stamp and age                        any                         the stored lease, if mayComeFromRestore
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
@@ -51,6 +53,8 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	hasPastStamp := !isRepeated || int32(e.Stamp-uint32(r.Clock/1000)) < record.AgeSlack/1000 // a stamp in the future always looks new
 	hasAge := (!r.lacksAge(by, e) || hasTrueStamp(e)) && !isRewrite
 	switch {
+	case !sameClient && order.isNewer() && order.byAge < largestPairSkew && r.isGivenBackCopy(duid, old, e):
+		return false
 	case order.isNewer() && hasPastStamp && hasAge, sameClient && isSameVersion(old, e), by.Overrides(old):
 		return true
 	case !sameClient && r.isFetchedLoser(by, duid, old, e):
@@ -78,6 +82,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	followsUndated := !isRepeated && hasTrueStamp(e) && r.hasFutureStamp(old) && old.LastTransaction == record.ChangeTime(old.Change)
 	mayHaveMovedBack := sameClient && hasAge && !isEndedVersion && isUnseenAndLater(by, old, e)
 	isEarlierClient := !sameClient && hasEnded && order.isOlder()
+	mayBeNewGrant := !isRepeated && !(hasEnded && isEndedVersion) && order.byAge > -largestPairSkew
 	switch {
 	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock && !isEarlierClient:
 		return true
@@ -85,7 +90,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return false
 	case !sameClient && old.IsInherited() && order.isOlder() && e.Expiry() <= r.Clock:
 		return false
-	case !sameClient && r.followsOwnDeletion(old, e):
+	case !sameClient && r.followsOwnDeletion(old, e, mayBeNewGrant):
 		return true
 	case mayBeOldData && hasEnded && !mayHaveMovedBack:
 		return false

@@ -463,3 +463,60 @@ func TestLoserOfASplitOutlivesTheWinner(t *testing.T) {
 		}
 	}
 }
+
+// A server's clock is 20 s behind that of its agent, as with a database on another machine. Its partner is down. A client leaves, and the next
+// one gets the prefix. Then the partner returns with the first lease, which is newer by stamp and by age.
+func TestNextClientByAClockThatOnlyItsServerHas(t *testing.T) {
+	for _, end := range []int{released, deleted} {
+		for _, hasReturned := range []bool{false, true} {
+			s, first, next := newPairOfServers(), version{1, 1, 0}, version{2, 1, -10}
+			s.play(0, reloaded, version{}, 0, 9)
+			if hasReturned {
+				s.play(1, seen, version{2, 1, -5}, 0, 0)
+				s.play(1, released, version{2, 1, -5}, 0, 0)
+			}
+			s.play(0, seen, first, 0, 0)
+			s.play(1, seen, first, 0, 0)
+			s.LookAlone(10, proof.Apart, "b")
+			s.play(1, end, first, 0, 0)
+			s.play(1, seen, next, 0, 0)
+			_, hasItAtOnce := s.stored(next)
+			s.LookAlone(10, proof.Apart, "b")
+			s.play(0, reloaded, first, 0, 10)
+			if _, keepsIt := s.stored(next); !hasItAtOnce || !keepsIt {
+				t.Errorf("end %d, the next client had the prefix before: %v. It gets the lease: %v, and keeps it: %v", end, hasReturned, hasItAtOnce, keepsIt)
+			}
+		}
+	}
+}
+
+// A server deletes a lease that its partner still has. An update of the client before comes late, and must not take the prefix.
+func TestEndedLeaseDoesNotFollowADeletion(t *testing.T) {
+	s, first, next := newPairOfServers(), version{1, 1, -20}, version{2, 1, -10}
+	s.play(0, seen, first, 0, 0)
+	s.play(0, released, first, 0, 0)
+	s.play(0, seen, next, 0, 0)
+	s.play(1, seen, next, 0, 0)
+	s.play(1, deleted, next, 0, 0)
+	s.play(1, seen, first, 0, 0)
+	if _, isStored := s.stored(next); !isStored {
+		t.Error("the next client has no lease")
+	}
+}
+
+// The loser's agent is late, so the store never has its lease. A lease from before the split may have been released at the partner.
+func TestLateLoserOfASplitOutlivesTheWinner(t *testing.T) {
+	for second, want := range map[int]bool{10: true, -10: false} {
+		s, first, next := newPairOfServers(), version{1, 1, second}, version{2, 1, 20}
+		s.play(0, reloaded, version{}, 0, 9)
+		s.LookAlone(20, proof.Apart, "a", "b")
+		s.play(1, seen, next, 0, 0)
+		s.play(0, seen, first, 0, 0)
+		s.LookAlone(10, proof.Apart, "a", "b")
+		s.play(1, released, next, 0, 0)
+		s.play(0, listed, first, 0, 0)
+		if _, isStored := s.stored(first); isStored != want {
+			t.Errorf("the first client has the lease of second %d: %v", second, isStored)
+		}
+	}
+}

@@ -102,17 +102,34 @@ func (r *Rules) outlivesWinner(by *source.Reporter, duid []byte, end, e *record.
 	if e.IPv4() || e.Expiry() <= r.Clock || end.Inferred || !by.HasPartner() || !by.IsEndOfOtherAgent(end) || r.wasGivenBack(duid, e) {
 		return false
 	}
+	if reporter := r.sources.RunningAgent(e.Source, e.Generation); reporter != nil && reporter.HasBeenApartSince(e.LastTransaction) && r.isUnheardOf(by, duid, e) {
+		return true // it has lost when it came, so the store has no end of it
+	}
 	return r.hasStoredEnd(duid, e, func(lost record.Packed) bool {
-		mayBeDeleted := lost.Ender() == source.UnknownServer // see storeInferredEnd
-		return lost.State() == binding.Reassigned && lost.Stamp() == e.Stamp && !mayBeDeleted
+		return lost.State() == binding.Reassigned && lost.Stamp() == e.Stamp && !mayBeRelease(lost)
 	})
 }
 
-// followsOwnDeletion reports whether the running lease e comes from a server that has deleted the stored lease, which its partner is only
-// presumed to have. If e lost, the address would soon have no lease at all.
-func (r *Rules) followsOwnDeletion(old, e *record.Entry) bool {
+// isGivenBackCopy reports whether the client has ended the transaction e, and the partner has the stored lease of another client. Then the
+// reporter has missed that end, and a clock that is behind has dated the stored lease.
+func (r *Rules) isGivenBackCopy(duid []byte, old, e *record.Entry) bool {
+	if other, holds := r.findHolders(old, e); other.Source == 0 || holds || !r.isInUse(old) {
+		return false
+	}
+	return r.hasStoredEnd(duid, e, func(end record.Packed) bool { return end.Stamp() == e.Stamp && mayBeRelease(end) })
+}
+
+// mayBeRelease reports whether a server has released or deleted the lease of a stored end. A deleted lease can stay until its address goes to
+// the next client: see storeInferredEnd.
+func mayBeRelease(end record.Packed) bool {
+	return isReportedEnd(end) || end.State() == binding.Reassigned && end.Ender() == source.UnknownServer
+}
+
+// followsOwnDeletion reports whether the running lease e comes from a server that has deleted the stored lease. That counts if the partner is
+// only presumed to have the stored lease: if e lost, the address would soon have no lease at all. It also counts if e may be a new grant.
+func (r *Rules) followsOwnDeletion(old, e *record.Entry, mayBeNewGrant bool) bool {
 	reporter := r.sources.RunningAgent(e.Source, e.Generation)
-	return r.isOnlyPresumed(old) && e.Expiry() > r.Clock && reporter != nil && !r.hasClaim(reporter, old)
+	return (r.isOnlyPresumed(old) || old.Replaced && mayBeNewGrant) && e.Expiry() > r.Clock && reporter != nil && !r.hasClaim(reporter, old)
 }
 
 // followsEnd reports whether the lease e replaces the stored end of its address. A server may undo its own end. That may be a restore,
