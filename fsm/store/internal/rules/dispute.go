@@ -135,6 +135,11 @@ func (r *Rules) wasGivenBack(duid []byte, e *record.Entry) bool {
 	return r.hasStoredEnd(duid, e, func(end record.Packed) bool { return isReportedEnd(end) && int32(end.Stamp()-e.Stamp) >= 0 })
 }
 
+// mayHaveComeBack reports whether the lease e, which seems to have ended, may be a new grant by a clock that is behind.
+func (r *Rules) mayHaveComeBack(old, e *record.Entry) bool {
+	return r.followsOwnDeletion(old, e) && !r.sources.At(e.Source).IsOpen(e.Generation)
+}
+
 func isReportedEnd(end record.Packed) bool {
 	return end.State() == binding.Released || end.State() == binding.Deleted || end.State() == binding.Declined
 }
@@ -242,7 +247,7 @@ func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte,
 		return
 	}
 	isSplit := sameSource && r.Level.KeepsNewer
-	if isSplit && r.wasGivenBack(lostDUID, lost) {
+	if isSplit && r.wasGivenBack(lostDUID, lost) && !r.mayHaveComeBack(won, lost) {
 		return
 	}
 	if r.Level.Contests && lost.IPv4() && twoClients {

@@ -29,7 +29,7 @@ import (
 //	is an earlier client's, and has run out          is of other data, and runs  the stored lease
 //	the same, also by its stamp                      is inherited                the stored lease: the heir's agent is catching up
 //	is another client's, after a deletion there      is only presumed            the report: no server is known to have the stored lease
-//	the same, as a new change                        is at most a minute newer   the report: the server's own order counts
+//	the same, as a change that was not seen to end   is at most a minute newer   the report: the server's own order counts
 //	may be old data, and was seen to end             any                         the stored lease, unless its client may have moved back
 //	is older by stamp and age                        any                         the stored lease, if mayComeFromRestore
 //	continues the data that had the stored lease     has no other holder         the report: the server's own order counts
@@ -82,7 +82,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	followsUndated := !isRepeated && hasTrueStamp(e) && r.hasFutureStamp(old) && old.LastTransaction == record.ChangeTime(old.Change)
 	mayHaveMovedBack := sameClient && hasAge && !isEndedVersion && isUnseenAndLater(by, old, e)
 	isEarlierClient := !sameClient && hasEnded && order.isOlder()
-	mayBeNewGrant := !isRepeated && !(hasEnded && isEndedVersion) && order.byAge > -largestPairSkew
+	mayBeNewGrant := !isRepeated && !hasEnded && order.byAge > -largestPairSkew
 	switch {
 	case !isHeld && old.Expiry() <= r.Clock && e.Expiry() > r.Clock && !isEarlierClient:
 		return true
@@ -90,7 +90,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 		return false
 	case !sameClient && old.IsInherited() && order.isOlder() && e.Expiry() <= r.Clock:
 		return false
-	case !sameClient && r.followsOwnDeletion(old, e, mayBeNewGrant):
+	case !sameClient && r.followsOwnDeletion(old, e) && (r.isOnlyPresumed(old) || mayBeNewGrant):
 		return true
 	case mayBeOldData && hasEnded && !mayHaveMovedBack:
 		return false

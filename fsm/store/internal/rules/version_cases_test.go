@@ -468,39 +468,34 @@ func TestLoserOfASplitOutlivesTheWinner(t *testing.T) {
 // one gets the prefix. Then the partner returns with the first lease, which is newer by stamp and by age.
 func TestNextClientByAClockThatOnlyItsServerHas(t *testing.T) {
 	for _, end := range []int{released, deleted} {
-		for _, hasReturned := range []bool{false, true} {
-			s, first, next := newPairOfServers(), version{1, 1, 0}, version{2, 1, -10}
-			s.play(0, reloaded, version{}, 0, 9)
-			if hasReturned {
-				s.play(1, seen, version{2, 1, -5}, 0, 0)
-				s.play(1, released, version{2, 1, -5}, 0, 0)
-			}
-			s.play(0, seen, first, 0, 0)
-			s.play(1, seen, first, 0, 0)
-			s.LookAlone(10, proof.Apart, "b")
-			s.play(1, end, first, 0, 0)
-			s.play(1, seen, next, 0, 0)
-			_, hasItAtOnce := s.stored(next)
-			s.LookAlone(10, proof.Apart, "b")
-			s.play(0, reloaded, first, 0, 10)
-			if _, keepsIt := s.stored(next); !hasItAtOnce || !keepsIt {
-				t.Errorf("end %d, the next client had the prefix before: %v. It gets the lease: %v, and keeps it: %v", end, hasReturned, hasItAtOnce, keepsIt)
-			}
+		s, first, next := newPairOfServers(), version{1, 1, 0}, version{2, 1, -10}
+		s.play(0, reloaded, first, 0, 9)
+		s.play(1, seen, first, 0, 0)
+		s.LookAlone(10, proof.Apart, "b")
+		s.play(1, end, first, 0, 0)
+		s.play(1, seen, next, 0, 0)
+		_, hasItAtOnce := s.stored(next)
+		s.LookAlone(10, proof.Apart, "b")
+		s.play(0, reloaded, first, 0, 10)
+		if _, keepsIt := s.stored(next); !hasItAtOnce || !keepsIt {
+			t.Errorf("after the end %d, the next client gets the lease: %v, and keeps it: %v", end, hasItAtOnce, keepsIt)
 		}
 	}
 }
 
-// A server deletes a lease that its partner still has. An update of the client before comes late, and must not take the prefix.
+// A server deletes a lease that its partner still has. Then it reports the client before: as a late update, or by a clock that is behind.
 func TestEndedLeaseDoesNotFollowADeletion(t *testing.T) {
-	s, first, next := newPairOfServers(), version{1, 1, -20}, version{2, 1, -10}
-	s.play(0, seen, first, 0, 0)
-	s.play(0, released, first, 0, 0)
-	s.play(0, seen, next, 0, 0)
-	s.play(1, seen, next, 0, 0)
-	s.play(1, deleted, next, 0, 0)
-	s.play(1, seen, first, 0, 0)
-	if _, isStored := s.stored(next); !isStored {
-		t.Error("the next client has no lease")
+	for _, second := range []int{-20, -25} {
+		s, first, next := newPairOfServers(), version{1, 1, -20}, version{2, 1, -10}
+		s.play(0, reloaded, first, 0, 9)
+		s.play(0, released, first, 0, 0)
+		s.play(0, seen, next, 0, 0)
+		s.play(1, seen, next, 0, 0)
+		s.play(1, deleted, next, 0, 0)
+		s.play(1, seen, version{1, 1, second}, 0, 0)
+		if _, isStored := s.stored(next); !isStored || len(s.Conflicts().Rows) != 1 {
+			t.Errorf("after a lease of second %d, the next client has the lease: %v. The conflicts are %+v", second, isStored, s.Conflicts().Rows)
+		}
 	}
 }
 

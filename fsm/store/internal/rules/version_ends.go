@@ -110,8 +110,8 @@ func (r *Rules) outlivesWinner(by *source.Reporter, duid []byte, end, e *record.
 	})
 }
 
-// isGivenBackCopy reports whether the client has ended the transaction e, and the partner has the stored lease of another client. Then the
-// reporter has missed that end, and a clock that is behind has dated the stored lease.
+// isGivenBackCopy reports whether a server has released or deleted the version e, and the partner has the stored lease of another client.
+// Then the reporter has missed that end, and a clock that is behind has dated the stored lease.
 func (r *Rules) isGivenBackCopy(duid []byte, old, e *record.Entry) bool {
 	if other, holds := r.findHolders(old, e); other.Source == 0 || holds || !r.isInUse(old) {
 		return false
@@ -125,11 +125,11 @@ func mayBeRelease(end record.Packed) bool {
 	return isReportedEnd(end) || end.State() == binding.Reassigned && end.Ender() == source.UnknownServer
 }
 
-// followsOwnDeletion reports whether the running lease e comes from a server that has deleted the stored lease. That counts if the partner is
-// only presumed to have the stored lease: if e lost, the address would soon have no lease at all. It also counts if e may be a new grant.
-func (r *Rules) followsOwnDeletion(old, e *record.Entry, mayBeNewGrant bool) bool {
+// followsOwnDeletion reports whether the running lease e comes from a server that has deleted or lost the stored lease. That stays only because
+// the partner has it, or is presumed to have it.
+func (r *Rules) followsOwnDeletion(old, e *record.Entry) bool {
 	reporter := r.sources.RunningAgent(e.Source, e.Generation)
-	return (r.isOnlyPresumed(old) || old.Replaced && mayBeNewGrant) && e.Expiry() > r.Clock && reporter != nil && !r.hasClaim(reporter, old)
+	return (old.Replaced || r.isOnlyPresumed(old)) && e.Expiry() > r.Clock && reporter != nil && !r.hasClaim(reporter, old)
 }
 
 // followsEnd reports whether the lease e replaces the stored end of its address. A server may undo its own end. That may be a restore,
