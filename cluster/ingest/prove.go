@@ -222,7 +222,7 @@ func (l *localSession) hasLeaseThatWinsNow(v *store.View, conflicts []binding.Co
 		due := proof.ReboundBy(c.Won.LastTransaction, c.Won.Valid).Add(2 * lookEvery) // the partner's agent has looked by then
 		isAbandoned := c.Lost.LastTransaction > c.Won.LastTransaction && max(c.Last, l.since) < due && due <= v.Clock()
 		// A session gives no proof before its resync has ended. So a slow resync is not broken off again and again.
-		hasLeft := c.Won.State != binding.Active && l.looks.proven().Complete >= l.since.Add(loserResyncEvery)
+		hasLeft := c.Won.State != binding.Active && c.Lost.State == binding.Active && l.looks.proven().Complete >= l.since.Add(loserResyncEvery)
 		return isAbandoned || hasLeft
 	}
 	return slices.ContainsFunc(conflicts, winsNow) && !v.Stating(l.session.Source, l.session.Epoch, time.Minute)

@@ -169,23 +169,24 @@ func TestLoserOfASplitIsSentAgainWhenTheWinnerHasLeft(t *testing.T) {
 	defer v.Release()
 	for name, tc := range map[string]struct {
 		prefix, loser string
-		winner        binding.State
+		lost, won     binding.State
 		provenFor     time.Duration // from the begin of the session to its newest proof
 		want          bool
 	}{
-		"the winner has left":         {"2001:db8::/56", "a", binding.Deleted, time.Minute, true},
-		"the winner has the prefix":   {"2001:db8::/56", "a", binding.Active, time.Minute, false},
-		"the session has just begun":  {"2001:db8::/56", "a", binding.Deleted, time.Second, false},
-		"its resync still runs":       {"2001:db8::/56", "a", binding.Deleted, 0, false},
-		"the partner's lease lost":    {"2001:db8::/56", "b", binding.Deleted, time.Minute, false},
-		"a contest protects a client": {"192.0.2.1/32", "a", binding.Deleted, time.Minute, false},
+		"the winner has left":         {"2001:db8::/56", "a", binding.Active, binding.Deleted, time.Minute, true},
+		"the winner has the prefix":   {"2001:db8::/56", "a", binding.Active, binding.Active, time.Minute, false},
+		"the server has dropped it":   {"2001:db8::/56", "a", binding.Reassigned, binding.Deleted, time.Minute, false},
+		"the session has just begun":  {"2001:db8::/56", "a", binding.Active, binding.Deleted, time.Second, false},
+		"its resync still runs":       {"2001:db8::/56", "a", binding.Active, binding.Deleted, 0, false},
+		"the partner's lease lost":    {"2001:db8::/56", "b", binding.Active, binding.Deleted, time.Minute, false},
+		"a contest protects a client": {"192.0.2.1/32", "a", binding.Active, binding.Deleted, time.Minute, false},
 	} {
 		l := localSession{hello: "a", since: v.Clock().Add(-time.Hour)}
 		l.session.Source, l.looks.newest.Complete = "kea", l.since.Add(tc.provenFor)
 		conflict := binding.Conflict{
 			Key:  binding.Key{Prefix: netip.MustParsePrefix(tc.prefix)},
-			Lost: binding.Claim{Source: "kea", Agent: tc.loser},
-			Won:  binding.Claim{Source: "kea", State: tc.winner},
+			Lost: binding.Claim{Source: "kea", Agent: tc.loser, State: tc.lost},
+			Won:  binding.Claim{Source: "kea", State: tc.won},
 		}
 		if got := l.hasLeaseThatWinsNow(v, []binding.Conflict{conflict}); got != tc.want {
 			t.Errorf("%s: the agent is asked for a resync: %v", name, got)

@@ -36,11 +36,11 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 	case sameLease:
 		r.moveReportedLease(by, place, e, stored)
 	default:
-		wasLoser := r.isFetchedLoser(by, duid, old, e)
+		isFetched := r.isFetchedLoser(by, duid, old, e) || (old.Source == e.Source && r.isGivenBackCopy(duid, old, e))
 		r.noteDisplaced(by, stored, duid, e)
 		r.endReassigned(by, stored)
 		r.noteOverruled(by, stored, duid, e)
-		if wasLoser {
+		if isFetched {
 			r.noteFormerWinner(stored, duid, e)
 		}
 		r.sources.KeepClaimsAsContests(stored.DUID, old, e)

@@ -307,7 +307,7 @@ func (d *dispute) check(leases binding.View, sources *source.View, a *record.Add
 	if d.lost.expiry() <= leases.Clock() || (isDropped && !d.outlastsItsServer(leases.Clock())) {
 		return c, false
 	}
-	won, kind := d.won, d.kind
+	lost, won, kind := d.lost, d.won, d.kind
 	if active, is := findHolder(leases, a); is {
 		won = active
 		kind, ok = d.lost.disagrees(&active)
@@ -317,8 +317,10 @@ func (d *dispute) check(leases binding.View, sources *source.View, a *record.Add
 		if active.source == d.won.source {
 			won.agent = d.won.agent
 		}
-	} else if isDropped {
+	} else if isDropped && a.Prefix().Addr().Is4() { // a contest tells of that client
 		return c, false
+	} else if isDropped { // no server has a lease, but the loser may still use its prefix
+		lost.state, won.state = binding.Reassigned, binding.Deleted
 	} else if won.state == binding.Active {
 		won.state = binding.Deleted // the winning lease is gone, and the losing lease was not sent again
 		if !d.isSplit {             // the loser of a split still has no route, so the warning must last
@@ -327,7 +329,7 @@ func (d *dispute) check(leases binding.View, sources *source.View, a *record.Add
 	}
 	return binding.Conflict{
 		Key: binding.Key{Prefix: a.Prefix(), Delegated: a.Delegated}, Kind: kind, First: d.first, Last: d.last,
-		Lost: d.lost.describe(sources), Won: won.describe(sources), Tie: d.lost.lastTransaction == won.lastTransaction,
+		Lost: lost.describe(sources), Won: won.describe(sources), Tie: d.lost.lastTransaction == won.lastTransaction,
 	}, true
 }
 

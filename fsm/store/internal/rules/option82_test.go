@@ -259,30 +259,34 @@ func TestLeaseWithoutAgeGivesWayAfterItHasGotOption82(t *testing.T) {
 
 // A client moves while server a is down. Server b drops that lease because its clock jumps, and then fetches the old one from a.
 func TestCopyFromTheReturningPartnerBringsNoFormerPort(t *testing.T) {
-	s, a, b := storetest.NewPair(storetest.PairPool())
-	s.SetLevel(level.Max)
-	grant := func(port string) binding.Change {
-		l := binding.Lease4{Address: netip.MustParseAddr(storetest.PairAddress), HardwareType: 1, HardwareAddress: []byte{1}, RelayAgentInfo: []byte(port)}
-		return storetest.Grant4(l, s.Now)
+	for _, ahead := range []binding.Time{0, 90_000} {
+		s, a, b := storetest.NewPair(storetest.PairPool())
+		s.SetLevel(level.Max)
+		grant := func(port string) binding.Change {
+			l := binding.Lease4{Address: netip.MustParseAddr(storetest.PairAddress), HardwareType: 1, HardwareAddress: []byte{1}, RelayAgentInfo: []byte(port)}
+			return storetest.Grant4(l, s.Now)
+		}
+		first := grant("\x01\x01a")
+		s.Send("x", a.Epoch, first)
+		s.Send("x", b.Epoch, first)
+		s.LookAfter(90_000, "b")
+		moved := grant("\x01\x01b")
+		s.Send("x", b.Epoch, moved)
+		s.LookAfter(90_000, "b")
+		listed := first
+		listed.Binding.LastTransaction -= ahead
+		s.State("x", a, storetest.PairPool(), listed)
+		s.Send("x", b.Epoch, first)
+		s.State("x", b, storetest.PairPool(), first)
+		v := s.View()
+		defer v.Release()
+		var c binding.Client
+		if !v.Select(binding.Query{By: binding.ByAddress, Key: moved.Binding.Key()}).Next(&c) || !bytes.Equal(c.Entries[0].Options, moved.Binding.Options) {
+			t.Errorf("with the clock of a ahead by %d ms, the lease is %+v, want it at the port b", ahead, c.Entries)
+		}
+		s.Send("x", a.Epoch, s.EndOf(moved, binding.Released))
+		s.WantLeases(t, "the client has released", 0)
 	}
-	first := grant("\x01\x01a")
-	s.Send("x", a.Epoch, first)
-	s.Send("x", b.Epoch, first)
-	s.LookAfter(90_000, "b")
-	moved := grant("\x01\x01b")
-	s.Send("x", b.Epoch, moved)
-	s.LookAfter(90_000, "b")
-	s.State("x", a, storetest.PairPool(), first)
-	s.Send("x", b.Epoch, first)
-	s.State("x", b, storetest.PairPool(), first)
-	v := s.View()
-	defer v.Release()
-	var c binding.Client
-	if !v.Select(binding.Query{By: binding.ByAddress, Key: moved.Binding.Key()}).Next(&c) || !bytes.Equal(c.Entries[0].Options, moved.Binding.Options) {
-		t.Errorf("the lease is %+v, want it at the port b", c.Entries)
-	}
-	s.Send("x", a.Epoch, s.EndOf(moved, binding.Released))
-	s.WantLeases(t, "the client has released", 0)
 }
 
 // In a split, an operator deletes a lease at one server, which gives the address to the next customer. That one leaves while the agent is away.

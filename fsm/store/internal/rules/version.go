@@ -53,7 +53,7 @@ func (r *Rules) versionWins(by *source.Reporter, duid []byte, old, e *record.Ent
 	hasPastStamp := !isRepeated || int32(e.Stamp-uint32(r.Clock/1000)) < record.AgeSlack/1000 // a stamp in the future always looks new
 	hasAge := (!r.lacksAge(by, e) || hasTrueStamp(e)) && !isRewrite
 	switch {
-	case !sameClient && order.isNewer() && order.byAge < largestPairSkew && r.isGivenBackCopy(duid, old, e):
+	case !sameClient && r.isGivenBackCopy(duid, old, e) && r.isHeldOnlyByPartner(old, e):
 		return false
 	case order.isNewer() && hasPastStamp && hasAge, sameClient && isSameVersion(old, e), by.Overrides(old):
 		return true
@@ -149,7 +149,7 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 func mayComeFromRestore(by *source.Reporter, old, e *record.Entry, sameClient bool) bool {
 	mayBeCopy := by.HasReloadedPartner()
 	if sameClient { // the copy may come before the partner's resync
-		mayBeCopy = e.IPv4() && (e.HasOlderOption82() || (!isAtSamePort(old, e) && !isUnclaimed(old, e)))
+		mayBeCopy = e.IPv4() && (e.HasOlderOption82() || (!isAtSamePort(old, e) && mayBeClaimed(old, e)))
 	}
 	wasDatedAhead := compareVersions(e, old).lagsByStamp(largestPairSkew) // then each lease looks older than the stored one
 	followsDeletion := old.Replaced && !by.IsStillListing()

@@ -480,6 +480,11 @@ func TestNextClientByAClockThatOnlyItsServerHas(t *testing.T) {
 		if _, keepsIt := s.stored(next); !hasItAtOnce || !keepsIt {
 			t.Errorf("after the end %d, the next client gets the lease: %v, and keeps it: %v", end, hasItAtOnce, keepsIt)
 		}
+		s.play(1, seen, first, 0, 0) // a synchronization goes by stamps, so both servers have the first lease now
+		isOfNext := func(c binding.Conflict) bool { return slices.Equal(c.Lost.DUID, s.report(next, 0).Binding.DUID) }
+		if rows := s.Conflicts().Rows; !slices.ContainsFunc(rows, isOfNext) {
+			t.Errorf("after the end %d, operators are not warned of the next client: %+v", end, rows)
+		}
 	}
 }
 
@@ -513,5 +518,18 @@ func TestLateLoserOfASplitOutlivesTheWinner(t *testing.T) {
 		if _, isStored := s.stored(first); isStored != want {
 			t.Errorf("the first client has the lease of second %d: %v", second, isStored)
 		}
+	}
+}
+
+// The pair heals, and overwrites the loser with the winner's released lease. Its client still uses the prefix, and has no route.
+func TestWarningOutlastsBothLeasesOfASplit(t *testing.T) {
+	s, first, next := newPairOfServers(), version{1, 1, 0}, version{2, 1, 20}
+	s.play(0, reloaded, first, 0, 9)
+	s.Now += 20_000
+	s.play(1, seen, next, 0, 0)
+	s.play(1, released, next, 0, 0)
+	s.play(0, released, next, 0, 0)
+	if rows := s.Conflicts().Rows; len(rows) != 1 || rows[0].Kind != binding.ClientKind || rows[0].Lost.State != binding.Reassigned {
+		t.Errorf("the conflicts are %+v", rows)
 	}
 }

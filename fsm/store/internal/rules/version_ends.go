@@ -110,10 +110,10 @@ func (r *Rules) outlivesWinner(by *source.Reporter, duid []byte, end, e *record.
 	})
 }
 
-// isGivenBackCopy reports whether a server has released or deleted the version e, and the partner has the stored lease of another client.
-// Then the reporter has missed that end, and a clock that is behind has dated the stored lease.
+// isGivenBackCopy reports whether a server has released or deleted the version e, which looks a little newer than another client's stored
+// lease. Then a clock that is behind has dated the stored lease, and e comes from a server that has missed the end.
 func (r *Rules) isGivenBackCopy(duid []byte, old, e *record.Entry) bool {
-	if other, holds := r.findHolders(old, e); other.Source == 0 || holds || !r.isInUse(old) {
+	if order := compareVersions(e, old); !r.Level.KeepsNewer || !order.isNewer() || order.byAge >= largestPairSkew || !r.isInUse(old) {
 		return false
 	}
 	return r.hasStoredEnd(duid, e, func(end record.Packed) bool { return end.Stamp() == e.Stamp && mayBeRelease(end) })

@@ -30,6 +30,12 @@ func (r *Rules) findHolders(old, report *record.Entry) (other record.Claim, hold
 	return other, holds
 }
 
+// isHeldOnlyByPartner reports whether another server holds the stored version, and the server that has sent the report does not.
+func (r *Rules) isHeldOnlyByPartner(old, report *record.Entry) bool {
+	other, holds := r.findHolders(old, report)
+	return other.Source != 0 && !holds
+}
+
 // noteInherited is called when the lease e has passed to the server with the claim heir. That server may have another version, or none.
 func (r *Rules) noteInherited(e *record.Entry, heir record.Claim, isPresumed bool) {
 	if own := e.OwnerClaim(); r.Level.HeldVersions && (isPresumed || heir.Expiry() != own.Expiry()) {

@@ -98,6 +98,16 @@ func isUnclaimed(old, e *record.Entry) bool {
 	return true
 }
 
+// mayBeClaimed reports whether a server may have claimed the stored lease with the version e. A clock that is ahead makes a claim end earlier.
+func mayBeClaimed(old, e *record.Entry) bool {
+	for x := range old.Claims {
+		if x.Expiry() < e.Expiry()+record.AgeSlack {
+			return true
+		}
+	}
+	return false
+}
+
 // keepLaterExpiry gives the report e, which has won, the time of the stored lease, unless e is clearly later. Of two copies the later expiry
 // counts, because either agent's clock may be ahead. And after a cut line, Kea stores a late update from its partner over a newer lease, which
 // the client still uses.
