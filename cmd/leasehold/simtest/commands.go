@@ -183,9 +183,11 @@ func (w *world) changeCut(begins bool, args []string) error {
 func (w *world) setClocks(machines, text string) error {
 	offset, err := time.ParseDuration(text)
 	return errors.Join(err, forEach(w.computers, strings.Split(machines, ","), func(c *computer) {
-		c.offset.Store(int64(offset))
+		wasBehind := c.offset.Swap(int64(offset)) < 0
 		w.with(func() {
-			c.clockSet = time.Now()
+			if c.clockSet = time.Now(); wasBehind {
+				c.behindUntil = c.clockSet
+			}
 			for _, p := range w.pairs {
 				p.noteClocks()
 				p.noteGivenUp(p.leases...) // a server drops what has run out by its new clock

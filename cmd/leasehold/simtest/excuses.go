@@ -153,6 +153,13 @@ func (s *server) seemsOverwrittenAt(t time.Time) bool {
 	})
 }
 
+// seemsWipedAt reports whether nothing shows an agent that connects at t that a DHCPv4 server's data is old. All leases have run out, and the
+// file has no age by a clock that is behind (docs/internals/proofs.md, A source in doubt).
+func (s *server) seemsWipedAt(t time.Time) bool {
+	wasBehind := s.computer.clockOffset() < 0 || s.computer.behindUntil.After(t)
+	return s.pair.ipv4 && wasBehind && !slices.ContainsFunc(s.pair.leases, func(l *lease) bool { return l.began.Before(t) && l.until.After(t) })
+}
+
 // wasReadAhead reports whether a lease may have ended early, because only agents whose clocks were ahead have read its newest transaction.
 func (p *pair) wasReadAhead(l *lease) bool {
 	return l.readAhead > 0 && time.Until(l.until) < l.readAhead+roundingSlack

@@ -270,7 +270,7 @@ func (p *pair) noteDeliveries() {
 			p.lossReported = time.Now()
 			s.startsAfterLoss = s.startsAfterLoss || !p.dhcpd && s.state == stopped // an agent cannot list a Kea that is down
 		}
-		if began.After(s.delivered) && s.seemsOverwrittenAt(began) {
+		if began.After(s.delivered) && (s.seemsOverwrittenAt(began) || s.seemsWipedAt(began)) {
 			p.lossReported = time.Now()
 		}
 		if due.Sub(s.delivered) > promptly {

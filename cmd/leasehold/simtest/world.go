@@ -71,10 +71,11 @@ type world struct {
 // computer is a machine with its programs and its clock.
 type computer struct {
 	*machine
-	programs []*program // in the order of their start
-	booted   time.Time
-	clockSet time.Time    // when its clock was last set; guarded by world.mu
-	offset   atomic.Int64 // of its wall clock, in nanoseconds
+	programs    []*program // in the order of their start
+	booted      time.Time
+	clockSet    time.Time    // when its clock was last set; guarded by world.mu
+	behindUntil time.Time    // when its clock was last set after it had been behind; likewise
+	offset      atomic.Int64 // of its wall clock, in nanoseconds
 }
 
 func (c *computer) clockOffset() time.Duration { return time.Duration(c.offset.Load()) }
