@@ -283,7 +283,7 @@ func (s *Set) NoteKept(src *Source, rec record.Record, e record.Packed) {
 	if x.until == 0 || !src.Lacks(e.Generation()) || e.Expiry() <= s.Clock {
 		return
 	}
-	if s.Level.FirmDoubt && src.Trust.LostUntil > s.Clock && x.began == record.Never && src.isEarlierLossOfPartner(rec, e) { // that loss has its doubt
+	if s.Level.FirmDoubt && src.Trust.LostUntil > s.Clock && x.began == record.Never && src.isEarlierLossOfPartner(rec, e, s.Clock) { // that loss has its doubt
 		return
 	}
 	// A clock that was behind has made the lease look younger, and has been corrected. Without an agent, that could have cost unread leases too.
@@ -297,8 +297,8 @@ func (s *Set) NoteKept(src *Source, rec record.Record, e record.Packed) {
 }
 
 // isEarlierLossOfPartner reports whether another agent's resync has found the lease e missing, and the newest finished resync adds nothing to
-// that: its agent has not reported the lease since its own last loss.
-func (src *Source) isEarlierLossOfPartner(rec record.Record, e record.Packed) bool {
+// that: since its own last loss, its agent has reported no version of the lease that still runs.
+func (src *Source) isEarlierLossOfPartner(rec record.Record, e record.Packed, now binding.Time) bool {
 	var newest resync
 	for _, x := range src.resyncs {
 		if !x.Open && x.began >= newest.began {
@@ -307,7 +307,7 @@ func (src *Source) isEarlierLossOfPartner(rec record.Record, e record.Packed) bo
 	}
 	claims := rec.OtherClaims(e)
 	for x := range claims.All {
-		if of := src.resyncOf(x.Generation); x.Source == src.Number && of != nil && of.began > src.Proof.suspicion.after {
+		if of := src.resyncOf(x.Generation); x.Source == src.Number && of != nil && of.began > src.Proof.suspicion.after && x.Expiry() > now {
 			return false
 		}
 	}

@@ -92,3 +92,27 @@ func TestLaterResyncDoesNotCountThePartnersLossAgain(t *testing.T) {
 	s.LookAfter(60_000, "a", "b")
 	s.WantFree(t, "a lifetime after the loss", true, proof.Updated, "a", "b")
 }
+
+// Server b renews a lease while a is down, and loses it. When a returns, its own version has run out, so it has lost nothing.
+func TestExpiredClaimDoesNotCountThePartnersLossAgain(t *testing.T) {
+	s, a, b := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	first := storetest.Host4("192.0.2.1", 1, s.Now)
+	first.Binding.Valid = 100
+	short := storetest.Host4("192.0.2.2", 2, s.Now)
+	short.Binding.Valid = 100
+	s.State("x", b, storetest.PairPool(), first)
+	s.State("x", a, storetest.PairPool(), first)
+	s.LookAfter(10_000, "a", "b")
+	s.Send("x", b.Epoch, storetest.Host4("192.0.2.1", 1, s.Now))
+	s.Now += 20_000
+	s.State("x", storetest.Run("b", 10), storetest.PairPool(), short)
+	s.Send("x", a.Epoch, short)
+	s.LookAfter(200_000, "b")
+	s.Now += 20_000
+	s.State("x", storetest.Run("a", 11), storetest.PairPool(), short)
+	s.LookAfter(750_000, "a", "b")
+	s.WantFree(t, "less than a lifetime after the loss", false, proof.Updated, "a", "b")
+	s.LookAfter(60_000, "a", "b")
+	s.WantFree(t, "a lifetime after the loss", true, proof.Updated, "a", "b")
+}
