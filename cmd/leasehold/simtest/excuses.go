@@ -123,7 +123,12 @@ func (p *pair) promisesDoubt(l *lease, asked time.Time) bool {
 	isNoticed := !l.givenUp.IsZero() && p.lossNoticed.After(l.givenUp) && p.lossNoticed.Before(asked)
 	hasBroughtData := func(s *server) bool { return s.started.After(p.lossNoticed) && (!s.startedEmpty || len(s.records) > 0) }
 	mayBeBack := len(p.servers) > 1 && p.anyServer(hasBroughtData)
-	isOtherLoss := l.undoubted.After(l.givenUp) // the cluster has missed the loss of this lease, and a later doubt may end sooner
+	reportsEarlierLoss := func(s *server) bool {
+		isEarlier := !s.wentBack.IsZero() && s.wentBack.Before(l.renewed)
+		return isEarlier && (s.hasUndeliveredLoss() || s.lossDelivered.After(l.givenUp))
+	}
+	// The cluster may have missed the loss of this lease. The doubt about another loss ends when those leases come back.
+	isOtherLoss := l.undoubted.After(l.givenUp) || p.anyServer(reportsEarlierLoss)
 	return isNoticed && !isOtherLoss && !mayBeBack && !l.mayBeEnded && !p.world.mayEndEarly(l.until)
 }
 
@@ -173,10 +178,11 @@ func (p *pair) isOnlyGrantedAgain(l *lease) bool {
 
 // excuseReleasedLease returns why an answer may still have a released lease that every server has removed.
 func (p *pair) excuseReleasedLease(l *lease) excuse {
+	wasAway := func(s *server) bool { return s.resumed.After(l.until) }
 	wasAwayToTheEnd := func(s *server) bool {
-		return s.resumed.After(l.until) && l.expires.Sub(s.resumed) < p.world.settings.lifetime/6+promptly
+		return wasAway(s) && l.expires.Sub(s.resumed) < p.world.settings.lifetime/6+promptly
 	}
-	isDownAfterOutage := func(s *server) bool { return s.resumed.After(l.until) && !s.proves() }
+	isDownAfterOutage := func(s *server) bool { return wasAway(s) && !s.proves() }
 	isAbsent := func(s *server) bool { return !s.hasDelivered(l.until) || (!p.ipv4 && !s.proves()) }
 	switch {
 	case l.looksLost: // docs/internals/lease-ends.md, If a lease is missing in a resync
@@ -189,6 +195,8 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 		return "a recovery may have lost the release"
 	case !p.ipv4 && p.anyServer(wasAwayToTheEnd): // docs/internals/lease-ends.md
 		return "an agent was away until the released prefix was about to run out"
+	case p.keepsExpiredLeases() && l.renewalDue.Before(l.renewed) && p.anyServer(wasAway): // the same, and Overdue leases
+		return "the version that the cluster has was about to run out, and is overdue after a loss"
 	case !p.ipv4 && p.anyServer(isDownAfterOutage): // the same
 		return "an agent has delivered the release late, and cannot confirm it because its Kea is down"
 	case p.anyServer(isAbsent) && l.unseenLoss, // docs/internals/lease-ends.md
@@ -200,11 +208,16 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 	return ""
 }
 
+// keepsExpiredLeases reports whether DHCPv6 leases that run out stay, because of a loss (docs/internals/lease-ends.md, Overdue leases).
+func (p *pair) keepsExpiredLeases() bool {
+	return !p.ipv4 && (time.Since(p.lossReported) < p.world.settings.lifetime+lateExpiry || p.anyServer((*server).hasUndeliveredLoss))
+}
+
 // excuseExpiredLease returns why an answer may still have a lease that has run out, although both agents have looked since.
 func (p *pair) excuseExpiredLease(l *lease) excuse {
 	w := p.world
-	switch lifetimeAgo := time.Now().Add(-w.settings.lifetime - lateExpiry); {
-	case !p.ipv4 && (p.lossReported.After(lifetimeAgo) || p.anyServer((*server).hasUndeliveredLoss)): // docs/internals/lease-ends.md, Overdue leases
+	switch {
+	case p.keepsExpiredLeases():
 		return "a server has lost its data, so the lease may have been renewed"
 	case p.hadWrongClockSince(l.began), p.hasInFuture(l): // docs/failures.md, Wrong clocks
 		return "a server's clock was wrong, so the lease may stay for one more lifetime"

@@ -267,7 +267,7 @@ func (p *pair) noteDeliveries() {
 			}
 		}
 		if s.hasUndeliveredLoss() {
-			p.lossReported = time.Now()
+			p.lossReported, s.lossDelivered = time.Now(), time.Now()
 			s.startsAfterLoss = s.startsAfterLoss || !p.dhcpd && s.state == stopped // an agent cannot list a Kea that is down
 		}
 		if began.After(s.delivered) && (s.seemsOverwrittenAt(began) || s.seemsWipedAt(began)) {

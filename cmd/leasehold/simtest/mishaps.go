@@ -104,7 +104,7 @@ func (s *server) goBackTo(old data) {
 			s.records[address], r.lease.removed[s] = r, time.Time{}
 		}
 	}
-	s.lost, s.reloaded, s.startsAfterLoss = time.Now(), time.Now(), true
+	s.lost, s.wentBack, s.reloaded, s.startsAfterLoss = time.Now(), time.Now(), time.Now(), true
 	s.flush()
 	s.pair.noteGivenUp(s.pair.leases...)
 	s.pair.noteClocks() // an agent reads the old data before the next second begins

@@ -112,6 +112,8 @@ type server struct {
 	reloaded        time.Time // when it last loaded its leases
 	covering        []record  // removed records that had replaced a later one; their lines stay in the file
 	lost            time.Time // when it last lost leases, or started after that
+	lossDelivered   time.Time // when its agent last had to report that
+	wentBack        time.Time // when it last went back to older data
 	startsAfterLoss bool
 	droppedUntil    time.Time // the true end of the last lease that a wrong clock has ended
 }
