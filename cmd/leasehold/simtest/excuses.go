@@ -322,7 +322,8 @@ func (p *pair) noteClocks() {
 			if l.shownUntil.Add(roundingSlack).Before(l.until) && s.hasNewest(l) {
 				l.readAhead = max(l.readAhead, s.computer.clockOffset()-stampError)
 			}
-			if s.computer.clockOffset() < 0 && (!l.givenUp.IsZero() || s.hasLostOnlyReport(l)) { // older data looks new by this clock
+			isLost := func(x *lease) bool { return x.address == address && !x.givenUp.IsZero() && (x == l || x.inUse()) }
+			if s.computer.clockOffset() < 0 && (slices.ContainsFunc(p.leases, isLost) || s.hasLostOnlyReport(l)) { // older data looks new by this clock
 				p.skewed[address] = true
 			}
 			if p.skewed[address] && stampError == 0 && l.inUse() && p.agreesOn(l) && !p.mayLookRenewed(l) {
