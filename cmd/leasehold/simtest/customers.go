@@ -76,9 +76,10 @@ type lease struct {
 
 	overwrittenBy *lease // the earlier customer's lease that a synchronization has preferred, because a wrong clock has dated one of the two
 
-	renewalDue time.Time         // since when the cluster must have its newest transaction, if that is after renewed
-	shownUntil time.Time         // the latest end that the cluster has given it
-	known      map[int]time.Time // by port: when the cluster first had it, or had to; port 0 stands for none
+	formerUntil time.Time         // until, before its last renewal
+	renewalDue  time.Time         // since when the cluster must have its newest transaction, if that is after renewed
+	shownUntil  time.Time         // the latest end that the cluster has given it
+	known       map[int]time.Time // by port: when the cluster first had it, or had to; port 0 stands for none
 }
 
 func (l *lease) inUse() bool { return time.Now().Before(l.until) }

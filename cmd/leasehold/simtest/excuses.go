@@ -98,8 +98,9 @@ func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 // excuseLostLease returns why an answer may lack a lease in use.
 func (p *pair) excuseLostLease(l *lease) excuse {
 	w, isGivenUp := p.world, !l.givenUp.IsZero()
+	mayLackRenewal := time.Since(l.renewed) < roundingSlack // it has come during the query
 	switch {
-	case w.mayEndEarly(l.until) || isGivenUp && w.mayEndEarly(l.shownUntil): // docs/failures.md, Wrong clocks
+	case w.mayEndEarly(l.until), isGivenUp && w.mayEndEarly(l.shownUntil), mayLackRenewal && w.mayEndEarly(l.formerUntil): // docs/failures.md, Wrong clocks
 		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
 	case !p.ipv4 && time.Since(p.proven) > w.grace(): // docs/failures.md, Overdue leases
 		return "the grace time has passed"

@@ -438,7 +438,7 @@ func (p *pair) renew(l *lease, port int) bool {
 	if p.dhcpd && !p.isSingle() {
 		valid = s.longestGrant(l.address)
 	}
-	l.renewed, l.until = time.Now(), time.Now().Add(seconds(valid))
+	l.renewed, l.formerUntil, l.until = time.Now(), l.until, time.Now().Add(seconds(valid))
 	extend(&l.expires, seconds(valid))
 	for _, n := range p.world.nodes {
 		n.witness.noteGrant(l)
