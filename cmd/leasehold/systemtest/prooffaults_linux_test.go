@@ -233,13 +233,15 @@ func (h *proofHistory) awaitProof(s *proofSite) {
 }
 
 // cure ends the doubt after a loss, which lasts for a lease time. It runs the command once, if the cluster proposes it.
+// All agents must have looked first. Each reports what it has seen of a loss, and a report after the command begins a new doubt.
 func (h *proofHistory) cure(s *proofSite) {
-	proposed := false
+	begin, proposed := time.Now(), false
 	h.await(s, "the cluster answers, or proposes a cure", func() (netip.Addr, bool) {
 		if answerWithin(h.asker.byAddress(h.Nodes[0], s.free), udp.DefaultHold) == answerUnassigned {
 			return s.free, true
 		}
-		proposed = strings.Contains(h.showSource(s).Doubt, "--missing")
+		shown := h.showSource(s)
+		proposed = strings.Contains(shown.Doubt, "--missing") && shown.CompleteMS > begin.UnixMilli()
 		return s.free, proposed
 	})
 	if proposed {
