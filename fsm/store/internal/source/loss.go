@@ -163,7 +163,10 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 		}
 		return
 	}
-	isPartner := func(a Agent) bool { return a.Agent != st.Agent && a.Partner != proof.None && !a.InMaintenance() }
+	isPartner := func(a Agent) bool {
+		isStarting := s.Level.FirmDoubt && src.Proof.complete == 0 && a.Complete == 0 // only its first look tells whether its server has a partner
+		return a.Agent != st.Agent && (a.Partner != proof.None || isStarting) && !a.InMaintenance()
+	}
 	paired := s.Level.ClaimsPerServer && slices.ContainsFunc(src.Proof.agents, isPartner)
 	startedAnew := youngData && !t.recalled && (found.missing || !found.repeated)
 	ageUnknown := !end.Dated && !found.repeated && (found.missing || !found.anyBefore) // and nothing links the list to the time before

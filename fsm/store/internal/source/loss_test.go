@@ -103,6 +103,30 @@ func TestOnlyASourceThatHasHadALeaseCanLoseOne(t *testing.T) {
 	}
 }
 
+// A new pair gives its first lease while its agents start. The second list ends before the first agent has said that its server has a partner.
+func TestFirstListsOfANewPairShowNoLoss(t *testing.T) {
+	for name, tc := range map[string]struct {
+		second             string
+		isAlone, wantDoubt bool
+	}{
+		"a pair":                             {second: "b"},
+		"a single server has lost its file":  {second: "a", wantDoubt: true},
+		"the same, and its agent is renamed": {second: "b", isAlone: true, wantDoubt: true},
+	} {
+		s := storetest.NewProving()
+		s.SetLevel(level.Max)
+		resyncDated(s, storetest.Run("a", 1), 0, storetest.PairPool(), storetest.Host4("192.0.2.1", 1, s.Now))
+		if tc.isAlone {
+			s.LookAlone(1, proof.None, "a")
+		}
+		s.Now += 500
+		resyncDated(s, storetest.Run(tc.second, 2), 0, storetest.PairPool())
+		if isInDoubt(s) != tc.wantDoubt {
+			t.Errorf("%s: in doubt: %v", name, !tc.wantDoubt)
+		}
+	}
+}
+
 // While the agent a is away, b restarts without the newest lease.
 func TestPartnersAgentEndsASuspicion(t *testing.T) {
 	for name, tc := range map[string]struct {
