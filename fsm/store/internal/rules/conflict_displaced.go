@@ -53,6 +53,27 @@ func (r *Rules) endDisplaced(by *source.Reporter, c *binding.Change, report *rec
 	}
 }
 
+// isOverwrittenByEnd reports whether the end c of a later client has replaced the stored lease, which only the reporter's server had. That client
+// came and went at the partner, unseen, while the pair was apart. The next resync ends the stored lease, although it is in use.
+func (r *Rules) isOverwrittenByEnd(by *source.Reporter, stored *table.Stored, c *binding.Change, report *record.Entry) bool {
+	old, duid := &stored.Entry, c.Binding.DUID
+	if !r.Level.KeepsNewer || old.Source != by.Number || !by.HasPartner() || !r.isInUse(old) {
+		return false
+	}
+	if len(duid) == 0 || c.Reason == binding.Declined || r.isSameClient(by, stored, duid, report) {
+		return false
+	}
+	if other, holds := r.findHolders(old, report); !holds || other.Source != 0 {
+		return false
+	}
+	isLater := c.Binding.LastTransaction > old.LastTransaction
+	if by.IsStillListing() { // a list repeats earlier ends (see mayRepeatEarlierEnd), and may skip the release of the stored lease
+		reporter := r.sources.RunningAgent(by.Number, by.Generation)
+		isLater = c.Binding.LastTransaction > old.LastTransaction+record.AgeSlack+record.HalfSecond && reporter.HasBeenApartSince(old.LastTransaction)
+	}
+	return isLater && !r.hasStoredEnd(duid, report, func(record.Packed) bool { return true })
+}
+
 // isInUse reports whether the lease e runs, and no server has ended it.
 func (r *Rules) isInUse(e *record.Entry) bool {
 	return !e.Ended() && !e.Replaced && e.Expiry() > r.Clock

@@ -57,6 +57,46 @@ func TestDisplacedClientIsNotDenied(t *testing.T) {
 	}
 }
 
+// Client 2 comes and goes at b, unseen. When the pair heals, its released lease replaces that of client 1 at a.
+func TestLeaseThatAnUnseenClientsEndOverwritesIsNotDenied(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before                                proof.Partner
+		cameAfter                             binding.Time // client 2, after client 1
+		isListed, isCopied, wasSeen, wantFree bool
+	}{
+		"a sees it":                          {before: proof.Apart, cameAfter: 2000},
+		"a lists it":                         {before: proof.Apart, cameAfter: 2000, isListed: true},
+		"a lists an earlier client":          {before: proof.Apart, cameAfter: -2000, isListed: true, wantFree: true},
+		"a repeats an end from before":       {before: proof.Apart, cameAfter: -2000, wasSeen: true, wantFree: true},
+		"a late end":                         {before: proof.Apart, cameAfter: -8000, wantFree: true},
+		"both came and went in a whole pair": {before: proof.Updated, cameAfter: 2000, isListed: true, wantFree: true},
+		"client 1 could release at b":        {before: proof.Updated, cameAfter: 2000, isCopied: true, wantFree: true},
+	} {
+		s, a, b := storetest.NewPair(storetest.PairPool())
+		s.SetLevel(level.Max)
+		s.LookAfter(2000, "a", "b")
+		s.LookAlone(10, tc.before, "a", "b")
+		first, other := storetest.Host4(storetest.PairAddress, 1, s.Now), storetest.Host4(storetest.PairAddress, 2, s.Now+tc.cameAfter)
+		if tc.wasSeen {
+			s.Send("x", a.Epoch, other, s.EndOf(other, binding.Released))
+		}
+		if s.Send("x", a.Epoch, first); tc.isCopied {
+			s.Send("x", b.Epoch, first)
+		}
+		s.LookAlone(20, tc.before, "a")
+		end := s.EndOf(other, binding.Released)
+		if !tc.isListed {
+			s.Send("x", a.Epoch, end)
+		}
+		s.State("x", a, storetest.PairPool(), end)
+		s.State("x", b, storetest.PairPool(), end)
+		s.LookAfter(10_000, "a", "b")
+		s.WantFree(t, name, tc.wantFree, proof.Updated, "a", "b")
+		s.Send("x", b.Epoch, s.EndOf(first, binding.Released))
+		s.WantFree(t, name+", and client 1 has released", true, proof.Updated, "a", "b")
+	}
+}
+
 // Both servers of a split pair grant an address. They keep the lease of client 2, whether it came first or last.
 func TestLoserOfASplitIsNotDenied(t *testing.T) {
 	for _, clients := range [][2]byte{{1, 2}, {2, 1}} {

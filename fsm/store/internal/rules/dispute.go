@@ -107,18 +107,25 @@ func (r *Rules) removeDispute(e *record.Entry) {
 	}
 }
 
-// endDispute removes the dispute of a lease whose end its server has reported. duid is empty if the report names no client.
+// endDispute removes the dispute of a lease whose end its server has reported. duid is empty if the report names no client. Then it means the
+// lease that the server had last, which may be the winner's.
 func (r *Rules) endDispute(duid []byte, end *record.Entry) {
 	d := &r.Disputes
 	if len(d.rows) == 0 {
 		return
 	}
 	key := disputeKey{end.Address(), end.Source, r.sources.AgentOf(end)}
-	if row := d.rows[key]; row != nil && (len(duid) == 0 || bytes.Equal(duid, row.lost.duid)) {
+	row := d.rows[key]
+	if row != nil && (bytes.Equal(duid, row.lost.duid) || (len(duid) == 0 && !row.wasDroppedBy(r.sources.At(end.Source)))) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		delete(d.rows, key)
 	}
+}
+
+// wasDroppedBy reports whether the losing server of the source has stopped having the lease, without a report of its end.
+func (d *dispute) wasDroppedBy(src *source.Source) bool {
+	return d.isDropped || src.HasResyncedSince(d.lost.agent, d.gen, d.last)
 }
 
 // sharedAddressKept is how long the loser of a split pair is listed, in milliseconds. That is a little longer than the finding lasts.
@@ -266,6 +273,20 @@ func (r *Rules) noteFormerWinner(stored *table.Stored, duid []byte, e *record.En
 	r.Disputes.add(disputeKey{e.Address(), e.Source, lost.agent}, row)
 }
 
+// noteOverwritten lists the stored lease as a loser of a split, because its server has replaced it by the end c of another client.
+// An IPv4 client is also displaced.
+func (r *Rules) noteOverwritten(stored *table.Stored, c *binding.Change) {
+	e, end := &stored.Entry, &c.Binding
+	if e.IPv4() {
+		r.sources.NoteDisplaced(stored.DUID, e)
+	}
+	lost := sideOf(bytes.Clone(stored.DUID), e)
+	lost.agent = r.sources.AgentOf(e)
+	won := side{source: e.Source, kind: end.Kind, state: c.Reason, duid: bytes.Clone(end.DUID), iaid: end.IAID, lastTransaction: end.LastTransaction}
+	row := dispute{lost: lost, won: won, gen: e.Generation, kind: binding.ClientKind, first: r.Clock, last: r.Clock, isSplit: true, isDropped: true}
+	r.Disputes.add(disputeKey{e.Address(), e.Source, lost.agent}, row)
+}
+
 // Totals returns the number of conflicts since the node started, by kind. Any goroutine may call it.
 func (d *disputes) Totals() map[binding.ConflictKind]uint64 {
 	d.mu.Lock()
@@ -303,7 +324,7 @@ func (d *disputes) Unresolved(takeView func() (binding.View, *source.View)) Conf
 
 // check returns the dispute about an address as it stands now; ok is false if it is settled.
 func (d *dispute) check(leases binding.View, sources *source.View, a *record.Address) (c binding.Conflict, ok bool) {
-	isDropped := d.isDropped || sources.At(d.lost.source).HasResyncedSince(d.lost.agent, d.gen, d.last)
+	isDropped := d.wasDroppedBy(sources.At(d.lost.source))
 	if d.lost.expiry() <= leases.Clock() || (isDropped && !d.outlastsItsServer(leases.Clock())) {
 		return c, false
 	}

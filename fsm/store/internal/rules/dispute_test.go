@@ -20,6 +20,8 @@ func TestWhoIsListedAfterASplit(t *testing.T) {
 		listed  int
 	}{
 		"the sync overwrites the loser": {[]report{{a, seen, loser}, {b, seen, winner}, {a, seen, winner}, {a, listed, winner}}, 1},
+		"then the winner leaves":        {[]report{{a, seen, loser}, {b, seen, winner}, {a, seen, winner}, {b, vanished, winner}, {a, vanished, winner}}, 1},
+		"the loser leaves":              {[]report{{a, seen, loser}, {b, seen, winner}, {a, vanished, loser}}, 0},
 		"an agent only comes late":      {[]report{{b, seen, winner}, {a, seen, loser}, {a, deleted, loser}, {a, seen, winner}}, 0},
 		"a server has missed a release": {[]report{{b, seen, loser}, {b, released, loser}, {b, seen, winner}, {a, reloaded, loser}, {a, seen, winner}}, 0},
 	} {
@@ -34,6 +36,18 @@ func TestWhoIsListedAfterASplit(t *testing.T) {
 		if s.LookAfter(60_000); len(s.Conflicts().Rows) > 0 {
 			t.Errorf("%s: afterwards it has %+v", name, s.Conflicts().Rows)
 		}
+	}
+}
+
+// The winner comes and goes at the partner, unseen. The healing pair stores its released lease over the loser's.
+func TestWarningOfALoserWhoseWinnerWasNeverSeen(t *testing.T) {
+	s := newPairOfServers()
+	s.play(0, seen, version{1, 1, -60}, 0, 0)
+	s.play(0, released, version{2, 1, -5}, 0, 0)
+	s.play(0, listed, version{}, 0, 0)
+	s.LookAfter(10_000, s.runs[0].Agent, s.runs[1].Agent)
+	if rows := s.Conflicts().Rows; len(rows) != 1 || rows[0].Kind != binding.ClientKind {
+		t.Errorf("the conflicts are %+v", rows)
 	}
 }
 

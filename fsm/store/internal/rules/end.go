@@ -89,8 +89,8 @@ func (r *Rules) endReported(by *source.Reporter, c *binding.Change) outcome {
 		r.options = l.AppendOptions(r.options[:0])
 		report.Options = r.options
 	}
+	r.endDispute(c.Binding.DUID, &report) // first, because the next call marks the lease as dropped
 	r.settleConflicts(&report)
-	r.endDispute(c.Binding.DUID, &report)
 	r.endDisplaced(by, c, &report)
 	stored, found := r.table.FindAddress(&a)
 	if !found || stored.Entry.Ended() {
@@ -98,6 +98,9 @@ func (r *Rules) endReported(by *source.Reporter, c *binding.Change) outcome {
 	}
 	switch r.judgeReportedEnd(by, c, &report, &stored) {
 	case endIsForOtherLease:
+		if r.isOverwrittenByEnd(by, &stored, c, &report) {
+			r.noteOverwritten(&stored, c)
+		}
 		return ignored
 	case endIsTooOld:
 		r.noteLoser(&stored, &report, false)

@@ -136,6 +136,7 @@ const (
 	reloaded        // in a resync of a server that has restarted, and may have other data
 	deleted         // as the deletion of that version
 	released        // as its release
+	vanished        // as a deletion that names no client
 )
 
 // play lets a server report v in one of the ways. A restarted server gets the epoch.
@@ -147,9 +148,12 @@ func (s *pairOfServers) play(server, way int, v version, ahead int, epoch uint64
 	switch way {
 	case seen:
 		s.send(server, changes[0])
-	case deleted:
+	case deleted, vanished:
 		end := s.EndOf(changes[0], binding.Deleted)
 		end.Binding.LastTransaction = changes[0].Binding.LastTransaction
+		if way == vanished {
+			end.Binding.DUID = nil
+		}
 		s.send(server, end)
 	case released:
 		s.send(server, s.EndOf(changes[0], binding.Released))
