@@ -57,7 +57,7 @@ func (r *Rules) endDisplaced(by *source.Reporter, c *binding.Change, report *rec
 // came and went at the partner, unseen, while the pair was apart. The next resync ends the stored lease, although it is in use.
 func (r *Rules) isOverwrittenByEnd(by *source.Reporter, stored *table.Stored, c *binding.Change, report *record.Entry) bool {
 	old, duid := &stored.Entry, c.Binding.DUID
-	if !r.Level.KeepsNewer || old.Source != by.Number || !by.HasPartner() || !r.isInUse(old) {
+	if !r.Level.KeepsNewer || old.Source != by.Number || !by.HasPartner() || by.HasHadMaintenanceSince(old.LastTransaction) || !r.isInUse(old) {
 		return false
 	}
 	if len(duid) == 0 || c.Reason == binding.Declined || r.isSameClient(by, stored, duid, report) {
@@ -66,9 +66,12 @@ func (r *Rules) isOverwrittenByEnd(by *source.Reporter, stored *table.Stored, c 
 	if other, holds := r.findHolders(old, report); !holds || other.Source != 0 {
 		return false
 	}
+	reporter := r.sources.RunningAgent(by.Number, by.Generation)
+	if reporter.Polls || by.IsOfOtherServer(old) { // a poll skips releases all the time, and a server with other data ends no missing lease
+		return false
+	}
 	isLater := c.Binding.LastTransaction > old.LastTransaction
 	if by.IsStillListing() { // a list repeats earlier ends (see mayRepeatEarlierEnd), and may skip the release of the stored lease
-		reporter := r.sources.RunningAgent(by.Number, by.Generation)
 		isLater = c.Binding.LastTransaction > old.LastTransaction+record.AgeSlack+record.HalfSecond && reporter.HasBeenApartSince(old.LastTransaction)
 	}
 	return isLater && !r.hasStoredEnd(duid, report, func(record.Packed) bool { return true })

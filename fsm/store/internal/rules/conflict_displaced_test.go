@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/internal/level"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/proof"
@@ -63,9 +64,12 @@ func TestLeaseThatAnUnseenClientsEndOverwritesIsNotDenied(t *testing.T) {
 		before                                proof.Partner
 		cameAfter                             binding.Time // client 2, after client 1
 		isListed, isCopied, wasSeen, wantFree bool
+		polls, hadMaintenance                 bool
 	}{
 		"a sees it":                          {before: proof.Apart, cameAfter: 2000},
 		"a lists it":                         {before: proof.Apart, cameAfter: 2000, isListed: true},
+		"a polls":                            {before: proof.Apart, cameAfter: 2000, isListed: true, polls: true, wantFree: true},
+		"b was in maintenance":               {before: proof.Apart, cameAfter: 2000, isListed: true, hadMaintenance: true, wantFree: true},
 		"a lists an earlier client":          {before: proof.Apart, cameAfter: -2000, isListed: true, wantFree: true},
 		"a repeats an end from before":       {before: proof.Apart, cameAfter: -2000, wasSeen: true, wantFree: true},
 		"a late end":                         {before: proof.Apart, cameAfter: -8000, wantFree: true},
@@ -84,6 +88,13 @@ func TestLeaseThatAnUnseenClientsEndOverwritesIsNotDenied(t *testing.T) {
 			s.Send("x", b.Epoch, first)
 		}
 		s.LookAlone(20, tc.before, "a")
+		if tc.polls {
+			s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{{Source: 1, Agent: "a", Complete: s.Now, Partner: tc.before, Polls: true}})
+		}
+		if tc.hadMaintenance {
+			s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Agent: "b", Maintenance: true})
+			s.State("x", b, storetest.PairPool())
+		}
 		end := s.EndOf(other, binding.Released)
 		if !tc.isListed {
 			s.Send("x", a.Epoch, end)
@@ -95,6 +106,19 @@ func TestLeaseThatAnUnseenClientsEndOverwritesIsNotDenied(t *testing.T) {
 		s.Send("x", b.Epoch, s.EndOf(first, binding.Released))
 		s.WantFree(t, name+", and client 1 has released", true, proof.Updated, "a", "b")
 	}
+}
+
+// The lease stays as missing, because the server has restarted. So its client needs no contest.
+func TestMissingLeaseIsNotDisplacedByAListedEnd(t *testing.T) {
+	s, a, _ := storetest.NewPair(storetest.PairPool())
+	s.SetLevel(level.Max)
+	s.LookAlone(10, proof.Apart, "a")
+	s.Send("x", a.Epoch, storetest.Host4(storetest.PairAddress, 1, s.Now))
+	next := storetest.Host4(storetest.PairAddress, 2, s.Now+2000)
+	s.Now += 20_000
+	s.State("x", storetest.Run("a", 9), storetest.PairPool(), s.EndOf(next, binding.Released))
+	s.WantLeases(t, "after the resync", 1)
+	wantDisplaced(t, s, "[]")
 }
 
 // Both servers of a split pair grant an address. They keep the lease of client 2, whether it came first or last.

@@ -223,6 +223,11 @@ func (src *Source) MayLackReportsBefore(t binding.Time) bool {
 	return slices.ContainsFunc(src.Proof.agents, func(a Agent) bool { return a.Complete < t })
 }
 
+// HasHadMaintenanceSince reports whether the maintenance of one of the source's servers has ended after the time t.
+func (src *Source) HasHadMaintenanceSince(t binding.Time) bool {
+	return slices.ContainsFunc(src.Proof.agents, func(a Agent) bool { return a.Returned > t })
+}
+
 // AwaitsPartnerOf is MayLackReportsBefore for the agents other than own, whose servers are not in maintenance.
 func (src *Source) AwaitsPartnerOf(own *Agent, t binding.Time) bool {
 	return slices.ContainsFunc(src.Proof.agents, func(a Agent) bool { return a.Agent != own.Agent && !a.InMaintenance() && a.Complete < t })
