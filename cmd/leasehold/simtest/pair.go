@@ -356,7 +356,7 @@ func (s *server) store(r record) {
 		if looksLikeOldExpiry := s.pair.dhcpd && old.lease == l && r.stamp < old.stamp; !looksLikeOldExpiry { // docs/isc-dhcpd.md, A failover pair
 			l.removed[s] = time.Now()
 		}
-		isInResync := !s.pair.world.agents[s.index].works() || time.Since(s.started) < askPause
+		isInResync := !s.pair.world.agents[s.index].served.covers(time.Now()) || time.Since(s.started) < askPause
 		isUnclear := old.lease != l || (old.renewed.Before(l.renewed) && isInResync)
 		l.looksLost = l.looksLost || (isUnclear && s.lost.After(l.renewed)) // its file shows no release of the lost version
 		s.append(s.format(r, released))
