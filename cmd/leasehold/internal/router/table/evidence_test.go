@@ -2,6 +2,7 @@ package table
 
 import (
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -53,6 +54,31 @@ func TestOnlyNewerEvidenceRemoves(t *testing.T) {
 		if r.Expire(expiryTime(61, epoch())); len(r.Leases()) > 0 {
 			t.Errorf("%s: the lease outlives its end", name)
 		}
+	}
+}
+
+// A cluster is restored, and its agents stay away. It has the lease p2, and lacks p1, which ends first.
+func TestUnconfirmedLeaseStaysWhileOthersAreOverdue(t *testing.T) {
+	const toA, toB = "2001:db8:1::1 fe80::a", "2001:db8:1::1 fe80::b"
+	overdue, running := spoke(100, client("b", p2, 60, toB)), spoke(20, client("b", p2, 40, toB))
+	for name, c := range map[string]struct {
+		answer []*requestor.Client
+		grace  time.Duration
+		want   string
+	}{
+		"p2 is overdue":          {[]*requestor.Client{overdue}, time.Hour, "kept: " + whyOlder},
+		"the grace time is over": {[]*requestor.Client{overdue}, time.Second, "remove " + p1},
+		"p2 is not overdue":      {[]*requestor.Client{running}, time.Hour, "remove " + p1},
+		"p1 is confirmed":        {[]*requestor.Client{overdue, spoke(10, client("a", p1, 5, toA))}, time.Hour, "remove " + p1},
+	} {
+		r := newRig(t, Config{Grace: c.grace}, usual()[1:2])
+		r.apply(link1, spoke(10, client("a", p1, 5, toA)), running)
+		r.plan()
+		r.round(true, map[string][]*requestor.Client{link1: c.answer})
+		if n := r.Expire(expiryTime(10, epoch())); n != 0 {
+			t.Errorf("%s: %d leases count as unanswered", name, n)
+		}
+		r.want(name, c.want)
 	}
 }
 

@@ -237,19 +237,22 @@ func (t *Table) HasEnded(before time.Time) bool {
 
 // Expire removes the leases that have ended before the time. unanswered are the links that have had no complete answer since then. Their
 // customers may have renewed, so their leases stay for Config.Grace. Expire returns how many stay for that reason.
+// A lease that the servers lack stays as long, while other leases are overdue: the servers then hear of no renewal either.
 func (t *Table) Expire(before time.Time, unanswered ...netip.Prefix) (inGrace int) {
 	open := map[netip.Prefix]bool{{}: len(unanswered) > 0} // an adopted route has no link, and may belong to any
 	for _, link := range unanswered {
 		open[link.Masked()] = true
 	}
+	serversLackNews := t.overdue > 0
 	for p, l := range t.leases {
+		isUnconfirmed := serversLackNews && t.doubts[p].why != ""
 		switch end := l.end(); {
 		case end.IsZero() || !end.Before(before):
-		case !open[l.Link]:
+		case !open[l.Link] && !isUnconfirmed:
 			t.endLease(p, before)
 		case before.Sub(end) > t.config.Grace:
 			t.removeLease(p)
-		default:
+		case open[l.Link]:
 			inGrace++
 		}
 	}
