@@ -45,6 +45,17 @@ const (
 	whyOlder   = "the servers lack its lease, and have no newer one from its relay; see this router's stanza and leasehold sources"
 )
 
+// serversLackNews reports whether the servers confirm a lease that is overdue. They then hear of no renewal, also of the leases that they lack.
+func (t *Table) serversLackNews() bool {
+	confirmed := t.overdue
+	for p := range t.doubts {
+		if t.leases[p].Overdue {
+			confirmed--
+		}
+	}
+	return confirmed > 0
+}
+
 // transactionOf returns the time of a client's last transaction, as a base time for Lease.Transaction. It returns 0 if the server sent no base time.
 func transactionOf(c *requestor.Client) uint32 {
 	if !c.HasBaseTime {

@@ -82,6 +82,26 @@ func TestUnconfirmedLeaseStaysWhileOthersAreOverdue(t *testing.T) {
 	}
 }
 
+func TestUnconfirmedLeaseGoesWhenNoOtherIsOverdue(t *testing.T) {
+	const toA, toB = "2001:db8:1::1 fe80::a", "2001:db8:1::1 fe80::b"
+	r, now := newRig(t, Config{Grace: time.Hour}, usual()[1:2]), expiryTime(10, epoch())
+	overdue := spoke(100, client("b", p2, 60, toB))
+	r.apply(link1, spoke(50, client("a", p1, 1, toA)), spoke(20, client("b", p2, 40, toB)))
+	r.apply(link1, spoke(50, client("a", p1, 5, toA)), overdue)
+	r.plan()
+	r.round(true, map[string][]*requestor.Client{link1: {overdue}})
+	if r.Expire(now); r.Overdue() != 2 || r.HasEnded(now) {
+		t.Fatalf("%d leases are overdue, want 2, and no round", r.Overdue())
+	}
+	r.want("p2 is overdue", "kept: "+whyOlder)
+	if r.apply(subscription, spoke(0, client("b", p2, 0, toB))); !r.HasEnded(now) {
+		t.Error("no round is due after the end of p2")
+	}
+	if r.Expire(now); len(r.Leases()) > 0 || r.HasEnded(now) {
+		t.Errorf("%d leases stay, or another round is due", len(r.Leases()))
+	}
+}
+
 func TestChangeOfABackupTakesNoPrefix(t *testing.T) {
 	r := newRig(t, Config{}, usual())
 	r.apply(link1, spoke(10, client("a", p1, 60, "2001:db8:1::1 fe80::a")))

@@ -225,6 +225,9 @@ func (t *Table) removeLease(p netip.Prefix) {
 
 // HasEnded reports whether a lease, or its grace time, has ended before the time, as far as the table knows. It may have been renewed.
 func (t *Table) HasEnded(before time.Time) bool {
+	if t.waitsForNews && !t.serversLackNews() {
+		return true
+	}
 	if t.firstEnd.IsZero() || !t.firstEnd.Before(before) {
 		return false
 	}
@@ -237,15 +240,16 @@ func (t *Table) HasEnded(before time.Time) bool {
 
 // Expire removes the leases that have ended before the time. unanswered are the links that have had no complete answer since then. Their
 // customers may have renewed, so their leases stay for Config.Grace. Expire returns how many stay for that reason.
-// A lease that the servers lack stays as long, while other leases are overdue: the servers then hear of no renewal either.
+// A lease that the servers lack stays as long, while they hear of no renewal.
 func (t *Table) Expire(before time.Time, unanswered ...netip.Prefix) (inGrace int) {
 	open := map[netip.Prefix]bool{{}: len(unanswered) > 0} // an adopted route has no link, and may belong to any
 	for _, link := range unanswered {
 		open[link.Masked()] = true
 	}
-	serversLackNews := t.overdue > 0
+	lackNews := t.serversLackNews()
+	t.waitsForNews = false
 	for p, l := range t.leases {
-		isUnconfirmed := serversLackNews && t.doubts[p].why != ""
+		isUnconfirmed := lackNews && t.doubts[p].why != ""
 		switch end := l.end(); {
 		case end.IsZero() || !end.Before(before):
 		case !open[l.Link] && !isUnconfirmed:
@@ -254,6 +258,8 @@ func (t *Table) Expire(before time.Time, unanswered ...netip.Prefix) (inGrace in
 			t.removeLease(p)
 		case open[l.Link]:
 			inGrace++
+		default:
+			t.waitsForNews = true
 		}
 	}
 	t.expired = before

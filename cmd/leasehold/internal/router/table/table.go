@@ -143,6 +143,8 @@ type Table struct {
 	version   uint64
 	overdue   int // how many leases are overdue
 
+	waitsForNews bool // the last Expire has kept a lease only because serversLackNews
+
 	// The code for this field is in partial.go.
 	ended map[netip.Prefix]*Lease // see Lease.Ended
 
