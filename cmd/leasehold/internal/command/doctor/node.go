@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
@@ -36,7 +34,7 @@ func (e *examination) checkNode(ctx context.Context, file string) {
 	}
 	if err := errors.Join(cli.Refusal(ctx, own.HTTP), cli.Refusal(ctx, own.GRPC)); err != nil {
 		e.addNotRunning("node", "leasehold", err)
-		if e.last { // a node that starts meanwhile would find its port taken
+		if e.last { // on other systems than Linux, the check holds each port for a moment
 			e.checkPorts(&cfg)
 		}
 	} else if cli.CheckReady(ctx, own.HTTP, checkTimeout) == nil {
@@ -44,36 +42,6 @@ func (e *examination) checkNode(ctx context.Context, file string) {
 	}
 	e.checkDisk(&cfg)
 	e.checkPeers(ctx, &cfg)
-}
-
-// checkPorts checks that a stopped node could listen at its addresses.
-func (e *examination) checkPorts(cfg *config.Config) {
-	type port struct{ key, network, address string }
-	relays := cfg.Leasequery.Listen.String()
-	ports := []port{{"raft", "tcp", cfg.Raft.Listen}, {"grpc", "tcp", cfg.GRPC.Listen}, {"http", "tcp", cfg.HTTP.Listen}, {"leasequery", "tcp", relays}}
-	if len(cfg.Cluster.Join) > 0 {
-		ports = append(ports, port{"gossip", "tcp", cfg.Gossip.Listen}, port{"gossip", "udp", cfg.Gossip.Listen})
-	}
-	if cfg.UDP.Enabled {
-		ports = append(ports, port{"leasequery", "udp", relays})
-	}
-	for _, p := range ports {
-		var socket io.Closer
-		var err error
-		if p.network == "tcp" {
-			socket, err = net.Listen(p.network, p.address)
-		} else {
-			socket, err = net.ListenPacket(p.network, p.address)
-		}
-		switch key := p.key + ".listen"; {
-		case err == nil:
-			_ = socket.Close() // it was never used
-		case errors.Is(err, fs.ErrPermission):
-			e.addNotChecked(key, "whether "+key+" is free", err.Error())
-		case p.key != "leasequery" || !errors.Is(err, syscall.EADDRNOTAVAIL): // a virtual address may be assigned later
-			e.add(diagnose.PortTaken, &diagnose.Finding{Subject: key, Title: "The node cannot listen at " + key, Evidence: err.Error()})
-		}
-	}
 }
 
 // checkDisk checks the free space in the data directory, and the time of one write to it.

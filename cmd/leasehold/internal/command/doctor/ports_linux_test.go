@@ -1,0 +1,83 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/porttest"
+)
+
+// findPort returns a free port, as text.
+func findPort(t *testing.T) string {
+	at, err := porttest.FindFree()
+	errtest.Must(t, err)
+	return strconv.Itoa(int(at.Port()))
+}
+
+func TestNodeGetsItsPortDuringACheck(t *testing.T) {
+	for _, network := range []string{"tcp", "udp"} {
+		for _, host := range []string{"127.0.0.1", "::1"} {
+			address := net.JoinHostPort(host, findPort(t))
+			for range 20 {
+				errtest.Must(t, listenDuringChecks(network, address))
+			}
+		}
+	}
+}
+
+// listenDuringChecks opens a port while another goroutine checks that port again and again.
+func listenDuringChecks(network, address string) error {
+	ctx, stop := context.WithCancel(context.Background())
+	var checks sync.WaitGroup
+	checked := make(chan struct{})
+	markChecked := sync.OnceFunc(func() { close(checked) })
+	checks.Go(func() {
+		for ctx.Err() == nil {
+			_ = checkPort(network, address) // the port is free at first, and then taken
+			markChecked()
+		}
+	})
+	<-checked
+	socket, err := listen(network, address)
+	stop()
+	checks.Wait()
+	if err != nil {
+		return err
+	}
+	return socket.Close()
+}
+
+func TestTakenPortIsFound(t *testing.T) {
+	for _, network := range []string{"tcp", "udp"} {
+		for _, c := range []struct {
+			other, node string
+			want        error
+		}{
+			{"127.0.0.1", "127.0.0.1", syscall.EADDRINUSE},
+			{"127.0.0.1", "", syscall.EADDRINUSE},
+			{"127.0.0.1", "::", syscall.EADDRINUSE},
+			{"::1", "::1", syscall.EADDRINUSE},
+			{"::1", "::", syscall.EADDRINUSE},
+			{"::", "::1", syscall.EADDRINUSE},
+			{"127.0.0.1", "127.0.0.2", nil},
+			{"127.0.0.1", "::1", nil},
+			{"127.0.0.1", "192.0.2.1", syscall.EADDRNOTAVAIL},
+		} {
+			port := findPort(t)
+			other, err := listen(network, net.JoinHostPort(c.other, port))
+			errtest.Must(t, err)
+			err = checkPort(network, net.JoinHostPort(c.node, port))
+			if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), port) {
+				t.Errorf("%s, another program at %q, the node at %q: %v, want %v", network, c.other, c.node, err, c.want)
+			}
+			errtest.Must(t, other.Close())
+		}
+	}
+}
