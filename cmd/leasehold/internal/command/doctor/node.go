@@ -32,10 +32,15 @@ func (e *examination) checkNode(ctx context.Context, file string) {
 		e.addNotChecked(file, "whether this machine's node runs", err.Error())
 		return
 	}
-	if err := errors.Join(cli.Refusal(ctx, own.HTTP), cli.Refusal(ctx, own.GRPC)); err != nil {
+	findRefusal := func() error { return errors.Join(cli.Refusal(ctx, own.HTTP), cli.Refusal(ctx, own.GRPC)) }
+	if err := findRefusal(); err != nil {
 		e.addNotRunning("node", "leasehold", err)
 		if e.last { // on other systems than Linux, the check holds each port for a moment
+			before := len(e.findings)
 			e.checkPorts(&cfg)
+			if findRefusal() == nil { // the node has started meanwhile, and has taken the ports itself
+				e.findings = e.findings[:before]
+			}
 		}
 	} else if cli.CheckReady(ctx, own.HTTP, checkTimeout) == nil {
 		return // the cluster reports the other problems, and other nodes would log our test connections

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"strings"
 	"syscall"
 
 	"github.com/prometheus/procfs"
@@ -13,68 +14,94 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 )
 
-// checkPorts checks that a stopped node could listen at its addresses.
-func (e *examination) checkPorts(cfg *config.Config) {
-	type port struct{ key, network, address string }
+// port is a socket that a node opens.
+type port struct {
+	key, network, address string
+	mayBeVirtual          bool // the node also starts if the machine does not have the address yet
+}
+
+// listPorts returns the sockets that a node with this configuration opens.
+func listPorts(cfg *config.Config) []port {
 	relays := cfg.Leasequery.Listen.String()
-	ports := []port{{"raft", "tcp", cfg.Raft.Listen}, {"grpc", "tcp", cfg.GRPC.Listen}, {"http", "tcp", cfg.HTTP.Listen}, {"leasequery", "tcp", relays}}
+	ports := []port{{"raft.listen", "tcp", cfg.Raft.Listen, false}, {"grpc.listen", "tcp", cfg.GRPC.Listen, false},
+		{"http.listen", "tcp", cfg.HTTP.Listen, false}, {"leasequery.listen", "tcp", relays, true}}
 	if len(cfg.Cluster.Join) > 0 {
-		ports = append(ports, port{"gossip", "tcp", cfg.Gossip.Listen}, port{"gossip", "udp", cfg.Gossip.Listen})
+		ports = append(ports, port{"gossip.listen", "tcp", cfg.Gossip.Listen, false}, port{"gossip.listen", "udp", cfg.Gossip.Listen, false})
 	}
 	if cfg.UDP.Enabled {
-		ports = append(ports, port{"leasequery", "udp", relays})
+		ports = append(ports, port{"leasequery.listen", "udp6", relays, true})
 	}
-	for _, p := range ports {
-		switch key, err := p.key+".listen", checkPort(p.network, p.address); {
+	for _, a := range cfg.Leasequery.AlsoTCP {
+		ports = append(ports, port{"leasequery.also_tcp", "tcp", a.String(), false})
+	}
+	if a := cfg.Leasequery.ListenIPv4; a.IsValid() {
+		ports = append(ports, port{"leasequery.listen_ipv4", "tcp4", a.String(), true}, port{"leasequery.listen_ipv4", "udp4", a.String(), true})
+	}
+	return ports
+}
+
+// checkPorts checks that a stopped node could listen at its addresses.
+func (e *examination) checkPorts(cfg *config.Config) {
+	for _, p := range listPorts(cfg) {
+		switch err := checkPort(p.network, p.address); {
 		case err == nil:
 		case errors.Is(err, fs.ErrPermission):
-			e.addNotChecked(key, "whether "+key+" is free", err.Error())
-		case p.key != "leasequery" || !errors.Is(err, syscall.EADDRNOTAVAIL): // a virtual address may be assigned later
-			e.add(diagnose.PortTaken, &diagnose.Finding{Subject: key, Title: "The node cannot listen at " + key, Evidence: err.Error()})
+			e.addNotChecked(p.key, "whether "+p.key+" is free", err.Error())
+		case !p.mayBeVirtual || !errors.Is(err, syscall.EADDRNOTAVAIL):
+			e.add(diagnose.PortTaken, &diagnose.Finding{Subject: p.key, Title: "The node cannot listen at " + p.key, Evidence: err.Error()})
 		}
 	}
 }
 
 // checkPort returns why a node could not listen at address, or nil.
-// It does not open a port that is known to be free: a node that starts in that moment would find the port taken, and end.
+// It does not listen at a port that is known to be free: a node that starts in that moment would find the port taken, and end.
 func checkPort(network, address string) error {
-	if at, err := net.ResolveTCPAddr("tcp", address); err == nil && isKnownFree(network, at) {
-		at.Port = 0 // any port shows whether the machine has the address
-		if tryListen(network, at.String()) == nil {
-			return nil
-		}
+	isFree := isFreeForUDP
+	if isTCP(network) {
+		isFree = isFreeForTCP
+	}
+	if at, err := net.ResolveTCPAddr("tcp", address); err == nil && isFree(*at) {
+		return nil
 	}
 	return tryListen(network, address)
 }
 
-// isKnownFree reports whether the socket tables of Linux can be read, and have no socket that overlaps at.
-func isKnownFree(network string, at *net.TCPAddr) bool {
+func isTCP(network string) bool { return strings.HasPrefix(network, "tcp") }
+
+// isFreeForTCP binds the port, and does not listen. With SO_REUSEADDR, Linux lets a node listen there meanwhile.
+func isFreeForTCP(at net.TCPAddr) bool {
+	fd, err := syscall.Socket(syscall.AF_INET6, syscall.SOCK_STREAM, 0) // it takes IPv4 addresses, too
+	if err != nil {
+		return false
+	}
+	defer syscall.Close(fd) // it was never used
+	to := &syscall.SockaddrInet6{Port: at.Port}
+	if !at.IP.IsUnspecified() {
+		copy(to.Addr[:], at.IP.To16())
+	}
+	if link, err := net.InterfaceByName(at.Zone); err == nil {
+		to.ZoneId = uint32(link.Index)
+	}
+	return syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) == nil &&
+		syscall.SetsockoptInt(fd, syscall.IPPROTO_IPV6, syscall.IPV6_V6ONLY, 0) == nil && syscall.Bind(fd, to) == nil
+}
+
+// isFreeForUDP reads the socket tables of Linux, because any socket at the port would block the node. It reports false if it cannot read them.
+func isFreeForUDP(at net.TCPAddr) bool {
 	proc, err := procfs.NewDefaultFS()
 	if err != nil {
 		return false
 	}
-	isTCP := network == "tcp"
-	var sockets procfs.NetIPSocket
-	if isTCP {
-		sockets, err = readBothFamilies(proc.NetTCP, proc.NetTCP6) //lint:ignore SA1019 netlink is faster, but this runs only once
-	} else {
-		sockets, err = readBothFamilies(proc.NetUDP, proc.NetUDP6)
-	}
-	const stateListen = 10 // the connections of a node's last run do not block its port
-	for _, s := range sockets {
+	four, err4 := proc.NetUDP()
+	six, err6 := proc.NetUDP6()
+	for _, s := range append(four, six...) {
 		overlaps := at.IP == nil || at.IP.IsUnspecified() || s.LocalAddr.IsUnspecified() || s.LocalAddr.Equal(at.IP)
-		if int(s.LocalPort) == at.Port && overlaps && (!isTCP || s.St == stateListen) {
+		if int(s.LocalPort) == at.Port && overlaps {
 			return false
 		}
 	}
-	return err == nil
-}
-
-// readBothFamilies joins the socket tables of IPv4 and IPv6.
-func readBothFamilies[T ~[]E, E any](read4, read6 func() (T, error)) ([]E, error) {
-	four, err4 := read4()
-	six, err6 := read6()
-	return append(four, six...), errors.Join(err4, err6)
+	at.Port = 0 // any port shows whether the machine has the address
+	return err4 == nil && err6 == nil && tryListen("udp", at.String()) == nil
 }
 
 // tryListen opens a socket at address, and closes it at once.
@@ -87,7 +114,7 @@ func tryListen(network, address string) error {
 }
 
 func listen(network, address string) (io.Closer, error) {
-	if network == "tcp" {
+	if isTCP(network) {
 		return net.Listen(network, address)
 	}
 	return net.ListenPacket(network, address)

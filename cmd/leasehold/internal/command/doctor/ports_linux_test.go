@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 
+	"go.yaml.in/yaml/v4"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/porttest"
 )
@@ -79,5 +83,45 @@ func TestTakenPortIsFound(t *testing.T) {
 			}
 			errtest.Must(t, other.Close())
 		}
+	}
+}
+
+func TestPortOfAConnectionIsTaken(t *testing.T) {
+	server, err := net.Listen("tcp", "127.0.0.1:0")
+	errtest.Must(t, err)
+	defer server.Close()
+	client, err := net.Dial("tcp", server.Addr().String())
+	errtest.Must(t, err)
+	defer client.Close()
+	if err := checkPort("tcp", client.LocalAddr().String()); !errors.Is(err, syscall.EADDRINUSE) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestPortsForRelaysAreChecked(t *testing.T) {
+	for _, c := range []struct{ network, host, setting, want string }{
+		{"udp4", "127.0.0.1", `listen_ipv4: "127.0.0.1:PORT"`, "leasequery.listen_ipv4"},
+		{"tcp4", "127.0.0.1", `listen_ipv4: "127.0.0.1:PORT"`, "leasequery.listen_ipv4"},
+		{"tcp4", "127.0.0.1", `listen_ipv4: "192.0.2.1:PORT"`, ""},
+		{"tcp4", "127.0.0.1", `also_tcp: ["127.0.0.1:PORT"]`, "leasequery.also_tcp"},
+		{"udp6", "::1", `listen: "[::]:PORT"`, "leasequery.listen"},
+		{"udp4", "127.0.0.1", `listen: "[::]:PORT"`, ""},
+	} {
+		port := findPort(t)
+		cfg := config.Config{UDP: config.UDP{Enabled: true}}
+		cfg.Leasequery.Listen = netip.MustParseAddrPort("[::1]:0")
+		errtest.Must(t, yaml.Unmarshal([]byte(strings.Replace(c.setting, "PORT", port, 1)), &cfg.Leasequery))
+		other, err := listen(c.network, net.JoinHostPort(c.host, port))
+		errtest.Must(t, err)
+		var e examination
+		e.checkPorts(&cfg)
+		got := ""
+		for _, f := range e.findings {
+			got += f.GetSubject()
+		}
+		if got != c.want {
+			t.Errorf("%s, and another program at %s %s: findings about %q, want %q", c.setting, c.network, c.host, got, c.want)
+		}
+		errtest.Must(t, other.Close())
 	}
 }
