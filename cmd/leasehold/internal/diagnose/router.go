@@ -69,7 +69,7 @@ func routerRules() []Rule {
 	}, {
 		ID: RoutesKept, About: Machine, Severity: Warning, Alert: 15 * time.Minute,
 		Means:  "This router has routes that no lease confirms, and nothing shows that their leases have ended.",
-		Effect: "The routes stay until their leases would have ended. If the servers hide or lack the leases of a link, new customers there get no route.",
+		Effect: "The routes stay at least until their leases would have ended. If the servers hide or lack the leases of a link, new customers there get no route.",
 		Cure: "Each reason has its own cure, which `leasehold doctor` prints on the router. " +
 			"To remove a route that is known to be wrong, stop the service, and delete the route and the state file. If a link was renumbered, first give it its old address back, or its routes are lost.",
 	}, {

@@ -409,7 +409,7 @@ spec:
           for: 900s
           annotations:
             summary: "{{ $labels.instance }}, {{ $labels.subject }}: This router has routes that no lease confirms, and nothing shows that their leases have ended."
-            description: "The routes stay until their leases would have ended. If the servers hide or lack the leases of a link, new customers there get no route. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-kept."
+            description: "The routes stay at least until their leases would have ended. If the servers hide or lack the leases of a link, new customers there get no route. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-kept."
         - alert: LeaseholdRoutesOverdue
           expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-overdue\"})"
           for: 300s
