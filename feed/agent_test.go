@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/porttest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -255,12 +255,9 @@ func TestGivesUp(t *testing.T) {
 // TestGivesUpAtEveryNode: who is told that nobody took anything is told why of each.
 func TestGivesUpAtEveryNode(t *testing.T) {
 	refusing := &node{cluster: &cluster{}, hello: func(*ingestv1.Hello) error { return status.Error(codes.Unavailable, "no leader") }}
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	errtest.Must(t, err)
-	config := testConfig(serve(t, refusing), gone.Addr().String())
-	errtest.Must(t, gone.Close())
+	config := testConfig(serve(t, refusing), porttest.Reserve(t).String())
 	config.GiveUp = 30 * time.Millisecond
-	err = newAgent(t, config, &list{n: 1}).Run(t.Context())
+	err := newAgent(t, config, &list{n: 1}).Run(t.Context())
 	want := fmt.Sprintf(":\nfeed %s: no leader\nfeed %s: dial tcp %[2]s: connect: connection refused", config.Cluster[0], config.Cluster[1])
 	if !errors.Is(err, ErrGaveUp) || status.Code(err) != codes.Unavailable || !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("error %v, want it to end with %s", err, want)

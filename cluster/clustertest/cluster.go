@@ -92,10 +92,7 @@ func (c *Cluster) Add(change func(*cluster.Config)) *Member {
 	if err != nil {
 		c.tb.Fatalf("listen: %v", err)
 	}
-	gossipAt, err := porttest.FindFree()
-	if err != nil {
-		c.tb.Fatalf("find a port for gossip: %v", err)
-	}
+	gossipAt := porttest.Reserve(c.tb)
 	c.mu.Lock()
 	m := &Member{Index: len(c.members), Dir: filepath.Join(c.dir, fmt.Sprintf("node-%d", len(c.members))), cluster: c, port: p, gossipAt: gossipAt.String(), change: change}
 	m.grpc.Store(fmt.Sprintf("node-%d.test:1", m.Index))

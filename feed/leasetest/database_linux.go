@@ -3,7 +3,6 @@ package leasetest
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/porttest"
 )
 
 // The programs of a Database.
@@ -92,10 +92,7 @@ func (d *Database) makeFolder(tb testing.TB) {
 		tb.Skipf("needs root, and %s", d.Program)
 	}
 	if !d.Address.IsValid() {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		errtest.Must(tb, err)
-		d.Address = l.Addr().(*net.TCPAddr).AddrPort()
-		errtest.Must(tb, l.Close())
+		d.Address = porttest.Reserve(tb)
 	}
 	var err error
 	d.Dir, err = os.MkdirTemp("", "sql") // short: a socket's path has at most 107 octets

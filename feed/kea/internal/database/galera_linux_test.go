@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/leasehold/leasehold/feed/kea/internal/keatest"
+	"github.com/leasehold/leasehold/internal/test/porttest"
 )
 
 const galeraLibrary = "/usr/lib/galera/libgalera_smm.so"
@@ -18,7 +18,7 @@ func (l *sqlLab) listGaleraSettings(address, peer string) []string {
 		"wsrep-sst-receive-address=" + l.findAddress(), "innodb-autoinc-lock-mode=2"}
 }
 
-func (l *sqlLab) findAddress() string { return fmt.Sprintf("127.0.0.1:%d", keatest.FreePort(l.t)) }
+func (l *sqlLab) findAddress() string { return porttest.Reserve(l.t).String() }
 
 // sqlGalera: a node confirms a commit before the other nodes have applied it.
 func sqlGalera(l *sqlLab) {
@@ -36,7 +36,7 @@ func sqlGalera(l *sqlLab) {
 
 	one.sql("CREATE TABLE first_commit (n INT PRIMARY KEY)") // so a copy is up to date, and needs no transfer of the state
 	one.db.Stop()
-	two := l.at(makeCopy(l.t, one.db, append(l.listGaleraSettings(l.findAddress(), first), "log-slave-updates", "server-id=2")...))
+	two := l.at(one.db.Copy(l.t, append(l.listGaleraSettings(l.findAddress(), first), "log-slave-updates", "server-id=2")...))
 	one.restart(append(one.db.Settings, "log-slave-updates")...)
 	two.db.Start()
 	two.await(synced, "Synced")

@@ -142,7 +142,7 @@ func sqlOtherServer(l *sqlLab) {
 	const trouble = "Kea has given leases that are not in this database"
 	network := netlab.New(l.t)
 	server, generator := network.Host("kea"), network.Host("generator")
-	db := makeCopy(l.t, l.original)
+	db := l.original.Copy(l.t)
 	db.Namespace = server.Namespace()
 	db.Start()
 	k := l.at(db).newKea(map[string]any{

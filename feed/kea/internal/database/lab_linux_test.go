@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/feed/kea/internal/keatest"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/test/errtest"
@@ -43,16 +42,8 @@ func startCopy(t *testing.T, original *leasetest.Database, settings ...string) *
 	if original.Program == leasetest.PostgreSQL {
 		zone = "timezone=UTC"
 	}
-	db := makeCopy(t, original, append([]string{zone}, settings...)...)
+	db := original.Copy(t, append([]string{zone}, settings...)...)
 	db.Start()
-	return db
-}
-
-// makeCopy copies a stopped server. No outgoing connection can take the port of the copy while that is down.
-func makeCopy(t *testing.T, original *leasetest.Database, settings ...string) *leasetest.Database {
-	t.Helper()
-	db := original.Copy(t, settings...)
-	db.Address = netip.AddrPortFrom(db.Address.Addr(), uint16(keatest.FreePort(t)))
 	return db
 }
 

@@ -49,7 +49,7 @@ func (l *sqlLab) startPair() (primary, replica *sqlLab) {
 // startStandby starts a standby of PostgreSQL, whose application_name is "standby".
 func (l *sqlLab) startStandby() *sqlLab {
 	l.t.Helper()
-	db := makeCopy(l.t, l.original, "wal_receiver_status_interval=1",
+	db := l.original.Copy(l.t, "wal_receiver_status_interval=1",
 		fmt.Sprintf("primary_conninfo=host=%s port=%d user=kea application_name=standby", l.db.Dir, l.db.Address.Port()))
 	errtest.Must(l.t, os.WriteFile(filepath.Join(db.Dir, "data", "standby.signal"), nil, 0o644))
 	db.Start()
@@ -135,7 +135,7 @@ func sqlFailover(l *sqlLab) {
 func sqlRestore(l *sqlLab) {
 	l = l.startServer()
 	leases := l.leases(1, 300)
-	a, backup := l.start(leases...), makeCopy(l.t, l.original)
+	a, backup := l.start(leases...), l.original.Copy(l.t)
 	l.db.Kill()
 	backup.Address = l.db.Address
 	backup.Start()

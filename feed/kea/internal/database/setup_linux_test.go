@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed/kea"
-	"github.com/leasehold/leasehold/feed/kea/internal/keatest"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/test/catest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/porttest"
 )
 
 // sqlSetupCases are about the login, and the settings of a server.
@@ -158,7 +158,7 @@ func sqlPassword(l *sqlLab) {
 	errtest.Must(l.t, os.WriteFile(file, []byte(password+"\n"), 0o600))
 	with := func(password string) string { return strings.Replace(l.db.URL(), "@", ":"+password+"@", 1) }
 	escaped := strings.ReplaceAll(url.QueryEscape(password), "+", "%20")
-	closed := fmt.Sprintf("127.0.0.1:%d", keatest.FreePort(l.t))
+	closed := porttest.Reserve(l.t).String()
 	for _, tc := range []struct {
 		name    string
 		config  kea.DatabaseConfig

@@ -1,6 +1,7 @@
 package keatest
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -26,14 +28,6 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls/authority"
 )
 
-// FreePort is a TCP port of loopback that was free, below those that the kernel gives to whoever connects.
-func FreePort(t *testing.T) int {
-	t.Helper()
-	at, err := porttest.FindFree()
-	errtest.Must(t, err)
-	return int(at.Port())
-}
-
 // NewPair makes two Keas of one hot-standby pair, each with the HA hook's own listener, on loopback. The one that is held, if any, stays in
 // state waiting until it is told ha-continue.
 func NewPair(t *testing.T, held int) (keas [2]*KeaProcess, urls [2]string) {
@@ -41,7 +35,7 @@ func NewPair(t *testing.T, held int) (keas [2]*KeaProcess, urls [2]string) {
 	names := [2]string{"a", "b"}
 	var peers []any
 	for i, role := range []string{"primary", "standby"} {
-		urls[i] = fmt.Sprintf("http://127.0.0.1:%d/", FreePort(t))
+		urls[i] = fmt.Sprintf("http://%v/", porttest.Reserve(t))
 		peers = append(peers, map[string]any{"name": names[i], "url": urls[i], "role": role})
 	}
 	for i := range keas {
@@ -170,7 +164,8 @@ func (k *KeaProcess) kill() {
 	}
 	if k.T.Failed() {
 		text, _ := os.ReadFile(filepath.Join(k.Dir, "output"))
-		k.T.Logf("Kea said:\n%.2000s", text)
+		log, _ := os.ReadFile(filepath.Join(k.Dir, "log")) // Kea keeps running after some errors, such as a port in use
+		k.T.Logf("Kea said:\n%.2000s%.2000s", text, bytes.Join(regexp.MustCompile(`.* (ERROR|FATAL) .*\n`).FindAll(log, -1), nil))
 	}
 }
 
@@ -343,7 +338,7 @@ func (k *KeaProcess) InForce() map[string]string {
 func (k *KeaProcess) Agent(members map[string]any) (hostPort string) {
 	k.T.Helper()
 	a := &KeaProcess{T: k.T, Dir: k.Dir, Path: KeaBinary(k.T, "kea-ctrl-agent")}
-	port := FreePort(k.T)
+	port := porttest.Reserve(k.T).Port()
 	content := map[string]any{
 		"http-host": "127.0.0.1", "http-port": port,
 		"control-sockets": map[string]any{"dhcp6": map[string]any{"socket-type": "unix", "socket-name": k.Socket}},

@@ -3,8 +3,13 @@ package doctor
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"net/http/httptrace"
 	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,16 +19,13 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/porttest"
 )
 
 // findPort returns a free port, as text.
-func findPort(t *testing.T) string {
-	at, err := porttest.FindFree()
-	errtest.Must(t, err)
-	return strconv.Itoa(int(at.Port()))
-}
+func findPort(t *testing.T) string { return strconv.Itoa(int(porttest.Reserve(t).Port())) }
 
 func TestNodeGetsItsPortDuringACheck(t *testing.T) {
 	for _, network := range []string{"tcp", "udp"} {
@@ -123,5 +125,35 @@ func TestPortsForRelaysAreChecked(t *testing.T) {
 			t.Errorf("%s, and another program at %s %s: findings about %q, want %q", c.setting, c.network, c.host, got, c.want)
 		}
 		errtest.Must(t, other.Close())
+	}
+}
+
+func TestStartingNodeIsNotBlamedForItsPorts(t *testing.T) {
+	for _, starts := range []bool{false, true} {
+		raft, grpc, http, dir := porttest.Reserve(t), porttest.Reserve(t), porttest.Reserve(t), t.TempDir()
+		file := filepath.Join(dir, "leasehold.yaml")
+		errtest.Must(t, os.WriteFile(file, fmt.Appendf(nil, "{name: a, data_dir: %q, raft: {listen: '%v'}, grpc: {listen: '%v'}, http: {listen: '%v'}, leasequery: {listen: '[::1]:%s'}}",
+			dir, raft, grpc, http, findPort(t)), 0o600))
+		open := func(at netip.AddrPort) {
+			l, err := net.Listen("tcp", at.String())
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			t.Cleanup(func() { l.Close() })
+		}
+		open(raft)
+		// The node opens its other ports just after doctor's first connection was refused.
+		start := sync.OnceFunc(func() {
+			if starts {
+				open(grpc)
+				open(http)
+			}
+		})
+		e := examination{last: true}
+		e.checkNode(httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{ConnectDone: func(_, _ string, _ error) { start() }}), file)
+		if blamed := slices.ContainsFunc(e.findings, func(f *diagnose.Finding) bool { return f.GetId() == diagnose.PortTaken }); blamed == starts {
+			t.Errorf("the node starts: %v; findings: %v", starts, e.findings)
+		}
 	}
 }

@@ -2,13 +2,11 @@ package localcluster
 
 import (
 	"errors"
-	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/netip"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/internal/loopback"
 )
 
 // ports holds the loopback addresses of one node, and their reservations.
@@ -18,12 +16,6 @@ type ports struct {
 
 	held []io.Closer
 }
-
-// The ports are below the kernel's range of ephemeral ports, so that no outgoing connection takes the port of a node while it restarts.
-const (
-	firstPort = 10240
-	lastPort  = 32767
-)
 
 // freePorts finds unused loopback addresses for the given number of nodes, and reserves them if the kernel supports that. The caller must
 // release them.
@@ -53,28 +45,12 @@ func freePorts(nodes int) (_ []ports, err error) {
 
 // reserveAny reserves a random port of host that is free for TCP and UDP, and returns the address.
 func (p *ports) reserveAny(host netip.Addr) (string, error) {
-	var last error
-	for range 500 {
-		a := netip.AddrPortFrom(host, uint16(firstPort+rand.IntN(lastPort-firstPort+1)))
-		if last = p.reserve(a); last == nil {
-			return a.String(), nil
-		}
-	}
-	return "", fmt.Errorf("find a port on %s that is free for TCP and UDP: %w", host, last)
-}
-
-// reserve reserves the given port, if it is free for TCP and UDP.
-func (p *ports) reserve(a netip.AddrPort) error {
-	held, err := reservePort(a)
+	a, held, err := loopback.ReserveAny(host)
 	if err != nil {
-		return err
-	}
-	udp, err := net.ListenPacket("udp", a.String())
-	if err != nil {
-		return errors.Join(err, held.Close())
+		return "", err
 	}
 	p.held = append(p.held, held)
-	return udp.Close()
+	return a.String(), nil
 }
 
 // preferUsual gives the first nodes the default ports, where these are free. If the default port of the first node is in use, the other nodes
@@ -106,8 +82,8 @@ func findIPv4(at []ports, i int, usual bool) (err error) {
 
 // prefer tries to reserve the default address usual. If that succeeds, it stores the address in *addr.
 func (p *ports) prefer(addr *string, usual string) {
-	if p.reserve(netip.MustParseAddrPort(usual)) == nil {
-		*addr = usual
+	if held, err := loopback.Reserve(netip.MustParseAddrPort(usual)); err == nil {
+		*addr, p.held = usual, append(p.held, held)
 	}
 }
 

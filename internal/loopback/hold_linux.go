@@ -1,4 +1,4 @@
-package localcluster
+package loopback
 
 import (
 	"errors"
@@ -10,12 +10,12 @@ import (
 	"syscall"
 )
 
-// reservePort reserves a TCP port with a socket that is bound to the port but does not listen. A program that uses SO_REUSEADDR, as Go does, can
+// holdPort reserves a TCP port with a socket that is bound to the port but does not listen. A program that uses SO_REUSEADDR, as Go does, can
 // still listen there. The reserving socket uses SO_REUSEADDR too, so that connections in TIME-WAIT, as after a restart, do not block it. That
 // option would let two programs reserve the same port. To prevent this, the reservation also holds an abstract unix socket that is named after the
-// port.
-func reservePort(a netip.AddrPort) (io.Closer, error) {
-	name, err := net.Listen("unix", "@leasehold port "+a.String())
+// port. The name lacks the host, because a server may listen on all hosts.
+func holdPort(a netip.AddrPort) (io.Closer, error) {
+	name, err := net.Listen("unix", fmt.Sprint("@leasehold port ", a.Port()))
 	if err != nil {
 		return nil, fmt.Errorf("hold port %v: %w", a, err)
 	}

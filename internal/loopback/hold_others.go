@@ -1,6 +1,6 @@
 //go:build !linux
 
-package localcluster
+package loopback
 
 import (
 	"io"
@@ -13,8 +13,8 @@ type noReservation struct{}
 
 func (noReservation) Close() error { return nil }
 
-// reservePort only checks that a TCP port is free. On systems other than Linux, the node could not listen on a reserved port.
-func reservePort(a netip.AddrPort) (io.Closer, error) {
+// holdPort only checks that a TCP port is free. On systems other than Linux, a server could not listen on a reserved port.
+func holdPort(a netip.AddrPort) (io.Closer, error) {
 	l, err := net.Listen("tcp", a.String())
 	if err != nil {
 		return nil, err
