@@ -214,6 +214,10 @@ func (a *accessNetwork) startUnprivilegedRoutes() {
 
 // switchOffRouter ends its programs, sessions and routes. The state file stays.
 func (a *accessNetwork) switchOffRouter() {
+	// The file is written a second after a change. Only it shows that the address of a former session was this router's.
+	a.await("the state file has the lease of each route", a.router, `for prefix in $(ip -6 route show table all proto 139 | cut -d' ' -f1); do
+	grep -E "\"prefix\":\"$prefix(/128)?\"" /var/lib/leasehold-routes/routes.json || exit 1
+done`)
 	for _, s := range slices.Backward(a.services) {
 		s.KillGroup()
 	}
