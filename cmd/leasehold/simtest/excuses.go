@@ -166,6 +166,13 @@ func (s *server) seemsWipedAt(t time.Time) bool {
 	return s.pair.ipv4 && wasBehind && !slices.ContainsFunc(s.pair.leases, func(l *lease) bool { return l.began.Before(t) && l.until.After(t) })
 }
 
+// seemsNew reports whether a DHCPv6 server has nothing left from the time of its agent's last delivery, as if it had lost its files since
+// (docs/internals/lease-ends.md, Overdue leases).
+func (s *server) seemsNew() bool {
+	isOld := func(r record) bool { return !r.renewed.After(s.delivered) }
+	return !s.pair.ipv4 && !s.delivered.IsZero() && s.cleaned.After(s.delivered) && !slices.ContainsFunc(s.sortedRecords(), isOld)
+}
+
 // wasReadAhead reports whether a lease may have ended early, because only agents whose clocks were ahead have read its newest transaction.
 func (p *pair) wasReadAhead(l *lease) bool {
 	return l.readAhead > 0 && time.Until(l.until) < l.readAhead+roundingSlack

@@ -270,7 +270,7 @@ func (p *pair) noteDeliveries() {
 			p.lossReported, s.lossDelivered = time.Now(), time.Now()
 			s.startsAfterLoss = s.startsAfterLoss || !p.dhcpd && s.state == stopped // an agent cannot list a Kea that is down
 		}
-		if began.After(s.delivered) && (s.seemsOverwrittenAt(began) || s.seemsWipedAt(began)) {
+		if began.After(s.delivered) && (s.seemsOverwrittenAt(began) || s.seemsWipedAt(began) || s.seemsNew()) {
 			p.lossReported = time.Now()
 		}
 		if due.Sub(s.delivered) > promptly {
