@@ -29,6 +29,7 @@ See Sources that disagree and Wrong clocks in docs/troubleshooting.md
 See Hand the clients of a Kea over in docs/maintenance.md
 See Two clusters hear each other in docs/details/nodes.md
 See Upgrade the nodes in docs/upgrade.md
+See An interface for each session in docs/details/routes.md
 `
 
 var (

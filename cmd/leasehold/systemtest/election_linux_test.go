@@ -193,7 +193,7 @@ func linkDownRounds(t *testing.T, binary string) func() time.Duration {
 // no connection that they do not know.
 func TestLeaderOfMixedClusterIsReplaced(t *testing.T) {
 	slowtest.SkipUnlessLong(t, "it builds every release")
-	c := startConfigured(t, localcluster.Config{Binary: formerBinary(t, firstRelease), Dir: t.TempDir(), Nodes: len(releases()) + 2, Set: []string{provenOnly}})
+	c := startConfigured(t, localcluster.Config{Binary: formerBinary(t, firstRelease), Dir: t.TempDir(), Nodes: len(releases()) + 1, Set: []string{provenOnly}})
 	source, old := feedFew(t, c), c.Nodes[:len(releases())]
 	for i, n := range c.Nodes[1:] {
 		n.Replace(clitest.Binary(t))

@@ -31,7 +31,7 @@ const (
 
 // releases are the commits of all releases. Their nodes and agents work beside new nodes while a cluster is upgraded.
 func releases() []string {
-	return []string{firstRelease, "3a04e583", "92378d31", "847b5894", "ab3d144d", "4fb8bb22", "d53de8c6"}
+	return []string{firstRelease, "3a04e583", "92378d31", "847b5894", "ab3d144d", "4fb8bb22", "d53de8c6", "137a5bff"}
 }
 
 // formerVersions are the commits that a cluster is upgraded from: LEASEHOLD_UPGRADE_FROM, such as oldestVersion, or else every release.

@@ -3,7 +3,7 @@
 # its own level, and prints their digests. Each round has other seeds. The default is round 0, which TestRandomLogsHaveTheirDigests compares.
 #
 #   after a release:                      print.sh v1.2.3 > v1.2.3.txt, which is never written anew; remove unreleased.txt
-#   for a level that is not released yet: print.sh CHECKOUT | grep ^level14- > unreleased.txt, again whenever its rules change
+#   for a level that is not released yet: print.sh CHECKOUT | grep ^level15- > unreleased.txt, again whenever its rules change
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 dir=$(mktemp -d)

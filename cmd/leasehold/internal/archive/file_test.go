@@ -103,7 +103,7 @@ func TestRenamedFileIsWhole(t *testing.T) {
 
 // An archive goes on in the file of a release, and every row is there with its checksum and its keys.
 func TestReleasedFileOpensWhole(t *testing.T) {
-	for release, want := range map[string]int{"847b5894": 220, "ab3d144d": 219, "4fb8bb22": 219, "d53de8c6": 217} {
+	for release, want := range map[string]int{"847b5894": 220, "ab3d144d": 219, "4fb8bb22": 219, "d53de8c6": 217, "137a5bff": 217} {
 		dir := t.TempDir()
 		errtest.Must(t, os.CopyFS(dir, os.DirFS("../../testdata/stored/"+release)))
 		path := filepath.Join(dir, "history.db")
