@@ -65,6 +65,8 @@ type Query struct {
 	Only  bool     // with ByAddress: allows the cursor to return only the entries for Key; a client can have thousands of other entries
 
 	Family Family // limits the query to this family. All entries of a client on a link have the same family
+
+	ChangedAfter uint64 // with ByLinkAddress: allows the cursor to leave out the clients that have no Entry.Change above this
 }
 
 // Cursor iterates over the clients that a query selects. The order is the same on every node: by link, then by client.

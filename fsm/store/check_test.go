@@ -114,6 +114,12 @@ func check(v *store.View, m *model) error {
 		}
 		filters = append(filters, want)
 		on := func(b *held) bool { return slices.Contains(want, b.home) }
+		for _, at := range []binding.Time{m.clock - 15_000, m.clock} {
+			got := storetest.Collect(v, v.Select(binding.Query{By: binding.ByLinkAddress, Links: ids, Ended: true, ChangedAfter: store.ChangeAt(at)}))
+			if err := sameClients(v, "changed on link "+a, order, got, m.clients(func(b *held) bool { return on(b) && b.changed >= at })); err != nil {
+				return err
+			}
+		}
 		if err := ask("by link "+a, binding.Query{By: binding.ByLinkAddress, Links: ids}, on); err != nil {
 			return err
 		}

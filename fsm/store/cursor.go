@@ -126,11 +126,31 @@ func (c *Cursor) lead() bool {
 		return c.goOnByMAC() && c.lead()
 	}
 	for c.nextOnLinks() {
+		if c.query.ChangedAfter > 0 && c.skipUnchanged() {
+			continue
+		}
 		if c.inFamily() {
 			return true
 		}
 		c.path.Seek(c.st.table.Clients.Root, c.st.table.Clients.Height, &record.Key{Place: record.PlaceOf(record.LinkOf(c.path.Place())+1, 0)})
 	}
+	return false
+}
+
+// skipUnchanged moves the cursor past its record or page, if that has no change after query.ChangedAfter, and reports whether it did. Otherwise
+// it goes back to the first record of the client, which it may have skipped.
+func (c *Cursor) skipUnchanged() bool {
+	p, after := &c.path, c.query.ChangedAfter
+	if p.Page.Newest() <= after {
+		p.NextChanged(after)
+		return true
+	}
+	if _, newest := p.Record().Bounds(0); newest <= after {
+		p.Slot++
+		return true
+	}
+	p.Seek(c.st.table.Clients.Root, c.st.table.Clients.Height, &record.Key{Place: p.Place(), DUID: p.Record().DUID()})
+	p.Settle()
 	return false
 }
 

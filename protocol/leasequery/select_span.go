@@ -23,7 +23,11 @@ func (s *selection) beginSpan(q *query, hasReport func(*binding.Client) bool) (r
 	case q.kind == dhcpv6.QueryByAddress:
 		return s.selectChangedAddress(q.address, links, hasReport), nil
 	}
-	s.open(binding.Query{By: binding.By(q.kind), Value: q.value, Links: links, Ended: true})
+	sought := binding.Query{By: binding.By(q.kind), Value: q.value, Links: links, Ended: true}
+	if q.span.hasStart {
+		sought.ChangedAfter = q.span.toChanges(s.filter.view.Clock()).from - 1
+	}
+	s.open(sought)
 	return nil, unknownLink
 }
 

@@ -124,15 +124,16 @@ type Outcome struct {
 	DataMissing time.Time     // when a Running subscription last sent the status DataMissing (RFC 7653 8.4.1)
 }
 
-// lists reports whether the query is one by which a relay gets all of its leases. Others are about one customer.
+// lists reports whether the query is one by which a relay gets all of its leases. Others are about one customer, or about the changes
+// of a link.
 func (q *Query) lists() bool {
-	return q.Type == dhcpv6.QueryByRelayID || q.Type == dhcpv6.QueryByLinkAddress
+	return q.Type == dhcpv6.QueryByRelayID || (q.Type == dhcpv6.QueryByLinkAddress && !q.Narrowed)
 }
 
 // alike reports whether two queries are of one kind and ended in the same way, whatever they asked for.
 func (o *Outcome) alike(other *Outcome) bool {
 	return o.Kind == other.Kind && o.IPv4 == other.IPv4 && o.Type == other.Type && o.End == other.End && o.Status == other.Status &&
-		(!o.lists() || (o.Leases == 0) == (other.Leases == 0))
+		o.lists() == other.lists() && (!o.lists() || (o.Leases == 0) == (other.Leases == 0))
 }
 
 // repeats reports whether two outcomes are merged into one. Queries about different single customers are merged too, or they would evict

@@ -104,7 +104,13 @@ func (x *exchange) check(m dhcpv6.Message) error {
 		x.conn.broken = true
 		return err
 	}
-	return x.status(m)
+	err := x.status(m)
+	refused, _ := errors.AsType[*StatusError](err)
+	isAnswered := err == nil || (refused != nil && refused.Status == dhcpv6.StatusNotConfigured)
+	if isAnswered && x.base.known && x.conn.config.BaseTime != nil {
+		x.conn.config.BaseTime(x.base.seconds)
+	}
+	return err
 }
 
 // announcedPartial returns an error that matches ErrPartialAnswer if the status Success of a message says that the answer is partial. Otherwise

@@ -31,14 +31,17 @@ const (
 	ForAll     = "all"
 )
 
-// ListsLeases reports whether a query is one by which a relay gets all of its leases. The others are about one customer.
+// ListsLeases reports whether a query is one by which a relay gets all of its leases. The others are about one customer, or ask for changes.
 func ListsLeases(q *adminv1.RelayQuery) bool {
-	return q.GetType() == ByRelayID || q.GetType() == ByLink || q.GetType() == ForAll
+	return q.GetType() == ByRelayID || (q.GetType() == ByLink && !AsksForChanges(q)) || q.GetType() == ForAll
 }
+
+// AsksForChanges reports whether a query is for the changes of a link in a span of time, as `leasehold routes` sends every few seconds.
+func AsksForChanges(q *adminv1.RelayQuery) bool { return q.GetType() == ByLink && q.GetNarrowed() }
 
 // HideCustomer removes from a query what it says about a customer.
 func HideCustomer(q *adminv1.RelayQuery) {
-	if ListsLeases(q) {
+	if ListsLeases(q) || AsksForChanges(q) {
 		return
 	}
 	q.Value = ""

@@ -144,7 +144,7 @@ func (j *joinedRelays) failureKind(q *adminv1.RelayQuery) adminv1.RelayProblem_K
 		return adminv1.RelayProblem_CUT_OFF
 	case end == adminv1.RelayQuery_HANDSHAKE, end == adminv1.RelayQuery_REFUSED && !wasAnswered(q):
 		return adminv1.RelayProblem_REFUSED
-	case end != adminv1.RelayQuery_CUT_OFF && q.GetLeases() == 0 && j.selectsNothing(q):
+	case end != adminv1.RelayQuery_CUT_OFF && q.GetLeases() == 0 && !diagnose.AsksForChanges(q) && j.selectsNothing(q):
 		return adminv1.RelayProblem_EMPTY
 	}
 	return 0
@@ -204,7 +204,8 @@ func (j *joinedRelays) problemOfSubscription(q *adminv1.RelayQuery, all []*admin
 	}
 	missing := q.GetDataMissingMs()
 	if missing > j.records.since && !slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
-		return o.GetKind() == adminv1.RelayQuery_BULK && o.GetEnd() == adminv1.RelayQuery_COMPLETE && o.GetLastMs() >= missing-clockSlack.Milliseconds()
+		isWhole := o.GetKind() == adminv1.RelayQuery_BULK && o.GetEnd() == adminv1.RelayQuery_COMPLETE && !diagnose.AsksForChanges(o)
+		return isWhole && o.GetLastMs() >= missing-clockSlack.Milliseconds()
 	}) {
 		return adminv1.RelayProblem_DATA_MISSING, missing
 	}

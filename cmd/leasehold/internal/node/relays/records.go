@@ -39,7 +39,8 @@ func (s *Service) ownRequestors(brief bool) (out []*adminv1.Requestor) {
 			q := queryOf(&r.Outcomes[i])
 			q.Node, q.From, q.Stranger = s.config.Node.Name(), x.Address, r.Stranger
 			if !brief || x.GetWhole() || q.GetType() != diagnose.ByLink || !slices.ContainsFunc(x.Queries, func(o *adminv1.RelayQuery) bool {
-				return o.GetType() == diagnose.ByLink && o.GetKind() == q.GetKind() && o.GetStatus() == q.GetStatus() && (o.GetLeases() == 0) == (q.GetLeases() == 0)
+				isSameKind := o.GetType() == diagnose.ByLink && o.GetKind() == q.GetKind() && o.GetNarrowed() == q.GetNarrowed()
+				return isSameKind && o.GetStatus() == q.GetStatus() && (o.GetLeases() == 0) == (q.GetLeases() == 0)
 			}) {
 				x.Queries = append(x.Queries, q)
 			}
