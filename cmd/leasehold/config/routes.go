@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
@@ -139,6 +140,8 @@ func (c *checker) checkRoutes(r *Routes) {
 	for i, pattern := range r.Interfaces {
 		if _, err := path.Match(pattern, ""); err != nil {
 			c.errorf(fmt.Sprintf("interfaces[%d]", i), "%q: %v", pattern, err)
+		} else if strings.Contains(pattern, "[:") || strings.Contains(pattern, "{") {
+			c.warnf(fmt.Sprintf("interfaces[%d]", i), "%q: only *, ? and [...] are special here. Write a class as [0-9], and each name of a list as a pattern of its own", pattern)
 		}
 	}
 	for i, l := range r.FurtherLinks {

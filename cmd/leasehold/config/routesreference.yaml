@@ -7,7 +7,7 @@ servers_vrf: ""
 # With a certificate every connection uses TLS. Paths are of PEM files; relative ones start from this file's folder.
 tls: {ca: "", certificate: "", key: "", server_name: ""}
 
-# The interfaces that customers are behind, as names or patterns. The link of each of their global addresses is asked for.
+# The interfaces that customers are behind, as names or patterns with *, ?, [0-9] or [!3]. The link of each of their global addresses is asked for.
 interfaces: ["*"]
 # Links behind further relays. With `interface`, only a relay behind that interface may name the link.
 #   - {prefix: "2001:db8:3::/64", interface: cust1}
@@ -39,7 +39,7 @@ state_file: /var/lib/leasehold-routes/routes.json
 
 # Subscribe to changes (RFC 7653), if the servers allow it.
 active: true
-# Without a subscription, all links are asked for again this often.
+# Without a subscription, all leases are asked for again this often. Servers that can tell changes are asked for them every 7 s besides.
 poll_interval: 5m
 # While no server gives a complete answer, a route stays this long after its lease has run out, because the customer may have renewed.
 # With 0 it goes with the lease.

@@ -151,6 +151,50 @@ func TestRoutesOfACustomerWhoMovesBetweenTwoQueries(t *testing.T) {
 	}
 }
 
+// TestRoutesWithoutSubscription: changes arrive long before the next round, and the node still sees that the router has all its leases.
+func TestRoutesWithoutSubscription(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	r := newRoutesRig(t, "active: false\npoll_interval: 1h\n")
+	r.push(customerLease(1, "cust1", 1, twoHours), customerLease(2, "cust2", 2, twoHours), customerLease(3, "cust2", 3, twoHours))
+	r.start()
+	r.await("the table stands", r.wanted)
+	monitor := r.monitor()
+	r.push(customerLease(1, "cust2", 1, twoHours), customerLease(2, "cust1", 2, twoHours), customerRelease(3))
+	r.await("two have moved, and one has left", r.wanted)
+	r.push(customerLease(4, "cust1", 4, twoHours))
+	r.await("one has come", r.wanted)
+	for prefix, changes := range monitor.changes() {
+		if len(changes) != 1 {
+			t.Errorf("%s: want one step: %q", prefix, changes)
+		}
+	}
+	if out := r.node.Host.Run(r.node.Binary, "relays", "--cluster", r.node.GRPC); !strings.Contains(out, "got 3 leases") {
+		t.Errorf("the queries for changes hide the answers of the round:\n%s", out)
+	}
+}
+
+// TestRoutesThroughALeasedAddress: a host route blocks neither the prefixes behind that address, nor an operator's route.
+func TestRoutesThroughALeasedAddress(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	const address = "2001:db8:3::50"
+	r := newRoutesRig(t, "interface_ids: {names: true}\nfurther_links: [{prefix: '2001:db8:9::/64', interface: cust4}]\n")
+	level := fmt.Sprintf(`{"link":"2001:db8:3::1","peer":%%q,"interface_id":"%x"}`, "cust4")
+	r.push(fmt.Sprintf(`{"address":%q,"duid":"00030001020000000050","iaid":1,"valid":7200,"relays":[`+level+`]}`, address, "fe80::50"))
+	r.start()
+	want := routeTable{address: " cust4"}
+	r.await("the host route stands", func() routeTable { return want })
+	r.push(fmt.Sprintf(`{"prefix":%q,"duid":"00030001020000000051","iaid":1,"valid":7200,"relays":[`+level+`,{"link":"2001:db8:9::1","peer":"fe80::51"}]}`,
+		customerPrefix(1), address))
+	want[customerPrefix(1)] = address + " cust4"
+	r.await("the prefix has its route", func() routeTable { return want })
+	r.router.Run("ip", "route", "add", "2001:db8:77::/48", "via", address)
+	if out, _ := r.run(0, nil, "--dry-run"); out != "" {
+		t.Errorf("another run would change: %s", out)
+	}
+}
+
 // queryTap sees what the command sends, before the node does.
 type queryTap func([]byte)
 

@@ -38,21 +38,27 @@ func TestAccessNetworks(t *testing.T) {
 	}
 	for _, server := range []string{"kea", "dhcpd"} {
 		t.Run("PPPoE-"+server, func(t *testing.T) {
-			a := newAccessNetwork(t, server, noRenewal)
-			a.checkPPPoE()
+			a := newAccessNetwork(t, server)
+			a.checkPPPoE("", a.block("sh", "pppoe-server-options"))
 			a.checkOthersIdentifier()
 		})
-		t.Run("QinQ-VRF-"+server, func(t *testing.T) { newAccessNetwork(t, server, noRenewal).checkQinQ() })
+		t.Run("QinQ-VRF-"+server, func(t *testing.T) { newAccessNetwork(t, server).checkQinQ() })
 	}
-	// The link-address that Kea keeps is then that of another customer's session.
-	t.Run("address-by-interface", func(t *testing.T) {
-		a := newAccessNetwork(t, "kea", noRenewal)
-		a.checkOtherPPPoE("ipv6 ::1,::1:")
-		a.checkWarning()
+	for name, option := range map[string]string{"fixed-identifiers": "::1,::1:$n", "shared-identifier": "::1,::2"} {
+		t.Run(name, func(t *testing.T) {
+			a := newAccessNetwork(t, "kea")
+			assign := `for n in 1 2 3; do sed -i "s/secret$n \*$/& -- ipv6 ` + option + `/" /etc/ppp/chap-secrets; done`
+			a.checkPPPoE("", a.block("sh", "pppoe-server-options")+assign)
+			a.run(a.router, "ip -6 address | grep -E 'peer fe80::(2|1:3)/'")
+		})
+	}
+	t.Run("subscriber-addresses", func(t *testing.T) {
+		a := newAccessNetwork(t, "kea")
+		a.rights = "+net_admin"
+		a.checkPPPoE("subscriber_addresses: true", a.block("sh", "pppoe-server-options")+a.block("sh", "PPP_IPPARAM"))
+		a.checkOthersIdentifier()
 	})
-	t.Run("random-identifiers", func(t *testing.T) {
-		newAccessNetwork(t, "kea", 10*time.Second).checkOtherPPPoE("ipparam ")
-	})
+	t.Run("no-replies", func(t *testing.T) { newAccessNetwork(t, "kea").checkWarning() })
 }
 
 // accessNetwork is a node, a DHCP server with its agent, and a router with three customers behind its interface eth1.
@@ -60,6 +66,7 @@ type accessNetwork struct {
 	*routesPage
 	server *netlab.Host // pings come from here too
 	homes  []*accessHome
+	rights string // the capabilities of the command
 }
 
 // accessHome is a customer's router.
@@ -71,8 +78,8 @@ type accessHome struct {
 	addresses []string // the leased one, and one of the prefix
 }
 
-func newAccessNetwork(t *testing.T, server string, renew time.Duration) *accessNetwork {
-	a := &accessNetwork{routesPage: &routesPage{t: t, dir: t.TempDir(), nsCluster: startNSCluster(t, 1, "cluster.join=[]")}}
+func newAccessNetwork(t *testing.T, server string) *accessNetwork {
+	a := &accessNetwork{routesPage: &routesPage{t: t, dir: t.TempDir(), nsCluster: startNSCluster(t, 1, "cluster.join=[]")}, rights: "+net_admin,+net_raw"}
 	a.server, a.router = a.Lab.Host("server"), a.Lab.Host("router")
 	a.files = ownFileSystems(t, clitest.Deadline(t, time.Minute), a.server, a.dir)
 	a.router.Sysctl("net/ipv6/conf/all/forwarding", "1")
@@ -81,7 +88,7 @@ rm -rf /etc/leasehold /var/lib/leasehold-routes; mkdir /etc/leasehold; install -
 : >/run/leasehold; mount --bind "$(command -v leasehold)" /run/leasehold`) // only root may enter the program's folder
 	a.run(a.server, "ip address add 2001:db8::10/64 dev eth0 nodad; ip -6 route add default via 2001:db8::7")
 	a.awaitLink(a.server, "eth0")
-	a.show(a.start(a.server, fmt.Sprintf("exec %s %s %.0f", a.script("server"), server, renew.Seconds())))
+	a.show(a.start(a.server, fmt.Sprintf("exec %s %s %.0f", a.script("server"), server, noRenewal.Seconds())))
 	for i, c := range []struct{ login, client string }{{"alice", "dhcpcd"}, {"bob", "WIDE"}, {"carol", "networkd"}} {
 		h := &accessHome{Host: a.Lab.Host(c.login), number: i + 1, client: c.client}
 		h.Run("sh", "-ec", fmt.Sprintf(`ip link delete eth0; ip link add lan up type veth peer name pc; ip link set pc up
@@ -99,8 +106,8 @@ ip link add line up type veth peer name %[1]s netns %[2]s; ip -n %[2]s link set 
 }
 
 // checkPPPoE follows the manual.
-func (a *accessNetwork) checkPPPoE() {
-	a.setUpPPPoE(a.block("sh", "chap-secrets"), "subscriber_addresses: true")
+func (a *accessNetwork) checkPPPoE(keys, script string) {
+	a.setUpPPPoE(script, keys)
 	a.dialAll("at first")
 	a.dialAll("in a new session") // the router has not noticed that the former one is dead
 	a.switchOffRouter()
@@ -109,37 +116,30 @@ func (a *accessNetwork) checkPPPoE() {
 	a.awaitDoctor("^No fault is seen.* 6 routes")
 }
 
-// checkOtherPPPoE gives the router an address for each interface instead. option is one of pppd, and is followed by the subscriber's number.
-func (a *accessNetwork) checkOtherPPPoE(option string) {
-	manual := a.block("sh", "chap-secrets")
-	if !strings.Contains(manual, "$PPP_IPPARAM") {
-		a.t.Fatal("the manual does not use $PPP_IPPARAM")
-	}
-	a.setUpPPPoE(strings.NewReplacer("$PPP_IPPARAM", "$((${PPP_IFACE#ppp} + 1))", "ipparam ", option).Replace(manual), "")
-	a.dialAll("at first")
-	a.switchOffRouter()
-	a.startPPPoE()
-	a.dialAll("after a reboot")
-}
-
-// checkWarning lets a customer insist on a new link-local address, which Kea does not store.
+// checkWarning lets a customer dial in again, while the command may not read replies.
 func (a *accessNetwork) checkWarning() {
 	h := a.homes[1]
+	a.rights = "+net_admin"
+	a.setUpPPPoE(a.block("sh", "pppoe-server-options"), "")
+	a.connect("at first", h, h.login())
+	if log := a.services[0].Output(); !strings.Contains(log, "CAP_NET_RAW") {
+		a.t.Errorf("the command does not say what it lacks:\n%s", log)
+	}
 	a.switchOffRouter() // else its dead session would keep the routes until pppd gives up
 	a.startPPPoE()
-	a.restartHome(h, h.login()+" ipv6 ::99,::1")
+	a.restartHome(h, h.login())
 	a.awaitDoctor("^WARNING.*routes-unplaced")
 }
 
 // checkOthersIdentifier lets a customer insist on the link-local address of one who is away.
 func (a *accessNetwork) checkOthersIdentifier() {
 	away, h := a.homes[2], a.homes[1]
-	route := a.router.Run("ip", "-6", "route", "get", away.addresses[0])
-	identifier := regexp.MustCompile(`fe80(::[0-9a-f:]+)`).FindStringSubmatch(route)[1]
+	route := a.run(a.router, "ip -6 address show dev $(ip -6 route get "+away.addresses[0]+` | grep -oP 'dev \K\S+')`)
+	identifier := regexp.MustCompile(`peer fe80(::[0-9a-f:]+)`).FindStringSubmatch(route)[1]
 	a.switchOffRouter()
 	a.startPPPoE()
 	a.connect("with another's identifier", h, fmt.Sprintf("%s ipv6 %s,::1", h.login(), identifier))
-	if routes := a.router.Run("ip", "-6", "route", "show", "proto", "139"); strings.Count(routes, "via fe80"+identifier+" ") != 2 {
+	if routes := a.router.Run("ip", "-6", "route", "show", "proto", "139"); strings.Count(routes, " dev ") != 2 || !strings.Contains(routes, "via fe80"+identifier+" ") {
 		a.t.Errorf("want only the two routes of %s, by the address of %s:\n%s", h.Name, away.Name, routes)
 	}
 }
@@ -151,10 +151,11 @@ func (a *accessNetwork) setUpPPPoE(script, keys string) {
 }
 
 func (a *accessNetwork) startPPPoE() {
+	a.startUnprivilegedRoutes()
+	a.await("the command runs", a.router, "grep @leasehold-routes /proc/net/unix")
 	for line := range strings.Lines(a.block("sh", "pppoe-server -F")) {
 		a.services = append(a.services, a.startWithChildren(a.router, line))
 	}
-	a.startUnprivilegedRoutes()
 }
 
 // dialAll lets the customers dial in, each time in the opposite order.
@@ -206,10 +207,10 @@ func (a *accessNetwork) configureRoutes(keys string) {
 	a.run(a.router, fmt.Sprintf("echo 'servers: [%q]\nlog: {level: debug}\n%s' >/etc/leasehold/routes.yaml", a.Nodes[0].Leasequery, keys))
 }
 
-// startUnprivilegedRoutes gives the command the rights of the shipped unit.
+// startUnprivilegedRoutes gives the command a.rights, which at first are those of the shipped unit.
 func (a *accessNetwork) startUnprivilegedRoutes() {
 	a.services = append(a.services, a.show(a.start(a.router, "exec setpriv --reuid nobody --regid nogroup --clear-groups --no-new-privs --pdeathsig keep "+
-		"--{inh-caps,ambient-caps,bounding-set}=-all,+net_admin /run/leasehold routes --config /etc/leasehold/routes.yaml")))
+		"--{inh-caps,ambient-caps,bounding-set}=-all,"+a.rights+" /run/leasehold routes --config /etc/leasehold/routes.yaml")))
 }
 
 // switchOffRouter ends its programs, sessions and routes. The state file stays.

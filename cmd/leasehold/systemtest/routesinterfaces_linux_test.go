@@ -2,6 +2,7 @@ package systemtest
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,8 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	lq "github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
 
 // BenchmarkRoutesOfNewInterfaces starts `leasehold routes` while 100 sessions a second come up, all on one link or each on its own. It
@@ -55,6 +59,10 @@ func (r *routesBench) sessions(n int, ownLinks bool) (longest, used time.Duratio
 		"--state-file", filepath.Join(r.dir, "routes.json"), "--json")
 	defer service.Kill()
 
+	server, err := r.host.Dial(r.Context(), net.Dialer{}, "udp", "[::1]:547")
+	errtest.Must(r, err)
+	defer server.Close()
+	var tuns []*os.File
 	made, routed, read := make([]time.Time, 0, n), make([]bool, n), 0
 	ctx, tick := clitest.Deadline(r, 3*time.Minute), time.NewTicker(10*time.Millisecond)
 	defer tick.Stop()
@@ -63,13 +71,19 @@ func (r *routesBench) sessions(n int, ownLinks bool) (longest, used time.Duratio
 			r.Fatalf("session %d has no route:\n%s", slices.Index(routed, false), endOf(service.Output(), 2000))
 		}
 		if i := len(made); i < n {
-			_, err := fmt.Fprintf(batch, "tuntap add ppp%[1]d mode tun\nlink set ppp%[1]d up\naddress add %[2]s/128 dev ppp%[1]d nodad\n"+
+			tuns = append(tuns, r.openTun(fmt.Sprint("ppp", i)))
+			_, err := fmt.Fprintf(batch, "link set ppp%[1]d up\naddress add %[2]s/128 dev ppp%[1]d nodad\n"+
 				"address add fe80::1 peer fe80::1:%[1]x/128 dev ppp%[1]d nodad\n", i, address(i))
 			errtest.Must(r, err)
 			made = append(made, time.Now())
 		}
 		if round%5 != 0 {
 			continue
+		}
+		for i, tun := range tuns {
+			if !routed[i] && time.Since(made[i]) > 20*time.Millisecond { // and again, as a client does
+				exchange(tun, server, i, address(i))
+			}
 		}
 		for line := range strings.Lines(service.Output()[read:]) {
 			if !strings.HasSuffix(line, "\n") {
@@ -84,6 +98,33 @@ func (r *routesBench) sessions(n int, ownLinks bool) (longest, used time.Duratio
 		}
 	}
 	return longest, processorTime(r.B, service.PID())
+}
+
+// openTun makes a session, whose customer is at the returned file.
+func (r *routesBench) openTun(name string) (tun *os.File) {
+	errtest.Must(r, r.host.Do(func() error {
+		request, err := unix.NewIfreq(name)
+		if err != nil {
+			return err
+		}
+		request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
+		if tun, err = os.OpenFile("/dev/net/tun", os.O_RDWR, 0); err != nil {
+			return err
+		}
+		r.Cleanup(func() { tun.Close() })
+		return unix.IoctlIfreq(int(tun.Fd()), unix.TUNSETIFF, request)
+	}))
+	return tun
+}
+
+// exchange sends the router the Request of a customer, and the server's reply. Both are lost if the session is not up yet.
+func exchange(tun *os.File, server net.Conn, customer int, link string) {
+	peer, duid := fmt.Sprintf("fe80::1:%x", customer), lq.Opt(1, []byte{0, 3, 0, 1, 2, 0}, lq.U32(uint32(customer)))
+	request := lq.Cat([]byte{3, 1, 2, 3}, duid)
+	size := lq.U16(8 + len(request))
+	_, _ = tun.Write(lq.Cat([]byte{0x60, 0, 0, 0}, size, []byte{unix.IPPROTO_UDP, 1}, lq.Addr(peer), lq.Addr("fe80::1"), lq.U16(546), lq.U16(547), size, lq.U16(1), request))
+	prefix := lq.Opt(25, make([]byte, 12), lq.IAPrefix(fmt.Sprintf("2001:db8:%x::/48", 0x8000+customer), 7200, 7200))
+	_, _ = server.Write(lq.Cat([]byte{13, 0}, lq.Addr(link), lq.Addr(peer), lq.Opt(9, []byte{7, 1, 2, 3}, duid, prefix)))
 }
 
 // processorTime returns how long the threads of a process have run.

@@ -65,7 +65,9 @@ func TestRoutesPage(t *testing.T) {
 			p.follow(relay.program)
 			p.checkBird()
 			p.checkRules()
+			p.comeBackWithAnotherAddress()
 			p.restartWithStateFile()
+			p.rebind()
 			p.restartWithoutStateFile(false)
 			p.restartWithoutStateFile(true)
 		})
@@ -127,8 +129,7 @@ func (p *routesPage) follow(relay string) {
 	p.startRoutes()
 	for _, c := range p.customers {
 		p.awaitLink(c, "wan")
-		client := fmt.Sprintf("exec dhclient -6 -P -d -D LL --no-pid -sf /bin/true -lf /var/lib/dhcp/dhclient6.%s.leases wan", c.Name)
-		p.clients = append(p.clients, p.show(p.start(c, client)))
+		p.clients = append(p.clients, p.startClient(c))
 	}
 	for _, c := range p.customers {
 		prefix := p.await(c.Name+" has a prefix", c, fmt.Sprintf(`grep -m1 -oP 'iaprefix \K[0-9a-f:]+(?=/)' /var/lib/dhcp/dhclient6.%s.leases`, c.Name))
@@ -143,6 +144,28 @@ func (p *routesPage) follow(relay string) {
 			p.t.Errorf("the page shows %q, and the router:\n%s", line, shown)
 		}
 	}
+}
+
+func (p *routesPage) startClient(c *netlab.Host) *netlab.Process {
+	return p.show(p.start(c, fmt.Sprintf("exec dhclient -6 -P -d -D LL --no-pid -sf /bin/true -lf /var/lib/dhcp/dhclient6.%s.leases wan", c.Name)))
+}
+
+// comeBackWithAnotherAddress lets a customer forget its lease, and ask anew from another link-local address. Kea keeps the former one.
+func (p *routesPage) comeBackWithAnotherAddress() {
+	c := p.customers[0]
+	p.clients[0].Kill()
+	p.run(c, fmt.Sprintf("rm /var/lib/dhcp/dhclient6.%s.leases; ip -6 address flush dev wan; ip address add fe80::77/64 dev wan nodad", c.Name))
+	p.clients[0] = p.startClient(c)
+	p.await("the route follows the reply", p.router, "ip -6 route show proto 139 | grep 'via fe80::77 '")
+	p.await("the state file has the reply", p.router, "grep fe80::77 "+p.stateFile())
+	p.awaitPings()
+}
+
+// rebind restarts that customer's client, which then has its lease. Kea stores the relay data of its Rebind.
+func (p *routesPage) rebind() {
+	p.clients[0].Kill()
+	p.clients[0] = p.startClient(p.customers[0])
+	p.await("the cluster has the new address", p.kea, "leasehold bindings --json --relay-data | grep fe80::77")
 }
 
 // checkBird requires that bird, set up as the page says, learns the customers' routes and no others.

@@ -37,7 +37,7 @@ func routerRules() []Rule {
 	}, {
 		ID: RoutesDiffer, About: Machine, Severity: Critical,
 		Means: "This router's routes differ from the leases. It is a warning while the unit leasehold-routes runs: without a subscription, " +
-			"routes are up to poll_interval behind.",
+			"routes are up to ten seconds behind, or poll_interval if the server cannot tell changes.",
 		Effect:   "Customers have no route, or their traffic goes to the wrong place.",
 		Cure:     "Start the service. If it runs, its log says which routes the kernel refuses.",
 		Commands: []string{"systemctl enable --now leasehold-routes", "leasehold routes --once --dry-run"},
@@ -90,7 +90,7 @@ func routerRules() []Rule {
 	}, {
 		ID: RoutesSilent, About: Machine, Severity: Note,
 		Means:  "The next hop of a route does not answer neighbour solicitations.",
-		Effect: "None if the customer's router is off. If it has come back with another link-local address, Kea keeps the old one until the next renewal, and the customer is offline.",
+		Effect: "None if the customer's router is off. If it has come back with another link-local address, and this router has not seen the DHCP server's reply, the customer is offline until it renews.",
 		Cure:   "If the customer's router is on, let it renew its lease.",
 	}, {
 		ID: RoutesLinkUnknown, About: Machine, Severity: Note, Alert: 5 * time.Minute,

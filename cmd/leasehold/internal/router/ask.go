@@ -36,7 +36,7 @@ type round struct {
 	lacksEnds bool           // a query for the ends of missing leases has failed
 	open      []netip.Prefix // the links without a complete answer
 	inGrace   int            // how many leases stay although they have run out
-	base      *uint32        // a base time from before the first query; nil if the answers had no base time
+	base      *uint32        // the base time of the first answer; nil if the answers had none
 	took      time.Duration
 }
 
@@ -84,16 +84,14 @@ func (s *service) askNewLinks(ctx context.Context, keep *requestor.Connections) 
 
 // askLinks sends a bulk query for each link in r.links, and records the results in r.
 func (s *service) askLinks(ctx context.Context, client requestor.Config, r *round) {
-	began := time.Now()
+	base := watchBaseTime(&client)
+	defer func() { r.base = base() }()
 	for i, link := range r.links {
 		s.withTable(func(t *table.Table) { t.Asking(link) })
 		fallback := s.newFallback(ctx, client, r.links[i:])
 		client.Report = fallback.noteAttempt
 		err := s.askLink(ctx, client, link, nil, func(c *requestor.Client) {
 			fallback.stop()
-			if r.base == nil && c.HasBaseTime {
-				r.base = new(c.BaseTime - uint32(time.Since(began)/time.Second) - 1)
-			}
 			s.applyClient(c, link.Masked())
 		})
 		fallback.finish(err)

@@ -36,7 +36,7 @@ func realRouter(t testing.TB, customers int, tableID uint32, sets ...string) (c 
 	t.Cleanup(func() { _ = k.Close() })
 	c = newChecked(t, k, sets...)
 	waittest.Until(t, "the links have a carrier", func() bool { return !strings.Contains(host.Run("ip", "link"), "NO-CARRIER") })
-	errtest.Must(t, c.initTable(nil))
+	errtest.Must(t, c.initTable(nil, nil))
 	for n := 1; n <= customers; n++ {
 		c.lease(n, "2001:db8:1::1")
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -38,6 +39,7 @@ func Command() *cobra.Command {
 		Short: "Keep the routes for prefix delegation (DHCPv6-PD) on a Linux router with a relay",
 		Long: "Ask a leasequery server for the prefixes that are delegated on this router's links, and install a route for each, with protocol 139.\n" +
 			"Then follow the changes, and put back routes that the kernel or another program removes. Any server with bulk leasequery will do.\n" +
+			"It also reads the DHCP server's replies to this router's relay, which say where a customer is now. That needs CAP_NET_RAW.\n" +
 			"While no server gives a complete answer, routes stay for a grace time, and partial answers of nodes that are cut off add routes.\n" +
 			"Every 10 s it checks that packets can reach the customers, and has its findings in its log and its metrics.\n" +
 			"Only one command at a time changes a routing table; --dry-run may run beside it.\n" +
@@ -58,7 +60,7 @@ func Command() *cobra.Command {
 	fl.StringSliceVar(&f.servers, "server", nil, "servers of one cluster, host or host:port (547 without one), tried in turn")
 	fl.StringVar(&f.stateFile, "state-file", config.DefaultRoutes().StateFile, "where leases are kept over a restart of the router; '' for nowhere")
 	fl.StringArrayVar(&f.sets, "set", nil, "key=value, which counts instead of the file's; may be repeated")
-	fl.BoolVar(&f.once, "once", false, "ask once, change the routes and end; the state file is not used")
+	fl.BoolVar(&f.once, "once", false, "ask once, change the routes and end; of the state file, only the DHCP server's replies are used")
 	fl.BoolVar(&f.dryRun, "dry-run", false, "as --once, but only print what would change; any user who may read the configuration file can run it")
 	fl.BoolVar(&f.json, "json", false, "print one JSON object a line for each change")
 	return c
@@ -124,7 +126,8 @@ func (f *flags) run(cmd *cobra.Command) (err error) {
 }
 
 func runOnce(ctx context.Context, s *service) error {
-	r, err := s.syncOnce(ctx, nil)
+	replied, _ := readState(s.cfg.StateFile, time.Now()) // only the service sees replies; only its user and root may read the file
+	r, err := s.syncOnce(ctx, replied, nil)
 	switch {
 	case err != nil || r.Unanswered != nil:
 		return errors.Join(err, r.Unanswered)

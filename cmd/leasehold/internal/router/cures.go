@@ -30,9 +30,10 @@ func cureOf(cause table.Cause) (cure string, commands []string) {
 		return "Let the PPP server give each session its peer's link-local address, as in `fe80::1 peer fe80::1:3`.", []string{"ip -6 address"}
 	case table.SessionOver:
 		return "Nothing, while these customers stay away. If the interface is no session, give it its address back.", nil
-	case table.OtherSession:
-		return "The route comes with the client's next Renew or Rebind; a new session does not bring it. " +
-			"So that it comes at once next time, give each subscriber an address of its own on this router, and set subscriber_addresses. See An interface for each session in docs/details/routes.md.", nil
+	case table.NoProof:
+		return "The route comes when the client next renews its lease or dials in, if the service sees the server's reply. " +
+			"For that it must run, with the capability CAP_NET_RAW, and the uplink must not be in interfaces. " +
+			"If the DHCP server replaces client-ids, or the relay runs elsewhere, set up subscriber_addresses. See An interface for each session in docs/details/routes.md.", nil
 	case table.NotInAnswer:
 		return "Check that this router's stanza in the policy has all its links, and that the agents run. " +
 			"To remove a route that is known to be wrong, stop the service, and delete the route and the state file. If a link was renumbered, first give it its old address back, or its routes are lost.", []string{"leasehold policy get", "leasehold sources"}

@@ -30,7 +30,7 @@ type fallback struct {
 }
 
 func (s *service) newFallback(ctx context.Context, client requestor.Config, links []netip.Prefix) *fallback {
-	client.AcceptPartial, client.Report = true, nil
+	client.AcceptPartial, client.Report, client.BaseTime = true, nil, nil
 	f := &fallback{service: s, config: client, links: links, failed: make(chan struct{})}
 	f.ctx, f.cancel = context.WithCancel(ctx)
 	return f

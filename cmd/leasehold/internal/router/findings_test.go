@@ -163,7 +163,7 @@ func TestDeadPortWithoutAddress(t *testing.T) {
 
 func TestEndedSessionsAreNoWarning(t *testing.T) {
 	c, session := newChecked(t, &site{}, "interface_ids.names=true"), port(2, "ppp0", "2001:db8:1::1/128")
-	session.Session, session.Peers = true, []netip.Addr{netip.MustParseAddr("fe80::c")}
+	session.Session, session.Peers, session.PeerSince = true, []netip.Addr{netip.MustParseAddr("fe80::c")}, time.Now()
 	c.lease(1, "2001:db8:1::1", requestor.Option{Code: dhcpv6.OptionInterfaceID, Data: []byte("ppp0")})
 	session.NoCarrier = true
 	c.setInterfaces(session)

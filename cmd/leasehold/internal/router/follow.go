@@ -121,6 +121,7 @@ func (f *follower) waitForNextRound(ctx context.Context, last round, retry time.
 	check, keep := time.NewTicker(checkEvery), &requestor.Connections{}
 	defer check.Stop()
 	defer func() { keep.Close() }()
+	news := f.newPoller(last)
 	for {
 		select {
 		case <-ctx.Done():
@@ -150,6 +151,10 @@ func (f *follower) waitForNextRound(ctx context.Context, last round, retry time.
 			if time.Since(f.lastUnlisted) >= f.cfg.PollInterval && f.wantsUnlisted() {
 				_ = f.askUnlisted(ctx, unlistedPerPoll) // the rounds report servers that do not answer
 				f.lastUnlisted = time.Now()
+			}
+			news.askForNewClients(ctx, keep)
+			if !f.subscribed.Load() {
+				news.askForChanges(ctx, keep)
 			}
 			keep.Close()
 			keep = &requestor.Connections{}
@@ -196,8 +201,8 @@ func (f *follower) subscribe(ctx context.Context, servers []string, only netip.A
 	client.Report = func(a requestor.Attempt) {
 		if !f.logged {
 			f.logged = true
-			f.log.Info("no subscription at this server; without any, the servers are asked again every poll_interval",
-				"server", a.Server, "error", a.Err, "poll_interval", f.cfg.PollInterval)
+			f.log.Info("no subscription at this server; without any, the servers are asked for changes every few seconds, if they can tell them",
+				"server", a.Server, "error", a.Err)
 		}
 	}
 	err := requestor.Watch(ctx, servers, client, q, func(e *requestor.Event) error {

@@ -31,6 +31,10 @@ func (s *service) keepInstalled(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-s.tableChanged:
+		case e := <-s.exchanges:
+			if err, routes = s.readKernel(routes), false; err == nil { // the client's session may be newer than the last read
+				s.noteExchanges(e)
+			}
 		case <-s.alive:
 		case <-asked:
 			asked, firstRoutesDone = nil, true

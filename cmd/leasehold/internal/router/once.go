@@ -60,7 +60,7 @@ func Examine(ctx context.Context, cfg config.Routes) (Examination, error) {
 // customers come and go, so only what is wrong both times counts.
 func examineAndConfirm(ctx context.Context, examine func(suspects map[netip.Prefix]bool) (Examination, error)) (Examination, error) {
 	e, err := examine(nil)
-	if err != nil || len(e.wrong) == 0 || !pause(ctx, time.Second) {
+	if err != nil || len(e.wrong) == 0 || !pause(ctx, time.Second+stateInterval(e.Routes)) { // the state file then has the replies that the service has seen
 		return e, err
 	}
 	second, err := examine(e.wrong)
@@ -74,7 +74,7 @@ func examineAndConfirm(ctx context.Context, examine func(suspects map[netip.Pref
 func (s *service) examine(ctx context.Context, suspects map[netip.Prefix]bool) (e Examination, err error) {
 	s.setDryRun()
 	saved, _ := readState(s.cfg.StateFile, time.Now()) // the running service's leases; only its user and root may read the file
-	if e.Report, err = s.syncOnce(ctx, saved); err != nil {
+	if e.Report, err = s.syncOnce(ctx, saved, saved); err != nil {
 		return e, err
 	}
 	if e.Unanswered == nil {
@@ -112,9 +112,9 @@ func savedOverdue(stateFile string, now time.Time) (prefixes []netip.Prefix) {
 // onceRounds is the maximum number of rounds that syncOnce tries while no server answers. It tries again because the cluster may be electing a leader.
 const onceRounds = 3
 
-// syncOnce queries each link once, and changes the routes. saved has the leases that are already known.
-func (s *service) syncOnce(ctx context.Context, saved []*table.Lease) (Report, error) {
-	if err := s.initTable(saved); err != nil {
+// syncOnce queries each link once, and changes the routes. See initTable for replied and saved.
+func (s *service) syncOnce(ctx context.Context, replied, saved []*table.Lease) (Report, error) {
+	if err := s.initTable(replied, saved); err != nil {
 		return Report{}, err
 	}
 	report := Report{changed: map[netip.Prefix]bool{}}

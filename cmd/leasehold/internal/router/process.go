@@ -29,6 +29,7 @@ func serve(ctx context.Context, s *service) error {
 		running.Go(func() { s.serveMetrics(ctx) })
 	}
 	running.Go(func() { s.notifySystemd(ctx) })
+	running.Go(func() { s.readReplies(ctx) })
 	return s.Run(ctx)
 }
 

@@ -46,12 +46,13 @@ type service struct {
 	names   dnscache.Cache
 
 	// Only the goroutine that sends queries uses these fields.
-	servers       []string // the servers' addresses; a server that fails is moved to the end
-	client        requestor.Config
-	unknown       []netip.Prefix // links that the server did not know in the last round
-	trouble       string         // why the last round failed
-	inGrace       bool           // whether routes were in their grace time after the last round
-	unlistedQueue []netip.Prefix // the links of unlisted interfaces that are still to be asked for in this pass
+	servers        []string // the servers' addresses; a server that fails is moved to the end
+	client         requestor.Config
+	unknown        []netip.Prefix // links that the server did not know in the last round
+	trouble        string         // why the last round failed
+	inGrace        bool           // whether routes were in their grace time after the last round
+	refusesClients bool           // the servers do not allow this router queries by client-id
+	unlistedQueue  []netip.Prefix // the links of unlisted interfaces that are still to be asked for in this pass
 
 	// Only the goroutine that installs routes uses these fields.
 	silent         map[table.Route]bool
@@ -71,12 +72,14 @@ type service struct {
 	unlisted  map[netip.Prefix][]table.Route        // by the link of an unlisted interface: routes that some of its customers need
 	partialAt map[netip.Prefix]map[string]time.Time // by link and server: when the last partial answer was read
 
-	tableChanged   chan struct{} // the table has changed
-	kernelChanged  chan struct{} // the kernel has changed
-	newLinks       chan struct{} // there may be a link that has not been queried yet
-	unlocatedLease chan struct{} // the subscription has reported a lease that may be this router's
-	firstRoundDone chan struct{} // closed when the first round is over
-	alive          chan struct{} // the install loop receives from it, which proves that the loop is not stuck
+	exchanges      chan *table.Exchange // of clients with the DHCP server, as they pass the relay
+	newClients     chan newClient       // those of them whose leases the table lacks
+	tableChanged   chan struct{}        // the table has changed
+	kernelChanged  chan struct{}        // the kernel has changed
+	newLinks       chan struct{}        // there may be a link that has not been queried yet
+	unlocatedLease chan struct{}        // the subscription has reported a lease that may be this router's
+	firstRoundDone chan struct{}        // closed when the first round is over
+	alive          chan struct{}        // the install loop receives from it, which proves that the loop is not stuck
 	ready          chan struct{}
 	readyOnce      sync.Once
 }
@@ -89,7 +92,7 @@ func newService(cfg config.Routes, k Kernel, log *slog.Logger, out *output) (*se
 		silent:    map[table.Route]bool{}, refused: map[netip.Prefix]bool{}, kernelErrorLog: rate.Sometimes{Interval: time.Minute},
 		tableChanged: make(chan struct{}, 1), kernelChanged: make(chan struct{}, 1), newLinks: make(chan struct{}, 1),
 		unlocatedLease: make(chan struct{}, 1), firstRoundDone: make(chan struct{}), alive: make(chan struct{}), ready: make(chan struct{}),
-		askingLinks: make(chan struct{}, 1),
+		askingLinks: make(chan struct{}, 1), exchanges: make(chan *table.Exchange, mostExchanges), newClients: make(chan newClient, mostNewClients),
 	}
 	s.client = requestor.Config{ClientID: cli.NewDUID(), Tolerant: true, Rounds: 1, Patience: nextServerDelay, DataTimeout: dataTimeout, Lookup: s.lookup}
 	s.client.Device = cfg.ServersVRF
@@ -138,7 +141,7 @@ func (s *service) Run(ctx context.Context) error {
 	if err != nil {
 		s.log.Warn("cannot read the state file; routes come when a server has answered", "error", err)
 	}
-	for err := s.initTable(saved); err != nil; err = s.initTable(saved) {
+	for err := s.initTable(saved, saved); err != nil; err = s.initTable(saved, saved) {
 		if s.handleKernelError(err); !pause(ctx, kernelErrorPause) {
 			return nil
 		}
@@ -173,11 +176,12 @@ func (s *service) Run(ctx context.Context) error {
 	return errors.Join(err, watchErr)
 }
 
-// initTable fills the table from the kernel's routes and the saved leases.
-func (s *service) initTable(saved []*table.Lease) error {
+// initTable fills the table from the kernel's routes, the replies of the leases in replied, and the saved leases.
+func (s *service) initTable(replied, saved []*table.Lease) error {
 	if err := s.readKernel(true); err != nil {
 		return err
 	}
+	s.table.RestoreReplies(replied)
 	s.table.Restore(saved, time.Now())
 	return nil
 }

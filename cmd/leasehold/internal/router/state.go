@@ -61,6 +61,9 @@ func readState(file string, now time.Time) ([]*table.Lease, error) {
 		if l.Until = now.Add(l.Until.Sub(wall)); l.Address.IsValid() {
 			l.AddressUntil = now.Add(l.AddressUntil.Sub(wall))
 		}
+		if l.Reply != nil {
+			l.Reply.At = now.Add(l.Reply.At.Sub(wall))
+		}
 		leases = append(leases, l)
 	}
 	return leases, nil
@@ -85,6 +88,9 @@ func encodeState(to io.Writer, leases []*table.Lease, now time.Time) error {
 		saved := *l
 		if saved.Until = wall(l.Until); l.Address.IsValid() {
 			saved.AddressUntil = wall(l.AddressUntil)
+		}
+		if l.Reply != nil {
+			saved.Reply = &table.Reply{Levels: l.Reply.Levels, At: wall(l.Reply.At)}
 		}
 		if err := encoder.Encode(&saved); err != nil {
 			return err
@@ -118,6 +124,11 @@ func (s *service) keepStateFile(ctx context.Context, saved uint64) {
 		} else if !failing {
 			s.log.Error("cannot write the state file; after a restart of the router, routes come only when a server has answered", "error", err)
 		}
-		failing, rest = err != nil, min(max(time.Duration(len(leases))*time.Second/5000, time.Second), time.Minute)
+		failing, rest = err != nil, stateInterval(len(leases))
 	}
+}
+
+// stateInterval returns the shortest time between two writes of a state file with so many leases.
+func stateInterval(leases int) time.Duration {
+	return min(max(time.Duration(leases)*time.Second/5000, time.Second), time.Minute)
 }

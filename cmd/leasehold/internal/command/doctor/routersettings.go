@@ -5,12 +5,12 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 )
 
 // checkNetworkd checks that systemd-networkd does not remove routes from the interfaces that match the patterns.
@@ -22,8 +22,7 @@ func (e *examination) checkNetworkd(ctx context.Context, patterns []string) {
 	interfaces, _ := net.Interfaces() // router.Examine has already reported this error
 	for _, i := range interfaces {
 		state, _ := os.ReadFile("/run/systemd/netif/links/" + strconv.Itoa(i.Index))
-		matches := func(pattern string) bool { ok, _ := path.Match(pattern, i.Name); return ok }
-		if strings.Contains(string(state), "\nNETWORK_FILE=") && slices.ContainsFunc(patterns, matches) {
+		if strings.Contains(string(state), "\nNETWORK_FILE=") && table.Matches(patterns, i.Name) {
 			e.add(diagnose.RoutesNetworkd, &diagnose.Finding{
 				Title: "systemd-networkd can remove the customers' routes", Evidence: "it manages " + i.Name + ", and ManageForeignRoutes is not off",
 			})

@@ -64,7 +64,9 @@ func (k *Kernel) parseRoute(b []byte) (_ table.Route, ours bool) {
 	case len(a.Multipath) > 0: // somebody has appended next hops to ours
 		r.Via, r.Index, r.Altered = toAddr(a.Multipath[0].Gateway), int(a.Multipath[0].Hop.IfIndex), true
 	default:
-		r.Via, r.Index = toAddr(a.Gateway), int(a.OutIface)
+		if r.Via, r.Index = toAddr(a.Gateway), int(a.OutIface); !r.Via.IsValid() && r.Prefix.IsSingleIP() {
+			r.Via = r.Prefix.Addr()
+		}
 	}
 	forEachAttribute(b[unix.SizeofRtMsg:], func(d *netlink.AttributeDecoder) {
 		const expires = 8 // in struct rta_cacheinfo
@@ -241,7 +243,8 @@ func appendRequest(b []byte, r request, tableID, sequence uint32) []byte {
 	b = order.AppendUint32(attribute(unix.RTA_OIF, 4), uint32(r.route.Index)) // 0: none
 	destination, via := r.route.Prefix.Addr().As16(), r.route.Via.As16()
 	b = append(attribute(unix.RTA_DST, 16), destination[:]...)
-	if r.route.Via.IsValid() {
+	isDirect := r.route.Prefix.IsSingleIP() && via == destination
+	if r.route.Via.IsValid() && !isDirect {
 		b = append(attribute(unix.RTA_GATEWAY, 16), via[:]...)
 	}
 	order.PutUint32(b[start:], uint32(len(b)-start))

@@ -9,6 +9,9 @@ import (
 
 // With an interface for each customer, the route of the link leads to only one of them, or to none. A leased address then gets a host route, by
 // the rules of a prefix. The addresses of an ordinary link are not even stored.
+//
+// The next hop of a host route is the address itself, unless it is behind a further relay. Linux refuses a route through an address whose own
+// route has a gateway.
 
 // listRouted yields the prefixes of a client, and those of its addresses that may need a route or have had one. The second value is true for an
 // address. found is the result of locateClient.

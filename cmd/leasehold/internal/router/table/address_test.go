@@ -18,9 +18,9 @@ func TestAddressGetsARouteOnlyIfItsLinkDoesNotReachIt(t *testing.T) {
 		t.Errorf("a second interface is on the link, and %v are asked for", links)
 	}
 	r.apply(link1, client("a", "", 60, address, relayed))
-	r.want("two interfaces", "add "+address+"/128 fe80::a 2")
+	r.want("two interfaces", "add "+address+"/128 "+address+" 2")
 	r.apply(subscription, client("b", "", 60, address, "2001:db8:1::1 fe80::b cust3"))
-	r.want("the next customer", "change "+address+"/128 fe80::b 4")
+	r.want("the next customer", "change "+address+"/128 "+address+" 4")
 	r.apply(subscription, client("b", "", 0, address))
 	r.want("released", "remove "+address+"/128")
 	r.apply(subscription, client("c", "", 60, "2001:db8:1::1", "2001:db8:ff::1", relayed), client("d", "", 60, "2001:db8:9::d", "2001:db8:9::1 fe80::d cust1"))

@@ -1,9 +1,6 @@
 package table
 
-import (
-	"iter"
-	"net/netip"
-)
+import "iter"
 
 // Cause is the kind of a Problem. Problems with the same cause have the same cure.
 type Cause int
@@ -21,32 +18,18 @@ const (
 	FurtherRelay                      // it came through a relay that Config.Further does not allow
 	NoPeer                            // the kernel does not know who is at the other end of the session
 	SessionOver                       // the session in which the client got it has ended
-	OtherSession                      // the same, and the client has asked for it in another session, which is not known
+	NoProof                           // its client may be in a session, and nothing proves which
 	NotInAnswer                       // the servers lack it
 	UnknownLink                       // the servers do not know its link
 	KernelRefuses                     // see Table.Refused
 )
 
-func (t *Table) problem(p netip.Prefix, x placement) Problem {
-	// A session takes its interface and its address with it, and its lease stays. Nothing shows afterwards that the interface was a session.
-	if gone := x.cause == NoInterface || x.cause == NoAddress; gone && t.hasSessions && x.route == (Route{}) {
-		x.cause = SessionOver
-	}
-	switch l := t.leases[p]; {
-	case x.cause != SessionOver || l == nil || l.adopted != nil:
-	case len(l.Levels) == 0:
-		x.cause, x.why = NoRelayData, "the server has no relay data for it, so its session is not known"
-	case !t.config.SubscriberAddresses && t.waitsInOtherSession(l):
-		x.cause, x.why = OtherSession, "its client has dialled in again, and the lease names the former session"
-	}
-	return Problem{p, x.route, x.why, x.cause}
-}
-
 // Problems yields all problems after the last Plan, and the changes that the kernel has refused, in no order.
 func (t *Table) Problems() iter.Seq[Problem] {
 	return func(yield func(Problem) bool) {
+		unrouted := t.findOldestUnrouted()
 		for p, x := range t.problems {
-			if !yield(t.problem(p, x)) {
+			if x = t.explainSession(t.leases[p], x, unrouted); !yield(Problem{p, x.route, x.why, x.cause}) {
 				return
 			}
 		}
@@ -56,4 +39,24 @@ func (t *Table) Problems() iter.Seq[Problem] {
 			}
 		}
 	}
+}
+
+// explainSession tells a customer who has hung up from one who may be in a session without a route. unrouted is the oldest of those, or nil.
+func (t *Table) explainSession(l *Lease, x placement, unrouted *port) placement {
+	if x.cause == NoProof && len(t.routesOn[t.byName[x.dependencies[0].name]]) > 0 { // the session that fits is another customer's
+		x.cause = SessionOver
+	}
+	// A session takes its interface and its address with it, and its lease stays. Nothing shows afterwards that the interface was a session.
+	isGone := x.cause == NoInterface || x.cause == NoAddress
+	if isGone && len(t.sessionAddresses) > 0 && x.route == (Route{}) {
+		x.cause = SessionOver
+	}
+	switch {
+	case x.cause != SessionOver || l == nil || l.adopted != nil:
+	case len(t.ownLevels(l)) == 0:
+		x.cause, x.why = NoRelayData, "the server has no relay data for it, so its session is not known"
+	case !t.config.SubscriberAddresses && t.mayHaveAskedIn(l, unrouted):
+		x.cause, x.why = NoProof, "its client may have dialled in again, and this router has not seen the server's reply"
+	}
+	return x
 }

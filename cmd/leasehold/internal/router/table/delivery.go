@@ -28,7 +28,8 @@ func (t *Table) Delivers(r Route, p Path) bool {
 		return true
 	}
 	i := t.reported[r.Index]
-	return p.Index == r.Index && (p.Via == r.Via || p.Connected || i != nil && (i.Session || len(i.Peers) > 0))
+	isPointToPoint := i != nil && (i.Session || len(i.Peers) > 0)
+	return p.Index == r.Index && (cmp.Or(p.Via, r.Prefix.Addr()) == r.Via || p.Connected || isPointToPoint)
 }
 
 // Routes returns the installed routes that lead to customers, in no order.

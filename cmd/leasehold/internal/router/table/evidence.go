@@ -3,7 +3,6 @@ package table
 import (
 	"bytes"
 	"net/netip"
-	"slices"
 
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -65,12 +64,12 @@ func transactionOf(c *requestor.Client) uint32 {
 }
 
 // isOlder reports whether the last transaction of the reported client c is older than the transaction of the stored lease l. Both times are
-// computed from whole seconds, so a newer transaction may seem one second older. If c is a reported change (asked is zero), that second is
+// computed from whole seconds, so a newer transaction may seem one second older. If c is a reported change, that second is
 // tolerated, because a change is always new.
-func isOlder(c *requestor.Client, l *Lease, asked netip.Prefix) bool {
-	slack := uint32(1)
-	if asked.IsValid() {
-		slack = 0
+func isOlder(c *requestor.Client, l *Lease, isChange bool) bool {
+	slack := uint32(0)
+	if isChange {
+		slack = 1
 	}
 	return c.HasBaseTime && transactionOf(c)+slack < l.Transaction && l.Transaction <= c.BaseTime+1 // else the server's clock was set back
 }
@@ -78,7 +77,7 @@ func isOlder(c *requestor.Client, l *Lease, asked netip.Prefix) bool {
 // applyOlder handles a reported lease (l) that is older than the stored lease (lease). If both have the same client at the same place, they are
 // merged. Otherwise the stored lease stays, and is marked as in doubt.
 func (t *Table) applyOlder(l, lease *Lease) {
-	if bytes.Equal(l.DUID, lease.DUID) && l.Address == lease.Address && slices.EqualFunc(l.Levels, lease.Levels, sameLevel) {
+	if bytes.Equal(l.DUID, lease.DUID) && l.Address == lease.Address && sameLevels(l.Levels, lease.Levels) {
 		if l.Transaction = lease.Transaction; l.Until.Before(lease.Until) {
 			l.Until, l.Lifetime, l.AddressUntil = lease.Until, lease.Lifetime, lease.AddressUntil
 		}

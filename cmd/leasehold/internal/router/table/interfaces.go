@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"path"
 	"slices"
+	"strings"
 )
 
 // A router may have thousands of interfaces that come and go. So when one changes, only the prefixes that are routed to it, or wait for it,
@@ -77,9 +78,10 @@ func (t *Table) setInterface(index int, i *Interface) {
 	}
 }
 
-func (t *Table) isCustomerInterface(name string) bool {
-	return slices.ContainsFunc(t.config.Interfaces, func(pattern string) bool {
-		ok, _ := path.Match(pattern, name) // a wrong pattern matches nothing
+// Matches reports whether one of the patterns matches the name of an interface. As in a shell, both [!a] and [^a] match any character but a.
+func Matches(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		ok, _ := path.Match(strings.ReplaceAll(pattern, "[!", "[^"), name) // a wrong pattern matches nothing
 		return ok
 	})
 }
@@ -87,7 +89,7 @@ func (t *Table) isCustomerInterface(name string) bool {
 // effectiveIndex returns the interface index to use for i. That is normally i's own index. For a virtual router (VRRP) on a customer interface,
 // it is the index of that parent, because the virtual interface exists only while this router is the master.
 func (t *Table) effectiveIndex(i *Interface) int {
-	if parent := t.reported[i.Parent]; parent != nil && t.isCustomerInterface(parent.Name) {
+	if parent := t.reported[i.Parent]; parent != nil && Matches(t.config.Interfaces, parent.Name) {
 		return parent.Index
 	}
 	return i.Index
@@ -107,7 +109,7 @@ func (t *Table) customerPort(name string) *port {
 func (t *Table) rebuildPort(index int) {
 	old, p := t.ports[index], (*port)(nil)
 	if i := t.reported[index]; i != nil && t.effectiveIndex(i) == index {
-		p = &port{Interface: *i, customer: t.isCustomerInterface(i.Name)}
+		p = &port{Interface: *i, customer: Matches(t.config.Interfaces, i.Name)}
 		for child := range t.virtual[index] {
 			if p.customer {
 				p.Addresses = slices.Concat(p.Addresses, t.reported[child].Addresses)
@@ -118,12 +120,7 @@ func (t *Table) rebuildPort(index int) {
 	if old != nil && p != nil && samePortState(old, p) {
 		return
 	}
-	if hasEnded := p == nil || !p.isCustomerSession(); hasEnded && old != nil && t.isUnrouted(old) {
-		t.lastUnroutedEnd = t.now()
-	}
-	if p != nil && p.customer && p.Session {
-		t.noteSession(p)
-	}
+	t.noteSession(old, p)
 	if old != nil && old.customer && !old.Session { // a session's leases are told apart by its peer
 		t.noteDeparture(old, p)
 	}
@@ -144,7 +141,7 @@ func (t *Table) rebuildPort(index int) {
 // samePortState reports whether two versions of a port have the same name, state, addresses and peers.
 func samePortState(a, b *port) bool {
 	sameAddresses := slices.Equal(a.Addresses, b.Addresses) && slices.Equal(a.lost, b.lost)
-	return a.Name == b.Name && a.Up == b.Up && sameAddresses && slices.Equal(a.Peers, b.Peers)
+	return a.Name == b.Name && a.Up == b.Up && sameAddresses && slices.Equal(a.Peers, b.Peers) && a.PeerSince.Equal(b.PeerSince)
 }
 
 // keepLostAddresses copies to p the addresses of old that the kernel has removed, if the interface is down or has no other address. The kernel
@@ -200,10 +197,7 @@ func (t *Table) indexPort(p *port, add bool) {
 		}
 	}
 	for _, peer := range p.Peers {
-		if t.byPeer.update(peer, p.Index, add); add && len(t.byPeer[peer]) == 2 {
-			t.sharedPeers[peer] = true
-			t.replanRoutesOn(t.byPeer[peer])
-		}
+		t.byPeer.update(peer, p.Index, add)
 	}
 	t.replanRoutesOn(ports{p.Index: {}})
 	t.replanWaiting(dependency{name: p.Name})
@@ -234,7 +228,9 @@ func (t *Table) indexOwnAddress(a netip.Prefix, index int, add bool) {
 
 // indexCustomerAddress adds an interface's address to the lookup tables that cover only the customer interfaces. If add is false, it removes the address.
 func (t *Table) indexCustomerAddress(a netip.Prefix, index int, add bool) {
-	t.byAddress.update(a.Addr(), index, add)
+	if t.byAddress.update(a.Addr(), index, add); len(t.byAddress[a.Addr()]) > 1 {
+		t.sharedAddresses[a.Addr()] = true
+	}
 	if t.onLink.update(a.Masked(), index, add); len(t.onLink[a.Masked()]) == 2 {
 		t.replanRoutesOn(t.onLink[a.Masked()])
 	}

@@ -18,34 +18,30 @@ func session(index int, name, peer string, appeared time.Time) Interface {
 }
 
 func TestNameGoesToTheNextCustomer(t *testing.T) {
-	later := epoch().Add(time.Minute)
-	for _, c := range []struct{ peer, want string }{
-		{"", "unplaced: the kernel has no link-local peer address for ppp0, so the session may be another customer's"},
-		{"fe80::b", "unplaced: the peer of ppp0 is fe80::b, not fe80::a"},
-		{"fe80::a", "add " + p1 + " fe80::a 9"},
+	for peer, want := range map[string]string{
+		"":        "unplaced: the kernel has no link-local peer address for ppp0, so the session may be another customer's",
+		"fe80::b": "unplaced: the peer of ppp0 is fe80::b, not fe80::a",
+		"fe80::a": "unplaced: its relay data fits ppp0, but may be from an earlier session",
 	} {
-		r := newRig(t, Config{IDsAreNames: true}, []Interface{session(2, "ppp0", "fe80::a", time.Time{})})
+		r := newRig(t, Config{IDsAreNames: true}, []Interface{session(2, "ppp0", "fe80::a", epoch())})
 		r.apply(link1, client("a", p1, 600, "2001:db8:1::1 fe80::a ppp0"))
 		r.want("the first session", "add "+p1+" fe80::a 2")
-		r.Update(Update{Removed: []int{2}, Interfaces: []Interface{session(9, "ppp0", c.peer, later)}})
-		if r.want("the next has the peer "+c.peer, c.want); c.peer == "fe80::a" {
-			r.set(session(10, "ppp1", "fe80::a", later))
-			r.want("all sessions have that peer", "remove "+p1,
-				"unplaced: the session of ppp0 is newer than the lease, and several sessions have the peer fe80::a")
-			r.Update(Update{Removed: []int{10}})
-			r.apply(link1, client("a", p1, 600, "2001:db8:1::1 fe80::a ppp0"))
-			r.want("only one of them is left")
-			r.apply(link1, client("b", p2, 600, "2001:db8:1::1 fe80::a ppp1"))
-			r.plan()
-			again := newRig(t, r.config, []Interface{session(9, "ppp0", c.peer, later)})
-			again.Restore(r.Leases(), epoch())
-			if got := again.plan(); again.Counts().Installed > 0 {
-				t.Errorf("after a restart: %q", got)
-			}
-			r.Apply(client("a", p1, 600, "2001:db8:1::1 fe80::a ppp0"), netip.Prefix{}, later)
-			r.want("a renewal in that session", "add "+p1+" fe80::a 9")
-		}
+		r.Update(Update{Removed: []int{2}, Interfaces: []Interface{session(9, "ppp0", peer, epoch().Add(time.Minute))}})
+		r.want("the next has the peer "+peer, want)
 	}
+}
+
+func TestFirstInterfaceOfAnAddressDoesNotGetAllPrefixes(t *testing.T) {
+	const none = "unplaced: several interfaces use the address 2001:db8:1::1, and no Interface-Id says which is meant (see interface_ids)"
+	vlans := []Interface{iface(2, "cust1", "2001:db8:1::1/64"), iface(3, "cust2", "2001:db8:1::1/64")}
+	a, b := client("a", p1, 60, "2001:db8:1::1 fe80::a 1"), client("b", p2, 60, "2001:db8:1::1 fe80::b 2")
+	r := newRig(t, Config{}, vlans[:1])
+	r.apply(link1, a, b)
+	r.want("a relay may have renumbered an ordinary link", "add "+p1+" fe80::a 2", "add "+p2+" fe80::b 2")
+	r.set(vlans[1])
+	r.apply(link1, a, b)
+	r.want("a second interface", "remove "+p1, "remove "+p2, none, none)
+	r.restart(vlans[:1], nil, epoch()).want("early in the next start", none, none)
 }
 
 func TestTakeoverChangesNoRoute(t *testing.T) {

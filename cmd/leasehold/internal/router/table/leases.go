@@ -16,6 +16,15 @@ import (
 // for a change from a subscription, which may concern any router's customer. Apply returns true if the client has a prefix, but nothing
 // shows which router it is behind. Only a round can find that out.
 func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (unlocated bool) {
+	return t.apply(c, asked, !asked.IsValid(), now)
+}
+
+// ApplyNews is like Apply for a subscription, for a client that a query has found on a link between two rounds.
+func (t *Table) ApplyNews(c *requestor.Client, link netip.Prefix, now time.Time) {
+	t.apply(c, link, true, now)
+}
+
+func (t *Table) apply(c *requestor.Client, asked netip.Prefix, isChange bool, now time.Time) (unlocated bool) {
 	if c.Unreadable {
 		t.unreadableClients[string(c.DUID)] = true
 		return false
@@ -32,13 +41,13 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (u
 		l, old, same := t.reportedLease(found, c, p, now)
 		switch {
 		case p.Valid == 0 && (old == nil || !same && old.adopted == nil): // the end of a former client's lease has come late
-		case p.Valid == 0 && isOlder(c, old, netip.Prefix{}): // an older copy of the lease, from a backup, has expired
+		case p.Valid == 0 && isOlder(c, old, true): // an older copy of the lease, from a backup, has expired
 			t.doubts[l.Prefix], t.dirty[l.Prefix] = doubt{why: whyOlder}, struct{}{}
 		case p.Valid == 0:
 			t.endLease(l.Prefix, now)
 		case c.Flaw != nil && old != nil && old.adopted != nil: // its relay data cannot be read
 			t.putLease(&Lease{Prefix: l.Prefix, Until: l.Until, round: t.round, adopted: old.adopted})
-		case old != nil && isOlder(c, old, asked):
+		case old != nil && isOlder(c, old, isChange):
 			t.applyOlder(&l, old)
 		case !l.Link.IsValid(): // it is behind another router
 			unlocated = unlocated || len(l.Levels) == 0 && len(c.Addresses) == 0
@@ -58,9 +67,9 @@ func (t *Table) reportedLease(l Lease, c *requestor.Client, p requestor.Prefix, 
 	old = t.leases[l.Prefix]
 	if same = old != nil && bytes.Equal(old.DUID, c.DUID); same {
 		l.inheritFrom(old, c.LastTransaction, p.Valid)
-		t.noteRedial(&l, old, now)
+		t.noteWriting(&l, old, now)
 	} else {
-		l.askSeen = now
+		t.noteWriting(&l, nil, now)
 	}
 	return l, old, same
 }
@@ -107,15 +116,17 @@ func expiryTime(valid uint32, now time.Time) time.Time {
 	return now.Add(time.Duration(valid) * time.Second)
 }
 
-// clientLink returns the link-address of the innermost relay that wrote one (RFC 8415 13.1), or the zero Addr if none did.
-func clientLink(levels []Level) netip.Addr {
+// clientLevel returns the level of the innermost relay that wrote a link-address (RFC 8415 13.1), or the zero Level if none did.
+func clientLevel(levels []Level) Level {
 	for _, l := range slices.Backward(levels) {
 		if l.Link.IsGlobalUnicast() {
-			return l.Link
+			return l
 		}
 	}
-	return netip.Addr{}
+	return Level{}
 }
+
+func clientLink(levels []Level) netip.Addr { return clientLevel(levels).Link }
 
 func levelsOf(c *requestor.Client) (levels []Level) {
 	for i := 0; c.HasRelay && i < len(c.Relay.Levels); i++ {
@@ -142,6 +153,7 @@ func (t *Table) locateClient(c *requestor.Client, asked netip.Prefix, now time.T
 		own, _ := longestMatch(t.links, t.lengths, l.Levels[t.ownLevel(l.Levels)].Link) // a match keeps the lease, whatever its inner link is
 		l.Link = cmp.Or(asked, inner, own)
 		l.NeedsAddress = t.identifiesPort(l.Levels[t.ownLevel(l.Levels)].Link)
+		l.NeedsID = t.sharedAddresses[clientLink(l.Levels)]
 		l.InSession = t.sessionAddresses[clientLink(l.Levels)]
 	case len(c.Addresses) == 0 && bytes.Equal(before.DUID, c.DUID) && before.AddressUntil.After(now): // a client that needs several messages
 		l.Link, l.Address, l.AddressUntil = cmp.Or(asked, before.Link), before.Address, before.AddressUntil
@@ -176,12 +188,14 @@ func (t *Table) applyAddress(duid []byte, a requestor.Address, now time.Time) {
 
 func (t *Table) putLease(l *Lease) {
 	old := t.leases[l.Prefix]
+	l.Reply = t.findReply(l)
 	moved := t.moved[l.Prefix] || l.adopted == nil && (old == nil || t.hasMoved(old, l))
 	t.removeLease(l.Prefix)
 	t.leases[l.Prefix], t.dirty[l.Prefix], t.moved[l.Prefix] = l, struct{}{}, moved
 	delete(t.ended, l.Prefix)
+	delete(t.parked, replyKey{l.Prefix, string(l.DUID)})
 	t.leaseTree.Insert(l.Prefix)
-	t.indexPeer(l, true)
+	t.countInterfaceID(l, 1)
 	t.version++
 	if l.Overdue {
 		t.overdue++
@@ -210,7 +224,10 @@ func (t *Table) removeLease(p netip.Prefix) {
 	delete(t.leases, p)
 	delete(t.doubts, p)
 	t.leaseTree.Delete(p)
-	t.indexPeer(l, false)
+	t.countInterfaceID(l, -1)
+	if l.Reply != nil { // the end of a former lease may be reported after the reply for the next one
+		t.parked[replyKey{p, string(l.DUID)}] = l.Reply
+	}
 	t.dirty[p] = struct{}{}
 	t.version++
 	if l.Overdue {

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/gaissmai/bart"
 )
@@ -15,6 +16,7 @@ type link struct {
 	further    bool       // the link is behind another relay (Config.Further)
 	interfaces int        // how many addresses the router's customer interfaces have on this link
 	answered   uint32     // the last round in which a server reported all clients of this link
+	answeredAt time.Time  // when that was
 	asked      uint32     // the last round in which this link was queried
 	shared     bool       // several interfaces have been on this link at the same time
 	lastAnswer evidence   // the transaction times in the newest answer for this link
@@ -46,6 +48,32 @@ func (t *Table) identifiesPort(a netip.Addr) bool {
 	}
 	_, l := longestMatch(t.links, t.lengths, a)
 	return l != nil && l.departed[a]
+}
+
+// needsID reports whether the link-address a does not show the interface, even while only one has it, as early in a start. Several have had it
+// at once. That also happens while an address moves to another interface, but then its leases have one Interface-Id.
+func (t *Table) needsID(a netip.Addr) bool {
+	isOfSessions := t.sessionAddresses[a] && !t.config.SubscriberAddresses
+	return t.sharedAddresses[a] && (isOfSessions || len(t.idsAt[a]) > 1)
+}
+
+// countInterfaceID adds n to the number of leases that have the link-address and the Interface-Id of l.
+func (t *Table) countInterfaceID(l *Lease, n int) {
+	level := clientLevel(l.Levels)
+	if level.ID == nil {
+		return
+	}
+	if t.idsAt[level.Link] == nil {
+		t.idsAt[level.Link] = map[string]int{}
+	}
+	ids, before := t.idsAt[level.Link], t.needsID(level.Link)
+	if ids[string(level.ID)] += n; ids[string(level.ID)] == 0 {
+		delete(ids, string(level.ID))
+	}
+	if t.needsID(level.Link) != before {
+		t.replanRoutesOn(t.byAddress[level.Link])
+		t.replanWaiting(linkDependency(level.Link))
+	}
 }
 
 // hasOtherCustomers reports whether another port than p has routes on the link of the address a, or may have lost them by a departure.
@@ -133,6 +161,12 @@ func overlapping(tree *bart.Lite, p netip.Prefix) iter.Seq[netip.Prefix] {
 		}
 		tree.Subnets(p)(yield)
 	}
+}
+
+// LinkOf returns the link of a client with these levels of relay data, with the address to ask by. It is invalid if there is no such link.
+func (t *Table) LinkOf(levels []Level) netip.Prefix {
+	p, _ := longestMatch(t.links, t.lengths, clientLink(levels))
+	return netip.PrefixFrom(clientLink(levels), p.Bits())
 }
 
 // HasNewLinks reports whether there is a link that nobody has asked for.

@@ -77,6 +77,8 @@ func (t *Table) endLease(p netip.Prefix, now time.Time) {
 
 func (t *Table) forgetEnds(now time.Time) {
 	maps.DeleteFunc(t.ended, func(_ netip.Prefix, e *Lease) bool { return now.Sub(e.Until) > max(t.config.Grace, minEndMemory) })
+	maps.DeleteFunc(t.sessionEnds, func(_ sessionKey, end time.Time) bool { return now.Sub(end) > minEndMemory })
+	maps.DeleteFunc(t.parked, func(_ replyKey, r *Reply) bool { return now.Sub(r.At) > minEndMemory })
 }
 
 // State returns what Restore needs: the result of Leases, and the notes about ends.

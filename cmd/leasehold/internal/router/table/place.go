@@ -6,14 +6,11 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"time"
 )
 
 const (
 	// shortestPrefix is the minimum length of a delegated prefix, in bits. It keeps a wrong lease from taking over the default route.
 	shortestPrefix = 16
-	// sessionSlack is the tolerance when the age of a session is compared with the age of its lease.
-	sessionSlack   = 5 * time.Second
 	dependencyBits = 64
 )
 
@@ -24,7 +21,6 @@ type placement struct {
 	cause        Cause
 	unsure       bool          // the interface or next hop cannot be found, but nothing shows that the customer has moved
 	last         Route         // the previous route, set only if unsure is true; it is remembered while its interface is down
-	since        time.Time     // when the lease lost its route; zero if it has come without one
 	dependencies [2]dependency // when one of these dependencies changes, the lease is placed again
 }
 
@@ -56,17 +52,8 @@ func (t *Table) place(l *Lease) placement {
 	if l.IsAddress && !t.needsHostRoute(l.Prefix.Addr(), l.Levels) {
 		return placement{}
 	}
-	x := t.placeAsReported(l)
-	if t.hasSessions && x.cause != WrongLease {
-		return t.placeOnSession(l, x)
-	}
-	return x
-}
-
-// placeAsReported finds the route that a lease itself names.
-func (t *Table) placeAsReported(l *Lease) placement {
 	if r := l.adopted; r != nil {
-		if i := t.ports[r.Index]; i != nil && i.customer {
+		if i := t.ports[r.Index]; i != nil && i.customer && t.mayReturnTo(l.Prefix, i) {
 			return t.routeOn(l, r.Via, i)
 		}
 		if have := t.installed[l.Prefix]; sameNextHop(have, *r) {
@@ -77,7 +64,29 @@ func (t *Table) placeAsReported(l *Lease) placement {
 	if !l.Prefix.Addr().IsGlobalUnicast() || l.Prefix.Addr().Is4In6() || l.Prefix.Bits() < shortestPrefix {
 		return noRoute(linkDependency(l.Link.Addr()), WrongLease, "this is no prefix that can be delegated")
 	}
-	if len(l.Levels) == 0 {
+	var x placement
+	levels := t.ownLevels(l)
+	if i := t.findSession(l, levels); i != nil {
+		x = t.routeOn(l, i.Peers[0], i)
+	} else if x = t.placeByRelayData(l, levels); x.route != (Route{}) {
+		if i = t.ports[x.route.Index]; i.Session && !t.isProven(l, levels, i) {
+			x = noRoute(dependency{name: i.Name}, NoProof, "its relay data fits %s, but may be from an earlier session", i.Name)
+		}
+	}
+	if t.config.SubscriberAddresses && len(levels) == 1 { // the next session may have any interface
+		x.dependencies = [2]dependency{linkDependency(levels[0].Link), x.dependencies[0]}
+	}
+	return x
+}
+
+// mayReturnTo reports whether a former route of the prefix may lead to the interface. A session that has lost it may be the next customer's.
+func (t *Table) mayReturnTo(p netip.Prefix, i *port) bool {
+	return !i.Session || t.installed[p].Index == i.Index
+}
+
+// placeByRelayData finds the route that levels, the result of ownLevels, name.
+func (t *Table) placeByRelayData(l *Lease, levels []Level) placement {
+	if len(levels) == 0 {
 		if !l.Address.IsValid() {
 			return unknownPlace(linkDependency(l.Link.Addr()), NoRelayData, "the server has no relay data for it, and its client has no address (in Kea, set store-extended-info)")
 		}
@@ -87,11 +96,10 @@ func (t *Table) placeAsReported(l *Lease) placement {
 		}
 		return t.routeOn(l, l.Address, i)
 	}
-	own := t.ownLevel(l.Levels)
-	inner := clientLink(l.Levels[own+1:])
-	i, x := t.ingressPort(l.Levels[own], inner)
+	inner := clientLink(levels[1:])
+	i, x := t.ingressPort(levels[0], inner)
 	if i == nil {
-		if x.dependencies[1] = linkDependency(l.Levels[own].Peer); inner.IsValid() { // an uplink with that address would make it an upstream relay's level
+		if x.dependencies[1] = linkDependency(levels[0].Peer); inner.IsValid() { // an uplink with that address would make it an upstream relay's level
 			x.why += "; if a relay is between this router and the DHCP server, set upstream_relays"
 			if x.cause == NoAddress {
 				x.cause = UpstreamRelay
@@ -99,10 +107,19 @@ func (t *Table) placeAsReported(l *Lease) placement {
 		}
 		return x
 	}
-	if f, ok := t.further.Lookup(inner); inner.IsValid() && !i.isOn(inner) && (!ok || f.Interface != "" && t.customerPort(f.Interface) != i) {
+	if !t.mayRelayFor(i, inner) {
 		return unknownPlace(dependency{name: i.Name}, FurtherRelay, "a relay behind %s names the link-address %v, which is neither on that interface nor in further_links for it", i.Name, inner)
 	}
-	return t.routeOn(l, l.Levels[own].Peer, i)
+	return t.routeOn(l, levels[0].Peer, i)
+}
+
+// mayRelayFor reports whether a relay behind the interface may name the link-address. That is zero if no such relay has written one.
+func (t *Table) mayRelayFor(i *port, link netip.Addr) bool {
+	if !link.IsValid() || i.isOn(link) {
+		return true
+	}
+	f, ok := t.further.Lookup(link)
+	return ok && (f.Interface == "" || t.customerPort(f.Interface) == i)
 }
 
 // ownLevel returns the index of the relay data level that this router's relay, or its partner's relay, may have written. Inner levels cannot be
@@ -118,11 +135,13 @@ func (t *Table) ownLevel(levels []Level) (own int) {
 	return own
 }
 
-// isUplink reports whether a is the router's address on an interface without customers. If Config.Interfaces has "*", any interface may be
-// an uplink.
+// isUplink reports whether a is the router's address on an interface without customers.
 func (t *Table) isUplink(a netip.Addr) bool {
-	return len(t.own[a]) > 0 && (len(t.byAddress[a]) == 0 || slices.Contains(t.config.Interfaces, "*"))
+	return len(t.own[a]) > 0 && (len(t.byAddress[a]) == 0 || t.listsUplinks())
 }
+
+// listsUplinks reports whether an interface that matches Config.Interfaces may be an uplink.
+func (t *Table) listsUplinks() bool { return slices.Contains(t.config.Interfaces, "*") }
 
 // ingressPort returns the interface on which the client's message arrived. If that interface is unknown, it returns nil and a placement with the
 // reason. inner is the link-address of a relay behind this router's relay, if there is one. An Interface-Id is used only if the configuration
@@ -156,6 +175,8 @@ func (t *Table) ingressPort(level Level, inner netip.Addr) (*port, placement) {
 	}
 	i, x := t.singlePort(fit, at)
 	switch _, link := longestMatch(t.links, t.lengths, at); {
+	case name == "" && t.needsID(at):
+		return nil, noRoute(linkDependency(at), UnclearInterface, "several interfaces use the address %v, and no Interface-Id says which is meant (see interface_ids)", at)
 	case name == "" && t.config.IDsAreNames && link != nil && link.shared: // also while only one of them is there
 		return nil, unknownPlace(linkDependency(at), UnclearInterface, "it has no Interface-Id, and several interfaces use the link of %v", at)
 	case name == "" && viaPartner && link != nil && link.departed[at]:
@@ -210,6 +231,7 @@ func (t *Table) singlePort(on ports, a netip.Addr) (*port, placement) {
 // packets to the wrong receiver, the placement has only the reason.
 func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 	c := dependency{name: i.Name}
+	isDirect := via == l.Prefix.Addr() && l.Prefix.IsSingleIP()
 	switch {
 	case !via.IsLinkLocalUnicast() && !via.IsGlobalUnicast():
 		return noRoute(c, WrongLease, "its peer-address %v is no next hop", via)
@@ -220,12 +242,8 @@ func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 	// A point-to-point interface has no neighbour discovery: whoever is at the other end gets the packets.
 	case i.Session && len(i.Peers) == 0:
 		return noRoute(c, NoPeer, "the kernel has no link-local peer address for %s, so the session may be another customer's", i.Name)
-	case len(i.Peers) > 0 && !slices.Contains(i.Peers, via):
+	case len(i.Peers) > 0 && !slices.Contains(i.Peers, via) && !isDirect:
 		return noRoute(c, SessionOver, "the peer of %s is %v, not %v", i.Name, i.Peers[0], via)
-	case i.Session && t.isOtherSubscribers(i, l):
-		return noRoute(c, SessionOver, "the session of %s does not have its subscriber's address", i.Name)
-	case i.Session && t.mayBeAnothers(i, via, l):
-		return noRoute(c, SessionOver, "the session of %s is newer than the lease, and several sessions have the peer %v", i.Name, via)
 	}
 	for link := range overlapping(&t.linkTree, l.Prefix) {
 		isItsLink := l.IsAddress && link.Overlaps(l.Link) // sessions may borrow their address from another interface
@@ -236,31 +254,31 @@ func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 	if n := slices.IndexFunc(t.servers, l.Prefix.Contains); n >= 0 {
 		return noRoute(c, WrongLease, "it contains the address of the server %v", t.servers[n])
 	}
+	if levels := t.ownLevels(l); l.IsAddress && len(levels) > 0 && !clientLink(levels[1:]).IsValid() { // see address.go
+		via = l.Prefix.Addr()
+	}
 	return placement{route: Route{Prefix: l.Prefix, Via: via, Index: i.Index, Metric: t.config.Metric}, dependencies: [2]dependency{c, c}}
 }
 
 // hasMoved reports whether the new lease l proves that the route of the old lease is wrong. If l came through a further relay and its interface
 // cannot be found, l proves nothing. Anybody can send such relay data, even with another customer's DUID.
 func (t *Table) hasMoved(old, l *Lease) bool {
+	levels := t.ownLevels(l)
 	switch {
 	case old.adopted == nil && !bytes.Equal(old.DUID, l.DUID):
 		return true
-	case len(l.Levels) == 0 && old.adopted != nil:
+	case len(levels) == 0 && old.adopted != nil:
 		return l.Address.IsValid() && l.Address != old.adopted.Via
-	case len(l.Levels) == 0:
+	case len(levels) == 0:
 		return l.Address != old.Address
-	}
-	own := t.ownLevel(l.Levels)
-	now := l.Levels[own]
-	switch {
-	case clientLink(l.Levels[own+1:]).IsValid() && t.place(l).unsure:
+	case clientLink(levels[1:]).IsValid() && t.place(l).unsure:
 		return false
 	case old.adopted != nil:
-		return now.Peer != old.adopted.Via
-	case len(old.Levels) == 0:
+		return levels[0].Peer != old.adopted.Via
+	case len(t.ownLevels(old)) == 0:
 		return true
 	}
-	was := old.Levels[t.ownLevel(old.Levels)]
+	now, was := levels[0], t.ownLevels(old)[0]
 	otherLink := old.unchecked == nil && linkDependency(now.Link) != linkDependency(was.Link) // the kernel may have had that move already
 	otherInterfaceID := now.Link == was.Link && t.hasIDs() && !bytes.Equal(now.ID, was.ID)
 	return now.Peer != was.Peer || otherLink || otherInterfaceID

@@ -80,16 +80,14 @@ func (t *Table) Plan() (changes []Change, problems []Problem) {
 		changes = append(changes, Change{Old: r})
 	}
 	var removals []Change
-	for _, p := range t.contested {
-		t.dirty[p] = struct{}{}
-	}
-	t.contested, t.rivals = nil, nil
 	prefixes := slices.AppendSeq(make([]netip.Prefix, 0, len(t.dirty)), maps.Keys(t.dirty))
-	slices.SortFunc(prefixes, netip.Prefix.Compare)
+	slices.SortFunc(prefixes, func(a, b netip.Prefix) int { // the next hop of a prefix may need its host route first
+		return cmp.Or(cmp.Compare(b.Bits()/128, a.Bits()/128), a.Compare(b))
+	})
 	for i, p := range prefixes {
 		x := t.decideRoute(p)
 		if t.recordProblem(p, x) {
-			problems = append(problems, t.problem(p, x))
+			problems = append(problems, Problem{p, x.route, x.why, x.cause})
 		}
 		want := x.route
 		if want == (Route{}) && slices.Contains(t.config.Unreachable, p) {
@@ -119,11 +117,8 @@ func (t *Table) decideRoute(p netip.Prefix) placement {
 	}
 	l = t.checkRestored(l)
 	x := t.place(l)
-	if l.Redialed && x.route != (Route{}) {
-		t.endRedial(l)
-	}
 	last := cmp.Or(t.problems[p].last, t.installed[p])
-	if i := t.ports[last.Index]; x.unsure && !t.moved[p] && i != nil {
+	if i := t.ports[last.Index]; x.unsure && !t.moved[p] && i != nil && t.mayReturnTo(p, i) {
 		x.last, x.dependencies[1] = Route{Prefix: p, Via: last.Via, Index: last.Index, Metric: t.config.Metric}, dependency{name: i.Name}
 		x.route = t.routeOn(l, last.Via, i).route
 	}
@@ -144,9 +139,6 @@ func (t *Table) recordProblem(p netip.Prefix, x placement) bool {
 	}
 	if delete(t.problems, p); x.why == "" {
 		return false
-	}
-	if x.since = old.since; !had && !t.moved[p] {
-		x.since = t.now()
 	}
 	t.problems[p] = x
 	t.indexProblem(p, x, true)

@@ -12,21 +12,16 @@ const adoptionGrace = time.Minute
 // Restore is called once, after Update and SetRoutes, with the leases of the state file. The kernel's routes may be newer than
 // that file. So they stay as they are until a server has answered, whatever the file says.
 func (t *Table) Restore(saved []*Lease, now time.Time) {
-	ends, clients := map[netip.Prefix]time.Time{}, map[netip.Addr]string{}
+	ends := map[netip.Prefix]time.Time{}
 	for _, l := range saved {
 		if l.Ended {
 			t.ended[l.Prefix] = l
 			continue
 		}
-		if len(l.Levels) > 0 { // only one of the sessions that shared a peer may be left
-			peer := l.Levels[t.ownLevel(l.Levels)].Peer
-			if other, seen := clients[peer]; seen && other != string(l.DUID) {
-				t.sharedPeers[peer] = true
-			}
-			clients[peer] = string(l.DUID)
+		if l.NeedsID {
+			t.sharedAddresses[clientLink(l.Levels)] = true
 		}
 		if l.InSession {
-			t.expectSessions()
 			t.noteSessionAddress(clientLink(l.Levels))
 		}
 		_, routed := t.installed[l.Prefix]
@@ -34,9 +29,8 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 			if l.Link.IsSingleIP() {
 				l.Link = t.linkOf(l.Link).Masked()
 			}
-			if t.addLink(l.Link); !l.Overdue {
-				l.transactionTime = l.Until.Add(-time.Duration(l.Lifetime) * time.Second)
-			}
+			t.addLink(l.Link)
+			l.transactionTime = l.savedTransaction()
 			t.restoreDeparture(l)
 			t.putLease(l)
 		} else if routed {
@@ -59,6 +53,14 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 			t.adoptRoute(l, r)
 		}
 	}
+}
+
+// savedTransaction returns the last transaction of a lease of the state file. It is zero if the servers have moved the lease's end.
+func (l *Lease) savedTransaction() time.Time {
+	if l.Overdue {
+		return time.Time{}
+	}
+	return l.Until.Add(-time.Duration(l.Lifetime) * time.Second)
 }
 
 // restoreDeparture notes that the port of a saved lease is missing from a shared link.

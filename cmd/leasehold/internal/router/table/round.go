@@ -2,6 +2,7 @@ package table
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -21,13 +22,14 @@ func (t *Table) BeginRound() []netip.Prefix {
 	for _, l := range t.leases {
 		used[l.Link] = true
 	}
-	var out []netip.Prefix
+	maps.DeleteFunc(t.links, func(p netip.Prefix, l *link) bool { return l.interfaces == 0 && !l.further && !used[p] })
+	return t.Links()
+}
+
+// Links returns the links like BeginRound, without beginning a round.
+func (t *Table) Links() (out []netip.Prefix) {
 	for p, l := range t.links {
-		if l.interfaces > 0 || l.further || used[p] {
-			out = append(out, netip.PrefixFrom(l.address, p.Bits()))
-		} else {
-			delete(t.links, p)
-		}
+		out = append(out, netip.PrefixFrom(l.address, p.Bits()))
 	}
 	slices.SortFunc(out, func(a, b netip.Prefix) int {
 		return cmp.Or(cmp.Compare(t.links[a.Masked()].asked, t.links[b.Masked()].asked), a.Addr().Compare(b.Addr()))
@@ -42,7 +44,10 @@ func (t *Table) Asking(link netip.Prefix) {
 }
 
 // Answered records that Apply has received all clients of a link in this round. It is not called for a link that the server does not know.
-func (t *Table) Answered(link netip.Prefix) { t.links[link.Masked()].answered = t.round }
+func (t *Table) Answered(link netip.Prefix) {
+	l := t.links[link.Masked()]
+	l.answered, l.answeredAt = t.round, t.now()
+}
 
 // EndRound removes the leases that have ended according to this round's answers. Other leases that are missing from the answers become problems.
 // complete is true if at least one link was answered, and no query has failed.
@@ -85,7 +90,7 @@ func (t *Table) ApplyChange(c *requestor.Client) {
 	for reported := range t.listRouted(c, new(Lease)) {
 		p := reported.Prefix.Masked()
 		l, d := t.leases[p], t.doubts[p]
-		if l == nil || l.round == t.round || !c.HasBaseTime || isOlder(c, l, netip.Prefix{}) {
+		if l == nil || l.round == t.round || !c.HasBaseTime || isOlder(c, l, true) {
 			continue
 		}
 		if reported.Valid > 0 || l.adopted != nil || string(l.DUID) == string(c.DUID) {

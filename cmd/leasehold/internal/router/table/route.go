@@ -8,7 +8,7 @@ import (
 // Route is a route of the kernel. The zero Route is none.
 type Route struct {
 	Prefix  netip.Prefix
-	Via     netip.Addr // the next hop, without a zone; zero in an unreachable route
+	Via     netip.Addr // the next hop, without a zone; the destination itself in a host route without a gateway; zero in an unreachable route
 	Index   int        // of the interface; 0 in an unreachable route
 	Metric  uint32
 	Altered bool // another program has given it further next hops, an expiry or the like

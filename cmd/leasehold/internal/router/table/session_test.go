@@ -14,61 +14,56 @@ import (
 // TestCustomerDialsInAgain plays stories. Customer a has had its lease in the session ppp0 with the peer fe80::a, and has hung up.
 func TestCustomerDialsInAgain(t *testing.T) {
 	for name, tc := range map[string]struct{ story, want string }{
-		"it stays away":                            {"dial 0 b", "note"},
-		"with the same address":                    {"dial 1 a, ask a", "ppp1"},
-		"another has got its interface":            {"dial 0 b, wait, dial 1 a, ask a", "ppp1"},
-		"the lease comes before the interface":     {"ask a, dial 1 a", "ppp1"},
-		"the DHCP server answers late":             {"dial 1 a, wait, ask a", "ppp1"},
-		"it hangs up again":                        {"dial 1 a, ask a, wait, hang-up 1", "note"},
-		"the same, beside one without a lease":     {"dial 2 c, wait, dial 1 a, ask a, wait, hang-up 1", "note"},
-		"with another address":                     {"dial 1 c, ask a", "warning"},
-		"the same, across a restart":               {"dial 1 c, ask a, restart", "warning"},
-		"the same, without a state file":           {"forget, dial 0 b, dial 1 c, ask a", "warning"},
-		"somebody takes its address":               {"dial 1 a", "note"},
-		"and it returns with the same":             {"dial 1 a, wait, dial 2 a, ask a", "warning"},
-		"and it returns with another":              {"dial 1 a, wait, dial 2 c, ask a, wait, hang-up 2, dial 0 d", "warning"},
-		"both dial in together":                    {"dial 1 a, dial 2 c, ask a", "warning"},
-		"the service forgets that both had it":     {"dial 0 a, dial 1 a, ask a, hang-up 0, restart, ask a", "warning"},
-		"its route outlasts the news":              {"dial 1 a, ask a, wait, dial 2 c, ask a", "ppp1"},
-		"another client uses the address":          {"dial 1 a, ask b, ask a", "warning"},
-		"it is at another router":                  {"dial 1 c, ask-elsewhere a", "note"},
-		"and somebody here takes its address":      {"dial 1 a, ask-elsewhere a", "warning"},
-		"it has asked before the service starts":   {"forget, dial 1 a, ask a", "ppp1"},
-		"a new customer dials in beside it":        {"dial 1 a, dial 2 b, ask a, wait, ask-on 2 b", "ppp1"},
-		"another returns with a new address":       {"dial 2 b, ask-on 2 b, wait, hang-up 2, wait, dial 1 a, dial 3 c, ask a, wait, ask-on 2 b", "ppp1"},
-		"that one has taken its address":           {"dial 2 b, ask-on 2 b, wait, hang-up 2, wait, dial 1 a, ask-on 2 b, wait, dial 3 c, ask a", "warning"},
-		"two exchange their addresses":             {"dial 2 b, ask-on 2 b, wait, hang-up 2, wait, dial 1 a, ask-on 2 b, wait, dial 3 b, ask a", "warning"},
-		"a client takes interface and address":     {"dial 0 a, ask b", "note"},
-		"two with one address exchange interfaces": {"dial 0 a, dial 1 a, ask a", "warning"},
+		"it stays away":                          {"dial 0 b", "note"},
+		"it stays away, beside a silent session": {"dial 1 c, dial 2 a, ask 2, wait, hang-up 2, restart", "note"},
+		"with another address":                   {"dial 1 c, ask 1", "ppp1"},
+		"the same, across a restart":             {"dial 1 c, ask 1, wait, restart, answer", "ppp1"},
+		"while its former session is up":         {"dial 1 c, ask 1, wait, dial 2 d, ask 2", "ppp2"},
+		"another has its interface and address":  {"dial 0 a, dial 1 a, ask 1", "ppp1"},
+		"the reply comes before the lease":       {"forget, dial 1 c, reply 1, wait, answer", "ppp1"},
+		"the reply comes in the next session":    {"dial 1 c, wait, hang-up 1, dial 1 c, late-reply 1", "note"},
+		"no reply is seen":                       {"dial 1 a, ask-unseen", "warning"},
+		"the same, in the former interface":      {"dial 0 a, ask-unseen", "warning"},
+		"the same, without a state file":         {"dial 1 a, ask-unseen, wait, forget, answer", "warning"},
+		"it renews unseen":                       {"dial 1 c, wait, renew-unseen 1", "ppp1"},
+		"it asks nothing":                        {"dial 0 a", "warning"},
 	} {
 		config, now, sessions := Config{IDsAreNames: true}, epoch(), map[int]Interface{}
-		r := newRig(t, config, nil)
-		for step := range strings.SplitSeq("dial 0 a, ask a, wait, hang-up 0, wait, "+tc.story, ", ") {
+		r, stored, asked := newRig(t, config, nil), "2001:db8:1::1 fe80::a ppp0", now
+		for step := range strings.SplitSeq("dial 0 a, ask 0, wait, hang-up 0, wait, "+tc.story, ", ") {
 			r.now = func() time.Time { return now }
 			words := append(strings.Fields(step), "")
 			unit, _ := strconv.Atoi(words[1])
+			present := func() string { return fmt.Sprintf("2001:db8:1::1 %v ppp%d", sessions[unit].Peers[0], unit) }
+			answer := func() {
+				c := client("a", p1, 3600-uint32(now.Sub(asked)/time.Second), stored)
+				c.LastTransaction = uint32(now.Sub(asked) / time.Second)
+				r.Apply(c, netip.Prefix{}, now)
+				r.Answered(r.Links()[0])
+			}
 			switch words[0] {
 			case "dial":
-				i := iface(unit+1, fmt.Sprint("ppp", unit), "2001:db8:1::1/128")
-				i.Session, i.Peers, i.PeerSince = true, []netip.Addr{netip.MustParseAddr("fe80::" + words[2])}, now
-				sessions[unit] = i
+				sessions[unit] = session(unit+1, fmt.Sprint("ppp", unit), "fe80::"+words[2], now)
 			case "hang-up":
 				delete(sessions, unit)
-			case "ask":
-				r.Apply(client(words[1], map[string]string{"a": p1, "b": p2}[words[1]], 3600, "2001:db8:1::1 fe80::a ppp0"), netip.Prefix{}, now)
-			case "ask-on": // client b, with this interface and peer in its relay data
-				r.Apply(client("b", p2, 3600, fmt.Sprintf("2001:db8:1::1 fe80::%s ppp%d", words[2], unit)), netip.Prefix{}, now)
-			case "ask-elsewhere":
-				r.Apply(client("a", p1, 3600, "2001:db8:1::2 fe80::a ppp0"), netip.MustParsePrefix("2001:db8:1::1/128"), now)
+			case "late-reply":
+				r.reply("a", p1, unit+1, 99, now.Add(-time.Second), present())
+			case "reply", "ask":
+				if asked = now; r.reply("a", p1, unit+1, 99, now, present()) && words[0] == "ask" {
+					answer()
+				}
+			case "renew-unseen":
+				stored = present()
+				fallthrough
+			case "ask-unseen":
+				asked = now
+				fallthrough
+			case "answer":
+				answer()
 			case "wait":
 				now = now.Add(10 * time.Second)
 			case "restart":
-				saved := r.State()
-				for _, l := range saved {
-					l.askSeen = time.Time{} // no file has it
-				}
-				r = newRig(t, config, nil)
-				r.Restore(saved, now)
+				r = r.restart(slices.Collect(maps.Values(sessions)), r.Routes(), now)
 			case "forget":
 				r = newRig(t, config, nil)
 			}
@@ -78,7 +73,7 @@ func TestCustomerDialsInAgain(t *testing.T) {
 		got := r.InterfaceName(r.installed[netip.MustParsePrefix(p1)].Index)
 		for p := range r.Problems() {
 			if p.Prefix.String() == p1 {
-				got += map[Cause]string{SessionOver: "note", OtherSession: "warning"}[p.Cause]
+				got += map[Cause]string{SessionOver: "note", NoProof: "warning"}[p.Cause]
 			}
 		}
 		if got != tc.want {
@@ -89,7 +84,7 @@ func TestCustomerDialsInAgain(t *testing.T) {
 
 func TestSubscribersAddressesShareAQuery(t *testing.T) {
 	const subscribers = 100
-	r := newRig(t, Config{}, nil)
+	r := newRig(t, Config{SubscriberAddresses: true}, nil)
 	var sessions []Interface
 	for n := 1; n <= subscribers; n++ {
 		i := iface(n, fmt.Sprint("ppp", n), fmt.Sprintf("2001:db8:1::1:%d/128", n))
@@ -105,7 +100,7 @@ func TestSubscribersAddressesShareAQuery(t *testing.T) {
 			t.Errorf("%s: %d routes, %d queries", when, routes, queries)
 		}
 		saved := r.State()
-		r = newRig(t, Config{}, nil)
+		r = newRig(t, r.config, nil)
 		r.Restore(saved, epoch())
 		r.SetInterfaces(sessions)
 	}

@@ -11,7 +11,7 @@ import (
 
 // Config is what the operator says about the router.
 type Config struct {
-	Interfaces  []string          // patterns of path.Match: the interfaces that customers may be behind
+	Interfaces  []string          // patterns for Matches: the interfaces that customers may be behind
 	Further     []FurtherLink     // links behind further relays
 	Upstream    int               // how many relays there may be between this router and the DHCP server
 	IDsAreNames bool              // the relay's Interface-Id is the interface's name
@@ -59,15 +59,17 @@ type Lease struct {
 	InSession bool `json:"in_session,omitempty"`
 	// NeedsAddress is true if only the link-address in the relay data tells the client's interface from others on its link.
 	NeedsAddress bool `json:"needs_address,omitempty"`
+	// NeedsID is true if several interfaces have had the link-address in the relay data at once.
+	NeedsID bool `json:"needs_id,omitempty"`
 
-	// Redialed is true if the client has asked for the lease after the session in its relay data had ended.
-	Redialed bool `json:"redialed,omitempty"`
+	// Reply overrules Levels. It is nil if this router has seen no reply that says more.
+	Reply *Reply `json:"reply,omitempty"`
 
 	// Ended marks a note that the prefix had no lease on this router at the time Until. Older releases take it for a lease that has run out.
 	Ended bool `json:"ended,omitempty"`
 
 	transactionTime time.Time // the last transaction by this router's clock
-	askSeen         time.Time // when this process learned of that transaction; zero if the lease had a route then
+	written         writing   // when the server wrote Levels
 	round           uint32    // the round in which the lease was last reported
 	adopted         *Route    // the route that the kernel had at the start; set only until a server reports the lease
 	unchecked       *Route    // the same, for a lease of the state file whose interface was not found at the start
@@ -80,8 +82,8 @@ type Level struct {
 	ID   []byte     `json:"interface_id,omitempty"`
 }
 
-func sameLevel(a, b Level) bool {
-	return a.Link == b.Link && a.Peer == b.Peer && bytes.Equal(a.ID, b.ID)
+func sameLevels(a, b []Level) bool {
+	return slices.EqualFunc(a, b, func(a, b Level) bool { return a.Link == b.Link && a.Peer == b.Peer && bytes.Equal(a.ID, b.ID) })
 }
 
 // end returns the time at which the lease's route must be removed. That is Until, or earlier if the lease of the next hop's address ends first,
@@ -101,30 +103,26 @@ type Table struct {
 	servers []netip.Addr
 
 	// The code for these fields is in interfaces.go.
-	reported    map[int]*Interface
-	byName      map[string]int
-	virtual     sets[int, int] // the indexes of virtual routers' interfaces, by the index of their parent
-	ports       map[int]*port
-	byAddress   sets[netip.Addr, int]   // the customer interfaces, by address
-	onLink      sets[netip.Prefix, int] // the customer interfaces, by link
-	onLengths   []int                   // the prefix lengths in onLink, the longest first
-	lostOn      sets[netip.Prefix, int] // the interfaces with an address in port.lost, by link
-	byPeer      sets[netip.Addr, int]
-	sharedPeers map[netip.Addr]bool     // peer addresses that several customers have had at once
-	own         sets[netip.Addr, int]   // all interfaces, by address
-	ownLinks    sets[netip.Prefix, int] // all interfaces, by link
-	linkTree    bart.Lite               // the keys of ownLinks
+	reported  map[int]*Interface
+	byName    map[string]int
+	virtual   sets[int, int] // the indexes of virtual routers' interfaces, by the index of their parent
+	ports     map[int]*port
+	byAddress sets[netip.Addr, int]   // the customer interfaces, by address
+	onLink    sets[netip.Prefix, int] // the customer interfaces, by link
+	onLengths []int                   // the prefix lengths in onLink, the longest first
+	lostOn    sets[netip.Prefix, int] // the interfaces with an address in port.lost, by link
+	byPeer    sets[netip.Addr, int]
+	own       sets[netip.Addr, int]   // all interfaces, by address
+	ownLinks  sets[netip.Prefix, int] // all interfaces, by link
+	linkTree  bart.Lite               // the keys of ownLinks
 
 	// The code for these fields is in session.go.
-	hasSessions      bool                           // a customer interface has been a session, as with PPP
-	sessionAddresses map[netip.Addr]bool            // the global addresses that sessions have had
-	leasesOfPeer     sets[netip.Addr, netip.Prefix] // empty unless hasSessions
+	sessionAddresses map[netip.Addr]bool // the global addresses that sessions have had
+	sessionEnds      map[sessionKey]time.Time
 	now              func() time.Time
 
-	// The code for these fields is in rivals.go.
-	rivals          *rivals        // nil until a Plan needs them
-	contested       []netip.Prefix // the next Plan places them again
-	lastUnroutedEnd time.Time      // when a session without a route last ended
+	// The code for this field is in reply.go.
+	parked map[replyKey]*Reply // the replies whose leases the table lacks
 
 	// The code for these fields is in links.go.
 	links     map[netip.Prefix]*link
@@ -132,6 +130,9 @@ type Table struct {
 	newLinks  []netip.Prefix
 	hostLinks map[netip.Prefix]int // how many of sessionAddresses each /64 has
 	joined    map[netip.Addr]bool  // those beyond mostHostLinks
+
+	sharedAddresses map[netip.Addr]bool           // the addresses that several customer interfaces have had at once
+	idsAt           map[netip.Addr]map[string]int // the number of leases, by link-address and Interface-Id
 
 	// The code for these fields is in leases.go.
 	leases    map[netip.Prefix]*Lease
@@ -174,12 +175,12 @@ func New(c Config) *Table {
 	t := &Table{
 		config: c, fixed: map[string]bool{}, reported: map[int]*Interface{}, byName: map[string]int{}, virtual: sets[int, int]{}, ports: map[int]*port{},
 		byAddress: sets[netip.Addr, int]{}, onLink: sets[netip.Prefix, int]{}, lostOn: sets[netip.Prefix, int]{}, byPeer: sets[netip.Addr, int]{},
-		sharedPeers: map[netip.Addr]bool{}, sessionAddresses: map[netip.Addr]bool{}, leasesOfPeer: sets[netip.Addr, netip.Prefix]{}, now: time.Now,
+		sessionAddresses: map[netip.Addr]bool{}, sessionEnds: map[sessionKey]time.Time{}, parked: map[replyKey]*Reply{}, now: time.Now,
 		own: sets[netip.Addr, int]{}, ownLinks: sets[netip.Prefix, int]{}, links: map[netip.Prefix]*link{}, leases: map[netip.Prefix]*Lease{},
 		byNextHop: map[netip.Addr][]netip.Prefix{}, unreadableClients: map[string]bool{}, doubts: map[netip.Prefix]doubt{}, installed: map[netip.Prefix]Route{},
 		routesOn: sets[int, netip.Prefix]{}, dirty: map[netip.Prefix]struct{}{}, moved: map[netip.Prefix]bool{}, problems: map[netip.Prefix]placement{},
 		waiting: sets[dependency, netip.Prefix]{}, refused: map[netip.Prefix]string{}, ended: map[netip.Prefix]*Lease{},
-		hostLinks: map[netip.Prefix]int{}, joined: map[netip.Addr]bool{},
+		hostLinks: map[netip.Prefix]int{}, joined: map[netip.Addr]bool{}, sharedAddresses: map[netip.Addr]bool{}, idsAt: map[netip.Addr]map[string]int{},
 	}
 	for _, name := range c.IDs {
 		t.fixed[name] = true

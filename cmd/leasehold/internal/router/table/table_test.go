@@ -1,6 +1,7 @@
 package table
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -78,6 +80,24 @@ func (r rig) apply(asked string, clients ...*requestor.Client) {
 	for _, c := range clients {
 		r.Apply(c, link, epoch())
 	}
+}
+
+// reply tells of a reply that came in on the interface with the index server, for a message that came in on that with the index from.
+func (r rig) reply(duid, prefix string, from, server int, at time.Time, via ...string) bool {
+	return r.NoteExchange(&Exchange{DUID: []byte(duid), Prefixes: []netip.Prefix{netip.MustParsePrefix(prefix)},
+		Levels: levelsOf(client(duid, "", 0, via...)), Client: from, Server: server, Asked: at, Answered: at})
+}
+
+// restart returns the table of the next run, with what a state file keeps.
+func (r rig) restart(interfaces []Interface, kernel []Route, now time.Time) rig {
+	var saved []*Lease
+	file, err := json.Marshal(r.State())
+	errtest.Must(r.t, errors.Join(err, json.Unmarshal(file, &saved)))
+	next := newRig(r.t, r.config, interfaces)
+	next.SetRoutes(kernel)
+	next.RestoreReplies(saved)
+	next.Restore(saved, now)
+	return next
 }
 
 // round answers the links that are named; the server does not know the others.
@@ -157,6 +177,7 @@ func TestPlace(t *testing.T) {
 		{"an LDRA", Config{}, usual(), []string{"2001:db8:1::1 fe80::a", ":: fe80::a port"}, "fe80::a 2"},
 		{"a shared address, by the partner", Config{IDsAreNames: true}, shared, []string{"2001:db8:1::2 fe80::a cust2"}, "fe80::a 3"},
 		{"the partner names an interface that comes later", Config{IDsAreNames: true}, shared[:1], []string{"2001:db8:1::2 fe80::a cust2"}, "not there"},
+		{"a pattern that negates", Config{Interfaces: []string{"cust[!1]"}}, shared, []string{"2001:db8:1::1 fe80::a"}, "fe80::a 3"},
 		{"no peer", Config{}, usual(), []string{"2001:db8:1::1 ::"}, "is no next hop"},
 		{"a shared address", Config{}, shared, []string{"2001:db8:1::1 fe80::a b"}, "cust1 and cust2 are both"},
 		{"a shared address, fixed", fixed, shared, []string{"2001:db8:1::1 fe80::a b"}, "fe80::a 3"},

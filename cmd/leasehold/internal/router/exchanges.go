@@ -1,0 +1,57 @@
+package router
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/reply"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
+)
+
+const (
+	mostExchanges  = 1 << 14 // that wait while the kernel takes a large batch of routes
+	mostNewClients = 64      // that wait for a query of their own; a crowd is left to the queries for changes
+)
+
+// readReplies passes the DHCP server's replies to s.exchanges, until ctx ends or it cannot read them.
+func (s *service) readReplies(ctx context.Context) {
+	err := reply.Read(ctx, func(e *table.Exchange) {
+		select {
+		case s.exchanges <- e:
+		case <-ctx.Done():
+		}
+	})
+	if err != nil {
+		s.log.Warn("cannot read the DHCP server's replies; a customer who comes back in a new session or with a new address may have no route. "+
+			"Run the service with the capability CAP_NET_RAW", "error", err)
+	}
+}
+
+// noteExchanges gives the table the exchange e, and those that were waiting behind it.
+func (s *service) noteExchanges(e *table.Exchange) {
+	s.withTable(func(t *table.Table) {
+		for waiting := len(s.exchanges); ; waiting-- {
+			if c := (newClient{e, t.LinkOf(e.Levels)}); t.NoteExchange(e) && c.link.IsValid() && !c.isKnownTo(t) {
+				select {
+				case s.newClients <- c:
+				default:
+				}
+			}
+			if waiting == 0 {
+				return
+			}
+			e = <-s.exchanges
+		}
+	})
+}
+
+// newClient is a client that has just got a prefix from the DHCP server.
+type newClient struct {
+	*table.Exchange
+	link netip.Prefix
+}
+
+func (c newClient) isKnownTo(t *table.Table) bool {
+	return !slices.ContainsFunc(c.Prefixes, func(p netip.Prefix) bool { return !t.Has(p, c.DUID) })
+}

@@ -1,0 +1,180 @@
+package router
+
+import (
+	"bytes"
+	"context"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/requestor"
+)
+
+// changesInterval is the longest time between two queries for the changes of a link. With the time that a lease needs to the cluster, a
+// change then arrives within ten seconds.
+const changesInterval = 7 * time.Second
+
+// deliveryTime is how long a lease usually needs at most from the DHCP server to the cluster.
+const deliveryTime = 300 * time.Millisecond
+
+// poller asks for what has happened since a round. It leaves it to the rounds to report servers that fail.
+type poller struct {
+	*service
+	since   *uint32               // the base time of the last answers; nil if the servers send none, and so know no queries for changes
+	due     time.Time             // of the next queries for changes
+	refused map[netip.Prefix]bool // the links whose changes the servers do not tell
+}
+
+func (s *service) newPoller(last round) *poller {
+	p := &poller{service: s, since: last.base, refused: map[netip.Prefix]bool{}}
+	p.scheduleAfter(time.Now())
+	return p
+}
+
+// scheduleAfter sets when the queries that began at a time are repeated. A random part spreads the routers that have started together. A router
+// with thousands of links asks for at most half of the time.
+func (p *poller) scheduleAfter(began time.Time) {
+	p.due = began.Add(max(changesInterval-rand.N(changesInterval/7), 2*time.Since(began)))
+}
+
+// askForChanges asks each link for its changes since the last answers (RFC 7653 6.3.2), if that is due.
+func (p *poller) askForChanges(ctx context.Context, keep *requestor.Connections) {
+	if p.since == nil || time.Now().Before(p.due) {
+		return
+	}
+	defer p.scheduleAfter(time.Now())
+	client, release := p.begin(keep)
+	defer release()
+	var links []netip.Prefix
+	p.withTable(func(t *table.Table) { links = t.Links() })
+	base, isComplete, news := watchBaseTime(&client), true, changeSet{running: map[netip.Prefix]bool{}}
+	for _, link := range slices.DeleteFunc(links, func(link netip.Prefix) bool { return p.refused[link] }) {
+		err := p.askLink(ctx, client, link, p.since, func(c *requestor.Client) {
+			if news.holdEnds(c, link.Masked()) {
+				p.applyNews(c, link.Masked())
+			}
+		})
+		switch {
+		case err == nil || notConfigured(err):
+		case isRefusal(err):
+			p.refused[link] = true
+		case affectsOneLink(err):
+			isComplete = false
+		default:
+			return // the ends are told again, together with the leases that they may have made room for
+		}
+	}
+	news.applyEnds(p.applyNews)
+	if next := base(); isComplete && next != nil {
+		p.since = next
+	}
+}
+
+// askForNewClients asks for the leases of the clients whose replies have passed, and that the table still lacks. The changes come too late for
+// them, or never: Kea's lease cache stores nothing when a client moves here from another router.
+func (p *poller) askForNewClients(ctx context.Context, keep *requestor.Connections) {
+	for range len(p.newClients) {
+		c, isKnown := <-p.newClients, false
+		pause(ctx, deliveryTime-time.Since(c.Answered))
+		if p.withTable(func(t *table.Table) { isKnown = c.isKnownTo(t) }); isKnown || p.refusesClients {
+			continue
+		}
+		client, release := p.begin(keep)
+		query := requestor.Query{Type: dhcpv6.QueryByClientID, ClientID: c.DUID, LinkAddress: c.link.Addr(), RelayData: true, BaseTime: true}
+		err := p.askServers(ctx, client, query, func(found *requestor.Client) { p.applyNews(found, c.link.Masked()) })
+		if release(); err != nil && !notConfigured(err) {
+			p.refusesClients = isRefusal(err)
+			return
+		}
+	}
+}
+
+// begin returns the settings of a query, and holds up a subscription's changes until release is called: see askingLinks.
+func (p *poller) begin(keep *requestor.Connections) (client requestor.Config, release func()) {
+	p.askingLinks <- struct{}{}
+	client = p.client
+	client.Keep, client.DataTimeout = keep, changesInterval/2
+	return client, func() { <-p.askingLinks }
+}
+
+func (p *poller) applyNews(c *requestor.Client, link netip.Prefix) {
+	p.withTable(func(t *table.Table) { t.ApplyNews(c, link, time.Now()) })
+	notify(p.tableChanged)
+}
+
+// isRefusal reports whether a server does not allow or understand a query.
+func isRefusal(err error) bool {
+	return anyStatus(err, func(s *requestor.StatusError) bool { return s.Status != dhcpv6.StatusQueryTerminated })
+}
+
+// changeSet holds the ends of leases back until all links have been asked. A lease that has moved to another link ends on its former one, and
+// its route must change in one step.
+type changeSet struct {
+	running map[netip.Prefix]bool
+	ends    []end
+}
+
+type end struct {
+	requestor.Client // only its leases that have ended
+	link             netip.Prefix
+}
+
+// holdEnds takes the ended leases out of c. It reports whether any lease is left.
+func (s *changeSet) holdEnds(c *requestor.Client, link netip.Prefix) bool {
+	e := end{link: link}
+	c.Prefixes = slices.DeleteFunc(c.Prefixes, func(p requestor.Prefix) bool {
+		if p.Valid > 0 {
+			s.running[p.Prefix] = true
+		} else {
+			e.Prefixes = append(e.Prefixes, p)
+		}
+		return p.Valid == 0
+	})
+	c.Addresses = slices.DeleteFunc(c.Addresses, func(a requestor.Address) bool {
+		if a.Valid > 0 {
+			s.running[hostPrefix(a.Address)] = true
+		} else {
+			e.Addresses = append(e.Addresses, a)
+		}
+		return a.Valid == 0
+	})
+	if len(e.Prefixes)+len(e.Addresses) > 0 {
+		e.DUID, e.LastTransaction, e.HasBaseTime, e.BaseTime = bytes.Clone(c.DUID), c.LastTransaction, c.HasBaseTime, c.BaseTime
+		s.ends = append(s.ends, e)
+	}
+	return len(c.Prefixes)+len(c.Addresses) > 0
+}
+
+// applyEnds applies the ends of the leases that run on no link.
+func (s *changeSet) applyEnds(apply func(*requestor.Client, netip.Prefix)) {
+	for _, e := range s.ends {
+		e.Prefixes = slices.DeleteFunc(e.Prefixes, func(p requestor.Prefix) bool { return s.running[p.Prefix] })
+		e.Addresses = slices.DeleteFunc(e.Addresses, func(a requestor.Address) bool { return s.running[hostPrefix(a.Address)] })
+		apply(&e.Client, e.link)
+	}
+}
+
+func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
+
+// watchBaseTime returns a function that returns the earliest base time of the client's answers, or nil. Changes from then on may be missing
+// in them.
+func watchBaseTime(client *requestor.Config) func() *uint32 {
+	var mu sync.Mutex
+	var earliest *uint32
+	client.BaseTime = func(seconds uint32) {
+		mu.Lock()
+		defer mu.Unlock()
+		if earliest == nil || int32(seconds-*earliest) < 0 { // the numbers wrap around (RFC 7653 6.3.1)
+			earliest = &seconds
+		}
+	}
+	return func() *uint32 {
+		mu.Lock()
+		defer mu.Unlock()
+		return earliest
+	}
+}

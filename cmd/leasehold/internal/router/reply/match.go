@@ -1,0 +1,104 @@
+package reply
+
+import (
+	"bytes"
+	"hash/maphash"
+	"net/netip"
+	"time"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+)
+
+// Only the client's message shows the interface for certain: a reply names it by an address or an Interface-Id, which the next session may
+// have by then. And anybody can send a reply that answers nothing.
+
+const (
+	// A message is remembered for at least requestAge, unless mostRequests others follow it sooner.
+	requestAge   = 30 * time.Second
+	mostRequests = 1 << 16
+
+	optionIANA dhcpv6.OptionCode = 3  // RFC 8415 21.4
+	optionIAPD dhcpv6.OptionCode = 25 // RFC 8415 21.21
+	iaHeader                     = 12 // IAID, T1 and T2
+)
+
+// request is what a reply repeats of the message that it answers.
+type request struct {
+	peer netip.Addr
+	id   dhcpv6.TransactionID
+	duid uint64 // its hash
+}
+
+type arrival struct {
+	index int // of the interface
+	at    time.Time
+}
+
+// matcher pairs replies with requests.
+type matcher struct {
+	seed         maphash.Seed
+	newer, older map[request]arrival
+	newerSince   time.Time
+}
+
+func newMatcher() *matcher { return &matcher{seed: maphash.MakeSeed(), newer: map[request]arrival{}} }
+
+// take reads a message that has come from the source address. It returns nil unless the message answers an earlier one, and grants a lease.
+func (m *matcher) take(message []byte, source netip.Addr, got arrival) *table.Exchange {
+	if got.at.Sub(m.newerSince) > requestAge || len(m.newer) >= mostRequests {
+		m.newer, m.older, m.newerSince = map[request]arrival{}, m.newer, got.at
+	}
+	levels, inner, err := dhcpv6.ParseRelayChain(message)
+	if err != nil { // a client's own message has no levels
+		inner = message
+	}
+	msg, err := dhcpv6.ParseMessage(inner)
+	duid, _ := msg.Options.First(dhcpv6.OptionClientID)
+	if err != nil || len(duid) == 0 {
+		return nil
+	}
+	key := request{source, msg.TransactionID, maphash.Bytes(m.seed, duid)}
+	if len(levels) == 0 || levels[0].Type == dhcpv6.MessageRelayForward {
+		m.newer[key] = got
+		return nil
+	}
+	key.peer = levels[0].PeerAddress
+	asked, found := m.newer[key]
+	if !found {
+		asked, found = m.older[key]
+	}
+	if !found || msg.Type != dhcpv6.MessageReply {
+		return nil
+	}
+	e := &table.Exchange{DUID: bytes.Clone(duid), Client: asked.index, Server: got.index, Asked: asked.at, Answered: got.at}
+	if addGrants(e, msg.Options); len(e.Prefixes)+len(e.Addresses) == 0 {
+		return nil
+	}
+	for _, l := range levels {
+		id, _ := l.Options.First(dhcpv6.OptionInterfaceID)
+		e.Levels = append(e.Levels, table.Level{Link: l.LinkAddress, Peer: l.PeerAddress, ID: bytes.Clone(id)})
+	}
+	return e
+}
+
+// addGrants adds the prefixes and addresses to which the options of a reply give a lifetime.
+func addGrants(e *table.Exchange, options dhcpv6.Options) {
+	for kind, ia := range options.All() {
+		if (kind != optionIANA && kind != optionIAPD) || len(ia) < iaHeader {
+			continue
+		}
+		for code, value := range dhcpv6.Options(ia[iaHeader:]).All() {
+			switch code {
+			case dhcpv6.OptionIAPrefix:
+				if p, err := dhcpv6.ParseIAPrefix(value); err == nil && p.Valid > 0 {
+					e.Prefixes = append(e.Prefixes, p.Prefix.Masked())
+				}
+			case dhcpv6.OptionIAAddr:
+				if a, err := dhcpv6.ParseIAAddress(value); err == nil && a.Valid > 0 {
+					e.Addresses = append(e.Addresses, netip.PrefixFrom(a.Address, a.Address.BitLen()))
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package table
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// Kea keeps a lease's former relay data when a Request gets that lease. The server's reply has the present relay data. It only says where a
+// lease is: a prefix has no route until a leasequery server has the lease, with the same client.
+
+// mostParkedReplies bounds the replies that wait for their lease.
+const mostParkedReplies = 1 << 18
+
+// Exchange is a client's message to this router's relay, and the DHCP server's reply to it.
+type Exchange struct {
+	DUID                []byte
+	Prefixes, Addresses []netip.Prefix // what the reply grants
+	Levels              []Level        // of the Relay-Reply; the first is this router's
+	Client, Server      int            // the indexes of the interfaces on which the two messages have arrived
+	Asked, Answered     time.Time
+}
+
+// Reply is where the last reply for a lease went.
+type Reply struct {
+	Levels  []Level   `json:"levels"` // the first is this router's
+	At      time.Time `json:"at"`
+	session int       // the index of the client's interface, if that is a session
+}
+
+type replyKey struct {
+	prefix netip.Prefix
+	duid   string
+}
+
+// NoteExchange stores where the reply of e went, unless a customer may have written it. It reports whether it did.
+func (t *Table) NoteExchange(e *Exchange) bool {
+	client := t.customerPort(t.InterfaceName(e.Client))
+	if client == nil || !t.mayLeadToServer(e.Server, client) || !t.mayRelayFor(client, clientLink(e.Levels[1:])) {
+		return false
+	}
+	r := &Reply{Levels: e.Levels, At: e.Answered}
+	if client.Session {
+		if r.session = client.Index; !client.wasUpAt(e.Asked) { // the interface has passed to the next customer meanwhile
+			return false
+		}
+	}
+	needsNoRoute := func(a netip.Prefix) bool { return !t.needsHostRoute(a.Addr(), e.Levels) }
+	for _, p := range slices.Concat(e.Prefixes, slices.DeleteFunc(e.Addresses, needsNoRoute)) {
+		if !t.Has(p, e.DUID) && len(t.parked) >= mostParkedReplies {
+			continue
+		}
+		if t.parked[replyKey{p, string(e.DUID)}] = r; t.Has(p, e.DUID) {
+			d, isInDoubt := t.doubts[p]
+			if t.putLease(new(*t.leases[p])); isInDoubt {
+				t.doubts[p] = d
+			}
+		}
+	}
+	return true
+}
+
+// Has reports whether the table has a lease of the prefix for the client.
+func (t *Table) Has(p netip.Prefix, duid []byte) bool {
+	return t.leases[p] != nil && bytes.Equal(t.leases[p].DUID, duid)
+}
+
+// mayLeadToServer reports whether no customer is known to be behind the interface with the index. It may be one of another VRF.
+func (t *Table) mayLeadToServer(index int, client *port) bool {
+	p := t.customerPort(t.InterfaceName(index))
+	return p == nil || (t.listsUplinks() && p != client && !p.Session && len(t.routesOn[p.Index]) == 0)
+}
+
+// findReply returns the reply that counts for the lease l, or nil. Relay data that the server has written later outdates it.
+func (t *Table) findReply(l *Lease) *Reply {
+	r := t.parked[replyKey{l.Prefix, string(l.DUID)}]
+	if r == nil && t.Has(l.Prefix, l.DUID) {
+		r = t.leases[l.Prefix].Reply
+	}
+	if r == nil || r.isBefore(l.written.transaction) {
+		return nil
+	}
+	if r.session == 0 && !l.InSession && sameLevels(r.Levels, l.Levels) { // it adds nothing
+		return nil
+	}
+	return r
+}
+
+func (r *Reply) isBefore(transaction time.Time) bool {
+	return transaction.Sub(r.At) > ageRounding+time.Second
+}
+
+// ownLevels returns the newest relay data of a lease, from the level of this router's relay inward.
+func (t *Table) ownLevels(l *Lease) []Level {
+	if l.Reply != nil {
+		return l.Reply.Levels
+	}
+	return l.Levels[t.ownLevel(l.Levels):]
+}
+
+// RestoreReplies takes the replies of the state file. Call it after Update and SetRoutes, and before Restore. The file cannot name a session,
+// but the kernel can: its route goes with the session, so one that is still there has had its proof.
+func (t *Table) RestoreReplies(saved []*Lease) {
+	for _, l := range saved {
+		if i := t.ports[t.installed[l.Prefix].Index]; i != nil && i.isCustomerSession() && len(t.ownLevels(l)) > 0 {
+			at := slices.MaxFunc([]time.Time{i.PeerSince, l.savedTransaction()}, time.Time.Compare)
+			l.Reply = &Reply{Levels: t.ownLevels(l), At: at, session: i.Index}
+		}
+		if l.Reply != nil {
+			t.parked[replyKey{l.Prefix, string(l.DUID)}] = l.Reply
+		}
+	}
+}
