@@ -226,7 +226,7 @@ done`)
 	a.await("sessions and relay are gone", a.router, "! grep -E 'ppp|:0223 ' /proc/net/dev /proc/net/udp6")
 	a.router.Run("ip", "-6", "route", "flush", "table", "all", "proto", "139")
 	for _, h := range a.homes {
-		if a.answers(h) {
+		if len(h.addresses) > 0 && a.answers(h) {
 			a.t.Fatalf("%s answers without routes", h.Name)
 		}
 	}

@@ -34,6 +34,8 @@ func cureOf(cause table.Cause) (cure string, commands []string) {
 		return "The route comes when the client next renews its lease or dials in, if the service sees the server's reply. " +
 			"For that it must run, with the capability CAP_NET_RAW, and the uplink must not be in interfaces. " +
 			"If the DHCP server replaces client-ids, or the relay runs elsewhere, set up subscriber_addresses. See An interface for each session in docs/details/routes.md.", nil
+	case table.Reassigned:
+		return "The route comes when the cluster has the new lease. Start the DHCP server's agent. On a node:", []string{"leasehold doctor"}
 	case table.NotInAnswer:
 		return "Check that this router's stanza in the policy has all its links, and that the agents run. " +
 			"To remove a route that is known to be wrong, stop the service, and delete the route and the state file. If a link was renumbered, first give it its old address back, or its routes are lost.", []string{"leasehold policy get", "leasehold sources"}

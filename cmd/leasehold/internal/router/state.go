@@ -2,6 +2,7 @@ package router
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,6 +26,13 @@ type stateHeader struct {
 	Format int       `json:"format"`
 	Saved  time.Time `json:"saved"`
 	Leases int       `json:"leases"`
+	Boot   string    `json:"boot,omitempty"` // the indexes of interfaces hold only within one
+}
+
+// bootID identifies the present boot of the kernel. It is empty if that is not known.
+func bootID() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return string(bytes.TrimSpace(id))
 }
 
 // readState returns the leases in a state file, or no leases if the file does not exist. It converts their times to the monotonic clock, using
@@ -49,6 +57,7 @@ func readState(file string, now time.Time) ([]*table.Lease, error) {
 	if wall.Before(h.Saved) { // a router without a clock battery boots with a time in the past
 		wall = h.Saved
 	}
+	isSameBoot := h.Boot != "" && h.Boot == bootID()
 	var leases []*table.Lease
 	for range h.Leases {
 		l := &table.Lease{}
@@ -63,6 +72,9 @@ func readState(file string, now time.Time) ([]*table.Lease, error) {
 		}
 		if l.Reply != nil {
 			l.Reply.At = now.Add(l.Reply.At.Sub(wall))
+			if !isSameBoot {
+				l.Reply.Session = 0
+			}
 		}
 		leases = append(leases, l)
 	}
@@ -80,7 +92,7 @@ func writeState(file string, leases []*table.Lease, now time.Time) error {
 func encodeState(to io.Writer, leases []*table.Lease, now time.Time) error {
 	w := bufio.NewWriterSize(to, 64<<10)
 	encoder := json.NewEncoder(w)
-	if err := encoder.Encode(stateHeader{Format: stateFormat, Saved: now.UTC(), Leases: len(leases)}); err != nil {
+	if err := encoder.Encode(stateHeader{Format: stateFormat, Saved: now.UTC(), Leases: len(leases), Boot: bootID()}); err != nil {
 		return err
 	}
 	wall := func(t time.Time) time.Time { return now.Add(t.Sub(now)).UTC().Round(time.Second) } // correct even if the clock was set meanwhile
@@ -90,7 +102,8 @@ func encodeState(to io.Writer, leases []*table.Lease, now time.Time) error {
 			saved.AddressUntil = wall(l.AddressUntil)
 		}
 		if l.Reply != nil {
-			saved.Reply = &table.Reply{Levels: l.Reply.Levels, At: wall(l.Reply.At)}
+			saved.Reply = new(*l.Reply)
+			saved.Reply.At = now.Add(l.Reply.At.Sub(now)).UTC() // exact, because it is compared with the begin of its session
 		}
 		if err := encoder.Encode(&saved); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,7 +22,7 @@ func TestStateFile(t *testing.T) {
 		Prefix: netip.MustParsePrefix("2001:db8:1000::/56"), DUID: []byte("a"), Link: netip.MustParsePrefix("2001:db8:1::/64"), Until: saved.Add(time.Hour),
 		Levels: []table.Level{{Link: netip.MustParseAddr("2001:db8:1::1"), Peer: netip.MustParseAddr("fe80::a"), ID: []byte{1}}},
 	}}, saved))
-	if got, err := os.ReadFile(file); err != nil || string(got) != savedState {
+	if got, err := os.ReadFile(file); err != nil || strings.Replace(string(got), `,"boot":"`+bootID()+`"`, "", 1) != savedState {
 		t.Fatalf("%v:\n%s", err, got)
 	}
 	for now, left := range map[time.Time]time.Duration{saved.Add(time.Minute): 59 * time.Minute, time.Unix(0, 0): time.Hour} {
@@ -33,6 +34,22 @@ func TestStateFile(t *testing.T) {
 		errtest.Must(t, os.WriteFile(file, []byte(savedState[:n]), 0o600))
 		if got, err := readState(file, saved); err == nil {
 			t.Errorf("%d octets of it give %v", n, got)
+		}
+	}
+}
+
+func TestASavedSessionHoldsUntilTheNextBoot(t *testing.T) {
+	file, p := filepath.Join(t.TempDir(), "routes.json"), netip.MustParsePrefix("2001:db8:1000::/56")
+	errtest.Must(t, writeState(file, []*table.Lease{{Prefix: p, Link: p, Reply: &table.Reply{Session: 7}}}, time.Now()))
+	saved, err := os.ReadFile(file)
+	errtest.Must(t, err)
+	for boot, want := range map[string]int{bootID(): 7, "another": 0} {
+		if boot == "" { // this system does not say
+			continue
+		}
+		errtest.Must(t, os.WriteFile(file, []byte(strings.Replace(string(saved), bootID(), boot, 1)), 0o600))
+		if got, err := readState(file, time.Now()); err != nil || got[0].Reply.Session != want {
+			t.Errorf("boot %s: %v, %v; want the session %d", boot, got, err, want)
 		}
 	}
 }

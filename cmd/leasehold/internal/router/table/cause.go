@@ -19,6 +19,7 @@ const (
 	NoPeer                            // the kernel does not know who is at the other end of the session
 	SessionOver                       // the session in which the client got it has ended
 	NoProof                           // its client may be in a session, and nothing proves which
+	Reassigned                        // the DHCP server has given it to another client, and the servers lack that lease
 	NotInAnswer                       // the servers lack it
 	UnknownLink                       // the servers do not know its link
 	KernelRefuses                     // see Table.Refused

@@ -67,10 +67,8 @@ func (t *Table) reportedLease(l Lease, c *requestor.Client, p requestor.Prefix, 
 	old = t.leases[l.Prefix]
 	if same = old != nil && bytes.Equal(old.DUID, c.DUID); same {
 		l.inheritFrom(old, c.LastTransaction, p.Valid)
-		t.noteWriting(&l, old, now)
-	} else {
-		t.noteWriting(&l, nil, now)
 	}
+	t.noteWriting(&l, old, same, now)
 	return l, old, same
 }
 
@@ -193,7 +191,9 @@ func (t *Table) putLease(l *Lease) {
 	t.removeLease(l.Prefix)
 	t.leases[l.Prefix], t.dirty[l.Prefix], t.moved[l.Prefix] = l, struct{}{}, moved
 	delete(t.ended, l.Prefix)
-	delete(t.parked, replyKey{l.Prefix, string(l.DUID)})
+	if t.parked[l.Prefix].isFor(l) {
+		delete(t.parked, l.Prefix)
+	}
 	t.leaseTree.Insert(l.Prefix)
 	t.countInterfaceID(l, 1)
 	t.version++
@@ -225,9 +225,7 @@ func (t *Table) removeLease(p netip.Prefix) {
 	delete(t.doubts, p)
 	t.leaseTree.Delete(p)
 	t.countInterfaceID(l, -1)
-	if l.Reply != nil { // the end of a former lease may be reported after the reply for the next one
-		t.parked[replyKey{p, string(l.DUID)}] = l.Reply
-	}
+	t.park(p, l.Reply) // the end of a former lease may be reported after the reply for the next one
 	t.dirty[p] = struct{}{}
 	t.version++
 	if l.Overdue {

@@ -125,13 +125,6 @@ func (t *Table) addLink(p netip.Prefix) *link {
 	return l
 }
 
-// askAgain makes a link new again.
-func (t *Table) askAgain(p netip.Prefix) {
-	if !slices.Contains(t.newLinks, p) {
-		t.newLinks = append(t.newLinks, p)
-	}
-}
-
 func withLength(lengths []int, bits int) []int {
 	i, found := slices.BinarySearchFunc(lengths, bits, func(a, b int) int { return cmp.Compare(b, a) })
 	if found {
@@ -174,7 +167,7 @@ func (t *Table) HasNewLinks() bool { return len(t.newLinks) > 0 }
 
 // TakeNewLinks returns the links that nobody has asked for, like BeginRound. Their answers only add leases.
 func (t *Table) TakeNewLinks() (out []netip.Prefix) {
-	for _, p := range t.newLinks {
+	for _, p := range slices.Compact(t.newLinks) {
 		out = append(out, netip.PrefixFrom(t.links[p].address, p.Bits()))
 	}
 	t.newLinks = nil

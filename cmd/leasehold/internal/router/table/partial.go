@@ -11,11 +11,11 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// A node that is cut off sends the leases that it had at that time. The router may know better, so such a partial answer only fills
-// gaps.
+// A node that is cut off, or has no news from an agent, sends the leases that it had. The router may know better, so such a partial answer only
+// fills gaps.
 
-// minEndMemory is the shortest time for which an end is remembered. By default, a node gives partial answers for this long.
-const minEndMemory = 24 * time.Hour
+// An end is remembered for the grace time, within these bounds. By default, a node gives partial answers for the shorter time.
+const minEndMemory, maxEndMemory = 24 * time.Hour, 7 * 24 * time.Hour
 
 // PartialAnswer returns a function that stores the clients of one partial answer for a link. asked is when the query was sent.
 func (t *Table) PartialAnswer(link netip.Prefix, asked time.Time) func(*requestor.Client) {
@@ -76,10 +76,18 @@ func (t *Table) endLease(p netip.Prefix, now time.Time) {
 }
 
 func (t *Table) forgetEnds(now time.Time) {
-	maps.DeleteFunc(t.ended, func(_ netip.Prefix, e *Lease) bool { return now.Sub(e.Until) > max(t.config.Grace, minEndMemory) })
-	maps.DeleteFunc(t.sessionEnds, func(_ sessionKey, end time.Time) bool { return now.Sub(end) > minEndMemory })
-	maps.DeleteFunc(t.parked, func(_ replyKey, r *Reply) bool { return now.Sub(r.At) > minEndMemory })
+	maps.DeleteFunc(t.ended, func(_ netip.Prefix, e *Lease) bool {
+		return now.Sub(e.Until) > min(max(t.config.Grace, minEndMemory), maxEndMemory)
+	})
+	maps.DeleteFunc(t.sessionEnds, func(_ string, end time.Time) bool { return now.Sub(end) > minEndMemory })
+	maps.DeleteFunc(t.parked, func(_ netip.Prefix, r *Reply) bool { return now.Sub(r.At) > minEndMemory })
 }
 
-// State returns what Restore needs: the result of Leases, and the notes about ends.
-func (t *Table) State() []*Lease { return slices.AppendSeq(t.Leases(), maps.Values(t.ended)) }
+// State returns what Restore needs: the result of Leases, the notes about ends, and a note without an end for each reply that waits.
+func (t *Table) State() []*Lease {
+	all := slices.AppendSeq(t.Leases(), maps.Values(t.ended))
+	for p, r := range t.parked {
+		all = append(all, &Lease{Prefix: p, Link: p, Until: r.At, Ended: true, Reply: r})
+	}
+	return all
+}

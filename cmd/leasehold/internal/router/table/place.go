@@ -64,6 +64,9 @@ func (t *Table) place(l *Lease) placement {
 	if !l.Prefix.Addr().IsGlobalUnicast() || l.Prefix.Addr().Is4In6() || l.Prefix.Bits() < shortestPrefix {
 		return noRoute(linkDependency(l.Link.Addr()), WrongLease, "this is no prefix that can be delegated")
 	}
+	if t.isReassigned(l) {
+		return noRoute(linkDependency(l.Link.Addr()), Reassigned, "the DHCP server has given it to another client, and the cluster does not have that lease")
+	}
 	var x placement
 	levels := t.ownLevels(l)
 	if i := t.findSession(l, levels); i != nil {

@@ -22,16 +22,12 @@ type Exchange struct {
 	Asked, Answered     time.Time
 }
 
-// Reply is where the last reply for a lease went.
+// Reply is where the last reply for a prefix went.
 type Reply struct {
+	DUID    []byte    `json:"duid"`
 	Levels  []Level   `json:"levels"` // the first is this router's
 	At      time.Time `json:"at"`
-	session int       // the index of the client's interface, if that is a session
-}
-
-type replyKey struct {
-	prefix netip.Prefix
-	duid   string
+	Session int       `json:"session,omitempty"` // the index of the client's interface, if that is a session; it holds until the next boot
 }
 
 // NoteExchange stores where the reply of e went, unless a customer may have written it. It reports whether it did.
@@ -40,22 +36,23 @@ func (t *Table) NoteExchange(e *Exchange) bool {
 	if client == nil || !t.mayLeadToServer(e.Server, client) || !t.mayRelayFor(client, clientLink(e.Levels[1:])) {
 		return false
 	}
-	r := &Reply{Levels: e.Levels, At: e.Answered}
+	r := &Reply{DUID: e.DUID, Levels: e.Levels, At: e.Answered}
 	if client.Session {
-		if r.session = client.Index; !client.wasUpAt(e.Asked) { // the interface has passed to the next customer meanwhile
+		if r.Session = client.Index; !client.wasUpAt(e.Asked) { // the interface has passed to the next customer meanwhile
 			return false
 		}
 	}
 	needsNoRoute := func(a netip.Prefix) bool { return !t.needsHostRoute(a.Addr(), e.Levels) }
 	for _, p := range slices.Concat(e.Prefixes, slices.DeleteFunc(e.Addresses, needsNoRoute)) {
-		if !t.Has(p, e.DUID) && len(t.parked) >= mostParkedReplies {
-			continue
-		}
-		if t.parked[replyKey{p, string(e.DUID)}] = r; t.Has(p, e.DUID) {
+		if l := t.leases[p]; l != nil {
 			d, isInDoubt := t.doubts[p]
-			if t.putLease(new(*t.leases[p])); isInDoubt {
+			t.parked[p] = r
+			if t.putLease(new(*l)); isInDoubt {
 				t.doubts[p] = d
 			}
+		} else if len(t.parked) < mostParkedReplies {
+			t.parked[p] = r
+			t.version++
 		}
 	}
 	return true
@@ -74,17 +71,32 @@ func (t *Table) mayLeadToServer(index int, client *port) bool {
 
 // findReply returns the reply that counts for the lease l, or nil. Relay data that the server has written later outdates it.
 func (t *Table) findReply(l *Lease) *Reply {
-	r := t.parked[replyKey{l.Prefix, string(l.DUID)}]
-	if r == nil && t.Has(l.Prefix, l.DUID) {
+	r := t.parked[l.Prefix]
+	if !r.isFor(l) && t.Has(l.Prefix, l.DUID) {
 		r = t.leases[l.Prefix].Reply
 	}
-	if r == nil || r.isBefore(l.written.transaction) {
+	if !r.isFor(l) || r.isBefore(l.written.transaction) {
 		return nil
 	}
-	if r.session == 0 && !l.InSession && sameLevels(r.Levels, l.Levels) { // it adds nothing
+	if r.Session == 0 && !l.InSession && sameLevels(r.Levels, l.Levels) { // it adds nothing
 		return nil
 	}
 	return r
+}
+
+func (r *Reply) isFor(l *Lease) bool { return r != nil && bytes.Equal(r.DUID, l.DUID) }
+
+// isReassigned reports whether the server has given the prefix of l to another client since, and the cluster has not said so yet.
+func (t *Table) isReassigned(l *Lease) bool {
+	r := t.parked[l.Prefix]
+	return r != nil && !r.isFor(l) && !l.transactionTime.IsZero() && r.At.Sub(l.transactionTime) > ageRounding
+}
+
+// park keeps a reply for the next lease of its prefix, unless a later one is kept. r may be nil.
+func (t *Table) park(p netip.Prefix, r *Reply) {
+	if later := t.parked[p]; r != nil && (later == nil || later.At.Before(r.At)) {
+		t.parked[p] = r
+	}
 }
 
 func (r *Reply) isBefore(transaction time.Time) bool {
@@ -99,16 +111,14 @@ func (t *Table) ownLevels(l *Lease) []Level {
 	return l.Levels[t.ownLevel(l.Levels):]
 }
 
-// RestoreReplies takes the replies of the state file. Call it after Update and SetRoutes, and before Restore. The file cannot name a session,
-// but the kernel can: its route goes with the session, so one that is still there has had its proof.
+// RestoreReplies takes the replies of the state file. Call it after Update and SetRoutes, and before Restore. The file may be older than a route
+// to a session. That goes with its session, so one that is still there has had its proof.
 func (t *Table) RestoreReplies(saved []*Lease) {
 	for _, l := range saved {
-		if i := t.ports[t.installed[l.Prefix].Index]; i != nil && i.isCustomerSession() && len(t.ownLevels(l)) > 0 {
+		if i := t.ports[t.installed[l.Prefix].Index]; !l.Ended && i != nil && i.isCustomerSession() && len(t.ownLevels(l)) > 0 {
 			at := slices.MaxFunc([]time.Time{i.PeerSince, l.savedTransaction()}, time.Time.Compare)
-			l.Reply = &Reply{Levels: t.ownLevels(l), At: at, session: i.Index}
+			l.Reply = &Reply{DUID: l.DUID, Levels: t.ownLevels(l), At: at, Session: i.Index}
 		}
-		if l.Reply != nil {
-			t.parked[replyKey{l.Prefix, string(l.DUID)}] = l.Reply
-		}
+		t.park(l.Prefix, l.Reply)
 	}
 }

@@ -13,10 +13,16 @@ const adoptionGrace = time.Minute
 // that file. So they stay as they are until a server has answered, whatever the file says.
 func (t *Table) Restore(saved []*Lease, now time.Time) {
 	ends := map[netip.Prefix]time.Time{}
+	t.started = now
 	for _, l := range saved {
 		if l.Ended {
-			t.ended[l.Prefix] = l
+			if l.Reply == nil { // else it only keeps a reply
+				t.ended[l.Prefix] = l
+			}
 			continue
+		}
+		if at := l.savedTransaction(); at.After(t.lastSaved) {
+			t.lastSaved = at
 		}
 		if l.NeedsID {
 			t.sharedAddresses[clientLink(l.Levels)] = true

@@ -1,9 +1,6 @@
 package table
 
-import (
-	"net/netip"
-	"time"
-)
+import "time"
 
 // Whoever is at the other end of a session gets its packets, and the next customer may have the same interface name and link-local address. So
 // a session gets a prefix only on proof: it has the subscriber's address, the server's reply went to it, or the server wrote the relay data
@@ -23,12 +20,6 @@ type writing struct {
 	seen        time.Time // when that report came
 }
 
-// sessionKey is what relay data says of a session.
-type sessionKey struct {
-	name string
-	peer netip.Addr
-}
-
 // findSession returns the session that has the subscriber's address of a lease, or else the one to which its reply went, or nil.
 func (t *Table) findSession(l *Lease, levels []Level) (found *port) {
 	// After a line has dropped, the former session has the address too, for a while. An address on more sessions is not a subscriber's own.
@@ -40,7 +31,7 @@ func (t *Table) findSession(l *Lease, levels []Level) (found *port) {
 		}
 	}
 	if found == nil && l.Reply != nil {
-		if i := t.ports[l.Reply.session]; i != nil && i.wasUpAt(l.Reply.At) {
+		if i := t.ports[l.Reply.Session]; i != nil && i.wasUpAt(l.Reply.At) {
 			return i
 		}
 	}
@@ -68,9 +59,9 @@ func (t *Table) isProven(l *Lease, levels []Level, session *port) bool {
 	return true
 }
 
-// noteWriting sets l.written in a report that has come at the time now. old is the same client's stored lease, or nil.
-func (t *Table) noteWriting(l, old *Lease, now time.Time) {
-	if old != nil && sameLevels(l.Levels, old.Levels) {
+// noteWriting sets l.written in a report that has come at the time now. same says whether old is its client's stored lease.
+func (t *Table) noteWriting(l, old *Lease, same bool, now time.Time) {
+	if same && sameLevels(l.Levels, old.Levels) {
 		l.written = old.written
 		return
 	}
@@ -78,7 +69,7 @@ func (t *Table) noteWriting(l, old *Lease, now time.Time) {
 	if link := t.links[l.Link]; link != nil {
 		l.written.after = link.answeredAt
 	}
-	if old != nil && !l.written.after.IsZero() {
+	if same && !l.written.after.IsZero() {
 		l.written.after = old.transactionTime // unlike the last answer, that holds also if the agent was behind
 	}
 }
@@ -101,7 +92,8 @@ func (p *port) wasUpAt(at time.Time) bool {
 	return p.isCustomerSession() && p.PeerSince.Sub(at) <= kernelRounding
 }
 
-func (p *port) key() sessionKey { return sessionKey{p.Name, p.Peers[0]} }
+// key returns what relay data says of a session.
+func (p *port) key() string { return p.Name + " " + p.Peers[0].String() }
 
 // findOldestUnrouted returns the oldest session to which no route leads, or nil.
 func (t *Table) findOldestUnrouted() (oldest *port) {
@@ -115,7 +107,8 @@ func (t *Table) findOldestUnrouted() (oldest *port) {
 
 // mayHaveAskedIn reports whether the last transaction of a lease may have come through the session. Only findings rest on that.
 func (t *Table) mayHaveAskedIn(l *Lease, session *port) bool {
-	isExplained := l.Reply != nil && !l.Reply.isBefore(l.transactionTime)
 	isOurs := t.sessionAddresses[t.ownLevels(l)[0].Link] // another router may serve the same link
-	return session != nil && session.wasUpAt(l.transactionTime.Add(ageRounding)) && isOurs && !isExplained
+	wasMissed := l.transactionTime.Sub(t.lastSaved) > ageRounding && l.transactionTime.Before(t.started)
+	isExplained := l.Reply != nil && !l.Reply.isBefore(l.transactionTime)
+	return (isOurs || wasMissed) && !isExplained && session != nil && session.wasUpAt(l.transactionTime.Add(ageRounding))
 }

@@ -21,6 +21,8 @@ func TestCustomerDialsInAgain(t *testing.T) {
 		"while its former session is up":         {"dial 1 c, ask 1, wait, dial 2 d, ask 2", "ppp2"},
 		"another has its interface and address":  {"dial 0 a, dial 1 a, ask 1", "ppp1"},
 		"the reply comes before the lease":       {"forget, dial 1 c, reply 1, wait, answer", "ppp1"},
+		"the same, with a restart between":       {"forget, dial 1 c, reply 1, wait, restart, answer", "ppp1"},
+		"another client gets the prefix":         {"dial 1 c, ask 1, wait, dial 2 d, reassign 2, answer", "reassigned"},
 		"the reply comes in the next session":    {"dial 1 c, wait, hang-up 1, dial 1 c, late-reply 1", "note"},
 		"no reply is seen":                       {"dial 1 a, ask-unseen", "warning"},
 		"the same, in the former interface":      {"dial 0 a, ask-unseen", "warning"},
@@ -48,6 +50,8 @@ func TestCustomerDialsInAgain(t *testing.T) {
 				delete(sessions, unit)
 			case "late-reply":
 				r.reply("a", p1, unit+1, 99, now.Add(-time.Second), present())
+			case "reassign":
+				r.reply("b", p1, unit+1, 99, now, present())
 			case "reply", "ask":
 				if asked = now; r.reply("a", p1, unit+1, 99, now, present()) && words[0] == "ask" {
 					answer()
@@ -73,11 +77,23 @@ func TestCustomerDialsInAgain(t *testing.T) {
 		got := r.InterfaceName(r.installed[netip.MustParsePrefix(p1)].Index)
 		for p := range r.Problems() {
 			if p.Prefix.String() == p1 {
-				got += map[Cause]string{SessionOver: "note", NoProof: "warning"}[p.Cause]
+				got += map[Cause]string{SessionOver: "note", NoProof: "warning", Reassigned: "reassigned"}[p.Cause]
 			}
 		}
 		if got != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestARedialBeforeTheStartIsAWarning(t *testing.T) {
+	for started, want := range map[time.Duration]Cause{time.Minute: NoProof, -time.Minute: SessionOver} { // the second is another router's customer
+		r := newRig(t, Config{}, []Interface{session(1, "ppp1", "fe80::c", epoch().Add(-time.Hour))})
+		r.Restore(nil, epoch().Add(started))
+		r.apply("2001:db8:1::/64", client("a", p1, 3600, "2001:db8:1::99 fe80::a"))
+		r.plan()
+		if got := slices.Collect(r.Problems()); len(got) != 1 || got[0].Cause != want {
+			t.Errorf("a start %v after the transaction: %v, want the cause %v", started, got, want)
 		}
 	}
 }

@@ -118,11 +118,12 @@ type Table struct {
 
 	// The code for these fields is in session.go.
 	sessionAddresses map[netip.Addr]bool // the global addresses that sessions have had
-	sessionEnds      map[sessionKey]time.Time
+	sessionEnds      map[string]time.Time
 	now              func() time.Time
 
 	// The code for this field is in reply.go.
-	parked map[replyKey]*Reply // the replies whose leases the table lacks
+	parked             map[netip.Prefix]*Reply // the replies whose leases the table lacks
+	lastSaved, started time.Time               // no reply was read between the state file's newest transaction and the start
 
 	// The code for these fields is in links.go.
 	links     map[netip.Prefix]*link
@@ -175,7 +176,7 @@ func New(c Config) *Table {
 	t := &Table{
 		config: c, fixed: map[string]bool{}, reported: map[int]*Interface{}, byName: map[string]int{}, virtual: sets[int, int]{}, ports: map[int]*port{},
 		byAddress: sets[netip.Addr, int]{}, onLink: sets[netip.Prefix, int]{}, lostOn: sets[netip.Prefix, int]{}, byPeer: sets[netip.Addr, int]{},
-		sessionAddresses: map[netip.Addr]bool{}, sessionEnds: map[sessionKey]time.Time{}, parked: map[replyKey]*Reply{}, now: time.Now,
+		sessionAddresses: map[netip.Addr]bool{}, sessionEnds: map[string]time.Time{}, parked: map[netip.Prefix]*Reply{}, now: time.Now,
 		own: sets[netip.Addr, int]{}, ownLinks: sets[netip.Prefix, int]{}, links: map[netip.Prefix]*link{}, leases: map[netip.Prefix]*Lease{},
 		byNextHop: map[netip.Addr][]netip.Prefix{}, unreadableClients: map[string]bool{}, doubts: map[netip.Prefix]doubt{}, installed: map[netip.Prefix]Route{},
 		routesOn: sets[int, netip.Prefix]{}, dirty: map[netip.Prefix]struct{}{}, moved: map[netip.Prefix]bool{}, problems: map[netip.Prefix]placement{},
