@@ -54,7 +54,10 @@ func gotWholeAnswer(q *adminv1.RelayQuery) bool {
 func explainDoubt(r *adminv1.Relay, a *adminv1.RelayAnswer) string {
 	q := a.GetQuery()
 	has, sent := leasesInFamily(r, q.GetIpv4()), max(a.GetSent(), q.GetLeases())
-	subscribed := !q.GetIpv4() && slices.ContainsFunc(r.GetQueries(), func(q *adminv1.RelayQuery) bool { return q.GetEnd() == adminv1.RelayQuery_RUNNING && !q.GetTrial() })
+	subscribed := !q.GetIpv4() && slices.ContainsFunc(r.GetQueries(), func(o *adminv1.RelayQuery) bool {
+		hasAskedSince := AsksForChanges(o) && gotWholeAnswer(o) && !q.GetNarrowed() && o.GetLastMs() > q.GetLastMs()
+		return !o.GetTrial() && (o.GetEnd() == adminv1.RelayQuery_RUNNING || hasAskedSince)
+	})
 	switch {
 	case !gotWholeAnswer(q):
 		return "no node remembers an answer since"

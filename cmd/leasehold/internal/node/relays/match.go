@@ -30,7 +30,7 @@ func selectorOf(q *adminv1.RelayQuery) selector {
 // family holds a relay's queries and leases in one protocol, DHCPv6 or DHCPv4. Each list of queries is sorted, the newest first.
 type family struct {
 	queries    []*adminv1.RelayQuery
-	listings   []*adminv1.RelayQuery // the bulk queries by relay-id, by link-address or for all leases; if there are none, such subscriptions
+	listings   []*adminv1.RelayQuery // the bulk queries by relay-id, by link-address or for all leases; if there are none, those for their changes
 	round      []*adminv1.RelayQuery // the newest entries of listings, as long as they follow each other within roundGap
 	subscribed bool
 
@@ -49,7 +49,7 @@ func (j *joinedRelays) classifyQueries(x *relay) {
 			runs := q.GetEnd() == adminv1.RelayQuery_RUNNING
 			if f.subscribed = f.subscribed || runs; diagnose.ListsLeases(q) && q.GetKind() == adminv1.RelayQuery_BULK {
 				f.listings = append(f.listings, q)
-			} else if diagnose.ListsLeases(q) && q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION {
+			} else if subscribes := diagnose.ListsLeases(q) && q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION; subscribes || diagnose.AsksForChanges(q) {
 				subscriptions = append(subscriptions, q)
 			}
 		}

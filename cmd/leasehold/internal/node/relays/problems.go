@@ -185,7 +185,8 @@ func resolvesFailure(o, q *adminv1.RelayQuery, kind adminv1.RelayProblem_Kind) b
 	case kind == adminv1.RelayProblem_EMPTY:
 		return later && diagnose.ListsLeases(o) && o.GetLeases() > 0
 	case q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION:
-		return runs || subscribed && later
+		asksInstead := kind == adminv1.RelayProblem_REFUSED && diagnose.AsksForChanges(o) && o.GetLastMs() >= began-roundGap.Milliseconds()
+		return runs || subscribed && later || asksInstead
 	case q.GetKind() == adminv1.RelayQuery_CONNECTION:
 		return later && o.GetKind() != adminv1.RelayQuery_UDP || runs && kind == adminv1.RelayProblem_CUT_OFF
 	case q.GetKind() == adminv1.RelayQuery_UDP && q.GetIpv4() && kind != adminv1.RelayProblem_LIMIT: // it may concern only some of its subnets, which ask less often
