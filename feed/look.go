@@ -45,6 +45,9 @@ type Proof struct {
 	// LeftOut has the addresses and prefixes of the server's leases that could not be read. The zero prefix stands for a lease whose address
 	// is unknown.
 	LeftOut []netip.Prefix
+	// Unwritten means that the server runs without writing its lease file, and so loses leases when it stops. The cluster remembers that if the
+	// agent stops first.
+	Unwritten bool
 }
 
 // Look calls the method Look of the source. If the source is not a Looker, Look returns a proof for the current time, or the zero Proof while
@@ -117,7 +120,8 @@ func (s *session) look(ctx context.Context, request *ingestv1.Look) *ingestv1.Lo
 	if !a.status.hasResynced() { // the source has failed meanwhile
 		return &ingestv1.Looked{}
 	}
-	out := &ingestv1.Looked{Checked: p.Checked, Partner: p.Partner, ByUpdates: p.ByUpdates, PartnerDown: p.PartnerDown, Database: p.Database, Holds: holds}
+	out := &ingestv1.Looked{Checked: p.Checked, Partner: p.Partner, ByUpdates: p.ByUpdates, PartnerDown: p.PartnerDown, Database: p.Database, Holds: holds,
+		Unwritten: p.Unwritten}
 	if !p.Began.IsZero() {
 		out.AgeMs = new(milliseconds(asked.Sub(p.Began) + time.Millisecond - 1)) // rounded up: 0 means that the look began after the request
 	}

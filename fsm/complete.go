@@ -25,9 +25,11 @@ const PairLevel = level.Pairs
 //	source    varint
 //	agent     its length as a varint, then the name
 //	complete  varint: cluster time
-//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole, 16 runs; from level 11 on: 32 adds 4 to the partner, 64 more
+//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole, 16 runs; from level 11 on: 32 adds 4 to the partner, 64 more;
+//	          from level 15 on: 128 state
 //	left out  how many as a varint, then the prefixes
 //	more      only with that flag: the database and the time of contact in 8 octets each, and the replaced agent like the agent
+//	state     only with that flag: the watch in 1 octet, and the epoch of an unwritten lease file as a varint
 const (
 	recordPartner  = 3
 	recordPolls    = 4
@@ -35,6 +37,7 @@ const (
 	recordRuns     = 16
 	recordPartner4 = 32
 	recordMore     = 64
+	recordState    = 128
 )
 
 // AppendComplete appends a log entry with the newest looks of agents: see store.Store.Complete. The entry then does the work of a tick with the
@@ -52,6 +55,9 @@ func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []b
 		if r.Database != 0 || r.Contact != 0 || r.Replaces != "" {
 			flags |= recordMore
 		}
+		if r.Watch != proof.NoWatch || r.Unwritten != 0 {
+			flags |= recordState
+		}
 		if r.Polls {
 			flags |= recordPolls
 		}
@@ -68,6 +74,9 @@ func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []b
 		}
 		if flags&recordMore != 0 {
 			dst = appendText(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, r.Database), uint64(r.Contact)), r.Replaces)
+		}
+		if flags&recordState != 0 {
+			dst = binary.AppendUvarint(append(dst, byte(r.Watch)), r.Unwritten)
 		}
 	}
 	return dst, records
@@ -93,7 +102,8 @@ func (f *FSM) applyComplete(e opened, r *Result) error {
 
 func (c *cursor) record(on level.Switches) proof.Record {
 	source, agent, complete, flags := c.uvarint("source"), c.octets(MaxSource, "agent"), c.uvarint("time"), c.octet("flags")
-	if source > math.MaxUint16 || complete > uint64(maxClock) || flags >= recordMore<<1 || flags >= recordPartner4 && !on.ClaimsPerServer {
+	isTooNew := flags >= recordState && !on.Watches || flags >= recordPartner4 && !on.ClaimsPerServer
+	if source > math.MaxUint16 || complete > uint64(maxClock) || isTooNew {
 		c.fail("record")
 	}
 	r := proof.Record{Source: uint16(source), Agent: string(agent), Complete: binding.Time(complete), Partner: proof.Partner(flags & recordPartner),
@@ -110,13 +120,20 @@ func (c *cursor) record(on level.Switches) proof.Record {
 	if flags&recordMore != 0 {
 		r.Database, r.Contact, r.Replaces = c.uint64("database"), binding.Time(c.uint64("contact")), string(c.octets(MaxSource, "replaced agent"))
 	}
+	if flags&recordState != 0 {
+		r.Watch, r.Unwritten = proof.Watch(c.octet("watch")), c.uvarint("unwritten file")
+	}
+	if r.Watch > proof.Watching {
+		c.fail("watch")
+	}
 	return r
 }
 
 // AppendGrace appends a log entry that sets the cluster's grace time: how long a lease that has run out is kept while its source is not
-// complete past its expiry. With 0, leases end by the clock. The error wraps binding.ErrInvalid.
+// complete past its expiry. With 0, leases end by the clock. store.EndlessGrace needs Switches.EndlessGrace. The error wraps
+// binding.ErrInvalid.
 func AppendGrace(dst []byte, grace time.Duration) ([]byte, error) {
-	if grace < 0 || grace > store.MaxGrace {
+	if grace != store.EndlessGrace && (grace < 0 || grace > store.MaxGrace) {
 		return dst, fmt.Errorf("%w: grace time of %v, want 0 to %v", binding.ErrInvalid, grace, store.MaxGrace)
 	}
 	return binary.AppendUvarint(appendEntryHeader(dst, TypeGrace), uint64(grace.Milliseconds())), nil
@@ -125,7 +142,8 @@ func AppendGrace(dst []byte, grace time.Duration) ([]byte, error) {
 func (f *FSM) applyGrace(e opened, r *Result) error {
 	c := newCursor(e.payload)
 	ms := c.uvarint("grace time")
-	if ms > uint64(store.MaxGrace.Milliseconds()) {
+	isEndless := f.switches().EndlessGrace && ms == uint64(store.EndlessGrace.Milliseconds())
+	if ms > uint64(store.MaxGrace.Milliseconds()) && !isEndless {
 		c.fail("grace time")
 	}
 	if err := c.err(); err != nil {

@@ -23,7 +23,7 @@ const (
 var snapshotVersions = [MaxLevel + 1]uint16{
 	level.First: 1, level.Hashes: 2, level.LastTransactions: 3, level.Sweeps: 3, level.Expiries: 3, level.Sessions: 4,
 	level.Bounds: 5, level.Documents: 6, level.IPv4: 7, level.Proofs: 8, level.Pairs: 9, level.Outages: 10, level.Versions: 10,
-	level.Restores: 10,
+	level.Restores: 10, level.Watches: 10,
 }
 
 // switches returns the rules of the active format level.
@@ -67,6 +67,9 @@ func (f *FSM) applyLevel(e opened, r *Result) error {
 	}
 	f.store.Load().Advance(r.Index, r.Clock)
 	f.store.Load().SetLevel(f.Level())
+	if f.switches().EndlessGrace && !before.EndlessGrace {
+		f.store.Load().LiftGrace(r.Index, r.Clock)
+	}
 	if !f.switches().EventsOnDemand {
 		f.keepEvents(r.Index, r.Clock)
 	}

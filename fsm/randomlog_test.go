@@ -23,7 +23,7 @@ import (
 // only once the log has that level. No entry is compressed, because the compressor's output may change with its version and the processor.
 
 // logsOfLevel is how many logs of a round end at each level.
-var logsOfLevel = [...]int{1: 3, 4, 6, 8, 10, 16, 10, 3, 16, 40, 56, 12, 12, 12}
+var logsOfLevel = [...]int{1: 3, 4, 6, 8, 10, 16, 10, 3, 16, 40, 56, 12, 12, 12, 12}
 
 // randomLogs yields the logs of some rounds of seeds. With round 0, the fixed logs follow.
 func randomLogs(t *testing.T, firstRound, rounds int) iter.Seq[replay.Log] {
@@ -173,6 +173,11 @@ func (n *network) tick() {
 			r.Database, r.Contact, r.Replaces = 0, 0, ""
 			if r.Partner > proof.Assumed {
 				r.Partner = proof.Shared
+			}
+		}
+		if n.level >= 15 {
+			if r.Watch = pick(n, proof.Watching, proof.Watching, proof.Starting, proof.NoWatch); n.oneIn(20) {
+				r.Unwritten = s.session.Epoch
 			}
 		}
 		looks = append(looks, r)

@@ -130,7 +130,7 @@ func partlyIncomplete(source string, status *proof.Status) string {
 		if len(a.LeftOut) == 0 || a.Maintenance != 0 {
 			continue
 		}
-		return fmt.Sprintf("agent %s could not send leases in %s: its log says why", a.Agent, listFirst(a.LeftOut, 3))
+		return fmt.Sprintf("agent %s cannot vouch for the leases in %s: its log says why", a.Agent, listFirst(a.LeftOut, 3))
 	}
 	if len(status.Displaced) > 0 {
 		return fmt.Sprintf("its servers have given these addresses to two clients each, and keep only one lease: %s. Wait until the other leases run out. "+

@@ -17,7 +17,7 @@ import (
 // SetGrace sets how long the cluster keeps overdue leases (leasehold sources grace). The call is forwarded to the leader.
 func (s *Service) SetGrace(ctx context.Context, r *adminv1.SetGraceRequest) (*adminv1.SetGraceResponse, error) {
 	return atLeader(ctx, s, r.GetForwarded(), func() (*adminv1.SetGraceResponse, error) {
-		return &adminv1.SetGraceResponse{}, s.setGrace(ctx, time.Duration(min(r.GetGraceMs(), uint64(store.MaxGrace.Milliseconds())+1))*time.Millisecond)
+		return &adminv1.SetGraceResponse{}, s.setGrace(ctx, time.Duration(min(r.GetGraceMs(), uint64(store.EndlessGrace.Milliseconds())+1))*time.Millisecond)
 	}, func(conn grpc.ClientConnInterface) (*adminv1.SetGraceResponse, error) {
 		r.Forwarded = true
 		return adminv1.NewGraceClient(conn).SetGrace(ctx, r)
@@ -27,6 +27,9 @@ func (s *Service) SetGrace(ctx context.Context, r *adminv1.SetGraceRequest) (*ad
 func (s *Service) setGrace(ctx context.Context, grace time.Duration) error {
 	if !s.optional.allows().Proofs {
 		return status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d: not all nodes run this version yet", fsm.ProofLevel)
+	}
+	if grace == store.EndlessGrace && !s.optional.allows().EndlessGrace {
+		return status.Error(codes.FailedPrecondition, "the cluster's format level has no unlimited grace time: not all nodes run this version yet")
 	}
 	entry, err := fsm.AppendGrace(nil, grace)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// NoAgent is the value of MetricTroubled's label "reason" for a source that has leases but no connected agent.
+// NoAgent is the value of MetricTroubled's label "reason" for a source that expects an agent, and has no connected one.
 const NoAgent = "no-agent"
 
 // agentGrace is how long a source may have no agent before that is trouble: agents restart, and reconnect after a change of leaders.
@@ -62,7 +62,7 @@ func (s *Service) FollowAgents(ctx context.Context) {
 	}
 }
 
-// abandoned returns the sources that have leases and had agents, of which none is connected, with the names of these agents; nil if this node
+// abandoned returns the sources that had agents, of which none is connected, with the names of these agents; nil if this node
 // does not lead.
 func (s *Service) abandoned() map[string][]string {
 	if leader, known := forward.Leader(s.node); !s.seesStore || !known || leader != "" {
@@ -74,7 +74,9 @@ func (s *Service) abandoned() map[string][]string {
 	for _, x := range s.sessions.Sources() {
 		// Commands, and perhaps other feeders, connect only briefly. Some send resyncs as agents do, but their epochs show that they are not
 		// agents.
-		if x.Bindings == 0 || s.local.has(x.Name) || !slices.ContainsFunc(x.Epochs, func(e fsm.EpochState) bool { return ingestv1.OfAgent(e.Epoch) }) {
+		hadAgent := x.Bindings > 0 && slices.ContainsFunc(x.Epochs, func(e fsm.EpochState) bool { return ingestv1.OfAgent(e.Epoch) })
+		status, _ := v.Completeness(x.Name)
+		if needsAgent := hadAgent || status.Expected; !needsAgent || s.local.has(x.Name) {
 			continue
 		}
 		if agents := v.Agents(x.Name); len(agents) > 0 {

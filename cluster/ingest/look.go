@@ -39,6 +39,10 @@ type looks struct {
 	newest proof.Record // the newest proof, without the source and the agent; Complete is 0 before the first
 	whole  bool         // whether the next look must prove the whole server complete, and not only some keys
 	slow   int          // how many of the last looks in a row took longer than slowLook
+
+	answeredAt time.Time // when the newest answer came
+	provedAt   time.Time // when the newest answer with a proof came
+	unwritten  bool      // see ingestv1.Looked.Unwritten
 }
 
 // round is one Look and its answer.
@@ -113,6 +117,10 @@ func (l *localSession) takeLooked(in *ingestv1.Looked, sinceHello time.Duration)
 	}
 	l.transit.noteAnswer(sinceHello, r.sentAt)
 	look := lookFromWire(in, l.ipv4.Load())
+	if k.answeredAt = time.Now(); in.AgeMs != nil {
+		k.provedAt, k.unwritten = k.answeredAt, false
+	}
+	k.unwritten = k.unwritten || in.GetUnwritten()
 	if age := in.GetAgeMs(); in.AgeMs != nil && age < uint64(r.clock) && !in.GetHolds() {
 		k.newest = proof.Record{Complete: max(k.newest.Complete, r.clock-binding.Time(age)), Partner: look.Partner, Polls: age > 0, LeftOut: look.LeftOut,
 			Database: look.Database}

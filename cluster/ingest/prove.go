@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -258,17 +259,27 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 			status, _ := v.Completeness(l.session.Source)
 			r.Replaces = replacedAgent(status.Agents, connected[l.session.Source], l.follows)
 		}
+		if s.allows().Watches {
+			l.describeWatch(v, &r)
+		}
 		r = fitToLevel(r, s.allows())
 		looking[r.Source] = l.looks.takes
-		if other, twice := oldest[name{r.Source, r.Agent}]; !twice || r.Complete < other.Complete {
-			oldest[name{r.Source, r.Agent}] = r
+		if other, twice := oldest[name{r.Source, r.Agent}]; twice {
+			watch, unwritten := max(r.Watch, other.Watch), cmp.Or(r.Unwritten, other.Unwritten)
+			if other.Complete <= r.Complete {
+				r = other
+			}
+			r.Watch, r.Unwritten = watch, unwritten
 		}
+		oldest[name{r.Source, r.Agent}] = r
 	}
 	for _, r := range oldest {
 		// An agent that makes no resync becomes known by its first record. Until it can prove something, it counts as one that polls.
 		status, _ := v.Completeness(v.SourceName(r.Source))
 		if r.Complete > 0 || r.Runs && looking[r.Source] && !status.Expected {
 			r.Polls = r.Polls || r.Complete == 0
+		}
+		if r.HasLook() || r.Watch != proof.NoWatch || r.Unwritten != 0 {
 			records = append(records, r)
 		}
 	}

@@ -46,7 +46,7 @@ func (f *follower) answerLooks(began time.Time, unwritten error) {
 	switch {
 	case len(f.looks) == 0:
 	case s.problems.Has(leaseFile) || s.problems.Has(unwrittenFile):
-		f.looks.End(feed.Proof{})
+		f.looks.End(feed.Proof{Unwritten: s.lossWatch.IsUnwritten()})
 	case f.completeAt.Before(began) && began.Sub(f.looksSince) < lookTimeout:
 	case !f.canResync() || f.resyncDue:
 		f.looks.End(feed.Proof{})

@@ -215,7 +215,7 @@ func (f *follower) step(ctx context.Context) feed.Proof {
 	f.reportReadResult(err)
 	f.announce(ctx, err)
 	if !f.checkWritten() {
-		return feed.Proof{}
+		return feed.Proof{Unwritten: f.source.lossWatch.IsUnwritten()}
 	}
 	return f.prove(ctx, began, err)
 }

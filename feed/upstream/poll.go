@@ -119,7 +119,8 @@ func (s *Source) askWithRetries(ctx context.Context, t *changeWriter, query int,
 // turnedAway reports whether an upstream server was reached, but had no room for the query.
 func turnedAway(err error) bool {
 	status, ok := errors.AsType[*requestor.StatusError](err)
-	return unanswered(err) || ok && !status.Partial && status.Status == dhcpv6.StatusQueryTerminated
+	isTerminated := ok && !status.Partial && status.Status == dhcpv6.StatusQueryTerminated
+	return unanswered(err) || isTerminated && !errors.Is(err, requestor.ErrUnwatched)
 }
 
 // unanswered reports whether an upstream server accepted a connection and sent nothing on it.

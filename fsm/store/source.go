@@ -12,9 +12,9 @@ import (
 
 // The methods of Store that are about sources.
 
-// The default and the maximum of the grace time.
+// The grace time is EndlessGrace by default. Any other is at most MaxGrace.
 const (
-	DefaultGrace = source.DefaultGrace
+	EndlessGrace = source.EndlessGrace
 	MaxGrace     = source.MaxGrace
 )
 
@@ -206,11 +206,18 @@ func (s *Store) Vouch(index uint64, clock binding.Time, numbers []uint16) {
 	s.sources.Vouch(numbers)
 }
 
-// SetGrace sets how long an overdue lease is kept, from 0 to MaxGrace. It is used from format level 10 on.
+// SetGrace sets how long an overdue lease is kept. It is used from format level 10 on.
 func (s *Store) SetGrace(index uint64, clock binding.Time, grace time.Duration) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
 	s.sources.SetGrace(grace)
+}
+
+// LiftGrace makes the grace time endless, unless an operator has set another than the former default. Call it once, when format level 15 begins.
+func (s *Store) LiftGrace(index uint64, clock binding.Time) {
+	s.begin(index, clock)
+	defer s.mu.Unlock()
+	s.sources.LiftGrace()
 }
 
 // Await replaces the list of the sources whose feeders may still have renewals from an outage that ended at the time since. Leases of these

@@ -29,6 +29,15 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 	})
 }
 
+// IsWatched reports whether an agent watches each IPv6 source that expects one. If so, Unwatched finds nothing.
+func (v *View) IsWatched(now binding.Time) bool { return v.sources.IsWatched(now) }
+
+// Unwatched returns an IPv6 source that expects an agent, that no agent watches, and that may have leases on the links. The view may then lack
+// some. Nil stands for all links, and an empty list for a link that the view does not know. The name is empty if there is no IPv6 source yet.
+func (v *View) Unwatched(links []binding.LinkID, now binding.Time) (source string, found bool) {
+	return v.sources.Unwatched(links, now)
+}
+
 // JudgeAddress returns the status of an IPv4 address that has no lease in force: see proof.Judge. These must prove it:
 //
 //	the address is in a pool      the agents that have it in a pool; then it is Free

@@ -118,7 +118,24 @@ type Record struct {
 	Database uint64       // with Shared: identifies the database that the agent reads; 0 if there is none, or the agent does not say
 	Contact  binding.Time // up to when the agent has sent all that its server's partners had granted in its subnets; 0: never. With Apart: when contact was lost
 	Replaces string       // an agent that is absent although all servers of this agent's pair have one that is connected
+
+	// From format level 15 on:
+	Watch     Watch
+	Unwritten uint64 // the epoch of the agent's session, if its server runs without writing its lease file; else 0
 }
+
+// HasLook reports whether the record says more than Watch and Unwritten.
+func (r *Record) HasLook() bool { return r.Complete != 0 || r.Polls }
+
+// Watch says whether an agent follows its server at present. The values are stored in the log.
+type Watch uint8
+
+// The values of Watch.
+const (
+	NoWatch  Watch = iota // it is silent, or cannot read its server
+	Starting              // it is sending all leases of its server
+	Watching
+)
 
 // Agent is the state of an agent that the cluster knows.
 type Agent struct {

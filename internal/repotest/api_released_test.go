@@ -2364,7 +2364,6 @@ var (
 	_ *store.Cursor
 	_ func(*store.Cursor, []byte, int, []byte, binding.Time) ([]byte, int, int) = (*store.Cursor).AppendPlain
 	_ func(*store.Cursor, *binding.Client) bool                                 = (*store.Cursor).Next
-	_ time.Duration                                                             = store.DefaultGrace
 	_ *error                                                                    = &store.ErrSnapshot
 	_ *error                                                                    = &store.ErrStale
 	_ *store.Forget

@@ -35,7 +35,7 @@ type runner interface {
 
 var _ runner = (*leasequery.Answer)(nil)
 
-// isPartial reports whether an answer that is not closed comes from a node that is cut off.
+// isPartial reports whether an answer that is not closed may lack leases.
 func isPartial(a answer) bool {
 	p, ok := a.(interface{ Partial() bool })
 	return ok && p.Partial()

@@ -121,8 +121,9 @@ func (a *Answer) selectClients(r *Request) {
 			a.leases.renewals.begin(a.engine, f.view.Clock())
 		}
 		refused = a.selection.begin(q, r.Over)
+		a.facts.unwatched = a.selection.findUnwatched(q, refused)
 	}
-	if !a.facts.mayLack { // else an unknown link may only be newer than the view
+	if !a.Partial() { // else an unknown link may only be newer than the view
 		a.facts.refused = refused
 	}
 }
@@ -169,8 +170,12 @@ func (a *Answer) nextClient() bool {
 func (a *Answer) appendClient(dst []byte) []byte {
 	start, isFirst := len(dst), !a.messages.started
 	dst = a.messages.appendNext(dst)
-	if isFirst && a.facts.alone != nil { // a requestor that knows this text can ask another node at once
-		dst, _ = dhcpv6.StatusCode{Status: dhcpv6.StatusSuccess, Text: a.facts.alone.Reason()}.AppendBinary(dst) // the text is short
+	switch { // the texts are short
+	case !isFirst:
+	case a.facts.alone != nil: // a requestor that knows this text can ask another node at once
+		dst, _ = dhcpv6.StatusCode{Status: dhcpv6.StatusSuccess, Text: a.facts.alone.Reason()}.AppendBinary(dst)
+	case a.facts.unwatched.is:
+		dst, _ = a.facts.unwatched.status(true).AppendBinary(dst)
 	}
 	return a.encoder.appendClientData(dst, start, a.clock.now)
 }
@@ -244,9 +249,9 @@ func (a *Answer) ReadClock() { a.clock.readAgain() }
 // the connection (RFC 5460 7.4).
 func (a *Answer) Failed() bool { return a.facts.closesConnection() }
 
-// Partial reports whether the answer comes from a node that is cut off, and so ends with QueryTerminated after its leases (but see
-// read.max_staleness). Unlike after a failure, the other answers on the connection must go on.
-func (a *Answer) Partial() bool { return a.facts.mayLack }
+// Partial reports whether the answer may lack leases: the node is cut off, or no agent watches a source. Unlike after a failure, the other
+// answers on the connection must go on.
+func (a *Answer) Partial() bool { return a.facts.mayLack || a.facts.unwatched.is }
 
 // Result returns a summary of what the answer has sent so far. It may be called after Close.
 func (a *Answer) Result() Result {

@@ -26,6 +26,7 @@ type endFacts struct {
 	outdated   bool // the answer needs the newest state, but the node cannot prove that it is up to date
 	mayLack    bool // the view may lack leases, so the answer is partial
 
+	unwatched      unwatched
 	alone          partial.View // the view, if the node is cut off from the cluster
 	aborted        *refusal     // the status that the caller gave to Answer.Abort
 	refused        *refusal     // the refusal from parsing, from checking the requestor's rights, or from selecting the clients
@@ -41,8 +42,10 @@ type endFacts struct {
 //	the query is wrong or forbidden, or its link unknown that of the refusal
 //	UDP: the reply is too large                          UnspecFail
 //	UDP: a partial answer has found nothing              no message at all
-//	TCP: partial, within a long read.max_staleness       Success, with a text
-//	TCP: partial                                         QueryTerminated (RFC 5460 5.5)
+//	TCP: cut off, within a long read.max_staleness       Success, with a text
+//	TCP: cut off                                         QueryTerminated (RFC 5460 5.5)
+//	TCP: no agent watches, and clients have been sent    Success, with a text
+//	TCP: no agent watches                                QueryTerminated
 //	a span of time has nothing on a link that is gone    NotConfigured
 //	all clients have been sent, or there are none        none
 //
@@ -58,12 +61,14 @@ func decideEnding(f *endFacts) (status *refusal, isSilent bool) {
 		return f.refused, false
 	case f.tooLarge: // RFC 5007 has no status code for this
 		return refuse(dhcpv6.StatusUnspecFail, "too large for UDP: use TCP"), false
-	case f.mayLack && f.over == UDP: // an empty reply would say that there is no lease
+	case f.over == UDP && (f.mayLack || f.unwatched.is): // an empty reply would say that there is no lease
 		return nil, true
 	case f.mayLack && f.alone.Recent():
 		return &refusal{Status: dhcpv6.StatusSuccess, Text: f.alone.Reason()}, false
 	case f.mayLack:
 		return &refusal{Status: dhcpv6.StatusQueryTerminated, Text: f.alone.Reason()}, false
+	case f.unwatched.is:
+		return f.unwatched.status(f.hasClients), false
 	case f.refusedIfEmpty != nil && !f.hasClients:
 		return f.refusedIfEmpty, false
 	}

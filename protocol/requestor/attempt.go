@@ -41,14 +41,15 @@ func (a *attempt) run(ctx context.Context) {
 type asker func(ctx context.Context, a *attempt) error
 
 func (a *attempt) ask(ctx context.Context) error {
-	if err := a.race.exchange(ctx, a); err != nil {
-		return err
-	}
-	if a.race.config.Stream && !a.race.claim(a) { // complete, and perhaps empty
+	err := a.race.exchange(ctx, a)
+	if isFinal(err) && a.race.config.Stream && !a.race.claim(a) { // the answer may be empty
 		return errSuperseded
 	}
-	return nil
+	return err
 }
+
+// isFinal reports whether an answer that has ended with err has all that any server could give.
+func isFinal(err error) bool { return err == nil || errors.Is(err, ErrUnwatched) }
 
 // found takes one message of the server's answer, and stores it. With Config.Stream it calls handOver instead: after the first call no
 // other attempt may do so.

@@ -28,6 +28,8 @@ type Client struct {
 	// Unreadable is true if the client data could not be parsed. The client's bindings are then unknown, and DUID is set only if the client-id
 	// could be parsed.
 	Unreadable bool
+	// Unwatched is true for each client of a bulk answer that will end with ErrUnwatched.
+	Unwatched bool
 
 	levels   []Option // backing array for the options of all Relay.Levels
 	tolerant bool
@@ -77,6 +79,7 @@ func (c *Client) reset() {
 		Relay:     Relay{Levels: c.Relay.Levels[:0]},
 		levels:    c.levels[:0],
 		tolerant:  c.tolerant,
+		Unwatched: c.Unwatched,
 	}
 }
 
@@ -96,6 +99,9 @@ var errSecond = errors.New("a second LEASEQUERY-REPLY")
 // parseAnswer is like parseMessage, and also checks the message's place in the answer. flaw is the error in the framing of its options, if
 // any. first is true for the message that begins the answer.
 func (c *Client) parseAnswer(m dhcpv6.Message, flaw error, first bool) (found bool, err error) {
+	if first {
+		c.Unwatched = flaw == nil && errors.Is(announcedPartial(m), ErrUnwatched)
+	}
 	if flaw == nil && m.Type == dhcpv6.MessageLeasequeryReply && !first {
 		flaw = errSecond
 	}

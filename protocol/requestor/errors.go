@@ -21,6 +21,9 @@ var (
 	// ErrPartialAnswer matches the *StatusError with which a Leasehold node that is cut off ends its answer. The node has sent the leases
 	// that it has, perhaps none. Others may be missing, and some may have ended.
 	ErrPartialAnswer = errors.New(wording.PartialAnswer)
+	// ErrUnwatched matches the *StatusError with which a Leasehold node ends an answer while no agent watches a DHCP server. All leases that the
+	// cluster has were handed over, perhaps none, and no other node has more. Others may be missing, and some may have ended.
+	ErrUnwatched = errors.New(wording.Unwatched)
 	// ErrProtocol means that the server's answer is malformed or violates the protocol. The connection is then unusable.
 	ErrProtocol = errors.New("malformed answer")
 	// ErrStalled means that the server sent nothing for Config.DataTimeout (BULK_LQ_DATA_TIMEOUT, RFC 5460 6.3).
@@ -62,8 +65,11 @@ func (e *StatusError) Error() string {
 	return s + ": " + e.Text
 }
 
-// Is reports whether target is ErrPartialAnswer, and the status ends such an answer.
+// Is reports whether target is ErrPartialAnswer or ErrUnwatched, and the status ends such an answer.
 func (e *StatusError) Is(target error) bool {
+	if strings.HasPrefix(e.Text, wording.Unwatched) {
+		return target == ErrUnwatched
+	}
 	return target == ErrPartialAnswer && e.Status == dhcpv6.StatusQueryTerminated && strings.HasPrefix(e.Text, wording.PartialAnswer)
 }
 

@@ -100,28 +100,32 @@ func (x *exchange) check(m dhcpv6.Message) error {
 		x.conn.broken = true
 		return fmt.Errorf("query to %s: %w", x.conn.server, err)
 	}
-	if err := announcedPartial(m); err != nil && !x.conn.config.AcceptPartial { // its leases would only hold up the next server
+	if err := announcedPartial(m); errors.Is(err, ErrPartialAnswer) && !x.conn.config.AcceptPartial { // its leases would only hold up the next server
 		x.conn.broken = true
 		return err
 	}
 	err := x.status(m)
 	refused, _ := errors.AsType[*StatusError](err)
-	isAnswered := err == nil || (refused != nil && refused.Status == dhcpv6.StatusNotConfigured)
+	isUnknownLink := refused != nil && refused.Status == dhcpv6.StatusNotConfigured
+	isAnswered := err == nil || isUnknownLink || errors.Is(err, ErrUnwatched)
 	if isAnswered && x.base.known && x.conn.config.BaseTime != nil {
 		x.conn.config.BaseTime(x.base.seconds)
 	}
 	return err
 }
 
-// announcedPartial returns an error that matches ErrPartialAnswer if the status Success of a message says that the answer is partial. Otherwise
-// it returns nil. A node with a long read.max_staleness also ends such an answer with Success.
+// announcedPartial returns an error that matches ErrPartialAnswer or ErrUnwatched if the status Success of a message says that the answer is
+// partial. Otherwise it returns nil.
 func announcedPartial(m dhcpv6.Message) error {
 	value, ok := m.Options.First(dhcpv6.OptionStatusCode)
 	if !ok {
 		return nil
 	}
 	if s, err := dhcpv6.ParseStatusCode(value); err == nil && s.Status == dhcpv6.StatusSuccess && strings.HasPrefix(s.Text, wording.PartialAnswer) {
-		return &StatusError{Status: dhcpv6.StatusQueryTerminated, Text: s.Text, Partial: m.Type == dhcpv6.MessageLeasequeryDone}
+		if !strings.HasPrefix(s.Text, wording.Unwatched) { // for a caller it is the same, whether or not the node has a long read.max_staleness
+			s.Status = dhcpv6.StatusQueryTerminated
+		}
+		return &StatusError{Status: s.Status, Text: s.Text, Partial: m.Type == dhcpv6.MessageLeasequeryDone}
 	}
 	return nil
 }

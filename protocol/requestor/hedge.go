@@ -1,6 +1,7 @@
 package requestor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -216,7 +217,7 @@ func (r *hedgedQuery) take(ctx context.Context, a *attempt) error {
 	r.all = slices.DeleteFunc(r.all, func(other *attempt) bool { return other == a })
 	_, sink := errors.AsType[*sinkError](a.err)
 	switch {
-	case a.err == nil:
+	case isFinal(a.err):
 		return r.win(a)
 	case ctx.Err() != nil:
 		return errors.Join(fmt.Errorf("query: %w", ctx.Err()), a.spool.close())
@@ -250,7 +251,7 @@ func (r *hedgedQuery) win(a *attempt) error {
 			return &sinkError{err}
 		}
 	}
-	return errAnswered
+	return cmp.Or(a.err, errAnswered)
 }
 
 // close ends the attempts at servers that still run, waits for them, and removes their stored answers.

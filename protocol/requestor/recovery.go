@@ -86,11 +86,17 @@ func (r *recovery) run(ctx context.Context) error {
 	}()
 	w := r.subscription.watcher
 	r.base = r.since
+	var unwatched error // such an answer adds bindings, but cannot show which have ended
 	for i, q := range w.query.recovery() {
 		r.asking = min(i+1, len(w.query.Recover))
-		if err := r.ask(ctx, q, w.query.Strict); err != nil {
+		if err := r.ask(ctx, q, w.query.Strict); errors.Is(err, ErrUnwatched) {
+			unwatched = err
+		} else if err != nil {
 			return err
 		}
+	}
+	if unwatched != nil {
+		return unwatched
 	}
 	r.asking = 0
 	if w.query.everything() {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/typed"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -87,7 +88,7 @@ func (f FixedID) encodings() []string {
 func DefaultRoutes() Routes {
 	return Routes{
 		Interfaces: []string{"*"}, Metric: 1139, StateFile: "/var/lib/leasehold-routes/routes.json", Active: true, PollInterval: 5 * time.Minute,
-		Grace: 24 * time.Hour, MaxAnswerMiB: 64, Log: Log{Level: "info", Format: "text"},
+		Grace: store.EndlessGrace, MaxAnswerMiB: 64, Log: Log{Level: "info", Format: "text"},
 	}
 }
 

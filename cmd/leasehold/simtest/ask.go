@@ -34,9 +34,10 @@ type holder struct {
 type ending string
 
 const (
-	complete ending = "complete" // over UDP: there was an answer
-	partial  ending = "partial"  // the leases are followed by an error
-	none     ending = "none"
+	complete  ending = "complete"  // over UDP: there was an answer
+	unwatched ending = "unwatched" // the node is up to date, and says that no agent watches
+	partial   ending = "partial"   // the leases are followed by an error
+	none      ending = "none"
 )
 
 // answer is what a relay has got from a node.
@@ -143,7 +144,7 @@ func (w *world) askAfterStart(n *node) {
 		since, baseTime = n.lastSeen, n.baseTime
 	})
 	for began := time.Now(); pause(w.ctx, 100*time.Millisecond) && time.Since(began) < bulkPatience; {
-		if w.judge(w.askBulk6(on.requestor, n, on)).ending == complete {
+		if w.judge(w.askBulk6(on.requestor, n, on)).isCurrent() {
 			w.catchUp(n, on, since, baseTime)
 			return
 		}
@@ -216,6 +217,8 @@ func (w *world) queryBulk6(relay *process, n *node, on *link, q requestor.Query)
 	})
 	if a.err == nil {
 		a.ending = complete
+	} else if errors.Is(a.err, requestor.ErrUnwatched) {
+		a.ending = unwatched
 	} else if errors.Is(a.err, requestor.ErrPartialAnswer) {
 		a.ending = partial
 	} else if s, ok := errors.AsType[*requestor.StatusError](a.err); ok && s.Status == dhcpv6.StatusQueryTerminated {

@@ -41,6 +41,9 @@ const (
 	lateExpiry = 20 * time.Second
 	// keptEnds is for how long nodes report ended leases: active.catch_up, less a keepalive (docs/internals/protocol.md, Subscriptions).
 	keptEnds = 9 * time.Minute
+	// longestWatch is how long a source counts as watched after its last agent has gone: 5 s after the leader has missed it for 2 s
+	// (docs/failures.md, While no agent watches).
+	longestWatch = 7*time.Second + roundingSlack
 	// leaderStep is how far a new leader may move cluster time towards the clocks of the nodes (docs/failures.md, Wrong clocks).
 	leaderStep = 10 * time.Second
 	// roundingSlack is by how much a lease may end early, because servers and answers have whole seconds.
@@ -102,8 +105,6 @@ func (p *pair) excuseLostLease(l *lease) excuse {
 	switch {
 	case w.mayEndEarly(l.until), isGivenUp && w.mayEndEarly(l.shownUntil), mayLackRenewal && w.mayEndEarly(l.formerUntil): // docs/failures.md, Wrong clocks
 		return "cluster time runs up to a tenth fast while it follows the clocks of the nodes"
-	case !p.ipv4 && time.Since(p.proven) > w.grace(): // docs/failures.md, Overdue leases
-		return "the grace time has passed"
 	case isGivenUp && l.mayBeEnded: // docs/maintenance.md, Take one server of a pair down; docs/ipv4.md, The promise
 		return "an operator has deleted the lease, or has said that its server does not count"
 	case isGivenUp && time.Until(l.shownUntil) < roundingSlack: // docs/ipv4.md, The promise
@@ -365,11 +366,6 @@ func (p *pair) agreesOn(l *lease) bool {
 	return !p.anyServer(func(s *server) bool { return !s.hasNewest(l) || !s.hasDelivered(s.records[l.address].written) })
 }
 
-// grace returns for how long a lease is kept without news from its server: a day, or as long as a node gives partial answers.
-func (w *world) grace() time.Duration {
-	return max(24*time.Hour, w.settings.maxIsolation) - time.Minute
-}
-
 // excuseRefusal returns why a node may give routers nothing.
 func (w *world) excuseRefusal(n *node) excuse {
 	switch recently := time.Now().Add(-bulkPatience); {
@@ -403,6 +399,8 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 		return "the node has no working majority, or that is changing"
 	case a.only.IsValid() && n.isTooSlowForUDP():
 		return "the node's disk is too slow to catch up while a query over UDP waits"
+	case !p.ipv4 && !p.anyServer(func(s *server) bool { return s.proves() && !s.inMaintenance }): // the same, While no agent watches
+		return "no agent watches"
 	case !p.ipv4:
 		return ""
 	case slices.ContainsFunc(w.nodes[:], func(m *node) bool { return m.leads() && !w.reaches(n.program, m.program, grpcPort) }):

@@ -98,6 +98,13 @@ func (w *world) noteHealth() {
 		isCutOff := func(n *node) bool { return !n.computer.off && !w.reaches(c.program, n.program, c.port) }
 		c.offering.note(c.works() && !slices.ContainsFunc(w.nodes[:], isCutOff))
 	}
+	hasWatches := w.settings.level == 0 // older format levels have none
+	w.unwatched.note(hasWatches && !slices.ContainsFunc(w.agents, w.mayReachCluster))
+}
+
+// mayReachCluster reports whether an agent runs, and a line to any node is open.
+func (w *world) mayReachCluster(c *client) bool {
+	return c.works() && slices.ContainsFunc(w.nodes[:], func(n *node) bool { return w.network.isOpen(c.computer.machine, n.computer.machine, c.port) })
 }
 
 // areAllDown reports whether two nodes are down, and the third could not tell them the cluster's time.
@@ -276,7 +283,7 @@ func (p *pair) noteDeliveries() {
 		if due.Sub(s.delivered) > promptly {
 			s.resumed = time.Now()
 		}
-		s.delivered, p.proven = due, due
+		s.delivered = due
 		for _, r := range s.records {
 			if r.since.Before(due) && !r.since.Before(r.lease.began) && !s.hasRunOut(r) {
 				r.lease.noteKnown(r.port)

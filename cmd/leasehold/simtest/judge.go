@@ -120,6 +120,9 @@ func (a *answer) String() string {
 	return fmt.Sprintf("%s's %s answer", a.node.name, a.ending)
 }
 
+// isCurrent reports whether the node claims that the answer has all that the cluster has.
+func (a *answer) isCurrent() bool { return a.ending == complete || a.ending == unwatched }
+
 // kind says in which way the relay has asked.
 func (a *answer) kind() string {
 	switch {
@@ -149,7 +152,7 @@ func (w *world) judge(a *answer) *answer {
 		}
 	}
 	w.judgeTimes(a)
-	if a.ending == complete {
+	if a.isCurrent() {
 		w.judgeEnded(a)
 	}
 	if a.ending == complete && a.link != nil && a.node.upToDate.covers(a.asked) {
@@ -187,7 +190,7 @@ func (w *world) judgeLease(a *answer, l *lease) {
 	default:
 		w.judgeCompleteLease(a, l)
 	}
-	if h.client == l.client && (a.ending == complete && !mayBeAlone || n.upToDate.covers(a.asked)) {
+	if h.client == l.client && (a.isCurrent() && !mayBeAlone || n.upToDate.covers(a.asked)) {
 		if l.shownUntil.Before(h.until) && h.until.Before(l.until.Add(roundingSlack)) && !h.overdue {
 			l.shownUntil = h.until
 		}
@@ -200,8 +203,11 @@ func (w *world) judgeLease(a *answer, l *lease) {
 func (w *world) judgeCompleteLease(a *answer, l *lease) {
 	d := w.demandOfCluster(a, l)
 	ifMissing := d
-	if a.pair.ipv4 {
+	switch {
+	case a.pair.ipv4:
 		ifMissing.raise(0, `in DHCPv4 a "no" needs the word of every server`)
+	case a.ending == complete && w.unwatched.covers(a.newerThan().Add(-w.slowed(longestWatch))):
+		ifMissing.raise(0, `in DHCPv6 a "no" needs an agent that watches`)
 	}
 	w.countCheck(a, l, ifMissing)
 	_, has := a.leases[l.address]

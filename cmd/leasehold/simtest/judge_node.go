@@ -63,7 +63,7 @@ func (w *world) judgeNode(n *node) {
 // judgeRefusal convicts a node that goes on giving routers nothing, or that gives a complete answer which it cannot have.
 func (w *world) judgeRefusal(a *answer) {
 	n := a.node
-	if a.ending == complete {
+	if a.isCurrent() {
 		if n.lastComplete = a.asked; n.alone.covers(a.asked.Add(-maxStaleness)) {
 			w.convict("false green", "%s gives a complete answer, although it has reached no other node for %v", n.name, ago(n.alone.since))
 		}

@@ -25,9 +25,8 @@ type pair struct {
 	ipv4, dhcpd bool
 	dnsmasq     bool
 	servers     []*server
-	leases      []*lease  // those in use, and those that a node may still have
-	proven      time.Time // when an agent last had the time and the lines to deliver to a node with a majority
-	wanted      []*lease  // released leases whose addresses new customers ask for in the next second
+	leases      []*lease // those in use, and those that a node may still have
+	wanted      []*lease // released leases whose addresses new customers ask for in the next second
 	byClient    map[int]*lease
 
 	skewed       map[netip.Addr]bool      // the addresses with a transaction that a wrong clock has dated: see noteClocks
@@ -40,7 +39,7 @@ type pair struct {
 }
 
 func newPair(w *world, source string) *pair {
-	p := &pair{world: w, source: source, ipv4: source == "ipv4", proven: w.began, byClient: map[int]*lease{}, skewed: map[netip.Addr]bool{},
+	p := &pair{world: w, source: source, ipv4: source == "ipv4", byClient: map[int]*lease{}, skewed: map[netip.Addr]bool{},
 		wrongStamps: map[netip.Addr]time.Time{}}
 	p.dhcpd = p.ipv4 && w.settings.ipv4 == "dhcpd"
 	p.dnsmasq = p.ipv4 && w.settings.ipv4 == "dnsmasq"

@@ -18,6 +18,9 @@ type LossWatch struct {
 	sockets []string  // those of the server in that time
 }
 
+// IsUnwritten reports whether the file has looked unwritten for so long that its server would lose leases if it stopped now.
+func (w *LossWatch) IsUnwritten() bool { return w.lasts }
+
 // CheckLost takes whether the lease file looks unwritten now. It returns true, once, if the server that has not written it is gone. Call it at
 // each look at the file.
 func (w *LossWatch) CheckLost(k *host.Kernel, unwritten, ipv4 bool) bool {

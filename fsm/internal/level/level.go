@@ -21,8 +21,9 @@ const (
 	Outages
 	Versions
 	Restores
+	Watches
 
-	Max = Restores
+	Max = Watches
 )
 
 // Switches says which rules are in force. The zero value has those of the level First.
@@ -66,6 +67,9 @@ type Switches struct {
 	EndsPresumedSoon bool // a lease that only an absent partner may have is judged as soon as that agent is back
 	SparesDoubt      bool // a source that has never had a lease has lost none; a partner's agent that returns ends a suspicion
 	FirmDoubt        bool // neither restored data nor an absent agent ends the caution after a loss
+
+	Watches      bool // the log says which IPv6 sources an agent watches, and which servers do not write their lease files
+	EndlessGrace bool // the grace time may be unlimited, and is by default
 
 	// These change no rule. They say what every node of a cluster at this level understands.
 	PackedEntries   bool // log entries may be compressed
@@ -111,6 +115,8 @@ func (s *Switches) TurnOn(level uint32) {
 		s.FirmDoubt = true
 		s.CallsLeader = true
 		s.ClientIDInEnds = true
+	case Watches: // 15
+		s.Watches, s.EndlessGrace = true, true
 	}
 }
 

@@ -17,6 +17,7 @@ type View interface {
 	reselecter
 	addressFetcher
 	endSelecter
+	watcher
 }
 
 // Each method has its own interface, because the view of another program may have only some of them.
@@ -41,6 +42,12 @@ type (
 		// SelectEnded appends to dst the links that have an ended binding with this link-address in its relay chain.
 		SelectEnded(dst []binding.LinkID, linkAddress netip.Addr) []binding.LinkID
 	}
+	watcher interface {
+		// IsWatched reports whether Unwatched would find nothing for any link.
+		IsWatched(now binding.Time) bool
+		// Unwatched returns an IPv6 source that no agent watches, and that may have leases on the links. Nil stands for all links.
+		Unwatched(links []binding.LinkID, now binding.Time) (source string, found bool)
+	}
 )
 
 // Of returns v as a View. If v lacks a method, the result has a stand-in for it.
@@ -54,6 +61,7 @@ func Of(v binding.View) View {
 	c.reselecter = find[reselecter](v, &c.standIn)
 	c.addressFetcher = find[addressFetcher](v, &c.standIn)
 	c.endSelecter = find[endSelecter](v, &c.standIn)
+	c.watcher = find[watcher](v, &c.standIn)
 	return c
 }
 
@@ -65,6 +73,7 @@ type completed struct {
 	reselecter
 	addressFetcher
 	endSelecter
+	watcher
 	standIn standIn
 }
 
@@ -84,6 +93,8 @@ func (standIn) Kept() int64                                                     
 func (s standIn) Reselect(_ binding.Cursor, q binding.Query) binding.Cursor     { return s.Select(q) }
 func (standIn) FetchAddresses([]netip.Addr)                                     {}
 func (standIn) SelectEnded(dst []binding.LinkID, _ netip.Addr) []binding.LinkID { return dst }
+func (standIn) IsWatched(binding.Time) bool                                     { return true }
+func (standIn) Unwatched([]binding.LinkID, binding.Time) (string, bool)         { return "", false }
 
 // FreshFor is how long, in milliseconds, an answer uses only its own view. Nearly all answers are complete by then. A later message about a lease
 // that has run out needs the newest state.

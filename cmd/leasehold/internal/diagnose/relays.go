@@ -178,13 +178,16 @@ func Asked(q *adminv1.RelayQuery) string {
 	} else if q.GetType() != "" {
 		text = strings.TrimSpace(text + " by " + q.GetType() + " " + q.GetValue())
 	}
+	if AsksForChanges(q) {
+		text += " (changes)"
+	}
 	if q.GetTrial() {
 		text += " (trial)"
 	}
 	return text
 }
 
-// IsPartial reports whether a query got the leases of a node that is cut off.
+// IsPartial reports whether a query got an answer that may lack leases.
 func IsPartial(q *adminv1.RelayQuery) bool {
 	return strings.HasPrefix(q.GetReason(), wording.PartialAnswer)
 }

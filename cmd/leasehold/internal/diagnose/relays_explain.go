@@ -164,6 +164,9 @@ func resultInWords(q *adminv1.RelayQuery) string {
 	case adminv1.RelayQuery_UNANSWERED:
 		text = "It got no answer"
 	case adminv1.RelayQuery_CUT_OFF:
+		if lacking, ok := strings.CutPrefix(q.GetReason(), wording.Unwatched); ok {
+			return "It got a partial answer with " + formatLeases(q.GetLeases()) + ": no agent was watching" + strings.Split(lacking, ",")[0] + "."
+		}
 		if IsPartial(q) {
 			return "It got a partial answer with " + formatLeases(q.GetLeases()) + ", because the node was not in touch with a leader."
 		}

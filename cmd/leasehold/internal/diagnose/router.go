@@ -27,7 +27,7 @@ func routerRules() []Rule {
 	return []Rule{{
 		ID: RoutesUnanswered, About: Machine, Severity: Critical, Alert: 2 * time.Minute,
 		Means:  "No server of routes.yaml gives a complete answer to this router's query for a link.",
-		Effect: "New customers get no route. The routes that exist stay until their leases would have ended, and then for the grace time of routes.yaml.",
+		Effect: "New customers get no route. The routes that exist stay, unless grace in routes.yaml limits that.",
 		Cure:   "Check servers, servers_vrf and tls in routes.yaml, and that the servers allow bulk leasequery from this router's address, on TCP port 547.",
 	}, {
 		ID: RoutesForwarding, About: Machine, Severity: Critical, Alert: time.Minute,
@@ -75,7 +75,7 @@ func routerRules() []Rule {
 	}, {
 		ID: RoutesOverdue, About: Machine, Severity: Warning, Alert: 5 * time.Minute,
 		Means:  "The servers extend leases of this router that have run out, because they have no news from the DHCP server.",
-		Effect: "The routes stay for the cluster's grace time. New customers get no route, and a prefix that another customer gets keeps its old route.",
+		Effect: "The routes stay, unless the cluster has a grace time. New customers get no route, and a prefix that another customer gets keeps its old route.",
 		Cure:   "On a node, find the source that has overdue leases. Start or repair its agent.", Commands: []string{"leasehold sources"},
 	}, {
 		ID: RoutesNeighbours, About: Machine, Severity: Warning, Alert: 5 * time.Minute,

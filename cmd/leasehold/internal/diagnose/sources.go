@@ -7,13 +7,14 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/ingest"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // effectMissedLeases is the Effect text of findings about a source whose leases do not reach the cluster.
-const effectMissedLeases = "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time."
+const effectMissedLeases = "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases stay, also those that have ended. DHCPv6 answers for its links are partial."
 
 // effectMissedLeasesIPv4 is the Effect text of findings about a DHCPv4 source whose leases do not reach the cluster.
 const effectMissedLeasesIPv4 = "Queries for its addresses may get no answer unless the cluster has a lease in force. Hosts with a new lease may be blocked, and others when theirs seems to run out."
@@ -59,10 +60,10 @@ func leasesOverdue(o *adminv1.Overview) (out []*Finding) {
 }
 
 // DescribeOverdue says how many overdue leases a source has, and until when they are kept. A node that knows no such time, as after a
-// loss of data, sends the present one. That is left out.
+// loss of data, sends the present one. That is left out, like an endless grace time.
 func DescribeOverdue(s *adminv1.Source, now time.Time) string {
 	text := s.GetName() + " has " + binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases")
-	if until := time.UnixMilli(s.GetOverdueUntilMs()); until.Sub(now) > clockTolerance {
+	if until := time.UnixMilli(s.GetOverdueUntilMs()); clockTolerance < until.Sub(now) && until.Sub(now) < store.EndlessGrace/2 {
 		text += ", kept at least until " + until.UTC().Format(time.RFC3339)
 	}
 	return text
@@ -145,8 +146,8 @@ func sourceRules() []Rule {
 	}, {
 		ID: LeasesOverdue, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: leasesOverdue, HiddenBy: []string{NoQuorum},
 		Means:  "Leases have run out, and the cluster keeps them because no agent has shown that they were not renewed.",
-		Effect: "Routers keep their routes until the grace time ends, and then remove them. A prefix that another customer has got meanwhile keeps its old route.",
-		Cure:   "If the source's agent is away, start it. If that takes longer, lengthen the time with `leasehold sources grace`. On the agent's machine:", Commands: atAgent,
+		Effect: "Routers keep their routes, also of customers who have left. A prefix that another customer has got meanwhile keeps its old route.",
+		Cure:   "If the source's agent is away, start it. If the source is gone for good, use `leasehold sources retire`. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceUnproven, About: Source, Severity: Note, Alert: 2 * time.Minute, Find: sourceUnproven, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable, SourceInDoubt, LeasesOverdue},
 		Means:  "Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent. It is a warning when an agent has been away, or has delivered nothing, for two minutes.",
@@ -155,7 +156,7 @@ func sourceRules() []Rule {
 	}, {
 		ID: SourceUnstored, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The DHCP server of %s may grant leases that it does not store", ingestv1.ProblemUnstored),
 		Means:  "A setting lets a DHCP server give a client more time than it stores, such as `cache-threshold` in Kea 3.",
-		Effect: "The cluster may end a lease that is in use, and relays remove its route.",
+		Effect: "The server may give an address in use to another client. The cluster may end its lease too early, or keep others too long.",
 		Cure:   "Change the setting that the agent names, and reload the server.",
 	}, {
 		ID: "pools-overlap", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: poolsOverlap,

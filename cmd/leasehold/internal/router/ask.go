@@ -33,6 +33,7 @@ type round struct {
 	err       error          // the error of the first link that failed
 	aborted   bool           // no server answered, so the remaining links were not queried
 	partial   bool           // a link has had only partial answers
+	unwatched bool           // a link's answer may lack leases, because no agent watches their source
 	lacksEnds bool           // a query for the ends of missing leases has failed
 	open      []netip.Prefix // the links without a complete answer
 	inGrace   int            // how many leases stay although they have run out
@@ -56,7 +57,11 @@ func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r ro
 	if ctx.Err() == nil {
 		s.withTable(func(t *table.Table) {
 			t.EndRound(complete, began)
-			r.inGrace = t.Expire(began.Add(-lifetimeRounding), r.open...)
+			unanswered := r.open
+			if r.answered == 0 { // a cluster that knows none of the links may be a new one, which no agent has fed yet
+				unanswered = r.links
+			}
+			r.inGrace = t.Expire(began.Add(-lifetimeRounding), unanswered...)
 			if r.err == nil {
 				clear(s.partialAt)
 			}
@@ -90,9 +95,10 @@ func (s *service) askLinks(ctx context.Context, client requestor.Config, r *roun
 		s.withTable(func(t *table.Table) { t.Asking(link) })
 		fallback := s.newFallback(ctx, client, r.links[i:])
 		client.Report = fallback.noteAttempt
+		apply := s.applyAnswer(link)
 		err := s.askLink(ctx, client, link, nil, func(c *requestor.Client) {
 			fallback.stop()
-			s.applyClient(c, link.Masked())
+			apply(c)
 		})
 		fallback.finish(err)
 		switch {
@@ -104,6 +110,7 @@ func (s *service) askLinks(ctx context.Context, client requestor.Config, r *roun
 		default:
 			s.metrics.failures.Inc()
 			r.open, r.partial = append(r.open, link), r.partial || errors.Is(err, requestor.ErrPartialAnswer)
+			r.unwatched = r.unwatched || errors.Is(err, requestor.ErrUnwatched)
 			if errors.Is(err, requestor.ErrTooLarge) {
 				err = fmt.Errorf("%w (see max_answer_mib)", err)
 			}
@@ -138,7 +145,7 @@ func (s *service) askMissing(ctx context.Context, client requestor.Config, links
 	// A customer who has moved during the round, to a link that was already answered, is in no answer. So query the links again before a
 	// route is removed.
 	for i := 0; len(missing) > 0 && i < len(links); i++ {
-		if err := s.askLink(ctx, client, links[i], nil, func(c *requestor.Client) { s.applyClient(c, links[i].Masked()) }); err != nil && !affectsOneLink(err) {
+		if err := s.askLink(ctx, client, links[i], nil, s.applyAnswer(links[i])); err != nil && !affectsOneLink(err) {
 			break
 		}
 	}
@@ -218,6 +225,21 @@ func linkQuery(link netip.Prefix, since *uint32) requestor.Query {
 	return requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: link.Addr(), RelayData: true, BaseTime: true, StartTime: since}
 }
 
+// applyAnswer returns the function that takes the clients of a link's answer. While no agent watches, the router may know better than the cluster,
+// as after a restore from a backup.
+func (s *service) applyAnswer(link netip.Prefix) func(*requestor.Client) {
+	var fillGaps func(*requestor.Client)
+	s.withTable(func(t *table.Table) { fillGaps = t.PartialAnswer(link, time.Now()) })
+	return func(c *requestor.Client) {
+		if !c.Unwatched {
+			s.applyClient(c, link.Masked())
+			return
+		}
+		s.withTable(func(*table.Table) { fillGaps(c) })
+		notify(s.tableChanged)
+	}
+}
+
 // applyClient passes a client's leases to the table. asked is the queried link, or zero if the client comes from a subscription.
 func (s *service) applyClient(c *requestor.Client, asked netip.Prefix) {
 	if c.Flaw != nil {
@@ -253,7 +275,7 @@ func affectsOneLink(err error) bool {
 	})
 	badAnswer := errors.Is(err, requestor.ErrProtocol) || errors.Is(err, requestor.ErrTooLarge)
 	cutShort := errors.Is(err, requestor.ErrIncomplete) && !errors.Is(err, requestor.ErrTurnedAway)
-	return linkStatus || badAnswer || cutShort
+	return linkStatus || badAnswer || cutShort || errors.Is(err, requestor.ErrUnwatched)
 }
 
 // neverConnected reports whether a query has failed without any connection to a server. Then a retry costs the servers nothing.
@@ -278,7 +300,7 @@ func (s *service) reportRound(r round) {
 		s.unknown = r.unknown
 	}
 	if s.metrics.inGrace.Set(float64(r.inGrace)); r.inGrace > 0 && !s.inGrace {
-		s.log.Warn("leases have run out while no server gives a complete answer; their routes stay for the grace time", "leases", r.inGrace, "grace", s.cfg.Grace)
+		s.log.Warn("leases have run out while no server gives a complete answer; their routes stay", "leases", r.inGrace)
 	}
 	s.inGrace = r.inGrace > 0
 	trouble := ""
@@ -286,9 +308,11 @@ func (s *service) reportRound(r round) {
 	case r.partial:
 		trouble = "only nodes that are cut off answer; their partial answers add routes, and remove none"
 	case r.aborted:
-		trouble = "no server answers; routes stay until their leases and the grace time end"
+		trouble = "no server answers; routes stay"
+	case r.unwatched:
+		trouble = "no agent watches a DHCP server; the cluster's partial answers add routes, and remove none"
 	case r.err != nil:
-		trouble = "a link has no complete answer; its routes stay until their leases and the grace time end"
+		trouble = "a link has no complete answer; its routes stay"
 	case len(r.links) == 0:
 		trouble = "no interface has a global IPv6 address yet, so there is no link to ask for"
 	default:

@@ -40,7 +40,7 @@ func Command() *cobra.Command {
 		Long: "Ask a leasequery server for the prefixes that are delegated on this router's links, and install a route for each, with protocol 139.\n" +
 			"Then follow the changes, and put back routes that the kernel or another program removes. Any server with bulk leasequery will do.\n" +
 			"It also reads the DHCP server's replies to this router's relay, which say where a customer is now. That needs CAP_NET_RAW.\n" +
-			"While no server gives a complete answer, routes stay for a grace time, and partial answers of nodes that are cut off add routes.\n" +
+			"While no server gives a complete answer, routes stay, and partial answers add routes.\n" +
 			"Every 10 s it checks that packets can reach the customers, and has its findings in its log and its metrics.\n" +
 			"Only one command at a time changes a routing table; --dry-run may run beside it.\n" +
 			"The routes stay when the command ends. Without --config and --server it reads /etc/leasehold/routes.yaml; for its keys see\n" +

@@ -84,7 +84,7 @@ func (f *fallback) read(server string, link netip.Prefix) bool {
 
 // finish takes the result of the query. After a failure it waits until the partial answers are read.
 func (f *fallback) finish(err error) {
-	if err != nil && !notConfigured(err) {
+	if err != nil && !notConfigured(err) && !errors.Is(err, requestor.ErrUnwatched) {
 		f.onlyFirst.Store(affectsOneLink(err))
 		close(f.failed)
 		f.running.Wait()

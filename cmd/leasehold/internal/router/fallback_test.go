@@ -35,7 +35,7 @@ func TestRoutesOutliveTheServers(t *testing.T) {
 			s.with(func() { s.gone = true })
 			after(10*time.Minute, 2)
 		})
-		if n := strings.Count(s.log.String(), "their routes stay for the grace time"); n != 1 || s.removed > 0 {
+		if n := strings.Count(s.log.String(), "leases have run out while"); n != 1 || s.removed > 0 {
 			t.Errorf("%d warnings, and %d routes removed", n, s.removed)
 		}
 		clear(s.routes) // the router restarts
@@ -47,6 +47,23 @@ func TestRoutesOutliveTheServers(t *testing.T) {
 			after(20*time.Minute, 1)
 			after(70*time.Second, 0)
 		}, "grace=20m")
+	})
+}
+
+func TestRoutesStayWhileNoAgentWatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := siteWith(1, 2)
+		s.run(t, "", func(after func(time.Duration, int)) {
+			s.with(func() { s.blind, s.away, s.ends = true, true, nil }) // as after a restore from an early backup
+			after(25*time.Hour, 2)
+			s.with(func() { s.ends = map[int]time.Time{3: time.Now()} })
+			after(time.Minute, 3)
+			s.with(func() { s.blind, s.ends[3] = false, time.Now().Add(time.Hour) })
+			after(maxRoundBackoff+time.Second, 1)
+		})
+		if s.removed != 2 || !strings.Contains(s.log.String(), "Start the agent") {
+			t.Errorf("%d routes were removed, or the finding is missing", s.removed)
+		}
 	})
 }
 

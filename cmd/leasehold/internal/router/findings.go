@@ -163,12 +163,16 @@ func (c *collector) addRound(r *round) {
 		if r.answered > 0 {
 			f.Title = "No server answers for some links of this router"
 		}
+		if r.unwatched && !r.aborted {
+			f.Title = "This router gets only partial answers"
+			f.Cure = "No agent watches a DHCP server, so new customers may have no route. Start the agent. Run leasehold doctor on a node."
+		}
 		if r.partial {
 			f.Title = "This router gets only partial answers"
 			f.Cure = "The nodes that answer are not in touch with a leader. Start the other nodes, or repair the network to them. Run leasehold doctor on a node."
 		}
 		if r.inGrace > 0 {
-			f.Evidence += "\n" + binding.FormatCount(r.inGrace, "lease has run out, and stays", "leases have run out, and stay") + " for the grace time"
+			f.Evidence += "\n" + binding.FormatCount(r.inGrace, "lease has run out, and stays", "leases have run out, and stay")
 		}
 		c.add(diagnose.RoutesUnanswered, f)
 	}

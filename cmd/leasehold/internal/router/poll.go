@@ -3,6 +3,7 @@ package router
 import (
 	"bytes"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -86,7 +87,7 @@ func (p *poller) askForNewClients(ctx context.Context, keep *requestor.Connectio
 		client, release := p.begin(keep)
 		query := requestor.Query{Type: dhcpv6.QueryByClientID, ClientID: c.DUID, LinkAddress: c.link.Addr(), RelayData: true, BaseTime: true}
 		err := p.askServers(ctx, client, query, func(found *requestor.Client) { p.applyNews(found, c.link.Masked()) })
-		if release(); err != nil && !notConfigured(err) {
+		if release(); err != nil && !notConfigured(err) && !errors.Is(err, requestor.ErrUnwatched) {
 			p.refusesClients = isRefusal(err)
 			return
 		}

@@ -37,6 +37,7 @@ type site struct {
 	away    bool              // the agent: leases that have run out are overdue
 	noSpans bool              // a query for a span of time gets no answer
 	alone   bool              // the server gives partial answers
+	blind   bool              // no agent watches
 	others  map[string]*site  // further servers, by address
 	log     logtest.Buffer
 	queries int
@@ -137,6 +138,11 @@ func (s *site) answer(c net.Conn) {
 		}
 		if s.queries++; s.alone {
 			status = lq.Opt(13, lq.U16(int(dhcpv6.StatusQueryTerminated)), []byte(wording.PartialAnswer))
+		}
+		if s.blind && !isSpan {
+			code := map[bool]dhcpv6.Status{true: dhcpv6.StatusQueryTerminated}[len(s.ends) == 0]
+			status = lq.Opt(13, lq.U16(int(code)), []byte(wording.Unwatched))
+			head = lq.Cat(head, status)
 		}
 		for n, end := range s.ends {
 			left, age := uint32(max(time.Until(end), 0)/time.Second), uint32(max(time.Since(end)+time.Minute, 0)/time.Second)

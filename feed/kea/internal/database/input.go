@@ -72,6 +72,9 @@ func (in *Input) IsElsewhere() bool { return in.past.doubts.aboutServer() }
 // NoteListed implements input.Journal. There is no list beside a database.
 func (*Input) NoteListed(int64) {}
 
+// IsUnwritten implements input.Journal.
+func (*Input) IsUnwritten() bool { return false }
+
 // CatchUp implements input.Journal.
 func (in *Input) CatchUp(ctx context.Context, queried bool) bool {
 	s := in.current.Load()

@@ -38,6 +38,8 @@ type Journal interface {
 	CatchUp(ctx context.Context, queried bool) bool
 	// IsElsewhere reports whether Kea may keep its leases in another database than that of Begin.Database. It is safe for concurrent use.
 	IsElsewhere() bool
+	// IsUnwritten reports whether Kea runs without writing its lease file. It is safe for concurrent use.
+	IsUnwritten() bool
 	// NoteListed is given the newest transaction of each Snapshot of the Lister. A Journal that lacks it may not be Kea's.
 	NoteListed(transaction int64)
 }

@@ -72,6 +72,7 @@ type Follower struct {
 	problems  problem.Set
 	looks     look.Requests[bool]
 	following atomic.Bool // true while Read runs and is not in a resync; only then can Read answer a look at once
+	unwritten atomic.Bool // see filewatch.LossWatch.IsUnwritten
 
 	mu    sync.Mutex
 	count FollowCounts
@@ -204,6 +205,9 @@ const unwrittenAdvice = "If Kea has logged that new leases will not persist, a r
 // before the call. It returns false during a resync, while the file is missing, and if Kea may write to another file.
 func (f *Follower) Look(ctx context.Context) bool { return f.following.Load() && f.looks.Ask(ctx) }
 
+// IsUnwritten reports whether Kea runs without writing its lease file.
+func (f *Follower) IsUnwritten() bool { return f.unwritten.Load() }
+
 // isCurrent reports whether the run reads the file that Kea writes, and has missed no line since its resync.
 func (s *FollowRun) isCurrent() bool {
 	c := s.Tail
@@ -250,7 +254,9 @@ func (s *FollowRun) checkAbandoned() {
 // reportLoss tells the sender if Kea has stopped while it had no lease file. readErr is the result of the last read.
 func (s *FollowRun) reportLoss(readErr error) error {
 	isGone := errors.Is(readErr, fs.ErrNotExist) && s.hasHadFile()
-	if !s.lossWatch.CheckLost(&s.Kernel, s.abandoned || isGone, s.Config.Family.Get() != scan.IPv6) {
+	hasLost := s.lossWatch.CheckLost(&s.Kernel, s.abandoned || isGone, s.Config.Family.Get() != scan.IPv6)
+	s.unwritten.Store(s.lossWatch.IsUnwritten())
+	if !hasLost {
 		return s.seen.Flush(s.Out)
 	}
 	const cause = "Kea has stopped while it did not write its lease file"

@@ -27,6 +27,7 @@ var (
 type LineReader interface {
 	input.Reader
 	Look(ctx context.Context) bool
+	IsUnwritten() bool
 }
 
 // Input is the input.Journal of Kea's lease file. It adds Kea's links to the resyncs of a Follower, and has the file read again when Kea's status
@@ -74,6 +75,9 @@ func (in *Input) Problems() problem.List {
 
 // IsElsewhere implements input.Journal. A lease file is no database.
 func (*Input) IsElsewhere() bool { return false }
+
+// IsUnwritten implements input.Journal.
+func (in *Input) IsUnwritten() bool { return in.follower.IsUnwritten() }
 
 // NoteListed implements input.Journal.
 func (in *Input) NoteListed(transaction int64) { in.Evidence.noteListed(transaction) }

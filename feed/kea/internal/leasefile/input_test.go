@@ -36,6 +36,7 @@ func (s script) Read(ctx context.Context, _ <-chan struct{}, out input.Send) err
 func (s script) Problems() problem.List { return nil }
 
 func (s script) Look(context.Context) bool { return false }
+func (s script) IsUnwritten() bool         { return false }
 
 // testInput is a leasefile.Input with its Kea.
 type testInput struct {

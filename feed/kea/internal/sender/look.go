@@ -37,6 +37,8 @@ func (s *Sender) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 	l.status, l.fresh = s.Kea.StatusForLook(ctx, l.queried)
 	proof := l.prove(ctx)
 	l.describePartner(&proof)
+	hasNoPartner := proof.Partner == ingestv1.Partner_PARTNER_NONE // Kea fetches its partner's leases at each start
+	proof.Unwritten = hasNoPartner && r.Roles.Journal && r.journal.IsUnwritten()
 	proof.LeftOut, _ = s.Kea.Unread.List(s.Kea.Now())
 	return proof
 }

@@ -40,7 +40,7 @@ func TestALeaseIsOverdueUntilItsSourceIsComplete(t *testing.T) {
 		last = e.Change
 	}
 	v := s.View()
-	if status, _ := v.Completeness("x"); status.Overdue != 3 || status.OverdueUntil != t0.Add(20*time.Second+store.DefaultGrace) || v.Len() != 3 {
+	if status, _ := v.Completeness("x"); status.Overdue != 3 || status.OverdueUntil != t0.Add(20*time.Second+24*time.Hour) || v.Len() != 3 {
 		t.Errorf("%d leases and status %+v, want the three of x overdue", v.Len(), status)
 	}
 	v.Release()

@@ -46,7 +46,7 @@ func (v *View) AwaitsIPv6Since() binding.Time {
 // GraceEnd returns until when an overdue lease of the source is kept. grace is the cluster's grace time, in milliseconds.
 func (src *Source) GraceEnd(expiry, grace binding.Time) binding.Time {
 	if src.Proof.awaitedSince != 0 {
-		grace = binding.Time(MaxGrace.Milliseconds())
+		grace = max(grace, binding.Time(MaxGrace.Milliseconds()))
 	}
 	return max(expiry, src.Proof.graceBegan) + grace
 }

@@ -35,11 +35,13 @@ import (
 //
 //	patrol            next 8, then its position as that of a sweep
 //	sources           each: since when its partner is gone 8, proven 8, seen 8, flags 1: 1 interrupted, 2 told,
-//	                  4 (from format level 14 on) the time at which its grace time began anew follows, 8; then its agents
+//	                  4 (from format level 14 on) the time at which its grace time began anew follows, 8,
+//	                  8 (from format level 15 on) the time at which it was last watched follows, 8; then its agents
 //	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync, 2 had updates,
 //	                  4 (from format level 12 on) the time at which it lost contact follows, 8,
 //	                  8 (from format level 14 on) the memory with which it is a witness follows, 8,
-//	                  16 (from format level 14 on) the time since which it has had its memory follows, 8
+//	                  16 (from format level 14 on) the time since which it has had its memory follows, 8,
+//	                  128 (from format level 15 on) the epoch in which its lease file was unwritten follows, 8
 //	contests          each: flags 1: 1 stale, 2 (from format level 14 on) the time of its deletion follows, 8
 //
 // If a source is awaited, which needs format level 12, there follow:
@@ -91,16 +93,19 @@ func (v *View) AppendCompleteness(b []byte, reselected binding.Time, patrol *Pat
 func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 	b = record.AppendKey(appendTime(b, patrol.Next), &patrol.At)
 	for i := range v.sources {
-		c, graceBegan := &v.sources[i].Coverage, v.sources[i].Proof.graceBegan
-		b = append(appendTime(appendTime(appendTime(b, v.sources[i].Proof.goneSince), c.Proven), c.Seen), flagsOf(c.Interrupted, c.told, graceBegan != 0))
+		c, graceBegan, watchedAt := &v.sources[i].Coverage, v.sources[i].Proof.graceBegan, v.sources[i].Proof.watchedAt
+		b = append(appendTime(appendTime(appendTime(b, v.sources[i].Proof.goneSince), c.Proven), c.Seen), flagsOf(c.Interrupted, c.told, graceBegan != 0, watchedAt != 0))
 		if graceBegan != 0 {
 			b = appendTime(b, graceBegan)
+		}
+		if watchedAt != 0 {
+			b = appendTime(b, watchedAt)
 		}
 		for _, a := range v.sources[i].Proof.agents {
 			b = binary.LittleEndian.AppendUint64(appendText(b, []byte(a.host)), a.Database)
 			b = appendTime(appendTime(appendTime(b, a.Contact), a.maintenance), a.Returned)
 			b = appendTime(appendTime(b, a.untracked.since), a.untracked.until)
-			b = append(b, flagsOf(a.needsResync, a.hadUpdates, a.contactLost != 0, a.witnessOf != 0, a.dataSince != 0, a.wentBack, a.copiedUntil != 0))
+			b = append(b, flagsOf(a.needsResync, a.hadUpdates, a.contactLost != 0, a.witnessOf != 0, a.dataSince != 0, a.wentBack, a.copiedUntil != 0, a.unwrittenIn != 0))
 			if a.contactLost != 0 {
 				b = appendTime(b, a.contactLost)
 			}
@@ -112,6 +117,9 @@ func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 			}
 			if a.copiedUntil != 0 {
 				b = appendTime(b, a.copiedUntil)
+			}
+			if a.unwrittenIn != 0 {
+				b = binary.LittleEndian.AppendUint64(b, a.unwrittenIn)
 			}
 		}
 	}
@@ -132,17 +140,20 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 	patrol.Next, patrol.At = r.time(), r.key()
 	for _, src := range s.All {
 		src.Proof.goneSince, src.Coverage.Proven, src.Coverage.Seen = r.time(), r.time(), r.time()
-		var hasNewGrace bool
-		r.flags(&src.Coverage.Interrupted, &src.Coverage.told, &hasNewGrace)
+		var hasNewGrace, wasWatched bool
+		r.flags(&src.Coverage.Interrupted, &src.Coverage.told, &hasNewGrace, &wasWatched)
 		if hasNewGrace {
 			src.Proof.graceBegan = r.time()
+		}
+		if wasWatched {
+			src.Proof.watchedAt = r.time()
 		}
 		for i := range src.Proof.agents {
 			a := &src.Proof.agents[i]
 			a.host, a.Database = string(r.text()), binary.LittleEndian.Uint64(r.take(8))
 			a.Contact, a.maintenance, a.Returned, a.untracked = r.time(), r.time(), r.time(), untracked{r.time(), r.time()}
-			var hasLostContact, isWitness, hasDatedData, hasCopied bool
-			r.flags(&a.needsResync, &a.hadUpdates, &hasLostContact, &isWitness, &hasDatedData, &a.wentBack, &hasCopied)
+			var hasLostContact, isWitness, hasDatedData, hasCopied, isUnwritten bool
+			r.flags(&a.needsResync, &a.hadUpdates, &hasLostContact, &isWitness, &hasDatedData, &a.wentBack, &hasCopied, &isUnwritten)
 			if hasLostContact {
 				a.contactLost = r.time()
 			}
@@ -154,6 +165,9 @@ func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
 			}
 			if hasCopied {
 				a.copiedUntil = r.time()
+			}
+			if isUnwritten {
+				a.unwrittenIn = binary.LittleEndian.Uint64(r.take(8))
 			}
 		}
 	}
@@ -220,7 +234,7 @@ func (s *Set) ParseCompleteness(b []byte, reselected *binding.Time, patrol *Patr
 			src.Proof.awaitedSince = r.time()
 		}
 	}
-	if r.failed || len(r.b) > 0 || s.Grace < 0 || s.Grace > binding.Time(MaxGrace.Milliseconds()) {
+	if r.failed || len(r.b) > 0 || s.Grace < 0 || s.Grace > binding.Time(EndlessGrace.Milliseconds()) {
 		return fmt.Errorf("%w: completeness of the sources", record.ErrSnapshot)
 	}
 	return nil

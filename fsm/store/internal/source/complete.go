@@ -34,6 +34,7 @@ type completeness struct {
 
 	awaitedSince binding.Time // see Set.Await; 0 if the source is not awaited
 	graceBegan   binding.Time // the end of the last outage after which the grace time began anew; from format level 14 on
+	watchedAt    binding.Time // see noteWatch
 }
 
 // Agent is a feeder that is expected to prove that its server's leases are complete.
@@ -55,6 +56,7 @@ type Agent struct {
 	witnessOf   uint64       // a look at the data with this Memory ends the doubt: see callWitnesses. From format level 14 on
 	dataSince   binding.Time // since when its IPv4 resyncs have had their present Memory; 0 if unknown. From format level 14 on
 	wentBack    bool         // whether its newest resync has left older versions for its partner's to judge. From format level 14 on
+	unwrittenIn uint64       // the epoch of the session that has found its server's lease file unwritten: see noteUnwritten
 }
 
 // informed reports whether, at the last look, the agent's server was receiving its partners' leases or had been told that they are down.
@@ -230,6 +232,7 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	s.makeRoomForAgent(src, r.Agent)
 	a := c.edit(r.Agent)
 	a.needsResync, r.Replaces, r.Contact = a.needsResync || returns, "", min(r.Contact, s.Clock)
+	r.Watch, r.Unwritten = proof.NoWatch, 0
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.Clock))
 	if s.Level.SignsPerServer && a.Partner == proof.Updated && r.Partner != proof.Updated {
 		a.contactLost = a.Complete
@@ -256,9 +259,15 @@ func (s *Set) RecordLooks(records []proof.Record) {
 		if r.Source == 0 || int(r.Source) > len(s.All) {
 			continue
 		}
-		if src := s.At(r.Source); src.Proof.resynced || src.Leases > 0 && !src.Sweeping { // else it was forgotten during the look
+		src := s.At(r.Source)
+		if wasForgotten := !src.Proof.resynced && (src.Leases == 0 || src.Sweeping); wasForgotten {
+			continue
+		}
+		if r.HasLook() || !s.Level.Watches {
 			s.recordLook(src, r)
 		}
+		s.noteWatch(src, r.Agent, r.Watch)
+		s.noteUnwritten(src, &r)
 	}
 }
 

@@ -79,7 +79,7 @@ func (s *Set) mayHaveLost(src *Source, st *resync, end ResyncEnd) bool {
 // BeginProofs takes the sources over from the format level before. Of their agents it knows only the one that made the newest resync: the
 // other names may be those of machines that are gone. An agent that still runs becomes known by its first proof.
 func (s *Set) BeginProofs() {
-	s.Grace = binding.Time(DefaultGrace.Milliseconds())
+	s.Grace = binding.Time(formerGrace.Milliseconds())
 	for _, src := range s.All {
 		c, forgotten := &src.Proof, !s.HasFamily(src) && src.Trust.Vouched == 0 && !src.Resyncing
 		for _, st := range slices.SortedStableFunc(slices.Values(src.resyncs), func(x, y resync) int { return cmp.Compare(x.began, y.began) }) {

@@ -14,10 +14,11 @@ import (
 
 // This file says whether a source may have renewed a lease without the cluster's knowledge. Package rules keeps such a lease as overdue.
 
-// The default and the maximum of the grace time.
+// The limits of the grace time.
 const (
-	DefaultGrace = 24 * time.Hour
-	MaxGrace     = 365 * 24 * time.Hour
+	MaxGrace     = 365 * 24 * time.Hour // the longest limited one
+	EndlessGrace = 100 * MaxGrace       // stands for no limit: the default
+	formerGrace  = 24 * time.Hour       // the default below format level 15
 )
 
 // MarkAfter is how long, in milliseconds, a tick waits for a source's next proof before it marks leases. Agents look once a second, so a lease
@@ -127,12 +128,19 @@ func (src *Source) AwaitProofPast(expiry binding.Time) bool {
 	return true
 }
 
-// SetGrace sets how long an overdue lease is kept, from 0 to MaxGrace.
+// SetGrace sets how long an overdue lease is kept.
 // See store.Store.SetGrace for details.
 func (s *Set) SetGrace(grace time.Duration) {
 	s.Grace = binding.Time(grace.Milliseconds())
 	for _, src := range s.All { // the walk applies a shorter time to the leases that are overdue already
 		src.walkAgain()
+	}
+}
+
+// LiftGrace makes the grace time endless, unless an operator has set another than the former default.
+func (s *Set) LiftGrace() {
+	if s.Grace == binding.Time(formerGrace.Milliseconds()) {
+		s.SetGrace(EndlessGrace)
 	}
 }
 

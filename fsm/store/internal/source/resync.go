@@ -5,6 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // ResyncBegin describes a resync: a complete list of a DHCP server's leases, sent by one session of an agent.
@@ -231,6 +232,7 @@ func (s *Set) CloseResync(src *Source, epoch uint64, end ResyncEnd) bool {
 	if st == nil || !st.Open {
 		return false
 	}
+	end.Lost = src.takeUnwritten(st) || end.Lost
 	if src.Trust.longest > 0 || end.Lost { // otherwise each new server would be in doubt after a restart of its agent, because it has no data
 		src.Trust.NoteLeaseTime(end.LongestLease)
 	}
@@ -238,6 +240,9 @@ func (s *Set) CloseResync(src *Source, epoch uint64, end ResyncEnd) bool {
 	st.Open, st.repeated = false, nil
 	src.Resyncing = src.hasOpenResync()
 	src.LastResync = s.Clock
+	if !st.isOfCommand() {
+		s.noteWatch(src, st.Agent, proof.Watching)
+	}
 	src.beginSweep()
 	linksAreAgents := s.Level.Proofs && src.Family == binding.IPv4 && st.Agent != ""
 	if st.Links && (linksAreAgents || !src.isSendingLinks(st.began)) {

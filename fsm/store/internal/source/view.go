@@ -21,6 +21,7 @@ type View struct {
 	Grace    binding.Time
 	sources  []Source  // in the order of their numbers
 	waiting  []waiting // by source; nil if no lease can be overdue
+	watches  []watch
 	contests contests
 	trusted  trustIndex
 }
@@ -38,6 +39,7 @@ func (s *Set) Freeze(v *View) {
 		c.retiring = s.IsRetiring(src)
 		v.sources = append(v.sources, c)
 	}
+	s.listWatches(v)
 }
 
 // At returns the source with this number.

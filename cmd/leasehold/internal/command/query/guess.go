@@ -108,7 +108,7 @@ func (f *WatchFlags) chooseSubscription(cmd *cobra.Command, cfg requestor.Config
 			chosen = i
 		}
 		refused, _ := errors.AsType[*requestor.AttemptsError](err)
-		answered = answered || err == nil || refused != nil && refused.Refused()
+		answered = answered || err == nil || errors.Is(err, requestor.ErrUnwatched) || refused != nil && refused.Refused()
 	}
 	chosen = max(chosen, 0)
 	questions[chosen].printIfAmbiguous(cmd, given, len(questions))

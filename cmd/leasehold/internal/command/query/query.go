@@ -22,7 +22,7 @@ import (
 // Exit codes of the query command.
 const (
 	ExitNothing = 3 // the answer was complete and empty
-	ExitRefused = 4 // every server answered with an error status
+	ExitRefused = 4 // every server answered with an error status, or the answer is partial
 )
 
 // QueryFlags holds the flags of the query command.
@@ -178,6 +178,8 @@ func (f *QueryFlags) runQuery(cmd *cobra.Command, kind, value string) error {
 			return cli.ExitStatus{Code: 1, Message: "no complete answer" + hints}
 		}
 		return cli.ExitStatus{Code: 1, Message: fmt.Sprintf("no complete answer after %d attempts%s", len(attempts.Attempts), hints)}
+	case errors.Is(err, requestor.ErrUnwatched):
+		return cli.ExitStatus{Code: ExitRefused, Message: err.Error() + "\nTo see which agent is missing, run leasehold doctor"}
 	case err != nil && f.stream && p.clients > 0:
 		return fmt.Errorf("incomplete after %s: %w", binding.FormatCount(p.clients, "client", "clients"), err)
 	case err != nil:

@@ -27,15 +27,15 @@ func graceCommand() *cobra.Command {
 		Short: "Show or set how long leases are kept while their agent is down",
 		Long: "While the agent of a source is away, the cluster does not learn which leases were renewed. A lease that runs out meanwhile is\n" +
 			"overdue: DHCPv6 answers have it as if it had just been renewed, so routers keep its route. The grace time says for how long.\n\n" +
-			"DURATION is a time such as 3d, 72h or 30m. The default is 24h. With 0, leases end by the clock. The time holds for the whole cluster,\n" +
-			"and also for leases that are overdue already: a shorter time may end them at once, although clients may still use them.",
+			"DURATION is unlimited, the default, or a time such as 3d, 72h or 30m. With 0, leases end by the clock. The time holds for the whole\n" +
+			"cluster, and also for leases that are overdue already: a shorter time may end them at once, although clients may still use them.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var set *adminv1.SetGraceRequest
 			if len(args) > 0 {
-				grace, err := typed.Duration(args[0])
-				if err != nil || grace < 0 || grace > store.MaxGrace {
-					return cli.WithUsage(cmd, fmt.Errorf("grace time %q: want 0, or a time such as 3d or 72h, at most %.0fd", args[0], store.MaxGrace.Hours()/24))
+				grace, err := parseGrace(args[0])
+				if err != nil {
+					return cli.WithUsage(cmd, err)
 				}
 				set = &adminv1.SetGraceRequest{GraceMs: uint64(grace.Milliseconds())}
 			}
@@ -47,13 +47,34 @@ func graceCommand() *cobra.Command {
 				if call.JSON {
 					return cli.PrintJSON(cmd.OutOrStdout(), graceObject{ms})
 				}
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), time.Duration(ms)*time.Millisecond)
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), formatGrace(time.Duration(ms)*time.Millisecond))
 				return err
 			})
 		},
 	}
 	call.Flags(c)
 	return c
+}
+
+// unlimited is the word for store.EndlessGrace.
+const unlimited = "unlimited"
+
+func parseGrace(text string) (time.Duration, error) {
+	if text == unlimited {
+		return store.EndlessGrace, nil
+	}
+	grace, err := typed.Duration(text)
+	if err != nil || grace < 0 || grace > store.MaxGrace {
+		return 0, fmt.Errorf("grace time %q: want %s, 0, or a time such as 3d or 72h, at most %.0fd", text, unlimited, store.MaxGrace.Hours()/24)
+	}
+	return grace, nil
+}
+
+func formatGrace(grace time.Duration) string {
+	if grace == store.EndlessGrace {
+		return unlimited
+	}
+	return grace.String()
 }
 
 // getOrSetGrace returns the cluster's grace time in milliseconds. If the request set is not nil, it changes the grace time first.

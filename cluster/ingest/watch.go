@@ -1,0 +1,33 @@
+package ingest
+
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// heardWithin is how long after its last message an agent counts as working. It is asked for a look once a second.
+const heardWithin = 2 * time.Second
+
+// describeWatch adds to the session's record whether its agent follows the server now, and whether that server writes its lease file.
+func (l *localSession) describeWatch(v *store.View, r *proof.Record) {
+	k := &l.looks
+	k.mu.Lock()
+	answeredAt, provedAt, unwritten := k.answeredAt, k.provedAt, k.unwritten
+	k.mu.Unlock()
+	if unwritten {
+		r.Unwritten = l.session.Epoch
+	}
+	// An agent answers a look only when the cluster has acknowledged what it has found. Until then its batches show that it works.
+	lastBatch := time.Unix(0, l.progress.last.Load())
+	isHeard := min(time.Since(answeredAt), time.Since(lastBatch)) < heardWithin
+	isResyncing := !v.HasBegun(l.session.Source, l.session.Epoch) || v.Stating(l.session.Source, l.session.Epoch, openLong)
+	switch {
+	case !isHeard || l.progress.away.Load():
+	case !provedAt.IsZero() && provedAt.Equal(answeredAt):
+		r.Watch = proof.Watching
+	case isResyncing || answeredAt.IsZero():
+		r.Watch = proof.Starting
+	}
+}
