@@ -7,6 +7,5 @@ insecure: true # clear text between the containers, which have a network of thei
 raft: {listen: "[::]:5471"}
 gossip: {listen: "[::]:5472"}
 grpc: {listen: "[::]:5470"}
-udp: {raw_fragments: false} # containers have no CAP_NET_RAW here
 requestors: # who may ask: private addresses, as containers have them
   - {name: trial, prefixes: ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"]}

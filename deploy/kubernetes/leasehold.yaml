@@ -9,7 +9,6 @@ gossip: {listen: "[::]:5472", keys: gossip.keys}
 grpc: {listen: "[::]:5470"}
 http: {listen: "[::]:5473"}
 # leasequery: {server_id_ipv4: 198.51.100.1} # with components/dhcpv4: the address of the service leasehold
-udp: {raw_fragments: false} # needs CAP_NET_RAW
 bulk: {max_connections: 2000}
 requestors: # only these get answers
   - {name: access, prefixes: ["2001:db8:ffff::/48"]}

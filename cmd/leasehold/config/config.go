@@ -174,7 +174,7 @@ func Default() Config {
 			MaxSubscriptions: active.DefaultMaxSubscriptions, IdleInterval: active.DefaultIdleInterval, DataTimeout: active.DefaultDataTimeout,
 			CatchUp: node.CatchUp,
 		},
-		UDP:       UDP{Enabled: true, Rate: 1000, MaxHops: udp.DefaultMaxHops, Hold: udp.DefaultHold, RawFragments: true},
+		UDP:       UDP{Enabled: true, Rate: 1000, MaxHops: udp.DefaultMaxHops, Hold: udp.DefaultHold},
 		TLS:       TLS{Mode: TLSOff, HandshakeTimeout: starttls.DefaultHandshakeTimeout, MaxStrangers: bulk.DefaultMaxStrangers},
 		RelayData: RelayData{Mode: OnRequest, Place: InClientData},
 		Findings:  Findings{SourceSilence: 15 * time.Minute},

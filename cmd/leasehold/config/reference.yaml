@@ -178,10 +178,10 @@ udp:
   sockets: 0
   # Interfaces on which queries to All_DHCP_Servers and All_DHCP_Relay_Agents_and_Servers are answered, only by the leader.
   multicast: []
-  # Divide answers into packets of 1,280 octets, through a raw socket. IPsec policies for UDP or for its port do not apply to these
-  # packets: if relays need IPsec, set this to false, or long answers leave in clear text. With false the system divides only packets
-  # that are too long for the node's own link.
-  raw_fragments: true
+  # true: divide long answers into packets of 1,280 octets, for paths that lose larger ones and send no ICMPv6 Packet Too Big. Never with
+  # IPsec: these packets leave through a raw socket (CAP_NET_RAW), so they pass its policies in clear text. false: the system divides
+  # what is too long for the path.
+  raw_fragments: false
 
 # STARTTLS on the leasequery port (TCP; RFC 7653 9.1), TLS 1.2 and 1.3. `leasehold tls` makes the files. The node reads them again when
 # they change, and on SIGHUP; open connections continue.

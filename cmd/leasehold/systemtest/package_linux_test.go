@@ -206,7 +206,7 @@ cat >/etc/leasehold/leasehold.yaml <<'END'
 name: byhand
 data_dir: /var/lib/leasehold
 drain: { delay: 0s }
-udp: { multicast: [%s] }
+udp: { multicast: [%s], raw_fragments: true }
 requestors: [ { name: lab, prefixes: ["2001:db8:547::/64"] } ]
 END
 systemctl start leasehold`, netlab.Interface))

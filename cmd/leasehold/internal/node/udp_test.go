@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
 )
 
-// TestRawFragmentsAreASetting: IPsec policies for UDP do not hold for what leaves by a raw socket, so there is none where that is wanted.
+// TestRawFragmentsAreASetting: IPsec policies for UDP do not hold for what leaves by a raw socket, so by default there is none.
 func TestRawFragmentsAreASetting(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	raw := node.OpenRaw(config.UDP{RawFragments: true}, log)
@@ -18,7 +18,7 @@ func TestRawFragmentsAreASetting(t *testing.T) {
 	if err := raw.Close(); err != nil {
 		t.Error(err)
 	}
-	if raw := node.OpenRaw(config.UDP{RawFragments: false}, log); raw != nil {
+	if raw := node.OpenRaw(config.Default().UDP, log); raw != nil {
 		t.Error("there is a raw socket", raw.Close())
 	}
 }
