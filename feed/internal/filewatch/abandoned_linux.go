@@ -16,12 +16,12 @@ func serverRuns(program string, ipv4 bool, path string) bool {
 		return dhcpdRuns(ipv4)
 	}
 	users := serverUsers(ipv4)
-	var file unix.Stat_t // the agent's unit may hide the process. The file's owner is the server too, unless that is root
+	var file unix.Stat_t // a container may hide the process. The file's owner is the server too, unless that is root
 	return len(users) > 0 && (unix.Stat(path, &file) == nil && file.Uid != 0 && slices.Contains(users, fmt.Sprint(file.Uid)) || runsHere(program))
 }
 
-// dhcpdRuns reports whether an ISC dhcpd of this family runs in this network namespace. It goes by sockets, because the agent's unit hides the processes
-// of other users. A node or a relay may have the server's port too, but dhcpd also has a raw socket for ICMP, in both families.
+// dhcpdRuns reports whether an ISC dhcpd of this family runs in this network namespace. It goes by sockets, because a container may hide the
+// process. A node or a relay may have the server's port too, but dhcpd also has a raw socket for ICMP, in both families.
 func dhcpdRuns(ipv4 bool) bool {
 	pingers := findSockets(readSockets("raw"), unix.IPPROTO_ICMP, columnUser)
 	return len(pingers) > 0 && slices.ContainsFunc(serverUsers(ipv4), func(user string) bool { return slices.Contains(pingers, user) })

@@ -29,9 +29,6 @@ const (
 // keaProcess wraps a source that only follows Kea's lease file, and reports when Kea stops. The file alone cannot show whether Kea is stopped or
 // idle. A stop is reported only if a Kea process was seen before, because the source's Kea may run on another machine. Any process with Kea's
 // name counts.
-//
-// Our systemd unit for agents hides other users' processes (ProtectProc=invisible), because otherwise the agent could read the arguments of all
-// processes. Under that unit, keaProcess reports nothing. The agent then detects a stop only if `control` is set in its configuration.
 type keaProcess struct {
 	feed.Reporter
 	runs func() bool
