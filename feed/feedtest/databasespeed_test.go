@@ -107,7 +107,7 @@ func (l *speedLab) addStore(name string, made madeUpLeases) *speedStore {
 		made.fillDatabase(l, s.database.Create(l))
 		config.Database = s.database.LeaseDatabase()
 		s.kea = NewKea(l, host, config)
-		s.input = []string{"--database", s.database.URL(), "--database-password-file", s.database.WritePassword()}
+		s.input = []string{"--insecure", "--database", s.database.URL(), "--database-password-file", s.database.WritePassword()}
 	}
 	s.kea.Start()
 	all := s.air.Clients(0, int(l.span.Seconds()*float64(l.rate))+1, Single)

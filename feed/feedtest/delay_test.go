@@ -19,12 +19,12 @@ func TestDelay(t *testing.T) {
 	slowtest.SkipUnlessLong(t, "it measures, and takes long")
 	t.Run("push", func(t *testing.T) {
 		delay(t, func(kea *netlab.Host) KeaConfig { c := pushed(kea); c.Threads = 16; return c }, func(k *Kea) []string {
-			return []string{"--push", k.Host.Addr4.String() + pushPort, "--control", "unix:" + k.Socket}
+			return []string{"--insecure", "--push", k.Host.Addr4.String() + pushPort, "--control", "unix:" + k.Socket}
 		})
 	})
 	t.Run("push, answered early, from Kea without threads", func(t *testing.T) {
 		delay(t, pushed, func(k *Kea) []string {
-			return []string{"--push", k.Host.Addr4.String() + pushPort, "--push-early", "--control", "unix:" + k.Socket}
+			return []string{"--insecure", "--push", k.Host.Addr4.String() + pushPort, "--push-early", "--control", "unix:" + k.Socket}
 		})
 	})
 	t.Run("follower", func(t *testing.T) {

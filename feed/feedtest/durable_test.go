@@ -48,7 +48,7 @@ func durable(t *testing.T, kill func(s *scene, leader *Node)) {
 		c := pushed(kea)
 		c.WaitAck, c.Threads = true, 16
 		return c
-	}, func(k *Kea) []string { return []string{"--push", k.Host.Addr4.String() + pushPort} })
+	}, func(k *Kea) []string { return []string{"--insecure", "--push", k.Host.Addr4.String() + pushPort} })
 	clients := s.clients(leases(t, slowtest.Size(400, 800))/2, Single)
 	var answered, silent atomic.Int64
 	half := make(chan struct{})

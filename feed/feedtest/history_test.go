@@ -26,7 +26,7 @@ import (
 // pushAndPull is the flags of an agent that Kea pushes to, and that compares all leases so often.
 func pushAndPull(every time.Duration) func(*Kea) []string {
 	return func(k *Kea) []string {
-		return []string{"--push", k.Host.Addr4.String() + pushPort, "--control", "unix:" + k.Socket, "--resync", resync(every)}
+		return []string{"--insecure", "--push", k.Host.Addr4.String() + pushPort, "--control", "unix:" + k.Socket, "--resync", resync(every)}
 	}
 }
 

@@ -223,7 +223,7 @@ func TestEveryWayAtOnce(t *testing.T) {
 		c.LFC, c.Threads = 1, 8
 		return c
 	}, func(k *Kea) []string {
-		return []string{"--leases", k.Leases, "--push", k.Host.Addr4.String() + pushPort, "--push-early", "--control", "unix:" + k.Socket, "--resync", resync(time.Hour)}
+		return []string{"--leases", k.Leases, "--insecure", "--push", k.Host.Addr4.String() + pushPort, "--push-early", "--control", "unix:" + k.Socket, "--resync", resync(time.Hour)}
 	})
 }
 

@@ -61,7 +61,7 @@ func newPair(t *testing.T, mode string, compare time.Duration) *pair {
 		if i == 1 { // one from afar, one beside its server
 			way = []string{"--control", "unix:" + k.Socket, "--leases", k.Leases}
 		}
-		args := append([]string{"kea", "--source", source, "--instance", h.Name, "--push", h.Addr4.String() + pushPort, "--resync", resync(compare)}, way...)
+		args := append([]string{"kea", "--source", source, "--instance", h.Name, "--insecure", "--push", h.Addr4.String() + pushPort, "--resync", resync(compare)}, way...)
 		p.keas[i], p.agents[i] = k, p.cluster.NewAgent(h, args...)
 	}
 	for i := range p.keas {

@@ -28,7 +28,7 @@ func TestRate(t *testing.T) {
 	slowtest.SkipUnlessLong(t, "it measures, and takes long")
 	threads := func(c KeaConfig) KeaConfig { c.Threads = runtime.NumCPU(); return c } // Kea's own default, of the hook too
 	s := newScene(t, func(kea *netlab.Host) KeaConfig { return threads(pushed(kea)) }, func(k *Kea) []string {
-		return []string{"--push", k.Host.Addr4.String() + pushPort, "--push-early", "--control", "unix:" + k.Socket}
+		return []string{"--insecure", "--push", k.Host.Addr4.String() + pushPort, "--push-early", "--control", "unix:" + k.Socket}
 	})
 	alone := NewKea(t, s.cluster.Lab.Host("alone"), threads(KeaConfig{}))
 	alone.Start()

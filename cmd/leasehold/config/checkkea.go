@@ -41,7 +41,7 @@ func (c *checker) checkDatabase(key string, k *Kea) {
 	case k.Database == Database{}:
 		return
 	case d.URL == "":
-		c.errorf(key+".url", "is empty, but password_file, publication and tls need it")
+		c.errorf(key+".url", "is empty, but password_file, publication, tls and insecure need it")
 	case err != nil:
 		c.errorf(key+".url", "%v", err)
 	case k.Leases != "":
@@ -82,8 +82,9 @@ func (c *checker) checkControl(key string, k *Control) {
 		c.errorf(key+".url", "contains a password: set user and password_file instead")
 	case u.Scheme == "http" && k.TLS != ClientTLS{}:
 		c.errorf(key+".url", "%q is not encrypted: tls needs https://", k.URL)
-	case u.Scheme == "http" && k.User != "":
-		c.warnf(key+".url", "the password is sent over the network without encryption")
+	case u.Scheme == "http" && !isLoopback(u.Hostname()) && !k.Insecure:
+		c.errorf(key+".url", "%q is not on loopback, and others on the way could read and forge leases and commands: "+
+			"use https:// (docs/kea-api.md); if the network is trusted, set control.insecure: true (as a flag: --insecure)", k.URL)
 	}
 	c.checkCredentials(key, k.User, k.PasswordFile)
 	c.checkClientTLS(key+".tls", &k.TLS)
@@ -102,7 +103,7 @@ func (c *checker) checkPush(key string, p *Push) {
 	}
 	if p.Listen == "" {
 		if *p != (Push{}) {
-			c.errorf(key+".listen", "is empty, but user, password_file, tls and early need it")
+			c.errorf(key+".listen", "is empty, but user, password_file, tls, early and insecure need it")
 		}
 		return
 	}
@@ -110,7 +111,13 @@ func (c *checker) checkPush(key string, p *Push) {
 		c.errorf(key+".listen", "%q: set a port, which Kea needs to connect", p.Listen)
 	}
 	host, ok := c.checkHostPort(key+".listen", p.Listen)
-	if a, err := netip.ParseAddr(host); ok && p.User == "" && p.TLS.ClientCA == "" && !(err == nil && a.IsLoopback()) {
-		c.warnf(key+".listen", "any host that reaches %s can send leases: set user, or tls.client_ca", p.Listen)
+	if ok && p.User == "" && p.TLS.ClientCA == "" && !isLoopback(host) && !p.Insecure {
+		c.errorf(key+".listen", "any host that reaches %s could add and end leases: set push.user and push.password_file, or push.tls.client_ca "+
+			"(docs/kea-api.md); if the network is trusted, set push.insecure: true (as a flag: --insecure)", p.Listen)
 	}
+}
+
+func isLoopback(host string) bool {
+	a, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && a.IsLoopback()
 }

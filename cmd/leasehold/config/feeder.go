@@ -49,11 +49,12 @@ type Database struct {
 	PasswordFile string    `yaml:"password_file" file:"password"`
 	Publication  string    `yaml:"publication"` // of PostgreSQL; the default is leasehold
 	TLS          ClientTLS `yaml:"tls"`
+	Insecure     bool      `yaml:"insecure"` // allows a server beyond loopback without a check of its certificate
 }
 
 // Convert returns the same settings for package kea.
 func (d *Database) Convert() kea.DatabaseConfig {
-	return kea.DatabaseConfig{URL: d.URL, PasswordFile: d.PasswordFile, Publication: d.Publication,
+	return kea.DatabaseConfig{URL: d.URL, PasswordFile: d.PasswordFile, Publication: d.Publication, Insecure: d.Insecure,
 		CA: d.TLS.CA, Certificate: d.TLS.Certificate, Key: d.TLS.Key, ServerName: d.TLS.ServerName}
 }
 
@@ -63,6 +64,7 @@ type Control struct {
 	User         string    `yaml:"user"`
 	PasswordFile string    `yaml:"password_file" file:"password"`
 	TLS          ClientTLS `yaml:"tls"`
+	Insecure     bool      `yaml:"insecure"` // allows http:// beyond loopback
 }
 
 // ClientTLS configures a TLS client: how it verifies the server, and which certificate it presents.
@@ -79,7 +81,8 @@ type Push struct {
 	User         string    `yaml:"user"`   // the user for HTTP basic authentication; if empty, no password is required
 	PasswordFile string    `yaml:"password_file" file:"password"`
 	TLS          ServerTLS `yaml:"tls"`
-	Early        bool      `yaml:"early"` // answer Kea before the cluster has stored the change
+	Early        bool      `yaml:"early"`    // answer Kea before the cluster has stored the change
+	Insecure     bool      `yaml:"insecure"` // allows a listener beyond loopback without a password or client certificates
 }
 
 // ServerTLS configures a TLS listener: the certificate that it presents, and how it verifies clients.

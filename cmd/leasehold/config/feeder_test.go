@@ -129,17 +129,17 @@ func TestFeederRefused(t *testing.T) {
 
 func TestRefusedDatabaseKeepsItsPassword(t *testing.T) {
 	for kea, want := range map[string]string{
-		`{database: {url: "oracle://u:secret@h/kea"}}`:                   "unknown kind of database",
-		`{database: {url: "postgres://u:secret@h"}}`:                     "no name of a database",
-		`{database: {url: "postgres://u:secret@h:port/kea"}}`:            "invalid port",
-		`{database: {url: "mysql://u:secret@h/kea?tls=true"}}`:           `unknown option "tls"`,
-		`{database: {url: "mysql://u:secret@h/kea", publication: p}}`:    "only PostgreSQL",
-		`{database: {url: "mysql://u:secret@h/kea", password_file: /p}}`: "also a password file",
-		`{database: {url: "mysql://u:secret@h/kea"}, leases: /l}`:        "remove leases or database",
-		`{database: {password_file: /p}, leases: /l}`:                    "url: is empty",
-		`{database: "postgres://u:secret@h/kea"}`:                        "sources[0].kea.database",
-		`{database: {url: ["postgres://u:secret@h/kea"]}}`:               "sources[0].kea.database.url",
-		`{control: {url: "postgres://u:secret@h/kea"}}`:                  "sources[0].kea.control.url",
+		`{database: {url: "oracle://u:secret@h/kea"}}`:                    "unknown kind of database",
+		`{database: {url: "postgres://u:secret@h"}}`:                      "no name of a database",
+		`{database: {url: "postgres://u:secret@h:port/kea"}}`:             "invalid port",
+		`{database: {url: "mysql://u:secret@h/kea?tls=true"}}`:            `unknown option "tls"`,
+		`{database: {url: "mysql://u:secret@h/kea", publication: p}}`:     "only PostgreSQL",
+		`{database: {url: "mysql://u:secret@h/kea", password_file: /p}}`:  "also a password file",
+		`{database: {url: "mysql://u:secret@localhost/kea"}, leases: /l}`: "remove leases or database",
+		`{database: {password_file: /p}, leases: /l}`:                     "url: is empty",
+		`{database: "postgres://u:secret@h/kea"}`:                         "sources[0].kea.database",
+		`{database: {url: ["postgres://u:secret@h/kea"]}}`:                "sources[0].kea.database.url",
+		`{control: {url: "postgres://u:secret@h/kea"}}`:                   "sources[0].kea.control.url",
 	} {
 		_, _, err := ParseFeeder("/d/f.yaml", []byte(oneSource+"  kea: "+kea+"\n"), nil)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
@@ -160,16 +160,40 @@ func TestIdentifiersAsTheyAreWritten(t *testing.T) {
 	}
 }
 
+func TestKeaBeyondLoopbackNeedsProtectionOrInsecure(t *testing.T) {
+	for kea, key := range map[string]string{
+		`push: {listen: "192.0.2.1:5478"}`:                                            "push.insecure",
+		`push: {listen: "[::]:5478"}`:                                                 "push.insecure",
+		`push: {listen: "agent:5478", tls: {certificate: /c, key: /k}}`:               "push.insecure",
+		`push: {listen: "[::]:5478"}, control: {url: /s, insecure: true}`:             "push.insecure",
+		`push: {listen: "[::]:5478", insecure: true}`:                                 "",
+		`push: {listen: "[::]:5478", user: u, password_file: /p}`:                     "",
+		`push: {listen: "[::]:5478", tls: {certificate: /c, key: /k, client_ca: /a}}`: "",
+		`push: {listen: "[::1]:5478"}`:                                                "",
+		`control: {url: "http://192.0.2.1/"}`:                                         "control.insecure",
+		`control: {url: "http://kea/", user: u, password_file: /p}`:                   "control.insecure",
+		`control: {url: "http://kea/", insecure: true}`:                               "",
+		`control: {url: "https://kea/"}`:                                              "",
+		`control: {url: "http://[::1]:8000/", user: u, password_file: /p}`:            "",
+		`database: {url: "postgres://u@db/kea"}`:                                      "database.insecure",
+		`database: {url: "postgres://u@db/kea", insecure: true}`:                      "",
+		`database: {url: "postgres://u@db/kea", tls: {ca: /a}}`:                       "",
+	} {
+		_, _, err := ParseFeeder("f.yaml", []byte(oneSource+"  kea: {"+kea+"}\n"), nil)
+		if (err == nil) != (key == "") || err != nil && !strings.Contains(err.Error(), key) {
+			t.Errorf("%s: got %v, want an error only with %q", kea, err, key)
+		}
+	}
+}
+
 func TestFeederWarnings(t *testing.T) {
 	for _, tc := range []struct{ file, want string }{
 		{"  kea: {push: {listen: \"[::1]:5478\"}}\n", "push alone misses"},
 		{"  kea: {control: {url: /run/kea/kea4-ctrl-socket}}\n", "must ask Kea before each answer"},
-		{"  kea: {leases: /l, push: {listen: \"192.0.2.1:5478\"}}\n", "any host that reaches 192.0.2.1:5478 can send leases"},
-		{"  kea: {config: /c, database: {url: \"mysql://u:secret@h/kea\"}}\n", "put it into a file"},
-		{"  kea: {database: {url: \"mysql://u@h/kea\"}}\n", "knows no subnets"},
+		{"  kea: {config: /c, database: {url: \"mysql://u:secret@localhost/kea\"}}\n", "put it into a file"},
+		{"  kea: {database: {url: \"mysql://u@localhost/kea\"}}\n", "knows no subnets"},
 		{"  kea: {leases: /l, page: 5000}\n", "100 to 250"},
 		{"  kea: {leases: /l}\n- name: b\n  kea: {leases: /l}\n", "/l is also sources[0].kea.leases"},
-		{"  kea: {control: {url: \"http://192.0.2.1/\", user: u, password_file: /p}}\n", "without encryption"},
 	} {
 		_, warnings, err := ParseFeeder("f.yaml", []byte(oneSource+tc.file), nil)
 		if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Text, tc.want) {

@@ -45,6 +45,8 @@ sources:
           certificate: "" # the agent's own, if the server asks for one
           key: ""
           server_name: "" # the name in the server's certificate; empty: the host of the URL
+        # Beyond loopback the agent needs tls, or ?sslmode=verify-full in the URL. true: it does not, because the network is trusted.
+        insecure: false
       # Kea's configuration file: its subnets become links. With control set, Kea itself tells them.
       config: /etc/kea/kea-dhcp6.conf
       # Kea's command API, with the hook lease_cmds: a unix socket, or the http:// or https:// URL of Kea, its control agent or the
@@ -58,6 +60,7 @@ sources:
           certificate: "" # the agent's own, if Kea asks for one
           key: ""
           server_name: "" # the name in Kea's certificate; empty: the host of the URL
+        insecure: false # true: allow http:// beyond loopback, because the network is trusted
       # Kea's HA hook sends changes to this address. List it there as a peer with the role backup. Empty: not used.
       push:
         listen: ""
@@ -67,6 +70,8 @@ sources:
           certificate: "" # PEM; empty: clear text
           key: ""
           client_ca: "" # the authorities that sign Kea's certificate; empty: Kea needs none
+        # Beyond loopback the agent needs user or tls.client_ca. true: any host that reaches the address may add and end leases.
+        insecure: false
         # true: answer Kea when the agent has a change, not when a majority of the nodes has it. Kea waits for each answer before it sends
         # the next change on a connection (without multi-threading it has only one), so this is faster. Use it only with wait-backup-ack
         # false, and with leases or control, which replace what is lost when the agent crashes.

@@ -214,6 +214,7 @@ func TestKeaPage(t *testing.T) {
 	p.await("leasehold bindings --source kea-a --cluster 192.0.2.2:5470", live)
 	p.await("leasehold query relay-id "+pageRelayID+" --relay-data --server "+c.Nodes[2].Leasequery, live)
 
+	p.run(findInPage(t, "kea-api.md", "`(openssl rand [^`]*)`") + "; cp /etc/leasehold/push.password /etc/kea")
 	first(p.blocks["json"][2])
 	conf = strings.Replace(conf, "libdhcp_lease_cmds.so\" }", "libdhcp_lease_cmds.so\" },\n"+p.blocks["json"][1], 1)
 	p.put("/etc/kea/kea-dhcp6.conf", conf)

@@ -142,7 +142,7 @@ func (l *proofLab) site(name string, addresses int, lifetime time.Duration) *pro
 		}
 		input := []string{"--leases", v.leases}
 		if s.database != nil {
-			input = []string{"--database", s.database.URL(), "--database-password-file", s.database.WritePassword()}
+			input = []string{"--insecure", "--database", s.database.URL(), "--database-password-file", s.database.WritePassword()}
 		}
 		v.feed = slices.Concat(v.feed, input, []string{"--source", name, l.clusterFlag()})
 		v.start(l.t)

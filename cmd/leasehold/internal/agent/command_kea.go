@@ -15,6 +15,7 @@ func feedKeaCommand() *cobra.Command {
 	var f feederFlags
 	var k config.Kea
 	var leases []string
+	var insecure bool
 	c := &cobra.Command{
 		Use:   "kea [--leases FILE | --database URL] [--control unix:PATH|URL] [--push HOST:PORT] --source NAME",
 		Short: "Feed the leases of ISC Kea, 2.2 to 3.3",
@@ -31,9 +32,9 @@ func feedKeaCommand() *cobra.Command {
 		Example: "  leasehold feed kea --leases /var/lib/kea/kea-leases6.csv --control unix:/run/kea/kea6-ctrl-socket \\\n" +
 			"      --source kea-a --cluster 192.0.2.1:5470,192.0.2.2:5470\n" +
 			"  leasehold feed kea --leases /var/lib/kea/kea-leases4.csv --control unix:/run/kea/kea4-ctrl-socket --source kea-a4\n" +
-			"  leasehold feed kea --database postgres://leasehold@192.0.2.5/kea --database-password-file /etc/leasehold/database.password \\\n" +
+			"  leasehold feed kea --database postgres://leasehold@127.0.0.1/kea --database-password-file /etc/leasehold/database.password \\\n" +
 			"      --control unix:/run/kea/kea6-ctrl-socket --source kea-a\n" +
-			"  leasehold feed kea --control http://192.0.2.10:8001/ --push 192.0.2.20:5478 --source kea-a --cluster 192.0.2.1:5470",
+			"  leasehold feed kea --control http://192.0.2.10:8001/ --push 192.0.2.20:5478 --insecure --source kea-a --cluster 192.0.2.1:5470",
 		Args: noArguments(leasesFlagAdvice),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			j.Out = cmd.OutOrStdout()
@@ -56,6 +57,7 @@ func feedKeaCommand() *cobra.Command {
 				k.Leases = leases[0]
 			}
 			k.Resync = f.resync
+			k.Database.Insecure, k.Control.Insecure, k.Push.Insecure = insecure && k.Database.URL != "", insecure, insecure && k.Push.Listen != ""
 			return f.run(cmd, config.Source{Kea: &k})
 		},
 	}
@@ -67,6 +69,7 @@ func feedKeaCommand() *cobra.Command {
 	fl.StringVar(&k.Control.URL, "control", "", "Kea's command API: unix:PATH of its socket, or an http:// or https:// URL")
 	fl.StringVar(&k.Push.Listen, "push", "", "address to listen on as a backup peer of Kea's HA hook, host:port")
 	fl.BoolVar(&k.Push.Early, "push-early", false, "answer Kea before the cluster has a change: faster, but only for wait-backup-ack false")
+	fl.BoolVar(&insecure, "insecure", false, "the network is trusted: beyond loopback allow --push, --control with http://, and --database without a checked certificate")
 	fl.StringVar(&k.Config, "kea-config", "", "Kea's configuration file, whose subnets and shared networks become links")
 	fl.BoolVar(&k.IPv4, "ipv4", false, "it is the DHCPv4 server; needed only without a file, if --control is missing or a control agent for both servers")
 	fl.BoolVar(&j.Once, "once", false, "read the lease files once, then end; leases of the source that they lack are removed")

@@ -41,7 +41,7 @@ func InitCommand() *cobra.Command {
 		Example: "  leasehold init node1=2001:db8::1 node2=2001:db8::2 node3=2001:db8::3 --kea kea1=2001:db8::10 --relays 2001:db8:ffff::/48\n" +
 			"  leasehold init node4=2001:db8::4 node5=2001:db8::5\n" +
 			"  leasehold init --non-voter far1=2001:db8:f::1 --reader prometheus\n" +
-			"  leasehold init --kea sql/kea4=2001:db8::40 --kea sql/kea5=2001:db8::50 --kea-database postgres://leasehold@db.example.net/kea\n" +
+			"  leasehold init --kea sql/kea4=2001:db8::40 --kea sql/kea5=2001:db8::50 --kea-database 'postgres://leasehold@db.example.net/kea?sslmode=verify-full'\n" +
 			"  leasehold init --kea pair/kea2=2001:db8::20 --kea pair/kea3=2001:db8::30 --operator alice --support helpdesk",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			requested.Operators, requested.Support, requested.Readers = splitAtCommas(requested.Operators), splitAtCommas(requested.Support), splitAtCommas(requested.Readers)

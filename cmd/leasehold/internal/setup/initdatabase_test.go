@@ -36,9 +36,10 @@ func TestInitWritesKeasDatabase(t *testing.T) {
 
 func TestInitRefusesAWrongDatabase(t *testing.T) {
 	for args, want := range map[string]string{
-		"--kea k=192.0.2.3 --kea-database postgres://leasehold:secret@db/kea": "leave out the password",
-		"--kea k=192.0.2.3 --kea-database leasehold:secret@db/kea":            "unknown kind of database",
-		"--isc-dhcp k=192.0.2.3 --kea-database mysql://leasehold@db/kea":      "needs --kea",
+		"--kea k=192.0.2.3 --kea-database postgres://leasehold:secret@localhost/kea": "leave out the password",
+		"--kea k=192.0.2.3 --kea-database leasehold:secret@db/kea":                   "unknown kind of database",
+		"--isc-dhcp k=192.0.2.3 --kea-database mysql://leasehold@localhost/kea":      "needs --kea",
+		"--kea k=192.0.2.3 --kea-database mysql://leasehold@db/kea":                  "?sslmode=verify-full",
 	} {
 		c := InitCommand()
 		c.SetOut(io.Discard)

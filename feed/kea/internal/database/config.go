@@ -24,7 +24,11 @@ type Config struct {
 	CA               string // PEM file with the trusted authorities; empty: those of the system
 	Certificate, Key string // PEM files, if the server asks for a certificate
 	ServerName       string // the name in the server's certificate; empty: the host in the URL
+
+	Insecure bool // allows a server beyond loopback without a check of its certificate
 }
+
+func (c Config) hasTLS() bool { return c.CA+c.Certificate+c.ServerName != "" }
 
 // HasPassword reports whether the URL has a password.
 func (c Config) HasPassword() bool {
@@ -32,7 +36,7 @@ func (c Config) HasPassword() bool {
 	return l.Password != ""
 }
 
-// Validate returns an error if the URL is invalid, or does not fit the other fields. It connects to nothing.
+// Validate returns an error if the URL is invalid, does not fit the other fields, or needs Insecure. It connects to nothing.
 func (c Config) Validate() error {
 	l, err := sqllog.ParseURL(c.URL)
 	switch {
@@ -41,11 +45,16 @@ func (c Config) Validate() error {
 	case l.Password != "" && c.PasswordFile != "":
 		return errors.New("there is a password in the URL, and also a password file: remove one")
 	case l.Kind == sqllog.PostgreSQL:
-		return postgres.CheckLogin(l)
+		err = postgres.CheckLogin(l)
 	case c.Publication != "":
 		return errors.New("only PostgreSQL has a publication: remove it")
+	default:
+		err = mysql.CheckLogin(l)
 	}
-	return mysql.CheckLogin(l)
+	if errors.Is(err, sqllog.ErrUnchecked) && (c.Insecure || c.hasTLS()) {
+		return nil
+	}
+	return err
 }
 
 // readLogin returns the login, with the password of the file.
@@ -55,7 +64,7 @@ func (c Config) readLogin(log *slog.Logger) (sqllog.Login, error) {
 		l.ReadPassword = func() (string, error) { return keyfile.ReadPassword(c.PasswordFile) }
 		l, err = l.Renew()
 	}
-	if l.Publication = cmp.Or(c.Publication, "leasehold"); c.CA+c.Certificate+c.ServerName != "" {
+	if l.Publication = cmp.Or(c.Publication, "leasehold"); c.hasTLS() {
 		l.TLS = (&control.TLSFiles{Config: control.ControlConfig{CA: c.CA, Certificate: c.Certificate, Key: c.Key, ServerName: c.ServerName, Logger: log}}).Load
 	}
 	return l, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"errors"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"strings"
@@ -29,6 +30,16 @@ type Login struct {
 	// TLS returns the configuration for a host, which checks its certificate. If TLS is nil, Options decide.
 	TLS func(host string) (*tls.Config, error)
 }
+
+// IsLoopback reports whether a connection to the host stays on this machine.
+func IsLoopback(host string) bool {
+	a, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && a.IsLoopback()
+}
+
+// ErrUnchecked says that whoever is on the way to a server could get the password, and read or forge leases.
+var ErrUnchecked = errors.New("the server is not on loopback, and its certificate would not be checked: add ?sslmode=verify-full to the URL, " +
+	"or set database.tls.ca (docs/kea-database.md); if the network is trusted, set database.insecure: true (as a flag: --insecure)")
 
 // Renew returns the login for a new connection: the password may have changed.
 func (l Login) Renew() (_ Login, err error) {

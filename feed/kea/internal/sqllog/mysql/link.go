@@ -42,10 +42,15 @@ type endpoint struct {
 	tls              *tls.Config // nil: none
 }
 
-// CheckLogin returns an error if the hosts or the options of a login are invalid. It connects to nothing.
+// CheckLogin returns an error if the hosts or the options of a login are invalid, or sqllog.ErrUnchecked. It ignores l.TLS, and connects to nothing.
 func CheckLogin(l sqllog.Login) error {
 	l.TLS = nil
-	_, err := listEndpoints(l)
+	all, err := listEndpoints(l)
+	for _, e := range all {
+		if host, _, _ := net.SplitHostPort(e.address); e.network != "unix" && !sqllog.IsLoopback(host) && e.tls == nil {
+			return sqllog.ErrUnchecked
+		}
+	}
 	return err
 }
 

@@ -36,10 +36,20 @@ type Conn struct {
 	wasStandby bool // synchronous_standby_names was changed, and names the agent
 }
 
-// CheckLogin returns an error if the hosts or the options of a login are invalid. It connects to nothing.
+// CheckLogin returns an error if the hosts or the options of a login are invalid, or sqllog.ErrUnchecked. It ignores l.TLS, and connects to nothing.
 func CheckLogin(l sqllog.Login) error {
-	_, err := parseLogin(l)
-	return err
+	config, err := parseLogin(l) // options, the environment and a service file can all set hosts and sslmode
+	if err != nil {
+		return err
+	}
+	for _, h := range append(config.Fallbacks, &pgconn.FallbackConfig{Host: config.Host, Port: config.Port, TLSConfig: config.TLSConfig}) {
+		network, _ := pgconn.NetworkAddress(h.Host, h.Port)
+		isChecked := h.TLSConfig != nil && (!h.TLSConfig.InsecureSkipVerify || h.TLSConfig.VerifyPeerCertificate != nil)
+		if network != "unix" && !sqllog.IsLoopback(h.Host) && !isChecked {
+			return sqllog.ErrUnchecked
+		}
+	}
+	return nil
 }
 
 func parseLogin(l sqllog.Login) (*pgconn.Config, error) {
