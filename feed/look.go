@@ -42,8 +42,8 @@ type Proof struct {
 	PartnerDown bool
 	// Database identifies, with PARTNER_SHARED, the database that was read; 0: none. A proof counts for another agent only if both have the same.
 	Database uint64
-	// LeftOut has the addresses and prefixes of the server's leases that could not be read. The zero prefix stands for a lease whose address
-	// is unknown.
+	// LeftOut has the addresses and prefixes of the server's leases that could not be read, or that it may have renewed without a record.
+	// The zero prefix stands for a lease whose address is unknown.
 	LeftOut []netip.Prefix
 	// Unwritten means that the server runs without writing its lease file, and so loses leases when it stops. The cluster remembers that if the
 	// agent stops first.

@@ -52,6 +52,9 @@ func (s timeRange) replaces(before timeRange) bool {
 // Loads returns a number that changes when Kea starts or reloads its configuration; 0 if Kea does not report that.
 func (h *Health) Loads() uint64 { return h.reloads }
 
+// LoadedBy returns the latest time at which Kea may have last read its configuration, and with that its lease file. It needs Process.
+func (h *Health) LoadedBy() time.Time { return h.Reloaded.latest }
+
 // Behind reports whether Kea still waits for the leases that its HA partner gave while Kea was down. Until then it answers no client.
 func (h *Health) Behind() bool {
 	return slices.ContainsFunc(h.Pairs, func(p HARelationship) bool { return p.State == "waiting" || p.State == "syncing" })

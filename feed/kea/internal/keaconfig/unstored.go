@@ -12,11 +12,14 @@ import (
 
 // The results of FindUnstored. Releases before 3.0 refuse a "cache-threshold" of 0, but all take a "cache-max-age" of 0.
 const (
-	cacheHarm = `grants renewals from its cache ("cache-threshold") after a restart or reload, and does not store them, so leases in use may end `
+	cacheHarm = `grants renewals from its cache ("cache-threshold") after a restart or reload, and does not store them, so leases that run out stay overdue for up to another lifetime `
 	cacheSet  = "Kea " + cacheHarm + `(set "cache-max-age": 0 in its "Dhcp6", and remove that key from its subnets and shared networks)`
 	cacheOf3  = "if this is Kea 3, it " + cacheHarm + `(set "cache-max-age": 0 in its "Dhcp6"; that changes nothing in older releases)`
 	notKept   = `Kea forgets all leases at a restart or reload, while clients still use them (remove "persist": false from its "lease-database")`
 )
+
+// IsCache reports whether a result of FindUnstored is about Kea's cache.
+func IsCache(unstored string) bool { return unstored == cacheSet || unstored == cacheOf3 }
 
 // FindUnstored names a setting with which a client may hold more than Kea has stored, and how to correct it; empty: there is none. leases is the file
 // that the source follows, if any. asked says that the text is from Kea itself, and so has all defaults.

@@ -44,7 +44,7 @@ func (c *converter) send(ctx context.Context, r *record.Row, noticed time.Time) 
 		return err
 	}
 	switch {
-	case r.State == record.StateReclaimed && r.Valid > 0, c.isExpired(r), c.Kea.Clock.MayHaveDeleted(r, now):
+	case c.noteCached(r, now.Unix()), r.State == record.StateReclaimed && r.Valid > 0, c.isExpired(r), c.Kea.Clock.MayHaveDeleted(r, now):
 		return nil
 	case !r.Leased():
 		return c.endLease(ctx, r, now, noticed)

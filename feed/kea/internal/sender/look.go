@@ -3,6 +3,7 @@ package sender
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
@@ -40,6 +41,7 @@ func (s *Sender) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 	hasNoPartner := proof.Partner == ingestv1.Partner_PARTNER_NONE // Kea fetches its partner's leases at each start
 	proof.Unwritten = hasNoPartner && r.Roles.Journal && r.journal.IsUnwritten()
 	proof.LeftOut, _ = s.Kea.Unread.List(s.Kea.Now())
+	proof.LeftOut = append(l.progress.cached, proof.LeftOut...)
 	return proof
 }
 
@@ -195,7 +197,7 @@ func (r *Run) flushForLook(ctx context.Context, q flushRequest) error {
 	if err := r.flush(ctx); err != nil {
 		return err
 	}
-	r.progress.pushedUntil = r.Pusher.CompleteUntil()
+	r.progress.pushedUntil, r.progress.cached = r.Pusher.CompleteUntil(), r.listCached()
 	q.done <- r.progress
 	return nil
 }
@@ -203,12 +205,13 @@ func (r *Run) flushForLook(ctx context.Context, q flushRequest) error {
 // progress records what a run has sent so far. After a flush, a copy is returned to the look that requested the flush.
 type progress struct {
 	setup        input.Setup
-	journalBegan time.Time     // when the newest resync of the Journal began
-	listBegan    time.Time     // when the newest list began, which may not have ended
-	listBegin    *input.Begin  // the Begin message of the newest list
-	list         completeList  // the newest list of which all pages were sent
-	listEnded    chan struct{} // closed when another list has ended
-	pushedUntil  time.Time     // the time up to which every lease that Kea has given was pushed (input.Pusher.CompleteUntil)
+	journalBegan time.Time      // when the newest resync of the Journal began
+	listBegan    time.Time      // when the newest list began, which may not have ended
+	listBegin    *input.Begin   // the Begin message of the newest list
+	list         completeList   // the newest list of which all pages were sent
+	listEnded    chan struct{}  // closed when another list has ended
+	pushedUntil  time.Time      // the time up to which every lease that Kea has given was pushed (input.Pusher.CompleteUntil)
+	cached       []netip.Prefix // see listCached
 }
 
 type completeList struct {

@@ -4,6 +4,7 @@ package sender
 
 import (
 	"context"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,6 +53,7 @@ type Sender struct {
 	subnets     map[string]bool // the subnet ids seen so far in links or leases
 	loss        loss.Record
 	overwritten map[input.LeaseID]bool // the last input.Begin.Overwritten that had any
+	cached      map[netip.Prefix]cachedLease
 
 	strays    strays.Counter
 	repaired  atomic.Uint64 // the number of lost pushes when the last complete resync began
@@ -64,7 +66,8 @@ type Sender struct {
 
 // New returns a Sender. It starts nothing.
 func New(c Config) *Sender {
-	return &Sender{Config: c, Service: service.NewChecker(c.Kea), Merge: merge.New(c.Roles), subnets: map[string]bool{}, loss: loss.Record{Log: c.Kea.Log}}
+	return &Sender{Config: c, Service: service.NewChecker(c.Kea), Merge: merge.New(c.Roles), subnets: map[string]bool{}, loss: loss.Record{Log: c.Kea.Log},
+		cached: map[netip.Prefix]cachedLease{}}
 }
 
 // Run starts the inputs, and sends their leases to sink until ctx ends or sink fails.
