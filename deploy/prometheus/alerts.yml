@@ -163,13 +163,13 @@ groups:
         for: 120s
         annotations:
           summary: "{{ $labels.subject }}: A source has leases, and none of its agents is connected."
-          description: "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unfed."
+          description: "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases stay, also those that have ended. DHCPv6 answers for its links are partial. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unfed."
       - alert: LeaseholdSourceUnreadable
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unreadable\"})"
         for: 120s
         annotations:
           summary: "{{ $labels.subject }}: An agent cannot read its DHCP server: the server has stopped, its socket or lease file is not where the agent looks, or its database cannot be read or trusted."
-          description: "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases become overdue, and end after the grace time. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unreadable."
+          description: "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases stay, also those that have ended. DHCPv6 answers for its links are partial. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unreadable."
       - alert: LeaseholdSourceInDoubt
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-in-doubt\"})"
         for: 120s
@@ -181,7 +181,7 @@ groups:
         for: 120s
         annotations:
           summary: "{{ $labels.subject }}: Leases have run out, and the cluster keeps them because no agent has shown that they were not renewed."
-          description: "Routers keep their routes until the grace time ends, and then remove them. A prefix that another customer has got meanwhile keeps its old route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-overdue."
+          description: "Routers keep their routes, also of customers who have left. A prefix that another customer has got meanwhile keeps its old route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-overdue."
       - alert: LeaseholdSourceUnproven
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unproven\"})"
         for: 120s
@@ -193,7 +193,7 @@ groups:
         for: 300s
         annotations:
           summary: "{{ $labels.subject }}: A setting lets a DHCP server give a client more time than it stores, such as `cache-threshold` in Kea 3."
-          description: "The cluster may end a lease that is in use, and relays remove its route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unstored."
+          description: "The server may give an address in use to another client. The cluster may end its lease too early, or keep others too long. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unstored."
       - alert: LeaseholdPoolsOverlap
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pools-overlap\"})"
         for: 300s
@@ -361,7 +361,7 @@ groups:
         for: 120s
         annotations:
           summary: "{{ $labels.instance }}, {{ $labels.subject }}: No server of routes.yaml gives a complete answer to this router's query for a link."
-          description: "New customers get no route. The routes that exist stay until their leases would have ended, and then for the grace time of routes.yaml. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-unanswered."
+          description: "New customers get no route. The routes that exist stay, unless grace in routes.yaml limits that. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-unanswered."
       - alert: LeaseholdRoutesForwarding
         expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-forwarding\"})"
         for: 60s
@@ -409,7 +409,7 @@ groups:
         for: 300s
         annotations:
           summary: "{{ $labels.instance }}, {{ $labels.subject }}: The servers extend leases of this router that have run out, because they have no news from the DHCP server."
-          description: "The routes stay for the cluster's grace time. New customers get no route, and a prefix that another customer gets keeps its old route. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-overdue."
+          description: "The routes stay, unless the cluster has a grace time. New customers get no route, and a prefix that another customer gets keeps its old route. Run `leasehold doctor` on the router for the evidence and the cure; see docs/reference/findings.md#routes-overdue."
       - alert: LeaseholdRoutesNeighbours
         expr: "max by (cluster, instance, subject, severity) (leasehold_routes_finding{id=\"routes-neighbours\"})"
         for: 300s
