@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -117,5 +118,36 @@ func TestGoldenOfLevel11(t *testing.T) {
 	s, _ := v.Completeness("kea4")
 	if a := s.Agents; len(a) != 3 || a[0].Maintenance == 0 || a[1].Database != 7 || a[2].Host != "a" || a[2].Partner != proof.Updated {
 		t.Errorf("the restored state has the agents %+v", a)
+	}
+}
+
+// TestGoldenOfLevel15 has what came with level 15: the state of a watch, and the endless grace time.
+func TestGoldenOfLevel15(t *testing.T) {
+	for set, want := range map[time.Duration]time.Duration{24 * time.Hour: store.EndlessGrace, time.Hour: time.Hour, 0: 0} {
+		f, b := New(Config{}), newLog(t)
+		apply(t, f, b.add(AppendLevel(nil, 14), nil))
+		apply(t, f, b.add(AppendGrace(nil, set)))
+		apply(t, f, b.add(AppendLevel(nil, 15), nil))
+		v := restore(t, snapshotOf(t, f)).View()
+		if v.Release(); v.Grace() != want {
+			t.Errorf("a grace time of %v becomes %v", set, v.Grace())
+		}
+		apply(t, f, b.add(AppendGrace(nil, 24*time.Hour)))
+		v = restore(t, snapshotOf(t, f)).View()
+		if v.Release(); v.Grace() != 24*time.Hour {
+			t.Errorf("24 hours that are set at level 15 become %v", v.Grace())
+		}
+	}
+	record := proof.Record{Source: 1, Agent: "a", Watch: proof.Starting, Unwritten: 0x8fffe}
+	entry, _ := AppendComplete(nil, 0, []proof.Record{record})
+	payload := entry[entryHeader+1:]
+	if want := "\x01\x01a\x00\x80\x00\x01\xfe\xff\x23"; string(payload) != want {
+		t.Errorf("the record is written as %x, want %x", payload, want)
+	}
+	for level, isValid := range map[uint32]bool{14: false, 15: true} {
+		c := newCursor(payload)
+		if got := c.record(SwitchesAt(level)); (c.err() == nil) != isValid || isValid && !reflect.DeepEqual(got, record) {
+			t.Errorf("level %d reads %+v: %v", level, got, c.err())
+		}
 	}
 }

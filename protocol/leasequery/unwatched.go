@@ -34,13 +34,13 @@ func (s *selection) findUnwatched(q *query, refused *refusal) (u unwatched) {
 	if byAddress && (s.isOpen || !canBeLeased(q.address)) { // an address has one holder, so nothing is missing beside it
 		return u
 	}
-	var links []binding.LinkID
+	var links []binding.LinkID // nil: all. An address outside every link may be in any server's pool of prefixes
 	switch {
-	case refused != nil:
+	case !q.link.IsUnspecified() && refused != nil:
 		links = []binding.LinkID{}
 	case !q.link.IsUnspecified():
 		links = s.links
-	case byAddress:
+	case byAddress && refused == nil:
 		link, _ := view.LinkHolding(q.address)
 		s.links = append(s.links[:0], link)
 		links = s.links

@@ -76,3 +76,32 @@ func TestPartialAnswers(t *testing.T) {
 		})
 	}
 }
+
+func TestAnUnwatchedAnswerIsHandedOverAndFinal(t *testing.T) {
+	for _, clients := range []int{0, 3} {
+		for _, stream := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				unwatched := func(id dhcpv6.TransactionID) []dhcpv6.Message {
+					messages, status := whole(0, clients)(id), dhcpv6.StatusQueryTerminated
+					if clients > 0 {
+						status = dhcpv6.StatusSuccess
+						messages[clients] = message(dhcpv6.MessageLeasequeryDone, id, lq.Opt(13, lq.U16(0), []byte(wording.Unwatched)))
+					}
+					messages[0].Options = append(messages[0].Options, lq.Opt(13, lq.U16(int(status)), []byte(wording.Unwatched))...)
+					return messages
+				}
+				config, marked := newScripted(t, map[string][]act{"a": {once(unwatched)}, "b": {once(whole(0, 1))}}).config(), 0
+				config.Stream = stream
+				err := QueryAny(t.Context(), []string{"a", "b"}, config, Query{Type: dhcpv6.QueryByRelayID, RelayID: ownID}, func(c *Client) error {
+					if c.Unwatched {
+						marked++
+					}
+					return nil
+				})
+				if !errors.Is(err, ErrUnwatched) || errors.Is(err, ErrPartialAnswer) || marked != clients {
+					t.Errorf("%d clients, stream %v: %d are marked, and the error is %v", clients, stream, marked, err)
+				}
+			})
+		}
+	}
+}

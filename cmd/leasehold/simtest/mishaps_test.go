@@ -26,6 +26,7 @@ var mishaps = []struct {
 	harmless            bool
 }{
 	{"unwritten", "block-file dhcp1; wait 8s; customers join 2; wait 4s", "stop dhcp1; start dhcp1", false},
+	{"unwritten-then-unread", "block-file dhcp1; wait 8s; customers join 2; wait 4s", "stop agent1; stop dhcp1; start dhcp1; start agent1", false},
 	{"replaced", "edit-file dhcp1; wait 4s; customers join 2; wait 4s", "stop dhcp1; start dhcp1", false},
 	{"replaced-then-unread", "edit-file dhcp1; wait 4s; customers join 2; wait 4s", "stop agent1; stop dhcp1; start dhcp1; start agent1", false},
 	{"emptied", "customers join 2; wait 2s; stop dhcp1; lose dhcp1", "start dhcp1", false},
@@ -51,10 +52,10 @@ var circumstances = []struct{ name, before, between, after string }{
 
 // limits are the cells that cannot hold, by the ends of their names. Each has its words in docs/internals/proofs.md. The judges still watch them.
 var limits = map[string]string{
-	"replaced-then-unread/away":      lostByAll,
-	"replaced-then-unread/forgotten": lostByAll,
-	"kea-file/cleanup/away":          looksLost,
-	"kea-file/cleanup/forgotten":     looksLost,
+	"-then-unread/away":          lostByAll,
+	"-then-unread/forgotten":     lostByAll,
+	"kea-file/cleanup/away":      looksLost,
+	"kea-file/cleanup/forgotten": looksLost,
 }
 
 const (
