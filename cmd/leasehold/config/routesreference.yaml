@@ -42,8 +42,8 @@ active: true
 # Without a subscription, all leases are asked for again this often. Servers that can tell changes are asked for them every 7 s besides.
 poll_interval: 5m
 # While no server gives a complete answer, a route stays this long after its lease has run out, because the customer may have renewed.
-# The default is without a limit. With 0 it goes with the lease.
-grace: 36500d
+# The default, 100 years, stands for no limit. With 0 it goes with the lease.
+grace: 876000h
 # The largest answer for one link, in MiB. A customer takes about 200 octets. A larger answer counts as failed.
 max_answer_mib: 64
 

@@ -147,7 +147,7 @@ func sourceRules() []Rule {
 		ID: LeasesOverdue, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: leasesOverdue, HiddenBy: []string{NoQuorum},
 		Means:  "Leases have run out, and the cluster keeps them because no agent has shown that they were not renewed.",
 		Effect: "Routers keep their routes, also of customers who have left. A prefix that another customer has got meanwhile keeps its old route.",
-		Cure:   "If the source's agent is away, start it. If the source is gone for good, use `leasehold sources retire`. On the agent's machine:", Commands: atAgent,
+		Cure:   "If the source's agent is away, start it. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceUnproven, About: Source, Severity: Note, Alert: 2 * time.Minute, Find: sourceUnproven, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable, SourceInDoubt, LeasesOverdue},
 		Means:  "Nothing proves at the moment that the cluster has all leases of a source, as in the first seconds without its agent. It is a warning when an agent has been away, or has delivered nothing, for two minutes.",
