@@ -21,8 +21,8 @@ const NoAgent = "no-agent"
 const agentGrace = 30 * time.Second
 
 // agentRestart replaces agentGrace for the problem listed in the reports, if this leader saw the agent disconnect: then a change of leaders
-// cannot be the cause.
-const agentRestart = time.Second
+// cannot be the cause. It is longer than a restart under the agent's unit, and ends before the watch of the source.
+const agentRestart = 3 * time.Second
 
 // absence records that a source has no connected agent.
 type absence struct {

@@ -162,7 +162,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unfed\"})"
         for: 120s
         annotations:
-          summary: "{{ $labels.subject }}: A source has leases, and none of its agents is connected."
+          summary: "{{ $labels.subject }}: A source has had agents, and none of them is connected."
           description: "Relays miss its new leases: after a restart, a relay has no route for them. Its other leases stay, also those that have ended. DHCPv6 answers for its links are partial. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-unfed."
       - alert: LeaseholdSourceUnreadable
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-unreadable\"})"

@@ -56,6 +56,9 @@ func (e *StatusError) Error() string {
 	if e.Partial {
 		s = "server ended its answer with " + e.Status.String()
 	}
+	if e.Status == dhcpv6.StatusSuccess {
+		s = "server warns"
+	}
 	if e.Text == "" {
 		return s
 	}

@@ -132,7 +132,7 @@ func sourceRules() []Rule {
 	atAgent := []string{"systemctl status leasehold-feed", "leasehold doctor"}
 	return []Rule{{
 		ID: SourceUnfed, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceUnfed, HiddenBy: []string{NoQuorum},
-		Means: "A source has leases, and none of its agents is connected.", Effect: effectMissedLeases,
+		Means: "A source has had agents, and none of them is connected.", Effect: effectMissedLeases,
 		Cure: "Start its agent, or open its way to port 5470 of the nodes. On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceUnreadable, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: findAgentProblems("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),

@@ -165,7 +165,7 @@ func (c *collector) addRound(r *round) {
 		}
 		if r.unwatched && !r.aborted {
 			f.Title = "This router gets only partial answers"
-			f.Cure = "No agent watches a DHCP server, so new customers may have no route. Start the agent. Run leasehold doctor on a node."
+			f.Cure = "Start the agent of that source. Run leasehold doctor on a node."
 		}
 		if r.partial {
 			f.Title = "This router gets only partial answers"
