@@ -136,3 +136,13 @@ func TestIPv4IsAwayUntilItHasCaughtUp(t *testing.T) {
 	close(read)
 	waittest.Until(t, "back", func() bool { return there.Load() >= 2 })
 }
+
+func TestRefusedListEndsTheCommand(t *testing.T) {
+	refusal, err := status.New(codes.InvalidArgument, "the source has an agent").WithDetails(&errdetails.ErrorInfo{Reason: ingestv1.RefusalHasAgent})
+	errtest.Must(t, err)
+	refuses := func(context.Context, uint64) error { return refusal.Err() }
+	err = newAgent(t, testConfig(serve(t, &node{cluster: &cluster{}, ack: refuses})), &list{n: 30}).Run(t.Context())
+	if !errors.Is(err, ErrRefused) || !strings.HasSuffix(err.Error(), ": the source has an agent") {
+		t.Errorf("%v, want the node's words", err)
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/shell"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -85,6 +86,14 @@ func (s *Service) abandoned() map[string][]string {
 		}
 	}
 	return out
+}
+
+// countsAgent reports whether a source has an agent that is not retired, also one that is away or in maintenance.
+func (s *Service) countsAgent(source string) bool {
+	v := s.view()
+	defer v.Release()
+	status, _ := v.Completeness(source)
+	return s.local.hasAgent(source) || slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.Runs })
 }
 
 // miss records the result of abandoned. It logs once when a source has had no agent for agentGrace, and once when that is over.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/logtest"
 	"github.com/leasehold/leasehold/internal/test/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -68,5 +70,65 @@ func TestMissingAgentIsTrouble(t *testing.T) {
 	}
 	if got := log.String(); strings.Count(got, "level=WARN") != 1 || strings.Count(got, "no longer needs attention") != 1 {
 		t.Errorf("want one warning, and its end:\n%s", got)
+	}
+}
+
+func retire(t *testing.T, n *lone, source string) { forget(t, n, source, store.Forget{Keep: true}) }
+
+func forget(t *testing.T, n *lone, source string, what store.Forget) {
+	t.Helper()
+	entry, err := fsm.AppendForget(nil, source, what)
+	errtest.Must(t, err)
+	pending, err := n.Propose(t.Context(), entry)
+	errtest.Must(t, err)
+	within(t, "the operator's request is applied", pending.Done())
+}
+
+func TestACommandsListWipesNoSourceOfAnAgent(t *testing.T) {
+	t.Parallel()
+	n := newLone(t)
+	waittest.Until(t, "the cluster knows agents", func() bool { return n.state.Level() == fsm.MaxLevel })
+	s := New(n, n.state, nil, nil, nil)
+	addr := serve(t, s)
+	runs := uint64(0)
+	list := func(begin *ingestv1.ResyncBegin) *feeder {
+		runs++
+		f := call(t, addr, "kea", ingestv1.CommandEpoch(runs<<16))
+		f.welcome()
+		f.batch(&ingestv1.Batch{Sequence: 1, Content: &ingestv1.Batch_ResyncBegin{ResyncBegin: begin}})
+		_ = f.Send(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Batch{Batch: resyncEnd(2)}}) // the session may have ended
+		return f
+	}
+	refused := func(when string) {
+		t.Helper()
+		t.Log(when)
+		for _, begin := range []*ingestv1.ResyncBegin{{All: true}, {All: true, Copy: true}} {
+			before, _ := n.proposals()
+			requireRefusal(t, list(begin).failed(), ingestv1.RefusalHasAgent, "leasehold sources retire kea")
+			if after, _ := n.proposals(); after != before {
+				t.Errorf("%d log entries", after-before)
+			}
+		}
+	}
+
+	agent := dial(t, addr)
+	agent.request(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Hello{Hello: &ingestv1.Hello{Source: "kea", Epoch: ingestv1.AgentEpoch(1), Instance: "host"}}})
+	agent.welcome()
+	refused("the agent has only connected")
+	agent.batch(&ingestv1.Batch{Sequence: 1, Content: &ingestv1.Batch_ResyncBegin{ResyncBegin: &ingestv1.ResyncBegin{}}})
+	agent.changes(2, leases(0, 3)...)
+	agent.batch(resyncEnd(3))
+	agent.acked(3)
+	agent.hangUp()
+	waittest.Until(t, "the agent has gone", func() bool { return !s.local.has("kea") })
+	refused("the agent is away")
+	forget(t, n, "kea", store.Forget{Maintenance: true, Agent: "host"})
+	refused("its server is in maintenance")
+
+	retire(t, n, "kea")
+	for range 2 { // a command does not count as an agent
+		if list(&ingestv1.ResyncBegin{All: true}).acked(2); n.bindings() != 0 {
+			t.Errorf("%d bindings after an empty list for a retired source", n.bindings())
+		}
 	}
 }

@@ -111,6 +111,7 @@ func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
 	if command.state4(); n.vacancy(store.VouchFor) != binding.InDoubt {
 		t.Error("after a command has read a server once, its addresses are free")
 	}
+	retire(t, n, "kea4")
 	command.batch(&ingestv1.Batch{Sequence: 4, Content: &ingestv1.Batch_ResyncBegin{ResyncBegin: &ingestv1.ResyncBegin{All: true}}})
 	command.batch(resyncEnd(5))
 	if command.acked(5); n.vacancy(24*time.Hour) != binding.Free {

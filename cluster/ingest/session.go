@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/shell"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -269,6 +270,9 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, sent time.Time) ([]byte, 
 			}
 			l.count()
 		}
+	case batch.GetResyncBegin().GetAll() && ingestv1.OfCommand(s.Epoch) && l.service.countsAgent(s.Source):
+		return nil, l.refuseSession(ingestv1.RefusalHasAgent, fmt.Sprintf("source %q has an agent, whose leases this list would end: "+
+			"use another --source. Only if its agents are gone for good, first run: %s", s.Source, shell.Command("leasehold sources retire %s", s.Source)))
 	case batch.GetResyncBegin() != nil:
 		entry, err = l.begin(s, batch.GetResyncBegin())
 	case batch.GetResyncEnd() != nil:

@@ -45,9 +45,9 @@ type IngestClient interface {
 	//   - UNAVAILABLE: no leader was reached in time, or the leader was lost. Reconnect to any node, and resume.
 	//   - FAILED_PRECONDITION: the cluster no longer knows the session's epoch. Choose a new epoch.
 	//
-	// In two cases, INVALID_ARGUMENT refers to the whole session instead of a single change. The error's ErrorInfo then has the
-	// reason OTHER_FAMILY (the source has leases or links of the other address family) or NEEDS_UPGRADE (the cluster does not
-	// accept IPv4 yet).
+	// In three cases, INVALID_ARGUMENT refers to the whole session instead of a single change. The error's ErrorInfo then has the
+	// reason OTHER_FAMILY (the source has leases or links of the other address family), NEEDS_UPGRADE (the cluster does not
+	// accept IPv4 yet) or HAS_AGENT (a command's resync with all would end the leases of the source's agents).
 	Feed(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[FeedRequest, FeedResponse], error)
 }
 
@@ -93,9 +93,9 @@ type IngestServer interface {
 	//   - UNAVAILABLE: no leader was reached in time, or the leader was lost. Reconnect to any node, and resume.
 	//   - FAILED_PRECONDITION: the cluster no longer knows the session's epoch. Choose a new epoch.
 	//
-	// In two cases, INVALID_ARGUMENT refers to the whole session instead of a single change. The error's ErrorInfo then has the
-	// reason OTHER_FAMILY (the source has leases or links of the other address family) or NEEDS_UPGRADE (the cluster does not
-	// accept IPv4 yet).
+	// In three cases, INVALID_ARGUMENT refers to the whole session instead of a single change. The error's ErrorInfo then has the
+	// reason OTHER_FAMILY (the source has leases or links of the other address family), NEEDS_UPGRADE (the cluster does not
+	// accept IPv4 yet) or HAS_AGENT (a command's resync with all would end the leases of the source's agents).
 	Feed(grpc.BidiStreamingServer[FeedRequest, FeedResponse]) error
 	mustEmbedUnimplementedIngestServer()
 }

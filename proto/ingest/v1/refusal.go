@@ -5,6 +5,7 @@ package ingestv1
 const (
 	RefusalOtherFamily  = "OTHER_FAMILY"  // the source has leases or links of the other address family
 	RefusalNeedsUpgrade = "NEEDS_UPGRADE" // the cluster does not accept IPv4 yet
+	RefusalHasAgent     = "HAS_AGENT"     // a command's resync with all would end the leases of the source's agents
 )
 
 // NeedsUpgrade is the error message for operators if a cluster must be upgraded before it accepts IPv4 leases.
