@@ -43,13 +43,14 @@ func pushCommand() *cobra.Command {
 			"duid, iaid and valid; one of DHCPv4 needs address, mac and valid. A source is either IPv6 or IPv4. docs/details/ingest-api.md describes\n" +
 			"every member, and how to send ends and links. Empty lines and lines that begin with # are skipped.\n\n" +
 			"If a line cannot be used, standard error shows its number and the wrong field; the other lines are fed. With --resync the\n" +
-			"input is the complete list of the source's leases: others are removed at its end, unless it is empty or a line was refused.\n\n" +
+			"input is the complete list of the source's leases: others are removed at its end, unless it is empty or a line was refused.\n" +
+			"An input that was cut off after a line looks complete, so write a file first, as in the last example.\n\n" +
 			"Exit status: 0 everything is in the cluster, on a majority of its nodes; 3 everything but the lines that were refused; 1\n" +
 			"otherwise.",
 		Example: `  echo '{"address":"2001:db8::1","duid":"00:03:00:01:02:00:00:00:00:01","iaid":1,"valid":7200,"relays":[{"link":"2001:db8::ff","peer":"fe80::1","relay_id":"0003000102005e005309"}]}' | leasehold feed push --source ipam` + "\n" +
 			`  echo '{"address":"192.0.2.10","mac":"02:00:5e:00:53:01","valid":3600}' | leasehold feed push --source ipam4` + "\n" +
 			`  echo '{"change":"end","address":"2001:db8::1","reason":"released"}' | leasehold feed push --source ipam` + "\n" +
-			`  leasehold bindings --ipv6 --json --relay-data --cluster OTHER:5470 | leasehold feed push --source copy --resync`,
+			`  leasehold bindings --ipv6 --json --relay-data --cluster OTHER:5470 > copy.jsonl && leasehold feed push --source copy --resync < copy.jsonl`,
 		Args: noArguments("the input comes from standard input, as in: leasehold feed push --source NAME < FILE"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := checkFlagsNeed(cmd, "resync", "links"); err != nil {
