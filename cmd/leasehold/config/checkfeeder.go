@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -17,9 +16,10 @@ func (c *checker) checkFeeder(f *Feeder) {
 	c.checkNodeAddresses(f.Cluster)
 	c.checkIdentity(&f.TLS)
 	if f.HTTP.Listen != "" {
-		// The metrics have nothing of customers, and Prometheus must reach them. Profiles show the command line, and cost processor time.
-		if host, ok := c.checkHostPort("http.listen", f.HTTP.Listen); ok && f.HTTP.Pprof {
-			c.warnIfNotLoopback("http.listen", host)
+		// The metrics have nothing of customers, and Prometheus must reach them. Profiles show the inside of the process, and cost processor time.
+		if host, ok := c.checkHostPort("http.listen", f.HTTP.Listen); ok && f.HTTP.Pprof && !isLoopback(host) && !f.HTTP.Insecure {
+			c.errorf("http.pprof", "%s is not on loopback, and anybody could read the agent's profiles: "+
+				"listen on loopback, or remove http.pprof; if the network is trusted, set http.insecure: true", f.HTTP.Listen)
 		}
 	}
 	c.checkLog(f.Log)
@@ -76,12 +76,6 @@ func (c *checker) checkDuplicateUse(f *Feeder) {
 func (c *checker) checkDialAddress(key, s string) {
 	if _, ok := c.checkHostPort(key, s); ok && strings.HasSuffix(s, ":0") {
 		c.errorf(key, "%q: want a port other than 0", s)
-	}
-}
-
-func (c *checker) warnIfNotLoopback(key, host string) {
-	if a, err := netip.ParseAddr(host); err == nil && !a.IsLoopback() {
-		c.warnf(key, "%s is not on loopback, and there is no authentication for http.pprof", host)
 	}
 }
 

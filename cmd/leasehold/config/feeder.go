@@ -10,12 +10,19 @@ import (
 
 // Feeder is the configuration of an agent, which sends the leases of DHCP servers to a cluster. feederreference.yaml explains each key.
 type Feeder struct {
-	Cluster  []string `yaml:"cluster"`  // gRPC addresses of nodes, as host:port; they are tried in order
-	TLS      Identity `yaml:"tls"`      // the agent's client certificate; without it, the agent connects without TLS
-	Instance string   `yaml:"instance"` // distinguishes agents that share a source; the default is the server's name in its pair, else the host's
-	HTTP     HTTP     `yaml:"http"`     // serves /livez, /readyz and /metrics; an empty address turns the listener off
-	Log      Log      `yaml:"log"`
-	Sources  []Source `yaml:"sources"`
+	Cluster  []string   `yaml:"cluster"`  // gRPC addresses of nodes, as host:port; they are tried in order
+	TLS      Identity   `yaml:"tls"`      // the agent's client certificate; without it, the agent connects without TLS
+	Instance string     `yaml:"instance"` // distinguishes agents that share a source; the default is the server's name in its pair, else the host's
+	HTTP     FeederHTTP `yaml:"http"`     // serves /livez, /readyz and /metrics; an empty address turns the listener off
+	Log      Log        `yaml:"log"`
+	Sources  []Source   `yaml:"sources"`
+}
+
+// FeederHTTP configures an agent's listener, which has neither TLS nor authentication.
+type FeederHTTP struct {
+	Listen   string `yaml:"listen"`
+	Pprof    bool   `yaml:"pprof"`    // also serve Go's profiles at /debug/pprof/
+	Insecure bool   `yaml:"insecure"` // allows Pprof beyond loopback
 }
 
 // Source is a DHCP server, or a pair of servers that share their leases, under one name. Exactly one of the pointer fields is set.
@@ -142,7 +149,7 @@ const DefaultResync = time.Hour
 
 // DefaultFeeder returns an agent's default configuration, which an empty file also gives.
 func DefaultFeeder() Feeder {
-	return Feeder{Cluster: []string{"127.0.0.1:" + GRPCPort}, HTTP: HTTP{Listen: "127.0.0.1:5474"}, Log: Log{Level: "info", Format: "text"}}
+	return Feeder{Cluster: []string{"127.0.0.1:" + GRPCPort}, HTTP: FeederHTTP{Listen: "127.0.0.1:5474"}, Log: Log{Level: "info", Format: "text"}}
 }
 
 // LoadFeeder is like Load, for an agent's configuration file.

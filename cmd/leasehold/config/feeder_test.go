@@ -55,15 +55,19 @@ func TestFeederReferenceHoldsEveryKey(t *testing.T) {
 	}
 }
 
-func TestOnlyOpenProfilesOfAnAgentAreDoubtful(t *testing.T) {
-	for http, want := range map[string]int{
-		`{listen: "[::]:5474"}`:               0, // as init --reader writes it
-		`{listen: "[::]:5474", pprof: true}`:  1,
-		`{listen: "[::1]:5474", pprof: true}`: 0,
+func TestProfilesOfAnAgentBeyondLoopbackNeedInsecure(t *testing.T) {
+	for http, refused := range map[string]bool{
+		`{listen: "[::]:5474"}`:                   false, // as init --reader writes it
+		`{listen: "[::]:5474", pprof: true}`:      true,
+		`{listen: "agent:5474", pprof: true}`:     true,
+		`{listen: "[::1]:5474", pprof: true}`:     false,
+		`{listen: "localhost:5474", pprof: true}`: false,
+
+		`{listen: "[::]:5474", pprof: true, insecure: true}`: false,
 	} {
 		_, warnings, err := ParseFeeder("feed.yaml", []byte(oneSource+"  isc_dhcp: {leases: /l, config: /c}\nhttp: "+http), nil)
-		if err != nil || len(warnings) != want {
-			t.Errorf("%s: %v, and the warnings %v; want %d", http, err, warnings, want)
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "http.insecure") || len(warnings) > 0 {
+			t.Errorf("%s: %v, and the warnings %v", http, err, warnings)
 		}
 	}
 }

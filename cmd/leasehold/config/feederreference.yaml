@@ -18,7 +18,8 @@ instance: ""
 # /livez, /readyz and /metrics. An empty address: none.
 http:
   listen: "127.0.0.1:5474"
-  pprof: false
+  pprof: false # true: also profiles of the process, below /debug/pprof/
+  insecure: false # true: allow pprof beyond loopback, because the network is trusted
 
 log:
   level: info # debug, info, warn or error
