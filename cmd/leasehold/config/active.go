@@ -28,7 +28,7 @@ type Active struct {
 	// cluster is created.
 	CatchUp time.Duration `yaml:"catch_up" range:"1s,24h" reload:"founding"`
 	// Sensitive lists the codes of options that are not sent to subscribers, in addition to Config.Sensitive.
-	Sensitive []uint16 `yaml:"sensitive_options" reload:"now"`
+	Sensitive []uint16 `yaml:"sensitive_options" reload:"now" null:"list codes, or write []"`
 }
 
 // checkActive warns of timeouts that RFC 7653 does not recommend, and of settings with which no requestor can subscribe.

@@ -66,8 +66,12 @@ func (c *checker) errorf(key, format string, args ...any) {
 			c.denied = true
 		}
 	}
+	c.errorAt(c.line(key), key, fmt.Sprintf(format, args...))
+}
+
+func (c *checker) errorAt(line int, key, text string) {
 	if len(c.errors) <= maxProblems { // one extra error shows newError that the list is cut short
-		c.errors = append(c.errors, Problem{Line: c.line(key), Key: key, Text: fmt.Sprintf(format, args...)})
+		c.errors = append(c.errors, Problem{Line: line, Key: key, Text: text})
 	}
 }
 

@@ -31,15 +31,15 @@ type Config struct {
 	TLS        TLS         `yaml:"tls" reload:"start"`
 	Requestors []Requestor `yaml:"requestors" reload:"now"`
 	RelayData  RelayData   `yaml:"relay_data" reload:"now,whole"`
-	Sensitive  []uint16    `yaml:"sensitive_options" reload:"now"` // codes of the DHCPv6 options that are removed from all answers
-	Access     []Access    `yaml:"access" reload:"now"`            // roles for certificates that do not contain a role
+	Sensitive  []uint16    `yaml:"sensitive_options" reload:"now" null:"list codes, or write []"` // codes of the DHCPv6 options that are removed from all answers
+	Access     []Access    `yaml:"access" reload:"now"`                                           // roles for certificates that do not contain a role
 	Audit      Audit       `yaml:"audit" reload:"start"`
 	Findings   Findings    `yaml:"findings" reload:"now,whole"`
 	ServerDUID string      `yaml:"server_duid" reload:"founding"` // in hex; used only when the cluster is created
 	Insecure   bool        `yaml:"insecure" reload:"start"`       // allows Raft, gRPC, gossip and HTTP without TLS on non-loopback addresses
 	Log        Log         `yaml:"log"`
 
-	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" reload:"now"` // codes of the DHCPv4 options that are removed from all answers
+	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" reload:"now" null:"list codes, or write []"` // codes of the DHCPv4 options that are removed from all answers
 }
 
 // Cluster names the node's cluster, and configures how the node finds or creates it.

@@ -132,7 +132,7 @@ func TestRefused(t *testing.T) {
 		"relay-id lacks a digit": {minimal + "requestors: [{prefixes: [\"::1/128\"], restricted: {relay_ids: [\"00:03:0:01:2\"]}}]\n", "relay_ids[0]"},
 		"relay-id is an address": {minimal + "requestors: [{prefixes: [\"::1/128\"], restricted: {relay_ids: [\"2001:4860::10\"]}}]\n", "relay_ids[0]"},
 		"restricted to nothing":  {minimal + "requestors:\n  - prefixes: [\"::1/128\"]\n    restricted:\n", "line 5: requestors[0].restricted: has no value: write {}"},
-		"no value of types":      {minimal + "requestors: [{prefixes: [\"::1/128\"], query_types: }]\n", "requestors[0].query_types: has no value"},
+		"no value of types":      {minimal + "requestors: [{prefixes: [\"::1/128\"], query_types: }]\n", "requestors[0].query_types: is empty, which allows every type"},
 		"not a mapping":          {"- a\n", "mapping"},
 		"syntax":                 {"name: [\n", "line"},
 		"typographic quotes":     {minimal + "# “so”\ngrpc: {listen: “127.0.0.1:1”, advertise: “x”}}\n", "line 4: has the character '\\u201c'"},

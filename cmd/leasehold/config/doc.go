@@ -14,7 +14,8 @@
 //	range:"0|1s,1h"   0 is also allowed
 //	zero:"no limit"   the meaning of 0, for the error message
 //	want:"…"          replaces the description of the range in the error message
-//	empty:"allows …"  what an empty value does, where it lifts a restriction; writing one is reported
+//	empty:"allows …"  what an empty value does, where it lifts a restriction; writing one is an error
+//	null:"write …"    the cure for a key without a value, where only that is an error
 //	file:"read"       the value is a path, relative to the folder of the configuration file; fileKind lists the kinds
 //	reload:"now"      when a node applies a changed value: now (at a reload), start (at a restart) or founding (only in a new cluster)
 //

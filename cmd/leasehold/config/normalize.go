@@ -14,7 +14,8 @@ import (
 )
 
 // unclearf records a configuration value that may not do what its author expects. Such a value is an error in a policy that is being applied. In
-// other files it is only a warning, because a node must still start with its old file after an upgrade.
+// other files it is only a warning, because a node must still start with its old file after an upgrade. A value that lifts a restriction is
+// always an error: see the tags empty and null.
 func (c *checker) unclearf(line int, key, format string, args ...any) {
 	if len(c.unclear) < maxProblems {
 		c.unclear = append(c.unclear, Problem{Line: line, Key: key, Text: fmt.Sprintf(format, args...)})
@@ -85,8 +86,10 @@ func (r *rewriter) rewriteMapping(path string, n *yaml.Node, t reflect.Type) {
 				continue
 			}
 			key, v := joinKey(path, name.Value), cmp.Or(value.Alias, value)
-			if effect := field.Tag.Get("empty"); effect != "" && (v.Tag == "!!null" || v.Value == "" && len(v.Content) == 0) {
-				r.unclearf(name.Line, key, "is empty, which %s: give it a value, or remove the key if you mean that", effect)
+			if cure := field.Tag.Get("null"); cure != "" && v.Tag == "!!null" {
+				r.errorAt(name.Line, key, "has no value: "+cure)
+			} else if effect := field.Tag.Get("empty"); effect != "" && (v.Tag == "!!null" || v.Value == "" && len(v.Content) == 0) {
+				r.errorAt(name.Line, key, "is empty, which "+effect+": give it a value, or remove the key if you mean that")
 			} else {
 				n.Content[i+1] = r.rewriteValue(key, value, field.Type)
 			}

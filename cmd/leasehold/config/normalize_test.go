@@ -46,8 +46,7 @@ relays:
 
 func TestUnclearValuesStopAPolicyButNoNode(t *testing.T) {
 	for _, line := range []string{
-		"query_types: []", "active:", `active: ""`, "active: ~", "active: !allow", "<<: {query_types: []}", "<<: {restricted: null}",
-		"restricted: {links: []}", "restricted: {links: }", "sensitive_options:", "rate: NULL", "burst: 1.000",
+		"name: !word a", "restricted: {links: []}", "restricted: {links: }", "rate: NULL", "burst: 1.000",
 	} {
 		stanza := "requestors:\n  - prefixes: [\"::1/128\"]\n    " + line + "\n"
 		file := fileWith(t, stanza)
@@ -59,6 +58,34 @@ func TestUnclearValuesStopAPolicyButNoNode(t *testing.T) {
 			if err != nil || !strings.Contains(fmt.Sprint(warnings), "line 3: requestors[0]") {
 				t.Errorf("%s for a node: %v, %v", line, warnings, err)
 			}
+		}
+	}
+}
+
+func TestEmptyValuesLiftNoRestriction(t *testing.T) {
+	const node = "name: a\ndata_dir: d\n"
+	for _, line := range []string{
+		"query_types: []", "active:", `active: ""`, "active: ~", "active: !refuse", "<<: {query_types: []}", "<<: {restricted: null}",
+		"sensitive_options:", "sensitive_options_ipv4: ~", "active_sensitive_options:",
+	} {
+		stanza := "requestors:\n  - prefixes: [\"::1/128\"]\n    " + line + "\n"
+		file := fileWith(t, stanza)
+		if _, err := LoadPolicy(file); err == nil || !strings.Contains(err.Error(), file+": line 3: ") {
+			t.Errorf("%s in a policy: %v", line, err)
+		}
+		for _, text := range []string{stanza, fmt.Sprintf("cluster: {first_policy: %q}\n", file)} {
+			if _, _, err := Parse("node.yaml", []byte(text+node), nil); err == nil || !strings.Contains(err.Error(), "line 3: requestors[0]") {
+				t.Errorf("%s for a node: %v", line, err)
+			}
+		}
+	}
+	for text, refused := range map[string]bool{
+		"sensitive_options:": true, "sensitive_options_ipv4:": true, "active: {sensitive_options: }": true,
+		`findings: {silence: [{id: source-unfed, subject: "", reason: r}]}`: true,
+		"sensitive_options: []": false, // as the reference has it
+	} {
+		if _, _, err := Parse("node.yaml", []byte(node+text), nil); (err != nil) != refused {
+			t.Errorf("%s: %v", text, err)
 		}
 	}
 }

@@ -25,11 +25,11 @@ const (
 type Policy struct {
 	Version    uint64      `yaml:"version" json:"version"` // the version of the cluster's policy that this copy is based on
 	RelayData  RelayData   `yaml:"relay_data" json:"relay_data,omitzero"`
-	Sensitive  []uint16    `yaml:"sensitive_options" json:"sensitive_options,omitempty"`
+	Sensitive  []uint16    `yaml:"sensitive_options" json:"sensitive_options,omitempty" null:"list codes, or write []"`
 	Requestors []Requestor `yaml:"requestors" json:"requestors,omitempty"`
 	Relays     []Relay     `yaml:"relays" json:"relays,omitempty"`
 
-	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" json:"sensitive_options_ipv4,omitempty"`
+	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" json:"sensitive_options_ipv4,omitempty" null:"list codes, or write []"`
 }
 
 // Relay is a named relay that may send queries from its addresses. If a Requestor entry of the policy matches the relay's address, the relay

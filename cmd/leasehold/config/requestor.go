@@ -16,15 +16,15 @@ import (
 type Requestor struct {
 	Name       string         `yaml:"name" json:"name,omitempty"`
 	Prefixes   []netip.Prefix `yaml:"prefixes" json:"prefixes,omitempty"`
-	Names      []string       `yaml:"names" json:"names,omitempty"`                                       // DNS names, URIs, IP or mail addresses in the requestor's certificate
-	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty" empty:"allows every type"` // the function queryTypes lists the names
-	Restricted *Restricted    `yaml:"restricted" json:"restricted,omitempty"`                             // if nil, the requestor sees all leases
-	Sensitive  []uint16       `yaml:"sensitive_options" json:"sensitive_options,omitempty"`
+	Names      []string       `yaml:"names" json:"names,omitempty"`                                                                 // DNS names, URIs, IP or mail addresses in the requestor's certificate
+	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty" empty:"allows every type"`                           // the function queryTypes lists the names
+	Restricted *Restricted    `yaml:"restricted" json:"restricted,omitempty" null:"write {} or name links, relay_ids or addresses"` // if nil, the requestor sees all leases
+	Sensitive  []uint16       `yaml:"sensitive_options" json:"sensitive_options,omitempty" null:"list codes, or write []"`
 	RelayData  RelayData      `yaml:"relay_data" json:"relay_data,omitzero"`                       // if empty, the top-level relay_data setting applies
 	Relayed    string         `yaml:"relayed" json:"relayed,omitempty"`                            // allow or refuse relayed queries over UDP
 	Active     string         `yaml:"active" json:"active,omitempty" empty:"allows subscriptions"` // allow or refuse subscriptions
 
-	ActiveSensitive         []uint16 `yaml:"active_sensitive_options" json:"active_sensitive_options,omitempty"`
+	ActiveSensitive         []uint16 `yaml:"active_sensitive_options" json:"active_sensitive_options,omitempty" null:"list codes, or write []"`
 	Rate                    float64  `yaml:"rate" json:"rate,omitempty" range:"0,1e9" want:"0 to 1e9 queries a second"`
 	Burst                   int      `yaml:"burst" json:"burst,omitempty" range:"0,1000000000" zero:"two seconds' worth"`
 	MaxConnections          int      `yaml:"max_connections" json:"max_connections,omitempty"`
@@ -32,7 +32,7 @@ type Requestor struct {
 	MaxQueries              int      `yaml:"max_queries" json:"max_queries,omitempty"`
 	MaxSubscriptions        int      `yaml:"max_subscriptions" json:"max_subscriptions,omitempty"`
 
-	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" json:"sensitive_options_ipv4,omitempty"`
+	SensitiveIPv4 []uint16 `yaml:"sensitive_options_ipv4" json:"sensitive_options_ipv4,omitempty" null:"list codes, or write []"`
 }
 
 // Restricted limits a requestor to the leases that match one of the lists. If all lists are empty, the requestor sees only the leases that were
@@ -61,9 +61,6 @@ func (c *checker) checkRequestor(key string, r *Requestor, seen *seenStanzas) {
 		c.checkCertificateName(fmt.Sprintf("%s.names[%d]", key, i), key, n, seen)
 	}
 	c.warnIfNeverMatched(key, r, seen.tls)
-	if r.QueryTypes == nil && c.isInFile(key+".query_types") {
-		c.errorf(key+".query_types", "has no value: name query types, or remove the key to allow all")
-	}
 	for i, t := range r.QueryTypes {
 		if _, ok := queryTypes()[t]; !ok {
 			c.errorf(fmt.Sprintf("%s.query_types[%d]", key, i), "%q, want address, client-id, relay-id, link-address or remote-id, or for DHCPv4 also mac or all", t)
@@ -133,8 +130,7 @@ func (c *checker) warnIfNeverMatched(key string, r *Requestor, mode TLSMode) {
 	}
 }
 
-// isInFile reports whether a key is written in the file, even without a value. The decoder treats a key without a value as absent. Without this
-// check, "restricted:" with no value would let the requestor see everything.
+// isInFile reports whether a key is written in the file, even without a value.
 func (c *checker) isInFile(key string) bool {
 	_, ok := c.lines[key]
 	return ok
@@ -144,9 +140,6 @@ func (c *checker) isInFile(key string) bool {
 func (c *checker) checkRestricted(key string, r *Requestor) {
 	x := r.Restricted
 	if x == nil {
-		if c.isInFile(key) {
-			c.errorf(key, "has no value: write {} or name links, relay_ids or addresses")
-		}
 		return
 	}
 	if len(x.Links)+len(x.RelayIDs)+len(x.Addresses) == 0 && (x.Links != nil || x.RelayIDs != nil || x.Addresses != nil) {
