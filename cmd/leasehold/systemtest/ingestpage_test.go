@@ -62,7 +62,7 @@ func TestIngestPageWorks(t *testing.T) {
 	for _, b := range blocks {
 		b = strings.NewReplacer("192.0.2.1:5470", c.Nodes[0].GRPC, "192.0.2.2:5470", c.Nodes[1].GRPC).Replace(b)
 		cmd := exec.CommandContext(clitest.Deadline(t, time.Minute), "sh", "-e", "-c", b)
-		cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
+		cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 		got, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%v\n%s\n%s", err, b, got)
@@ -116,7 +116,9 @@ func TestRouterFindsPushedExamples(t *testing.T) {
 	own := strings.NewReplacer("leasehold ", clitest.Binary(t)+" ", ",192.0.2.2:5470", "", "192.0.2.1:5470", first.GRPC, "192.0.2.2:5470", second.GRPC)
 	run := func(script string) {
 		t.Helper()
-		if out, err := exec.CommandContext(clitest.Deadline(t, time.Minute), "sh", "-ec", own.Replace(script)).CombinedOutput(); err != nil {
+		cmd := exec.CommandContext(clitest.Deadline(t, time.Minute), "sh", "-ec", own.Replace(script))
+		cmd.Dir = t.TempDir() // a recipe writes a file
+		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s\n%s", err, script, out)
 		}
 	}
