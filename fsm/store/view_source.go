@@ -33,8 +33,8 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 func (v *View) IsWatched(now binding.Time) bool { return v.sources.IsWatched(now) }
 
 // Unwatched returns an IPv6 source that expects an agent, that no agent watches, and that may have leases on the links. The view may then lack
-// some. Nil stands for all links, and an empty list for a link that the view does not know. The name is empty if there is no IPv6 source yet.
-func (v *View) Unwatched(links []binding.LinkID, now binding.Time) (source string, found bool) {
+// some. Nil stands for all links, and an empty list for a link that the view does not know. The result is empty if there is no such source.
+func (v *View) Unwatched(links []binding.LinkID, now binding.Time) string {
 	return v.sources.Unwatched(links, now)
 }
 

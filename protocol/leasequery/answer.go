@@ -174,8 +174,8 @@ func (a *Answer) appendClient(dst []byte) []byte {
 	case !isFirst:
 	case a.facts.alone != nil: // a requestor that knows this text can ask another node at once
 		dst, _ = dhcpv6.StatusCode{Status: dhcpv6.StatusSuccess, Text: a.facts.alone.Reason()}.AppendBinary(dst)
-	case a.facts.unwatched.is:
-		dst, _ = a.facts.unwatched.status(true).AppendBinary(dst)
+	case a.facts.unwatched != "":
+		dst, _ = markUnwatched(a.facts.unwatched, true).AppendBinary(dst)
 	}
 	return a.encoder.appendClientData(dst, start, a.clock.now)
 }
@@ -251,7 +251,7 @@ func (a *Answer) Failed() bool { return a.facts.closesConnection() }
 
 // Partial reports whether the answer may lack leases: the node is cut off, or no agent watches a source. Unlike after a failure, the other
 // answers on the connection must go on.
-func (a *Answer) Partial() bool { return a.facts.mayLack || a.facts.unwatched.is }
+func (a *Answer) Partial() bool { return a.facts.mayLack || a.facts.unwatched != "" }
 
 // Result returns a summary of what the answer has sent so far. It may be called after Close.
 func (a *Answer) Result() Result {

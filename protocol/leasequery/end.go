@@ -26,7 +26,7 @@ type endFacts struct {
 	outdated   bool // the answer needs the newest state, but the node cannot prove that it is up to date
 	mayLack    bool // the view may lack leases, so the answer is partial
 
-	unwatched      unwatched
+	unwatched      string       // a source that no agent watches, and that may have more leases
 	alone          partial.View // the view, if the node is cut off from the cluster
 	aborted        *refusal     // the status that the caller gave to Answer.Abort
 	refused        *refusal     // the refusal from parsing, from checking the requestor's rights, or from selecting the clients
@@ -61,14 +61,14 @@ func decideEnding(f *endFacts) (status *refusal, isSilent bool) {
 		return f.refused, false
 	case f.tooLarge: // RFC 5007 has no status code for this
 		return refuse(dhcpv6.StatusUnspecFail, "too large for UDP: use TCP"), false
-	case f.over == UDP && (f.mayLack || f.unwatched.is): // an empty reply would say that there is no lease
+	case f.over == UDP && (f.mayLack || f.unwatched != ""): // an empty reply would say that there is no lease
 		return nil, true
 	case f.mayLack && f.alone.Recent():
 		return &refusal{Status: dhcpv6.StatusSuccess, Text: f.alone.Reason()}, false
 	case f.mayLack:
 		return &refusal{Status: dhcpv6.StatusQueryTerminated, Text: f.alone.Reason()}, false
-	case f.unwatched.is:
-		return f.unwatched.status(f.hasClients), false
+	case f.unwatched != "":
+		return markUnwatched(f.unwatched, f.hasClients), false
 	case f.refusedIfEmpty != nil && !f.hasClients:
 		return f.refusedIfEmpty, false
 	}

@@ -6,33 +6,25 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// unwatched says that an answer may lack leases, because no agent watches a source that may have some.
-type unwatched struct {
-	is     bool
-	source string // empty if the cluster has no IPv6 source yet
-}
-
-// status returns the mark of the answer. With leases it is a success: no other node has more, and some routers drop an answer that ends otherwise.
-func (u unwatched) status(hasClients bool) *refusal {
+// markUnwatched returns the status of an answer that may lack leases, because no agent watches the source. With leases it is a success: no other
+// node has more, and some routers drop an answer that ends otherwise.
+func markUnwatched(source string, hasClients bool) *refusal {
 	s := dhcpv6.StatusQueryTerminated
 	if hasClients {
 		s = dhcpv6.StatusSuccess
 	}
-	if u.source == "" {
-		return refuse(s, "%s a DHCPv6 server yet", wording.Unwatched)
-	}
-	return refuse(s, "%s the source %s, so its newest leases may be missing", wording.Unwatched, u.source)
+	return refuse(s, "%s the source %s, so its newest leases may be missing", wording.Unwatched, source)
 }
 
-// findUnwatched is called after selection.begin, whose result is refused.
-func (s *selection) findUnwatched(q *query, refused *refusal) (u unwatched) {
+// findUnwatched returns a source that no agent watches, and that may have more leases for the query, or "". refused is the result of begin.
+func (s *selection) findUnwatched(q *query, refused *refusal) string {
 	view, now := s.filter.view, s.filter.now
 	if view.IsWatched(now) {
-		return u
+		return ""
 	}
 	byAddress := q.kind == dhcpv6.QueryByAddress
 	if byAddress && (s.isOpen || !canBeLeased(q.address)) { // an address has one holder, so nothing is missing beside it
-		return u
+		return ""
 	}
 	var links []binding.LinkID // nil: all. An address outside every link may be in any server's pool of prefixes
 	switch {
@@ -45,6 +37,5 @@ func (s *selection) findUnwatched(q *query, refused *refusal) (u unwatched) {
 		s.links = append(s.links[:0], link)
 		links = s.links
 	}
-	u.source, u.is = view.Unwatched(links, now)
-	return u
+	return view.Unwatched(links, now)
 }

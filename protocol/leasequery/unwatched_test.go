@@ -41,8 +41,6 @@ func TestNoAnswerSaysNoLeaseWhileNoAgentWatches(t *testing.T) {
 		return binding.Change{Event: binding.DefineLink, Link: &binding.Link{Label: prefix, Prefixes: []netip.Prefix{netip.MustParsePrefix(prefix)}}}
 	}
 	n, epoch := (&history{}).node(16), ingestv1.AgentEpoch(1<<16)
-	compare(t, answerOf(t, n, leasequery.TCP, relayQuery("::", "r")), [][]byte{failure(terminated, "partial answer: no agent watches a DHCPv6 server yet")})
-
 	n.store.BeginStatement(1, now-5000, "kea", store.Statement{Epoch: epoch, Agent: "a", Links: true})
 	n.store.Apply(store.Batch{Index: 2, Clock: now - 5000, Source: "kea", Epoch: epoch,
 		Changes: []binding.Change{define("2001:db8:1::/64"), define("2001:db8:2::/64"), upsert("client-a", binding.NA, "2001:db8:1::a", now-5000)}})

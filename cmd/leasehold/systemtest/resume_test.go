@@ -77,7 +77,7 @@ func (r *resumption) requireRestored(t *testing.T, base uint32) {
 	r.awaitSecond(t)
 	r.serve(t, func() { r.server.grant(40, 45); r.server.release(12); r.server.reassign(13, 41) })
 	onlooker.requireHas(t, r.c.Nodes[0])
-	heard := onlooker.newest()
+	heard, lost := onlooker.newest(), r.state(t, r.c.Nodes[0])
 	if heard <= saved {
 		t.Fatalf("the onlooker has heard of %d, the snapshot is of %d", heard, saved)
 	}
@@ -95,13 +95,16 @@ func (r *resumption) requireRestored(t *testing.T, base uint32) {
 	}
 	errtest.Must(t, r.c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	onlooker.requireMissed(t)
-	onlooker.requireHas(t, first)
-	for i, from := range []uint32{base, saved, saved + 1, heard} {
-		r.requireMissing(t, r.c.Nodes[i%3], from)
+	err := requestor.QueryAny(clitest.Deadline(t, time.Minute), []string{first.LeasequeryTCP}, r.config, r.query, func(*requestor.Client) error { return nil })
+	if !errors.Is(err, requestor.ErrUnwatched) || !sameHoldings(onlooker.table, lost) {
+		t.Errorf("before the DHCP server is back, a query ends with %v, and the onlooker has %v", err, owners(onlooker.table))
 	}
 	now := r.clock(t)
 	r.startFeeding(t) // and then it is, and brings back what was lost
 	r.await(t)
+	for i, from := range []uint32{base, saved, saved + 1, heard} {
+		r.requireMissing(t, r.c.Nodes[i%3], from)
+	}
 	onlooker.requireHas(t, r.c.Nodes[1])
 	for _, n := range r.c.Nodes {
 		r.requireCatchesUp(t, n, now)

@@ -49,7 +49,7 @@ func TestClusterIsNotFedFromItself(t *testing.T) {
 		running.Go(func() { _ = agent.Run(ctx) })
 		clitest.Until(t, clitest.Deadline(t, time.Minute), "it is noticed", func() bool { return strings.Contains(s.Condition().Trouble, "this is the cluster that is fed") })
 	}
-	for k, b := range survey(t, c.Nodes[0]).bindings {
+	for k, b := range surveyBindings(t, c.Nodes[0]).bindings {
 		if b.GetSource() != "campus" {
 			t.Fatalf("%s is from %s", k, b.GetSource())
 		}
@@ -204,7 +204,8 @@ type surveyed struct {
 	told     map[string]string
 }
 
-func survey(t *testing.T, n *localcluster.Node) surveyed {
+// surveyBindings is the part of survey that the administration shows.
+func surveyBindings(t *testing.T, n *localcluster.Node) surveyed {
 	t.Helper()
 	out := surveyed{bindings: map[string]*adminv1.Binding{}, newest: map[string]int64{}, told: map[string]string{}}
 	s, err := adminOf(t, n).ListBindings(clitest.Deadline(t, time.Minute), &adminv1.ListBindingsRequest{Consistent: true})
@@ -224,6 +225,13 @@ func survey(t *testing.T, n *localcluster.Node) surveyed {
 	if !errors.Is(err, io.EOF) {
 		t.Fatalf("list bindings of %s: %v", n.Name, err)
 	}
+	return out
+}
+
+// survey returns what a node has, and what it tells relays.
+func survey(t *testing.T, n *localcluster.Node) surveyed {
+	t.Helper()
+	out := surveyBindings(t, n)
 	conn, err := requestor.Dial(clitest.Deadline(t, time.Minute), n.LeasequeryTCP, campusUpstream(nil).Requestor)
 	errtest.Must(t, err)
 	defer conn.Close()

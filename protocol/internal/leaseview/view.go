@@ -45,8 +45,8 @@ type (
 	watcher interface {
 		// IsWatched reports whether Unwatched would find nothing for any link.
 		IsWatched(now binding.Time) bool
-		// Unwatched returns an IPv6 source that no agent watches, and that may have leases on the links. Nil stands for all links.
-		Unwatched(links []binding.LinkID, now binding.Time) (source string, found bool)
+		// Unwatched returns an IPv6 source that no agent watches, and that may have leases on the links, or "". Nil stands for all links.
+		Unwatched(links []binding.LinkID, now binding.Time) string
 	}
 )
 
@@ -94,7 +94,7 @@ func (s standIn) Reselect(_ binding.Cursor, q binding.Query) binding.Cursor     
 func (standIn) FetchAddresses([]netip.Addr)                                     {}
 func (standIn) SelectEnded(dst []binding.LinkID, _ netip.Addr) []binding.LinkID { return dst }
 func (standIn) IsWatched(binding.Time) bool                                     { return true }
-func (standIn) Unwatched([]binding.LinkID, binding.Time) (string, bool)         { return "", false }
+func (standIn) Unwatched([]binding.LinkID, binding.Time) string                 { return "" }
 
 // FreshFor is how long, in milliseconds, an answer uses only its own view. Nearly all answers are complete by then. A later message about a lease
 // that has run out needs the newest state.

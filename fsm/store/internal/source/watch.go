@@ -65,21 +65,12 @@ type watch struct {
 	hasLinks bool
 }
 
-// listWatches fills v.watches, the earliest end first. A cluster without any IPv6 source has heard nothing yet, so it gets a watch that is over.
+// listWatches fills v.watches, the earliest end first.
 func (s *Set) listWatches(v *View) {
-	if !s.Level.Watches {
-		return
-	}
-	hasSource := false
 	for i := range v.sources {
-		src := &v.sources[i]
-		hasSource = hasSource || src.Family != binding.IPv4
-		if src.Family != binding.IPv4 && src.Proof.expected() {
+		if src := &v.sources[i]; s.Level.Watches && src.Family != binding.IPv4 && src.Proof.expected() {
 			v.watches = append(v.watches, watch{src.Name, src.Proof.watchedUntil(), s.Links.Defines(src.Name)})
 		}
-	}
-	if !hasSource {
-		v.watches = []watch{{hasLinks: true}} // links that it does not know stay NotConfigured
 	}
 	slices.SortStableFunc(v.watches, func(a, b watch) int { return cmp.Compare(a.until, b.until) })
 }
@@ -91,7 +82,7 @@ func (v *View) IsWatched(now binding.Time) bool {
 
 // Unwatched returns a source that no agent watches, and that may have leases on the links.
 // See store.View.Unwatched for details.
-func (v *View) Unwatched(links []binding.LinkID, now binding.Time) (source string, found bool) {
+func (v *View) Unwatched(links []binding.LinkID, now binding.Time) string {
 	for _, w := range v.watches {
 		if now < w.until {
 			break
@@ -99,10 +90,10 @@ func (v *View) Unwatched(links []binding.LinkID, now binding.Time) (source strin
 		mayServe := func(id binding.LinkID) bool { return v.mayServe(w, id) }
 		isOfUnknownLink := len(links) == 0 && !w.hasLinks
 		if links == nil || isOfUnknownLink || slices.ContainsFunc(links, mayServe) {
-			return w.source, true
+			return w.source
 		}
 	}
-	return "", false
+	return ""
 }
 
 // mayServe reports whether the source defines the link. If it defines none, it may serve each link that no other source defines.

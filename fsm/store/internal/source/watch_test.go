@@ -42,8 +42,8 @@ func TestAWatchLastsFiveSeconds(t *testing.T) {
 		record(s, proof.Record{Agent: "b", Watch: step.watch})
 		s.Restart(t)
 		v := s.View()
-		if source, found := v.Unwatched(nil, s.Now); v.IsWatched(s.Now) != step.watched || found == step.watched || found && source != "x" {
-			t.Errorf("%s: unwatched %q, %v", step.what, source, found)
+		if source := v.Unwatched(nil, s.Now); v.IsWatched(s.Now) != step.watched || (source == "x") == step.watched {
+			t.Errorf("%s: unwatched %q", step.what, source)
 		}
 		v.Release()
 	}
@@ -62,7 +62,7 @@ func TestASourceIsUnwatchedOnlyOnItsOwnLinks(t *testing.T) {
 		v := s.View()
 		defer v.Release()
 		for address, want := range sources {
-			if got, _ := v.Unwatched(v.SelectLinks([]binding.LinkID{}, netip.MustParseAddr(address)), s.Now); got != want {
+			if got := v.Unwatched(v.SelectLinks([]binding.LinkID{}, netip.MustParseAddr(address)), s.Now); got != want {
 				t.Errorf("%s: the link of %s lacks %q, want %q", when, address, got, want)
 			}
 		}
