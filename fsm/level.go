@@ -67,8 +67,8 @@ func (f *FSM) applyLevel(e opened, r *Result) error {
 	}
 	f.store.Load().Advance(r.Index, r.Clock)
 	f.store.Load().SetLevel(f.Level())
-	if f.switches().EndlessGrace && !before.EndlessGrace {
-		f.store.Load().LiftGrace(r.Index, r.Clock)
+	if f.switches().Watches && !before.Watches {
+		f.store.Load().BeginWatches(r.Index, r.Clock)
 	}
 	if !f.switches().EventsOnDemand {
 		f.keepEvents(r.Index, r.Clock)

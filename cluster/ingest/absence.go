@@ -38,7 +38,7 @@ func (a *absence) text(source string) string {
 	if a.earlier {
 		or = " or earlier"
 	}
-	return fmt.Sprintf("no agent has fed this source since %s%s: start its agent. Only if all its DHCP servers are gone for good, end its overdue leases with: %s",
+	return fmt.Sprintf("no agent has fed this source since %s%s: start its agent. Only if all its DHCP servers are gone for good, stop waiting for them and end its overdue leases with: %s",
 		instant(a.since), or, shell.Command("leasehold sources retire %s", source))
 }
 

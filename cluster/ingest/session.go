@@ -56,6 +56,8 @@ type localSession struct {
 
 	beganAlone bool // whether the source had no other feeder at the begin
 
+	serverIsDown atomic.Bool // by the newest report
+
 	again   atomic.Bool // whether the feeder must send a resync
 	ignored atomic.Bool // whether the store has ignored a resync of this session, because too many were open
 
@@ -170,6 +172,7 @@ func (l *localSession) take(ctx context.Context, r *ingestv1.RawRequest, receive
 	if report := r.GetReport(); report != nil {
 		l.progress.heard(away(report), received)
 		l.heard(report, received)
+		l.serverIsDown.Store(isServerDown(report))
 		l.service.reports.take(l, report)
 		if l.again.Load() { // it may have no change to send for a long time
 			return status.Error(codes.FailedPrecondition, "the cluster asks for a resync: the source sends all its leases again")

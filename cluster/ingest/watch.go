@@ -1,14 +1,21 @@
 package ingest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/proof"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // heardWithin is how long after its last message an agent counts as working. It is asked for a look once a second.
 const heardWithin = 2 * time.Second
+
+// isServerDown reports whether an agent says that its DHCP server has stopped, or cannot be read.
+func isServerDown(r *ingestv1.Report) bool {
+	return away(r) || slices.ContainsFunc(r.GetProblems(), func(p *ingestv1.Problem) bool { return p.GetCode() == ingestv1.ProblemUnreadable })
+}
 
 // describeWatch adds to the session's record whether its agent follows the server now, and whether that server writes its lease file.
 func (l *localSession) describeWatch(v *store.View, r *proof.Record) {
@@ -23,11 +30,13 @@ func (l *localSession) describeWatch(v *store.View, r *proof.Record) {
 	lastBatch := time.Unix(0, l.progress.last.Load())
 	isHeard := min(time.Since(answeredAt), time.Since(lastBatch)) < heardWithin
 	isResyncing := !v.HasBegun(l.session.Source, l.session.Epoch) || v.Stating(l.session.Source, l.session.Epoch, openLong)
-	switch {
-	case !isHeard || l.progress.away.Load():
-	case !provedAt.IsZero() && provedAt.Equal(answeredAt):
+	proves := isHeard && !provedAt.IsZero() && provedAt.Equal(answeredAt)
+	isAssumed := !k.takes && r.Complete != 0
+	switch isDown := l.serverIsDown.Load(); {
+	case isDown && r.Partner == proof.Apart: // its file is complete, but only its partner gives leases
+	case proves, isAssumed:
 		r.Watch = proof.Watching
-	case isResyncing || answeredAt.IsZero():
+	case isHeard && !isDown && (isResyncing || answeredAt.IsZero()):
 		r.Watch = proof.Starting
 	}
 }

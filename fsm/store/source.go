@@ -213,10 +213,12 @@ func (s *Store) SetGrace(index uint64, clock binding.Time, grace time.Duration) 
 	s.sources.SetGrace(grace)
 }
 
-// LiftGrace makes the grace time endless, unless an operator has set another than the former default. Call it once, when format level 15 begins.
-func (s *Store) LiftGrace(index uint64, clock binding.Time) {
+// BeginWatches is called once, when the log reaches format level 15. It begins the watches of the IPv6 sources. It also makes the grace time
+// endless, unless an operator has set another than the former default.
+func (s *Store) BeginWatches(index uint64, clock binding.Time) {
 	s.begin(index, clock)
 	defer s.mu.Unlock()
+	s.sources.BeginWatches()
 	s.sources.LiftGrace()
 }
 

@@ -43,3 +43,11 @@ func TestRoutesErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestRoutesWarnsOfPatternsThatAShellReadsOtherwise(t *testing.T) {
+	for pattern, want := range map[string]int{"cust[!3]": 0, "cust[[:digit:]]": 1, "cust{1,2}": 1} {
+		if _, warnings, err := ParseRoutes("f", []byte("servers: [a]\ninterfaces: ['"+pattern+"']"), nil); err != nil || len(warnings) != want {
+			t.Errorf("%s: %v, %v; want %d warnings", pattern, warnings, err, want)
+		}
+	}
+}

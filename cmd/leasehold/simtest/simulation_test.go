@@ -66,6 +66,23 @@ func TestLongScenarios(t *testing.T) {
 	playScenarios(t, "testdata/long")
 }
 
+// TestKnownCases plays rare coincidences that are not mended. The first line of each has words of the only fault that it may show.
+func TestKnownCases(t *testing.T) {
+	slowtest.Skip(t)
+	files, err := filepath.Glob("testdata/known/*.txt")
+	errtest.Must(t, err)
+	for _, file := range files {
+		script, err := os.ReadFile(file)
+		errtest.Must(t, err)
+		known, _, _ := strings.Cut(strings.TrimPrefix(string(script), "# "), "\n")
+		for _, fault := range simtest.Run(t, string(script)).Faults {
+			if t.Log(file, fault); !strings.Contains(fault, known) {
+				t.Errorf("%s has another fault than the known one", file)
+			}
+		}
+	}
+}
+
 // playSeed plays the script of a seed. After a broken promise it prints the script up to there, which can be saved as a scenario.
 func playSeed(t *testing.T, seed uint64, without ...string) (r simtest.Result) {
 	t.Run(fmt.Sprint(seed), func(t *testing.T) {

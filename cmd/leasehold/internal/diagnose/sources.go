@@ -272,7 +272,7 @@ func sourceUnfed(o *adminv1.Overview) (out []*Finding) {
 		if i >= 0 && !slices.ContainsFunc(s.GetAgents(), (*adminv1.Agent).GetConnected) {
 			a := s.GetAgents()[i]
 			out = append(out, &Finding{Subject: s.GetName(), Title: "No agent feeds " + s.GetName(), Effect: effectOf(s),
-				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %s. Start its agent. Only if all its DHCP servers are gone for good, end its overdue leases with: %s",
+				Evidence: fmt.Sprintf("agent %s has not been heard for %s; the source has %s. Start its agent. Only if all its DHCP servers are gone for good, stop waiting for them and end its overdue leases with: %s",
 					a.GetInstance(), Span(milliseconds(a.GetReportAgeMs())), formatLeases(s.GetBindings()), shell.Command("leasehold sources retire %s", s.GetName()))})
 		}
 	}

@@ -45,7 +45,8 @@ type round struct {
 // is complete.
 func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r round) {
 	began := time.Now()
-	s.withTable(func(t *table.Table) { r.links = t.BeginRound() })
+	var last *round
+	s.withTable(func(t *table.Table) { r.links, last = t.BeginRound(), s.lastRound })
 	client := s.client
 	client.DialTimeout, client.Keep = dialTimeout, &requestor.Connections{}
 	defer client.Keep.Close()
@@ -53,6 +54,10 @@ func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r ro
 	complete := r.err == nil && r.answered > 0
 	if !r.aborted {
 		r.lacksEnds = !s.askMissing(ctx, client, r.links, complete)
+	}
+	hasFollowed := last != nil && last.unwatched && !last.aborted && !last.lacksEnds // the changes since that round have come
+	if r.unwatched && !r.aborted && !hasFollowed {
+		r.lacksEnds = !s.askEnds(ctx, client, r.open) || r.lacksEnds
 	}
 	if ctx.Err() == nil {
 		s.withTable(func(t *table.Table) {
@@ -133,7 +138,7 @@ func (s *service) askMissing(ctx context.Context, client requestor.Config, links
 	s.withTable(func(t *table.Table) { missing = t.Missing(complete) })
 	for link, since := range missing { // a server that keeps the ends of leases reports them for a span of time (RFC 7653 9.2)
 		if since == 0 {
-			since = binding.Time(time.Now().Add(-maxEndRetention).UnixMilli()).BaseTime()
+			since = oldestEnd()
 		}
 		since-- // see table.Lease.Transaction: it may be a second late
 		err := s.askLink(ctx, client, link, &since, func(c *requestor.Client) { s.withTable(func(t *table.Table) { t.ApplyChange(c) }) })
@@ -151,6 +156,21 @@ func (s *service) askMissing(ctx context.Context, client requestor.Config, links
 	}
 	return hasEnds
 }
+
+// askEnds asks for the leases that have ended on links whose answers cannot show that. It returns false if a query has failed.
+func (s *service) askEnds(ctx context.Context, client requestor.Config, links []netip.Prefix) bool {
+	since, news := oldestEnd(), changeSet{running: map[netip.Prefix]bool{}}
+	for _, link := range links {
+		if err := s.askLink(ctx, client, link, &since, func(c *requestor.Client) { news.holdEnds(c, link.Masked()) }); err != nil && !affectsOneLink(err) {
+			return false
+		}
+	}
+	news.applyEnds(s.applyNews)
+	return true
+}
+
+// oldestEnd returns the base time before which no cluster remembers the end of a lease.
+func oldestEnd() uint32 { return binding.Time(time.Now().Add(-maxEndRetention).UnixMilli()).BaseTime() }
 
 // askLink sends a bulk query for the clients of one link. If since is not nil, it asks only for clients that have changed since that base time.
 // It calls found for each client, but only if the answer is complete.

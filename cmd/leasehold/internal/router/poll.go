@@ -102,9 +102,9 @@ func (p *poller) begin(keep *requestor.Connections) (client requestor.Config, re
 	return client, func() { <-p.askingLinks }
 }
 
-func (p *poller) applyNews(c *requestor.Client, link netip.Prefix) {
-	p.withTable(func(t *table.Table) { t.ApplyNews(c, link, time.Now()) })
-	notify(p.tableChanged)
+func (s *service) applyNews(c *requestor.Client, link netip.Prefix) {
+	s.withTable(func(t *table.Table) { t.ApplyNews(c, link, time.Now()) })
+	notify(s.tableChanged)
 }
 
 // isRefusal reports whether a server does not allow or understand a query.

@@ -13,14 +13,15 @@ import (
 // VouchFor, so that an agent's restart does not break it. This holds from format level 15 on.
 
 // watchedUntil returns when the watch of the source ends, unless an agent goes on.
-func (c *completeness) watchedUntil() binding.Time {
-	t := c.watchedAt
-	for i := range c.agents {
-		if !c.agents[i].InMaintenance() {
-			t = max(t, c.agents[i].Complete)
+func (c *completeness) watchedUntil() binding.Time { return c.watchedAt.Add(VouchFor) }
+
+// BeginWatches gives the agents the time for their first word.
+func (s *Set) BeginWatches() {
+	for _, src := range s.All {
+		if src.Family != binding.IPv4 && src.Proof.expected() {
+			src.Proof.watchedAt = s.Clock
 		}
 	}
-	return t.Add(VouchFor)
 }
 
 // noteWatch records what an agent does now. One that is still sending all its leases has not shown that none is missing, so it begins no watch.

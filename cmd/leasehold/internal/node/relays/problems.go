@@ -119,7 +119,11 @@ func failingSince(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) int64 {
 		return since
 	}
 	if q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
-		return o.GetEnd() == adminv1.RelayQuery_COMPLETE && (o.GetType() == q.GetType() || q.GetType() == "") && o.GetLastMs() >= q.GetFirstMs()
+		asksTheSame := q.GetType() == "" || o.GetType() == q.GetType()
+		if q.GetType() == diagnose.ByLink && diagnose.IsPartial(q) { // its other links, and its queries for changes, may get complete answers
+			asksTheSame = asksTheSame && o.GetValue() == q.GetValue() && !diagnose.AsksForChanges(o)
+		}
+		return asksTheSame && o.GetEnd() == adminv1.RelayQuery_COMPLETE && o.GetLastMs() >= q.GetFirstMs()
 	}) {
 		return q.GetLastMs()
 	}

@@ -68,6 +68,7 @@ func (t *Table) reportedLease(l Lease, c *requestor.Client, p requestor.Prefix, 
 	if same = old != nil && bytes.Equal(old.DUID, c.DUID); same {
 		l.inheritFrom(old, c.LastTransaction, p.Valid)
 	}
+	l.Missed = l.transactionTime.Before(t.started) && (!same || old.Missed || isNewer(&l, old))
 	t.noteWriting(&l, old, same, now)
 	return l, old, same
 }

@@ -21,9 +21,6 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 			}
 			continue
 		}
-		if at := l.savedTransaction(); at.After(t.lastSaved) {
-			t.lastSaved = at
-		}
 		if l.NeedsID {
 			t.sharedAddresses[clientLink(l.Levels)] = true
 		}

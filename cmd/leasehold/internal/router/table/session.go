@@ -108,7 +108,6 @@ func (t *Table) findOldestUnrouted() (oldest *port) {
 // mayHaveAskedIn reports whether the last transaction of a lease may have come through the session. Only findings rest on that.
 func (t *Table) mayHaveAskedIn(l *Lease, session *port) bool {
 	isOurs := t.sessionAddresses[t.ownLevels(l)[0].Link] // another router may serve the same link
-	wasMissed := l.transactionTime.Sub(t.lastSaved) > ageRounding && l.transactionTime.Before(t.started)
 	isExplained := l.Reply != nil && !l.Reply.isBefore(l.transactionTime)
-	return (isOurs || wasMissed) && !isExplained && session != nil && session.wasUpAt(l.transactionTime.Add(ageRounding))
+	return (isOurs || l.Missed) && !isExplained && session != nil && session.wasUpAt(l.transactionTime.Add(ageRounding))
 }

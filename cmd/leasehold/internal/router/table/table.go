@@ -64,6 +64,8 @@ type Lease struct {
 
 	// Reply overrules Levels. It is nil if this router has seen no reply that says more.
 	Reply *Reply `json:"reply,omitempty"`
+	// Missed is true if the last transaction came while this router read no replies.
+	Missed bool `json:"missed,omitempty"`
 
 	// Ended marks a note that the prefix had no lease on this router at the time Until. Older releases take it for a lease that has run out.
 	Ended bool `json:"ended,omitempty"`
@@ -122,8 +124,8 @@ type Table struct {
 	now              func() time.Time
 
 	// The code for this field is in reply.go.
-	parked             map[netip.Prefix]*Reply // the replies whose leases the table lacks
-	lastSaved, started time.Time               // no reply was read between the state file's newest transaction and the start
+	parked  map[netip.Prefix]*Reply // the replies whose leases the table lacks
+	started time.Time               // no reply was read before
 
 	// The code for these fields is in links.go.
 	links     map[netip.Prefix]*link
