@@ -40,9 +40,9 @@ type looks struct {
 	whole  bool         // whether the next look must prove the whole server complete, and not only some keys
 	slow   int          // how many of the last looks in a row took longer than slowLook
 
-	answeredAt time.Time // when the newest answer came
-	provedAt   time.Time // when the newest answer with a proof came
-	unwritten  bool      // see ingestv1.Looked.Unwritten
+	answeredAt  time.Time // when the newest answer came
+	provedAt    time.Time // when the newest answer with a proof came
+	unwrittenAt time.Time // of the newest look that found the lease file unwritten; zero after a later proof
 }
 
 // round is one Look and its answer.
@@ -118,9 +118,14 @@ func (l *localSession) takeLooked(in *ingestv1.Looked, sinceHello time.Duration)
 	l.transit.noteAnswer(sinceHello, r.sentAt)
 	look := lookFromWire(in, l.ipv4.Load())
 	if k.answeredAt = time.Now(); in.AgeMs != nil {
-		k.provedAt, k.unwritten = k.answeredAt, false
+		k.provedAt = k.answeredAt
 	}
-	k.unwritten = k.unwritten || in.GetUnwritten()
+	switch age := time.Duration(min(in.GetAgeMs(), maxAge)) * time.Millisecond; {
+	case in.GetUnwritten():
+		k.unwrittenAt = r.sentAt
+	case in.AgeMs != nil && r.sentAt.Add(-age).After(k.unwrittenAt): // an older proof says nothing of the file
+		k.unwrittenAt = time.Time{}
+	}
 	if age := in.GetAgeMs(); in.AgeMs != nil && age < uint64(r.clock) && !in.GetHolds() {
 		k.newest = proof.Record{Complete: max(k.newest.Complete, r.clock-binding.Time(age)), Partner: look.Partner, Polls: age > 0, LeftOut: look.LeftOut,
 			Database: look.Database}

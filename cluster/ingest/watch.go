@@ -21,7 +21,7 @@ func isServerDown(r *ingestv1.Report) bool {
 func (l *localSession) describeWatch(v *store.View, r *proof.Record) {
 	k := &l.looks
 	k.mu.Lock()
-	answeredAt, provedAt, unwritten := k.answeredAt, k.provedAt, k.unwritten
+	answeredAt, provedAt, unwritten := k.answeredAt, k.provedAt, !k.unwrittenAt.IsZero()
 	k.mu.Unlock()
 	if unwritten {
 		r.Unwritten = l.session.Epoch
@@ -34,6 +34,7 @@ func (l *localSession) describeWatch(v *store.View, r *proof.Record) {
 	isAssumed := !k.takes && r.Complete != 0
 	switch isDown := l.serverIsDown.Load(); {
 	case isDown && r.Partner == proof.Apart: // its file is complete, but only its partner gives leases
+	case isDown && r.Polls: // it only repeats its last proof
 	case proves, isAssumed:
 		r.Watch = proof.Watching
 	case isHeard && !isDown && (isResyncing || answeredAt.IsZero()):

@@ -192,7 +192,7 @@ func (t *Table) putLease(l *Lease) {
 	t.removeLease(l.Prefix)
 	t.leases[l.Prefix], t.dirty[l.Prefix], t.moved[l.Prefix] = l, struct{}{}, moved
 	delete(t.ended, l.Prefix)
-	if t.parked[l.Prefix].isFor(l) {
+	if r := t.parked[l.Prefix]; r != nil && (r.isFor(l) || r.isBefore(l.transactionTime)) {
 		delete(t.parked, l.Prefix)
 	}
 	t.leaseTree.Insert(l.Prefix)

@@ -80,7 +80,7 @@ func (t *Table) forgetEnds(now time.Time) {
 		return now.Sub(e.Until) > min(max(t.config.Grace, minEndMemory), maxEndMemory)
 	})
 	maps.DeleteFunc(t.sessionEnds, func(_ string, end time.Time) bool { return now.Sub(end) > minEndMemory })
-	maps.DeleteFunc(t.parked, func(_ netip.Prefix, r *Reply) bool { return now.Sub(r.At) > minEndMemory })
+	maps.DeleteFunc(t.parked, func(p netip.Prefix, r *Reply) bool { return t.leases[p] == nil && now.Sub(r.At) > minEndMemory })
 }
 
 // State returns what Restore needs: the result of Leases, the notes about ends, and a note without an end for each reply that waits.

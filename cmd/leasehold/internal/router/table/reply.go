@@ -89,7 +89,7 @@ func (r *Reply) isFor(l *Lease) bool { return r != nil && bytes.Equal(r.DUID, l.
 // isReassigned reports whether the server has given the prefix of l to another client since, and the cluster has not said so yet.
 func (t *Table) isReassigned(l *Lease) bool {
 	r := t.parked[l.Prefix]
-	return r != nil && !r.isFor(l) && !l.transactionTime.IsZero() && r.At.Sub(l.transactionTime) > ageRounding
+	return r != nil && !r.isFor(l) && r.At.Sub(l.transactionTime) > ageRounding
 }
 
 // park keeps a reply for the next lease of its prefix, unless a later one is kept. r may be nil.

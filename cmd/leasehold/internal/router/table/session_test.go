@@ -86,6 +86,19 @@ func TestCustomerDialsInAgain(t *testing.T) {
 	}
 }
 
+func TestAReassignedPrefixStaysWithoutItsFormerRoute(t *testing.T) {
+	ports, later := []Interface{iface(1, "cust1", "2001:db8:1::1/64")}, epoch().Add(48*time.Hour)
+	r := newRig(t, Config{Grace: 100 * time.Hour}, ports)
+	r.apply("2001:db8:1::/64", client("a", p1, 3600, "2001:db8:1::1 fe80::a"))
+	r.leases[netip.MustParsePrefix(p1)].Overdue = true // the state file then lacks the time of its transaction
+	r.reply("b", p1, 1, 99, epoch().Add(time.Minute), "2001:db8:1::1 fe80::b")
+	r.Expire(later, netip.MustParsePrefix("2001:db8:1::/64"))
+	r = r.restart(ports, nil, later)
+	if r.plan(); len(r.Leases()) != 1 || len(r.Routes()) != 0 {
+		t.Errorf("two days and a restart later: leases %v, routes %v", r.Leases(), r.Routes())
+	}
+}
+
 func TestARedialBeforeTheStartIsAWarning(t *testing.T) {
 	for started, want := range map[time.Duration]Cause{time.Minute: NoProof, -time.Minute: SessionOver} { // the second is another router's customer
 		r := newRig(t, Config{}, []Interface{session(1, "ppp1", "fe80::c", epoch().Add(-time.Hour))})
