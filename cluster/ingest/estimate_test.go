@@ -37,9 +37,11 @@ func callAs(t *testing.T, addr, source string, epoch uint64, family ingestv1.Fam
 }
 
 // state4 makes the first full statement of a session: a subnet and one lease.
-func (f *feeder) state4() {
+func (f *feeder) state4() { f.t.Helper(); f.list4(false) }
+
+func (f *feeder) list4(all bool) {
 	f.t.Helper()
-	f.batch(&ingestv1.Batch{Sequence: 1, Content: &ingestv1.Batch_ResyncBegin{ResyncBegin: &ingestv1.ResyncBegin{Links: true}}})
+	f.batch(&ingestv1.Batch{Sequence: 1, Content: &ingestv1.Batch_ResyncBegin{ResyncBegin: &ingestv1.ResyncBegin{Links: true, All: all}}})
 	link := &ingestv1.Link{Label: "1", Prefixes: []string{"192.0.2.0/24"}, Pools: []string{"192.0.2.5 - 192.0.2.99"}}
 	f.changes(2, &ingestv1.Change{Change: &ingestv1.Change_DefineLink{DefineLink: link}}, upsert4(lease4(7)))
 	f.batch(resyncEnd(3))
@@ -112,9 +114,9 @@ func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
 		t.Error("after a command has read a server once, its addresses are free")
 	}
 	retire(t, n, "kea4")
-	command.batch(&ingestv1.Batch{Sequence: 4, Content: &ingestv1.Batch_ResyncBegin{ResyncBegin: &ingestv1.ResyncBegin{All: true}}})
-	command.batch(resyncEnd(5))
-	if command.acked(5); n.vacancy(24*time.Hour) != binding.Free {
+	command = callAs(t, addr, "kea4", ingestv1.CommandEpoch(2<<16), ingestv1.Family_FAMILY_IPV4) // retiring has ended the sessions
+	command.welcome()
+	if command.list4(true); n.vacancy(24*time.Hour) != binding.Free {
 		t.Error("a day after a command has pushed all leases, the source is in doubt")
 	}
 }
