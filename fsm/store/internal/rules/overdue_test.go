@@ -122,6 +122,7 @@ func TestNoLeaseInUseEndsByTheClock(t *testing.T) {
 				each(func(s *storetest.Driver) { s.Looked("x", "a", proof.None) })
 				if rapid.Bool().Draw(t, "settle") {
 					each((*storetest.Driver).Settle)
+					each((*storetest.Driver).Settle) // a walk that began before the look has passed leases; the next tick begins another
 					for n, at := range granted {
 						if _, ok := stores[0].Active(n); ok != (now < at+20_000) {
 							t.Fatalf("lease %d is active: %v, %d ms after its last transaction", n, ok, now-at)
