@@ -96,7 +96,10 @@ func (r *resumption) requireRestored(t *testing.T, base uint32) {
 	errtest.Must(t, r.c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	onlooker.requireMissed(t)
 	err := requestor.QueryAny(clitest.Deadline(t, time.Minute), []string{first.LeasequeryTCP}, r.config, r.query, func(*requestor.Client) error { return nil })
-	if !errors.Is(err, requestor.ErrUnwatched) || !sameHoldings(onlooker.table, lost) {
+	hasEnded := func(h requestor.Holding) bool { // the onlooker may have taken the backup's holder of an address by now
+		return !slices.ContainsFunc(onlooker.table.Holdings(), func(kept requestor.Holding) bool { return kept.Prefix == h.Prefix })
+	}
+	if !errors.Is(err, requestor.ErrUnwatched) || slices.ContainsFunc(lost.Holdings(), hasEnded) {
 		t.Errorf("before the DHCP server is back, a query ends with %v, and the onlooker has %v", err, owners(onlooker.table))
 	}
 	now := r.clock(t)
