@@ -33,7 +33,7 @@ umask 077; echo '{servers: ["::1"], interfaces: ["cust*"]}' >/etc/leasehold/rout
 	p.require(m, doctor, `(?s)^\d critical.*\[routes-differ\].*status 1\n$`)
 	p.run(m, "! systemctl is-enabled leasehold-routes && systemctl enable --now leasehold-routes")
 	await(route)
-	p.require(m, "grep -E '^Cap(Eff|Bnd)' /proc/"+pid+"/status; stat -c %U /proc/"+pid, `^CapEff:\s0+1000\nCapBnd:\s0+1000\nleasehold-routes\n$`)
+	p.require(m, "grep -E '^Cap(Eff|Bnd)' /proc/"+pid+"/status; stat -c %U /proc/"+pid, `^CapEff:\s0+3000\nCapBnd:\s0+3000\nleasehold-routes\n$`)
 	p.require(m, "stat -c '%U:%G %a' /etc/leasehold/routes.yaml", "^root:leasehold-routes 640\n$")
 	p.require(m, doctor, `^No fault is seen. Checked: /etc/leasehold/routes.yaml, 1 link, 1 route, (?s:.*)status 0\n$`)
 	p.run(m, "before="+pid+"; dpkg --no-triggers --install /root/new/*.deb </dev/null; [ "+pid+" != $before ] && [ "+pid+" != 0 ] && "+route)
