@@ -57,6 +57,7 @@ func (r *routesBench) sessions(n int, ownLinks bool) (longest, used time.Duratio
 	defer r.host.StartCmd(ip).Kill()
 	service := r.host.Start(r.binary, "routes", "--server", "::1", "--set", "interfaces=[ppp*]", "--set", "interface_ids.names=true",
 		"--state-file", filepath.Join(r.dir, "routes.json"), "--json")
+	defer r.host.Run("ip", "link", "delete", "group", "1") // one by one, the kernel needs minutes
 	defer service.Kill()
 
 	server, err := r.host.Dial(r.Context(), net.Dialer{}, "udp", "[::1]:547")
@@ -72,7 +73,7 @@ func (r *routesBench) sessions(n int, ownLinks bool) (longest, used time.Duratio
 		}
 		if i := len(made); i < n {
 			tuns = append(tuns, r.openTun(fmt.Sprint("ppp", i)))
-			_, err := fmt.Fprintf(batch, "link set ppp%[1]d up\naddress add %[2]s/128 dev ppp%[1]d nodad\n"+
+			_, err := fmt.Fprintf(batch, "link set ppp%[1]d group 1 up\naddress add %[2]s/128 dev ppp%[1]d nodad\n"+
 				"address add fe80::1 peer fe80::1:%[1]x/128 dev ppp%[1]d nodad\n", i, address(i))
 			errtest.Must(r, err)
 			made = append(made, time.Now())
