@@ -82,8 +82,8 @@ func (r *routesBench) sessions(n int, ownLinks bool) (longest, used time.Duratio
 			continue
 		}
 		for i, tun := range tuns {
-			if !routed[i] && time.Since(made[i]) > 20*time.Millisecond { // and again, as a client does
-				exchange(tun, server, i, address(i))
+			if !routed[i] && !exchange(tun, server, i, address(i)) { // and again, as a client does
+				made[i] = time.Now() // the kernel is still busy with earlier sessions
 			}
 		}
 		for line := range strings.Lines(service.Output()[read:]) {
@@ -118,14 +118,18 @@ func (r *routesBench) openTun(name string) (tun *os.File) {
 	return tun
 }
 
-// exchange sends the router the Request of a customer, and the server's reply. Both are lost if the session is not up yet.
-func exchange(tun *os.File, server net.Conn, customer int, link string) {
+// exchange sends the router the Request of a customer, and the server's reply. It returns false if the session is not up yet.
+func exchange(tun *os.File, server net.Conn, customer int, link string) bool {
 	peer, duid := fmt.Sprintf("fe80::1:%x", customer), lq.Opt(1, []byte{0, 3, 0, 1, 2, 0}, lq.U32(uint32(customer)))
 	request := lq.Cat([]byte{3, 1, 2, 3}, duid)
 	size := lq.U16(8 + len(request))
-	_, _ = tun.Write(lq.Cat([]byte{0x60, 0, 0, 0}, size, []byte{unix.IPPROTO_UDP, 1}, lq.Addr(peer), lq.Addr("fe80::1"), lq.U16(546), lq.U16(547), size, lq.U16(1), request))
+	packet := lq.Cat([]byte{0x60, 0, 0, 0}, size, []byte{unix.IPPROTO_UDP, 1}, lq.Addr(peer), lq.Addr("fe80::1"), lq.U16(546), lq.U16(547), size, lq.U16(1), request)
+	if _, err := tun.Write(packet); err != nil {
+		return false
+	}
 	prefix := lq.Opt(25, make([]byte, 12), lq.IAPrefix(fmt.Sprintf("2001:db8:%x::/48", 0x8000+customer), 7200, 7200))
 	_, _ = server.Write(lq.Cat([]byte{13, 0}, lq.Addr(link), lq.Addr(peer), lq.Opt(9, []byte{7, 1, 2, 3}, duid, prefix)))
+	return true
 }
 
 // processorTime returns how long the threads of a process have run.
