@@ -27,10 +27,9 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-var updateReleased = flag.Bool("update-released", false, "add what is new to testdata/released.txt")
+var updateReleased = flag.Bool("update-released", false, "write testdata/released.txt for a new release")
 
-// TestReleasedIsStillThere: what operators and their programs use of a release stays, whatever else is added. What goes is
-// deprecated, and goes on working.
+// TestReleasedIsStillThere: what operators and their programs use of the last release stays, whatever else is added.
 func TestReleasedIsStillThere(t *testing.T) {
 	root := newRoot("released")
 	root.InitDefaultCompletionCmd("released")
