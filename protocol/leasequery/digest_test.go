@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
@@ -56,7 +57,6 @@ type troubledNode struct {
 	*node
 	clock                    binding.Time
 	isAlone, recent, expects bool
-	hasBareViews             bool // as those of another program, without optional methods
 	hasOverdueLeases         bool
 }
 
@@ -71,14 +71,10 @@ func (n *troubledNode) View(context.Context) (binding.View, error) {
 }
 
 func (n *troubledNode) Latest() binding.History {
-	switch v := n.store.View(); {
-	case n.hasOverdueLeases:
-		return overdueView{v, n}
-	case n.hasBareViews:
-		return struct{ binding.History }{v}
-	default:
-		return v
+	if n.hasOverdueLeases {
+		return overdueView{n.store.View(), n}
 	}
+	return n.store.View()
 }
 
 func (n *troubledNode) ViewAlone() partial.View {
@@ -90,7 +86,7 @@ func (n *troubledNode) ViewAlone() partial.View {
 
 // overdueView keeps leases for a while after they have run out.
 type overdueView struct {
-	binding.History
+	*store.View
 	node *troubledNode
 }
 
@@ -100,8 +96,10 @@ func (v overdueView) Recent() bool                                { return v.nod
 func (v overdueView) CatchUp(context.Context, time.Duration) bool { return false }
 
 func (v overdueView) Select(q binding.Query) binding.Cursor {
-	return overdueCursor{v.History.Select(q), v.Clock()}
+	return overdueCursor{v.View.Select(q), v.Clock()}
 }
+
+func (v overdueView) Reselect(_ binding.Cursor, q binding.Query) binding.Cursor { return v.Select(q) }
 
 type overdueCursor struct {
 	binding.Cursor
@@ -132,8 +130,8 @@ type recording struct {
 func newRecording(t *testing.T, seed uint64, digests map[string]hash.Hash) *recording {
 	r := &recording{dice: dice{rand.New(rand.NewPCG(seed, 0))}, t: t, digests: digests, registry: prometheus.NewRegistry()}
 	h := &history{level1: true, window: pick(r.dice, 20*time.Second, time.Hour)}
-	r.node = &troubledNode{node: h.node(pick(r.dice, 4, 1024)), clock: now, hasBareViews: r.oneIn(6), hasOverdueLeases: r.oneIn(6)}
-	r.node.store.SetLevel(13) // a released level, so that later rules of the store change no digest
+	r.node = &troubledNode{node: h.node(pick(r.dice, 4, 1024)), clock: now, hasOverdueLeases: r.oneIn(6)}
+	r.node.store.SetLevel(14) // a released level, so that later rules of the store change no digest
 	config := r.drawConfig()
 	config.Metrics = leasequery.NewMetrics(r.registry)
 	r.engine = leasequery.New(config, r.node)
