@@ -94,12 +94,28 @@ type View interface {
 	Representative(id LinkID) netip.Addr
 	// LinkPrefixes returns the link's prefixes, sorted, or nil for an unknown link. The caller must not change them.
 	LinkPrefixes(id LinkID) []netip.Prefix
+	// SelectEnded appends to dst the links that have an ended binding with this link-address in its relay chain.
+	SelectEnded(dst []LinkID, linkAddress netip.Addr) []LinkID
+	// FetchAddresses brings the bindings of the addresses into the processor's caches.
+	FetchAddresses(addresses []netip.Addr)
 	// FindAddress returns the key and the link of the active binding of exactly this address.
 	FindAddress(a netip.Addr) (Key, LinkID, bool)
 	// FindDelegated returns the key and the link of the longest active delegated prefix that contains the address.
 	FindDelegated(a netip.Addr) (Key, LinkID, bool)
 	// Select returns a cursor over the clients that match the query.
 	Select(q Query) Cursor
+	// Reselect is like Select, but reuses the memory of old: nil, or a cursor that the caller has finished with.
+	Reselect(old Cursor, q Query) Cursor
+
+	// IsWatched reports whether Unwatched would find nothing for any link.
+	IsWatched(now Time) bool
+	// Unwatched returns an IPv6 source that no agent watches, and that may have leases on the links, or "". Nil stands for all links.
+	Unwatched(links []LinkID, now Time) string
+
+	// Pinned returns how many octets of old state stay in memory only because of this view.
+	Pinned() int64
+	// Kept returns how many octets of old state stay in memory because of this view and all newer ones.
+	Kept() int64
 	// Release ends the use of this view, so that the store can free the view's memory.
 	Release()
 }

@@ -39,6 +39,10 @@ type History interface {
 	// LinksChanged returns a counter that grows whenever the definition of a link changes. After such a change, the link-address of a query
 	// may select different links. The counter is local to this node.
 	LinksChanged() uint64
+	// Reselected returns when a link with clients was last added to the links that some link-address selects, or removed from them.
+	Reselected() Time
+	// LinkOf returns the link on which a change happened, without reading the changed client.
+	LinkOf(m Mark) LinkID
 	// Oldest appends to dst the changes with a number > after, oldest first, until dst is at its capacity. An ended binding is one
 	// change. A client's active bindings that came through the same relays share one change: the newest.
 	// If Oldest appends nothing, there are no such changes.
@@ -46,16 +50,10 @@ type History interface {
 	// At finds the entry whose last change is m, and stores that entry's client in *out, including the client's ended bindings. At returns
 	// false if the entry has changed again since m, or was removed. *out is valid until the next call.
 	At(m Mark, out *Client) bool
-}
-
-// Tracker is a History that can report what has happened to a client since an earlier view. Subscriptions need a Tracker for clients with
-// thousands of ended bindings. Without one, a subscription would read all these bindings again at each change, and the work would be
-// quadratic in the number of changes.
-type Tracker interface {
-	History
 	// Since reads one client, which is identified by c.DUID and by the store position m.Place. It stores in *c the client's entries that
 	// changed after m. If m.Change is 0, it stores all entries, including ended ones. The result is false if another client shares that
-	// position. *c is valid until the next call.
+	// position. *c is valid until the next call. With At alone, a subscription would read a client's thousands of ended bindings again at
+	// each change.
 	Since(m Mark, c *Client) (alone bool)
 	// Keeps reports whether this view still contains the ended binding *end, which the caller has read from an earlier view. c.DUID and the
 	// argument place (see Mark.Place) identify the client.

@@ -82,7 +82,7 @@ func (c *Changes) newestOf(place uint64, duid []byte) (newest uint64) {
 	return newest
 }
 
-var _ binding.Tracker = (*View)(nil)
+var _ binding.History = (*View)(nil)
 
 // LinksChanged returns a counter of the changes after which the link-address of a query may select different links. The counter is local to
 // this node, and keeps growing when the store is restored from a snapshot.

@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // View is the state of a node that cannot prove that it is up to date.
 type View interface {
-	binding.View
+	proof.View
 	// Now returns the node's estimate of cluster time.
 	Now() binding.Time
 	// Reason returns the text of the status that ends a partial answer. It begins with wording.PartialAnswer.
@@ -24,7 +25,7 @@ type View interface {
 	CatchUp(ctx context.Context, patience time.Duration) bool
 }
 
-// Node is a leasequery.State that knows when it may lack leases: *cluster.Node.
+// Node knows when it may lack leases: *cluster.Node.
 type Node interface {
 	// ViewAlone returns nil unless the node gives partial answers. It does not wait. The caller must release the view.
 	ViewAlone() View
@@ -32,42 +33,24 @@ type Node interface {
 	ExpectsLeases(binding.View) bool
 }
 
-// State is the part of leasequery.State that this package needs. It may also be a Node.
+// State is a node with its leases.
 type State interface {
-	View(ctx context.Context) (binding.View, error)
+	Node
+	// View returns a view that contains every write that was acknowledged before the call. It returns an error if the node cannot prove that it
+	// is up to date, or if ctx ends.
+	View(ctx context.Context) (proof.View, error)
+	// Now returns the time of the cluster.
 	Now() binding.Time
 }
 
-// Source gives queries their views.
-type Source struct {
-	state State
-	node  Node
-}
-
-// NewSource returns the Source of a state. A state that is no Node never gives partial answers.
-func NewSource(state State) Source {
-	if node, ok := state.(Node); ok {
-		return Source{state, node}
-	}
-	return Source{state, neverAlone{}}
-}
-
-type neverAlone struct{}
-
-func (neverAlone) ViewAlone() View                 { return nil }
-func (neverAlone) ExpectsLeases(binding.View) bool { return false }
-
 // IsAlone reports whether the node gives partial answers.
-func (s Source) IsAlone() bool {
-	v := s.node.ViewAlone()
+func IsAlone(s Node) bool {
+	v := s.ViewAlone()
 	if v != nil {
 		v.Release()
 	}
 	return v != nil
 }
-
-// ExpectsLeases calls Node.ExpectsLeases.
-func (s Source) ExpectsLeases(v binding.View) bool { return s.node.ExpectsLeases(v) }
 
 // How long a query waits for a stale node to catch up. Some routers never read the status of a partial answer.
 const (
@@ -77,8 +60,8 @@ const (
 
 // BestView returns the view for an answer, which the caller must release. If the answer is partial, alone is the same view; otherwise it is
 // nil. The error is that of State.View. A stale node first gets patience to catch up, but at most a third of the time that ctx has left.
-func (s Source) BestView(ctx context.Context, patience time.Duration) (view binding.View, alone View, err error) {
-	if alone = s.node.ViewAlone(); alone != nil {
+func BestView(ctx context.Context, s State, patience time.Duration) (view proof.View, alone View, err error) {
+	if alone = s.ViewAlone(); alone != nil {
 		if deadline, ok := ctx.Deadline(); ok {
 			patience = min(patience, time.Until(deadline)/3)
 		}
@@ -87,8 +70,8 @@ func (s Source) BestView(ctx context.Context, patience time.Duration) (view bind
 		}
 		alone.Release()
 	}
-	view, err = s.state.View(ctx)
-	if alone = s.node.ViewAlone(); alone == nil { // the node may have become alone while the query waited for a leader
+	view, err = s.View(ctx)
+	if alone = s.ViewAlone(); alone == nil { // the node may have become alone while the query waited for a leader
 		return view, nil, err
 	}
 	if err == nil {
@@ -98,11 +81,11 @@ func (s Source) BestView(ctx context.Context, patience time.Duration) (view bind
 }
 
 // Now returns the cluster time for an answer. alone is the result of BestView.
-func (s Source) Now(alone View) binding.Time {
+func Now(s State, alone View) binding.Time {
 	if alone != nil {
 		return alone.Now()
 	}
-	return s.state.Now()
+	return s.Now()
 }
 
 // Status says whether a node that cannot prove that it is up to date gives partial answers. It is zero for any other node.

@@ -103,6 +103,12 @@ type Judge interface {
 	HasSeveralSources(a netip.Addr) bool
 }
 
+// View is all that queries read of a state.
+type View interface {
+	binding.History
+	Judge
+}
+
 // Record is what the log keeps of an agent's newest look.
 type Record struct {
 	Source   uint16 // the source's number

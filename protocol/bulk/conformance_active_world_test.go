@@ -11,14 +11,17 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/watch"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/active"
-	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
 
 // moving is a state that changes while it is asked: the real store and the real feed, joined as the state machine joins them.
 type moving struct {
+	leasequerytest.QuietNode
+
 	mu     sync.Mutex // of the writer
 	store  *store.Store
 	feed   *watch.Feed
@@ -40,7 +43,7 @@ func newMoving() *moving {
 	return m
 }
 
-func (m *moving) View(context.Context) (binding.View, error) {
+func (m *moving) View(context.Context) (proof.View, error) {
 	m.asked.Lock()
 	defer m.asked.Unlock()
 	if m.fail != nil {
@@ -49,9 +52,9 @@ func (m *moving) View(context.Context) (binding.View, error) {
 	return m.store.View(), nil
 }
 
-func (m *moving) Latest() binding.History { return m.store.View() }
-func (m *moving) Feed() binding.Feed      { return m.feed }
-func (m *moving) ServerDUID() []byte      { return clusterID }
+func (m *moving) Latest() proof.View { return m.store.View() }
+func (m *moving) Feed() binding.Feed { return m.feed }
+func (m *moving) ServerDUID() []byte { return clusterID }
 
 func (m *moving) Now() binding.Time {
 	m.asked.Lock()
@@ -224,4 +227,3 @@ func (s *served) sendsMore(t *testing.T, than float64) bool {
 }
 
 // state is what a leasequery engine reads.
-var _ leasequery.History = (*moving)(nil)

@@ -17,7 +17,7 @@ func TestRule17StrangersAreTurnedAway(t *testing.T) {
 		w.send(query, query)
 		head := answerOK(id)
 		if id == 1 {
-			head = subscribed(id, nil)
+			head = subscribed(id, base(0))
 		}
 		w.expectText(head, stNotAllowed)
 		w.expectEnd()

@@ -218,7 +218,7 @@ func TestRFC7653ActiveLeasequeryIsNotSupported(t *testing.T) {
 	w := dialWire(t, s.addr)
 	active := msg(msgActive, 2, opt(optClientID, requestorID), lq(qLink, "2001:db8:ffff::1"))
 	w.send(active)
-	w.expectStatus(msgAnswer, 2, stNotSupported)
+	w.expectText(subscribed(2, base(0)), stNotSupported)
 	w.expectEnd()
 
 	w = dialWire(t, s.addr)

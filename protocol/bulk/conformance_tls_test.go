@@ -38,7 +38,7 @@ func TestRule19FirstMessage(t *testing.T) {
 					w.expect(answerOK(1, clientAOn2), done(1))
 					w.expectOpen()
 				case name == "ACTIVELEASEQUERY":
-					w.expectStatus(msgAnswer, 1, stNotSupported)
+					w.expectText(subscribed(1, base(0)), stNotSupported)
 					w.expectEnd()
 				case mode == starttls.Off && first[2] == msgStartTLS:
 					w.expectStatus(msgReply, 2, stTLSRefused)

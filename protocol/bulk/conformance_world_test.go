@@ -31,7 +31,7 @@ func newWorld() *world { return &world{worldtest.New(worldtest.NewStore(), clust
 // put applies changes of the source "kea", in one entry.
 func (w *world) put(t testing.TB, changes ...binding.Change) *world {
 	t.Helper()
-	errtest.Must(t, w.Feed(changes...))
+	errtest.Must(t, w.Put(changes...))
 	return w
 }
 
@@ -148,7 +148,7 @@ func many(t testing.TB, clients, few int) *world {
 // behind "relay-few" instead.
 func crowd(clients, few int) (*world, error) {
 	w := newWorld()
-	if err := w.Feed(link("net", []string{"2001:db8::/32"}, "2001:db8:ffff::1")); err != nil {
+	if err := w.Put(link("net", []string{"2001:db8::/32"}, "2001:db8:ffff::1")); err != nil {
 		return nil, err
 	}
 	chains := []binding.Chain{onRelay("2001:db8:ffff::1", "relay-few", "few"), onRelay("2001:db8:ffff::1", "relay-all", "all")}
@@ -166,7 +166,7 @@ func crowd(clients, few int) (*world, error) {
 		binary.BigEndian.PutUint32(p[4:], 0x80000000|uint32(n)<<4)
 		batch = append(batch, lease(binding.PD, netip.PrefixFrom(netip.AddrFrom16(p), 60).String(), duid, chain))
 		if len(batch) >= 2000 || n == clients-1 {
-			if err := w.Feed(batch...); err != nil {
+			if err := w.Put(batch...); err != nil {
 				return nil, err
 			}
 			batch = batch[:0]

@@ -56,8 +56,6 @@ type afterOutage struct {
 	asked atomic.Bool
 }
 
-func (*afterOutage) ViewAlone() partial.View { return nil }
-
 func (s *afterOutage) ExpectsLeases(v binding.View) bool {
 	s.asked.Store(true)
 	return v.Index() == 0
@@ -85,8 +83,6 @@ type losingMajority struct {
 	*moving
 	alone atomic.Bool
 }
-
-func (*losingMajority) ExpectsLeases(binding.View) bool { return false }
 
 func (s *losingMajority) ViewAlone() partial.View {
 	if !s.alone.Load() {

@@ -71,7 +71,7 @@ func (a *Answer) takeView(ctx context.Context) error {
 	}
 	a.selection.filter.view = view
 	a.facts.alone, a.facts.mayLack = alone, alone != nil
-	a.clock = startClock(&a.engine.source, alone)
+	a.clock = startClock(a.engine.state, alone)
 	if a.query.baseTime {
 		at := view.Clock()
 		if alone != nil { // the view may be hours old, and no requestor continues from a partial answer
@@ -258,12 +258,10 @@ func (a *Answer) Result() Result {
 	return newResult(a.query.kind, cmp.Or(a.facts.refused, a.messages.status), a.sent.bindings, a.encoder.options.relayData)
 }
 
-// Pinned returns how many octets of old state stay in memory only because of this answer's view. It returns 0 if the view cannot report its
-// memory use.
+// Pinned returns how many octets of old state stay in memory only because of this answer's view.
 func (a *Answer) Pinned() int64 { return leaseview.Pinned(a.selection.filter.view) }
 
-// Kept returns how many octets of old state stay in memory because of this answer's view and all newer views. It returns 0 if the view
-// cannot report its memory use.
+// Kept returns how many octets of old state stay in memory because of this answer's view and all newer views.
 func (a *Answer) Kept() int64 { return leaseview.Kept(a.selection.filter.view) }
 
 // Close ends the answer to a leasequery and releases its view. A second call does nothing.

@@ -19,7 +19,7 @@ import (
 // crowded is a store of plain clients on four links, with DUIDs and prefixes of all lengths. The first and third link have relay-1 alone, the
 // second relay-2 alone; on the fourth, one client in a hundred is behind relay-2.
 func crowded(t *testing.T, r *rand.Rand, clients int) stored {
-	s := stored{worldtest.NewStore(), now}
+	s := stored{Store: worldtest.NewStore(), now: now}
 	for n := range clients {
 		link, id := n%4, "relay-1"
 		if link == 1 || link == 3 && r.IntN(100) == 0 {

@@ -62,7 +62,7 @@ func motley(t *testing.T, r *rand.Rand, clients int) stored {
 		chains = append(chains, chain("2001:db8:ffff::1", level(0, "2001:db8:ffff::1", "fe80::c", opt(optInterfaceID, []byte("ge-0/0/1")),
 			opt(optRelayID, []byte(id)), opt(optRemoteID, u32(9), []byte("port-1")))))
 	}
-	s := stored{worldtest.NewStore(), now}
+	s := stored{Store: worldtest.NewStore(), now: now}
 	for n := range clients {
 		duid := binary.BigEndian.AppendUint32([]byte("client"), uint32(n))
 		usual := 1 + r.IntN(2)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
-	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 // Batch answers queries over UDP (RFC 5007). Queries that arrive together are answered from one view, with no memory allocation per query.
@@ -39,15 +38,15 @@ func (e *Engine) NewBatch() *Batch { return &Batch{answer: Answer{engine: e}} }
 // for queries that are malformed or not allowed.
 func (b *Batch) Open(ctx context.Context) error {
 	a, e := &b.answer, b.answer.engine
-	view, alone, err := e.source.BestView(ctx, partial.DatagramPatience)
+	view, alone, err := partial.BestView(ctx, e.state, partial.DatagramPatience)
 	b.serverDUID = e.state.ServerDUID()
 	if err != nil {
 		b.stale = &DiscardError{Reason: DiscardNotFresh, Err: err}
 		return err
 	}
-	a.selection.filter.view, a.clock = leaseview.Of(view), newFixedClock(e.source.Now(alone))
+	a.selection.filter.view, a.clock = view, newFixedClock(partial.Now(e.state, alone))
 	b.isAlone = alone != nil
-	b.mayLack = b.isAlone || e.source.ExpectsLeases(view)
+	b.mayLack = b.isAlone || e.state.ExpectsLeases(view)
 	return nil
 }
 

@@ -160,7 +160,7 @@ func benchStore(t testing.TB) stored {
 	for i := range changes {
 		errtest.Must(t, changes[i].Validate())
 	}
-	s := stored{worldtest.NewStore(), now}
+	s := stored{Store: worldtest.NewStore(), now: now}
 	s.Apply(store.Batch{Index: 1, Clock: now, Source: "kea", Changes: changes})
 	return s
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -63,13 +64,13 @@ func replay(w *world) *replayed {
 	return r
 }
 
-func (r *replayed) View(ctx context.Context) (binding.View, error) {
+func (r *replayed) View(ctx context.Context) (proof.View, error) {
 	v, err := r.State.View(ctx)
 	return &replayView{View: v, clients: r.clients}, err
 }
 
 type replayView struct {
-	binding.View
+	proof.View
 	clients []binding.Client
 }
 
@@ -77,7 +78,9 @@ func (v *replayView) SelectLinks(dst []binding.LinkID, _ netip.Addr) []binding.L
 	return append(dst, 1)
 }
 
-func (v *replayView) Select(binding.Query) binding.Cursor { return &replayCursor{clients: v.clients} }
+func (v *replayView) Reselect(binding.Cursor, binding.Query) binding.Cursor {
+	return &replayCursor{clients: v.clients}
+}
 
 type replayCursor struct{ clients []binding.Client }
 

@@ -12,14 +12,14 @@ const clockEvery = 16
 // slow. Reading it only once would give outdated lifetimes to a slow requestor. So the clock reads the time at intervals.
 type clock struct {
 	now       binding.Time
-	source    *partial.Source // nil if the clock is fixed
-	alone     partial.View    // a node that is cut off estimates the time from this view
-	ticksLeft int             // calls of tick that remain until the time is read again
-	buffered  int             // the last known length of the caller's buffer
+	state     State        // nil if the clock is fixed
+	alone     partial.View // a node that is cut off estimates the time from this view
+	ticksLeft int          // calls of tick that remain until the time is read again
+	buffered  int          // the last known length of the caller's buffer
 }
 
-func startClock(source *partial.Source, alone partial.View) clock {
-	return clock{now: source.Now(alone), source: source, alone: alone}
+func startClock(state State, alone partial.View) clock {
+	return clock{now: partial.Now(state, alone), state: state, alone: alone}
 }
 
 // newFixedClock returns a clock that always shows the same time.
@@ -35,8 +35,8 @@ func (c *clock) tick() binding.Time {
 
 func (c *clock) read() {
 	c.ticksLeft = clockEvery - 1
-	if c.source != nil {
-		c.now = c.source.Now(c.alone)
+	if c.state != nil {
+		c.now = partial.Now(c.state, c.alone)
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/partial"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
@@ -63,14 +64,14 @@ type troubledNode struct {
 func (n *troubledNode) Now() binding.Time               { return n.clock }
 func (n *troubledNode) ExpectsLeases(binding.View) bool { return n.expects }
 
-func (n *troubledNode) View(context.Context) (binding.View, error) {
+func (n *troubledNode) View(context.Context) (proof.View, error) {
 	if n.fails != nil {
 		return nil, n.fails
 	}
 	return n.Latest(), nil
 }
 
-func (n *troubledNode) Latest() binding.History {
+func (n *troubledNode) Latest() proof.View {
 	if n.hasOverdueLeases {
 		return overdueView{n.store.View(), n}
 	}

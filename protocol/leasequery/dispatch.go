@@ -50,16 +50,12 @@ const unbounded = math.MaxUint64
 // Dispatch reads the changes since its last call, and wakes the subscriptions that they may concern: see Subscription.WakeWith. It returns
 // how many it has woken. Call it after each change (see Changed), and about once a second even if nothing changes.
 func (e *Engine) Dispatch() (woken int) {
-	h := e.history
-	if h == nil {
-		return 0
-	}
 	d := &e.dispatcher
-	var held historyView
-	defer held.release()
+	var held binding.History
+	defer release(&held)
 	for more, until := true, uint64(0); more; {
 		d.mu.Lock() // for one page, so that subscriptions can go on between the pages
-		more = len(d.all) > 0 && d.dispatchPage(e, h, &held)
+		more = len(d.all) > 0 && d.dispatchPage(e, &held)
 		if until == 0 {
 			until = d.newest
 		}
@@ -72,19 +68,19 @@ func (e *Engine) Dispatch() (woken int) {
 
 // renewView sets *held to the newest view, unless the old view can be reused. The old view is reused if it contains all changes of the page, and
 // the page is not the last one. Reuse avoids waiting: a new view cannot be taken while a log entry is being applied.
-func (d *dispatcher) renewView(h History, held *historyView, page []binding.Mark) {
-	if held.History == nil || len(page) < feedPage || held.Change() < max(d.newest, page[len(page)-1].Change) {
-		held.release()
-		*held = takeLatest(h)
+func (d *dispatcher) renewView(s State, held *binding.History, page []binding.Mark) {
+	if *held == nil || len(page) < feedPage || (*held).Change() < max(d.newest, page[len(page)-1].Change) {
+		release(held)
+		*held = s.Latest()
 	}
 }
 
 // dispatchPage reads one page of changes from the feed, and wakes the subscriptions that these changes may concern. It reports whether the feed may
 // have more changes.
-func (d *dispatcher) dispatchPage(e *Engine, h History, held *historyView) (more bool) {
-	marks, kept := h.Feed().After(d.position, d.page[:0])
-	d.renewView(h, held, marks)
-	v := held.History
+func (d *dispatcher) dispatchPage(e *Engine, held *binding.History) (more bool) {
+	marks, kept := e.state.Feed().After(d.position, d.page[:0])
+	d.renewView(e.state, held, marks)
+	v := *held
 	back := v.Change() < d.newest
 	d.newest = v.Change()
 	if back || !kept || d.position < v.HistoryAfter() || e.isStale(false) {
@@ -103,7 +99,7 @@ func (d *dispatcher) dispatchPage(e *Engine, h History, held *historyView) (more
 			d.hit(i, first, last)
 		}
 		if len(d.byTopic[everything]) < len(d.all) {
-			d.dispatch(e, held, marks)
+			d.dispatch(e, v, marks)
 		}
 		d.position = last
 	}
@@ -133,7 +129,7 @@ func (d *dispatcher) checkLinks(v binding.History) {
 
 // dispatch wakes the subscriptions that the changes in marks may concern. For each change, it reads the client and looks up the subscriptions by the
 // client's topics. It skips changes that the view no longer contains.
-func (d *dispatcher) dispatch(e *Engine, v *historyView, marks []binding.Mark) {
+func (d *dispatcher) dispatch(e *Engine, v binding.History, marks []binding.Mark) {
 	var large []uint64 // places of clients that are read only once, because each read takes long
 	for _, m := range marks {
 		if slices.Contains(large, m.Place) || !v.At(m, &d.client) {
@@ -144,10 +140,10 @@ func (d *dispatcher) dispatch(e *Engine, v *historyView, marks []binding.Mark) {
 		}
 		d.topics = e.appendTopics(d.topics[:0], &d.client)
 		if d.restricted {
-			d.topics = e.appendRestrictions(d.topics, v.History, &d.client, d.lengths)
+			d.topics = e.appendRestrictions(d.topics, v, &d.client, d.lengths)
 		}
 		last := m.Change
-		if v.tracker != nil && len(d.client.Entries) > wholeClient && v.tracker.Since(binding.Mark{Place: m.Place}, &d.client) {
+		if len(d.client.Entries) > wholeClient && v.Since(binding.Mark{Place: m.Place}, &d.client) {
 			large, last = append(large, m.Place), marks[len(marks)-1].Change
 		}
 		for _, t := range d.topics {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
@@ -51,19 +52,21 @@ type countingNode struct {
 	shown int
 }
 
-func (n *countingNode) View(ctx context.Context) (binding.View, error) {
+func (n *countingNode) View(ctx context.Context) (proof.View, error) {
 	v, err := n.node.View(ctx)
 	return countingView{v, n}, err
 }
 
 type countingView struct {
-	binding.View
+	proof.View
 	node *countingNode
 }
 
 func (v countingView) Select(q binding.Query) binding.Cursor {
 	return countingCursor{v.View.Select(q), v.node}
 }
+
+func (v countingView) Reselect(_ binding.Cursor, q binding.Query) binding.Cursor { return v.Select(q) }
 
 type countingCursor struct {
 	binding.Cursor

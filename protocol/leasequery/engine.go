@@ -29,7 +29,6 @@ type Config struct {
 type Engine struct {
 	config Config
 	state  State
-	optional
 	past   past            // old changes, shared by the subscriptions that catch up
 	relays relaysOfChanges // the relay-ids of changes, shared by subscriptions by relay-id
 
@@ -46,7 +45,7 @@ func New(config Config, state State) *Engine {
 	if config.Logger == nil {
 		config.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Engine{config: config, state: state, optional: findOptional(state), relays: relaysOfChanges{seed: maphash.MakeSeed()}, errPartial: &DiscardError{Reason: DiscardNotFresh}}
+	return &Engine{config: config, state: state, relays: relaysOfChanges{seed: maphash.MakeSeed()}, errPartial: &DiscardError{Reason: DiscardNotFresh}}
 }
 
 // State returns the state that the engine answers from.

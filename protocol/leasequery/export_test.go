@@ -23,7 +23,7 @@ func (s *Subscription) Skips() (n int) {
 	if s.relay == 0 {
 		return 0
 	}
-	v := s.engine.history.Latest()
+	v := s.engine.state.Latest()
 	defer v.Release()
 	for _, m := range v.Oldest(0, make([]binding.Mark, 0, 1000)) {
 		if s.engine.relays.isOfOther(m.Change, s.relay) {

@@ -5,12 +5,11 @@ import (
 	"sort"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 // filter answers three questions about one binding: is it in force, may the requestor see it, and does it match the query?
 type filter struct {
-	view       leaseview.View
+	view       binding.View
 	now        binding.Time // the time for which isInForce checks a binding
 	restrictor restrictor
 	sought     binding.Query

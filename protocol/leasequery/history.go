@@ -4,21 +4,9 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/partial"
+	"github.com/leasehold/leasehold/internal/proof"
 )
-
-// History is a State that also provides a stream of changes. Subscriptions (RFC 7653) need this stream. The View method of a History
-// returns views that implement binding.History.
-type History interface {
-	State
-	// Latest returns a view of the newest state that this node has applied. It does not check that the node is up to date. The caller must
-	// release the view.
-	Latest() binding.History
-	// Feed returns the stream of changes that this node applies.
-	Feed() binding.Feed
-	// Fresh returns the time since this node last proved that it was up to date, which means that it had all committed log entries. ok is false
-	// if the node has never proved that.
-	Fresh() (age time.Duration, ok bool)
-}
 
 // defaultStaleness is the default of Config.MaxStaleness.
 const defaultStaleness = 10 * time.Second
@@ -34,47 +22,35 @@ func (e *Engine) isStale(catchingUp bool) bool {
 	if bound <= 0 {
 		bound = defaultStaleness
 	}
-	age, ok := e.history.Fresh()
+	age, ok := e.state.Fresh()
 	if !ok {
 		return true
 	}
-	return !catchingUp && (age > bound || e.source.IsAlone())
+	return !catchingUp && (age > bound || partial.IsAlone(e.state))
 }
 
 // Newest returns a view of this node's newest state. Use it when the view of a running answer has become old. The caller must release the
-// returned view. ok is false if the state does not implement History, or if the node has not proved within Config.MaxStaleness that it is
-// up to date.
-func (e *Engine) Newest() (_ binding.View, ok bool) {
-	h := e.history
-	if h == nil || e.isStale(false) {
+// returned view. ok is false if the node has not proved within Config.MaxStaleness that it is up to date.
+func (e *Engine) Newest() (_ proof.View, ok bool) {
+	if e.isStale(false) {
 		return nil, false
 	}
-	return h.Latest(), true
+	return e.state.Latest(), true
 }
 
 // clockOf returns the Clock of this node's newest state, for the base times of answers and subscriptions.
-func clockOf(h History) binding.Time {
-	v := h.Latest()
+func clockOf(s State) binding.Time {
+	v := s.Latest()
 	defer v.Release()
 	return v.Clock()
 }
 
-// readBaseTime returns the base time for a query that is refused without a view. ok is false if the state does not implement History, or has not
-// applied any log entry yet.
+// readBaseTime returns the base time for a query that is refused without a view. ok is false if the node has not applied any log entry yet.
 func (e *Engine) readBaseTime() (at binding.Time, ok bool) {
-	if e.history == nil {
-		return 0, false
-	}
-	at = clockOf(e.history)
+	at = clockOf(e.state)
 	return at, at != 0
 }
 
 // Changed returns a channel that is closed when this node has applied the next change. One goroutine can wait on the channel and then wake
-// many subscriptions. Each subscription finds the changes when its Next method is called. The channel is nil if the state does not
-// implement History.
-func (e *Engine) Changed() <-chan struct{} {
-	if e.history != nil {
-		return e.history.Feed().Changed()
-	}
-	return nil
-}
+// many subscriptions. Each subscription finds the changes when its Next method is called.
+func (e *Engine) Changed() <-chan struct{} { return e.state.Feed().Changed() }

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/watch"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -37,6 +38,8 @@ func (h *history) add(clock binding.Time, source string, changes ...binding.Chan
 
 // node is a state that follows a log: the real store and the real feed, joined as the state machine joins them.
 type node struct {
+	leasequerytest.QuietNode
+
 	log   *history
 	store *store.Store
 	feed  *watch.Feed
@@ -80,7 +83,7 @@ func (n *node) follow(most int) {
 }
 
 // View follows the log to its end first, as a read of the cluster's index does.
-func (n *node) View(context.Context) (binding.View, error) {
+func (n *node) View(context.Context) (proof.View, error) {
 	if n.fails != nil {
 		return nil, n.fails
 	}
@@ -88,7 +91,7 @@ func (n *node) View(context.Context) (binding.View, error) {
 	return n.store.View(), nil
 }
 
-func (n *node) Latest() binding.History {
+func (n *node) Latest() proof.View {
 	n.latest.Add(1)
 	return walked{n.store.View(), n}
 }
@@ -103,8 +106,6 @@ func (n *node) Now() binding.Time {
 	defer v.Release()
 	return v.Clock()
 }
-
-var _ leasequery.History = (*node)(nil)
 
 // walked is a view that counts its walks.
 type walked struct {

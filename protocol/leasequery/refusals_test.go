@@ -177,8 +177,9 @@ func TestNotUpToDate(t *testing.T) {
 	w := house()
 	w.SetError(stale)
 	ask := func(over leasequery.Transport, q []byte) (*leasequery.Answer, error) { return w.begin(over, nil, q) }
-	for _, options := range [][]byte{nil, oro(optBaseTime)} {
-		a, err := ask(leasequery.TCP, clientQuery("::", "client-a", options))
+	base := opt(optBaseTime, u32(nowBase))
+	for _, tc := range []struct{ options, base []byte }{{}, {oro(optBaseTime), base}} {
+		a, err := ask(leasequery.TCP, clientQuery("::", "client-a", tc.options))
 		if err != nil || !a.Failed() {
 			t.Fatalf("answer %v, %v", a, err)
 		}
@@ -186,16 +187,15 @@ func TestNotUpToDate(t *testing.T) {
 		if err != nil || more {
 			t.Errorf("more %v, %v", more, err)
 		}
-		compare(t, [][]byte{got}, [][]byte{failure(terminated, "this server is not up to date; ask another")})
+		compare(t, [][]byte{got}, [][]byte{reply(tc.base, status(terminated, "this server is not up to date; ask another"))})
 		a.Close()
-	}
-	for _, options := range [][]byte{nil, oro(optBaseTime)} {
-		a, err := ask(leasequery.TCP, query(cat(options), lq(99, "::")))
+
+		a, err = ask(leasequery.TCP, query(cat(tc.options), lq(99, "::")))
 		if err != nil || a.Failed() {
 			t.Fatalf("answer %v, %v", a, err)
 		}
-		got, _, _ := a.Next(nil)
-		compare(t, [][]byte{got}, [][]byte{failure(unknownQueryType, "query type 99 is unknown")})
+		got, _, _ = a.Next(nil)
+		compare(t, [][]byte{got}, [][]byte{reply(tc.base, status(unknownQueryType, "query type 99 is unknown"))})
 		a.Close()
 	}
 	_, err := ask(leasequery.UDP, clientQuery("::", "client-a"))
@@ -287,7 +287,7 @@ func TestRefuse(t *testing.T) {
 		message, want []byte
 		reason        string
 	}{
-		{"active", msg(msgActive, opt(optClientID, requestorID)), reply(status), ""},
+		{"active", msg(msgActive, opt(optClientID, requestorID)), reply(opt(optBaseTime, u32(nowBase)), status), ""},
 		{"active without client-id", msg(msgActive), nil, leasequery.DiscardNoClientID},
 		{"active with a client-id that is none", msg(msgActive, opt(optClientID, make([]byte, 200))), nil, leasequery.DiscardLongClientID},
 		{"active for another server", msg(msgActive, opt(optClientID, requestorID), opt(optServerID, []byte{1})), nil, leasequery.DiscardForeignServerID},

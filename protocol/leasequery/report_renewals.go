@@ -17,12 +17,8 @@ type renewals struct {
 	newest   binding.Client // memory for readNewest
 }
 
-// begin enables the check for renewals, if the engine's state implements History. taken is the time of the answer's view.
-func (r *renewals) begin(e *Engine, taken binding.Time) {
-	if e.history != nil {
-		r.engine, r.taken = e, taken
-	}
-}
+// begin enables the check for renewals. taken is the time of the answer's view.
+func (r *renewals) begin(e *Engine, taken binding.Time) { r.engine, r.taken = e, taken }
 
 // areNeeded reports whether the answer's view is so old that expired leases must be checked for renewals.
 func (r *renewals) areNeeded(now binding.Time) bool {

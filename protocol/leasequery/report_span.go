@@ -154,7 +154,7 @@ func (s *spanReporter) hasOtherHolder(e *binding.Entry, q binding.Query) bool {
 func (s *spanReporter) renewLeases(now binding.Time) bool {
 	r := &s.report
 	isOver := func(i int) bool { return !isEnd(&r.entries[i]) && hasRunOut(&r.entries[i], now) }
-	if s.engine.history == nil || r.allEnded || !slices.ContainsFunc(r.chosen, isOver) {
+	if r.allEnded || !slices.ContainsFunc(r.chosen, isOver) {
 		return true
 	}
 	newest, ok := s.engine.Newest()

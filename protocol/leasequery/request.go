@@ -1,23 +1,33 @@
 package leasequery
 
 import (
-	"context"
 	"errors"
 	"net/netip"
+	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/partial"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
 // State is the replicated state that a node answers from.
 type State interface {
-	// View returns a view that contains every write that was acknowledged before the call. It returns an error if the node cannot prove that it
-	// is up to date, or if ctx ends.
-	View(ctx context.Context) (binding.View, error)
-	// Now returns the time of the cluster.
-	Now() binding.Time
+	partial.State
+	proof.Prover
 	// ServerDUID returns the DUID that all nodes of the cluster share; the caller must not change it.
 	ServerDUID() []byte
+	// Latest returns a view of the newest state that this node has applied. It does not check that the node is up to date. The caller must
+	// release the view.
+	Latest() proof.View
+	// Feed returns the stream of changes that this node applies.
+	Feed() binding.Feed
+	// Fresh returns the time since this node last proved that it was up to date, which means that it had all committed log entries. ok is false
+	// if the node has never proved that.
+	Fresh() (age time.Duration, ok bool)
+	// PolicyChanged returns the time of the last change of the cluster's policy. A requestor's rights may have changed while it was
+	// disconnected, which the changes of bindings do not show.
+	PolicyChanged() binding.Time
 }
 
 // Transport is the protocol by which a query arrived, TCP or UDP. It determines the maximum length of the answer's messages.

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 // Restriction limits which bindings a requestor can see, normally to the bindings of the clients behind that relay. A binding is visible if
@@ -63,7 +62,7 @@ func (x *restrictor) forgetChain() { x.chain = nil }
 func (x *restrictor) forgetLink() { x.link, x.linkVisible = 0, false }
 
 // permits reports whether the requestor may see a binding on the link.
-func (x *restrictor) permits(view leaseview.View, link binding.LinkID, e *binding.Entry) bool {
+func (x *restrictor) permits(view binding.View, link binding.LinkID, e *binding.Entry) bool {
 	if x.link != link {
 		x.link, x.linkVisible = link, holdsLink(x.links, view.LinkPrefixes(link))
 	}

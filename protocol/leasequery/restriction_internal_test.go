@@ -5,12 +5,11 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 // oneLink is a view in which every link has the same prefix.
 type oneLink struct {
-	leaseview.View
+	binding.View
 	prefix string
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
-	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 // beginSpan selects the clients of a query with a start time or an end time (RFC 7653 6.3.2, 6.3.3). Unlike begin, it also finds clients by their
@@ -40,7 +39,7 @@ type emptiedLinks struct {
 
 // findEmptiedLinks finds the links that have ended bindings with this link-address, but are not in selected. It returns nil if there are no such
 // links.
-func findEmptiedLinks(view leaseview.View, linkAddress netip.Addr, selected []binding.LinkID) *emptiedLinks {
+func findEmptiedLinks(view binding.View, linkAddress netip.Addr, selected []binding.LinkID) *emptiedLinks {
 	all := view.SelectEnded(slices.Clone(selected), linkAddress)
 	slices.Sort(all)
 	if all = slices.Compact(all); len(all) == len(selected) {

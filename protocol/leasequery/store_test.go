@@ -14,23 +14,27 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/rapidtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
 
 // stored is a scene in the real store.
 type stored struct {
 	*store.Store
+	leasequerytest.QuietNode
 	now binding.Time
 }
 
-func (s stored) View(context.Context) (binding.View, error) { return s.Store.View(), nil }
-func (s stored) Now() binding.Time                          { return s.now }
-func (s stored) ServerDUID() []byte                         { return serverID }
+func (s stored) View(context.Context) (proof.View, error) { return s.Store.View(), nil }
+func (s stored) Latest() proof.View                       { return s.Store.View() }
+func (s stored) Now() binding.Time                        { return s.now }
+func (s stored) ServerDUID() []byte                       { return serverID }
 
 // store applies the scene's links and bindings as the news of one source.
 func (s *scene) store(t *rapid.T) stored {
@@ -51,7 +55,7 @@ func (s *scene) store(t *rapid.T) stored {
 	for i := range changes {
 		errtest.Must(t, changes[i].Validate())
 	}
-	out := stored{worldtest.NewStore(), s.now}
+	out := stored{Store: worldtest.NewStore(), now: s.now}
 	out.Apply(store.Batch{Index: 1, Clock: s.clock, Source: "kea", Changes: changes})
 	s.copyLinks(out.Store)
 	return out

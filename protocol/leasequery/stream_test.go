@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/leasequery"
@@ -109,13 +110,13 @@ func TestAnswerIsOfOneView(t *testing.T) {
 }
 
 // pinning is a view that tells how much it pins.
-type pinning struct{ binding.View }
+type pinning struct{ proof.View }
 
 func (pinning) Pinned() int64 { return 4711 }
 
 type pinningState struct{ *world }
 
-func (s pinningState) View(ctx context.Context) (binding.View, error) {
+func (s pinningState) View(ctx context.Context) (proof.View, error) {
 	v, err := s.State.View(ctx)
 	return pinning{v}, err
 }

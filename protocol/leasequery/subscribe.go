@@ -7,7 +7,6 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
-	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 // maxStartAhead is how far a start time may be ahead of the cluster's clock, in milliseconds. RFC 7653 sets no such limit. Some tolerance is needed,
@@ -33,23 +32,20 @@ func (e *Engine) Subscribe(ctx context.Context, r Request) (*Subscription, error
 		return nil, err
 	}
 	s.messages.serverDUID = e.state.ServerDUID()
-	if e.history != nil && !s.messages.hasBaseTime { // a refusal has one too (RFC 7653 9.3)
-		s.messages.setBaseTime(clockOf(e.history))
+	if !s.messages.hasBaseTime { // a refusal has one too (RFC 7653 9.3)
+		s.messages.setBaseTime(clockOf(e.state))
 	}
 	return s, nil
 }
 
 // begin parses the query, checks the requestor's rights, and finds the first change. It returns an error only if ctx ends.
 func (s *Subscription) begin(ctx context.Context, r *Request) (*refusal, error) {
-	if s.engine.history == nil {
-		return refuseWithoutHistory(), nil
-	}
 	q, refused := parseActive(r.Message)
 	s.kind = q.kind
 	if refused = cmp.Or(refused, r.Requestor.checkSubscription(q.kind)); refused != nil {
 		return refused, nil
 	}
-	first, err := s.engine.awaitFirstView(ctx)
+	view, err := s.engine.awaitFirstView(ctx)
 	if err != nil && ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -57,11 +53,7 @@ func (s *Subscription) begin(ctx context.Context, r *Request) (*refusal, error) 
 		s.engine.config.Logger.Debug("cannot prove that this node is up to date; refusing a subscription with QueryTerminated", "error", err)
 		return refuseOutdated(), nil
 	}
-	defer first.Release()
-	view, ok := first.(binding.History)
-	if !ok {
-		return refuseWithoutHistory(), nil
-	}
+	defer view.Release()
 	s.messages.setBaseTime(view.Clock())
 	s.filter.restrictor.begin(r.Requestor, r.Peer.Addr())
 	s.encoder.options.choose(&s.engine.config, r, &q)
@@ -72,10 +64,6 @@ func (s *Subscription) begin(ctx context.Context, r *Request) (*refusal, error) 
 	s.start(view, &q)
 	s.beginSharing()
 	return nil, nil
-}
-
-func refuseWithoutHistory() *refusal {
-	return refuse(dhcpv6.StatusNotSupported, "this server has no history of changes")
 }
 
 // selectChanges sets the filter and the links, which together decide whether a change is sent.
@@ -100,7 +88,7 @@ func (s *Subscription) selectChanges(view binding.History, q *query) *refusal {
 
 // checkAddress checks the address of a subscription by address. It returns the refusal that a bulk query for the same address would get, or nil.
 func (s *Subscription) checkAddress(view binding.View, q *query) *refusal {
-	bulk := selection{filter: filter{view: leaseview.Of(view), now: view.Clock(), restrictor: s.filter.restrictor}}
+	bulk := selection{filter: filter{view: view, now: view.Clock(), restrictor: s.filter.restrictor}}
 	if q.span.hasStart {
 		return bulk.selectChangedAddress(q.address, s.links.selected, newSpanReporter(s.engine, &bulk.filter, q.span, false).hasReport)
 	}
@@ -123,9 +111,9 @@ func (s *Subscription) start(view binding.History, q *query) {
 		s.markDataMissing(lostAtStart, "changes before base time %d are no longer kept", baseTimeAbove(view.HistorySince()))
 	case from > now+maxStartAhead:
 		s.markDataMissing(lostAhead, "the start time is %d s in the future", (from-now)/1000)
-	case from <= s.engine.policyChanged():
+	case from <= s.engine.state.PolicyChanged():
 		s.markDataMissing(lostSight, "the policy has changed since the start time")
-	case s.links.address.IsValid() && from <= findReselection(view):
+	case s.links.address.IsValid() && from <= view.Reselected():
 		s.markDataMissing(lostLinks, "the link-address %v may have selected other links at the start time", s.links.address)
 	default:
 		s.catchingUp, s.target = true, view.Change()

@@ -59,18 +59,6 @@ func TestSubscribeRefused(t *testing.T) {
 			p.expect(subReply(0, status(tc.status, tc.text)))
 		})
 	}
-	t.Run("no history", func(t *testing.T) {
-		m, err := dhcpv6.ParseMessage(active())
-		errtest.Must(t, err)
-		s, err := leasequery.New(leasequery.Config{}, house()).Subscribe(t.Context(), leasequery.Request{Message: m})
-		errtest.Must(t, err)
-		defer s.Close()
-		out, more, err := s.Next(nil)
-		if more || err != nil {
-			t.Errorf("%v, %v", more, err)
-		}
-		compare(t, [][]byte{out}, [][]byte{reply(status(notSupported, "this server has no history of changes"))})
-	})
 }
 
 // What gets no answer at all.

@@ -35,7 +35,7 @@ type Subscription struct {
 	target     uint64       // the newest change when the subscription was accepted; catching up ends at this change
 	missing    string       // the text for DataMissing in the next message, or ""
 
-	view    historyView     // released while the subscription waits
+	view    binding.History // released while the subscription waits
 	changed <-chan struct{} // the feed's Changed channel, fetched before the view was taken
 	marks   []binding.Mark  // the changes after position, in order
 	next    int             // the index in marks of the next change to examine
@@ -110,7 +110,7 @@ func (s *Subscription) appendMessage(dst []byte) ([]byte, error) {
 			}
 		}
 		if s.missing != "" {
-			s.skipTo(s.view.History)
+			s.skipTo(s.view)
 			return s.appendMissing(dst)
 		}
 		if found = s.isMidClient || s.findNextReport(); s.hasView() {
@@ -143,7 +143,7 @@ func (s *Subscription) baseTime() binding.Time {
 	case !s.catchingUp:
 		return s.seen
 	case !s.hasView():
-		return clockOf(s.engine.history)
+		return clockOf(s.engine.state)
 	}
 	return s.clock
 }
@@ -185,7 +185,7 @@ func (s *Subscription) Behind() bool { return s.catchingUp || s.recalling }
 // Pause releases the subscription's view, so that old state can be freed. Call it whenever Next will not be called for a while. The next
 // call of Next continues with the newest state.
 func (s *Subscription) Pause() {
-	s.view.release()
+	release(&s.view)
 	s.filter.view, s.reporter.holders = nil, nil
 }
 

@@ -49,9 +49,9 @@ type sample struct {
 
 // read reads the client of the change m into c. isWhole says whether c is the whole client or only an excerpt. size is the number of entries of the
 // whole client, or 0 if the view no longer contains the change.
-func (x *excerpt) read(view *historyView, m binding.Mark, c *binding.Client) (size int, isWhole bool) {
-	if x.place == m.Place && x.place != 0 && view.tracker != nil {
-		x.prepare(view.tracker, m, c)
+func (x *excerpt) read(view binding.History, m binding.Mark, c *binding.Client) (size int, isWhole bool) {
+	if x.place == m.Place && x.place != 0 {
+		x.prepare(view, m, c)
 		if findChange(x.Entries, m.Change) != nil {
 			*c = binding.Client{Link: x.Link, DUID: x.DUID, Entries: append(c.Entries[:0], x.Entries...)}
 			return max(x.size, 1), false
@@ -72,7 +72,7 @@ func (x *excerpt) read(view *historyView, m binding.Mark, c *binding.Client) (si
 
 // prepare makes the excerpt usable for the change m in the view v. It updates the existing excerpt if possible, and otherwise builds a new excerpt.
 // It uses c as scratch memory.
-func (x *excerpt) prepare(v binding.Tracker, m binding.Mark, c *binding.Client) {
+func (x *excerpt) prepare(v binding.History, m binding.Mark, c *binding.Client) {
 	covers := x.asOf != 0 && x.during.has(m.Change) && x.during.has(lastEndWith(m))
 	if covers && x.added > 4*x.wholeUpTo { // drop the ends that have been sent
 		c.Link, c.Entries = x.Link, append(c.Entries[:0], x.Entries...)
@@ -177,7 +177,7 @@ func (x *excerpt) copyOctets(b []byte) []byte {
 
 // update applies the client's new changes in the view v to the excerpt. It returns false if this is not possible. The caller must then read the
 // whole client. news is scratch memory.
-func (x *excerpt) update(v binding.Tracker, news *binding.Client) bool {
+func (x *excerpt) update(v binding.History, news *binding.Client) bool {
 	if v.Change() == x.asOf {
 		return x.isStillStored(v)
 	}
@@ -215,7 +215,7 @@ func (x *excerpt) update(v binding.Tracker, news *binding.Client) bool {
 
 // isStillStored reports whether the view still contains all ended bindings of the excerpt. The check is needed because the store deletes old ended
 // bindings.
-func (x *excerpt) isStillStored(v binding.Tracker) bool {
+func (x *excerpt) isStillStored(v binding.History) bool {
 	for i := range x.Entries {
 		if e := &x.Entries[i]; e.State != binding.Active && e.Change <= v.HistoryAfter() && !v.Keeps(x.place, &x.Client, e) {
 			return false

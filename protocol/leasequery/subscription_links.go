@@ -45,8 +45,8 @@ func (l *subscribedLinks) scopeOf(link binding.LinkID, change uint64) scope {
 
 // excludes reports whether the subscription can skip a change, because the change is on an irrelevant link. The check is fast, because it does not
 // read the client.
-func (l *subscribedLinks) excludes(view linkFinder, m binding.Mark) bool {
-	if !l.address.IsValid() || view == nil {
+func (l *subscribedLinks) excludes(view binding.History, m binding.Mark) bool {
+	if !l.address.IsValid() {
 		return false
 	}
 	link := view.LinkOf(m)

@@ -2,7 +2,6 @@ package leasequery
 
 import (
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 const (
@@ -11,7 +10,7 @@ const (
 	maxExamined = 1024 // how many changes one call of Next examines, at most
 )
 
-func (s *Subscription) hasView() bool { return s.view.History != nil }
+func (s *Subscription) hasView() bool { return s.view != nil }
 
 // takeView takes the node's newest view. If the subscription cannot continue in this view without missing changes, the next message reports
 // DataMissing.
@@ -19,13 +18,13 @@ func (s *Subscription) takeView() {
 	if s.askDispatcher(); s.behind {
 		s.readOldChanges()
 	}
-	s.changed = s.engine.history.Feed().Changed()
-	s.view = takeLatest(s.engine.history)
-	s.filter.view, s.clock = leaseview.Of(s.view.History), s.view.Clock()
+	s.changed = s.engine.state.Feed().Changed()
+	s.view = s.engine.state.Latest()
+	s.filter.view, s.clock = s.view, s.view.Clock()
 	s.filter.restrictor.forgetLink()
 	s.excerpt.isCurrent, s.links.knowsEnds = false, false
 	if s.missing != "" {
-		s.links.update(s.view.History, s.position, s.isMidClient) // further messages are about the links of this view
+		s.links.update(s.view, s.position, s.isMidClient) // further messages are about the links of this view
 		return
 	}
 	switch {
@@ -33,7 +32,7 @@ func (s *Subscription) takeView() {
 		s.markDataMissing(lostState, "this server has gone back to an older state")
 	case s.position < s.view.HistoryAfter():
 		s.markDataMissing(lostMidway, "changes before base time %d are no longer kept", baseTimeAbove(s.view.HistorySince()))
-	case s.links.update(s.view.History, s.position, s.isMidClient):
+	case s.links.update(s.view, s.position, s.isMidClient):
 		s.markDataMissing(lostLinks, "the link-address %v now selects other links", s.links.address)
 	case s.isMidClient:
 		s.isMidClient = s.resumeReport()
@@ -64,7 +63,7 @@ func (s *Subscription) findNextReport() bool {
 		s.next++
 		s.position, s.seen = m.Change, max(s.seen, binding.ChangeTime(m.Change))
 		isOfOtherRelay := s.relay != 0 && s.engine.relays.isOfOther(m.Change, s.relay)
-		if isOfOtherRelay || s.links.excludes(s.view.links, m) {
+		if isOfOtherRelay || s.links.excludes(s.view, m) {
 			continue
 		}
 		if n := s.reportOrCopy(m); n > 0 {
@@ -96,7 +95,7 @@ func (s *Subscription) peekChange() (m binding.Mark, ok bool) {
 func (s *Subscription) readFeed() {
 	s.position = max(s.position, min(s.upTo, s.view.Change()))
 	s.dropMarks()
-	marks, ok := s.engine.history.Feed().After(s.position, s.page[:0])
+	marks, ok := s.engine.state.Feed().After(s.position, s.page[:0])
 	if !ok {
 		s.behind = true
 		s.Pause()
@@ -124,7 +123,7 @@ func (s *Subscription) readOldChanges() {
 		s.marks = make([]binding.Mark, 0, historyPage)
 	}
 	s.behind, s.next = false, 0
-	if s.marks, s.upTo = past.take(s.engine.history, s.position, s.marks[:0]); len(s.marks) == 0 {
+	if s.marks, s.upTo = past.take(s.engine.state, s.position, s.marks[:0]); len(s.marks) == 0 {
 		s.position, s.upTo = max(s.position, s.upTo), 0
 	}
 }

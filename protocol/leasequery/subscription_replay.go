@@ -51,7 +51,7 @@ func (p *past) leave() {
 
 // take appends old changes to dst, until dst is at its capacity. It appends only changes with a number > after. The returned list is complete up to
 // the change number upTo. If the changes are not in the cache, take blocks until a scan of all clients has found them.
-func (p *past) take(h History, after uint64, dst []binding.Mark) (marks []binding.Mark, upTo uint64) {
+func (p *past) take(h State, after uint64, dst []binding.Mark) (marks []binding.Mark, upTo uint64) {
 	marks, upTo, ok := p.copy(after, dst)
 	if ok {
 		return marks, upTo
@@ -99,7 +99,7 @@ func (s *stretch) copy(after uint64, dst []binding.Mark) (marks []binding.Mark, 
 }
 
 // walk scans all clients in the newest state. It returns a stretch with the oldest changes that have a number > after.
-func (p *past) walk(h History, after uint64) stretch {
+func (p *past) walk(h State, after uint64) stretch {
 	v := h.Latest()
 	defer v.Release()
 	size := p.size

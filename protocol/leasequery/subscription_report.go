@@ -65,7 +65,7 @@ func (s *Subscription) resumeReport() bool {
 // makeReport reads the client of the change s.mark, makes the report, and gives the report to the encoder. It returns false if there is nothing to
 // send.
 func (s *Subscription) makeReport() bool {
-	size, isWhole := s.excerpt.read(&s.view, s.mark, &s.client)
+	size, isWhole := s.excerpt.read(s.view, s.mark, &s.client)
 	if sought := &s.filter.sought; size == 0 || (sought.By == binding.ByClientID && !bytes.Equal(s.client.DUID, sought.Value)) {
 		return false
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/partial"
-	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 )
 
 // errAlone is the error for a query that asks for changes while the node is cut off from the cluster.
@@ -21,9 +20,9 @@ const agentsInterval = 50 * time.Millisecond
 //
 // The result alone is nil unless the node is cut off from the cluster. A node that is cut off returns its view in both results. But if the query
 // needs ended bindings (needsEnds), such a node returns errAlone, because the ended leases may be in use again.
-func (e *Engine) awaitView(ctx context.Context, needsEnds bool) (_ leaseview.View, alone partial.View, _ error) {
+func (e *Engine) awaitView(ctx context.Context, needsEnds bool) (_ binding.View, alone partial.View, _ error) {
 	for {
-		view, alone, err := e.source.BestView(ctx, partial.StreamPatience)
+		view, alone, err := partial.BestView(ctx, e.state, partial.StreamPatience)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -31,8 +30,8 @@ func (e *Engine) awaitView(ctx context.Context, needsEnds bool) (_ leaseview.Vie
 			view.Release()
 			return nil, nil, errAlone
 		}
-		if !e.source.ExpectsLeases(view) {
-			return leaseview.Of(view), alone, nil
+		if !e.state.ExpectsLeases(view) {
+			return view, alone, nil
 		}
 		view.Release()
 		select {
@@ -44,9 +43,17 @@ func (e *Engine) awaitView(ctx context.Context, needsEnds bool) (_ leaseview.Vie
 }
 
 // awaitFirstView returns the view at which a subscription begins. If the node is cut off from the cluster, it returns errAlone immediately.
-func (e *Engine) awaitFirstView(ctx context.Context) (binding.View, error) {
-	if e.source.IsAlone() {
+func (e *Engine) awaitFirstView(ctx context.Context) (binding.History, error) {
+	if partial.IsAlone(e.state) {
 		return nil, errAlone
 	}
 	return e.state.View(ctx)
+}
+
+// release releases the view, if there is one.
+func release(view *binding.History) {
+	if *view != nil {
+		(*view).Release()
+		*view = nil
+	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/bulk"
@@ -21,14 +22,16 @@ import (
 
 // node is a server of real answers: so many clients behind one relay.
 type node struct {
+	leasequerytest.QuietNode
 	store *store.Store
 	bulk  *bulk.Server
 	addr  string
 }
 
-func (n *node) View(context.Context) (binding.View, error) { return n.store.View(), nil }
-func (n *node) Now() binding.Time                          { return 2_000_000 }
-func (n *node) ServerDUID() []byte                         { return serverID }
+func (n *node) View(context.Context) (proof.View, error) { return n.store.View(), nil }
+func (n *node) Latest() proof.View                       { return n.store.View() }
+func (n *node) Now() binding.Time                        { return 2_000_000 }
+func (n *node) ServerDUID() []byte                       { return serverID }
 
 func newNode(t testing.TB, clients int) *node {
 	return newNodeOf(t, clients, bulk.Config{}, leasequery.Requestor{Name: "loopback", Prefixes: []netip.Prefix{netip.MustParsePrefix("::1/128")}})

@@ -142,7 +142,7 @@ func (c *Credentials) config(verify func(names []string) error) *tls.Config {
 		if err := c.checkRevoked(s.PeerCertificates); err != nil {
 			return err
 		}
-		return verify(Names(s.PeerCertificates[0]))
+		return verify(certificate.Names(s.PeerCertificates[0]))
 	}
 	return config
 }

@@ -38,7 +38,7 @@ func (e *HandshakeError) Error() string { return fmt.Sprintf("TLS handshake: %v"
 func (e *HandshakeError) Unwrap() error { return e.Err }
 
 // Handshake performs the server side of a TLS handshake on socket. The caller must set the socket's deadlines first. Handshake calls the
-// callback "verify" with the names in the requestor's verified certificate (see Names). If the callback returns an error, such as
+// callback "verify" with the names in the requestor's verified certificate (see certificate.Names). If the callback returns an error, such as
 // ErrStranger, the handshake fails.
 //
 // Any error is a *HandshakeError. After an error the caller must send nothing more, because Handshake has already sent a TLS alert to the

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/udp/datagram"
@@ -17,7 +17,7 @@ import (
 // slowState gives a view only to a caller who can wait for half an hour.
 type slowState struct{ leasequery.State }
 
-func (s slowState) View(ctx context.Context) (binding.View, error) {
+func (s slowState) View(ctx context.Context) (proof.View, error) {
 	if deadline, _ := ctx.Deadline(); time.Until(deadline) < 30*time.Minute {
 		return nil, errors.New("no view before the deadline")
 	}

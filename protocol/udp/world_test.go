@@ -27,7 +27,7 @@ func newWorld() *world { return &world{worldtest.New(worldtest.NewStore(), clust
 // put applies changes of the source "kea", in one entry.
 func (w *world) put(t testing.TB, changes ...binding.Change) *world {
 	t.Helper()
-	errtest.Must(t, w.Feed(changes...))
+	errtest.Must(t, w.Put(changes...))
 	return w
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/partial"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 )
@@ -18,6 +19,7 @@ import (
 // World is a store that a test fills, and whose views the test can delay or fail.
 type World struct {
 	*store.Store
+	leasequerytest.QuietNode
 	duid  []byte
 	index uint64 // of the newest log entry
 
@@ -44,7 +46,7 @@ func (w *World) Disturb(fail error, hold chan struct{}) {
 }
 
 // View returns a view of the store, unless Disturb has set an error or ctx ends while View waits.
-func (w *World) View(ctx context.Context) (binding.View, error) {
+func (w *World) View(ctx context.Context) (proof.View, error) {
 	w.mu.Lock()
 	fail, hold := w.fail, w.hold
 	w.mu.Unlock()
@@ -61,6 +63,9 @@ func (w *World) View(ctx context.Context) (binding.View, error) {
 	return w.Store.View(), nil
 }
 
+// Latest returns a view of the store.
+func (w *World) Latest() proof.View { return w.Store.View() }
+
 // Alone is a World on a node that is cut off.
 type Alone struct {
 	*World
@@ -70,18 +75,15 @@ type Alone struct {
 // ViewAlone implements partial.Node.
 func (a Alone) ViewAlone() partial.View { return AloneView{a.Store.View(), a.Now(), a.EndsWithSuccess} }
 
-// ExpectsLeases implements partial.Node.
-func (Alone) ExpectsLeases(binding.View) bool { return false }
-
 // AloneView is a partial.View at a fixed time.
 type AloneView struct {
 	*store.View
-	At              binding.Time
+	Time            binding.Time
 	EndsWithSuccess bool
 }
 
 // Now implements partial.View.
-func (v AloneView) Now() binding.Time { return v.At }
+func (v AloneView) Now() binding.Time { return v.Time }
 
 // Reason implements partial.View.
 func (AloneView) Reason() string { return wording.PartialAnswer }
@@ -95,8 +97,8 @@ func (w *World) Now() binding.Time { return leasequerytest.Now }
 // ServerDUID returns the DUID that was passed to New.
 func (w *World) ServerDUID() []byte { return w.duid }
 
-// Feed applies changes of the source "kea" as one log entry. It applies none if one is invalid. It is not safe for concurrent use.
-func (w *World) Feed(changes ...binding.Change) error {
+// Put applies changes of the source "kea" as one log entry. It applies none if one is invalid. It is not safe for concurrent use.
+func (w *World) Put(changes ...binding.Change) error {
 	for i := range changes {
 		if err := changes[i].Validate(); err != nil {
 			return fmt.Errorf("change %d: %w", i, err)

@@ -29,14 +29,14 @@ type Answer struct {
 	span   span
 	server netip.Addr // until the first message has it
 	sight  sight
-	view   view4        // zero if the query is refused
+	view   proof.View   // nil if the query is refused
 	judge  proof.Judge  // the view, if the answer needs a proof; else nil
 	alone  partial.View // the view, if the node is cut off; else nil
 	proof  *proof.Set
 	began  binding.Time // leases are in force if they were so then
 	now    binding.Time // times in the messages count from it
 	late   bool         // whether the view is older than leaseview.FreshFor
-	newest view4        // only within a call of Run or Next
+	newest proof.View   // only within a call of Run or Next
 
 	walk   leaseview.Walk // over the leases
 	entry  int            // the next one of walk.Client
@@ -69,8 +69,8 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 		a.status = notFresh()
 		return a, context.Cause(ctx)
 	}
-	a.view, a.judge, a.proof, a.began = newView4(view), judgeOf(e, view), evidence.set, evidence.at
-	a.alone, a.now, a.sight = alone, e.Source().Now(alone), sight{to: r.Requestor.Restricted, view: a.view.View}
+	a.view, a.judge, a.proof, a.began = view, judgeOf(view), evidence.set, evidence.at
+	a.alone, a.now, a.sight = alone, partial.Now(e.State(), alone), sight{to: r.Requestor.Restricted, view: a.view}
 	if alone != nil {
 		a.began = a.now
 	} else if a.query.shown.has(dhcpv4.OptionBaseTime) { // a requestor asks for later changes with this time: it must not be after the view's
@@ -81,27 +81,26 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 		a.status = noVPN()
 	case a.alone != nil: // it knows of no address that it is free
 	case a.judge == nil && all:
-		a.pools = a.view.ipv4.AppendPools(nil, a.began)
+		a.pools = a.view.AppendPools(nil, a.began)
 	case all:
 		a.pools = a.judge.AppendAllPools(nil)
 	}
-	a.walk.Begin(a.view.View, a.query.selection)
+	a.walk.Begin(a.view, a.query.selection)
 	return a, nil
 }
 
 // provenView returns a view that has everything which the agents have found in a look after the query came. Its second result is that of
-// partial.Source.BestView.
-func (a *Answer) provenView(ctx context.Context) (binding.View, partial.View, evidence, error) {
-	source := a.engine.Source()
-	view, alone, err := source.BestView(ctx, partial.StreamPatience)
-	if err != nil || alone != nil || judgeOf(a.engine, view) == nil {
+// partial.BestView.
+func (a *Answer) provenView(ctx context.Context) (proof.View, partial.View, evidence, error) {
+	view, alone, err := partial.BestView(ctx, a.engine.State(), partial.StreamPatience)
+	if err != nil || alone != nil || judgeOf(view) == nil {
 		return view, alone, evidence{at: a.engine.State().Now()}, err
 	}
 	view.Release()
 	asking, cancel := context.WithTimeout(ctx, 2*proofWait)
 	defer cancel()
 	e, _ := gather(asking, a.engine, []proof.Key{a.query.key()}, proofWait) // without a proof the answer ends with QueryTerminated
-	view, alone, err = source.BestView(ctx, partial.StreamPatience)
+	view, alone, err = partial.BestView(ctx, a.engine.State(), partial.StreamPatience)
 	return view, alone, e, err
 }
 
@@ -120,7 +119,7 @@ func (a *Answer) lastDoubt() Refusal {
 			return (e.State == binding.Active || a.leases == 0) && a.query.matches(duid, e)
 		}
 		return refusalOf(a.judge.JudgeClients(a.proof, a.query.key(), lacks, a.began))
-	case !a.view.ipv4.Stated4():
+	case !a.view.Stated4():
 		return inDoubt(doubtUnstated)
 	}
 	return Refusal{}
@@ -128,7 +127,7 @@ func (a *Answer) lastDoubt() Refusal {
 
 // ReadClock makes the next messages count from the present time, unless they have a base-time.
 func (a *Answer) ReadClock() {
-	now := a.engine.Source().Now(a.alone)
+	now := partial.Now(a.engine.State(), a.alone)
 	if a.late = now > a.began+leaseview.FreshFor; !a.query.shown.has(dhcpv4.OptionBaseTime) {
 		a.now = now
 	}
@@ -153,7 +152,7 @@ func (a *Answer) Next(dst []byte) (out []byte, more bool, err error) {
 	if out = a.appendAddress(dst); len(out) > len(dst) {
 		return out, true, nil
 	}
-	if a.status.Reason == "" && a.view.View != nil {
+	if a.status.Reason == "" && a.view != nil {
 		a.status = a.lastDoubt()
 	}
 	out, err = a.done(dst)
@@ -172,7 +171,7 @@ func (a *Answer) done(dst []byte) ([]byte, error) {
 	}
 	a.ended = true
 	dst = begin(dst, &a.query.header, dhcpv4.MessageLeasequeryDone, a.server)
-	if a.view.View != nil { // also an empty answer tells the requestor from when to ask next
+	if a.view != nil { // also an empty answer tells the requestor from when to ask next
 		dst = a.query.appendSeconds(dst, dhcpv4.OptionBaseTime, uint32(a.now.Seconds()))
 	}
 	return endWith(dst, a.status.Status, a.status.Text), nil
@@ -237,7 +236,7 @@ func (a *Answer) nextLease() *binding.Entry {
 		case a.walk.Next():
 			a.entry = 0
 		case a.leases == 0 && a.query.widen():
-			a.walk.Begin(a.view.View, a.query.selection)
+			a.walk.Begin(a.view, a.query.selection)
 			a.entry, c.Entries = 0, c.Entries[:0]
 		default:
 			a.walked = true
@@ -254,13 +253,13 @@ func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 		if !a.takeNewest() {
 			return dst
 		}
-		if e, c = findHolder(&a.lookup, a.newest.View, address, a.now), &a.lookup.Client; e == nil {
+		if e, c = findHolder(&a.lookup, a.newest, address, a.now), &a.lookup.Client; e == nil {
 			e = a.overdue(address)
 		}
 		if e == nil && a.query.kind == leasequery.QueryForAll {
 			return a.appendUnassigned(dst, address, freed{state: dhcpv4.StateExpired, since: a.now, last: last})
 		}
-		if there := (sight{to: a.sight.to, view: a.newest.View}); e == nil || !a.query.matches(c.DUID, e) || !there.sees(c.Link, e) {
+		if there := (sight{to: a.sight.to, view: a.newest}); e == nil || !a.query.matches(c.DUID, e) || !there.sees(c.Link, e) {
 			return dst
 		}
 	}
@@ -279,7 +278,7 @@ func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 // overdue returns the overdue lease of an address in the newest state, which is an entry of a.lookup.Client; nil if there is none. The lease was
 // in force when the agents looked, so the answer's proof does not show that it has ended. It is sent with one second left.
 func (a *Answer) overdue(address netip.Addr) *binding.Entry {
-	for a.lookup.Begin(a.newest.View, byAddress(address)); a.lookup.Next(); {
+	for a.lookup.Begin(a.newest, byAddress(address)); a.lookup.Next(); {
 		for i := range a.lookup.Client.Entries {
 			if e := &a.lookup.Client.Entries[i]; e.Prefix.Addr() == address && e.Overdue(a.now) {
 				return e
@@ -299,12 +298,12 @@ func (a *Answer) appendState(dst []byte, state dhcpv4.State, since binding.Time)
 
 // takeNewest makes a.newest the newest state. If this node is cut off from the cluster, it ends the answer, which would look complete.
 func (a *Answer) takeNewest() bool {
-	if a.newest.View != nil {
+	if a.newest != nil {
 		return true
 	}
 	view, ok := a.engine.Newest()
 	if ok {
-		a.newest = newView4(view)
+		a.newest = view
 	} else {
 		a.status = notFresh()
 	}
@@ -312,9 +311,10 @@ func (a *Answer) takeNewest() bool {
 }
 
 func (a *Answer) releaseNewest() {
-	if a.newest.View != nil {
+	if a.newest != nil {
 		a.lookup.Forget()
-		a.newest.release()
+		a.newest.Release()
+		a.newest = nil
 	}
 }
 
@@ -325,10 +325,10 @@ func (a *Answer) Failed() bool { return a.status.Reason == leasequery.DiscardNot
 func (a *Answer) Partial() bool { return a.alone != nil }
 
 // Pinned is how many octets of old state are in memory only because of this answer's view.
-func (a *Answer) Pinned() int64 { return leaseview.Pinned(a.view.View) }
+func (a *Answer) Pinned() int64 { return leaseview.Pinned(a.view) }
 
 // Kept is how many octets of old state are in memory because of the views of this answer and of newer ones.
-func (a *Answer) Kept() int64 { return leaseview.Kept(a.view.View) }
+func (a *Answer) Kept() int64 { return leaseview.Kept(a.view) }
 
 // Result returns what the answer has said so far. It may be called after Close.
 func (a *Answer) Result() leasequery.Result {
@@ -339,8 +339,10 @@ func (a *Answer) Result() leasequery.Result {
 
 // Close releases the view. A second call does nothing.
 func (a *Answer) Close() {
-	a.view.release()
+	if a.view != nil {
+		a.view.Release()
+	}
 	a.ended, a.sight = true, sight{}
-	a.alone, a.judge = nil, nil
+	a.view, a.alone, a.judge = nil, nil, nil
 	a.walk, a.lookup = leaseview.Walk{}, leaseview.Walk{}
 }

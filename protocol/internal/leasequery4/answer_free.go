@@ -38,7 +38,7 @@ func (a *Answer) appendFree(dst []byte, address netip.Addr) []byte {
 	f, change, inSpan := freed{state: dhcpv4.StateAvailable, since: a.now}, uint64(0), false
 	selection, c := byAddress(address), &a.lookup.Client
 	selection.Ended = true
-	for a.lookup.Begin(a.view.View, selection); a.lookup.Next(); {
+	for a.lookup.Begin(a.view, selection); a.lookup.Next(); {
 		for i := range c.Entries {
 			switch e := &c.Entries[i]; {
 			case e.Prefix.Addr() != address:
@@ -56,7 +56,7 @@ func (a *Answer) appendFree(dst []byte, address netip.Addr) []byte {
 			}
 		}
 	}
-	if change > 0 && !inSpan || change == 0 && !a.span.forgotten(a.view.history) {
+	if change > 0 && !inSpan || change == 0 && !a.span.forgotten(a.view) {
 		return dst
 	}
 	return a.appendUnassigned(dst, address, f)
@@ -84,10 +84,10 @@ func (a *Answer) appendUnassigned(dst []byte, address netip.Addr, f freed) []byt
 			return dst
 		}
 	}
-	if a.late || a.newest.View != nil {
+	if a.late || a.newest != nil {
 		now := a.engine.State().Now()
-		if !a.takeNewest() || findHolder(&a.lookup, a.newest.View, address, now) != nil || !a.sight.seesFree(address) ||
-			a.judge == nil && a.newest.ipv4.Vacancy(address, now) != binding.Free {
+		if !a.takeNewest() || findHolder(&a.lookup, a.newest, address, now) != nil || !a.sight.seesFree(address) ||
+			a.judge == nil && a.newest.Vacancy(address, now) != binding.Free {
 			return dst
 		}
 	}

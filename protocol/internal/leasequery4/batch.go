@@ -19,7 +19,7 @@ import (
 // again and again: Open, any number of Answer, Close. Only one goroutine at a time may use it.
 type Batch struct {
 	engine   *leasequery.Engine
-	view     view4       // zero when there is none
+	view     proof.View  // nil when there is none
 	judge    proof.Judge // the view, if negative answers need a proof; else nil
 	alone    bool
 	now      binding.Time
@@ -65,10 +65,9 @@ func (b *Batch) Prove(ctx context.Context, keys []proof.Key, wait time.Duration)
 // Open gets the view for the next answers, with everything that was acknowledged before the call. After an error, which is that of
 // leasequery.State, queries get silence.
 func (b *Batch) Open(ctx context.Context) error {
-	source := b.engine.Source()
-	view, alone, err := source.BestView(ctx, partial.DatagramPatience)
+	view, alone, err := partial.BestView(ctx, b.engine.State(), partial.DatagramPatience)
 	if err == nil {
-		b.view, b.alone, b.judge, b.now = newView4(view), alone != nil, judgeOf(b.engine, view), source.Now(alone)
+		b.view, b.alone, b.judge, b.now = view, alone != nil, judgeOf(view), partial.Now(b.engine.State(), alone)
 		if b.evidence.set != nil && !b.Alone() {
 			b.now = b.evidence.at
 		}
@@ -81,8 +80,10 @@ func (b *Batch) Alone() bool { return b.alone }
 
 // Close releases the view.
 func (b *Batch) Close() {
-	b.view.release()
-	b.alone, b.judge = false, nil
+	if b.view != nil {
+		b.view.Release()
+	}
+	b.view, b.alone, b.judge = nil, false, nil
 	b.sight, b.evidence = sight{}, evidence{}
 	b.walk.Forget()
 }
@@ -94,7 +95,7 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, Result) {
 	if refused.Reason == "" {
 		refused = q.obey(r.Requestor)
 	}
-	if refused.Reason == "" && b.view.View == nil {
+	if refused.Reason == "" && b.view == nil {
 		refused = notFresh()
 	}
 	if refused.Reason == "" && q.vpn && b.judge == nil {
@@ -104,7 +105,7 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, Result) {
 	if refused.Reason != "" {
 		return dst, out
 	}
-	b.sight = sight{to: r.Requestor.Restricted, view: b.view.View}
+	b.sight = sight{to: r.Requestor.Restricted, view: b.view}
 	if out.Answer, out.Refusal = b.decide(); out.Answer == 0 {
 		out.Unproven = out.Refusal.Reason == ""
 		return dst, out
@@ -159,9 +160,9 @@ func (b *Batch) decideVouched(hidden bool) (dhcpv4.MessageType, Refusal) {
 	q := &b.query
 	if q.kind == dhcpv6.QueryByAddress {
 		a := q.selection.Key.Prefix.Addr()
-		switch vacancy := b.view.ipv4.Vacancy(a, b.now); {
+		switch vacancy := b.view.Vacancy(a, b.now); {
 		case hidden:
-		case vacancy == binding.InDoubt && !b.view.ipv4.Stated4():
+		case vacancy == binding.InDoubt && !b.view.Stated4():
 			return 0, inDoubt(doubtUnstated)
 		case vacancy == binding.InDoubt:
 			return 0, inDoubt(doubtSource)
@@ -176,7 +177,7 @@ func (b *Batch) decideVouched(hidden bool) (dhcpv4.MessageType, Refusal) {
 		if t, refused := b.decide(); t != dhcpv4.MessageLeaseUnknown || !doubt {
 			return t, refused
 		}
-	case !b.view.ipv4.Stated4():
+	case !b.view.Stated4():
 		return 0, inDoubt(doubtUnstated)
 	case !doubt:
 		return dhcpv4.MessageLeaseUnknown, Refusal{}
@@ -189,7 +190,7 @@ func (b *Batch) decideVouched(hidden bool) (dhcpv4.MessageType, Refusal) {
 func (b *Batch) search() (hidden, claimed bool, holder uint16) {
 	b.addresses, b.times = b.addresses[:0], b.times[:0]
 	c := &b.walk.Client
-	for b.walk.Begin(b.view.View, b.query.selection); b.walk.Next(); {
+	for b.walk.Begin(b.view, b.query.selection); b.walk.Next(); {
 		for i := range c.Entries {
 			switch e := &c.Entries[i]; {
 			case e.State != binding.Active || !b.query.matches(c.DUID, e):
@@ -233,11 +234,11 @@ func (b *Batch) add(duid []byte, e *binding.Entry) {
 func (b *Batch) mayBeRenewed() bool {
 	selection, c := b.query.selection, &b.walk.Client
 	selection.Ended = true
-	for b.walk.Begin(b.view.View, selection); b.walk.Next(); {
+	for b.walk.Begin(b.view, selection); b.walk.Next(); {
 		for i := range c.Entries {
 			e := &c.Entries[i]
 			if (e.State == binding.Active || e.State == binding.Expired) && b.query.matches(c.DUID, e) && b.sight.sees(c.Link, e) &&
-				b.view.ipv4.Vacancy(e.Prefix.Addr(), b.now) == binding.InDoubt {
+				b.view.Vacancy(e.Prefix.Addr(), b.now) == binding.InDoubt {
 				return true
 			}
 		}

@@ -15,7 +15,7 @@ func inForce(e *binding.Entry, at binding.Time) bool {
 }
 
 // findHolder returns the lease in force of an address, which is an entry of w.Client; nil if there is none.
-func findHolder(w *leaseview.Walk, view leaseview.View, a netip.Addr, at binding.Time) *binding.Entry {
+func findHolder(w *leaseview.Walk, view binding.View, a netip.Addr, at binding.Time) *binding.Entry {
 	for w.Begin(view, byAddress(a)); w.Next(); {
 		for i := range w.Client.Entries {
 			if e := &w.Client.Entries[i]; e.Prefix.Addr() == a && inForce(e, at) {

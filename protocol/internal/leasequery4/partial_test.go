@@ -3,19 +3,16 @@ package leasequery4_test
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/partial"
 	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-func (w *world) ExpectsLeases(binding.View) bool { return false }
-
 func (w *world) ViewAlone() partial.View {
 	if !w.alone.Load() {
 		return nil
 	}
-	return worldtest.AloneView{View: w.Store.View(), At: w.Now()}
+	return worldtest.AloneView{View: w.Store.View(), Time: w.Now()}
 }
 
 func TestNodeWithoutAMajorityCallsNoAddressFree(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/dhcpv4"
-	"github.com/leasehold/leasehold/protocol/internal/leaseview"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
@@ -27,7 +26,7 @@ func (q *query) obey(r *leasequery.Requestor) Refusal {
 // sight is what a requestor may see in one view.
 type sight struct {
 	to   *leasequery.Restriction // nil: everything
-	view leaseview.View
+	view binding.View
 	link binding.LinkID // that seen is about; no link has the id 0
 	seen bool
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// An answer that says "there is nothing more" needs a proof: the agents must have looked at their servers after the query came. A State that
-// is no proof.Prover, and a cluster below format level 10, rely on binding.View4 instead.
+// An answer that says "there is nothing more" needs a proof: the agents must have looked at their servers after the query came. A cluster
+// below format level 10 relies on binding.View4 instead.
 
 // evidence is what the agents have answered for some queries.
 type evidence struct {
@@ -26,7 +26,7 @@ type evidence struct {
 // gather asks the agents for a look. If that fails, the evidence proves nothing.
 func gather(ctx context.Context, engine *leasequery.Engine, keys []proof.Key, wait time.Duration) (evidence, error) {
 	e := evidence{set: new(proof.Set), at: engine.State().Now()}
-	set, err := engine.Prover().AwaitProof(ctx, keys, wait)
+	set, err := engine.State().AwaitProof(ctx, keys, wait)
 	if err == nil {
 		e.set = set
 	}
@@ -34,9 +34,9 @@ func gather(ctx context.Context, engine *leasequery.Engine, keys []proof.Key, wa
 }
 
 // judgeOf returns the view as a judge of proofs, or nil if its negative answers need none.
-func judgeOf(e *leasequery.Engine, view binding.View) proof.Judge {
-	if j, ok := view.(proof.Judge); ok && e.Prover() != nil && j.TakesProofs() {
-		return j
+func judgeOf(view proof.View) proof.Judge {
+	if view.TakesProofs() {
+		return view
 	}
 	return nil
 }

@@ -35,5 +35,5 @@ func (s span) contains(t binding.Time) bool { return s.from <= t && t <= s.to }
 
 // forgotten reports whether leases may have ended in the span that the view no longer has.
 func (s span) forgotten(h binding.History) bool {
-	return h == nil || s.from == 0 || s.from < h.HistorySince()
+	return s.from == 0 || s.from < h.HistorySince()
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/watch"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/waittest"
 	"github.com/leasehold/leasehold/protocol/bulk"
@@ -28,9 +29,10 @@ import (
 // start is cluster time when a test begins.
 const start = leasequerytest.Now
 
-// world is a leasequery.History: the real store, with a clock that the test moves.
+// world is a leasequery.State: the real store, with a clock that the test moves.
 type world struct {
 	*store.Store
+	leasequerytest.QuietNode
 	t      testing.TB
 	feed   *watch.Feed
 	index  atomic.Uint64
@@ -48,7 +50,7 @@ func newWorld(t testing.TB) *world {
 	return w
 }
 
-func (w *world) View(context.Context) (binding.View, error) {
+func (w *world) View(context.Context) (proof.View, error) {
 	if w.cutOff.Load() {
 		return nil, errors.New("no leader")
 	}
@@ -57,7 +59,7 @@ func (w *world) View(context.Context) (binding.View, error) {
 
 func (w *world) Now() binding.Time            { return binding.Time(w.now.Load()) }
 func (w *world) ServerDUID() []byte           { return []byte("\x00\x02server") }
-func (w *world) Latest() binding.History      { return w.Store.View() }
+func (w *world) Latest() proof.View           { return w.Store.View() }
 func (w *world) Feed() binding.Feed           { return w.feed }
 func (w *world) Fresh() (time.Duration, bool) { return 0, !w.cutOff.Load() }
 

@@ -9,13 +9,7 @@ type Walk struct {
 }
 
 // Begin starts a walk over the clients that q selects in the view.
-func (w *Walk) Begin(view View, q binding.Query) {
-	if w.Cursor == nil {
-		w.Cursor = view.Select(q)
-	} else {
-		w.Cursor = view.Reselect(w.Cursor, q)
-	}
-}
+func (w *Walk) Begin(view binding.View, q binding.Query) { w.Cursor = view.Reselect(w.Cursor, q) }
 
 // Next reads the next client into w.Client. It returns false after the last.
 func (w *Walk) Next() bool { return w.Cursor.Next(&w.Client) }

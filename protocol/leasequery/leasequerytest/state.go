@@ -9,6 +9,8 @@ import (
 	"sync"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // Link describes one network link of the test state.
@@ -28,7 +30,10 @@ type Binding struct {
 // State is a simple in-memory leasequery.State for tests. It is safe for concurrent use. A view does not see changes made after it was
 // taken.
 type State struct {
+	QuietNode
+
 	mu         sync.Mutex
+	empty      *store.Store
 	links      []Link
 	bindings   []Binding
 	clock, now binding.Time
@@ -40,7 +45,7 @@ type State struct {
 // New returns an empty State with a fixed server DUID. Its time is 2024-06-01T00:00:00Z.
 func New() *State {
 	const june = 1717200000_000
-	return &State{duid: []byte{0, 2, 0, 0, 0x7e, 0xd9, 1}, clock: june, now: june}
+	return &State{empty: store.New(), duid: []byte{0, 2, 0, 0, 0x7e, 0xd9, 1}, clock: june, now: june}
 }
 
 // SetLinks replaces all links of the state.
@@ -98,12 +103,24 @@ func (s *State) OpenViews() int {
 }
 
 // View returns a snapshot of the state. It fails with the error from SetError, or if ctx has ended.
-func (s *State) View(ctx context.Context) (binding.View, error) {
+func (s *State) View(ctx context.Context) (proof.View, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := cmp.Or(s.err, ctx.Err()); err != nil {
 		return nil, err
 	}
+	return s.takeView(), nil
+}
+
+// Latest returns a snapshot of the state.
+func (s *State) Latest() proof.View {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.takeView()
+}
+
+// takeView is called with mu held.
+func (s *State) takeView() *View {
 	s.open++
-	return &View{state: s, links: s.links, bindings: s.bindings, clock: s.clock}, nil
+	return &View{View: s.empty.View(), state: s, links: s.links, bindings: s.bindings, clock: s.clock}
 }

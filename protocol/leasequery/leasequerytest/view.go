@@ -5,18 +5,19 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// View is a snapshot of a test State. It implements binding.View.
+// View is a snapshot of a test State. It finds links and bindings itself. All other methods are those of an empty store.
 type View struct {
+	*store.View
+
 	state    *State
 	links    []Link
 	bindings []Binding
 	clock    binding.Time
 	released bool
 }
-
-var _ binding.View = (*View)(nil)
 
 // Index always returns 1, because the test state has no Raft log.
 func (v *View) Index() uint64 { return 1 }
@@ -126,12 +127,16 @@ func (v *View) FindDelegated(a netip.Addr) (key binding.Key, link binding.LinkID
 // Select returns a cursor over the clients that match the query.
 func (v *View) Select(q binding.Query) binding.Cursor { return &cursor{view: v, query: q} }
 
+// Reselect is Select.
+func (v *View) Reselect(_ binding.Cursor, q binding.Query) binding.Cursor { return v.Select(q) }
+
 // Release marks the view as released. A second call panics.
 func (v *View) Release() {
 	if v.released {
 		panic("view released twice")
 	}
 	v.released = true
+	v.View.Release()
 	v.state.mu.Lock()
 	defer v.state.mu.Unlock()
 	v.state.open--

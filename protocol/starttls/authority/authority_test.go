@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/leasehold/leasehold/internal/certificate"
 	"github.com/leasehold/leasehold/internal/test/errtest"
-	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
 func parse(t *testing.T, p Pair) *x509.Certificate {
@@ -46,7 +46,7 @@ func TestIssue(t *testing.T) {
 		if _, err := c.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{other}}); err == nil {
 			t.Error("it is good for the other side as well")
 		}
-		if diff := cmp.Diff([]string{"node-1.example", "spiffe://isp/node-1", "2001:db8::1", "192.0.2.1", "noc@isp.example"}, starttls.Names(c)); diff != "" {
+		if diff := cmp.Diff([]string{"node-1.example", "spiffe://isp/node-1", "2001:db8::1", "192.0.2.1", "noc@isp.example"}, certificate.Names(c)); diff != "" {
 			t.Errorf("names (-want +got):\n%s", diff)
 		}
 		if c.IsCA {

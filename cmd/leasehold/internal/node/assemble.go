@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"os"
@@ -283,5 +284,14 @@ type provingNode struct {
 // PolicyChanged returns when the cluster's policy last changed.
 func (n provingNode) PolicyChanged() binding.Time { return n.Document(fsm.DocumentPolicy).Time }
 
-// The leasequery engine finds the methods for subscriptions, catch-up and proofs by type assertion.
-var _ leasequery.History = provingNode{}
+// View implements leasequery.State.
+func (n provingNode) View(ctx context.Context) (proof.View, error) {
+	v, err := n.StoreView(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return v, nil
+}
+
+// Latest implements leasequery.State.
+func (n provingNode) Latest() proof.View { return n.StaleView() }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,29 +14,19 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/certfolder"
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/worldtest"
 	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/leasequery"
+	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
-
-// oneLease is a state with one client.
-type oneLease struct{ *store.Store }
-
-func (s oneLease) View(context.Context) (binding.View, error) { return s.Store.View(), nil }
-func (s oneLease) Now() binding.Time                          { return 2_000_000 }
-func (s oneLease) ServerDUID() []byte                         { return []byte{0, 2, 0, 0, 0, 9, 1} }
 
 // serveTLS is a server that wants TLS by the files that `leasehold tls` made, and knows who is called bng-1.example.
 func serveTLS(t *testing.T, dir string) string {
 	t.Helper()
-	s := oneLease{store.New()}
-	s.Apply(store.Batch{Index: 1, Clock: 2_000_000, Source: "kea", Changes: []binding.Change{
-		{Event: binding.DefineLink, Link: &binding.Link{Label: "net", Prefixes: []netip.Prefix{netip.MustParsePrefix("2001:db8::/64")}}},
-		{Event: binding.Upsert, Binding: binding.Binding{Kind: binding.NA, Prefix: netip.MustParsePrefix("2001:db8::1/128"), DUID: []byte("\x00\x01client"),
-			Valid: 7200, Preferred: 3600, LastTransaction: 1_000_000}},
-	}})
+	s := worldtest.New(worldtest.NewStore(), []byte{0, 2, 0, 0, 0, 9, 1})
+	errtest.Must(t, s.Put(leasequerytest.DefineLink("net", []string{"2001:db8::/64"}), leasequerytest.Lease(binding.NA, "2001:db8::1", "\x00\x01client", nil)))
 	creds, err := starttls.Load(starttls.Files{
 		Certificate: filepath.Join(dir, "node.pem"), Key: filepath.Join(dir, "node.key"), RequestorCA: filepath.Join(dir, "ca.pem"),
 	}, nil, nil)

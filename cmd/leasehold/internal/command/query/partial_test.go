@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/query"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/partial"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/leasequery/leasequerytest"
@@ -21,14 +22,9 @@ import (
 // loneNode has no majority.
 type loneNode struct{ *leasequerytest.State }
 
-func (loneNode) ExpectsLeases(binding.View) bool { return false }
+func (n loneNode) ViewAlone() partial.View { return loneView{n.Latest()} }
 
-func (n loneNode) ViewAlone() partial.View {
-	v, _ := n.View(context.Background()) // this state never fails
-	return loneView{v}
-}
-
-type loneView struct{ binding.View }
+type loneView struct{ proof.View }
 
 func (v loneView) Now() binding.Time { return v.Clock() }
 func (loneView) Reason() string      { return wording.PartialAnswer }

@@ -1,4 +1,4 @@
-package starttls_test
+package certificate_test
 
 import (
 	"crypto/x509"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/leasehold/leasehold/protocol/starttls"
+	"github.com/leasehold/leasehold/internal/certificate"
 )
 
 func address(s string) *url.URL {
@@ -41,7 +41,7 @@ func TestNames(t *testing.T) {
 		}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(tc.want, starttls.Names(&tc.certificate)); diff != "" {
+			if diff := cmp.Diff(tc.want, certificate.Names(&tc.certificate)); diff != "" {
 				t.Errorf("names (-want +got):\n%s", diff)
 			}
 		})
