@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/look"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -58,7 +59,7 @@ type Agent struct {
 	clusterTime clusterTime  // as the newest Look has told it
 	timeJump    error        // why the current epoch must prove nothing more: see checkClusterTime
 	leftOut     look.LeftOut // the leases that the cluster has refused
-	undelivered undelivered  // between two epochs; during one, its sink has it
+	loss        loss.Record  // what earlier epochs have not delivered
 
 	refusalLogLimit *rate.Limiter // limits the log lines about refused changes
 
@@ -76,7 +77,7 @@ func New(config Config, source Source) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Agent{config: config, source: source, now: time.Now, clock: newClockCheck(config.Host), status: agentStatus{due: make(chan struct{}, 1)},
+	return &Agent{loss: loss.Record{Log: config.Logger.With("source", config.Source)}, config: config, source: source, now: time.Now, clock: newClockCheck(config.Host), status: agentStatus{due: make(chan struct{}, 1)},
 		outage: outageLog{advice: config.Advice}, refusalLogLimit: loglimit.New(), hasInstance: hasInstance}, nil
 }
 

@@ -460,7 +460,7 @@ type receipts struct {
 }
 
 func (r *receipts) Run(ctx context.Context, sink Sink) error {
-	if err := sink.BeginResync(ctx, false); err != nil {
+	if err := sink.BeginResync(ctx, Statement{}); err != nil {
 		return err
 	}
 	var all []<-chan struct{}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -23,7 +24,7 @@ func fill(t *testing.T, config Config, now func() time.Time, state func(*sink)) 
 	config, err := config.complete()
 	errtest.Must(t, err)
 	w := newWindow(1 << 30)
-	s := &sink{config: config, window: w, bodies: newBufferPool(config.BatchOctets), now: now, onRefused: func(*ingestv1.Change, error) {}, onChanges: func(time.Time) {}, family: new(sourceFamily)}
+	s := &sink{config: config, window: w, bodies: newBufferPool(config.BatchOctets), now: now, onRefused: func(*ingestv1.Change, error) {}, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record)}
 	state(s)
 	errtest.Must(t, s.Flush(t.Context()))
 	return w.pending
@@ -42,7 +43,7 @@ func TestWhatIsSentIsTheMessage(t *testing.T) {
 		{Change: &ingestv1.Change_RemoveLink{RemoveLink: "subnet 9"}},
 	}
 	got := fill(t, Config{}, func() time.Time { return start }, func(s *sink) {
-		for _, err := range []error{s.BeginResync(t.Context(), true), s.BeginResync(t.Context(), false)} {
+		for _, err := range []error{s.BeginResync(t.Context(), Statement{Links: true}), s.BeginResync(t.Context(), Statement{})} {
 			errtest.Must(t, err)
 		}
 		for _, c := range changes {
@@ -240,7 +241,7 @@ func TestNumbersOfRefusedBatchesAreGivenAgain(t *testing.T) {
 	refused := func() *window {
 		w := newWindow(1 << 20)
 		for i := range 3 {
-			s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily)}
+			s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record)}
 			errtest.Must(t, errors.Join(s.Change(t.Context(), leaseOf(i)), s.Flush(t.Context())))
 		}
 		if _, err := w.resume(0, 1<<20); err != nil {

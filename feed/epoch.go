@@ -27,15 +27,11 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 	}()
 	s := &sink{
 		config: a.config, window: w, bodies: newBufferPool(a.config.BatchOctets), now: a.now,
-		clock: a.clock, family: &a.family, leftOut: &a.leftOut, undelivered: a.undelivered,
+		clock: a.clock, family: &a.family, leftOut: &a.leftOut, loss: &a.loss,
 		onRefused: a.refuse, onChanges: a.status.recordChange, onLeaseChanges: a.status.recordLeaseChange,
 		onSourceFailure: a.status.recordSourceFailure, onNoResync: a.status.recordNoResync,
 	}
-	a.undelivered = undelivered{}
-	defer func() {
-		a.undelivered = s.undelivered
-		a.undelivered.add(w.listUndelivered())
-	}()
+	defer w.noteUndelivered(&a.loss)
 	s.checkName = func() error {
 		if a.nameServer(sourceCtx) == a.server {
 			return nil

@@ -29,7 +29,7 @@ func lease4Of(host byte) *ingestv1.Change {
 
 // late4 states two IPv4 leases, but only when its session has begun.
 func late4(ctx context.Context, sink Sink) error {
-	if err := sink.BeginResync(ctx, false); err != nil {
+	if err := sink.BeginResync(ctx, Statement{}); err != nil {
 		return err
 	}
 	begun, err := sink.Receipt(ctx)
@@ -77,11 +77,11 @@ func TestOtherFamilyEndsNoStatement(t *testing.T) {
 	refusal, err := status.New(codes.InvalidArgument, "the source has IPv4 leases").WithDetails(&errdetails.ErrorInfo{Reason: ingestv1.RefusalOtherFamily})
 	errtest.Must(t, err)
 	careless := runs(func(ctx context.Context, sink Sink) error {
-		_, _, _ = sink.BeginResync(ctx, false), sink.Change(ctx, leaseOf(1)), sink.Change(ctx, lease4Of(1))
+		_, _, _ = sink.BeginResync(ctx, Statement{}), sink.Change(ctx, leaseOf(1)), sink.Change(ctx, lease4Of(1))
 		return sink.EndResync(ctx)
 	})
 	turned := runs(func(ctx context.Context, sink Sink) error {
-		_, _ = sink.Change(ctx, leaseOf(1)), BeginStatement(ctx, sink, Statement{Family: ingestv1.Family_FAMILY_IPV4})
+		_, _ = sink.Change(ctx, leaseOf(1)), sink.BeginResync(ctx, Statement{Family: ingestv1.Family_FAMILY_IPV4})
 		return sink.EndResync(ctx)
 	})
 	refuses := func(_ context.Context, sequence uint64) error {
@@ -116,7 +116,7 @@ func TestIPv4IsAwayUntilItHasCaughtUp(t *testing.T) {
 	config.ReportEvery = time.Hour
 	failed, read := false, make(chan struct{})
 	a := newAgent(t, config, Persistent(runs(func(ctx context.Context, sink Sink) error {
-		if err := BeginStatement(ctx, sink, Statement{Family: ingestv1.Family_FAMILY_IPV4}); err != nil || !failed {
+		if err := sink.BeginResync(ctx, Statement{Family: ingestv1.Family_FAMILY_IPV4}); err != nil || !failed {
 			failed = true
 			return errors.New("the file is gone")
 		}

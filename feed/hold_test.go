@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -15,7 +16,7 @@ import (
 func newHoldingSink(changes, octets int, now func() time.Time) *sink {
 	config, w := DefaultConfig(), newWindow(1<<30)
 	config.BatchChanges, config.BatchOctets, w.held.maxChanges, w.held.maxOctets = changes, octets, changes, octets
-	return &sink{config: config, window: w, bodies: newBufferPool(octets), now: now, onChanges: func(time.Time) {}, family: new(sourceFamily)}
+	return &sink{config: config, window: w, bodies: newBufferPool(octets), now: now, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record)}
 }
 
 func TestRenewalsWaitUntilSomebodyDoes(t *testing.T) {
@@ -43,7 +44,7 @@ func TestRenewalsWaitUntilSomebodyDoes(t *testing.T) {
 		"a query by its MAC":       {look(true, &ingestv1.Keys{HardwareAddresses: [][]byte{{2, 0, 0, 0, 0, 1}}}), 1},
 		"a query by its client-id": {look(true, &ingestv1.Keys{ClientIds: [][]byte{{0, 1}}}), 1},
 		"the source's end":         {func(s *sink) { s.window.close() }, 1},
-		"a resync":                 {func(s *sink) { _ = s.BeginResync(ctx, false); send(s, 1) }, 3},
+		"a resync":                 {func(s *sink) { _ = s.BeginResync(ctx, Statement{}); send(s, 1) }, 3},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newHoldingSink(1024, 128<<10, time.Now)

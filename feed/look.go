@@ -21,7 +21,7 @@ type Looker interface {
 	// Look looks at the server, and returns when everything that it has found was passed to the Sink of Run and flushed. DHCPv4 queries wait
 	// for it, so it should take milliseconds. A source that needs long to find all changes returns the time of its last complete look instead,
 	// and may look up the keys of the request. Look runs beside Run. It is not called before the first resync has been acknowledged (but see
-	// WithoutResync), and two calls never overlap.
+	// Sink.WithoutResync), and two calls never overlap.
 	Look(ctx context.Context, request *ingestv1.Look) Proof
 }
 
@@ -61,14 +61,6 @@ func Look(ctx context.Context, source Source, request *ingestv1.Look) Proof {
 		return Proof{}
 	}
 	return Proof{Began: now}
-}
-
-// WithoutResync notifies the sink that its source, a Looker, can list no leases and sends only changes. Look is then called without a resync.
-// WithoutResync does nothing if the sink has no method of that name.
-func WithoutResync(sink Sink) {
-	if to, ok := sink.(noResyncSink); ok {
-		to.WithoutResync()
-	}
 }
 
 // WithoutResync lets looks begin without a resync.

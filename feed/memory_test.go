@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
@@ -15,7 +16,7 @@ import (
 func TestPendingIsBoundedInMemory(t *testing.T) {
 	const limit = 4 << 20
 	w := newWindow(limit)
-	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(DefaultConfig().BatchOctets), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily)}
+	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(DefaultConfig().BatchOctets), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record)}
 	before := heap()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // so that a push without room fails

@@ -330,7 +330,7 @@ func leaseOf(i int) *ingestv1.Change {
 func (l *list) Run(ctx context.Context, sink Sink) error {
 	l.runs++
 	sink.Expect(int64(l.n))
-	if err := sink.BeginResync(ctx, true); err != nil {
+	if err := sink.BeginResync(ctx, Statement{Links: true}); err != nil {
 		return err
 	}
 	link := &ingestv1.Change{Change: &ingestv1.Change_DefineLink{DefineLink: &ingestv1.Link{Label: "subnet 1", Prefixes: []string{"2001:db8::/64"}}}}

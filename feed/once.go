@@ -5,8 +5,6 @@ import (
 	"errors"
 	"sync"
 	"time"
-
-	"github.com/leasehold/leasehold/feed/internal/unhurried"
 )
 
 // troublePoll is how often Once checks the source's condition.
@@ -63,14 +61,12 @@ type onceSink struct {
 	source Reporter
 }
 
-var _ fullSink = (*onceSink)(nil)
-
-// BeginStatement begins the source's only resync, or returns Condition.Trouble as an error.
-func (s *onceSink) BeginStatement(ctx context.Context, st Statement) error {
+// BeginResync begins the source's only resync, or returns Condition.Trouble as an error.
+func (s *onceSink) BeginResync(ctx context.Context, st Statement) error {
 	if trouble := s.source.Condition().Trouble; trouble != "" {
 		return errors.New(trouble)
 	}
-	return BeginStatement(ctx, s.Sink, st)
+	return s.Sink.BeginResync(ctx, st)
 }
 
 // EndResync ends the source's only resync, and returns errResyncDone to stop the source.
@@ -87,22 +83,13 @@ func (*onceSink) DataSince(int64) {}
 // WithoutResync is withheld: a source that runs once proves nothing before its resync.
 func (*onceSink) WithoutResync() {}
 
-// ExpiredUntil is passed on.
-func (s *onceSink) ExpiredUntil(expiry int64) { ExpiredUntil(s.Sink, expiry) }
-
-// ClockSetForward is passed on.
-func (s *onceSink) ClockSetForward() { ClockSetForward(s.Sink) }
-
 // UnhurriedReceipt hurries all the same, because the run is about to end.
 func (s *onceSink) UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error) {
 	return s.Receipt(ctx)
 }
 
-// HoldsRenewals is passed on.
-func (s *onceSink) HoldsRenewals() bool { return unhurried.HoldsRenewals(s.Sink) }
-
-// sourceFailed is withheld: the source's trouble ends the run.
-func (*onceSink) sourceFailed() {}
+// SourceFailed is withheld: the source's trouble ends the run.
+func (*onceSink) SourceFailed() {}
 
 // NameServer returns the name that the wrapped source has for its server: see Namer.
 func (o onceSource) NameServer(ctx context.Context) ServerName { return NameServer(ctx, o.Reporter) }

@@ -64,9 +64,7 @@ func (p *PersistentSource) Run(ctx context.Context, sink Sink) error {
 		again := errors.Is(err, errAgain)
 		if !again {
 			p.setTrouble(err.Error())
-			if s, ok := sink.(failureSink); ok {
-				s.sourceFailed()
-			}
+			sink.SourceFailed()
 		}
 		if err := sink.Flush(ctx); err != nil { // pending changes must not wait for the restart
 			return err

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/leasehold/leasehold/feed/internal/loss"
 )
 
 // failing is a source that fails some times, and tells when it was begun.
@@ -24,7 +26,7 @@ func (f *failing) Run(ctx context.Context, sink Sink) error {
 
 // persisting is a sink into a window without bounds.
 func persisting() *sink {
-	return &sink{config: DefaultConfig(), window: newWindow(1 << 40), bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), onSourceFailure: func() {}}
+	return &sink{config: DefaultConfig(), window: newWindow(1 << 40), bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record), onSourceFailure: func() {}}
 }
 
 func TestPersistentSourceBeginsAgain(t *testing.T) {
@@ -72,7 +74,7 @@ type lasting struct{ runs int }
 
 func (s *lasting) Run(ctx context.Context, sink Sink) error {
 	s.runs++
-	if err := errors.Join(sink.BeginResync(ctx, false), sink.EndResync(ctx), sink.Change(ctx, leaseOf(s.runs))); err != nil {
+	if err := errors.Join(sink.BeginResync(ctx, Statement{}), sink.EndResync(ctx), sink.Change(ctx, leaseOf(s.runs))); err != nil {
 		return err
 	}
 	<-ctx.Done()

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leasehold/leasehold/feed/internal/look"
-	"github.com/leasehold/leasehold/feed/internal/unhurried"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -47,33 +47,6 @@ func (p *bufferPool) Put(b *[]byte) {
 	}
 }
 
-// These interfaces are the optional methods of a Sink. Sink is a released API and cannot get new methods, so callers find these methods by type assertion.
-// A wrapper around a sink hides each method that it does not forward.
-type (
-	resyncSink interface {
-		BeginStatement(ctx context.Context, s Statement) error
-	}
-	dataAgeSink  interface{ DataSince(oldest int64) }
-	expirySink   interface{ ExpiredUntil(expiry int64) }
-	clockSink    interface{ ClockSetForward() }
-	failureSink  interface{ sourceFailed() }
-	noResyncSink interface{ WithoutResync() }
-)
-
-// fullSink has all optional methods. Add each new one here, so that no wrapper compiles without it.
-type fullSink interface {
-	Sink
-	resyncSink
-	dataAgeSink
-	expirySink
-	clockSink
-	failureSink
-	noResyncSink
-	unhurried.Sink
-}
-
-var _ fullSink = (*sink)(nil)
-
 // sink encodes the changes of a source and groups them into batches.
 type sink struct {
 	config          Config
@@ -99,7 +72,7 @@ type sink struct {
 	urgent     bool // whether the current batch has more than renewals
 	sent       sentLeases
 
-	undelivered undelivered // until a resync has ended
+	loss *loss.Record // what the agent itself has seen, also in earlier epochs
 
 	resync       Statement // the description of the newest resync
 	oldest       *int64    // time of the server's oldest transaction, from DataSince; nil if unknown
@@ -113,11 +86,6 @@ type sink struct {
 func (s *sink) Expect(changes int64) {
 	s.expectCalled = true
 	s.config.Progress.Stage("feed "+s.config.Source, "leases", changes)
-}
-
-// BeginResync begins a resync without a Statement.Memory.
-func (s *sink) BeginResync(ctx context.Context, links bool) error {
-	return s.BeginStatement(ctx, Statement{Links: links})
 }
 
 // EndResync sends the end of a resync, after the pending changes. It returns errClockSet if a clock was set since the resync began: then the
@@ -134,10 +102,8 @@ func (s *sink) EndResync(ctx context.Context) error {
 		return errClockSet
 	}
 	now := s.now()
-	if !s.resync.Lost && s.undelivered.showsLoss(s.resync, now) {
-		s.resync.Lost = true
-		s.config.Logger.Warn("the DHCP server may have lost leases; reporting that to the cluster", "source", s.config.Source,
-			"cause", "the server lacks leases that the cluster has lost or never got")
+	if !s.resync.Lost && !s.resync.All {
+		s.resync.Lost = s.loss.DecideUndelivered(s.resync.Memory, now)
 	}
 	body := s.resync.encodeEnd(now, s.oldest, s.expiredUntil)
 	s.oldest, s.expiredUntil, s.resyncing = nil, 0, false
@@ -145,7 +111,7 @@ func (s *sink) EndResync(ctx context.Context) error {
 	if err := s.window.push(ctx, end); err != nil {
 		return err
 	}
-	s.undelivered = undelivered{}
+	s.loss.ForgetUndelivered()
 	return nil
 }
 
@@ -167,7 +133,9 @@ func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
 		s.leftOut.Remove(prefixOf(c))
 	}
 	taken := s.Now()
-	s.undelivered.settle(c, taken)
+	if s.loss.HasUndelivered() {
+		s.loss.NoteSent(prefixOf(c), versionOf(c, taken))
+	}
 	lease, lease4 := c.GetUpsert(), c.GetUpsert4()
 	var size int
 	switch {
@@ -251,10 +219,10 @@ func (s *sink) Receipt(ctx context.Context) (<-chan struct{}, error) {
 	return s.UnhurriedReceipt(ctx)
 }
 
-// HoldsRenewals implements unhurried.Sink.
+// HoldsRenewals implements Sink.
 func (s *sink) HoldsRenewals() bool { return s.window.holds() }
 
-// UnhurriedReceipt implements unhurried.Sink.
+// UnhurriedReceipt implements Sink.
 func (s *sink) UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error) {
 	if err := s.Flush(ctx); err != nil {
 		return nil, err
@@ -262,5 +230,5 @@ func (s *sink) UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error) {
 	return s.window.receipt(), nil
 }
 
-// sourceFailed records that the cluster may lack leases until the end of the next resync.
-func (s *sink) sourceFailed() { s.onSourceFailure() }
+// SourceFailed implements Sink.
+func (s *sink) SourceFailed() { s.onSourceFailure() }

@@ -22,9 +22,8 @@ type Source interface {
 type Sink interface {
 	// Expect announces how many changes the next resync will have, for the progress display. The call is optional.
 	Expect(changes int64)
-	// BeginResync begins a resync. The argument links is true if the resync includes the source's links. The function BeginStatement is an
-	// alternative, with which the source can also control which missing leases end.
-	BeginResync(ctx context.Context, links bool) error
+	// BeginResync begins a resync, which s describes.
+	BeginResync(ctx context.Context, s Statement) error
 	// EndResync completes the resync. The cluster then removes each lease that the resync lacks, if that lease is known to have ended: see
 	// Statement.
 	EndResync(ctx context.Context) error
@@ -40,6 +39,27 @@ type Sink interface {
 	// failure of any minority of the nodes. The channel stays open while the cluster is unreachable. If the agent restarts Run, the channel is
 	// never closed. So the caller must also wait for ctx.Done.
 	Receipt(ctx context.Context) (<-chan struct{}, error)
+	// UnhurriedReceipt is like Receipt, but renewals may still wait. It serves a source that keeps its changes until they are acknowledged,
+	// although nobody waits for that: Receipt would send each renewal alone.
+	UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error)
+	// HoldsRenewals reports whether the last flush has not been sent yet. Then it is no reason to delay the next.
+	HoldsRenewals() bool
+
+	// DataSince gives the time of the oldest transaction in the server's lease file, those of ended leases included. The time is in seconds
+	// since 1970 on the server's clock, or 0 for an empty file. Call it before the end of a resync. With this time the cluster can detect that
+	// the lease file was lost while no agent was running; clients may still use the lost leases.
+	DataSince(oldest int64)
+	// ExpiredUntil gives the expiry of a lease that the server has dropped as expired, in seconds since 1970 on the server's clock. If this
+	// time is still to come, that clock has been ahead, perhaps while no agent ran. The next resync then ends no missing lease that runs out
+	// before this time: see Statement.Clock.
+	ExpiredUntil(expiry int64)
+	// ClockSetForward says that the DHCP server's clock was set forward. It is needed only if the server runs on another machine: the sink
+	// watches this machine's clock itself. Resyncs then end no missing lease until all leases from before the change have expired.
+	ClockSetForward()
+	// WithoutResync says that the source, a Looker, can list no leases and sends only changes. Look is then called without a resync.
+	WithoutResync()
+	// SourceFailed says that the source has failed and will start again. The cluster may lack leases until the end of the next resync.
+	SourceFailed()
 }
 
 // Condition is the state of a source and of its DHCP server.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/leasehold/leasehold/feed/internal/clockstep"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/host"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -54,19 +55,15 @@ type Statement struct {
 }
 
 // NewMemory returns a random number for Statement.Memory, never 0.
-func NewMemory() uint64 { return randomEpoch() }
+func NewMemory() uint64 { return loss.SpareMemory() }
 
-// BeginStatement begins a resync, as Sink.BeginResync does, and passes the description s to the sink. If the sink has no method BeginStatement,
-// Sink.BeginResync is called instead, and only s.Links is used.
+// BeginStatement calls sink.BeginResync.
 func BeginStatement(ctx context.Context, sink Sink, s Statement) error {
-	if to, ok := sink.(resyncSink); ok {
-		return to.BeginStatement(ctx, s)
-	}
-	return sink.BeginResync(ctx, s.Links)
+	return sink.BeginResync(ctx, s)
 }
 
-// BeginStatement sends the begin of a resync, after the pending changes.
-func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
+// BeginResync sends the begin of a resync, after the pending changes.
+func (s *sink) BeginResync(ctx context.Context, st Statement) error {
 	if err := s.Flush(ctx); err != nil {
 		return err
 	}
@@ -83,7 +80,7 @@ func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 	}
 	doubtful := s.clock.doubtful()
 	if doubtful && !st.All {
-		st.Memory = NewMemory()
+		st.Memory = loss.SpareMemory()
 	}
 	s.trustsClock, s.resync = !doubtful && !st.All, st
 	s.resyncing = true
@@ -91,39 +88,11 @@ func (s *sink) BeginStatement(ctx context.Context, st Statement) error {
 	return s.window.push(ctx, &batch{content: resyncBegin, body: mem.SliceBuffer(st.encode()), taken: s.now()})
 }
 
-// DataSince gives the sink the time of the oldest transaction in the server's lease file. Transactions of ended leases are included. The time
-// is in seconds since 1970 on the server's clock, or 0 for an empty file. Call DataSince before the end of a resync. With this time the
-// cluster can detect that the lease file was lost while no agent was running; clients may still use the lost leases. DataSince does nothing if
-// the sink has no method of that name.
-func DataSince(sink Sink, oldest int64) {
-	if to, ok := sink.(dataAgeSink); ok {
-		to.DataSince(oldest)
-	}
-}
-
 // DataSince stores the time for the end of the next resync.
 func (s *sink) DataSince(oldest int64) { s.oldest = &oldest }
 
-// ExpiredUntil gives the sink the expiry of a lease that the server has dropped as expired, in seconds since 1970 on the server's clock. If this
-// time is still to come, that clock has been ahead, perhaps while no agent ran. The next resync then ends no missing lease that runs out before
-// this time: see Statement.Clock. ExpiredUntil does nothing if the sink has no method of that name.
-func ExpiredUntil(sink Sink, expiry int64) {
-	if to, ok := sink.(expirySink); ok {
-		to.ExpiredUntil(expiry)
-	}
-}
-
 // ExpiredUntil stores the latest such time for the end of the next resync.
 func (s *sink) ExpiredUntil(expiry int64) { s.expiredUntil = max(s.expiredUntil, expiry) }
-
-// ClockSetForward notifies the sink that the DHCP server's clock was set forward. The call is needed only if the server runs on another
-// machine: the sink watches this machine's clock itself. After the call, resyncs do not end missing leases until all leases from before the
-// clock change have expired. ClockSetForward does nothing if the sink has no method of that name.
-func ClockSetForward(sink Sink) {
-	if to, ok := sink.(clockSink); ok {
-		to.ClockSetForward()
-	}
-}
 
 // ClockSetForward notes that the clock of the source's DHCP server was set forward.
 func (s *sink) ClockSetForward() { s.clock.setForward() }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -25,10 +26,10 @@ func TestEndTellsTheServersClock(t *testing.T) {
 		{Statement{Clock: true, All: true}, 0, 0},
 	} {
 		w := newWindow(1 << 20)
-		s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: func() time.Time { return time.Unix(1_795_000_000, 0) }, onChanges: func(time.Time) {}, family: new(sourceFamily)}
+		s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: func() time.Time { return time.Unix(1_795_000_000, 0) }, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record)}
 		ended := new(ingestv1.ResyncEnd)
-		ExpiredUntil(s, tc.expiredUntil)
-		err := errors.Join(s.BeginStatement(t.Context(), tc.Statement), s.EndResync(t.Context()), proto.Unmarshal(w.pending[1].body.ReadOnlyData(), ended))
+		s.ExpiredUntil(tc.expiredUntil)
+		err := errors.Join(s.BeginResync(t.Context(), tc.Statement), s.EndResync(t.Context()), proto.Unmarshal(w.pending[1].body.ReadOnlyData(), ended))
 		if err != nil || ended.GetNow() != tc.want {
 			t.Errorf("%+v: the server's clock is %d, want %d: %v", tc.Statement, ended.GetNow(), tc.want, err)
 		}
@@ -43,10 +44,10 @@ func TestClockPutForward(t *testing.T) {
 	clock.local.Lead = func() time.Duration { return lead }
 	clock.recordLifetime(5400)
 	w := newWindow(1 << 20)
-	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), clock: clock}
+	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record), clock: clock}
 	begin := func(st Statement) uint64 {
 		t.Helper()
-		errtest.Must(t, s.BeginStatement(t.Context(), st))
+		errtest.Must(t, s.BeginResync(t.Context(), st))
 		begun := new(ingestv1.ResyncBegin)
 		errtest.Must(t, proto.Unmarshal(w.pending[len(w.pending)-1].body.ReadOnlyData(), begun))
 		return begun.GetMemory()

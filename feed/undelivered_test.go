@@ -1,12 +1,12 @@
 package feed
 
 import (
-	"log/slog"
 	"testing"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
@@ -47,14 +47,13 @@ func TestUndeliveredLeases(t *testing.T) {
 		"the report is dropped":   {[]epoch{dropped, lacks, lacks}, true},
 		"the report is delivered": {[]epoch{dropped, {after, leaseOf(2), all, all}, lacks}, false},
 	} {
-		var left undelivered
+		var left loss.Record
 		ended := new(ingestv1.ResyncEnd)
 		for _, e := range tc.epochs {
 			w := newWindow(1 << 20)
 			s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {},
-				family: new(sourceFamily), undelivered: left}
-			s.config.Logger = slog.New(slog.DiscardHandler)
-			errtest.Must(t, s.BeginStatement(t.Context(), e.Statement))
+				family: new(sourceFamily), loss: &left}
+			errtest.Must(t, s.BeginResync(t.Context(), e.Statement))
 			errtest.Must(t, s.Change(t.Context(), e.change))
 			errtest.Must(t, s.EndResync(t.Context()))
 			errtest.Must(t, proto.Unmarshal(w.pending[all-1].body.ReadOnlyData(), ended))
@@ -64,8 +63,7 @@ func TestUndeliveredLeases(t *testing.T) {
 			if _, err := w.resume(e.applied, 0); (err == nil) != (e.applied == e.acknowledged) {
 				t.Errorf("%s: resume: %v", name, err)
 			}
-			left = s.undelivered
-			left.add(w.listUndelivered())
+			w.noteUndelivered(&left)
 		}
 		if ended.GetLost() != tc.lost {
 			t.Errorf("%s: lost = %v", name, ended.GetLost())

@@ -174,7 +174,7 @@ type listing struct {
 // Run makes the statement.
 func (l *listing) Run(ctx context.Context, sink feed.Sink) error {
 	lease := &ingestv1.Lease{Address: []byte{0x20, 1, 0xd, 0xb8, 15: l.lease}, Duid: []byte{0, 3, 0, 1, l.lease}, Valid: 3600}
-	if err := errors.Join(sink.BeginResync(ctx, false), sink.Flush(ctx)); err != nil {
+	if err := errors.Join(sink.BeginResync(ctx, feed.Statement{}), sink.Flush(ctx)); err != nil {
 		return err
 	}
 	select {

@@ -170,7 +170,7 @@ type stated struct {
 
 // Run states them as a resync.
 func (s *stated) Run(ctx context.Context, sink feed.Sink) error {
-	if err := sink.BeginResync(ctx, false); err != nil {
+	if err := sink.BeginResync(ctx, feed.Statement{}); err != nil {
 		return err
 	}
 	for i := range s.n {

@@ -43,7 +43,7 @@ func TestHeldRenewalDoesNotUndoAnotherScript(t *testing.T) {
 		errtest.Must(t, err)
 		<-receipt
 	}
-	holds := func(sink feed.Sink) bool { return sink.(interface{ HoldsRenewals() bool }).HoldsRenewals() }
+	holds := func(sink feed.Sink) bool { return sink.HoldsRenewals() }
 	first := start()
 	renew(first)
 	settle(first)

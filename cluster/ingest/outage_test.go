@@ -25,7 +25,7 @@ type renewing struct {
 
 // Run states the leases, and then their renewals.
 func (s *renewing) Run(ctx context.Context, sink feed.Sink) error {
-	if err := sink.BeginResync(ctx, false); err != nil {
+	if err := sink.BeginResync(ctx, feed.Statement{}); err != nil {
 		return err
 	}
 	if err := s.state(ctx, sink, 0); err != nil {

@@ -80,7 +80,8 @@ func (f *follower) beginResync(ctx context.Context, st feed.Statement) error {
 	if f.config.read != nil {
 		st.LongestLease = f.config.read.longest
 	}
-	if err := loss.BeginResync(ctx, f.sink, &f.source.known.loss, st, false); err != nil {
+	st.Lost = f.source.known.loss.DecideLost(false)
+	if err := f.sink.BeginResync(ctx, st); err != nil {
 		return err
 	}
 	for i := range f.config.links {

@@ -14,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
-	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -172,7 +171,8 @@ func (f *follower) beginResync(ctx context.Context, st feed.Statement) error {
 	var links []binding.Link
 	links, st.Links = f.links()
 	st.LongestLease = f.config.read.longestLease()
-	if err := loss.BeginResync(ctx, f.sink, &f.source.loss, st, false); err != nil {
+	st.Lost = f.source.loss.DecideLost(false)
+	if err := f.sink.BeginResync(ctx, st); err != nil {
 		return f.keepSinkError(err)
 	}
 	f.config.sent, f.linksSent = nil, true

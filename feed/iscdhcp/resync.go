@@ -57,7 +57,7 @@ func (f *follower) resync(ctx context.Context) error {
 			}
 		}
 	}
-	feed.DataSince(f.sink, f.oldest)
+	f.sink.DataSince(f.oldest)
 	if err := loss.EndResync(ctx, f.sink, &f.source.loss); err != nil {
 		return f.keepSinkError(err)
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
-	"github.com/leasehold/leasehold/feed/internal/unhurried"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -74,7 +73,7 @@ func (p *sender) step(ctx context.Context) error {
 		return p.handleInput(ctx, in)
 	default:
 	}
-	if holds := unhurried.HoldsRenewals(p.sink); p.sent > p.flushed && (len(p.receipts) == 0 || holds) || holds && p.source.ended {
+	if holds := p.sink.HoldsRenewals(); p.sent > p.flushed && (len(p.receipts) == 0 || holds) || holds && p.source.ended {
 		return p.flush(ctx)
 	}
 	if p.source.ended && len(p.source.pending) == 0 {
@@ -218,7 +217,7 @@ func (p *sender) send(ctx context.Context, it *item) error {
 	p.sent++
 	switch it.verb {
 	case begin:
-		return feed.BeginStatement(ctx, p.sink, feed.Statement{Links: it.links, All: true}) // the writer of the input declares that the resync has all leases
+		return p.sink.BeginResync(ctx, feed.Statement{Links: it.links, All: true}) // the writer of the input declares that the resync has all leases
 	case complete:
 		return p.sink.EndResync(ctx)
 	}
@@ -242,7 +241,11 @@ func (p *sender) send(ctx context.Context, it *item) error {
 // flush flushes the sink, and stores the receipt.
 func (p *sender) flush(ctx context.Context) error {
 	p.timer.Stop()
-	acknowledged, err := unhurried.Receipt(ctx, p.sink, p.source.config.Acknowledged != nil || p.source.ended)
+	request := p.sink.UnhurriedReceipt
+	if somebodyWaits := p.source.config.Acknowledged != nil || p.source.ended; somebodyWaits {
+		request = p.sink.Receipt
+	}
+	acknowledged, err := request(ctx)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -25,6 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // book is a sink that writes down what is stated and when it is flushed, and acknowledges when it is told to.
 type book struct {
+	feed.Discard
 	said     []string
 	unsent   int
 	receipts []chan struct{}
@@ -34,13 +36,11 @@ type book struct {
 
 var errSessionLost = errors.New("the session is lost")
 
-func (b *book) Expect(int64) {}
-func (b *book) BeginResync(_ context.Context, links bool) error {
-	b.said = append(b.said, fmt.Sprintf("begin %v", links))
+func (b *book) BeginResync(_ context.Context, st feed.Statement) error {
+	b.said = append(b.said, fmt.Sprintf("begin %v", st.Links))
 	return nil
 }
 func (b *book) EndResync(context.Context) error { b.said = append(b.said, "complete"); return nil }
-func (b *book) Now() time.Time                  { return time.Now() }
 func (b *book) Flush(context.Context) error     { b.unsent = 0; return nil }
 func (b *book) Change(_ context.Context, c *ingestv1.Change) error {
 	if b.lost {
@@ -61,6 +61,8 @@ func (b *book) Change(_ context.Context, c *ingestv1.Change) error {
 	}
 	return nil
 }
+func (b *book) UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error) { return b.Receipt(ctx) }
+
 func (b *book) Receipt(ctx context.Context) (<-chan struct{}, error) {
 	c := make(chan struct{})
 	b.unsent = 0

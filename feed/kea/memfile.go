@@ -115,7 +115,7 @@ func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	}
 	if p.isComplete() && p.CountDoubtful() == 0 && mountErr == nil {
 		// All: by running this command, the operator declares that the source has no other leases.
-		if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: linked, All: true, Copy: true, Family: ingestv1.Family(m.family.Get())}); err != nil {
+		if err := sink.BeginResync(ctx, feed.Statement{Links: linked, All: true, Copy: true, Family: ingestv1.Family(m.family.Get())}); err != nil {
 			return err
 		}
 		if err := awaitReceipt(ctx, sink); err != nil {

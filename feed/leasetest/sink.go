@@ -25,6 +25,8 @@ type Lease struct {
 // lease is removed. A completed resync removes the leases that it lacks, but keeps leases that were sent with a different
 // feed.Statement.Memory.
 type Sink struct {
+	feed.Discard
+
 	mu       sync.Mutex
 	changed  chan struct{} // closed at the next change
 	leases   map[netip.Prefix]Lease
@@ -43,9 +45,6 @@ func NewSink(now time.Time) *Sink {
 	return &Sink{changed: make(chan struct{}), leases: map[netip.Prefix]Lease{}, memory: map[netip.Prefix]uint64{}, now: now}
 }
 
-// Expect does nothing.
-func (s *Sink) Expect(int64) {}
-
 // Now returns the time that was passed to NewSink, or the real time if that was zero.
 func (s *Sink) Now() time.Time {
 	if s.now.IsZero() {
@@ -54,23 +53,8 @@ func (s *Sink) Now() time.Time {
 	return s.now
 }
 
-// Flush does nothing, because each change is stored at once.
-func (s *Sink) Flush(context.Context) error { return nil }
-
-// Receipt returns a closed channel, because each change is stored at once.
-func (s *Sink) Receipt(context.Context) (<-chan struct{}, error) {
-	c := make(chan struct{})
-	close(c)
-	return c, nil
-}
-
-// BeginResync begins a resync without a feed.Statement.Memory.
-func (s *Sink) BeginResync(ctx context.Context, links bool) error {
-	return s.BeginStatement(ctx, feed.Statement{Links: links})
-}
-
-// BeginStatement begins a resync, and stores its description for Seen.Begun.
-func (s *Sink) BeginStatement(_ context.Context, st feed.Statement) error {
+// BeginResync begins a resync, and stores its description for Seen.Begun.
+func (s *Sink) BeginResync(_ context.Context, st feed.Statement) error {
 	s.do(func() {
 		s.inResync, s.begun = map[netip.Prefix]bool{}, st
 		s.steps = append(s.steps, fmt.Sprintf("begin links=%v", st.Links))

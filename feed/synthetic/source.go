@@ -66,7 +66,7 @@ func (s *Source) Run(ctx context.Context, sink feed.Sink) error {
 		family, send = ingestv1.Family_FAMILY_IPV4, s.send4
 	}
 	sink.Expect(int64(s.config.Leases))
-	if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: s.config.Links, All: true, Family: family}); err != nil {
+	if err := sink.BeginResync(ctx, feed.Statement{Links: s.config.Links, All: true, Family: family}); err != nil {
 		return err
 	}
 	if err := send(ctx, sink); err != nil {

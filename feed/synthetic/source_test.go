@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -20,6 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // recorder is a feed.Sink that keeps copies.
 type recorder struct {
+	feed.Discard
 	now    time.Time
 	steps  []string
 	leases []*ingestv1.Lease
@@ -30,16 +32,8 @@ type recorder struct {
 func (r *recorder) Expect(n int64) { r.expect = n }
 func (r *recorder) Now() time.Time { return r.now }
 
-// Receipt is of nobody: what is recorded is as good as acknowledged.
-func (r *recorder) Receipt(context.Context) (<-chan struct{}, error) {
-	c := make(chan struct{})
-	close(c)
-	return c, nil
-}
-
-func (r *recorder) Flush(context.Context) error     { return nil }
 func (r *recorder) EndResync(context.Context) error { r.steps = append(r.steps, "end"); return nil }
-func (r *recorder) BeginResync(context.Context, bool) error {
+func (r *recorder) BeginResync(context.Context, feed.Statement) error {
 	r.steps = append(r.steps, "begin")
 	return nil
 }

@@ -36,6 +36,7 @@ type repeated struct {
 
 // model is a feed.Sink that does what a cluster does with the news of its only source.
 type model struct {
+	feed.Discard
 	t       testing.TB
 	mu      sync.Mutex
 	taken   time.Time
@@ -57,7 +58,6 @@ type model struct {
 
 var _ feed.Sink = (*model)(nil)
 
-// ClockSetForward is what feed.ClockSetForward calls.
 func (m *model) ClockSetForward() { m.stepped++ }
 
 func newModel(t testing.TB) *model {
@@ -115,10 +115,10 @@ func (m *model) Receipt(ctx context.Context) (<-chan struct{}, error) {
 	return c, m.Flush(ctx)
 }
 
-func (m *model) BeginResync(ctx context.Context, links bool) error {
+func (m *model) BeginResync(ctx context.Context, st feed.Statement) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.number, m.sweeps, m.proofs = m.number+1, links, map[int]repeated{}
+	m.number, m.sweeps, m.proofs = m.number+1, st.Links, map[int]repeated{}
 	m.began[m.number] = time.Now().UnixMilli()
 	m.note("begin")
 	return ctx.Err()

@@ -63,7 +63,7 @@ func (s *Source) begin(ctx context.Context, sink feed.Sink) (*changeWriter, erro
 		t.unplaced = clientsWithoutLink{}
 	}
 	defined := s.config.linkChanges()
-	if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: len(defined) > 0}); err != nil {
+	if err := sink.BeginResync(ctx, feed.Statement{Links: len(defined) > 0}); err != nil {
 		return nil, err
 	}
 	for _, l := range defined {
@@ -100,7 +100,7 @@ func (t *changeWriter) end() error {
 	}
 	t.source.forgetExpired()
 	if t.source.clock.stepped() { // clients still have leases that have run out by the server's clock alone
-		feed.ClockSetForward(t.sink)
+		t.sink.ClockSetForward()
 	}
 	for _, p := range t.source.known.released(t.resync, t.proofs) {
 		old := t.source.known.entries[p]

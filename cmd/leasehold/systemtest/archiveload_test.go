@@ -32,7 +32,7 @@ type growth struct {
 }
 
 func (s *growth) Run(ctx context.Context, sink feed.Sink) error {
-	err := cmp.Or(sink.BeginResync(ctx, false), sink.EndResync(ctx))
+	err := cmp.Or(sink.BeginResync(ctx, feed.Statement{}), sink.EndResync(ctx))
 	var leases []*ingestv1.Change
 	for i := 0; i < growthLeases && err == nil; i++ {
 		c := s.clients.Client(i)

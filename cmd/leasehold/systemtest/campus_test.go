@@ -213,7 +213,7 @@ func (s *campus) release(held []netip.Prefix) (out []*ingestv1.Change) {
 
 // Run states everything, and then goes on until ctx ends.
 func (s *campus) Run(ctx context.Context, sink feed.Sink) error {
-	if err := sink.BeginResync(ctx, true); err != nil {
+	if err := sink.BeginResync(ctx, feed.Statement{Links: true}); err != nil {
 		return err
 	}
 	for i := range campusLinks {

@@ -135,7 +135,7 @@ func (c *churn) restate(t *testing.T) uint64 {
 
 // resync states everything anew. What may have run out by now is forgotten.
 func (c *churn) resync(ctx context.Context, sink feed.Sink) error {
-	if err := sink.BeginResync(ctx, true); err != nil {
+	if err := sink.BeginResync(ctx, feed.Statement{Links: true}); err != nil {
 		return err
 	}
 	for link := range churnLinks {

@@ -107,7 +107,7 @@ func steer(t *testing.T, c *localcluster.Cluster, source, instance string) *stee
 func (s *steered) state(memory uint64, client byte, age time.Duration, addresses ...string) {
 	s.steps <- func(ctx context.Context, sink feed.Sink) (err error) {
 		if memory != 0 {
-			err = feed.BeginStatement(ctx, sink, feed.Statement{Memory: memory})
+			err = sink.BeginResync(ctx, feed.Statement{Memory: memory})
 		}
 		for _, a := range addresses {
 			lease := &ingestv1.Lease{Address: netip.MustParseAddr(a).AsSlice(), Duid: []byte{0, 3, 0, 1, 2, 0, 0, 0, 0, client}, Iaid: uint32(len(a)), Valid: 7200, AgeMs: age.Milliseconds()}

@@ -132,7 +132,7 @@ type steadily struct {
 }
 
 // BeginResync does nothing: renewals are no full statement.
-func (s *steadily) BeginResync(context.Context, bool) error { return nil }
+func (s *steadily) BeginResync(context.Context, feed.Statement) error { return nil }
 
 // EndResync does nothing.
 func (s *steadily) EndResync(context.Context) error { return nil }

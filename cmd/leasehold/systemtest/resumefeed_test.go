@@ -178,7 +178,7 @@ func (s *scripted) holders() map[netip.Addr]string {
 
 // Run states everything, and then what changes.
 func (s *scripted) Run(ctx context.Context, sink feed.Sink) error {
-	if err := sink.BeginResync(ctx, false); err != nil {
+	if err := sink.BeginResync(ctx, feed.Statement{}); err != nil {
 		return err
 	}
 	s.mu.Lock()

@@ -48,7 +48,7 @@ func (s *stream) relayID(relay int) []byte {
 
 // Run states everything stated before as one resync, and then goes on.
 func (s *stream) Run(ctx context.Context, sink feed.Sink) error {
-	if err := sink.BeginResync(ctx, false); err != nil {
+	if err := sink.BeginResync(ctx, feed.Statement{}); err != nil {
 		return err
 	}
 	for relay, clients := range steadyRelays {

@@ -11,6 +11,11 @@
 //	LostIfAlone   the same, but a partner would give them back               the same, without a partner
 //	LostIfPaired  an older lease was stored over a newer one                 the same, with a partner
 //
+// The agent has a Record of its own, for what concerns all sources. A resync says Lost if it has a new Memory, and lacks a lease that an earlier
+// epoch has not brought into the cluster.
+//
+// A resync that must end nothing, although the data goes on, gets a SpareMemory: after a clock was set, or if it is no complete list.
+//
 // Kea fetches its partner's leases at each start, so its unwritten file is LostIfAlone. A dhcpd that has a file fetches nothing, so there it is
 // Lost. Without a partner, a lease goes back only if somebody has set the clock or changed the lease.
 //
@@ -22,9 +27,8 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
-
-	"github.com/leasehold/leasehold/feed"
 )
 
 // Kind is a row of the package's table.
@@ -50,6 +54,8 @@ type Record struct {
 	replaced  string // the cause for a new Memory; empty: there is none
 	rewritten string // the same, but Continued takes it back
 	losses    []report
+
+	undelivered undelivered
 }
 
 // report is a loss that the cluster is not known to have.
@@ -76,23 +82,27 @@ func (r *Record) Note(kind Kind, cause string) {
 	}
 }
 
+// SpareMemory returns a Memory that no resync has had, never 0. A resync with it ends no missing lease, and leaves every Record as it is.
+func SpareMemory() uint64 { return max(rand.Uint64(), 1) }
+
 // DecideMemory returns the Memory of a resync that begins now. derived is a number that the source has worked out from its server, so that it
 // outlives the agent, or 0. It is returned unchanged until an observation speaks against it.
 func (r *Record) DecideMemory(derived uint64) uint64 {
 	if cause := cmp.Or(r.replaced, r.rewritten); cause != "" {
 		r.log(slog.LevelDebug, "this resync ends no missing lease", cause)
 		r.replaced, r.rewritten = "", ""
-		r.drawn = feed.NewMemory()
+		r.drawn = SpareMemory()
 	}
 	if derived == r.drawn { // the result would be 0, which means unknown
-		r.drawn = feed.NewMemory()
+		r.drawn = SpareMemory()
 	}
 	return derived ^ r.drawn
 }
 
-// decideLost returns the Lost of a resync that begins now, and that EndResync will end. A loss that is noted later belongs to the next one. An
-// acknowledged loss is not reported again, because that would bring back a doubt that the operator has ended.
-func (r *Record) decideLost(paired bool) bool {
+// DecideLost returns the Lost of a resync that begins now, and that EndResync will end. A loss that is noted later belongs to the next one. An
+// acknowledged loss is not reported again, because that would bring back a doubt that the operator has ended. paired matters only for
+// LostIfAlone and LostIfPaired.
+func (r *Record) DecideLost(paired bool) bool {
 	r.losses = slices.DeleteFunc(r.losses, func(l report) bool { return (paired && l.kind == LostIfAlone) || l.isAcknowledged() })
 	lost := false
 	for i := range r.losses {
@@ -102,7 +112,7 @@ func (r *Record) decideLost(paired bool) bool {
 			continue
 		}
 		if !l.logged {
-			r.log(slog.LevelWarn, "the DHCP server may have lost leases; reporting that to the cluster", l.cause)
+			r.logLoss(l.cause)
 		}
 		lost, l.logged = true, true
 	}
@@ -118,21 +128,24 @@ func (l *report) isAcknowledged() bool {
 	}
 }
 
+func (r *Record) logLoss(cause string) {
+	r.log(slog.LevelWarn, "the DHCP server may have lost leases; reporting that to the cluster", cause)
+}
+
 func (r *Record) log(level slog.Level, message, cause string) {
 	if r.Log != nil {
 		r.Log.Log(context.Background(), level, message, "cause", cause)
 	}
 }
 
-// BeginResync begins a resync in sink, and sets its Lost. That reaches the cluster only with EndResync. paired matters only for LostIfAlone and
-// LostIfPaired.
-func BeginResync(ctx context.Context, sink feed.Sink, r *Record, st feed.Statement, paired bool) error {
-	st.Lost = r.decideLost(paired)
-	return feed.BeginStatement(ctx, sink, st)
+// Sink is the part of a feed.Sink that ends a resync.
+type Sink interface {
+	EndResync(ctx context.Context) error
+	Receipt(ctx context.Context) (<-chan struct{}, error)
 }
 
 // EndResync ends the resync in sink. If that has reported a loss, r gets its receipt.
-func EndResync(ctx context.Context, sink feed.Sink, r *Record) error {
+func EndResync(ctx context.Context, sink Sink, r *Record) error {
 	if err := sink.EndResync(ctx); err != nil || !slices.ContainsFunc(r.losses, func(l report) bool { return l.begun }) {
 		return err
 	}

@@ -6,14 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-type receiptSink struct {
-	feed.Sink
-	receipt chan struct{}
-}
+type receiptSink struct{ receipt chan struct{} }
 
 func (receiptSink) EndResync(context.Context) error                    { return nil }
 func (s receiptSink) Receipt(context.Context) (<-chan struct{}, error) { return s.receipt, nil }
@@ -45,7 +41,7 @@ func TestWhichResyncsReportALoss(t *testing.T) {
 			case 'p':
 				tc.paired = true
 			case '(':
-				got.WriteString(map[bool]string{true: "!", false: "-"}[r.decideLost(tc.paired)])
+				got.WriteString(map[bool]string{true: "!", false: "-"}[r.DecideLost(tc.paired)])
 			case ')':
 				sink.receipt = make(chan struct{})
 				errtest.Must(t, EndResync(t.Context(), sink, &r))

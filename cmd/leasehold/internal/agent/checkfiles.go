@@ -17,7 +17,6 @@ import (
 	"github.com/leasehold/leasehold/feed/dnsmasq"
 	"github.com/leasehold/leasehold/feed/iscdhcp"
 	"github.com/leasehold/leasehold/feed/kea"
-	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // checkTimeout limits how long CheckFiles reads the files of one DHCP server.
@@ -79,7 +78,7 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 		}
 		source := opened.source.(feed.Reporter) // every source that reads files is a Reporter
 		within, cancel := context.WithTimeout(ctx, checkTimeout)
-		err = feed.Once(source).Run(within, discardSink{})
+		err = feed.Once(source).Run(within, feed.Discard{})
 		cancel()
 		switch n := source.Condition().Refused; {
 		case errors.Is(err, context.DeadlineExceeded):
@@ -192,19 +191,4 @@ func leaseFileSource(c config.Source) (files config.Source, kind, leases string)
 		return config.Source{Name: c.Name, Dnsmasq: &config.Dnsmasq{Leases: c.Dnsmasq.Leases, IPv4: c.Dnsmasq.IPv4}}, "dnsmasq", c.Dnsmasq.Leases
 	}
 	return config.Source{}, "", ""
-}
-
-// discardSink is a sink that drops everything. CheckFiles runs sources with it.
-type discardSink struct{}
-
-func (discardSink) Expect(int64)                                   {}
-func (discardSink) BeginResync(context.Context, bool) error        { return nil }
-func (discardSink) EndResync(context.Context) error                { return nil }
-func (discardSink) Now() time.Time                                 { return time.Now() }
-func (discardSink) Change(context.Context, *ingestv1.Change) error { return nil }
-func (discardSink) Flush(context.Context) error                    { return nil }
-func (discardSink) Receipt(context.Context) (<-chan struct{}, error) {
-	done := make(chan struct{})
-	close(done)
-	return done, nil
 }

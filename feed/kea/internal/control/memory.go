@@ -1,10 +1,9 @@
 package control
 
 import (
-	"cmp"
 	"time"
 
-	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 )
 
@@ -31,12 +30,10 @@ func (m *Memory) Begin(b *input.Begin, h Health, load func() uint64) (known bool
 			// The same number proves that Kea has not loaded its leases again, also if a step of its clock looks like a reload.
 			m.doubted = m.doubted && (m.loaded == 0 && !haveTimes || m.loaded != 0 && m.loaded == before)
 		}
-		m.number = 0
-		if !m.doubted {
-			m.number = m.loaded
+		m.number, known = m.loaded, m.loaded != 0 && !m.doubted
+		if !known {
+			m.number = loss.SpareMemory()
 		}
-		known = m.number != 0
-		m.number = cmp.Or(m.number, feed.NewMemory())
 	}
 	const late = time.Second // Kea counts begun seconds, so just after its start it may report 1
 	b.Memory, b.Since, b.Loaded = m.number, h.Reloaded.earliest, h.Reloaded.latest.Add(late)

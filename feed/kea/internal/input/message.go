@@ -67,8 +67,8 @@ type Removed Snapshot
 // End ends a resync: Kea has no other leases.
 type End struct {
 	CompleteUntil time.Time // of a Lister: the list has every lease that Kea gave before this time
-	Oldest        int64     // of a Journal: see feed.DataSince
-	ExpiredUntil  int64     // of a Journal that sends no reclaimed leases in its resyncs: see feed.ExpiredUntil
+	Oldest        int64     // of a Journal: see feed.Sink.DataSince
+	ExpiredUntil  int64     // of a Journal that sends no reclaimed leases in its resyncs: see feed.Sink.ExpiredUntil
 }
 
 // Gap reports that a Journal may lack changes, for example because of an unreadable line.

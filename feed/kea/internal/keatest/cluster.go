@@ -37,10 +37,10 @@ func NewClusterSink(now func() time.Time) *ClusterSink {
 // Now implements feed.Sink.
 func (c *ClusterSink) Now() time.Time { return c.Clock() }
 
-// BeginStatement begins a resync. The clock of the leasetest.Sink stands still, so the skew makes up for it.
-func (c *ClusterSink) BeginStatement(ctx context.Context, st feed.Statement) error {
+// BeginResync begins a resync. The clock of the leasetest.Sink stands still, so the skew makes up for it.
+func (c *ClusterSink) BeginResync(ctx context.Context, st feed.Statement) error {
 	st.Skew += c.Now().Sub(c.Sink.Now())
-	return c.Sink.BeginStatement(ctx, st)
+	return c.Sink.BeginResync(ctx, st)
 }
 
 // Marked returns the leases that were sent in the open resync; nil if none is open.
@@ -127,4 +127,9 @@ func (c *ClusterSink) Set() map[string]string {
 			l.GetPreferred(), l.GetStamp(), l.GetLinkName(), len(l.GetRelays()))
 	}
 	return set
+}
+
+// UnhurriedReceipt is Receipt.
+func (c *ClusterSink) UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error) {
+	return c.Receipt(ctx)
 }

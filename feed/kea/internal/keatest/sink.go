@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/internal/test/errtest"
@@ -14,35 +15,18 @@ import (
 )
 
 // Nowhere is a feed.Sink that drops everything.
-type Nowhere struct{ Time time.Time }
-
-// Expect implements feed.Sink.
-func (Nowhere) Expect(int64) {}
+type Nowhere struct {
+	feed.Discard
+	Time time.Time
+}
 
 // Now implements feed.Sink.
 func (n Nowhere) Now() time.Time { return n.Time }
 
-// BeginResync implements feed.Sink.
-func (Nowhere) BeginResync(context.Context, bool) error { return nil }
-
-// EndResync implements feed.Sink.
-func (Nowhere) EndResync(context.Context) error { return nil }
-
-// Receipt is of nobody: what is recorded is as good as acknowledged.
-func (Nowhere) Receipt(context.Context) (<-chan struct{}, error) {
-	c := make(chan struct{})
-	close(c)
-	return c, nil
-}
-
-// Flush implements feed.Sink.
-func (Nowhere) Flush(context.Context) error { return nil }
-
-// Change implements feed.Sink.
-func (Nowhere) Change(context.Context, *ingestv1.Change) error { return nil }
-
 // Recorder is a feed.Sink that keeps copies of what it is told.
 type Recorder struct {
+	feed.Discard
+
 	Time     time.Time
 	Expected int64
 	Steps    []string // begin, begin+links, end, change
@@ -56,20 +40,10 @@ func (r *Recorder) Expect(n int64) { r.Expected = n }
 // Now implements feed.Sink.
 func (r *Recorder) Now() time.Time { return r.Time }
 
-// Receipt is of nobody: what is recorded is as good as acknowledged.
-func (r *Recorder) Receipt(context.Context) (<-chan struct{}, error) {
-	c := make(chan struct{})
-	close(c)
-	return c, nil
-}
-
-// Flush implements feed.Sink.
-func (r *Recorder) Flush(context.Context) error { return nil }
-
 // BeginResync implements feed.Sink.
-func (r *Recorder) BeginResync(_ context.Context, links bool) error {
+func (r *Recorder) BeginResync(_ context.Context, st feed.Statement) error {
 	step := "begin"
-	if links {
+	if st.Links {
 		step = "begin with links"
 	}
 	r.Steps = append(r.Steps, step)

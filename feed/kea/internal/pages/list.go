@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/internal/retry"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
@@ -169,7 +169,7 @@ func (w *PageReader) memoryForSQL(remembered uint64) uint64 {
 	if remembered == w.ended {
 		return 0
 	}
-	return feed.NewMemory()
+	return loss.SpareMemory()
 }
 
 // pageTally has the counters of one resync.

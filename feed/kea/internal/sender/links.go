@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/loss"
 	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -54,8 +55,8 @@ func (r *Run) announceSubnets(ctx context.Context) error {
 		}
 	}
 	r.linksSent, r.familySent = len(links) > 0, true
-	st := feed.Statement{Family: ingestv1.Family_FAMILY_IPV4, Links: all, Memory: cmp.Or(r.Merge.Memory(), feed.NewMemory())}
-	if err := feed.BeginStatement(ctx, r.sink, st); err != nil {
+	st := feed.Statement{Family: ingestv1.Family_FAMILY_IPV4, Links: all, Memory: cmp.Or(r.Merge.Memory(), loss.SpareMemory())}
+	if err := r.sink.BeginResync(ctx, st); err != nil {
 		return err
 	}
 	if err := r.convert.sendLinks(ctx, links); err != nil {

@@ -62,7 +62,7 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 	}
 	r.checkClock()
 	plan := r.Merge.PlanResync(from, b, merge.Pair{Configured: r.progress.setup.Partner, Informed: r.Kea.Control.Informed(),
-		BothPush: r.Pusher.HasTwoSenders(), SpareMemory: feed.NewMemory()})
+		BothPush: r.Pusher.HasTwoSenders(), SpareMemory: loss.SpareMemory()})
 	if plan.NewMemory {
 		if err := r.resendApart(ctx, plan.Since, now); err != nil {
 			return err
@@ -88,12 +88,13 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 // sendBegin begins a resync in the cluster, with the source's family and its longest lease time.
 func (r *Run) sendBegin(ctx context.Context, st feed.Statement) error {
 	st.Family, st.LongestLease = ingestv1.Family(r.Kea.Family.Get()), r.progress.setup.LongestLease
-	return loss.BeginResync(ctx, r.sink, &r.loss, st, r.progress.setup.Partner)
+	st.Lost = r.loss.DecideLost(r.progress.setup.Partner)
+	return r.sink.BeginResync(ctx, st)
 }
 
 // beginEndless begins a resync that never ends, and so ends no lease. In it, the cluster keeps the newer of two leases of an address.
 func (r *Run) beginEndless(ctx context.Context) error {
-	return r.sendBegin(ctx, feed.Statement{Memory: feed.NewMemory()})
+	return r.sendBegin(ctx, feed.Statement{Memory: loss.SpareMemory()})
 }
 
 // resendApart sends the leases that arrived at since or later again, in a separate resync that never ends. merge.Plan.NewMemory explains why.
@@ -121,7 +122,7 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 		r.Kea.Unread.EndResync()
 	}
 	r.progress.noteEnd(from, end)
-	feed.ExpiredUntil(r.sink, end.ExpiredUntil)
+	r.sink.ExpiredUntil(end.ExpiredUntil)
 	for row := range r.Merge.UnlistedLeases(from) {
 		if from == merge.Lister && !r.convert.isExpired(row) { // Kea has reclaimed that one, perhaps only because its clock is ahead
 			r.askKea(row, input.NotListed)
@@ -144,7 +145,7 @@ func (r *Run) endResync(ctx context.Context, from merge.Role, end input.End, now
 	r.Report.Resyncs.Add(1)
 	r.checkClock()
 	if r.age.known {
-		feed.DataSince(r.sink, r.age.oldest)
+		r.sink.DataSince(r.age.oldest)
 	}
 	return loss.EndResync(ctx, r.sink, &r.loss)
 }
@@ -167,13 +168,13 @@ func (r *Run) noteExpired(rows []record.Row) {
 	for i := range rows {
 		latest = max(latest, rows[i].ExpiredAt(now))
 	}
-	feed.ExpiredUntil(r.sink, latest)
+	r.sink.ExpiredUntil(latest)
 }
 
 // checkClock notifies the sink if Kea's clock was set since the last call.
 func (r *Run) checkClock() {
 	if r.Kea.Clock.CheckKeaStep() {
-		feed.ClockSetForward(r.sink)
+		r.sink.ClockSetForward()
 	}
 }
 
@@ -299,7 +300,7 @@ func (r *Run) noteSent(row *record.Row) {
 	}
 }
 
-// dataAge remembers the time of the Journal's oldest transaction, for feed.DataSince. It is kept between resyncs, because with a Lister most resyncs do
+// dataAge remembers the time of the Journal's oldest transaction, for feed.Sink.DataSince. It is kept between resyncs, because with a Lister most resyncs do
 // not read the Journal again.
 type dataAge struct {
 	reading bool // true between a Begin and its End. If Kea does not write the file, the Journal sends an End without a Begin

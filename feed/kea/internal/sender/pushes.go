@@ -3,7 +3,6 @@ package sender
 import (
 	"context"
 
-	"github.com/leasehold/leasehold/feed/internal/unhurried"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/merge"
 )
@@ -95,7 +94,11 @@ func (r *Run) resendPushes(ctx context.Context) error {
 
 // requestReceipt gets a receipt for everything sent so far. Each of the first n pending pushes gets this receipt, unless it already has one.
 func (r *Run) requestReceipt(ctx context.Context, n int) error {
-	receipt, err := unhurried.Receipt(ctx, r.sink, !r.EarlyAnswers)
+	request := r.sink.Receipt
+	if r.EarlyAnswers { // nobody waits
+		request = r.sink.UnhurriedReceipt
+	}
+	receipt, err := request(ctx)
 	for i := n - 1; err == nil && i >= 0 && r.pending[i].receipt == nil; i-- {
 		r.pending[i].receipt = receipt
 		input.Replace(r.pending[i].Receipts, receipt)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/retry"
-	"github.com/leasehold/leasehold/feed/internal/unhurried"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/merge"
@@ -167,7 +166,7 @@ func (r *Run) flush(ctx context.Context) (err error) {
 	} else {
 		err = r.sink.Flush(ctx)
 	}
-	if r.flushDue = false; !unhurried.HoldsRenewals(r.sink) {
+	if r.flushDue = false; !r.sink.HoldsRenewals() {
 		r.lastFlush = time.Now()
 	}
 	return err

@@ -73,7 +73,7 @@ func New(c Config) *Sender {
 // Run starts the inputs, and sends their leases to sink until ctx ends or sink fails.
 func (s *Sender) Run(ctx context.Context, sink feed.Sink) error {
 	if !s.Roles.CanResync() {
-		feed.WithoutResync(sink)
+		sink.WithoutResync()
 	}
 	var group sync.WaitGroup
 	defer group.Wait()

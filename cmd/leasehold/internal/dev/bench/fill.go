@@ -93,7 +93,7 @@ type rangeSink struct {
 func (s *rangeSink) Expect(int64) {}
 
 // BeginResync does nothing, because a range of leases is not a resync.
-func (s *rangeSink) BeginResync(context.Context, bool) error { return nil }
+func (s *rangeSink) BeginResync(context.Context, feed.Statement) error { return nil }
 
 // EndResync sends what is left of the benchmark's leases.
 func (s *rangeSink) EndResync(ctx context.Context) error { return s.Flush(ctx) }

@@ -69,7 +69,7 @@ func (s *server) Run(ctx context.Context, sink feed.Sink) error {
 }
 
 func (s *server) sendResync(ctx context.Context, sink feed.Sink) error {
-	if err := feed.BeginStatement(ctx, sink, feed.Statement{Links: true, All: true}); err != nil {
+	if err := sink.BeginResync(ctx, feed.Statement{Links: true, All: true}); err != nil {
 		return err
 	}
 	for _, r := range s.relays {
