@@ -29,7 +29,6 @@ func TestReadKeys(t *testing.T) {
 		"joined files":        "\ufeff" + first + "\n\ufeff" + second,
 		"in UTF-16":           wide,
 		"of Windows":          strings.ReplaceAll(plain, "\n", "\r\n"),
-		"of an old Mac":       strings.ReplaceAll(plain, "\n", "\r"),
 		"with blanks":         "  " + first + "\t \n" + second + "\u00a0\n",
 		"without the padding": strings.ReplaceAll(plain, "=", ""),
 	} {

@@ -67,12 +67,9 @@ func readFile(path string) (*content, error) {
 		return nil, fmt.Errorf("read lease file %s: %w", path, errNoFile)
 	}
 	octets := &io.LimitedReader{R: f, N: maxFile + 1}
-	decoded, err := io.ReadAll(text.NewReader(octets))
+	decoded, err := text.ReadAll(octets, maxFile)
 	if err != nil {
-		return nil, fmt.Errorf("read lease file: %w", err)
-	}
-	if octets.N == 0 {
-		return nil, fmt.Errorf("read lease file: %w: more than %d octets", ErrLarge, maxFile)
+		return nil, fmt.Errorf("read lease file %s: %w", path, err)
 	}
 	if bytes.HasPrefix(decoded, []byte("\x1f\x8b")) {
 		return nil, fmt.Errorf("read lease file %s: %w", path, errCompressed)

@@ -2,7 +2,6 @@ package dnsmasq
 
 import (
 	"fmt"
-	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -68,17 +67,9 @@ func (r *configReader) file(path string) error {
 		return fmt.Errorf("%w: more than %d files", ErrLarge, serverconf.MaxIncludes)
 	}
 	r.files.Add(path)
-	f, err := os.Open(path)
+	content, err := text.ReadFile(path, maxConfig)
 	if err != nil {
 		return err
-	}
-	defer f.Close() // it was only read
-	content, err := io.ReadAll(io.LimitReader(text.NewReader(f), maxConfig+1))
-	if err != nil {
-		return err
-	}
-	if len(content) > maxConfig {
-		return fmt.Errorf("%s: %w: more than %d octets", path, ErrLarge, maxConfig)
 	}
 	for line := range strings.Lines(string(content)) {
 		line, _, _ = strings.Cut(strings.ReplaceAll(line, "\t", " "), " #")

@@ -3,9 +3,7 @@ package iscdhcp
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 
@@ -105,7 +103,7 @@ func (c *configReader) read(path string, network *binding.Link) error {
 		return fmt.Errorf("%w: more than %d files, or a file that includes itself: %s", ErrMeaning, serverconf.MaxIncludes, path)
 	}
 	c.watched.Add(path)
-	source, err := readLimited(path)
+	source, err := text.ReadFile(path, maxConfig)
 	if err != nil {
 		return fmt.Errorf("read dhcpd's configuration: %w", err)
 	}
@@ -113,20 +111,6 @@ func (c *configReader) read(path string, network *binding.Link) error {
 	c.path, c.in = path, tokens{text: source, line: 1, lines: true}
 	defer func() { c.path, c.in = outerPath, outer }()
 	return c.block(network, 0)
-}
-
-// readLimited returns the content of a configuration file, or an error if it is larger than maxConfig.
-func readLimited(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	source, err := io.ReadAll(io.LimitReader(text.NewReader(f), maxConfig+1))
-	if err == nil && len(source) > maxConfig {
-		err = fmt.Errorf("%w: %s has more than %d octets", ErrLong, path, maxConfig)
-	}
-	return source, err
 }
 
 func (c *configReader) fail(t token, err error, what string) error {
@@ -262,7 +246,7 @@ func (c *configReader) network(name token, depth int) error {
 			return c.fail(name, ErrString, "shared-network")
 		}
 	}
-	l := binding.Link{Label: "shared-network " + text.UTF8(octets)}
+	l := binding.Link{Label: "shared-network " + strings.ToValidUTF8(string(octets), "\uFFFD")}
 	c.pools, c.ranges = nil, nil
 	if err := c.block(&l, depth); err != nil {
 		return err

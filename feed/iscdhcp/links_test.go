@@ -41,7 +41,7 @@ group { subnet6 2001:db8:2::/48 { prefix6 2001:db8:8000:100:: 2001:db8:8000:5ff:
 		"subnet6 2001:db8:1:: /64{ }":                                     "subnet 2001:db8:1::/64 [2001:db8:1::/64]",
 		"subnet6 fe80::/64 { }\nsubnet6 2001:db8:1::/64 { }":              "subnet 2001:db8:1::/64 [2001:db8:1::/64]",
 		"log(info, \"a\nb {\"); subnet6 2001:db8:1::/64 { }":              "subnet 2001:db8:1::/64 [2001:db8:1::/64]",
-		"shared-network \"B\xfcro\" { subnet6 2001:db8:1::/64 { } }":      "shared-network Büro [2001:db8:1::/64]",
+		"shared-network \"B\xfcro\" { subnet6 2001:db8:1::/64 { } }":      "shared-network B\uFFFDro [2001:db8:1::/64]",
 		"Shared-Network a { SUBNET6 fe80::/64 { } subnet6 fd00::/8 { } }": "shared-network a [fd00::/8]",
 	} {
 		links, err := ReadConfig(write("odd.conf", text))

@@ -63,7 +63,11 @@ func (l *lines) read() (octets []byte, long bool, err error) {
 	for read := 0; ; {
 		piece, err := l.in.ReadSlice('\n')
 		if read == 0 && len(piece) > 0 {
-			l.number++
+			if l.number++; l.number == 1 {
+				if err := text.CheckBeginning(piece); err != nil {
+					return nil, false, err
+				}
+			}
 		}
 		read += len(piece)
 		if long = long || len(l.octets)+len(piece) > MaxLine; !long {

@@ -5,11 +5,13 @@ import (
 	"strings"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/leasehold/leasehold/feed/text"
 )
 
 // SavedAgain yields variants of a lease file's text, as editors and Windows may save it. The input must end with a newline. The variants have a
-// byte-order mark or are UTF-16, use each kind of line end, have trailing spaces, and end with a newline, without one, or with blank lines.
-// Every pair of these properties occurs in at least one variant. The iterator yields a description of the variant, and the variant's text.
+// byte-order mark or are UTF-16, end lines with LF or CR LF, have trailing spaces, and end with a newline, without one, or with blank lines.
+// The iterator yields a description of the variant, and the variant's text.
 func SavedAgain(text string) iter.Seq2[string, string] {
 	encodings := []struct {
 		name   string
@@ -20,14 +22,13 @@ func SavedAgain(text string) iter.Seq2[string, string] {
 		{"UTF-16 little-endian", unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String},
 		{"UTF-16 big-endian", unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewEncoder().String},
 	}
-	ends := []struct{ name, end string }{{"LF", "\n"}, {"CR LF", "\r\n"}, {"CR", "\r"}}
+	ends := []struct{ name, end string }{{"LF", "\n"}, {"CR LF", "\r\n"}}
 	lasts := []struct{ name, end string }{{"", "\n"}, {NoLastEnd, ""}, {", blank lines at the end", "\n\n \n"}}
 	spaces := []struct{ name, space string }{{"", ""}, {", spaces behind lines", "  "}}
 	return func(yield func(string, string) bool) {
 		for i := range len(encodings) * len(ends) {
 			encoding, end := encodings[i/len(ends)], ends[i%len(ends)]
-			sum := i/len(ends) + i%len(ends)
-			last, space := lasts[sum%len(lasts)], spaces[sum%len(spaces)]
+			last, space := lasts[i%len(lasts)], spaces[(i/len(ends)+i%len(ends))%len(spaces)]
 			saved := strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", space.space+"\n") + last.end
 			saved, err := encoding.encode(strings.ReplaceAll(saved, "\n", end.end))
 			if err != nil {
@@ -42,3 +43,13 @@ func SavedAgain(text string) iter.Seq2[string, string] {
 
 // NoLastEnd appears in the description that SavedAgain yields for a variant, if the variant's last line has no newline.
 const NoLastEnd = ", no last line end"
+
+// Refused yields the variants of a text that no reader understands, each after the error that it must give.
+func Refused(plain string) iter.Seq2[error, string] {
+	return func(yield func(error, string) bool) {
+		cr := strings.ReplaceAll(plain, "\n", "\r")
+		little, _ := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewEncoder().String(plain) // it replaces what is no UTF-8
+		big, _ := unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewEncoder().String(plain)
+		_ = yield(text.ErrLineEnds, cr) && yield(text.ErrLineEnds, text.Mark+cr) && yield(text.ErrUnmarked, little) && yield(text.ErrUnmarked, big)
+	}
+}

@@ -11,9 +11,8 @@ import (
 	"time"
 )
 
-// File is an open text file to which another program may append. ReadAt returns the file's text as UTF-8 with LF line ends, like NewReader. A
-// file that the DHCP server has written needs no conversion, and is read directly. A file that was saved in another encoding, or the data of a
-// pipe, is converted and kept in memory. A File is not safe for concurrent use.
+// File is an open text file to which another program may append. A file as a DHCP server writes it is read directly. A file with a byte-order
+// mark, or the data of a pipe, goes through ReadAll and is kept in memory. A File is not safe for concurrent use.
 type File struct {
 	*os.File
 	decoded  *bytes.Reader // the converted text; nil if the file is read directly
@@ -21,7 +20,7 @@ type File struct {
 	modified time.Time
 }
 
-// Open opens a text file for reading. The file may be UTF-8 or UTF-16.
+// Open opens a text file for reading.
 func Open(name string) (*File, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -47,7 +46,7 @@ func OpenAdvice(err error, server, setting string) string {
 func (f *File) ReadAt(b []byte, offset int64) (int, error) {
 	if offset == 0 || f.decoded != nil {
 		if err := f.decode(); err != nil {
-			return 0, err
+			return 0, fmt.Errorf("%s: %w", f.Name(), err)
 		}
 	}
 	if f.decoded == nil {
@@ -61,7 +60,7 @@ func (f *File) ReadAt(b []byte, offset int64) (int, error) {
 func (f *File) decode() error {
 	info, err := f.Stat()
 	if err != nil {
-		return fmt.Errorf("look at %s: %w", f.Name(), err)
+		return err
 	}
 	pipe := !info.Mode().IsRegular() // a pipe can be read only once
 	if f.decoded != nil && (pipe || info.Size() == f.size && info.ModTime().Equal(f.modified)) {
@@ -71,13 +70,13 @@ func (f *File) decode() error {
 	var in io.Reader = f.File
 	if !pipe {
 		var beginning [4096]byte
-		n, _ := f.File.ReadAt(beginning[:], 0)
-		if n == 0 || isPlainText(beginning[:n]) {
-			return nil // the caller reads the file next, and gets the error if there is one
+		n, _ := f.File.ReadAt(beginning[:], 0) // the caller reads the file next, and gets the error if there is one
+		if !hasMark(beginning[:n]) {
+			return CheckBeginning(beginning[:n])
 		}
 		in = io.NewSectionReader(f.File, 0, math.MaxInt64)
 	}
-	text, err := io.ReadAll(NewReader(in))
+	text, err := ReadAll(in, math.MaxInt64-1)
 	if err != nil {
 		return err
 	}
@@ -85,17 +84,6 @@ func (f *File) decode() error {
 	return nil
 }
 
-// isPlainText reports whether a text that begins like this can be read without conversion: it is not UTF-16, has no byte-order mark, and its first line
-// does not end with CR alone.
-func isPlainText(beginning []byte) bool {
-	for _, mark := range []string{Mark, "\xff\xfe", "\xfe\xff"} {
-		if bytes.HasPrefix(beginning, []byte(mark)) {
-			return false
-		}
-	}
-	if _, is := isUnmarkedUTF16(beginning); is {
-		return false
-	}
-	end := bytes.IndexByte(beginning, '\r')
-	return end < 0 || end == len(beginning)-1 || bytes.IndexByte(beginning[:end+2], '\n') >= 0
+func hasMark(beginning []byte) bool {
+	return bytes.HasPrefix(beginning, []byte(Mark)) || bytes.HasPrefix(beginning, []byte("\xff\xfe")) || bytes.HasPrefix(beginning, []byte("\xfe\xff"))
 }

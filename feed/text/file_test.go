@@ -30,9 +30,6 @@ func TestFileThatGrows(t *testing.T) {
 		"UTF-8 with a mark":     {Mark, "\r\n", same},
 		"UTF-16, little-endian": {"\xff\xfe", "\r\n", utf16(unicode.LittleEndian, unicode.IgnoreBOM)},
 		"UTF-16, big-endian":    {"\xfe\xff", "\n", utf16(unicode.BigEndian, unicode.IgnoreBOM)},
-		"UTF-16 without a mark": {"", "\r\n", utf16(unicode.LittleEndian, unicode.IgnoreBOM)},
-		"the same, big-endian":  {"", "\n", utf16(unicode.BigEndian, unicode.IgnoreBOM)},
-		"CR alone":              {"", "\r", same},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "text")

@@ -1,5 +1,5 @@
-// Package text reads text files in the forms in which editors and other programs save them. Windows adds a byte-order mark, writes UTF-16, and
-// ends lines with CR LF. Old Mac programs end lines with CR.
+// Package text reads text files as editors and other programs save them: in UTF-8, or with a byte-order mark in UTF-8 or UTF-16, and with lines
+// that end with LF or CR LF.
 package text
 
 import (
@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"unicode/utf8"
 
@@ -18,66 +17,68 @@ import (
 // Mark is the byte-order mark of UTF-8. It may also occur inside a text, if files were concatenated.
 const Mark = "\ufeff"
 
-// ErrEncoding means that a text is neither UTF-8 nor UTF-16.
-var ErrEncoding = errors.New("the text is not UTF-8 (save it with the encoding UTF-8)")
+// Why a text is refused.
+var (
+	ErrEncoding = errors.New("the text is not UTF-8 (save it with the encoding UTF-8)")
+	ErrUnmarked = errors.New("the text seems to be UTF-16 without a byte-order mark (save it with the encoding UTF-8)")
+	ErrLineEnds = errors.New("its lines end with CR alone (save it with the line ends LF or CR LF)")
+)
 
-// NewReader returns the text of r as UTF-8, with LF line ends, and without a byte-order mark at its beginning. The mark determines whether the
-// text is UTF-8 or UTF-16, and the byte order. Some Windows programs write UTF-16 without a mark, so text without a mark is read as UTF-16 if
-// one of its first two octets is 0. Other text keeps its encoding.
+// NewReader returns the text of r without its byte-order mark. If that mark is of UTF-16, the text is converted to UTF-8.
 func NewReader(r io.Reader) io.Reader {
-	return transform.NewReader(r, transform.Chain(unicode.BOMOverride(&unmarked{}), &lineEnds{}))
+	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
 
-// unmarked decodes text without a byte-order mark.
-type unmarked struct{ transform.Transformer } // nil until its first octets have come
-
-func (u *unmarked) Reset() { u.Transformer = nil }
-
-// Transform implements transform.Transformer.
-func (u *unmarked) Transform(dst, src []byte, atEOF bool) (written, read int, err error) {
-	if u.Transformer == nil {
-		if len(src) < 2 && !atEOF {
-			return 0, 0, transform.ErrShortSrc
-		}
-		u.Transformer = transform.Nop
-		if order, is := isUnmarkedUTF16(src); is {
-			u.Transformer = unicode.UTF16(order, unicode.IgnoreBOM).NewDecoder()
-		}
+// CheckBeginning returns ErrUnmarked or ErrLineEnds for a text that begins like this. Such a text could pass for one long comment, and so for a
+// file without leases.
+func CheckBeginning(text []byte) error {
+	if len(text) >= 2 && (text[0] == 0) != (text[1] == 0) { // an ASCII character in UTF-16
+		return ErrUnmarked
 	}
-	return u.Transformer.Transform(dst, src, atEOF)
-}
-
-// isUnmarkedUTF16 reports whether a text that begins like this is UTF-16 without a byte-order mark. The first two octets show that, because
-// all texts that feeds read begin with ASCII.
-func isUnmarkedUTF16(beginning []byte) (order unicode.Endianness, is bool) {
-	switch {
-	case len(beginning) < 2 || (beginning[0] == 0) == (beginning[1] == 0):
-		return unicode.LittleEndian, false
-	case beginning[0] == 0:
-		return unicode.BigEndian, true
+	// Any other control character ends the search, so that a compressed file is not taken for text.
+	end := bytes.IndexFunc(text, func(r rune) bool { return r < ' ' && r != '\t' })
+	if end < 0 {
+		return nil
 	}
-	return unicode.LittleEndian, true
+	if rest := bytes.TrimLeft(text[end:], "\r"); text[end] == '\r' && len(rest) > 0 && rest[0] != '\n' {
+		return ErrLineEnds
+	}
+	return nil
 }
 
-// ReadFile returns the whole text of a file, with the conversions of NewReader. If the result is not valid UTF-8, the error wraps ErrEncoding
-// and names the line.
-func ReadFile(name string) ([]byte, error) { return ReadFileAtMost(name, math.MaxInt64-1) }
+// ReadAll returns the text of r as NewReader does, with LF line ends. It refuses more than limit octets, and what CheckBeginning refuses.
+func ReadAll(r io.Reader, limit int64) ([]byte, error) {
+	limited := &io.LimitedReader{R: r, N: limit + 1}
+	text, err := io.ReadAll(NewReader(limited))
+	if err != nil {
+		return nil, err
+	}
+	if limited.N == 0 {
+		return nil, fmt.Errorf("it is longer than %d octets", limit)
+	}
+	if err := CheckBeginning(text); err != nil {
+		return nil, err
+	}
+	return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), nil
+}
 
-// ReadFileAtMost is like ReadFile, but returns an error if the file or pipe is larger than the given limit, in octets.
-func ReadFileAtMost(name string, limit int64) (_ []byte, err error) {
+// ReadFile is ReadAll for a file or a named pipe. Errors name it.
+func ReadFile(name string, limit int64) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	limited := &io.LimitedReader{R: f, N: limit + 1}
-	text, err := io.ReadAll(NewReader(limited))
-	if limited.N == 0 {
-		return nil, fmt.Errorf("%s is longer than %d octets", name, limit)
-	}
+	defer f.Close() // it was only read
+	text, err := ReadAll(f, limit)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+	return text, nil
+}
+
+// ReadUTF8 is ReadFile for a text that must be valid UTF-8. If it is not, the error wraps ErrEncoding and names the line.
+func ReadUTF8(name string, limit int64) ([]byte, error) {
+	text, err := ReadFile(name, limit)
 	line := 1
 	for rest := range bytes.Lines(text) {
 		if !utf8.Valid(rest) {
@@ -85,43 +86,5 @@ func ReadFileAtMost(name string, limit int64) (_ []byte, err error) {
 		}
 		line++
 	}
-	return text, nil
-}
-
-// UTF8 converts a name from a server's configuration to UTF-8. DHCP servers accept any octets in names. A name that is not valid UTF-8 is
-// decoded as ISO 8859-1, the most likely encoding.
-func UTF8(name []byte) string {
-	if utf8.Valid(name) {
-		return string(name)
-	}
-	runes := make([]rune, len(name))
-	for i, c := range name {
-		runes[i] = rune(c)
-	}
-	return string(runes)
-}
-
-// lineEnds converts CR LF, and CR alone, to LF.
-type lineEnds struct{ cr bool } // whether the previous octet was CR
-
-func (l *lineEnds) Reset() { l.cr = false }
-
-// Transform implements transform.Transformer. It converts a final CR at once, without waiting for an LF, because the CR may end a line of live
-// input.
-func (l *lineEnds) Transform(dst, src []byte, _ bool) (written, read int, err error) {
-	for _, c := range src {
-		if c != '\n' || !l.cr {
-			if written == len(dst) {
-				return written, read, transform.ErrShortDst
-			}
-			dst[written] = c
-			if c == '\r' {
-				dst[written] = '\n'
-			}
-			written++
-		}
-		l.cr = c == '\r'
-		read++
-	}
-	return written, read, nil
+	return text, err
 }

@@ -6,14 +6,13 @@ import (
 	"encoding/asn1"
 	"errors"
 	"fmt"
-	"strings"
 )
 
 // maxCRL is how long a file of CRLs may be, in octets: enough for about 50,000 certificates.
 const maxCRL = 4 << 20
 
 // ReadCRLs returns the revocation lists (RFC 5280 5) of a file of at most 4 MiB: one or more, each in DER, as authorities publish it, or in
-// PEM, in any encoding that ReadKeys reads. Their signatures are not checked. Errors name the file.
+// PEM. Their signatures are not checked. Errors name the file.
 func ReadCRLs(name string) ([]*x509.RevocationList, error) {
 	raw, err := readAtMost(name, maxCRL)
 	if err != nil {
@@ -29,8 +28,11 @@ func ReadCRLs(name string) ([]*x509.RevocationList, error) {
 			}
 			lists, part = append(lists, l), l.Raw
 		} else {
-			blocks := blocksOf(text)
-			if at > 0 && len(blocks) == 0 && strings.TrimSpace(ascii(text)) != "" {
+			blocks, err := blocksOf(text)
+			if err != nil {
+				return nil, fmt.Errorf("%s: the text from line %d on: %w", name, line+1, err)
+			}
+			if at > 0 && len(blocks) == 0 && len(bytes.TrimSpace(text)) > 0 {
 				return nil, fmt.Errorf("%s: octet %d: what follows CRL %d is not a CRL", name, at, len(lists))
 			}
 			for _, b := range blocks {
@@ -51,15 +53,11 @@ func ReadCRLs(name string) ([]*x509.RevocationList, error) {
 }
 
 func (b block) crl() (*x509.RevocationList, error) {
-	der, err := b.decode()
-	switch {
-	case err != nil:
-		return nil, err
-	case b.label != "X509 CRL":
-		return nil, fmt.Errorf("BEGIN %s is not a CRL; remove it from this file", b.label)
+	if b.Type != "X509 CRL" {
+		return nil, fmt.Errorf("BEGIN %s is not a CRL; remove it from this file", b.Type)
 	}
-	l, err := parseCRL(der)
-	if err == nil && len(l.Raw) < len(der) {
+	l, err := parseCRL(b.Bytes)
+	if err == nil && len(l.Raw) < len(b.Bytes) {
 		return nil, errors.New("something follows it in its block: give each CRL its own BEGIN and END lines")
 	}
 	return l, err

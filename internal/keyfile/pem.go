@@ -5,20 +5,21 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/asn1"
-	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/internal/shell"
 )
 
 // maxPEM is how long a PEM file may be, in octets: a bundle of a hundred authorities is shorter.
 const maxPEM = 1 << 20
 
-// ReadCertificates returns the certificates of a PEM file (RFC 7468) of at most 1 MiB, in any encoding that ReadKeys reads. There is at
+// ReadCertificates returns the certificates of a PEM file (RFC 7468) of at most 1 MiB, as text.ReadAll reads it. There is at
 // least one. Text, private keys and their parameters may stand between them. Any other block that gives no certificate is an error, which
 // names the file and the line.
 func ReadCertificates(name string) ([]*x509.Certificate, error) {
@@ -28,7 +29,7 @@ func ReadCertificates(name string) ([]*x509.Certificate, error) {
 	}
 	var list []*x509.Certificate
 	for _, b := range blocks {
-		if b.isKey() || strings.HasSuffix(b.label, " PARAMETERS") {
+		if b.isKey() || strings.HasSuffix(b.Type, " PARAMETERS") {
 			continue
 		}
 		c, err := b.certificate(name)
@@ -75,36 +76,28 @@ func readKey(name string) ([]byte, error) {
 		if !b.isKey() {
 			continue
 		}
-		if b.label == "ENCRYPTED PRIVATE KEY" || strings.Contains(b.body, "Proc-Type:") { // PKCS #8, or RFC 1421 4.6.1.1
+		if b.Type == "ENCRYPTED PRIVATE KEY" || b.Headers["Proc-Type"] != "" { // PKCS #8, or RFC 1421 4.6.1.1
 			return nil, fmt.Errorf("%s: the key is encrypted with a password; decrypt it: openssl pkey -in %s -out new.key", name, shell.Word(name))
 		}
-		der, err := b.decode()
-		if err != nil {
-			return nil, fmt.Errorf("%s: line %d: private key: %w", name, b.line, err)
-		}
-		return pem.EncodeToMemory(&pem.Block{Type: b.label, Bytes: der}), nil
+		return pem.EncodeToMemory(b.Block), nil
 	}
 	return nil, fmt.Errorf("%s: no private key in it: want PEM, which begins with -----BEGIN PRIVATE KEY-----", name)
 }
 
-// block is one block of a PEM file. encoding/pem cannot be used to find them: it skips a damaged block and does not report that.
+// block is one block of a PEM file.
 type block struct {
-	line  int
-	label string
-	body  string
-	err   error // why it is incomplete
+	*pem.Block
+	line int
 }
 
 var (
 	// boundary also matches a line with a wrong number of dashes, or with those of a word processor, so that its block is not taken for text.
-	boundary = regexp.MustCompile(`[-–—]+(BEGIN|END) ((?:[A-Z0-9]+ )*(?:CERTIFICATE|KEY|CRL))[-–—]{1,5}|-----(BEGIN|END) ([A-Z0-9 #.]+)-----|-----(BEG)`)
-	comment  = regexp.MustCompile(`(?m)^[ \t]*#.*$`)
-
-	errNoEnd   = errors.New("its END line is missing or damaged; is the file cut off?")
-	errNoBegin = errors.New("its BEGIN line is missing or damaged")
+	boundary = regexp.MustCompile(`[-–—]{1,5}(?:BEGIN|END) (?:[A-Z0-9]+ )*(?:CERTIFICATE|KEY|CRL)[-–—]|-----(?:BEG|END )`)
+	endLine  = regexp.MustCompile(`^-----END [^-\n]*-----`) // the next block may follow in the same line
+	comment  = regexp.MustCompile(`(?m)^[ \t]*#[^\r\n]*`)
 )
 
-// readPEM returns the blocks of a file, damaged ones too. Blocks may share a line, as in files that were joined without a last newline.
+// readPEM returns the blocks of a file.
 func readPEM(name string) ([]block, error) {
 	raw, err := readAtMost(name, maxPEM)
 	if err != nil {
@@ -118,7 +111,11 @@ func readPEM(name string) ([]block, error) {
 	if text := beforeDER(raw); len(text) < len(raw) {
 		return nil, fmt.Errorf("%s: line %d: a part of it is DER, not PEM: convert that part before you join the files", name, 1+bytes.Count(text, []byte("\n")))
 	}
-	return blocksOf(raw), nil
+	blocks, err := blocksOf(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return blocks, nil
 }
 
 // beforeDER returns what comes before the first certificate or CRL in DER, even one that is cut off; all of raw if there is none. These begin
@@ -134,52 +131,44 @@ func beforeDER(raw []byte) []byte {
 	return raw
 }
 
-// blocksOf is readPEM for the octets of a file.
-func blocksOf(raw []byte) []block {
-	text := comment.ReplaceAllString(ascii(raw), "") // a certificate that is commented out must not be trusted
-	var blocks []block
-	line, counted, body := 1, 0, 0
-	for _, m := range boundary.FindAllStringSubmatchIndex(text, -1) {
-		line, counted = line+strings.Count(text[counted:m[0]], "\n"), m[0]
-		kind, label, _ := strings.Cut(string(boundary.ExpandString(nil, "$1$3$5 $2$4", text, m)), " ")
-		last := len(blocks) - 1
-		switch {
-		case kind != "END":
-			blocks, body = append(blocks, block{line: line, label: label, err: errNoEnd}), m[1]
-		case last >= 0 && errors.Is(blocks[last].err, errNoEnd) && blocks[last].label == label:
-			blocks[last].body, blocks[last].err = text[body:m[0]], nil
-		default:
-			blocks = append(blocks, block{line: line, label: label, err: errNoBegin})
-		}
-	}
-	return blocks
-}
-
-func (b block) isKey() bool { return strings.HasSuffix(b.label, "PRIVATE KEY") }
-
-func (b block) decode() ([]byte, error) {
-	if b.err != nil {
-		return nil, b.err
-	}
-	der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(b.body), ""))
+// blocksOf is readPEM for the octets of a file. encoding/pem skips a damaged block without a word, so it gets one block at a time.
+func blocksOf(raw []byte) (blocks []block, _ error) {
+	decoded, err := text.ReadAll(bytes.NewReader(raw), int64(len(raw)))
 	if err != nil {
-		return nil, fmt.Errorf("a character is wrong or missing: %w", err)
+		return nil, err
 	}
-	return der, nil
+	const begin = "-----BEGIN"
+	content := withoutMarks(decoded)
+	inAnyEncoding := bytes.Count(bytes.ReplaceAll(raw, []byte{0}, nil), []byte(begin))
+	if strings.Count(content, begin) < inAnyEncoding {
+		return nil, errors.New("its parts have different encodings: save each as UTF-8 before you join them")
+	}
+	content = comment.ReplaceAllString(content, "") // a certificate that is commented out must not be trusted
+	line, counted := 1, 0
+	for pair := range slices.Chunk(boundary.FindAllStringIndex(content, -1), 2) {
+		from, to := pair[0][0], pair[len(pair)-1][0]
+		line, counted = line+strings.Count(content[counted:from], "\n"), from
+		b, _ := pem.Decode([]byte(content[from:to] + endLine.FindString(content[to:])))
+		if b == nil {
+			return nil, fmt.Errorf("line %d: this block is damaged: it is cut off or indented, or has a wrong character", line)
+		}
+		blocks = append(blocks, block{b, line})
+	}
+	return blocks, nil
 }
+
+func (b block) isKey() bool { return strings.HasSuffix(b.Type, "PRIVATE KEY") }
 
 // certificate parses the block, which is in the named file.
 func (b block) certificate(name string) (*x509.Certificate, error) {
-	der, err := b.decode()
+	der := b.Bytes
 	switch {
-	case err != nil:
-		return nil, err
-	case b.label == "TRUSTED CERTIFICATE" || b.label == "X509 CERTIFICATE":
-		return nil, fmt.Errorf("it is a %s, a format of OpenSSL; convert each one: openssl x509 -in %s -out new.pem", b.label, shell.Word(name))
+	case b.Type == "TRUSTED CERTIFICATE" || b.Type == "X509 CERTIFICATE":
+		return nil, fmt.Errorf("it is a %s, a format of OpenSSL; convert each one: openssl x509 -in %s -out new.pem", b.Type, shell.Word(name))
 	case firstTag(der) == asn1.TagOID: // Windows labels PKCS #7 as CERTIFICATE
 		return nil, binaryFormat(der, name, "pem")
-	case b.label != "CERTIFICATE":
-		return nil, fmt.Errorf("BEGIN %s is not a certificate; remove it from this file", b.label)
+	case b.Type != "CERTIFICATE":
+		return nil, fmt.Errorf("BEGIN %s is not a certificate; remove it from this file", b.Type)
 	}
 	c, err := x509.ParseCertificate(der)
 	if err != nil {

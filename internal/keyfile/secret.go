@@ -1,7 +1,6 @@
 package keyfile
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -13,30 +12,22 @@ import (
 // maxPassword is how long a password file may be, in octets.
 const maxPassword = 4096
 
-// ReadPassword returns the password in a file of at most 4,096 octets, decoded as by text.NewReader. Line ends behind it are not part of it.
+// ReadPassword returns the password in a file of at most 4,096 octets, as ReadKeys reads it. Line ends behind it are not part of it.
 func ReadPassword(name string) (string, error) {
-	raw, err := readAtMost(name, maxPassword)
-	if err == nil {
-		raw, err = io.ReadAll(text.NewReader(bytes.NewReader(raw)))
-	}
+	password, err := ReadKeys(name, maxPassword)
 	if err != nil {
 		return "", fmt.Errorf("read password: %w", err)
 	}
-	return strings.TrimRight(strings.ReplaceAll(string(raw), text.Mark, ""), "\n"), nil
+	return strings.TrimRight(password, "\r\n"), nil
 }
 
-// ReadKeys returns the text of a file of at most limit octets in which only ASCII counts, such as keys in base64. Lines end with LF. The
-// file may be joined from parts in UTF-8 and UTF-16, each with or without a byte-order mark: `>>` of PowerShell appends UTF-16 to any file.
+// ReadKeys returns the text of a file of at most limit octets, as text.ReadAll reads it, and without the byte-order marks of joined files.
 func ReadKeys(name string, limit int64) (string, error) {
-	raw, err := readAtMost(name, limit)
-	return ascii(raw), err
+	content, err := text.ReadFile(name, limit)
+	return withoutMarks(content), err
 }
 
-// ascii needs no decoder, and so no single encoding: UTF-16 writes an ASCII character as its octet and a zero.
-func ascii(raw []byte) string {
-	plain := strings.NewReplacer("\x00", "", text.Mark, "", "\xff\xfe", "", "\xfe\xff", "").Replace(string(raw))
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(plain)
-}
+func withoutMarks(content []byte) string { return strings.ReplaceAll(string(content), text.Mark, "") }
 
 // readAtMost returns the octets of a file or a pipe, or an error if there are more than limit.
 func readAtMost(name string, limit int64) ([]byte, error) {

@@ -77,7 +77,7 @@ func TestFeederRefused(t *testing.T) {
 		"empty":                  {"", "sources: is empty"},
 		"no cluster":             {"cluster: []\n" + oneSource + "  kea: {leases: /l}\n", "cluster: is empty"},
 		"cluster without host":   {"cluster: [\":5470\"]\n" + oneSource + "  kea: {leases: /l}\n", "cluster[0]: \":5470\": want the address of a node"},
-		"a tab":                  {oneSource + "  kea:\n\tleases: /l\n", "line 4: begins with a tab: use spaces"},
+		"a tab":                  {oneSource + "  kea:\n\tleases: /l\n", "line 4: this is not YAML"},
 		"no kind":                {oneSource, "line 2: sources[0]: has 0 of kea"},
 		"two kinds":              {oneSource + "  kea: {leases: /l}\n  isc_dhcp: {leases: /m}\n", "has 2 of kea"},
 		"no name":                {"sources: [{kea: {leases: /l}}]\n", "sources[0].name: 0 octets"},

@@ -103,7 +103,7 @@ func LoadInto[T any](file string, c T) (T, error) {
 }
 
 func readFile(file string) ([]byte, error) {
-	data, err := text.ReadFileAtMost(file, maxFileSize)
+	data, err := text.ReadUTF8(file, maxFileSize)
 	if err != nil {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
@@ -168,7 +168,7 @@ func parseDocument(data []byte) (*yaml.Node, []Problem) {
 	var doc yaml.Node
 	if err := yaml.Load(data, &doc); err != nil {
 		problems := slices.Concat(findTypography(data), findUnquotedAddress(data))
-		if p := explainSyntaxError(data, err); !slices.ContainsFunc(problems, func(o Problem) bool { return o.Line == p.Line }) {
+		if p := syntaxProblem(err); !slices.ContainsFunc(problems, func(o Problem) bool { return o.Line == p.Line }) {
 			problems = append(problems, p)
 		}
 		return nil, problems
@@ -178,9 +178,6 @@ func parseDocument(data []byte) (*yaml.Node, []Problem) {
 	}
 	root := doc.Content[0]
 	if root.Kind != yaml.MappingNode {
-		if p := findMistake(strings.Split(string(data), "\n"), root.Line, root.Line); p != nil {
-			return nil, []Problem{*p}
-		}
 		return nil, []Problem{{Line: root.Line, Text: "a configuration is a mapping of keys: lines such as  name: node1"}}
 	}
 	return root, nil

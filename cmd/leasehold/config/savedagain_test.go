@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -34,6 +35,12 @@ func TestSavedAgain(t *testing.T) {
 		for how, saved := range leasetest.SavedAgain(string(original)) {
 			if got := loaded(saved); !reflect.DeepEqual(got, want) {
 				t.Errorf("%s, %s: %+v, want %+v", reference, how, got, want)
+			}
+		}
+		for want, saved := range leasetest.Refused(string(original)) {
+			errtest.Must(t, os.WriteFile(path, []byte(saved), 0o600))
+			if _, _, err := load(); !errors.Is(err, want) {
+				t.Errorf("%s: %v, want %v", reference, err, want)
 			}
 		}
 		errtest.Must(t, os.WriteFile(path, append([]byte("# caf\xe9\n"), original...), 0o600))

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
-	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -164,7 +164,7 @@ func (c *configReader) sharedNetwork() error {
 	}
 	err := c.json.Members(scan.Members{"name": textInto(&c.json, &name), "relay": into(&relays, c.relay), "interface-id": into(&byInterfaceID, c.hasText),
 		"subnet6": func() error { return c.json.Array(addSubnet) }})
-	name = text.UTF8([]byte(name))
+	name = decodeName([]byte(name))
 	switch {
 	case err != nil:
 		return err
@@ -300,4 +300,17 @@ func (c *configReader) addLink(at int, label, title string, relays []netip.Addr,
 	}
 	c.links = append(c.links, l)
 	return nil
+}
+
+// decodeName returns a name as UTF-8. Kea's strings are octets: it reads and writes \u00fc as the octet 0xfc. Where these are not UTF-8, each
+// stands for the character that it means in JSON.
+func decodeName(name []byte) string {
+	if utf8.Valid(name) {
+		return string(name)
+	}
+	runes := make([]rune, len(name))
+	for i, c := range name {
+		runes[i] = rune(c)
+	}
+	return string(runes)
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"sort"
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
@@ -78,14 +76,7 @@ func Plain(name string, source []byte) *FlatConfig {
 	return &FlatConfig{Text: source, pieces: []piece{{0, name, source, 0}}}
 }
 
-func readConfigFile(path string) (source []byte, err error) {
-	in, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, in.Close()) }()
-	return io.ReadAll(io.LimitReader(text.NewReader(in), MaxConfigOctets+1))
-}
+func readConfigFile(path string) ([]byte, error) { return text.ReadFile(path, MaxConfigOctets) }
 
 // add appends one file, with the files that it includes.
 func (f *FlatConfig) add(file string, source []byte, depth int) error {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
-	"github.com/leasehold/leasehold/feed/text"
 )
 
 // Server returns which of Kea's servers is read from the configuration: that of Want; without it the DHCPv4 server if the text is only for
@@ -37,7 +36,7 @@ func (c *configReader) sharedNetwork4() error {
 			return c.server(key)
 		}
 		octets, err := c.json.String()
-		name = serverconf.Name(text.UTF8(octets))
+		name = serverconf.Name(decodeName(octets))
 		return err
 	})
 	for i := from; i < len(c.links); i++ {

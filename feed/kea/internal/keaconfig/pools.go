@@ -5,7 +5,6 @@ import (
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
-	"github.com/leasehold/leasehold/feed/text"
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
@@ -66,5 +65,5 @@ func (c *configReader) subnetName() (name string, err error) {
 		}
 		return textInto(&c.json, &name)()
 	}})
-	return serverconf.Name(text.UTF8([]byte(name))), err
+	return serverconf.Name(decodeName([]byte(name))), err
 }

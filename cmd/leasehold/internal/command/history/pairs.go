@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,14 +36,11 @@ func loadList(path string, in io.Reader) (*list, error) {
 		defer f.Close()
 		in = f
 	}
-	all, err := io.ReadAll(io.LimitReader(text.NewReader(in), maxList+1))
-	if len(all) > maxList {
-		err = fmt.Errorf("it has more than %d MiB: split it", maxList>>20)
-	}
+	all, err := text.ReadAll(in, maxList)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
-	return readList(text.UTF8(all)), nil
+	return readList(strings.ToValidUTF8(string(all), "\uFFFD")), nil
 }
 
 // answerPairs answers each line of a list. If a line cannot be read or answered, it prints the error and continues.
