@@ -131,7 +131,7 @@ func (c Condition) problems() (out []*ingestv1.Problem) {
 		other = c.OtherNotice
 	}
 	add(other != "", ingestv1.ProblemNotice, other)
-	for _, p := range c.serviceProblems() { // last, because an older leader keeps only the first 8 problems, and does not know these
+	for _, p := range c.serviceProblems() {
 		out = append(out, &ingestv1.Problem{Code: p.GetCode(), Text: clip(p.GetText(), maxTrouble), Link: p.GetLink()})
 	}
 	return out[:min(len(out), ingestv1.MaxProblems)]

@@ -135,7 +135,7 @@ func (w *window) take() (*batch, uint64) {
 }
 
 // sizeInFlight returns for how many octets b counts against the node's limit. The node does not read a batch beyond that limit, nor the
-// reports behind it. A node of an earlier release also leaves that wait out of the ages of the leases.
+// reports behind it.
 func (w *window) sizeInFlight(b *batch) int {
 	return max(b.wireSize(), w.maxInFlight/ingestv1.MaxBatchesInFlight)
 }

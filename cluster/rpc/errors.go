@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,7 +96,7 @@ func FromStatus(err error) error {
 				continue
 			}
 			if err = fmt.Errorf("%w: %w", m.err, err); m.err == cluster.ErrNotFresh {
-				return notfresh.With(cmp.Or(notfresh.Cause(info.GetMetadata()[causeKey]), notfresh.FromOldText(s.Message())), err)
+				return notfresh.With(notfresh.Cause(info.GetMetadata()[causeKey]), err)
 			}
 			return err
 		}

@@ -171,20 +171,14 @@ func configurationPage(t *testing.T) string {
 	return b.String()
 }
 
-// metricsPage has the metrics that a node and an agent register, and those that the libraries add.
+// metricsPage has the metrics that a node and an agent register.
 func metricsPage(t *testing.T) string {
 	node, agent := allMetrics()
 	mtls.NewMetrics(agent) // only an agent with a certificate has them
-	library, err := os.ReadFile("systemtest/testdata/librarymetrics.txt")
-	errtest.Must(t, err)
 	return "# Metrics\n\nNodes and agents serve their metrics for Prometheus at `/metrics`, on the address of `http.listen`. " +
 		"Those of TLS and UDP are there only if these are configured, and one with labels may be absent until it has a value. " +
 		"Both also serve the usual `go_*` and `process_*`.\n\n## Node\n\n" + metricsTable(t, node) + "\n## Agent\n\n" + metricsTable(t, agent) +
-		"\n## Router\n\n`leasehold routes` serves these if its `http.listen` is set.\n\n" + metricsTable(t, routerMetrics()) +
-		"\n## Raft and gossip libraries\n\nA node also serves what hashicorp/raft and hashicorp/memberlist measure, under their own names. " +
-		"Their times are in milliseconds. Prefer a metric of the first table where there is one. " +
-		"A running cluster has the following; others appear with rare events, such as a snapshot.\n\n- `" +
-		strings.Join(strings.Fields(string(library)), "`\n- `") + "`\n"
+		"\n## Router\n\n`leasehold routes` serves these if its `http.listen` is set.\n\n" + metricsTable(t, routerMetrics())
 }
 
 func metricsTable(t *testing.T, of *describedMetrics) string {

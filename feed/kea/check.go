@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/keastate"
+	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // CheckLeases checks that Kea is configured to write the given lease file. The arguments are the paths of the lease file and of Kea's
@@ -19,6 +20,14 @@ func CheckLeases(leases, keaConfig string) error {
 	}
 	text.Want = keastate.FamilyOfFile(leases)
 	return keaconfig.ReadDatabase(text).CheckFile(leases)
+}
+
+// ErrOrphan is wrapped when the source follows a lease file that Kea does not write. Such a file is out of date.
+var ErrOrphan = keaconfig.ErrOrphan
+
+// ReadConfig reads the links that a Kea configuration file describes: see keaconfig.ReadConfig.
+func ReadConfig(path string) ([]binding.Link, []keaconfig.Warning, error) {
+	return keaconfig.ReadConfig(path)
 }
 
 // ErrNoUpdates means that the source expects lease updates from Kea's HA hook, but Kea's configuration has "send-lease-updates": false.

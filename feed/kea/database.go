@@ -15,9 +15,6 @@ type DatabaseConfig = database.Config
 // DatabaseSetupError lists the settings and rights that a database server lacks. Each has a Problem, and a Cure with one line for each step.
 type DatabaseSetupError = sqllog.SetupError
 
-// DatabaseNeed is one entry of a DatabaseSetupError.
-type DatabaseNeed = sqllog.Need
-
 // CheckDatabase connects to config.Database as a Server would, up to the first event of the log. It uses only that field, KeaConfig, Control and
 // IPv4. The error has a DatabaseSetupError if the operator must prepare the database. warning is set if Kea may use another server, or if
 // the server has a setting or a version that should be changed.

@@ -5,8 +5,7 @@
 // inputs: the lease file, the lease updates that Kea's HA hook sends ("pushes"), and the lease lists of the command API. A Memfile reads the
 // lease files only once.
 //
-// A line that cannot be read is reported as a *LineError and counted. It affects nothing else. LineError, Control and ReadConfig are exported
-// here for other programs; their code is in the internal packages.
+// A line that cannot be read is reported and counted. It affects nothing else.
 //
-// DESIGN.md describes those packages, how to add an input, and how the source decides whether a missing lease has ended.
+// DESIGN.md describes the internal packages, how to add an input, and how the source decides whether a missing lease has ended.
 package kea

@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
@@ -44,7 +43,7 @@ func TestHints(t *testing.T) {
 	columns, err := record.ParseHeader([]byte("address,hwaddr,client_id,valid_lifetime,expire,subnet_id,fqdn_fwd,fqdn_rev,hostname,state,user_context,pool_id"))
 	p := record.Parser{Family: new(scan.SourceFamily)}
 	p.Family.Set(scan.IPv6)
-	if err = cmp.Or(err, p.Use(columns)); !errors.Is(err, kea.ErrHeader) || !strings.Contains(err.Error(), "DHCPv4") {
+	if err = cmp.Or(err, p.Use(columns)); !errors.Is(err, scan.ErrHeader) || !strings.Contains(err.Error(), "DHCPv4") {
 		t.Errorf("the header of a DHCPv4 server: %v", err)
 	}
 	_, err = leasefile.OpenSet(t.Context(), leasefile.RealDisk{}, filepath.Join(t.TempDir(), "absent"))

@@ -50,7 +50,7 @@ type Memfile struct {
 var _ feed.Reporter = (*Memfile)(nil)
 var _ feed.Looker = (*Memfile)(nil)
 
-// NewMemfile returns a source that reads Kea's lease files once. It opens nothing. The error wraps ErrConfig.
+// NewMemfile returns a source that reads Kea's lease files once. It opens nothing. The error wraps scan.ErrConfig.
 func NewMemfile(config Config) (*Memfile, error) {
 	if len(config.Files) == 0 {
 		return nil, fmt.Errorf("%w: no lease file", scan.ErrConfig)
@@ -71,6 +71,9 @@ type noProgress struct{}
 func (noProgress) Stage(string, string, int64) {}
 func (noProgress) Add(int64)                   {}
 
+// Totals has the counters of a run of a Memfile.
+type Totals = leasefile.Totals
+
 // Totals returns the counters of the latest run. It is safe for concurrent use.
 func (m *Memfile) Totals() leasefile.Totals {
 	m.mu.Lock()
@@ -89,7 +92,7 @@ func (m *Memfile) Look(context.Context, *ingestv1.Look) feed.Proof { return feed
 
 // Run sends the links and all valid leases of Kea's files as one resync, and returns. In two cases Run sends single changes instead, so that
 // the cluster removes no missing lease: if a line cannot be used, or if a lease may look expired only because this machine's clock is ahead.
-// Run returns an error for a file that cannot be read at all. The error names the file; a *ConfigError also names the place in Kea's
+// Run returns an error for a file that cannot be read at all. The error names the file; a *keaconfig.ConfigError also names the place in Kea's
 // configuration.
 //
 // An agent may feed the same source at the same time. The resync also removes the leases that this agent sent earlier, if they are not in the

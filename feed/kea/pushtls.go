@@ -21,7 +21,7 @@ type PushFiles struct {
 
 // TLS returns the TLS configuration of the listener for Kea's lease updates. The files are read again for each connection, so renewed
 // certificates are used without a restart. While the files are invalid, for example during a write, the last valid contents are used. The error
-// wraps ErrConfig and names the file.
+// wraps scan.ErrConfig and names the file.
 func (f PushFiles) TLS(log *slog.Logger) (*tls.Config, error) {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	last, err := f.read()

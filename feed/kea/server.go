@@ -25,6 +25,15 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
+// Control is a client of Kea's command API. It is safe for concurrent use.
+type Control = control.Control
+
+// ControlConfig has the address, credentials and timeout for Kea's command API.
+type ControlConfig = control.ControlConfig
+
+// NewControl returns a client of Kea's command API. It opens no connection.
+func NewControl(config ControlConfig) (*Control, error) { return control.NewControl(config) }
+
 // ServerConfig specifies how a Server gets the leases of one Kea, or of an HA pair. At least one of Leases, Database, Control and Push must be set.
 type ServerConfig struct {
 	Leases    string           // path of the lease file to follow; may be empty
@@ -49,7 +58,7 @@ type ServerConfig struct {
 	// needs Leases or Control.
 	PushEarly bool
 
-	// Resync is the interval between scheduled resyncs. If it is 0, the interval is DefaultPoll with Control alone, and DefaultResync with a lease
+	// Resync is the interval between scheduled resyncs. If it is 0, the interval is control.DefaultPoll with Control alone, and DefaultResync with a lease
 	// file or Database. With Control and Push, the interval is between these two values, and is chosen so that Kea spends 1 % of its time on listing leases.
 	Resync time.Duration
 	Page   int          // leases per page of the command API; 0: 200
@@ -83,7 +92,7 @@ type Server struct {
 	listLedger   pages.Ledger
 }
 
-// NewServer returns a source that follows a running Kea. It starts nothing and opens nothing. The error wraps ErrConfig.
+// NewServer returns a source that follows a running Kea. It starts nothing and opens nothing. The error wraps scan.ErrConfig.
 func NewServer(config ServerConfig) (*Server, error) {
 	sql := config.Database != DatabaseConfig{}
 	roles := input.Roles{Journal: config.Leases != "" || sql, Lister: config.Control != nil && !sql, Pusher: config.Push != nil}
@@ -102,7 +111,7 @@ func NewServer(config ServerConfig) (*Server, error) {
 	}
 	interval := cmp.Or(max(config.Resync, 0), DefaultResync)
 	if config.Resync <= 0 && roles == (input.Roles{Lister: true}) {
-		interval = DefaultPoll
+		interval = control.DefaultPoll
 	}
 	s := &Server{config: config, kea: newState(config)}
 	s.report = input.NewReporter(s.kea.Log, s.kea.Now)

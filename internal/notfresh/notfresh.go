@@ -4,7 +4,6 @@ package notfresh
 
 import (
 	"errors"
-	"strings"
 )
 
 // Cause is why a node cannot prove that it is up to date. The values are sent between releases, so they never change.
@@ -33,18 +32,4 @@ func With(cause Cause, err error) error { return causeError{err, cause} }
 func Of(err error) Cause {
 	e, _ := errors.AsType[causeError](err)
 	return e.cause
-}
-
-// FromOldText returns the cause in the message of a node whose release sends no cause, or the empty Cause. The phrases are those of the first
-// three releases, and must not be changed with the messages. The commands of these releases search for the same phrases.
-func FromOldText(message string) Cause {
-	switch {
-	case strings.Contains(message, "wait for index"):
-		return Behind
-	case strings.Contains(message, "while there was no leader"):
-		return Outage
-	case strings.Contains(message, "restored or recovered"):
-		return Restored
-	}
-	return ""
 }

@@ -18,7 +18,7 @@ const (
 	None    Partner = iota // the server works alone
 	Shared                 // it has the leases that the other servers have granted in its pools
 	Apart                  // it has a partner, and may lack the partner's leases
-	Assumed                // the agent is of an older version, which does not say; it counts as Shared
+	Assumed                // the feeder does not say; it counts as Shared
 	Updated                // it gets them as updates from its partner, which may come late; from format level 11 on
 	Down                   // an operator has told it that its partners are down; from format level 11 on
 )

@@ -197,17 +197,6 @@ func TestLoadTellsWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestParseMode(t *testing.T) {
-	for s, want := range map[string]starttls.Mode{"": starttls.Off, "off": starttls.Off, "optional": starttls.Optional, "required": starttls.Required} {
-		if m, err := starttls.ParseMode(s); err != nil || m != want {
-			t.Errorf("%q: %v, %v", s, m, err)
-		}
-	}
-	if _, err := starttls.ParseMode("Required"); err == nil {
-		t.Error("Required is a mode")
-	}
-}
-
 // A server that shows or wants nothing by mistake is not possible: nil names, no certificate.
 func TestHandshakeWantsACertificate(t *testing.T) {
 	f := newFolder(t)

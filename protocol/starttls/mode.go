@@ -12,19 +12,6 @@ const (
 	Required             // a connection that does not begin with STARTTLS is closed
 )
 
-// ParseMode parses a TLS mode from a configuration file: "off", "optional" or "required". The empty string means Off.
-func ParseMode(s string) (Mode, error) {
-	for _, m := range []Mode{Off, Optional, Required} {
-		if s == m.String() {
-			return m, nil
-		}
-	}
-	if s == "" {
-		return Off, nil
-	}
-	return Off, fmt.Errorf("TLS mode %q: want off, optional or required", s)
-}
-
 // String returns the mode as a configuration file spells it.
 func (m Mode) String() string {
 	switch m {

@@ -74,7 +74,7 @@ func (w *agentWait) cause() notfresh.Cause {
 	return notfresh.Outage
 }
 
-// explain returns why the leader waits for the named sources. Old commands search these texts: see notfresh.FromOldText.
+// explain returns why the leader waits for the named sources.
 func (w *agentWait) explain(names string) string {
 	if w.cause() == notfresh.Outage {
 		return explainOutage(names)

@@ -241,13 +241,12 @@ func TestWaitForAgentsAfterARestoration(t *testing.T) {
 	}
 }
 
-// The commands of the first releases ignore the cause, and search the text. Both must lead to the same advice.
 func TestCauseOfWaitingForAgents(t *testing.T) {
 	for want, o := range map[notfresh.Cause]*agentWait{
 		notfresh.Outage:   {},
 		notfresh.Restored: {revived: map[string]uint64{"kea": 1}},
 	} {
-		if o.cause() != want || notfresh.FromOldText(o.explain("kea")) != want {
+		if o.cause() != want {
 			t.Errorf("%q has the cause %q, want %q", o.explain("kea"), o.cause(), want)
 		}
 	}

@@ -1,4 +1,4 @@
-// Package fieldtest lets the tests of an internal package reach their part of a released type, which must not export it. An export_test.go
+// Package fieldtest lets the tests of an internal package reach their part of a type that does not export it. An export_test.go
 // cannot do that, because only the tests of its own folder see it.
 package fieldtest
 

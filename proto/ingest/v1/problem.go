@@ -14,7 +14,6 @@ const (
 	ProblemDiskFull      = "disk-full"      // it has no room to store leases
 	ProblemPoolExhausted = "pool-exhausted" // it finds no free address or prefix, again and again
 	ProblemSubnetGone    = "subnet-gone"    // it has leases in force of a subnet that is not in its configuration
-	ProblemNotServing    = "not-serving"    // its partner does not answer it, and it does not serve the partner's clients
 )
 
 // The limits of the lists in a Report. The leader drops the rest.

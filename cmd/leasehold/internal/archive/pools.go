@@ -20,7 +20,7 @@ func (w *writer) setPools(pools *adminv1.Pools) {
 	for _, s := range pools.GetScopes() {
 		scopes = appendRanges(scopes, s.GetSource(), s.GetBounds())
 	}
-	if len(scopes) == 0 && len(pools.GetBounds()) > 0 { // an older node does not say
+	if len(scopes) == 0 && len(pools.GetBounds()) > 0 { // without scopes, any source may have any address
 		scopes = append(scopes, addressRange{})
 	}
 	for _, r := range w.keepRanges("scopes", "source", scopes, now) {

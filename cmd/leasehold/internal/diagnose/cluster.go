@@ -289,7 +289,7 @@ func nodesDiffer(o *adminv1.Overview) []*Finding {
 	}
 	var evidence []string
 	if PoliciesDiffer(o.GetStatus()) {
-		if evidence = slices.Clone(o.GetPolicyDifferences()); len(o.GetFacts()) == 0 { // older nodes cannot say what differs
+		if evidence = slices.Clone(o.GetPolicyDifferences()); len(o.GetFacts()) == 0 { // only the facts say what differs
 			evidence = []string{"compare requestors, relay_data, active and sensitive_options in their leasehold.yaml"}
 		}
 	}

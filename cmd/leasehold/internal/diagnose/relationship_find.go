@@ -11,21 +11,7 @@ import (
 
 // This file puts the agents' reports together into relationships, and makes findings of those that are not well.
 
-func pairNotServing(o *adminv1.Overview) []*Finding {
-	out := findUnwellPairs(o, false)
-	ofOlderAgents := findAtAgents(o, func(s *adminv1.Source, a *adminv1.Agent) *Finding {
-		p := agentProblem(a, ingestv1.ProblemNotServing)
-		isFound := slices.ContainsFunc(out, func(f *Finding) bool { return f.GetSubject() == s.GetName() })
-		if p == nil || len(a.GetRelationships()) > 0 || a.GetPairState() == "" || isFound {
-			return nil
-		}
-		r := relationship{own: server{name: a.GetInstance(), state: a.GetPairState(), missesPartner: true, isHub: len(s.GetAgents()) > 2}}
-		r.other.learnFrom(slices.DeleteFunc(slices.Clone(s.GetAgents()), func(b *adminv1.Agent) bool { return b == a }), s)
-		return &Finding{Title: "A server of the pair " + s.GetName() + " has not taken over its partner's clients",
-			Evidence: "agent " + a.GetInstance() + ": " + p.GetText(), Cure: r.cure(verdict{})}
-	})
-	return append(out, ofOlderAgents...)
-}
+func pairNotServing(o *adminv1.Overview) []*Finding { return findUnwellPairs(o, false) }
 
 // findUnwellPairs returns a finding for each source with unwell relationships that serve all clients, or that do not.
 func findUnwellPairs(o *adminv1.Overview, serving bool) (out []*Finding) {
@@ -156,7 +142,7 @@ func (s *server) learnFrom(silent []*adminv1.Agent, source *adminv1.Source) {
 	}
 	if s.name = cmp.Or(s.name, unnamedPartner); len(silent) == 1 {
 		s.name = silent[0].GetInstance()
-		if silent[0].GetConnected() { // an older agent reports only the state
+		if silent[0].GetConnected() { // a feeder may report only the state
 			s.state = cmp.Or(s.state, silent[0].GetPairState())
 		}
 	}

@@ -101,7 +101,7 @@ func TestThresholds(t *testing.T) {
 		`facts {name: "n1" certificates {not_after: 1728000 lifetime: 34387200}}`:                                                                "warning certificate n1: A certificate of n1 ends in 20 days",
 		`sources {sources {name: "k" agents {connected: true lag_ms: 60000}}}`:                                                                   "",
 		`sources {sources {name: "k" agents {connected: true lag_ms: 18446744073709551615}}}`:                                                    "source-lagging k",
-		`sources {sources {name: "k" agents {connected: true trouble: "of an older leader"}}}`:                                                   "note source-notice k",
+		`sources {sources {name: "k" agents {connected: true problems {code: "notice" text: "a remark"}}}}`:                                      "note source-notice k",
 		`sources {sources {name: "k" agents {connected: true problems {code: "unreadable"}}}} activity {source: "k" quiet_ms: 9 patience_ms: 1}`: "source-unreadable k",
 	} {
 		var o adminv1.Overview

@@ -13,23 +13,18 @@ import (
 
 func TestServerThatGivesNoLeasesFailsTheFirstStep(t *testing.T) {
 	const exhausted = `problems {code: "pool-exhausted" link: "10.0.0.0/24"}`
-	const standby = `connected: true pair_state: "hot-standby" problems {code: "not-serving"}`
 	relay := &adminv1.Relay{Sources: []string{"k"}, Links: []*adminv1.LinkCount{{Prefix: "10.0.0.0/24"}}}
 	for _, tc := range []struct{ agent, relays, findings, step string }{
 		{`connected: true problems {code: "no-socket"}`, ``, "server-no-socket k", ServerNoSocket},
 		{`connected: true problems {code: "disk-full"}} agents {connected: true problems {code: "disk-full"}`, ``, "server-disk-full k", ServerDiskFull},
+		{`connected: true pair_state: "hot-standby" relationships {mode: "hot-standby" state: "hot-standby" interrupted: true unusual_ms: 600000}`,
+			``, "pair-not-serving k", PairNotServing},
 		{`connected: true problems {code: "subnet-gone" link: "10.0.0.0/22"}`, ``, "subnet-gone 10.0.0.0/22", SubnetGone},
 		{`connected: true problems {code: "subnet-gone" link: "10.0.4.0/22"}`, ``, "subnet-gone 10.0.4.0/22", ""},
 		{`connected: true ` + exhausted, ``, "pool-exhausted 10.0.0.0/24", PoolExhausted},
 		{`connected: true ` + exhausted, `counts {link_pools {prefix: "10.0.0.0/24" used: 1}}`, "pool-full 10.0.0.0/24", ""},
 		{`connected: true problems {code: "pool-exhausted"}`, ``, "pool-exhausted k", PoolExhausted},
 		{`connected: true maintenance_ms: 1 problems {code: "no-socket"}`, ``, "server-in-maintenance k", ""},
-		{standby, ``, "pair-not-serving k", PairNotServing},
-		{standby + `} agents {maintenance_ms: 1`, ``, "pair-not-serving k server-in-maintenance k", PairNotServing},
-		{standby + `} agents {pair_state: "hot-standby"`, ``, "pair-not-serving k", PairNotServing},
-		{standby + `} agents {connected: true`, ``, "pair-not-serving k", PairNotServing},
-		{standby + `} agents {connected: true pair_state: "backup"`, ``, "pair-not-serving k", PairNotServing},
-		{standby + `} agents {connected: true pair_state: "hot-standby"`, ``, "pair-not-serving k", PairNotServing},
 		{`problems {code: "no-socket"}`, ``, "", ""},
 	} {
 		var o adminv1.Overview

@@ -228,13 +228,9 @@ func findAtAgents(o *adminv1.Overview, find func(*adminv1.Source, *adminv1.Agent
 	return out
 }
 
-// agentProblem returns an agent's first problem with one of the codes, or nil. An older leader sends problems without a code, and these are
-// treated as notices.
+// agentProblem returns an agent's first problem with one of the codes, or nil.
 func agentProblem(a *adminv1.Agent, codes ...string) *adminv1.Problem {
 	problems := a.GetProblems()
-	if len(problems) == 0 && a.GetTrouble() != "" {
-		problems = []*adminv1.Problem{{Code: ingestv1.ProblemNotice, Text: a.GetTrouble()}}
-	}
 	if i := slices.IndexFunc(problems, func(p *adminv1.Problem) bool { return slices.Contains(codes, p.GetCode()) }); i >= 0 {
 		return problems[i]
 	}

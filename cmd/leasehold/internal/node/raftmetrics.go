@@ -7,11 +7,10 @@ import (
 	"sync/atomic"
 
 	gometrics "github.com/hashicorp/go-metrics/compat"
-	gometricsprometheus "github.com/hashicorp/go-metrics/compat/prometheus"
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// raftMetric describes a metric of the Raft library that is also exported under a second name, which follows Prometheus's conventions.
+// raftMetric describes a metric of the Raft library, which is exported under a name that follows Prometheus's conventions.
 type raftMetric struct {
 	key, name, help string // key is the name in the library, without the prefix "raft."
 }
@@ -34,12 +33,13 @@ func raftTimes() []raftMetric {
 		{"fsm.applyBatch", "leasehold_raft_apply_duration_seconds", "Time that applying a batch of committed entries takes."},
 		{"leader.lastContact", "leasehold_raft_follower_silence_seconds", "Time since the leader last heard a follower, at each check of its lease."},
 		{"snapshot.takeSnapshot", "leasehold_raft_snapshot_duration_seconds", "Time that taking a snapshot takes."},
+		{"compactLogs", "leasehold_raft_log_deletion_duration_seconds", "Time that deleting old entries after a snapshot takes."},
 	}
 }
 
 func (m raftMetric) path() []string { return strings.Split("leasehold.raft."+m.key, ".") }
 
-// RaftMetrics are the metrics of Raft that have conventional names.
+// RaftMetrics are the metrics of the Raft library that a node exports.
 type RaftMetrics struct {
 	counters []metricWithPath[prometheus.Counter]
 	times    []metricWithPath[prometheus.Histogram]
@@ -71,16 +71,14 @@ func NewRaftMetrics(r prometheus.Registerer) *RaftMetrics {
 // slowWriteMS is the duration in milliseconds above which a write to the log is slow.
 const slowWriteMS = 100
 
-// raftSink passes all metrics to the library's own Prometheus sink, because earlier releases exported its metric names and these must stay. It
-// also passes some metrics to RaftMetrics.
+// raftSink passes some metrics of the Raft library to RaftMetrics, and drops the others.
 type raftSink struct {
-	*gometricsprometheus.PrometheusSink
+	*gometrics.BlackholeSink
 	conventional *RaftMetrics
 }
 
 // IncrCounterWithLabels implements the library's MetricSink.
-func (s raftSink) IncrCounterWithLabels(path []string, n float32, labels []gometrics.Label) {
-	s.PrometheusSink.IncrCounterWithLabels(path, n, labels)
+func (s raftSink) IncrCounterWithLabels(path []string, n float32, _ []gometrics.Label) {
 	for _, c := range s.conventional.counters {
 		if slices.Equal(c.path, path) {
 			c.metric.Add(float64(n))
@@ -92,8 +90,7 @@ func (s raftSink) IncrCounterWithLabels(path []string, n float32, labels []gomet
 }
 
 // AddSampleWithLabels implements the library's MetricSink.
-func (s raftSink) AddSampleWithLabels(path []string, milliseconds float32, labels []gometrics.Label) {
-	s.PrometheusSink.AddSampleWithLabels(path, milliseconds, labels)
+func (s raftSink) AddSampleWithLabels(path []string, milliseconds float32, _ []gometrics.Label) {
 	for _, h := range s.conventional.times {
 		if slices.Equal(h.path, path) {
 			h.metric.Observe(float64(milliseconds) / 1000)
@@ -107,23 +104,11 @@ func (s raftSink) AddSampleWithLabels(path []string, milliseconds float32, label
 	}
 }
 
-// collectRaftMetrics sends the metrics of Raft and gossip to the registry. For that it must set a global variable of their metrics library.
-func collectRaftMetrics(registry *prometheus.Registry, conventional *RaftMetrics) error {
-	o := gometricsprometheus.PrometheusOpts{Registerer: registry}
-	for _, m := range raftCounters() {
-		o.CounterDefinitions = append(o.CounterDefinitions, gometricsprometheus.CounterDefinition{Name: m.path(), Help: "Deprecated: use " + m.name + "."})
-	}
-	for _, m := range raftTimes() {
-		o.SummaryDefinitions = append(o.SummaryDefinitions, gometricsprometheus.SummaryDefinition{Name: m.path(), Help: "Deprecated: use " + m.name + ". In milliseconds."})
-	}
-	sink, err := gometricsprometheus.NewPrometheusSinkFrom(o)
-	if err != nil {
-		return fmt.Errorf("collect raft's metrics: %w", err)
-	}
+// collectRaftMetrics sends the metrics of Raft to conventional. For that it must set a global variable of its metrics library.
+func collectRaftMetrics(conventional *RaftMetrics) error {
 	c := gometrics.DefaultConfig("leasehold")
 	c.EnableHostname, c.EnableRuntimeMetrics = false, false
-	c.BlockedPrefixes = []string{"leasehold.raft.boltdb"} // these cost several samples for each entry, and their names could never be removed again
-	if _, err := gometrics.NewGlobal(c, raftSink{sink, conventional}); err != nil {
+	if _, err := gometrics.NewGlobal(c, raftSink{new(gometrics.BlackholeSink), conventional}); err != nil {
 		return fmt.Errorf("collect raft's metrics: %w", err)
 	}
 	return nil

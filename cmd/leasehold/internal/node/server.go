@@ -68,7 +68,7 @@ func runServer(ctx context.Context, cfg config.Config, from *configOrigin, versi
 	if err != nil {
 		return err
 	}
-	if err := collectRaftMetrics(n.registry, n.raftMetrics); err != nil {
+	if err := collectRaftMetrics(n.raftMetrics); err != nil {
 		n.listeners.close()
 		return errors.Join(err, n.pool.Close())
 	}

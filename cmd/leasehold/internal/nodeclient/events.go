@@ -32,8 +32,6 @@ func FollowEvents(ctx context.Context, call cli.AdminCall, r *adminv1.FollowRequ
 			case codes.OutOfRange:
 				positionUnknown = true
 				return cli.ErrAskNext
-			case codes.Unimplemented:
-				return status.Error(codes.Unavailable, "the node is too old to send events: upgrade it")
 			case codes.Canceled:
 				return status.Errorf(codes.Unavailable, "no message for %v", maxSilence)
 			case codes.PermissionDenied, codes.Unauthenticated, codes.InvalidArgument:

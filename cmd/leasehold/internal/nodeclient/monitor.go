@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
@@ -17,7 +15,7 @@ import (
 )
 
 // GetOverview asks the nodes in turn for an overview, until one knows a leader. If none does, it returns the overview in which most nodes
-// answered. With an older node, or the certificate of an agent, the overview is made from the status alone, and its Node is empty.
+// answered. With the certificate of an agent, the overview is made from the status alone, and its Node is empty.
 func GetOverview(ctx context.Context, call *cli.AdminCall, maxAge time.Duration) (*adminv1.Overview, error) {
 	return getOverview(ctx, call, &adminv1.GetOverviewRequest{MaxAgeMs: uint64(maxAge.Milliseconds())})
 }
@@ -32,11 +30,10 @@ func getOverview(ctx context.Context, call *cli.AdminCall, r *adminv1.GetOvervie
 	feeder := isFeeder(call)
 	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 		var o *adminv1.Overview
-		if !feeder { // the nodes would log the attempt
+		if feeder { // the nodes would refuse and log the other call
+			o, err = overviewFromStatus(ctx, adminv1.NewAdminClient(conn))
+		} else {
 			o, err = adminv1.NewMonitorClient(conn).GetOverview(ctx, r)
-		}
-		if feeder || status.Code(err) == codes.Unimplemented {
-			o, err = overviewFromStatus(ctx, adminv1.NewAdminClient(conn), !feeder)
 		}
 		if err != nil {
 			return err
@@ -70,13 +67,10 @@ func isFeeder(call *cli.AdminCall) bool {
 	return err == nil && own.Role == mtls.Feeder
 }
 
-func overviewFromStatus(ctx context.Context, admin adminv1.AdminClient, sources bool) (o *adminv1.Overview, err error) {
+func overviewFromStatus(ctx context.Context, admin adminv1.AdminClient) (o *adminv1.Overview, err error) {
 	o = &adminv1.Overview{TimeMs: time.Now().UnixMilli()}
 	if o.Status, err = admin.Status(ctx, &adminv1.StatusRequest{}); err != nil {
 		return nil, err
-	}
-	if sources && o.GetStatus().GetLeader() != "" {
-		o.Sources, _ = admin.Sources(ctx, &adminv1.SourcesRequest{}) // the findings about nodes are valid without the sources
 	}
 	o.Findings = diagnose.Find(o)
 	return o, nil

@@ -6,8 +6,6 @@ import (
 	"io"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -25,11 +23,8 @@ func ListRelays(ctx context.Context, call *cli.AdminCall, r *adminv1.ListRelaysR
 			}
 			relays = append(relays, part.GetRelays()...)
 		}
-		switch {
-		case errors.Is(err, io.EOF):
+		if errors.Is(err, io.EOF) {
 			return nil
-		case status.Code(err) == codes.Unimplemented:
-			return errors.New("the node runs an older version, which does not remember queries: upgrade it")
 		}
 		return err
 	})

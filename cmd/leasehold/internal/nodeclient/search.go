@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
@@ -16,9 +14,7 @@ import (
 func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest) (best *adminv1.FindResponse, err error) {
 	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		r, err := adminv1.NewSearchClient(conn).Find(ctx, request, grpc.MaxCallRecvMsgSize(clientinfo.MaxExport+1<<20))
-		if status.Code(err) == codes.Unimplemented {
-			return status.Error(codes.Unavailable, "its version cannot search: upgrade it")
-		} else if err != nil {
+		if err != nil {
 			return err
 		}
 		if best == nil || !r.GetStale() || r.GetAgeMs() < best.GetAgeMs() {

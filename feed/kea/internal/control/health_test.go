@@ -130,30 +130,6 @@ func TestPairState(t *testing.T) {
 	}
 }
 
-func TestUnservedClients(t *testing.T) {
-	kea := &keatest.StatusKea{}
-	server := httptest.NewServer(kea)
-	defer server.Close()
-	c := keatest.NewControl(t, control.ControlConfig{URL: server.URL})
-	for _, tc := range []struct {
-		mode, local       string
-		interrupted, want bool
-	}{
-		{"hot-standby", `"scopes":[]`, true, true},
-		{"hot-standby", `"scopes":[]`, false, false},
-		{"hot-standby", `"scopes":["a"]`, true, false},
-		{"hot-standby", ``, true, false},
-		{"load-balancing", `"scopes":["b"]`, true, true},
-		{"load-balancing", `"scopes":["a","b"]`, true, false},
-	} {
-		kea.Status.Store(fmt.Sprintf(`{"high-availability":[{"ha-mode":%q,"ha-servers":{"local":{%s},"remote":{"last-state":"unavailable","communication-interrupted":%t}}}]}`,
-			tc.mode, tc.local, tc.interrupted))
-		if h, err := c.Health(t.Context()); err != nil || h.Pairs[0].Unserved != tc.want {
-			t.Errorf("%+v: %+v, %v", tc, h.Pairs, err)
-		}
-	}
-}
-
 // TestClockSetBackBeforeTheStart: Kea's ages are negative. That is one change, and a later start or reload is still seen.
 func TestClockSetBackBeforeTheStart(t *testing.T) {
 	kea := &keatest.StatusKea{}

@@ -15,7 +15,6 @@ import (
 type HARelationship struct {
 	State       string // of this server
 	Interrupted bool   // its partner does not answer it
-	Unserved    bool   // that has lasted for max-response-delay, and it does not serve all clients of the pair; false if it does not say
 
 	status       *haStatus // nil if Kea allows only ha-heartbeat
 	heard        timeRange // when the partner last answered a heartbeat
@@ -51,8 +50,7 @@ func (s *haStatus) countScopes() int {
 
 func (s *haStatus) toRelationship() HARelationship {
 	local, remote := &s.Servers.Local, &s.Servers.Remote
-	return HARelationship{State: local.State, Interrupted: remote.Interrupted || remote.LastState == "unavailable",
-		Unserved: remote.Interrupted && local.Scopes != nil && len(local.Scopes) < s.countScopes(), status: s}
+	return HARelationship{State: local.State, Interrupted: remote.Interrupted || remote.LastState == "unavailable", status: s}
 }
 
 // isNormal reports whether this Kea sees nothing that could make the relationship unwell.

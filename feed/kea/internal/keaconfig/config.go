@@ -23,7 +23,18 @@ type Warning struct {
 	Reason string
 }
 
-// ReadConfig reads the links of a configuration file. kea.ReadConfig describes them.
+// ReadConfig reads the links that a Kea configuration file describes. A shared network is one link with the prefixes of all its subnets, labelled
+// "shared-network NAME". Any other subnet is a link labelled "subnet ID". The error is a *ConfigError, or the error of opening the file.
+//
+// A link's names are the ids of its subnets; a lease refers to its link by such an id. The link's relays are the addresses under "relay" in the
+// network and in its subnets. The link's pools are the pd-pools of its subnets. The pools are not included in the link's prefixes, because
+// delegated prefixes are not on the link. Link.Complete is true unless Kea may identify a relay by an interface-id alone. The rest of the
+// configuration is ignored.
+//
+// A subnet may have no id; Kea before 3.0 then assigns one. ReadConfig returns a Warning for such a subnet, and the link gets no name for it. A
+// link that exceeds the cluster's size limits is skipped, with a Warning.
+//
+// For the DHCPv4 server, each subnet is a link with its pools and without relays, even if the subnet is in a shared network.
 func ReadConfig(path string) ([]binding.Link, []Warning, error) {
 	text, err := OpenConfig(path)
 	if err != nil {

@@ -25,7 +25,7 @@ func describe4(l *ingestv1.Lease4) string {
 // TestIPv4FileAgreesWithKeasList: what the lease file comes to is what Kea listed at the end.
 func TestIPv4FileAgreesWithKeasList(t *testing.T) {
 	for dir, now := range keatest.Recorded4 {
-		m, err := kea.NewMemfile(kea.Config{Files: []string{dir + "/kea-leases4.csv"}, KeaConfig: dir + "/kea-dhcp4.conf", Report: func(e *kea.LineError) { t.Error(e) }})
+		m, err := kea.NewMemfile(kea.Config{Files: []string{dir + "/kea-leases4.csv"}, KeaConfig: dir + "/kea-dhcp4.conf", Report: func(e *scan.LineError) { t.Error(e) }})
 		errtest.Must(t, err)
 		sink := leasetest.NewSink(now)
 		errtest.Must(t, m.Run(t.Context(), sink))

@@ -8,17 +8,15 @@ import (
 
 // Errors in a line of a lease file. A LineError wraps one of these, or the error of the field's parser.
 var (
-	ErrColumns  = errors.New("wrong number of columns")
-	ErrTooLong  = errors.New("line too long")
-	ErrNumber   = errors.New("not a number in range")
-	ErrAddress  = errors.New("not a global unicast IPv6 address")
-	ErrHostBits = errors.New("prefix with bits behind its length") // Deprecated: such a prefix is bound as the network that it is in.
-	ErrDUID     = errors.New("not a DUID")
-	ErrEscape   = errors.New("broken escape") // Deprecated: what is no escape stands for itself.
-	ErrRelays   = errors.New("unusable relay data")
-	ErrHeader   = errors.New("this is no lease file of Kea")
-	ErrShared   = errors.New("two delegated prefixes are the same network")
-	ErrTorn     = errors.New("last line is not complete")
+	ErrColumns = errors.New("wrong number of columns")
+	ErrTooLong = errors.New("line too long")
+	ErrNumber  = errors.New("not a number in range")
+	ErrAddress = errors.New("not a global unicast IPv6 address")
+	ErrDUID    = errors.New("not a DUID")
+	ErrRelays  = errors.New("unusable relay data")
+	ErrHeader  = errors.New("this is no lease file of Kea")
+	ErrShared  = errors.New("two delegated prefixes are the same network")
+	ErrTorn    = errors.New("last line is not complete")
 )
 
 // LineError describes what is wrong with a line of a lease file.

@@ -45,7 +45,7 @@ func (s *Sender) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 	return proof
 }
 
-// GetsLooks reports whether the cluster asks for looks. Nodes of released versions do not.
+// GetsLooks reports whether the cluster asks for looks.
 func (s *Sender) GetsLooks() bool {
 	last := s.lastLook.Load()
 	return last != nil && time.Since(*last) < looksLast

@@ -76,7 +76,7 @@ func (c *Checker) Check(ctx context.Context) {
 			c.loads, c.sockets, c.failures = h.Loads(), socketWatch{}, failureWatch{}
 		}
 		c.dropsAnswers.Store(h.Paired() && c.answers.check(ctx, c.kea.Control, now))
-		problems = slices.Concat(problems, findUnserved(h), c.sockets.check(ctx, c.kea, h), c.failures.check(ctx, c.kea.Control, c.Leases.linksByID(), now))
+		problems = slices.Concat(problems, c.sockets.check(ctx, c.kea, h), c.failures.check(ctx, c.kea.Control, c.Leases.linksByID(), now))
 	}
 	keaTime := now.Add(c.kea.Clock.Correction())
 	result := &feed.Service{Problems: append(problems, c.Leases.findDeletedSubnets(keaTime)...), Declined: c.Leases.countDeclined(keaTime)}
@@ -108,16 +108,6 @@ func judgeDisk(leaseFile string, s *unix.Statfs_t) []*ingestv1.Problem {
 		return nil
 	}
 	return []*ingestv1.Problem{{Code: ingestv1.ProblemDiskFull, Text: fmt.Sprintf("the disk of Kea's lease file %s has %d KiB of free space", leaseFile, free>>10)}}
-}
-
-// findUnserved returns a problem if Kea has lost its partner, and has not taken over. Older nodes know no relationships, and need it.
-func findUnserved(h *control.Health) []*ingestv1.Problem {
-	i := slices.IndexFunc(h.Pairs, func(p control.HARelationship) bool { return p.Unserved })
-	if i < 0 {
-		return nil
-	}
-	return []*ingestv1.Problem{{Code: ingestv1.ProblemNotServing,
-		Text: fmt.Sprintf("Kea's HA partner does not answer, and Kea does not serve its clients (state %s)", h.Pairs[i].State)}}
 }
 
 // socketWatch follows the sockets of one of Kea's configurations.

@@ -108,7 +108,7 @@ func (e *examination) addClusterFindings() {
 	e.findings = append(e.findings, o.GetFindings()...)
 	e.checked = append(e.checked, binding.FormatCount(len(o.GetStatus().GetNodes()), "node", "nodes"))
 	if o.GetNode() == "" {
-		e.addNotChecked(diagnose.Cluster, "relays, disks and certificates", "the node runs an older version, or this machine has only an agent's certificate")
+		e.addNotChecked(diagnose.Cluster, "relays, disks and certificates", "this machine has only an agent's certificate")
 		return
 	}
 	e.checked = append(e.checked, binding.FormatCount(len(o.GetSources().GetSources()), "source", "sources"), theRelays)

@@ -30,11 +30,6 @@ func fetchPolicy(ctx context.Context, call *cli.AdminCall, request *adminv1.GetP
 		}
 		return err
 	})
-	historyMissing := request.GetHistory() && len(r.GetHistory()) == 0
-	wrongVersion := request.Version != nil && request.GetVersion() != p.Version
-	if err == nil && (historyMissing || wrongVersion) {
-		err = errNoHistory
-	}
 	return p, r, err
 }
 

@@ -2,7 +2,6 @@ package policy
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -20,9 +19,6 @@ type VersionObject struct {
 	ChangedMS int64  `json:"changed_ms"`
 	Summary   string `json:"summary"`
 }
-
-// errNoHistory means that the leader runs an old release, and has ignored the request for former versions of the policy.
-var errNoHistory = errors.New("the leader is too old to keep former versions of the policy: upgrade all nodes")
 
 func historyCommand() *cobra.Command {
 	var call cli.AdminCall

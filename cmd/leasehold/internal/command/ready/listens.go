@@ -46,9 +46,6 @@ func checkListenAddresses(ctx context.Context, node string, wanted []netip.Addr)
 	}
 	defer r.Body.Close()
 	has := r.Header.Values(notready.ListensHeader)
-	if len(has) == 0 { // an older release does not send this header, as between an upgrade and the restart; such a node keeps its addresses
-		return nil
-	}
 	for _, a := range wanted {
 		all, key := "::", "leasequery.listen"
 		if a.Is4() {

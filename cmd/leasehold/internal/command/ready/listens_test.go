@@ -19,7 +19,6 @@ func TestListens(t *testing.T) {
 		{"::", "2001:db8::547", true}, {"::", "192.0.2.67", false}, {":: 0.0.0.0", "192.0.2.67", true},
 		{":: 192.0.2.67", "192.0.2.67", true}, {":: 192.0.2.1", "192.0.2.67", false},
 		{"2001:db8::1 0.0.0.0", "2001:db8::547", false}, {"2001:db8::547", "2001:DB8:0::547", true},
-		{"", "192.0.2.67", true}, // an older node
 	} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header()[notready.ListensHeader] = strings.Fields(tc.has)

@@ -13,8 +13,6 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
@@ -196,10 +194,6 @@ func nodeNames(plan *adminv1.PlanRevocationResponse, has func(*adminv1.AffectedN
 // callRevocations connects to a node by cli.AdminCall.Ask, and calls f with a client of the Revocations service.
 func callRevocations(ctx context.Context, call *cli.AdminCall, f func(context.Context, adminv1.RevocationsClient) error) error {
 	return call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		err := f(ctx, adminv1.NewRevocationsClient(conn))
-		if status.Code(err) == codes.Unimplemented {
-			return fmt.Errorf("a node is too old to revoke certificates: upgrade all nodes; `leasehold status` shows their versions (%s)", status.Convert(err).Message())
-		}
-		return err
+		return f(ctx, adminv1.NewRevocationsClient(conn))
 	})
 }

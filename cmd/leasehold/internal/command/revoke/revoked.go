@@ -48,7 +48,7 @@ func fetchNewestList(ctx context.Context, call *cli.AdminCall) (best *adminv1.Li
 		if err != nil {
 			return err
 		}
-		ready := !r.GetBehind() && r.GetNode() != "" // version 0.3.0 does not report whether it is behind
+		ready := !r.GetBehind()
 		if best == nil || ready || r.GetChangedMs() > best.GetChangedMs() {
 			best = r
 		}

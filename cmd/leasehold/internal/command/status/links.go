@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
@@ -39,7 +38,7 @@ func LinksCommand() *cobra.Command {
 					return err
 				}
 				counts, err := adminv1.NewRelaysClient(conn).CountLinks(ctx, &adminv1.CountLinksRequest{})
-				if err != nil && status.Code(err) != codes.Unimplemented { // an older node does not count
+				if err != nil {
 					fmt.Fprintln(cmd.ErrOrStderr(), "names and the use of pools are left out:", terminal.Text(status.Convert(err).Message()))
 				}
 				links := linkObjects(r.GetLinks(), counts.GetLinks())

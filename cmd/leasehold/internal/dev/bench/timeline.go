@@ -24,7 +24,7 @@ func stallCauses() []struct{ work, metric string } {
 		{"garbage collection", "go_gc_duration_seconds_count"},
 		{"state comparison", "leasehold_checkpoint_index"},
 		{"catch-up", leasequery.MetricCatchUps},
-		{"end of log deletion", "leasehold_raft_compactLogs_count"},
+		{"end of log deletion", "leasehold_raft_log_deletion_duration_seconds_count"},
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 
 // TestTimelineNamesWhatHappened: a stretch of time gets the work that may lie in it, and none that certainly lies outside.
 func TestTimelineNamesWhatHappened(t *testing.T) {
-	const collections, deletions = "go_gc_duration_seconds_count", "leasehold_raft_compactLogs_count"
+	const collections, deletions = "go_gc_duration_seconds_count", "leasehold_raft_log_deletion_duration_seconds_count"
 	begin := time.Now()
 	at := func(tenths int) time.Time { return begin.Add(time.Duration(tenths) * time.Second / 10) }
 	nodes := func(a, b map[string]string, snapshot bool) []nodeMoment {

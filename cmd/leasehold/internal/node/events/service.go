@@ -213,7 +213,7 @@ func (f *follower) addIfWanted(e *leaseevent.Event) {
 	if f.at = e.Position; !f.wants(e.Kind) {
 		return
 	}
-	if e.Reason == leaseevent.KnownLine && !f.request.GetDoubts() { // older readers know only two reasons
+	if e.Reason == leaseevent.KnownLine && !f.request.GetDoubts() { // see FollowRequest.doubts
 		e.Reason = leaseevent.NewLine
 	}
 	f.appendToBatch(toWire(e))

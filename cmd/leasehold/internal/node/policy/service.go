@@ -200,8 +200,6 @@ func (s *Service) fetchFile(ctx context.Context, m cluster.Member) (*adminv1.Pol
 	}
 	r, err := adminv1.NewPolicyClient(conn).Files(ctx, &adminv1.PolicyFilesRequest{Own: true})
 	switch {
-	case status.Code(err) == codes.Unimplemented:
-		return nil, fmt.Errorf("it runs an older version: upgrade %s", m.Name)
 	case err != nil:
 		return nil, err
 	case len(r.GetFiles()) != 1:

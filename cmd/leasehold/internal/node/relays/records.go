@@ -11,9 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/admin"
 	"github.com/leasehold/leasehold/cluster/membership"
@@ -109,10 +106,7 @@ func (s *Service) fetchRecords(ctx context.Context, brief bool, timeout time.Dur
 		asking.Go(func() {
 			var err error
 			node := &adminv1.RelayWitness{Name: member.Name}
-			switch theirs[i], node.SinceMs, err = s.requestorsOf(ctx, member, brief); {
-			case status.Code(err) == codes.Unimplemented:
-				node.Error = "it runs an older version"
-			case err != nil:
+			if theirs[i], node.SinceMs, err = s.requestorsOf(ctx, member, brief); err != nil {
 				node.Error = cmp.Or(admin.PlainReason(err), "no answer")
 			}
 			node.Runs = err != nil && member.Gossip == membership.Alive
