@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/feed/doorbell"
+	"github.com/leasehold/leasehold/feed/internal/doorbell"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keatest"
 	"github.com/leasehold/leasehold/feed/kea/internal/leasefile"
