@@ -249,7 +249,7 @@ func (f *follower) readRecords(whole bool, each func(*lease) error) error {
 			f.source.journal.note(f.file, f.info, f.at.offset)
 			return nil
 		case err != nil:
-			return fmt.Errorf("read lease file: %w", err)
+			return fmt.Errorf("read lease file %s: %w", f.file.Name(), err)
 		}
 		if err := f.handleRecord(r, each); err != nil {
 			return err

@@ -46,7 +46,7 @@ func OpenAdvice(err error, server, setting string) string {
 func (f *File) ReadAt(b []byte, offset int64) (int, error) {
 	if offset == 0 || f.decoded != nil {
 		if err := f.decode(); err != nil {
-			return 0, fmt.Errorf("%s: %w", f.Name(), err)
+			return 0, err
 		}
 	}
 	if f.decoded == nil {
