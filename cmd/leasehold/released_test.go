@@ -21,9 +21,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/leasehold/leasehold/cluster/health"
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/query"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 

@@ -162,8 +162,8 @@ func TestImportsGoOneWay(t *testing.T) {
 func TestImportRulesCanFail(t *testing.T) {
 	for _, tc := range [][2]string{
 		{"protocol/bulk", "cluster"}, {"cluster/ingest", "protocol/dhcpv6"}, {"fsm/store", "protocol/leasequery"}, {"fsm/binding", "fsm/store"},
-		{"feed/kea", "cluster"}, {"feed/kea", "protocol/requestor"}, {"feed/upstream", "protocol/bulk"}, {"protocol/bulk", "proto/admin/v1"}, {"cluster", "cmd/leasehold/config"}, {"proto/admin/v1", "fsm/binding"},
-		{"feed/feedtest", "cmd/leasehold/config"}, {keaInternal + "push", keaInternal + "keatest"}, {"fsm", "internal/test/fieldtest"},
+		{"feed/kea", "cluster"}, {"feed/kea", "protocol/requestor"}, {"feed/upstream", "protocol/bulk"}, {"protocol/bulk", "proto/admin/v1"}, {"cluster", "cmd/leasehold/internal/config"}, {"proto/admin/v1", "fsm/binding"},
+		{"feed/feedtest", "cmd/leasehold/internal/config"}, {keaInternal + "push", keaInternal + "keatest"}, {"fsm", "internal/test/fieldtest"},
 		{storeParts + "/rules", storeParts + "/btree"}, {storeParts + "/source", storeParts + "/table"}, {storeParts + "/table", storeParts + "/source"},
 		{nodeParts + "/serving", "cluster"}, {nodeParts + "/replica", nodeParts + "/leader"}, {nodeParts + "/read", nodeParts + "/serving"},
 	} {

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/agent"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 )
 
 // addServer adds the machine serverN. Its program dhcpN is one DHCP server of each pair, and agentN is the `leasehold feed` for both.

@@ -11,17 +11,18 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+
 	"github.com/leasehold/leasehold/cluster/mtls"
 	"github.com/leasehold/leasehold/cluster/rpc"
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/dnsmasq"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
-	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 )
 
 // onceProvesNothing is the message that is logged after a one-time import of IPv4 leases. It says that the cluster will not learn of later leases.

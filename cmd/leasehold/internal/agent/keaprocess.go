@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/internal/host"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"

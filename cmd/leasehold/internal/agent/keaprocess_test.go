@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/internal/host"
 	"github.com/leasehold/leasehold/internal/test/errtest"

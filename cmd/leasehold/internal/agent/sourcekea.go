@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"net"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/internal/host"
 	"github.com/leasehold/leasehold/internal/keyfile"

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 )
 
 // DefaultServer is the default leasequery address of this machine's node.

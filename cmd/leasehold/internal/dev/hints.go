@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"

@@ -19,7 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/ingest"
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cluster/rpc"
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/daemon"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/events"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/monitor"

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/audit"
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cluster/mtls"
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/revoke"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/chore"

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/fsm"
 )
 

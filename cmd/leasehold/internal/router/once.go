@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/kernel"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 	"github.com/leasehold/leasehold/internal/dnscache"
 	"github.com/leasehold/leasehold/protocol/querylog"
@@ -86,7 +86,7 @@ type service struct {
 
 func newService(cfg config.Routes, k Kernel, log *slog.Logger, out *output) (*service, error) {
 	s := &service{
-		cfg: cfg, kernel: k, log: log, out: out, metrics: newMetrics(), table: table.New(cfg.Table()), proc: os.DirFS("/proc"),
+		cfg: cfg, kernel: k, log: log, out: out, metrics: newMetrics(), table: table.New(tableConfig(&cfg)), proc: os.DirFS("/proc"),
 		paths: pathCheck{diverted: map[table.Route]table.Path{}}, unlisted: map[netip.Prefix][]table.Route{},
 		partialAt: map[netip.Prefix]map[string]time.Time{},
 		silent:    map[table.Route]bool{}, refused: map[netip.Prefix]bool{}, kernelErrorLog: rate.Sometimes{Interval: time.Minute},
@@ -208,4 +208,16 @@ func pause(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// tableConfig returns the settings that package table needs to compute the routes.
+func tableConfig(r *config.Routes) table.Config {
+	c := table.Config{
+		Interfaces: r.Interfaces, IDsAreNames: r.InterfaceIDs.Names, IDs: r.FixedIDs(), Unreachable: r.Unreachable, Metric: r.Metric,
+		Upstream: r.UpstreamRelays, Grace: r.Grace, SubscriberAddresses: r.SubscriberAddresses,
+	}
+	for _, l := range r.FurtherLinks {
+		c.Further = append(c.Further, table.FurtherLink(l))
+	}
+	return c
 }

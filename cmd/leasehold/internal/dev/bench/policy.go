@@ -7,9 +7,9 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/policy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 )
 
 // policyRelays is how many relays the measured policy has.

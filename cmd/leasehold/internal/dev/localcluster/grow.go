@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 )
 
 // Add writes the configuration of one more node, with the overrides in set, and starts nothing. The node joins the cluster, and never

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 )
 
 //go:embed *.tmpl

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/typed"
 	"github.com/leasehold/leasehold/protocol/requestor"
@@ -106,20 +105,15 @@ func ParseRoutes(file string, data []byte, sets []string) (Routes, []Problem, er
 	return parse(file, data, sets, DefaultRoutes(), (*checker).checkRoutes)
 }
 
-// Table returns the settings that package table needs to compute the routes.
-func (r *Routes) Table() table.Config {
-	c := table.Config{Interfaces: r.Interfaces, IDsAreNames: r.InterfaceIDs.Names, IDs: map[string]string{}, Unreachable: r.Unreachable, Metric: r.Metric}
-	c.Upstream, c.Grace = r.UpstreamRelays, r.Grace
-	c.SubscriberAddresses = r.SubscriberAddresses
-	for _, l := range r.FurtherLinks {
-		c.Further = append(c.Further, table.FurtherLink(l))
-	}
+// FixedIDs returns the interface for each encoding of a fixed Interface-Id.
+func (r *Routes) FixedIDs() map[string]string {
+	ids := map[string]string{}
 	for _, f := range r.InterfaceIDs.Fixed {
 		for _, id := range f.encodings() {
-			c.IDs[id] = f.Interface
+			ids[id] = f.Interface
 		}
 	}
-	return c
+	return ids
 }
 
 func (c *checker) checkRoutes(r *Routes) {

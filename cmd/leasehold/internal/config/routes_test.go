@@ -20,7 +20,7 @@ func TestRoutesReferenceHasTheDefaults(t *testing.T) {
 
 func TestRoutesInterfaceIDs(t *testing.T) {
 	c, _, err := ParseRoutes("f", []byte("servers: [a]\ninterface_ids: {fixed: [{interface: a, number: 101}, {interface: b, hex: '0a:0b'}]}"), nil)
-	if d := cmp.Diff(map[string]string{"\x00\x00\x00e": "a", "e\x00\x00\x00": "a", "\x0a\x0b": "b"}, c.Table().IDs); err != nil || d != "" {
+	if d := cmp.Diff(map[string]string{"\x00\x00\x00e": "a", "e\x00\x00\x00": "a", "\x0a\x0b": "b"}, c.FixedIDs()); err != nil || d != "" {
 		t.Errorf("%v (-want +got):\n%s", err, d)
 	}
 }
