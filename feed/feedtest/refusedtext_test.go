@@ -30,7 +30,9 @@ func TestTextThatIsNotUnderstoodEndsNoLease(t *testing.T) {
 		text string
 		open func(path string) (feed.Source, error)
 	}{
-		"Kea, once":     {keaLeases, func(path string) (feed.Source, error) { return kea.NewMemfile(kea.Config{Files: []string{path}, ShiftTimes: true}) }},
+		"Kea, once": {keaLeases, func(path string) (feed.Source, error) {
+			return kea.NewMemfile(kea.Config{Files: []string{path}, ShiftTimes: true})
+		}},
 		"Kea, followed": {keaLeases, func(path string) (feed.Source, error) { return once(kea.NewServer(kea.ServerConfig{Leases: path})) }},
 		"dhcpd": {sample("../iscdhcp/testdata/dhcpd6.leases"), func(path string) (feed.Source, error) {
 			return once(iscdhcp.New(iscdhcp.Config{Leases: path}))
