@@ -38,7 +38,7 @@ func (s *Service) ListBindings(r *adminv1.ListBindingsRequest, stream grpc.Serve
 	listed := make(chan error, 1)
 	go func() { // a stalled Send returns only when the call ends, so the call must not wait for this goroutine
 		defer view.Release()
-		listed <- l.list(r)
+		listed <- l.list(r, s.findRelay)
 	}()
 	return s.watch(&l.sendProgress, listed)
 }
@@ -97,12 +97,15 @@ func listQuery(v *store.View, r *adminv1.ListBindingsRequest) (q binding.Query, 
 			return q, false, nil
 		}
 	}
-	subjects := 0
+	subjects, relayID := 0, r.GetRelayId()
+	if r.GetRelayByName() {
+		relayID = nil
+	}
 	for _, x := range []struct {
 		by    binding.By
 		value []byte
 	}{
-		{binding.ByAddress, r.GetAddress()}, {binding.ByClientID, r.GetDuid()}, {binding.ByRelayID, r.GetRelayId()}, {binding.ByRemoteID, r.GetRemoteId()},
+		{binding.ByAddress, r.GetAddress()}, {binding.ByClientID, r.GetDuid()}, {binding.ByRelayID, relayID}, {binding.ByRemoteID, r.GetRemoteId()},
 		{binding.ByMAC, binding.AppendDUID4(nil, ethernet, r.GetMac(), nil)},
 	} {
 		if len(x.value) > 0 {
@@ -135,8 +138,9 @@ type lister struct {
 	view   *store.View
 	query  binding.Query
 	source string
-	chains bool // whether bindings have their relay chains
-	octets int  // total size of the relay chains in the batch
+	relay  *RelayLeases // nil: no relay is named
+	chains bool         // whether bindings have their relay chains
+	octets int          // total size of the relay chains in the batch
 	now    binding.Time
 	stream grpc.ServerStreamingServer[adminv1.ListBindingsResponse]
 	batch  *adminv1.ListBindingsResponse
@@ -144,7 +148,23 @@ type lister struct {
 	sendProgress
 }
 
-func (l *lister) list(r *adminv1.ListBindingsRequest) error {
+// selectRelay limits the list to the leases behind a relay, and confirms that to the caller.
+func (l *lister) selectRelay(name string, find FindRelayLeases) (err error) {
+	if find == nil {
+		return status.Error(codes.Unimplemented, "this node knows no relays by name")
+	}
+	if l.relay, err = find(l.stream.Context(), l.view, name); err != nil {
+		return err
+	}
+	return send(&l.sendProgress, l.stream, &adminv1.ListBindingsResponse{Index: l.view.Index(), RelayByName: true})
+}
+
+func (l *lister) list(r *adminv1.ListBindingsRequest, findRelay FindRelayLeases) error {
+	if r.GetRelayByName() {
+		if err := l.selectRelay(string(r.GetRelayId()), findRelay); err != nil {
+			return err
+		}
+	}
 	query, ok, err := listQuery(l.view, r)
 	if err != nil || !ok {
 		return err
@@ -152,6 +172,9 @@ func (l *lister) list(r *adminv1.ListBindingsRequest) error {
 	families, ok := map[uint32][]binding.Family{0: {binding.IPv4, binding.IPv6}, 4: {binding.IPv4}, 6: {binding.IPv6}}[r.GetIpVersion()]
 	if !ok {
 		return fmt.Errorf("%w: ip_version %d, want 0, 4 or 6", cluster.ErrInvalid, r.GetIpVersion())
+	}
+	if l.relay != nil && query.By == binding.ByEverything { // nothing else narrows the walk
+		query.By, query.Links = binding.ByLinkAddress, l.relay.Links
 	}
 	l.query = query
 	for _, l.query.Family = range families {
@@ -182,6 +205,9 @@ func (l *lister) listFamily() error {
 // matches reports whether an entry of a selected client is active and matches the operator's filters.
 func (l *lister) matches(e *binding.Entry) bool {
 	if e.State != binding.Active || binding.Remaining(e.Valid, e.LastTransaction, l.now) == 0 && !e.Overdue(l.now) {
+		return false
+	}
+	if l.relay != nil && !l.relay.Has(l.client.Link, e) {
 		return false
 	}
 	if l.source != "" && l.view.SourceName(e.Source) != l.source {

@@ -72,6 +72,8 @@ type Service struct {
 	hold     time.Duration // how long a call waits for a leader: leaderHold
 	stall    time.Duration // how long the client of a stream may read nothing: listStall
 
+	findRelay FindRelayLeases // nil: no relay has a name
+
 	led atomic.Pointer[time.Time] // when this node last began to lead; nil: not known
 }
 

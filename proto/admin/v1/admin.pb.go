@@ -1223,17 +1223,20 @@ func (x *TransferLeadershipResponse) GetLeader() string {
 }
 
 type ListBindingsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Address       []byte                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"` // selects the binding of this address, or the delegated prefix that contains the address; 16 or 4 octets
-	Duid          []byte                 `protobuf:"bytes,2,opt,name=duid,proto3" json:"duid,omitempty"`       // selects by client DUID; for IPv4, by client-id
-	RelayId       []byte                 `protobuf:"bytes,3,opt,name=relay_id,json=relayId,proto3" json:"relay_id,omitempty"`
-	RemoteId      []byte                 `protobuf:"bytes,4,opt,name=remote_id,json=remoteId,proto3" json:"remote_id,omitempty"` // selects by remote-id. IPv6: the enterprise number followed by the remote-id; IPv4: only the remote-id
-	Link          string                 `protobuf:"bytes,5,opt,name=link,proto3" json:"link,omitempty"`                         // selects the link that contains this address
-	Source        string                 `protobuf:"bytes,6,opt,name=source,proto3" json:"source,omitempty"`
-	Consistent    bool                   `protobuf:"varint,7,opt,name=consistent,proto3" json:"consistent,omitempty"`                      // first wait until the node has applied all entries committed before the call
-	RelayChains   bool                   `protobuf:"varint,8,opt,name=relay_chains,json=relayChains,proto3" json:"relay_chains,omitempty"` // whether to fill in Binding.relay_chain
-	IpVersion     uint32                 `protobuf:"varint,9,opt,name=ip_version,json=ipVersion,proto3" json:"ip_version,omitempty"`       // 4 or 6: only bindings of this family; 0: both
-	Mac           []byte                 `protobuf:"bytes,10,opt,name=mac,proto3" json:"mac,omitempty"`                                    // the Ethernet address of a DHCPv4 client
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Address     []byte                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"` // selects the binding of this address, or the delegated prefix that contains the address; 16 or 4 octets
+	Duid        []byte                 `protobuf:"bytes,2,opt,name=duid,proto3" json:"duid,omitempty"`       // selects by client DUID; for IPv4, by client-id
+	RelayId     []byte                 `protobuf:"bytes,3,opt,name=relay_id,json=relayId,proto3" json:"relay_id,omitempty"`
+	RemoteId    []byte                 `protobuf:"bytes,4,opt,name=remote_id,json=remoteId,proto3" json:"remote_id,omitempty"` // selects by remote-id. IPv6: the enterprise number followed by the remote-id; IPv4: only the remote-id
+	Link        string                 `protobuf:"bytes,5,opt,name=link,proto3" json:"link,omitempty"`                         // selects the link that contains this address
+	Source      string                 `protobuf:"bytes,6,opt,name=source,proto3" json:"source,omitempty"`
+	Consistent  bool                   `protobuf:"varint,7,opt,name=consistent,proto3" json:"consistent,omitempty"`                      // first wait until the node has applied all entries committed before the call
+	RelayChains bool                   `protobuf:"varint,8,opt,name=relay_chains,json=relayChains,proto3" json:"relay_chains,omitempty"` // whether to fill in Binding.relay_chain
+	IpVersion   uint32                 `protobuf:"varint,9,opt,name=ip_version,json=ipVersion,proto3" json:"ip_version,omitempty"`       // 4 or 6: only bindings of this family; 0: both
+	Mac         []byte                 `protobuf:"bytes,10,opt,name=mac,proto3" json:"mac,omitempty"`                                    // the Ethernet address of a DHCPv4 client
+	// relay_id holds a name as in ListRelaysRequest, and selects the leases that Relay.leases counts. An unknown name gives NOT_FOUND.
+	// A node that does not know this field looks for a relay-id, and does not set ListBindingsResponse.relay_by_name.
+	RelayByName   bool `protobuf:"varint,11,opt,name=relay_by_name,json=relayByName,proto3" json:"relay_by_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1338,10 +1341,18 @@ func (x *ListBindingsRequest) GetMac() []byte {
 	return nil
 }
 
+func (x *ListBindingsRequest) GetRelayByName() bool {
+	if x != nil {
+		return x.RelayByName
+	}
+	return false
+}
+
 type ListBindingsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"` // log index of the view; the same in all messages of the stream
 	Bindings      []*Binding             `protobuf:"bytes,2,rep,name=bindings,proto3" json:"bindings,omitempty"`
+	RelayByName   bool                   `protobuf:"varint,3,opt,name=relay_by_name,json=relayByName,proto3" json:"relay_by_name,omitempty"` // confirms that field of the request, in a first message without bindings
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1388,6 +1399,13 @@ func (x *ListBindingsResponse) GetBindings() []*Binding {
 		return x.Bindings
 	}
 	return nil
+}
+
+func (x *ListBindingsResponse) GetRelayByName() bool {
+	if x != nil {
+		return x.RelayByName
+	}
+	return false
 }
 
 type Binding struct {
@@ -3270,7 +3288,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x1c\n" +
 	"\tforwarded\x18\x02 \x01(\bR\tforwarded\"4\n" +
 	"\x1aTransferLeadershipResponse\x12\x16\n" +
-	"\x06leader\x18\x01 \x01(\tR\x06leader\"\x9b\x02\n" +
+	"\x06leader\x18\x01 \x01(\tR\x06leader\"\xbf\x02\n" +
 	"\x13ListBindingsRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\fR\aaddress\x12\x12\n" +
 	"\x04duid\x18\x02 \x01(\fR\x04duid\x12\x19\n" +
@@ -3285,10 +3303,12 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"ip_version\x18\t \x01(\rR\tipVersion\x12\x10\n" +
 	"\x03mac\x18\n" +
-	" \x01(\fR\x03mac\"e\n" +
+	" \x01(\fR\x03mac\x12\"\n" +
+	"\rrelay_by_name\x18\v \x01(\bR\vrelayByName\"\x89\x01\n" +
 	"\x14ListBindingsResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x127\n" +
-	"\bbindings\x18\x02 \x03(\v2\x1b.leasehold.admin.v1.BindingR\bbindings\"\xec\x03\n" +
+	"\bbindings\x18\x02 \x03(\v2\x1b.leasehold.admin.v1.BindingR\bbindings\x12\"\n" +
+	"\rrelay_by_name\x18\x03 \x01(\bR\vrelayByName\"\xec\x03\n" +
 	"\aBinding\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x12\n" +

@@ -24,10 +24,16 @@ const (
 )
 
 type FindRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`      // the search text, as for `leasehold find`; it is never logged
-	Person        string                 `protobuf:"bytes,2,opt,name=person,proto3" json:"person,omitempty"`  // if the web page makes the call: the name of the page's user, for the audit log; may be empty
-	Export        bool                   `protobuf:"varint,3,opt,name=export,proto3" json:"export,omitempty"` // whether the caller saves the result as a file; this is recorded in the audit log
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Text   string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`      // the search text, as for `leasehold find`; it is never logged
+	Person string                 `protobuf:"bytes,2,opt,name=person,proto3" json:"person,omitempty"`  // if the web page makes the call: the name of the page's user, for the audit log; may be empty
+	Export bool                   `protobuf:"varint,3,opt,name=export,proto3" json:"export,omitempty"` // whether the caller saves the result as a file; this is recorded in the audit log
+	// Whether the answer is a list of customers. Then each client comes with its related clients, however many match, and the limit
+	// of the answer counts customers.
+	Customers bool `protobuf:"varint,4,opt,name=customers,proto3" json:"customers,omitempty"`
+	// A name as in ListRelaysRequest. The answer then has the leases that Relay.leases counts, and no others. An unknown name gives
+	// NOT_FOUND. Only nodes that do not know this field search for the text.
+	Relay         string `protobuf:"bytes,5,opt,name=relay,proto3" json:"relay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -83,17 +89,33 @@ func (x *FindRequest) GetExport() bool {
 	return false
 }
 
+func (x *FindRequest) GetCustomers() bool {
+	if x != nil {
+		return x.Customers
+	}
+	return false
+}
+
+func (x *FindRequest) GetRelay() string {
+	if x != nil {
+		return x.Relay
+	}
+	return ""
+}
+
 type FindResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Exact matches come before partial matches. Clients with leases come before clients without leases.
 	Clients       []*FoundClient `protobuf:"bytes,1,rep,name=clients,proto3" json:"clients,omitempty"`
-	Kind          string         `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`                         // what the search text most likely is, such as "a MAC address"; never includes the search text itself
-	ReadAs        []string       `protobuf:"bytes,3,rep,name=read_as,json=readAs,proto3" json:"read_as,omitempty"`       // how the text was interpreted, such as "the MAC address 00:00:5e:00:53:2a"
-	CutShort      string         `protobuf:"bytes,4,opt,name=cut_short,json=cutShort,proto3" json:"cut_short,omitempty"` // why the list may be incomplete; empty if it is complete
-	Node          string         `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`                         // the node that answered
-	Stale         bool           `protobuf:"varint,6,opt,name=stale,proto3" json:"stale,omitempty"`                      // whether the node could not confirm that its copy of the leases is up to date
-	AgeMs         int64          `protobuf:"zigzag64,7,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`       // if stale is set: the age of the node's copy of the leases
-	NowMs         int64          `protobuf:"zigzag64,8,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`       // cluster time
+	Kind          string         `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`                                          // what the search text most likely is, such as "a MAC address"; never includes the search text itself
+	ReadAs        []string       `protobuf:"bytes,3,rep,name=read_as,json=readAs,proto3" json:"read_as,omitempty"`                        // how the text was interpreted, such as "the MAC address 00:00:5e:00:53:2a"
+	CutShort      string         `protobuf:"bytes,4,opt,name=cut_short,json=cutShort,proto3" json:"cut_short,omitempty"`                  // why the list may be incomplete; empty if it is complete
+	Node          string         `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`                                          // the node that answered
+	Stale         bool           `protobuf:"varint,6,opt,name=stale,proto3" json:"stale,omitempty"`                                       // whether the node could not confirm that its copy of the leases is up to date
+	AgeMs         int64          `protobuf:"zigzag64,7,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`                        // if stale is set: the age of the node's copy of the leases
+	NowMs         int64          `protobuf:"zigzag64,8,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`                        // cluster time
+	Customers     bool           `protobuf:"varint,9,opt,name=customers,proto3" json:"customers,omitempty"`                               // confirms that field of the request
+	RelayLeases   *uint64        `protobuf:"varint,10,opt,name=relay_leases,json=relayLeases,proto3,oneof" json:"relay_leases,omitempty"` // how many leases the relay has, also beyond the limit; set if the node has read the request's relay
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -184,6 +206,20 @@ func (x *FindResponse) GetNowMs() int64 {
 	return 0
 }
 
+func (x *FindResponse) GetCustomers() bool {
+	if x != nil {
+		return x.Customers
+	}
+	return false
+}
+
+func (x *FindResponse) GetRelayLeases() uint64 {
+	if x != nil && x.RelayLeases != nil {
+		return *x.RelayLeases
+	}
+	return 0
+}
+
 // FoundClient is a client on one link.
 type FoundClient struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -193,7 +229,7 @@ type FoundClient struct {
 	// The field that matched the search text: address, prefix, duid, mac, host-name, interface-id, remote-id, subscriber-id,
 	// relay-id, relay-address, peer-address, client-id or circuit-id. There are two special values. "conflict": the text matches
 	// another client, whose lease lost a conflict against this client's lease. "related": this client was found only through a
-	// Relation.
+	// Relation. "relay": the request names its relay.
 	Matched       string        `protobuf:"bytes,4,opt,name=matched,proto3" json:"matched,omitempty"`
 	Leases        []*FoundLease `protobuf:"bytes,5,rep,name=leases,proto3" json:"leases,omitempty"`                   // active leases, then ended ones; the newest first
 	LeftOut       uint32        `protobuf:"varint,6,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // number of leases, active or ended, that are omitted because the list for one client is limited
@@ -423,11 +459,13 @@ var File_admin_v1_search_proto protoreflect.FileDescriptor
 
 const file_admin_v1_search_proto_rawDesc = "" +
 	"\n" +
-	"\x15admin/v1/search.proto\x12\x12leasehold.admin.v1\x1a\x14admin/v1/admin.proto\"Q\n" +
+	"\x15admin/v1/search.proto\x12\x12leasehold.admin.v1\x1a\x14admin/v1/admin.proto\"\x85\x01\n" +
 	"\vFindRequest\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
 	"\x06person\x18\x02 \x01(\tR\x06person\x12\x16\n" +
-	"\x06export\x18\x03 \x01(\bR\x06export\"\xeb\x01\n" +
+	"\x06export\x18\x03 \x01(\bR\x06export\x12\x1c\n" +
+	"\tcustomers\x18\x04 \x01(\bR\tcustomers\x12\x14\n" +
+	"\x05relay\x18\x05 \x01(\tR\x05relay\"\xc2\x02\n" +
 	"\fFindResponse\x129\n" +
 	"\aclients\x18\x01 \x03(\v2\x1f.leasehold.admin.v1.FoundClientR\aclients\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x17\n" +
@@ -436,7 +474,11 @@ const file_admin_v1_search_proto_rawDesc = "" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x14\n" +
 	"\x05stale\x18\x06 \x01(\bR\x05stale\x12\x15\n" +
 	"\x06age_ms\x18\a \x01(\x12R\x05ageMs\x12\x15\n" +
-	"\x06now_ms\x18\b \x01(\x12R\x05nowMs\"\xd4\x02\n" +
+	"\x06now_ms\x18\b \x01(\x12R\x05nowMs\x12\x1c\n" +
+	"\tcustomers\x18\t \x01(\bR\tcustomers\x12&\n" +
+	"\frelay_leases\x18\n" +
+	" \x01(\x04H\x00R\vrelayLeases\x88\x01\x01B\x0f\n" +
+	"\r_relay_leases\"\xd4\x02\n" +
 	"\vFoundClient\x12\x12\n" +
 	"\x04duid\x18\x01 \x01(\fR\x04duid\x12\x12\n" +
 	"\x04link\x18\x02 \x01(\tR\x04link\x12\x1f\n" +
@@ -504,6 +546,7 @@ func file_admin_v1_search_proto_init() {
 		return
 	}
 	file_admin_v1_admin_proto_init()
+	file_admin_v1_search_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"regexp"
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/searchtext"
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
@@ -24,19 +24,6 @@ var ErrNoAddress = errors.New("is no address, and no line of the archive")
 
 var addressLike = regexp.MustCompile(`\d\W*\.\W*\d{1,3}\W*\.|::|[[:xdigit:]]{4}:.*:|^\s*$`)
 
-// ParseAddress reads an address or a prefix as reports write it: also with a port, in brackets, or with its dots in brackets.
-func ParseAddress(text string) (netip.Prefix, error) {
-	text = strings.Trim(strings.NewReplacer("[.]", ".", "[:]", ":").Replace(typed.Trim(text)), "()<>,;.")
-	if withPort, err := netip.ParseAddrPort(text); err == nil {
-		text = withPort.Addr().String()
-	}
-	p, err := typed.AddressOrPrefix(strings.Trim(text, "[]"))
-	if p != p.Masked() { // a host's address, with the length of its subnet
-		p = netip.PrefixFrom(p.Addr(), p.Addr().BitLen())
-	}
-	return p, err
-}
-
 const macOctets = 6
 
 // Ask answers a question about an address, a client or a line. A zero time is the beginning or the end of the file.
@@ -44,7 +31,7 @@ func Ask(ctx context.Context, file *File, text string, from, until time.Time) (o
 	if o.Asked = typed.Trim(text); from.Equal(until) && !from.IsZero() {
 		o.At = from.Unix()
 	}
-	if p, noAddress := ParseAddress(text); noAddress == nil {
+	if p, noAddress := searchtext.ParseAddress(text); noAddress == nil {
 		if o.Asked = p.String(); p.IsSingleIP() {
 			o.Asked = p.Addr().String()
 		}

@@ -56,6 +56,8 @@ type Related struct {
 	Link    string   `json:"link"`
 	Leases  []string `json:"leases"` // its prefixes and addresses in force
 	Reasons []string `json:"reasons"`
+
+	index int // of that client in the answer
 }
 
 // ID returns the identifier of the client on its link: its DUID, or for IPv4 its hardware address or else its client-id.
@@ -66,10 +68,13 @@ func (c Client) ID() string {
 	return c.DUID
 }
 
+// InForce returns the client's prefixes and addresses.
+func (c Client) InForce() []Lease { return slices.Concat(c.Prefixes, c.Addresses) }
+
 // Leases lists the client's prefixes and addresses in force.
 func (c Client) Leases() []string {
 	list := []string{}
-	for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
+	for _, l := range c.InForce() {
 		list = append(list, l.Address+l.Prefix)
 	}
 	return list
@@ -95,6 +100,7 @@ type Lease struct {
 	Source    string `json:"source"`
 	Path      Path   `json:"path,omitempty"`    // set only if it differs from the client's path
 	Overdue   bool   `json:"overdue,omitempty"` // it has run out, and is kept because its source may have renewed it
+	Through   Path   `json:"-"`                 // its own path
 }
 
 // End is a lease that has ended lately.
@@ -165,7 +171,7 @@ func Present(r *adminv1.FindResponse) []Client {
 		for _, x := range found.GetRelated() {
 			if int(x.GetClient()) < len(list) {
 				other := list[x.GetClient()]
-				list[i].Related = append(list[i].Related, Related{other.ID(), other.Link, other.Leases(), x.GetReasons()})
+				list[i].Related = append(list[i].Related, Related{other.ID(), other.Link, other.Leases(), x.GetReasons(), int(x.GetClient())})
 			}
 		}
 	}
@@ -221,6 +227,7 @@ func (c *Client) addLease(l *adminv1.FoundLease) {
 	if len(c.Path) == 0 && (l.GetEndedMs() == 0 || len(c.Addresses)+len(c.Prefixes) == 0) {
 		c.Relay, c.Path = RelayDataOf(b.GetRelayChain()), path
 	}
+	through := path
 	if slices.Equal(path, c.Path) {
 		path = nil
 	}
@@ -230,7 +237,7 @@ func (c *Client) addLease(l *adminv1.FoundLease) {
 	}
 	lease := Lease{
 		Address: b.GetAddress(), Prefix: b.GetPrefix(), Preferred: b.GetRemainingPreferred(), Valid: b.GetRemainingValid(), IAID: b.GetIaid(),
-		Renewed: binding.Time(b.GetLastTransactionMs()).Seconds(), Source: source, Path: path, Overdue: b.GetOverdue(),
+		Renewed: binding.Time(b.GetLastTransactionMs()).Seconds(), Source: source, Path: path, Overdue: b.GetOverdue(), Through: through,
 	}
 	if lease.Prefix != "" {
 		c.Prefixes = append(c.Prefixes, lease)

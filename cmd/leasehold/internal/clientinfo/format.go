@@ -3,7 +3,6 @@ package clientinfo
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -40,7 +39,7 @@ func (c Client) String() string {
 		link = append(link, c.LinkName)
 	}
 	line("link", "%s", strings.Join(link, "  "))
-	for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
+	for _, l := range c.InForce() {
 		iaid := ""
 		if c.IPv4 == nil {
 			iaid = fmt.Sprintf("  iaid %d", l.IAID)

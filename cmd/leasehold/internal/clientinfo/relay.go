@@ -93,35 +93,64 @@ func (p Path) Line() (interfaceID, remoteID string) {
 	return interfaceID, remoteID
 }
 
+// RelayName returns the name of the router that has the client's route, or else its address.
+func (p Path) RelayName() string { return cmp.Or(p.Relay()) }
+
+// Port returns the first result of Line.
+func (p Path) Port() string {
+	port, _ := p.Line()
+	return port
+}
+
+// RemoteID returns the second result of Line.
+func (p Path) RemoteID() string {
+	_, id := p.Line()
+	return id
+}
+
 // RelayNames knows the relays of a policy by their relay-ids and addresses. The zero value knows none.
 type RelayNames struct {
-	byID      map[string]string
+	byID      map[string]string // by the result of Printable
 	byAddress bart.Table[string]
 }
 
 // NewRelayNames indexes the relays of a checked policy.
 func NewRelayNames(p config.Policy) *RelayNames {
-	n := &RelayNames{byID: map[string]string{}}
+	n := &RelayNames{}
 	for _, r := range p.Relays {
-		if r.RelayID != "" {
-			n.byID[string(r.RelayIDBytes())] = r.Name
-		}
-		for _, prefix := range r.Prefixes() {
-			n.byAddress.Insert(prefix, r.Name)
-		}
+		n.Add(r.Name, r.RelayIDBytes(), r.Prefixes()...)
 	}
 	return n
+}
+
+// Add gives a name to a relay-id, which may be empty, and to addresses.
+func (n *RelayNames) Add(name string, relayID []byte, addresses ...netip.Prefix) {
+	if n.byID == nil {
+		n.byID = map[string]string{}
+	}
+	if len(relayID) > 0 {
+		n.byID[Printable(relayID)] = name
+	}
+	for _, prefix := range addresses {
+		n.byAddress.Insert(prefix, name)
+	}
+}
+
+// OfEvent returns the name of the relay of an event's lease, or "".
+func (n *RelayNames) OfEvent(l EventLease) string {
+	link, _ := netip.ParseAddr(l.Relay) // an IPv4 lease has none
+	return cmp.Or(n.byID[l.RelayID], n.nameAt(link))
 }
 
 // Of returns a name for each level of a lease's relay chain, or for its option 82. The name is empty if the relay is not in the policy.
 func (n *RelayNames) Of(b *adminv1.Binding) (names []string) {
 	if info := b.GetIpv4().GetRelayAgentInfo(); len(info) > 0 {
-		return []string{n.byID[string(binding.SubOption(info, binding.SubOptionRelayID))]}
+		return []string{n.byID[Printable(binding.SubOption(info, binding.SubOptionRelayID))]}
 	}
 	c := binding.Chain(b.GetRelayChain())
 	from := c.Sender()
 	for l := range c.Levels {
-		names = append(names, cmp.Or(n.byID[string(FindOption(l.Options, dhcpv6.OptionRelayID))], n.nameAt(from), n.nameAt(l.Link)))
+		names = append(names, cmp.Or(n.byID[Printable(FindOption(l.Options, dhcpv6.OptionRelayID))], n.nameAt(from), n.nameAt(l.Link)))
 		from = l.Peer
 	}
 	return names

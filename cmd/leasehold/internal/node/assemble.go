@@ -223,7 +223,6 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	adminv1.RegisterAdminServer(n.rpc, n.administration)
 	adminv1.RegisterSourcesServer(n.rpc, n.administration)
 	adminv1.RegisterGraceServer(n.rpc, n.administration)
-	adminv1.RegisterSearchServer(n.rpc, search.NewService(n.node, n.administration, n.nodePolicy.store))
 	adminv1.RegisterEventsServer(n.rpc, n.events)
 	adminv1.RegisterEventKeepingServer(n.rpc, n.events)
 	n.serveRevocations()
@@ -242,6 +241,8 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.relays = relays.NewService(relays.Config{Node: n.node, Dialer: n.pool, Queries: n.queries, Policy: n.nodePolicy.inForce,
 		DataDir: n.cfg.DataDir, Host: n.env.Host, Log: n.log.With("part", "renewals")})
 	adminv1.RegisterRelaysServer(n.rpc, n.relays)
+	n.administration.UseRelays(n.relays.LeasesBehind)
+	adminv1.RegisterSearchServer(n.rpc, search.NewService(n.node, n.administration, n.nodePolicy.store, n.relays.LeasesBehind))
 	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
 	n.answered = policy.NewAnswered(n.cfg.DataDir, n.queries, n.log.With("part", "policy"))
 	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.nodePolicy.store, Connected: n.connections, Level: machine.Level, IPv4: n.bulk4 != nil,

@@ -11,16 +11,27 @@ import (
 )
 
 // Find asks the nodes in turn until one has the newest leases. If none can confirm that, it returns the answer from the youngest copy.
+// If no node can search by the name of a relay, the answer is that for the request's text, and is marked as cut short.
 func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest) (best *adminv1.FindResponse, err error) {
+	missesRelay := func(r *adminv1.FindResponse) bool { return request.GetRelay() != "" && r.RelayLeases == nil }
+	isBetter := func(a, b *adminv1.FindResponse) bool {
+		if missesRelay(a) != missesRelay(b) {
+			return missesRelay(b)
+		}
+		return !a.GetStale() || a.GetAgeMs() < b.GetAgeMs()
+	}
 	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		r, err := adminv1.NewSearchClient(conn).Find(ctx, request, grpc.MaxCallRecvMsgSize(clientinfo.MaxExport+1<<20))
 		if err != nil {
 			return err
 		}
-		if best == nil || !r.GetStale() || r.GetAgeMs() < best.GetAgeMs() {
+		if missesRelay(r) {
+			r.CutShort = r.GetNode() + " runs an older version, which cannot tell all leases of a relay: upgrade it"
+		}
+		if best == nil || isBetter(r, best) {
 			best = r
 		}
-		if r.GetStale() {
+		if r.GetStale() || missesRelay(r) {
 			return cli.ErrAskBetter
 		}
 		return nil

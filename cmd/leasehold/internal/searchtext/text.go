@@ -2,6 +2,7 @@ package searchtext
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -13,9 +14,10 @@ import (
 )
 
 const (
-	MaxText      = 1024 // octets: the longest DUID with colons has 389
-	minHexOctets = 3    // the minimum number of octets for a search by hex value; fewer would match by chance
-	macOctets    = typed.MACOctets
+	MaxText       = 1024 // octets: the longest DUID with colons has 389
+	MinPartOctets = 3    // fewer octets match only a whole identifier: as a part they would match by chance
+	hexMark       = "0x"
+	macOctets     = typed.MACOctets
 )
 
 // Text holds all possible meanings of a search text. Many texts have several: 000c01020304 is a MAC address, and may be part of a remote-id.
@@ -52,8 +54,13 @@ func Read(text string) (t Text, err error) {
 		} else {
 			t.Prefix = p
 		}
+	} else if p, err := ParseAddress(text); err == nil && p.IsSingleIP() {
+		t.Address = p.Addr()
+	} else if err == nil {
+		t.Prefix = p
 	}
-	if octets := typed.MaybeHex(text); len(octets) >= minHexOctets && !t.Address.Is4() { // 10.10.10.10 is no hex
+	octets := typed.MaybeHex(text)
+	if len(octets) >= MinPartOctets && !t.Address.Is4() { // 10.10.10.10 is no hex
 		t.Octets = octets
 	}
 	if len(t.Octets) == macOctets {
@@ -61,7 +68,25 @@ func Read(text string) (t Text, err error) {
 	} else if id, err := typed.RemoteID(text); err == nil && !t.Address.IsValid() && strings.Count(text, ":") != len(t.Octets)-1 {
 		t.RemoteID = id
 	}
+	surelyHex := strings.HasPrefix(strings.ToLower(text), hexMark) || strings.Contains(text, ":") // 4711 is rather a number
+	if len(octets) < MinPartOctets && surelyHex {
+		t.Octets = octets
+	}
 	return t, nil
+}
+
+// Quote returns the search text that finds an identifier of a line. id is in the form of clientinfo.Printable.
+func Quote(id string) string {
+	t, err := Read(id)
+	switch {
+	case strings.HasPrefix(id, hexMark) && t.Octets != nil:
+		return id
+	case err != nil || typed.Trim(id) != id:
+		return hexMark + hex.EncodeToString([]byte(id))
+	case t.Address.IsValid(), t.Prefix.IsValid(), t.Octets != nil, t.RemoteID != nil, strings.HasPrefix(id, typed.TextMark):
+		return typed.TextMark + id
+	}
+	return id
 }
 
 // isDUID reports whether the octets begin with a known type of DUID (RFC 8415 11.1).

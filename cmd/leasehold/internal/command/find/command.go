@@ -1,6 +1,7 @@
 package find
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -20,6 +21,7 @@ import (
 // Command returns the command `leasehold find`.
 func Command() *cobra.Command {
 	var call cli.AdminCall
+	var relay string
 	c := &cobra.Command{
 		Use:   "find TEXT",
 		Short: "Find a client by address, MAC address, DUID, host name or line",
@@ -33,17 +35,24 @@ func Command() *cobra.Command {
 		SuggestFor: []string{"search", "lookup", "grep"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text := strings.Join(args, " ")
-			if _, err := searchtext.Read(text); err != nil {
+			if relay != "" && text != "" {
+				return cli.WithUsage(cmd, errors.New("give either a text or --relay"))
+			}
+			if _, err := searchtext.Read(cmp.Or(relay, text)); err != nil {
 				return cli.WithUsage(cmd, err)
 			}
-			r, err := nodeclient.Find(cmd.Context(), &call, &adminv1.FindRequest{Text: text})
+			r, err := nodeclient.Find(cmd.Context(), &call, &adminv1.FindRequest{Text: cmp.Or(relay, text), Relay: relay})
 			if err != nil {
 				return err
+			}
+			if relay != "" && r.RelayLeases == nil {
+				return errors.New(r.GetCutShort())
 			}
 			return printAnswer(cmd, r, call.JSON)
 		},
 	}
 	call.Flags(c)
+	c.Flags().StringVar(&relay, "relay", "", "in place of TEXT: the clients behind the relay of this name, with the leases that leasehold relays counts")
 	return c
 }
 

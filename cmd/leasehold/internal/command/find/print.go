@@ -14,11 +14,7 @@ func printClients(w io.Writer, clients []clientinfo.Client) error {
 	if len(clients) > clientinfo.MaxWhole && !clients[clientinfo.MaxWhole].OnlyRelated() {
 		return printTable(w, clients)
 	}
-	var blocks []string
-	for _, c := range clients {
-		blocks = append(blocks, c.String())
-	}
-	_, err := io.WriteString(w, strings.Join(blocks, "\n"))
+	_, err := io.WriteString(w, clientinfo.Customer(clients).String())
 	return err
 }
 
@@ -31,9 +27,10 @@ func printTable(w io.Writer, clients []clientinfo.Client) error {
 		} else if len(leases) == 0 && len(c.Ended) > 0 {
 			leases = []string{"none: " + c.Ended[0].Reason}
 		}
-		name, address := c.Path.Relay()
-		port, remoteID := c.Path.Line()
-		row := []string{c.ID(), c.HostName, strings.Join(leases, " "), cmp.Or(name, address), port, remoteID, c.Matched}
+		where := func(part func(clientinfo.Path) string) string {
+			return strings.Join(clientinfo.Customer{c}.Where(part), ", ")
+		}
+		row := []string{c.ID(), c.HostName, strings.Join(leases, " "), where(clientinfo.Path.RelayName), where(clientinfo.Path.Port), where(clientinfo.Path.RemoteID), c.Matched}
 		for i := range row {
 			row[i] = cmp.Or(row[i], "-")
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/searchtext"
 )
 
 // mention is a place in a text that is an address, or may be one.
@@ -83,9 +83,9 @@ func reveal(text string) string {
 func newMention(before, address, after string, unsure bool) mention {
 	const longestLabel = 40
 	before = before[max(0, len(before)-longestLabel):]
-	p, err := archive.ParseAddress(address + length.FindString(after))
+	p, err := searchtext.ParseAddress(address + length.FindString(after))
 	if err != nil { // it was a port
-		p, err = archive.ParseAddress(address)
+		p, err = searchtext.ParseAddress(address)
 	}
 	return mention{address, p, unsure || err != nil || escapeStart.MatchString(before) || victimLabel.MatchString(before)}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/searchtext"
 )
 
 // value is an address or a time in a line.
@@ -22,7 +23,7 @@ func parseAddressCell(cell string) (p netip.Prefix, ok bool) {
 	if !strings.ContainsAny(cell, ".:") || strings.Contains(cell, "%") { // any text after % would pass as the name of an interface
 		return p, false
 	}
-	p, err := archive.ParseAddress(cell)
+	p, err := searchtext.ParseAddress(cell)
 	return p, err == nil
 }
 

@@ -25,8 +25,8 @@ import (
 
 // bindingFilter holds the flags of the bindings command.
 type bindingFilter struct {
-	address, clientID, relayID, remoteID, mac, link, source string
-	consistent, conflicts, ipv4, ipv6                       bool
+	address, clientID, relay, relayID, remoteID, mac, link, source string
+	consistent, conflicts, ipv4, ipv6                              bool
 }
 
 // noBindingArgs returns an error if `leasehold bindings` has arguments. The error suggests the flag that fits the first argument.
@@ -64,35 +64,13 @@ func BindingsCommand() *cobra.Command {
 		SuggestFor: []string{"get", "list"},
 		Args:       noBindingArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if f.relayIDIsName() && !f.conflicts {
+				return f.runForRelayName(cmd, &call, &p)
+			}
 			if err := f.resolveRelayName(cmd.Context(), &call); err != nil {
 				return err
 			}
-			var requests []*adminv1.ListBindingsRequest
-			for _, reading := range f.interpretations() {
-				req, err := reading.request()
-				if err != nil {
-					return err
-				}
-				req.RelayChains = !call.JSON || p.relayData
-				requests = append(requests, req)
-			}
-			if f.conflicts {
-				return f.listConflicts(cmd, &call)
-			}
-			if strings.Contains(f.link, ":") && f.linkName() == "" {
-				query.TellOneLink(cmd, f.link)
-			}
-			p.json = call.JSON
-			noLeader := false
-			err := call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
-				err := f.list(ctx, cmd, conn, requests, &p)
-				noLeader = noLeader || cli.NoLeader(err)
-				return err
-			})
-			if err != nil && noLeader {
-				return fmt.Errorf("%w\n--consistent=false lists what one node has; new leases may be missing", err)
-			}
-			return err
+			return f.run(cmd, &call, &p)
 		},
 	}
 	call.Flags(c)
@@ -103,7 +81,8 @@ func BindingsCommand() *cobra.Command {
 	c.Flags().StringVar(&f.mac, "mac", "", "only the IPv4 leases of this MAC address")
 	c.Flags().BoolVarP(&f.ipv4, "ipv4", "4", false, "only IPv4 leases")
 	c.Flags().BoolVarP(&f.ipv6, "ipv6", "6", false, "only IPv6 leases")
-	c.Flags().StringVar(&f.relayID, "relay-id", "", "only bindings that came through this relay: its name in the policy, or its relay-id, in hex or as text:ID")
+	c.Flags().StringVar(&f.relay, "relay", "", "only the bindings that leasehold relays counts for the relay of this name or address")
+	c.Flags().StringVar(&f.relayID, "relay-id", "", "only bindings with this relay-id, in hex or as text:ID; the name of a relay is read as with --relay")
 	c.Flags().StringVar(&f.remoteID, "remote-id", "", "only bindings with this remote-id, ENTERPRISE:HEX; with -4, hex or else text")
 	c.Flags().StringVar(&f.link, "link", "", "only bindings on the link of this address or prefix, or on the links of this name")
 	c.Flags().StringVar(&f.source, "source", "", "only bindings of this source")
@@ -115,7 +94,39 @@ func BindingsCommand() *cobra.Command {
 	c.MarkFlagsMutuallyExclusive("ipv4", "ipv6")
 	c.MarkFlagsMutuallyExclusive("mac", "ipv6")
 	c.MarkFlagsMutuallyExclusive("csv", "conflicts")
+	c.MarkFlagsMutuallyExclusive("relay", "conflicts")
+	c.MarkFlagsMutuallyExclusive("relay", "relay-id")
 	return c
+}
+
+// run asks the nodes, and prints the list.
+func (f *bindingFilter) run(cmd *cobra.Command, call *cli.AdminCall, p *bindingPrinter) error {
+	var requests []*adminv1.ListBindingsRequest
+	for _, reading := range f.interpretations() {
+		req, err := reading.request()
+		if err != nil {
+			return err
+		}
+		req.RelayChains = !call.JSON || p.relayData
+		requests = append(requests, req)
+	}
+	if f.conflicts {
+		return f.listConflicts(cmd, call)
+	}
+	if strings.Contains(f.link, ":") && f.linkName() == "" {
+		query.TellOneLink(cmd, f.link)
+	}
+	p.json = call.JSON
+	noLeader := false
+	err := call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		err := f.list(ctx, cmd, conn, requests, p)
+		noLeader = noLeader || cli.NoLeader(err)
+		return err
+	})
+	if err != nil && noLeader {
+		return fmt.Errorf("%w\n--consistent=false lists what one node has; new leases may be missing", err)
+	}
+	return err
 }
 
 // list prints the answer to the first request that finds something.
@@ -163,6 +174,9 @@ func (f *bindingFilter) request() (*adminv1.ListBindingsRequest, error) {
 	if req.RelayId, err = typed.ID(f.relayID); err != nil {
 		return nil, fmt.Errorf("--relay-id: %w", err)
 	}
+	if f.relay != "" {
+		req.RelayId, req.RelayByName = []byte(typed.Trim(f.relay)), true
+	}
 	if req.Mac, err = typed.MAC(f.mac); err != nil && f.mac != "" {
 		return nil, fmt.Errorf("--mac: %w", err)
 	}
@@ -209,6 +223,11 @@ const maxSorted = 100_000
 // listBindings prints the bindings that a node returns, and returns their number.
 func listBindings(ctx context.Context, admin adminv1.AdminClient, req *adminv1.ListBindingsRequest, links []string, p *bindingPrinter) (listed int, err error) {
 	receive := openBindings(ctx, admin, req, links)
+	if req.GetRelayByName() {
+		if err := awaitRelayByName(receive); err != nil {
+			return 0, err
+		}
+	}
 	var held []*adminv1.Binding
 	for {
 		r, err := receive()

@@ -4,26 +4,71 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
+// errNoRelayByName is the error of a node that knows a relay only by its relay-id. Its code makes the command ask the next node.
+var errNoRelayByName = status.Error(codes.Unavailable, "its version cannot tell all leases of a relay: upgrade it")
+
+// awaitRelayByName receives the message by which a node confirms that it lists the leases of a named relay.
+func awaitRelayByName(receive func() (*adminv1.ListBindingsResponse, error)) error {
+	r, err := receive()
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if !r.GetRelayByName() {
+		return errNoRelayByName
+	}
+	return nil
+}
+
+// relayIDIsName reports whether the value of --relay-id is no id, so that it may be the name of a relay.
+func (f *bindingFilter) relayIDIsName() bool {
+	_, notAnID := typed.ID(f.relayID)
+	return notAnID != nil && !strings.HasPrefix(f.relayID, typed.TextMark)
+}
+
+// runForRelayName lists the leases of the relay whose name is in --relay-id. If no node can do that, it lists those with the relay's relay-id.
+func (f *bindingFilter) runForRelayName(cmd *cobra.Command, call *cli.AdminCall, p *bindingPrinter) error {
+	named := *f
+	named.relay, named.relayID = f.relayID, ""
+	err := named.run(cmd, call, p)
+	mayBeText := f.ipv4 && status.Code(err) == codes.NotFound
+	if !mayBeText && !errors.Is(err, errNoRelayByName) {
+		return err
+	}
+	if err := f.resolveRelayName(cmd.Context(), call); err != nil {
+		return err
+	}
+	if f.relayID != named.relay {
+		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: the nodes run an older version, so leases of %s that lack its relay-id are missing\n", named.relay)
+	}
+	return f.run(cmd, call, p)
+}
+
 // resolveRelayName replaces the name of a relay in --relay-id by its relay-id from the policy. A value that is an id stays as it is. With -4 any
 // text is an id, so there a value that is no name stays too.
 func (f *bindingFilter) resolveRelayName(ctx context.Context, call *cli.AdminCall) error {
-	_, notAnID := typed.ID(f.relayID)
-	if notAnID == nil || strings.HasPrefix(f.relayID, typed.TextMark) {
+	if !f.relayIDIsName() {
 		return nil
 	}
+	_, notAnID := typed.ID(f.relayID)
 	ctx, cancel := context.WithTimeout(ctx, 3*policyTimeout) // time to connect, too
 	defer cancel()
 	var policy config.Policy

@@ -13,7 +13,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// relayEcho lists one binding, whose source is the relay-id of the request.
+// relayEcho is a node that knows no relay by name. It lists one binding, whose source is the relay-id of the request.
 type relayEcho struct {
 	adminv1.UnimplementedAdminServer
 }
@@ -31,7 +31,7 @@ func (twoRelays) Get(context.Context, *adminv1.GetPolicyRequest) (*adminv1.GetPo
 	return &adminv1.GetPolicyResponse{Policy: []byte(`{"relays":[{"name":"bng-7","relay_id":"0003000100005e005307"},{"name":"bng-8"}]}`)}, nil
 }
 
-func TestBindingsTakesTheNameOfARelay(t *testing.T) {
+func TestBindingsTakesTheNameOfARelayAtAnOldNode(t *testing.T) {
 	start := func(withPolicy bool) string {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		errtest.Must(t, err)
@@ -60,5 +60,11 @@ func TestBindingsTakesTheNameOfARelay(t *testing.T) {
 		if (err == nil) != strings.HasPrefix(tc.want, "id-") || !strings.Contains(fmt.Sprint(out, err), tc.want) {
 			t.Errorf("--relay-id %s: %q, %v; want %q", tc.args, out, err, tc.want)
 		}
+	}
+	if _, said, _ := inProcess(t, "bindings", "--cluster", with, "--relay-id", "bng-7"); !strings.Contains(said, "lack its relay-id are missing") {
+		t.Errorf("--relay-id does not warn: %q", said)
+	}
+	if out, _, err := inProcess(t, "bindings", "--cluster", with, "--relay", "bng-7"); out != "" || !strings.Contains(fmt.Sprint(err), "upgrade it") {
+		t.Errorf("--relay: %q, %v", out, err)
 	}
 }

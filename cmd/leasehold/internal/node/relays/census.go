@@ -28,6 +28,7 @@ const maxPaths = 1 << 18
 type relayPath struct {
 	link   binding.LinkID
 	source string
+	relays []netip.Addr // see pathAddress
 	leases uint64
 	oldest binding.Time // the oldest last-transaction time among these leases
 
@@ -65,6 +66,7 @@ type census struct {
 	links                  map[binding.LinkID]*linkCount
 	pools                  map[netip.Prefix]*poolCount
 	paths                  []relayPath
+	known                  map[string]int   // for each result of appendPathKey, the index in paths
 	byRelayID              map[string][]int // for each relay-id, the indexes of its entries in paths
 	byAddress              []pathAddress    // sorted by address
 	falls                  []fall
@@ -82,7 +84,6 @@ type census struct {
 type walker struct {
 	*census
 	*renewalCount
-	known                   map[string]int // for each path key that countOnPath builds, the index in paths
 	key, lastKey            []byte
 	lastPath                int // the path of lastKey: most leases have the path of the lease before them
 	on                      *linkCount
@@ -94,11 +95,8 @@ type walker struct {
 // takeCensus counts the leases in a view, and shows them to a tracker of renewals. It returns nil if ctx ends first.
 func takeCensus(ctx context.Context, view *store.View, tracker *renewals.Tracker) *census {
 	r := newRenewalCount(view, tracker)
-	c := countFamily(ctx, r, binding.IPv6)
+	c := countFamilies(ctx, r)
 	if c == nil {
-		return nil
-	}
-	if c.ipv4 = countFamily(ctx, r, binding.IPv4); c.ipv4 == nil {
 		return nil
 	}
 	c.staleAt = tracker.FinishCount(view.Clock(), r.clients, r)
@@ -122,14 +120,26 @@ func (c *census) ofLink(id binding.LinkID) *census {
 	return c.ofFamily(len(prefixes) > 0 && prefixes[0].Addr().Is4())
 }
 
+// countFamilies counts the leases of both families. It returns nil if ctx ends first.
+func countFamilies(ctx context.Context, r *renewalCount) *census {
+	c := countFamily(ctx, r, binding.IPv6)
+	if c == nil {
+		return nil
+	}
+	if c.ipv4 = countFamily(ctx, r, binding.IPv4); c.ipv4 == nil {
+		return nil
+	}
+	return c
+}
+
 func countFamily(ctx context.Context, r *renewalCount, family binding.Family) *census {
 	view := r.view
 	c := &census{
 		change: view.Change(), linksChanged: view.LinksChanged(), at: time.Now(), table: view.Links(),
 		sources: map[string]uint64{}, withoutRelayData: map[string]uint64{}, links: map[binding.LinkID]*linkCount{},
-		pools: map[netip.Prefix]*poolCount{}, byRelayID: map[string][]int{},
+		pools: map[netip.Prefix]*poolCount{}, known: map[string]int{}, byRelayID: map[string][]int{},
 	}
-	w := walker{census: c, renewalCount: r, known: map[string]int{}}
+	w := walker{census: c, renewalCount: r}
 	var client binding.Client
 	for n, cursor := 0, view.Walk(binding.Query{Family: family}); cursor.Next(&client); n++ {
 		if n%clientsAtOnce == clientsAtOnce-1 {
@@ -222,19 +232,41 @@ func (w *walker) count(id binding.LinkID, e *binding.Entry) *renewals.Group {
 	} else if binding.InRanges(w.table.AddressPools(id), e.Prefix.Addr()) {
 		on.pooled++
 	}
-	var info []byte
-	if a := e.Prefix.Addr(); a.Is4() {
-		info = binding.ReadLease4(a, nil, e.Options).RelayAgentInfo
-		if slices.ContainsFunc(w.table.Pools(id), func(p netip.Prefix) bool { return p.Contains(a) }) {
-			on.pooled++
-		}
+	if a := e.Prefix.Addr(); a.Is4() && slices.ContainsFunc(w.table.Pools(id), func(p netip.Prefix) bool { return p.Contains(a) }) {
+		on.pooled++
 	}
-	if len(e.Chain)+len(info) == 0 {
+	relayID4, relayed := readRelayData(e)
+	if !relayed {
 		on.withoutRelayData++
 		w.sourcesWithoutRelayData[e.Source]++
 		return w.groupWithoutRelay(id, e.Source)
 	}
-	return w.countOnPath(id, e, binding.SubOption(info, binding.SubOptionRelayID))
+	return w.countOnPath(id, e, relayID4)
+}
+
+// readRelayData reports whether a lease has relay data. An IPv4 lease has no relay chain; relayID4 is the relay-id from its option 82.
+func readRelayData(e *binding.Entry) (relayID4 []byte, relayed bool) {
+	var info []byte
+	if a := e.Prefix.Addr(); a.Is4() {
+		info = binding.ReadLease4(a, nil, e.Options).RelayAgentInfo
+	}
+	return binding.SubOption(info, binding.SubOptionRelayID), len(e.Chain)+len(info) > 0
+}
+
+// appendPathKey appends what all leases of one path have in common.
+func appendPathKey(dst []byte, id binding.LinkID, e *binding.Entry, relayID4 []byte) (key []byte, hasRelayID bool) {
+	sender := e.Chain.Sender().As16()
+	key = append(binary.BigEndian.AppendUint64(dst, uint64(id)<<16|uint64(e.Source)), sender[:]...)
+	for level := range e.Chain.Levels {
+		a := level.Link.As16()
+		key = append(key, a[:]...)
+	}
+	bare := len(key)
+	for relayID := range e.Chain.RelayIDs {
+		key = append(append(key, byte(len(relayID))), relayID...)
+	}
+	key = append(key, relayID4...)
+	return key, len(key) > bare
 }
 
 func (w *walker) countInPool(id binding.LinkID, prefix netip.Prefix) {
@@ -252,20 +284,10 @@ func (w *walker) countInPool(id binding.LinkID, prefix netip.Prefix) {
 	}
 }
 
-// countOnPath counts a lease that has relay data on its path, and adds the path if it is new. An IPv4 lease has no relay chain; relayID4 is
-// the relay-id from its option 82, if it has one. It returns the path's group.
+// countOnPath counts a lease that has relay data on its path, and adds the path if it is new. It returns the path's group.
 func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byte) *renewals.Group {
-	sender := e.Chain.Sender().As16()
-	w.key = append(binary.BigEndian.AppendUint64(w.key[:0], uint64(id)<<16|uint64(e.Source)), sender[:]...)
-	for level := range e.Chain.Levels {
-		a := level.Link.As16()
-		w.key = append(w.key, a[:]...)
-	}
-	bare := len(w.key)
-	for relayID := range e.Chain.RelayIDs {
-		w.key = append(append(w.key, byte(len(relayID))), relayID...)
-	}
-	if w.key = append(w.key, relayID4...); len(w.key) == bare {
+	var hasRelayID bool
+	if w.key, hasRelayID = appendPathKey(w.key[:0], id, e, relayID4); !hasRelayID {
 		w.withoutRelayID++
 	}
 	i, ok := w.lastPath, bytes.Equal(w.key, w.lastKey)
@@ -296,7 +318,7 @@ func (w *walker) addPath(id binding.LinkID, e *binding.Entry) int {
 	w.paths = append(w.paths, relayPath{link: id, source: w.view.SourceName(e.Source)})
 	seen := func(a netip.Addr) {
 		if !a.IsUnspecified() {
-			w.byAddress = append(w.byAddress, pathAddress{a, i})
+			w.byAddress, w.paths[i].relays = append(w.byAddress, pathAddress{a, i}), append(w.paths[i].relays, a)
 		}
 	}
 	seen(e.Chain.Sender())

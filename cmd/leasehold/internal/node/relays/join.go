@@ -209,9 +209,8 @@ func (j *joinedRelays) report() *adminv1.RelayReport {
 	return out
 }
 
-// list returns the relays whose name, address or relay-id equals name, or all relays if name is empty. Relays with problems come first.
-// Strangers, which the policy does not allow, come last.
-func (j *joinedRelays) list(name string) (out []*adminv1.Relay) {
+// named returns the relays whose name, address or relay-id equals name, or all relays if name is empty.
+func (j *joinedRelays) named(name string) []*relay {
 	all := slices.Clone(j.seen)
 	for i := range j.roster.relays {
 		if r := &j.roster.relays[i]; j.known[r] == nil && (!j.onlyAllows(r) || name != "" && !j.groups[r]) {
@@ -229,7 +228,12 @@ func (j *joinedRelays) list(name string) (out []*adminv1.Relay) {
 			j.matchLeases(all[0])
 		}
 	}
-	for _, x := range all {
+	return all
+}
+
+// list returns the messages about the named relays. Relays with problems come first. Strangers, which the policy does not allow, come last.
+func (j *joinedRelays) list(name string) (out []*adminv1.Relay) {
+	for _, x := range j.named(name) {
 		if name != "" {
 			x.Links = j.linksOf(x)
 		}

@@ -34,9 +34,10 @@ type family struct {
 	round      []*adminv1.RelayQuery // the newest entries of listings, as long as they follow each other within roundGap
 	subscribed bool
 
-	paths   []int // the paths of the relay's leases
-	byLinks bool  // true if the leases were matched only by the relay's links, which other relays may share
-	certain bool  // true if the policy or the relay data proves that the leases are this relay's
+	paths      []int            // the paths of the relay's leases
+	wholeLinks []binding.LinkID // the links whose leases without relay data are the relay's, too
+	byLinks    bool             // true if the leases were matched only by the relay's links, which other relays may share
+	certain    bool             // true if the policy or the relay data proves that the leases are this relay's
 }
 
 // classifyQueries fills in the queries, listings and round of each family of a relay.
@@ -118,7 +119,7 @@ func (j *joinedRelays) matchLeases(x *relay) {
 			x.RelayId = asked
 		}
 		if c != nil {
-			x.matchFamily(c, i == 1, f, configured, asked)
+			x.matchFamily(j.roster, c, i == 1, f, configured, asked)
 		}
 	}
 	slices.Sort(x.Sources)
@@ -138,11 +139,38 @@ func (x *relay) ownPaths(c *census, configured, asked []byte) (paths []int, by s
 	return through, diagnose.ByAddress, true
 }
 
+// pathsWithoutID returns the paths from a time when a relay did not send its relay-id. They go through its addresses, or they are on the links
+// of its other paths (withID) and go through no other relay of the policy.
+func (x *relay) pathsWithoutID(r *roster, c *census, withID []int) []int {
+	isOtherRelay := func(a netip.Addr) bool {
+		entry, ok := r.byAddress.Lookup(a)
+		return ok && !slices.ContainsFunc(entry.Prefixes(), func(p netip.Prefix) bool { return slices.ContainsFunc(x.prefixes, p.Overlaps) })
+	}
+	paths, seen := c.pathsThrough(x.prefixes), map[binding.LinkID]bool{}
+	for _, own := range withID {
+		id := c.paths[own].link
+		if seen[id] {
+			continue
+		}
+		seen[id] = true
+		for _, i := range c.index().onLink[id] {
+			if !c.index().hasRelayID[i] && !slices.ContainsFunc(c.paths[i].relays, isOtherRelay) {
+				paths = append(paths, i)
+			}
+		}
+	}
+	slices.Sort(paths)
+	return slices.DeleteFunc(slices.Compact(paths), func(i int) bool { return c.index().hasRelayID[i] })
+}
+
 // matchFamily finds the relay's leases in one address family, and adds their counts to x. It uses ownPaths. If that finds no leases, it uses
 // the links that the relay asks for. For DHCPv4 it then also uses the links that contain an address of the relay: IPv4 leases do not store
 // their relay's address, but a relay has an address (giaddr) on each of its links.
-func (x *relay) matchFamily(c *census, ipv4 bool, f *family, configured, asked []byte) {
+func (x *relay) matchFamily(r *roster, c *census, ipv4 bool, f *family, configured, asked []byte) {
 	paths, by, certain := x.ownPaths(c, configured, asked)
+	if by == diagnose.ByRelayID && len(paths) > 0 && !ipv4 {
+		paths = slices.Concat(paths, x.pathsWithoutID(r, c, paths))
+	}
 	links := map[binding.LinkID]bool{}
 	for _, i := range paths {
 		links[c.paths[i].link] = true
@@ -164,12 +192,8 @@ func (x *relay) matchFamily(c *census, ipv4 bool, f *family, configured, asked [
 			x.WithoutRelayData += on.withoutRelayData
 		}
 		if f.byLinks {
-			leases += on.withoutRelayData
-		}
-		for _, i := range c.index().onLink[id] {
-			if f.byLinks || by == diagnose.ByRelayID && !ipv4 && !c.index().hasRelayID[i] { // it has not always sent its relay-id
-				f.paths = append(f.paths, i)
-			}
+			leases, f.wholeLinks = leases+on.withoutRelayData, append(f.wholeLinks, id)
+			f.paths = append(f.paths, c.index().onLink[id]...)
 		}
 	}
 	for _, i := range f.paths {

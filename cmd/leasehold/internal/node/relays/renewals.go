@@ -32,7 +32,7 @@ const (
 type renewalCount struct {
 	pacer
 	view     *store.View
-	tracker  *renewals.Tracker
+	tracker  *renewals.Tracker // nil: renewals are not counted
 	clients  uint64
 	complete map[string]binding.Time       // by source
 	lacks    map[string]bool               // by source: see LacksServer
@@ -78,7 +78,7 @@ func findDefinedLink(links *link.Links, first netip.Prefix) (binding.LinkID, boo
 
 func (r *renewalCount) groupAt(id binding.LinkID, source uint16, p renewals.Place) *renewals.Group {
 	prefixes := r.view.Links().Prefixes(id)
-	if len(prefixes) == 0 {
+	if len(prefixes) == 0 || r.tracker == nil {
 		return nil
 	}
 	p.Link, p.Source = prefixes[0], r.view.SourceName(source)

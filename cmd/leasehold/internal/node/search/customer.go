@@ -7,14 +7,16 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/leasehold/leasehold/cluster/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/leaseevent"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
 // A customer may have a DHCPv4 client and a DHCPv6 client, and the state does not link them. A search links them by their traits: the
-// identifiers that both have.
+// identifiers that both have. Only this file decides who is one customer. Commands and the web page follow the relations in its answer.
 
 // maxClientsPerTrait is how many clients of one family may share a trait. A trait with more clients does not identify a customer. For
 // example, some switches send their own MAC address as the remote-id of all ports.
@@ -45,8 +47,9 @@ func describeTrait(trait string) string {
 
 // traitReader reads the traits of clients, without allocating.
 type traitReader struct {
-	buf  []byte
-	each func(trait []byte)
+	buf   []byte
+	lease *binding.Entry // the lease that is being read
+	each  func(trait []byte)
 }
 
 func (t *traitReader) emit(kind byte, value []byte) {
@@ -72,10 +75,11 @@ func (t *traitReader) emitPort(relayID, port []byte) {
 // readClient calls t.each with each trait of a client, perhaps more than once. It reads the leases in force, or if there are none, the lease
 // that ended last. It skips other ended leases, because another customer may now be on their port.
 func (t *traitReader) readClient(c *binding.Client) {
-	live := slices.ContainsFunc(c.Entries, func(e binding.Entry) bool { return e.State == binding.Active })
+	live := isLive(c)
 	newest := slices.MaxFunc(c.Entries, func(x, y binding.Entry) int { return cmp.Compare(x.Change, y.Change) }).Change
 	for i := range c.Entries {
-		switch e := &c.Entries[i]; {
+		t.lease = &c.Entries[i]
+		switch e := t.lease; {
 		case live && e.State != binding.Active || !live && e.Change != newest:
 		case e.Prefix.Addr().Is4():
 			t.readLease4(binding.ReadLease4(netip.Addr{}, c.DUID, e.Options))
@@ -108,62 +112,98 @@ func (t *traitReader) readLease6(duid []byte, e *binding.Entry) {
 	t.emitMAC(clientinfo.MACOfAddress(peer))
 }
 
-// customerFinder finds the clients of the other family that share a trait with the clients that a search has found.
-type customerFinder struct {
-	view    binding.View
-	sharing map[string]*[2][]hit // for each trait, the clients that have it, by family. A list holds at most maxClientsPerTrait+1 clients
-	traits  [][]string           // the traits of each client that was found
-	wanted  []binding.Family     // for each client that was found, the address family in which to look for related clients
+// sharer is a client that has a trait.
+type sharer struct {
+	hit
+	port, remoteID string // of the lease that has the trait
+	shown          bool   // whether it may be in the answer
 }
 
-// newCustomerFinder collects the traits of the clients that were found. It collects none if there are many clients, because then the search
-// is not for one customer.
-func newCustomerFinder(view binding.View, found []hit) *customerFinder {
-	x := &customerFinder{view: view, sharing: map[string]*[2][]hit{}}
-	if len(found) > clientinfo.MaxWhole {
-		return x
+// sharers are the clients that have one trait, by family. A list holds at most maxClientsPerTrait+1 clients.
+type sharers [2][]sharer
+
+// customerFinder finds the clients that are the same customers as the clients that a search has found.
+type customerFinder struct {
+	view    binding.View
+	relay   *admin.RelayLeases     // if set, only the clients behind this relay are added
+	traits  map[clientKey][]string // of each client that was found
+	sharing map[string]*sharers    // by trait
+}
+
+func newCustomerFinder(view binding.View, relay *admin.RelayLeases) *customerFinder {
+	return &customerFinder{view: view, relay: relay, traits: map[clientKey][]string{}, sharing: map[string]*sharers{}}
+}
+
+// collectTraits notes the traits of the clients that were found. It reports whether a scan is useful: the view has clients in the other address
+// family than a found client.
+func (x *customerFinder) collectTraits(found []hit) (needsScan bool) {
+	var exists [2]bool
+	for _, f := range []binding.Family{binding.IPv6, binding.IPv4} {
+		exists[f] = x.view.Select(binding.Query{Ended: true, Family: f}).Next(new(binding.Client))
 	}
 	for _, h := range found {
+		if !exists[binding.IPv4-h.family] {
+			continue
+		}
 		var own []string
-		c, seen := h.read(view), map[string]bool{}
+		c, seen := h.read(x.view), map[string]bool{}
 		(&traitReader{each: func(trait []byte) {
 			if !seen[string(trait)] {
 				t := string(trait)
-				own, seen[t], x.sharing[t] = append(own, t), true, new([2][]hit)
+				own, seen[t], x.sharing[t] = append(own, t), true, new(sharers)
 			}
 		}}).readClient(&c)
-		x.traits, x.wanted = append(x.traits, own), append(x.wanted, binding.IPv4-h.family)
+		x.traits[h.key()] = own
 	}
-	return x
-}
-
-// needsScan reports whether a scan for related clients is useful: the view has clients in the other address family than a found client.
-func (x *customerFinder) needsScan() bool {
-	return slices.ContainsFunc(x.wanted, func(f binding.Family) bool {
-		return x.view.Select(binding.Query{Ended: true, Family: f}).Next(new(binding.Client))
-	})
+	return len(x.sharing) > 0
 }
 
 // scan finds the clients that have the collected traits. It reads both address families, because a trait is ignored if too many clients of
 // either family share it. It returns false if ctx ends first.
 func (x *customerFinder) scan(ctx context.Context) (complete bool) {
-	var client *binding.Client
-	t := traitReader{each: func(trait []byte) {
+	var c *binding.Client
+	var t traitReader
+	t.each = func(trait []byte) {
 		all := x.sharing[string(trait)]
 		if all == nil {
 			return
 		}
-		h := hit{link: client.Link, duid: client.DUID, family: familyOf(client), match: match{field: clientinfo.MatchedRelated}}
-		if list := &all[h.family]; len(*list) <= maxClientsPerTrait && !slices.ContainsFunc(*list, h.sameClient) {
-			h.duid = bytes.Clone(h.duid)
-			*list = append(*list, h)
+		list := &all[familyOf(c)]
+		if len(*list) > maxClientsPerTrait || slices.ContainsFunc(*list, func(s sharer) bool { return s.link == c.Link && bytes.Equal(s.duid, c.DUID) }) {
+			return
 		}
-	}}
-	return walk(ctx, x.view, binding.AnyFamily, func(c *binding.Client) bool {
-		client = c
+		h := hit{link: c.Link, duid: bytes.Clone(c.DUID), family: familyOf(c), match: match{field: clientinfo.MatchedRelated}, live: isLive(c)}
+		line := leaseevent.LineOf(h.family == binding.IPv4, t.lease.Chain, t.lease.Options)
+		*list = append(*list, sharer{h, string(line.Port), string(line.RemoteID), x.relay == nil || isBehind(c, x.relay)})
+	}
+	return walk(ctx, x.view, binding.Query{}, func(next *binding.Client) bool {
+		c = next
 		t.readClient(c)
 		return true
 	})
+}
+
+// joinedBy returns the clients that one of its traits makes the same customer as h, including h. Both lists are empty if there are none in the
+// other family.
+func (x *customerFinder) joinedBy(h hit, trait string) (joined sharers) {
+	ofLine := trait[0] == traitRemoteID || trait[0] == traitPort
+	for family, all := range x.sharing[trait] {
+		if len(all) > maxClientsPerTrait {
+			return sharers{}
+		}
+		list := slices.Clone(all)
+		if ofLine {
+			// When a client has gone, its line may be given to another customer.
+			list = slices.DeleteFunc(list, func(s sharer) bool { return s.live != h.live })
+			if slices.ContainsFunc(list, func(s sharer) bool { return s.port != list[0].port || s.remoteID != list[0].remoteID }) {
+				return sharers{} // it names a switch or an uplink, and no line
+			}
+		}
+		if joined[family] = slices.DeleteFunc(list, func(s sharer) bool { return !s.shown }); len(joined[family]) == 0 {
+			return sharers{}
+		}
+	}
+	return joined
 }
 
 // relation records that two clients belong to the same customer. one and other are their indexes in the list of results.
@@ -172,28 +212,48 @@ type relation struct {
 	reason     string
 }
 
-// addRelated returns the found clients, followed by the other clients of the same customers. The relations say which clients belong together, and why.
-func (x *customerFinder) addRelated(found []hit) (all []hit, relations []relation) {
-	all = found
-	for i, own := range x.traits {
-		for _, trait := range own {
-			sharing := x.sharing[trait]
-			if max(len(sharing[binding.IPv6]), len(sharing[binding.IPv4])) > maxClientsPerTrait {
+// selectCustomers returns the found clients of the first customers, followed by the other clients of these. The relations say which clients
+// belong together, and why. more is true if customers were left out.
+func (x *customerFinder) selectCustomers(found []hit, most int) (all []hit, relations []relation, more bool) {
+	type join struct {
+		sharers
+		reason string
+	}
+	var joins []join
+	var related []hit
+	selected := map[clientKey]bool{}
+	for _, h := range found {
+		if !selected[h.key()] {
+			if most == 0 {
 				continue
 			}
-			for _, h := range sharing[x.wanted[i]] {
-				j := slices.IndexFunc(all, h.sameClient)
-				if j < 0 && len(all) > maxClients { // the answer is cut short anyway
-					continue
-				}
-				if j < 0 {
-					j, all = len(all), append(all, h)
-				}
-				relations = append(relations, relation{i, j, describeTrait(trait)}, relation{j, i, describeTrait(trait)})
+			most, selected[h.key()] = most-1, true
+		}
+		for _, trait := range x.traits[h.key()] {
+			joined := x.joinedBy(h, trait)
+			joins = append(joins, join{joined, describeTrait(trait)})
+			for _, s := range slices.Concat(joined[:]...) {
+				related, selected[s.key()] = append(related, s.hit), true
 			}
 		}
 	}
-	return all, relations
+	index := map[clientKey]int{}
+	for _, h := range slices.Concat(found, related) {
+		if _, listed := index[h.key()]; !selected[h.key()] {
+			more = true
+		} else if !listed {
+			index[h.key()], all = len(all), append(all, h)
+		}
+	}
+	for _, j := range joins {
+		for _, six := range j.sharers[binding.IPv6] {
+			for _, four := range j.sharers[binding.IPv4] {
+				a, b := index[six.key()], index[four.key()]
+				relations = append(relations, relation{a, b, j.reason}, relation{b, a, j.reason})
+			}
+		}
+	}
+	return all, relations, more
 }
 
 // addRelations adds the relations to the clients of an answer. It skips relations to clients that did not fit into the answer.

@@ -3,12 +3,16 @@ package search
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/searchtext"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 func sub(code byte, value string) string { return string([]byte{code, byte(len(value))}) + value }
@@ -50,6 +54,8 @@ func TestOneCustomerInBothFamilies(t *testing.T) {
 		"2001:db8:e::1":    "2001:db8:e::/56 by prefix", // the remote-id of a whole switch
 		"192.0.2.30":       "192.0.2.30 by address",     // a DUID like the one that the store makes up for IPv4
 		"192.0.2.28/30":    "192.0.2.30 by address",
+		"192.0.2.30:51234": "192.0.2.30 by address",
+		"192[.]0[.]2[.]30": "192.0.2.30 by address",
 		"192.000.002.030":  "192.0.2.30 by address",
 		"other":            "192.0.2.5 by relay-id",
 		"text:other":       "192.0.2.5 by relay-id",
@@ -72,6 +78,100 @@ func TestOneCustomerInBothFamilies(t *testing.T) {
 		"belongs to client 70:6f:72:74 (2001:db8:d::/56): the same port"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "iaid") {
 			t.Errorf("want %q, and no IAID, in:\n%s", want, text)
+		}
+	}
+}
+
+// customersOf returns the leases of each customer that a text finds. An ended lease has a minus.
+func (r *rig) customersOf(text string) string {
+	out, err := r.Find(r.t.Context(), &adminv1.FindRequest{Text: text, Customers: true})
+	errtest.Must(r.t, err)
+	var all []string
+	for _, c := range clientinfo.Customers(clientinfo.Present(out)) {
+		leases := c.Leases()
+		for _, client := range c {
+			for _, e := range client.Ended {
+				leases = append(leases, "-"+e.Address+e.Prefix)
+			}
+		}
+		slices.Sort(leases)
+		all = append(all, strings.Join(leases, " "))
+	}
+	slices.Sort(all)
+	return strings.Join(all, "; ")
+}
+
+func TestALineJoinsOnlyItsOwnCustomer(t *testing.T) {
+	remote := func(id string) string { return opt(37, "\x00\x00\x00\x09"+id) }
+	r := newRig(t)
+	gone := lease("2001:db8:a::/56", ben, "fe80::1", remote("line-old"), "")
+	r.feed("six", gone,
+		lease("2001:db8:b::/56", "port 2", "fe80::2", opt(18, "p2")+remote("switch"), ""),
+		lease("2001:db8:c::/56", "port 3", "fe80::3", opt(18, "p3")+remote("switch"), ""),
+		lease("2001:db8:d::/56", "router", "fe80::4", remote("line-home"), ""))
+	r.feed("six", released(gone))
+	r.feed("four", lease4(0x0b, "", sub(2, "line-new")), lease4(1, "", sub(2, "line-old")),
+		lease4(2, "", sub(1, "p2")+sub(2, "switch")), lease4(3, "", sub(1, "p3")+sub(2, "switch")),
+		lease4(4, "", sub(2, "line-home")), lease4(5, "", sub(2, "line-home")))
+	const home = "192.0.2.4 192.0.2.5 2001:db8:d::/56"
+	for text, want := range map[string]string{
+		"line-old":        "-2001:db8:a::/56 192.0.2.11; 192.0.2.1", // the line has a new customer
+		"192.0.2.1":       "192.0.2.1",
+		"switch":          "192.0.2.2; 192.0.2.3; 2001:db8:b::/56; 2001:db8:c::/56",
+		"192.0.2.4":       home,
+		"2001:db8:d::/56": home,
+	} {
+		if got := r.customersOf(text); got != want {
+			t.Errorf("%s finds %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestAListHasWholeCustomers(t *testing.T) {
+	r := newRig(t)
+	var six, four []fsm.Change
+	for i := range byte(maxClients + 1) {
+		name := hostName(fmt.Sprint("router-", i))
+		six, four = append(six, lease(fmt.Sprintf("2001:db8:10::1:%x", i), dora[:9]+string([]byte{i}), "fe80::1", "", name)), append(four, lease4(i, "", ""))
+	}
+	for _, n := range []int{maxClients, maxClients + 1} {
+		r.feed("six", six[:n]...)
+		r.feed("four", four[:n]...)
+		for _, text := range []string{"router-", "192.0.2.0/24"} {
+			out, err := r.Find(t.Context(), &adminv1.FindRequest{Text: text, Customers: true})
+			errtest.Must(t, err)
+			customers := clientinfo.Customers(clientinfo.Present(out))
+			halves := slices.ContainsFunc(customers, func(c clientinfo.Customer) bool { return len(c) != 2 })
+			if len(customers) != maxClients || halves || (out.GetCutShort() != "") != (n > maxClients) {
+				t.Errorf("%s among %d: %d customers, halves: %v, cut short: %q", text, n, len(customers), halves, out.GetCutShort())
+			}
+		}
+	}
+}
+
+func TestEachIdentifierThatIsShownIsFound(t *testing.T) {
+	r := newRig(t)
+	ids := []string{"\x00\x07", "\x01", "\x01\x00\x07", "192.0.2.1", "text:a", " ", "9:0a", "0x07"}
+	for i, id := range ids {
+		r.feed("four", lease4(byte(i), "", sub(1, id)))
+	}
+	for i, id := range ids {
+		text := searchtext.Quote(clientinfo.Printable([]byte(id)))
+		if got, want := r.customersOf(text), fmt.Sprint("192.0.2.", i); got != want {
+			t.Errorf("%q, typed as %q, finds %q, want %s", id, text, got, want)
+		}
+	}
+}
+
+func TestAClientIsNotBehindARelayThatItHasLeft(t *testing.T) {
+	r := newRig(t)
+	old, now := lease("2001:db8:10::a", anna, "fe80::1", "", ""), lease("2001:db8:10::b", anna, "fe80::1", "", "")
+	now.Binding.Chain = binding.AppendChain(nil, netip.MustParseAddr("2001:db8:ffff::8"), []binding.Level{{Link: netip.MustParseAddr("2001:db8:10::2"), Peer: netip.MustParseAddr("fe80::1")}})
+	r.feed("six", old)
+	r.feed("six", released(old), now)
+	for text, want := range map[string]string{"000200000009626e67": "", "2001:db8:ffff::7": "", "2001:db8:ffff::8": "-2001:db8:10::a 2001:db8:10::b"} {
+		if got := r.customersOf(text); got != want {
+			t.Errorf("%s finds %q, want %q", text, got, want)
 		}
 	}
 }

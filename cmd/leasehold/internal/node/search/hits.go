@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
+	"github.com/leasehold/leasehold/cluster/admin"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/searchtext"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
@@ -31,8 +31,7 @@ type hit struct {
 	live bool // whether the client has a lease in force
 }
 
-// sameClient reports whether two hits are the same client.
-func (h *hit) sameClient(o hit) bool { return o.link == h.link && bytes.Equal(o.duid, h.duid) }
+func (h *hit) key() clientKey { return clientKey{h.link, string(h.duid)} }
 
 // read returns the client of a hit, from the view in which it was found.
 func (h *hit) read(view binding.View) (c binding.Client) {
@@ -59,10 +58,10 @@ func (h *hit) rank() (rank int) {
 // hits collects the matches of one search, and keeps the best ones. For example, a search for "cpe-1" must return the client cpe-1, even if
 // very many clients have names such as cpe-1234.
 type hits struct {
-	view   binding.View
-	export bool
-	ranks  [4][]hit // the hits of each rank. A list may hold one hit more than fits into an answer, to show that there are more
-	seen   map[clientKey]bool
+	view  binding.View
+	most  int
+	ranks [4][]hit // the hits of each rank. A list may hold one hit more than most, to show that there are more
+	seen  map[clientKey]bool
 }
 
 type clientKey struct {
@@ -70,24 +69,33 @@ type clientKey struct {
 	duid string
 }
 
-// answerLimits returns how many clients and octets an answer may have.
-func answerLimits(export bool) (clients, octets int) {
-	if export {
-		return maxExported, clientinfo.MaxExport
-	}
-	return maxClients, maxAnswerSize
-}
+func (h *hits) rankFull(rank int) bool { return len(h.ranks[rank]) > h.most }
 
-func (h *hits) rankFull(rank int) bool {
-	most, _ := answerLimits(h.export)
-	return len(h.ranks[rank]) > most
+// overflows reports whether hits may have been dropped.
+func (h *hits) overflows() bool {
+	return slices.ContainsFunc(h.ranks[:], func(list []hit) bool { return len(list) > h.most })
 }
 
 // full reports whether the answer is already filled with hits of the best rank, so that the search can stop.
 func (h *hits) full() bool { return h.rankFull(0) }
 
+// isLive reports whether a client has a lease in force.
+func isLive(c *binding.Client) bool {
+	return slices.ContainsFunc(c.Entries, func(e binding.Entry) bool { return e.State == binding.Active })
+}
+
+// isBehind reports whether a client has one of a relay's leases.
+func isBehind(c *binding.Client, relay *admin.RelayLeases) bool {
+	for i := range c.Entries {
+		if relay.Has(c.Link, &c.Entries[i]) {
+			return true
+		}
+	}
+	return false
+}
+
 func (h *hits) add(c *binding.Client, m match) {
-	x := hit{link: c.Link, duid: c.DUID, family: familyOf(c), match: m, live: slices.ContainsFunc(c.Entries, func(e binding.Entry) bool { return e.State == binding.Active })}
+	x := hit{link: c.Link, duid: c.DUID, family: familyOf(c), match: m, live: isLive(c)}
 	if h.rankFull(x.rank()) || h.seen[clientKey{c.Link, string(c.DUID)}] {
 		return
 	}
@@ -117,9 +125,9 @@ func (h *hits) lookUp(t *searchtext.Text) (done bool) {
 	}
 	if t.Octets != nil {
 		done = h.addSelected("duid", binding.Query{By: binding.ByClientID, Value: t.Octets})
-		done = h.addSelected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.Octets}) || done
+		done = h.addByRelayID(t, binding.IPv6) || done
 		done = h.addSelected("client-id", binding.Query{By: binding.ByClientID, Value: t.Octets, Family: binding.IPv4}) || done
-		done = h.addSelected("relay-id", binding.Query{By: binding.ByRelayID, Value: t.Octets, Family: binding.IPv4}) || done
+		done = h.addByRelayID(t, binding.IPv4) || done
 	}
 	if t.RemoteID != nil {
 		done = h.addSelected("remote-id", binding.Query{By: binding.ByRemoteID, Value: t.RemoteID}) || done
@@ -155,10 +163,32 @@ func (h *hits) addSelected(field string, q binding.Query) (found bool) {
 	return found
 }
 
+// addByRelayID adds the clients whose relay has the text as its relay-id. The index also has those that have left that relay.
+func (h *hits) addByRelayID(t *searchtext.Text, family binding.Family) (found bool) {
+	var c binding.Client
+	m := newMatcher(t)
+	for cursor := h.view.Select(binding.Query{By: binding.ByRelayID, Value: t.Octets, Family: family, Ended: true}); !h.full() && cursor.Next(&c); found = true {
+		if best := m.matchClient(&c); best.field != "" {
+			h.add(&c, best)
+		}
+	}
+	return found
+}
+
+// addBehind adds the clients that have a relay's leases. It returns false if ctx ends first.
+func (h *hits) addBehind(ctx context.Context, relay *admin.RelayLeases) (complete bool) {
+	return walk(ctx, h.view, binding.Query{By: binding.ByLinkAddress, Links: relay.Links}, func(c *binding.Client) bool {
+		if isBehind(c, relay) {
+			h.add(c, match{"relay", true})
+		}
+		return !h.full()
+	})
+}
+
 // scan compares every client with a text. It returns false if ctx ends first.
 func (h *hits) scan(ctx context.Context, t *searchtext.Text) (complete bool) {
 	m := newMatcher(t)
-	return walk(ctx, h.view, binding.AnyFamily, func(c *binding.Client) bool {
+	return walk(ctx, h.view, binding.Query{}, func(c *binding.Client) bool {
 		if found := m.matchClient(c); found.field != "" {
 			h.add(c, found)
 		}
@@ -166,10 +196,11 @@ func (h *hits) scan(ctx context.Context, t *searchtext.Text) (complete bool) {
 	})
 }
 
-// walk calls f with every client of a family until f returns false. It returns false if ctx ends first.
-func walk(ctx context.Context, view binding.View, family binding.Family, f func(*binding.Client) bool) (complete bool) {
+// walk calls f with every client that a query selects in either family, until f returns false. It returns false if ctx ends first.
+func walk(ctx context.Context, view binding.View, q binding.Query, f func(*binding.Client) bool) (complete bool) {
 	var c binding.Client
-	for cursor, n := view.Select(binding.Query{Ended: true, Family: family}), 0; cursor.Next(&c); n++ {
+	q.Ended, q.Family = true, binding.AnyFamily
+	for cursor, n := view.Select(q), 0; cursor.Next(&c); n++ {
 		if n%yieldInterval == 0 {
 			if ctx.Err() != nil {
 				return false

@@ -23,6 +23,7 @@ type matcher struct {
 	*searchtext.Text
 	ascii       bool   // whether the text is all ASCII
 	name, lower []byte // buffers for a host name, and for a value in lower case
+	left        bool   // whether the current lease has ended, while its client has another. The client is no longer behind that lease's relay
 	best        match  // the best match in the current client
 }
 
@@ -33,8 +34,9 @@ func newMatcher(t *searchtext.Text) *matcher {
 // matchClient returns the best match in a client's leases, including those that have ended.
 func (m *matcher) matchClient(c *binding.Client) match {
 	m.best = match{}
+	live := isLive(c)
 	if familyOf(c) == binding.IPv4 {
-		m.matchClient4(c)
+		m.matchClient4(c, live)
 		return m.best
 	}
 	m.matchMAC(clientinfo.MACOfDUID(c.DUID))
@@ -45,23 +47,25 @@ func (m *matcher) matchClient(c *binding.Client) match {
 		if m.Prefix.IsValid() && m.Prefix.Overlaps(e.Prefix) {
 			m.recordMatch(clientinfo.FieldOf(e.Kind == binding.PD), m.Prefix == e.Prefix)
 		}
-		if !bytes.Equal(e.Chain, before.Chain) {
+		m.left = live && e.State != binding.Active
+		if !bytes.Equal(e.Chain, before.Chain) || e.State != before.State {
 			m.matchChain(e.Chain)
 		}
 		if !bytes.Equal(e.Options, before.Options) {
 			m.matchOptions(e.Options)
 		}
-		before.Chain, before.Options = e.Chain, e.Options
+		before.Chain, before.Options, before.State = e.Chain, e.Options, e.State
 	}
 	return m.best
 }
 
-func (m *matcher) matchClient4(c *binding.Client) {
+func (m *matcher) matchClient4(c *binding.Client, live bool) {
 	for i := range c.Entries {
 		e := &c.Entries[i]
 		if m.Prefix.Contains(e.Prefix.Addr()) {
 			m.recordMatch("address", false)
 		}
+		m.left = live && e.State != binding.Active
 		l := binding.ReadLease4(e.Prefix.Addr(), c.DUID, e.Options)
 		m.matchOctets("mac", l.HardwareAddress)
 		m.matchOctets("client-id", clientinfo.DUIDOfClientID(l.ClientID))
@@ -98,10 +102,10 @@ func (m *matcher) recordMatch(field string, whole bool) {
 
 func (m *matcher) matchChain(c binding.Chain) {
 	var peer netip.Addr
-	m.matchAddress("relay-address", c.Sender())
+	m.matchRelayAddress(c.Sender())
 	for l := range c.Levels {
-		m.matchAddress("relay-address", peer) // the peer of the level before is this level's relay
-		m.matchAddress("relay-address", l.Link)
+		m.matchRelayAddress(peer) // the peer of the level before is this level's relay
+		m.matchRelayAddress(l.Link)
 		m.matchOptions(l.Options)
 		peer = l.Peer
 	}
@@ -135,6 +139,12 @@ func (m *matcher) matchAddress(field string, a netip.Addr) {
 	}
 }
 
+func (m *matcher) matchRelayAddress(a netip.Addr) {
+	if !m.left {
+		m.matchAddress("relay-address", a)
+	}
+}
+
 func (m *matcher) matchMAC(a clientinfo.MACAddress, ok bool) {
 	if ok {
 		m.matchOctets("mac", a[:])
@@ -142,8 +152,9 @@ func (m *matcher) matchMAC(a clientinfo.MACAddress, ok bool) {
 }
 
 func (m *matcher) matchOctets(field string, value []byte) {
-	if m.Octets != nil && bytes.Contains(value, m.Octets) {
-		m.recordMatch(field, len(value) == len(m.Octets))
+	whole := len(value) == len(m.Octets)
+	if mayMatch := whole || len(m.Octets) >= searchtext.MinPartOctets; m.Octets != nil && mayMatch && bytes.Contains(value, m.Octets) {
+		m.recordMatch(field, whole)
 	}
 }
 
@@ -156,7 +167,8 @@ func (m *matcher) matchIdentifier(field string, value []byte) {
 
 // matchRelayID matches only the whole id, because a part of it would match all clients of many relays.
 func (m *matcher) matchRelayID(value []byte) {
-	if bytes.EqualFold(value, m.Part) || m.Octets != nil && bytes.Equal(value, m.Octets) {
+	sameOctets := m.Octets != nil && bytes.Equal(value, m.Octets)
+	if !m.left && (sameOctets || bytes.EqualFold(value, m.Part)) {
 		m.recordMatch("relay-id", true)
 	}
 }

@@ -41,7 +41,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	c := clustertest.New(t, clustertest.Options{Voters: 1})
 	m := c.Member(0)
-	r := &rig{Service: NewService(m.Node(), admin.New(m.Node(), m.FSM(), nil, nil, nil, nil), &policy.Store{}), t: t, nodes: c}
+	r := &rig{Service: NewService(m.Node(), admin.New(m.Node(), m.FSM(), nil, nil, nil, nil), &policy.Store{}, nil), t: t, nodes: c}
 	r.scanTime = time.Hour // a busy machine must not cut a search short
 	return r
 }
@@ -269,7 +269,7 @@ func TestAgeIncludesTheTimeThatTheNodeWasDown(t *testing.T) {
 	m, r := c.Leader(), &rig{t: t, nodes: c}
 	r.feedFour()
 	find := func() *adminv1.FindResponse {
-		r.Service = NewService(m.Node(), admin.New(m.Node(), m.FSM(), nil, nil, nil, nil), &policy.Store{})
+		r.Service = NewService(m.Node(), admin.New(m.Node(), m.FSM(), nil, nil, nil, nil), &policy.Store{}, nil)
 		return r.find("2001:db8:10::c")
 	}
 	left := func(r *adminv1.FindResponse) time.Duration {

@@ -40,9 +40,10 @@ const (
 // Service is the gRPC service Search of a node.
 type Service struct {
 	adminv1.UnimplementedSearchServer
-	node     *cluster.Node
-	admin    *admin.Service // provides the list of lease conflicts
-	policies *policy.Store
+	node      *cluster.Node
+	admin     *admin.Service // provides the list of lease conflicts
+	policies  *policy.Store
+	findRelay admin.FindRelayLeases
 
 	turn               chan struct{} // holds a token while a scan runs, so that searches never use more than one processor
 	turnWait, scanTime time.Duration
@@ -55,55 +56,102 @@ type versionedNames struct {
 }
 
 // NewService returns the service of a node.
-func NewService(node *cluster.Node, admin *admin.Service, policies *policy.Store) *Service {
-	return &Service{node: node, admin: admin, policies: policies, turn: make(chan struct{}, 1), turnWait: turnWait, scanTime: scanTime}
+func NewService(node *cluster.Node, admin *admin.Service, policies *policy.Store, findRelay admin.FindRelayLeases) *Service {
+	return &Service{node: node, admin: admin, policies: policies, findRelay: findRelay, turn: make(chan struct{}, 1), turnWait: turnWait, scanTime: scanTime}
 }
 
-// Find returns the clients that match a text.
+// Find returns the clients that match a text, or those behind a relay.
 func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.FindResponse, error) {
 	text, err := searchtext.Read(r.GetText())
-	if err != nil {
+	if err != nil && r.GetRelay() == "" {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	out := &adminv1.FindResponse{Kind: text.Kind(), ReadAs: text.Readings(), Node: s.node.Name()}
+	out := &adminv1.FindResponse{Kind: text.Kind(), ReadAs: text.Readings(), Node: s.node.Name(), Customers: r.GetCustomers()}
 	view, now, err := s.view(ctx, out)
 	if err != nil {
 		return nil, err
 	}
 	defer view.Release()
-	found := &hits{view: view, export: r.GetExport()}
-	if !found.lookUp(&text) {
-		if out.CutShort, err = s.scan(ctx, func(ctx context.Context) bool { return found.scan(ctx, &text) }); err != nil {
-			return nil, err
-		}
-	}
 	conflicts, err := s.admin.ListConflicts(ctx, &adminv1.ListConflictsRequest{})
 	if err != nil {
 		return nil, err
 	}
-	found.addConflictWinners(&text, conflicts.GetConflicts())
-	names, err := s.relayNames()
+	limits := limitsOf(r)
+	found, a := &hits{view: view, most: limits.hits}, answerBuilder{view: view, now: now}
+	if r.GetRelay() != "" {
+		a.relay, err = s.findBehind(ctx, view, r.GetRelay(), found, out)
+	} else {
+		if !found.lookUp(&text) {
+			out.CutShort, err = s.scan(ctx, func(ctx context.Context) bool { return found.scan(ctx, &text) })
+		}
+		found.addConflictWinners(&text, conflicts.GetConflicts())
+	}
 	if err != nil {
 		return nil, err
 	}
-	list := found.list()
-	customers := newCustomerFinder(view, list)
-	if customers.needsScan() && out.CutShort == "" {
+	if a.names, err = s.relayNames(); err != nil {
+		return nil, err
+	}
+	list, customers := found.list(), newCustomerFinder(view, a.relay)
+	if out.CutShort == "" && (r.GetCustomers() || len(list) <= clientinfo.MaxWhole) && customers.collectTraits(list) {
 		if why, err := s.scan(ctx, customers.scan); why != "" || err != nil { // still answer with the clients that were found
-			out.CutShort, customers = "the leases of the other address family could not be searched now", newCustomerFinder(view, nil)
+			out.CutShort, customers = "the leases of the other address family could not be searched now", newCustomerFinder(view, a.relay)
 		}
 	}
-	a := answerBuilder{view: view, now: now, names: names, export: r.GetExport()}
 	if left := s.node.PartialStatus().Left; left > 0 && view.Grace() > 0 {
 		a.keptUntil = now.Add(left)
 	}
-	if len(list) <= maxClients || !a.export { // a large export skips them: each client would be compared with each conflict, and the file shows none
+	if len(list) <= maxClients || !r.GetExport() { // a large export skips them: each client would be compared with each conflict, and the file shows none
 		a.conflicts = conflicts.GetConflicts()
 	}
-	list, relations := customers.addRelated(list)
-	a.fill(out, list)
+	list, relations, more := customers.selectCustomers(list, limits.customers)
+	if more || found.overflows() {
+		out.CutShort = cmp.Or(out.CutShort, limits.exceeded)
+	}
+	a.fill(out, list, limits.octets)
 	addRelations(out.Clients, relations)
 	return out, nil
+}
+
+// limits bound one answer.
+type limits struct {
+	customers int // a client whose related clients were not looked for counts as one
+	hits      int // how many matching clients are enough to fill the answer
+	octets    int
+	exceeded  string // says that there are more
+}
+
+func limitsOf(r *adminv1.FindRequest) limits {
+	most, octets := maxClients, maxAnswerSize
+	if r.GetExport() {
+		most, octets = maxExported, clientinfo.MaxExport
+	}
+	if r.GetCustomers() { // both clients of a customer may match
+		return limits{most, 2 * most, clientinfo.MaxExport, "too many customers match"}
+	}
+	return limits{most, most, octets, moreClientsThan(most)}
+}
+
+func moreClientsThan(n int) string {
+	return "more than " + binding.FormatCount(n, "client matches", "clients match")
+}
+
+// findBehind adds the clients behind a relay to found, and returns the relay's leases.
+func (s *Service) findBehind(ctx context.Context, view *store.View, name string, found *hits, out *adminv1.FindResponse) (relay *admin.RelayLeases, err error) {
+	cutShort, busy := s.scan(ctx, func(ctx context.Context) bool {
+		if relay, err = s.findRelay(ctx, view, name); err != nil {
+			return ctx.Err() == nil
+		}
+		return found.addBehind(ctx, relay)
+	})
+	if cutShort != "" {
+		err = status.Error(codes.ResourceExhausted, cutShort+": `leasehold bindings --relay` has no such limit")
+	}
+	if err = cmp.Or(busy, err); err != nil {
+		return nil, err
+	}
+	out.Kind, out.ReadAs, out.RelayLeases = "a relay", []string{"the relay " + name}, &relay.Count
+	return relay, nil
 }
 
 // view returns the leases that relays get from this node and the time by which they run out, and notes in out how old they may be. People search
@@ -193,17 +241,16 @@ type answerBuilder struct {
 	now       binding.Time
 	keptUntil binding.Time // until when partial answers keep leases that run out; else 0
 	names     *clientinfo.RelayNames
-	export    bool
+	relay     *admin.RelayLeases // if set, only these leases are shown
 	conflicts []*adminv1.Conflict
 }
 
-func (a *answerBuilder) fill(out *adminv1.FindResponse, list []hit) {
+func (a *answerBuilder) fill(out *adminv1.FindResponse, list []hit, room int) {
 	out.NowMs = int64(a.now)
-	most, room := answerLimits(a.export)
 	for i, h := range list {
 		c := a.buildClient(h)
-		if room -= proto.Size(c); i == most || room < 0 {
-			out.CutShort = cmp.Or(out.CutShort, fmt.Sprintf("more than %s", binding.FormatCount(i, "client matches", "clients match")))
+		if room -= proto.Size(c); room < 0 {
+			out.CutShort = cmp.Or(out.CutShort, moreClientsThan(i))
 			return
 		}
 		out.Clients = append(out.Clients, c)
@@ -220,6 +267,9 @@ func (a *answerBuilder) buildClient(h hit) *adminv1.FoundClient {
 		out.Duid, is = nil, func(x *adminv1.Claim) bool { return mac != nil && bytes.Equal(x.GetHardwareAddress(), mac) }
 	}
 	entries := slices.Clone(c.Entries)
+	if a.relay != nil {
+		entries = slices.DeleteFunc(entries, func(e binding.Entry) bool { return !a.relay.Has(h.link, &e) })
+	}
 	for i := range entries {
 		partial.Keep(&entries[i], a.view.Clock(), a.keptUntil)
 	}

@@ -1,0 +1,82 @@
+package clientinfo
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// Customer is the clients that a node has related to each other. The best match comes first.
+type Customer []Client
+
+// Customers groups the result of Present, in the order of the answer.
+func Customers(clients []Client) (out []Customer) {
+	grouped := make([]bool, len(clients))
+	for first := range clients {
+		var c Customer
+		for queue := []int{first}; len(queue) > 0; queue = queue[1:] {
+			if i := queue[0]; !grouped[i] {
+				grouped[i], c = true, append(c, clients[i])
+				for _, r := range clients[i].Related {
+					queue = append(queue, r.index)
+				}
+			}
+		}
+		if c != nil {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// Name returns the first host name of the customer, or else a MAC address, or else an id.
+func (c Customer) Name() string {
+	var host, mac string
+	for _, client := range c {
+		if host = cmp.Or(host, client.HostName); len(client.MACs) > 0 {
+			mac = cmp.Or(mac, client.MACs[0].Address)
+		}
+	}
+	return cmp.Or(host, mac, c[0].ID())
+}
+
+// Leases lists the customer's prefixes and addresses in force.
+func (c Customer) Leases() (list []string) {
+	for _, client := range c {
+		list = append(list, client.Leases()...)
+	}
+	return list
+}
+
+// Where returns the values that a part of the path, such as the port, has for the leases in force. If these differ, each names the first lease
+// that it is for. Only for a customer without leases does it tell where they were.
+func (c Customer) Where(part func(Path) string) (values []string) {
+	var labelled []string
+	add := func(p Path, label string) {
+		if v := part(p); v != "" && !slices.Contains(values, v) {
+			values, labelled = append(values, v), append(labelled, v+" ("+label+")")
+		}
+	}
+	offline := len(c.Leases()) == 0
+	for _, client := range c {
+		for _, l := range client.InForce() {
+			add(l.Through, l.Address+l.Prefix)
+		}
+		if offline && len(client.Ended) > 0 {
+			add(client.Path, client.Ended[0].Address+client.Ended[0].Prefix)
+		}
+	}
+	if len(values) > 1 {
+		return labelled
+	}
+	return values
+}
+
+// String is all clients of the customer as lines of text, for a terminal or a ticket.
+func (c Customer) String() string {
+	var blocks []string
+	for _, client := range c {
+		blocks = append(blocks, client.String())
+	}
+	return strings.Join(blocks, "\n")
+}
